@@ -1,9 +1,9 @@
-# The Redis cluster mymaster in containers: `vedette up --runtime docker`, or `docker compose up -d` alone.
-# Rendered from the topology file by `vedette render --runtime docker`, as is config/docker/: changes are made there.
-# docs/docker.md has the whole story.
+# Runs the Redis cluster mymaster in containers. Start it with `vedette up --runtime docker` or plain `docker compose up -d`.
+# This file and config/docker/ are generated from vedette.yaml by `vedette render --runtime docker`.
+# Edit vedette.yaml instead of these files. See docs/docker.md for details.
 
-# What all containers have in common. node-start.sh asks the Sentinels who is master before it starts a Redis: a node
-# that was down while the others failed over comes back as a replica, whoever starts it.
+# Settings shared by all node containers. node-start.sh queries the Sentinels for the current master before it
+# starts Redis, so a node that was down during a failover rejoins as a replica, no matter how it is started.
 x-node: &node
   image: redis:7.4.12
   entrypoint:
@@ -28,7 +28,7 @@ x-node: &node
       max-size: 10m
       max-file: "6"
 
-# What it needs to know for that.
+# Environment variables that node-start.sh needs to find the master.
 x-redis: &redis
   KIND: redis
   CONF: /data/vedette/redis.conf
@@ -562,8 +562,8 @@ services:
       - redis-grafana-data:/var/lib/grafana
       - ./config/grafana/dashboards:/etc/vedette-dashboards:ro,z
 
-  # Not needed, and not started but by `docker compose --profile supervisor up -d`: watches, records, and keeps settings as
-  # they should be. It has no socket of Docker's, so a failover takes as long as without it.
+  # Optional; started only by `docker compose --profile supervisor up -d`. Monitors the cluster, records its
+  # history and corrects configuration drift. It has no access to the Docker socket, so it does not speed up failovers.
   supervisor:
     profiles:
       - supervisor
@@ -592,8 +592,9 @@ services:
     labels:
       io.vedette.cluster: mymaster
 
-# Each container has an address of its own, and listens there on the port that is published: what Sentinel tells is
-# the same inside and on this machine. Names would not do: Docker forgets the name of a container that is stopped.
+# Each container has a fixed IP address and listens on its published port, so the addresses that Sentinel reports
+# work both in the containers and on this host. Host names are not used: Docker does not resolve the name of a
+# stopped container.
 networks:
   redis-network:
     name: redis-network
@@ -604,7 +605,7 @@ networks:
     labels:
       io.vedette.cluster: mymaster
 
-# Data and working copies of the configuration, which Redis and Sentinel rewrite.
+# Data, and the working copies of the configuration files that Redis and Sentinel rewrite.
 volumes:
   redis-master-data:
     name: redis-master-data

@@ -43,7 +43,7 @@ start_server() {
     fi
     tries=$((tries + 1))
     if [ "$tries" -gt 1000 ]; then
-      echo 'It does not answer on its socket' >>"$1"
+      echo 'The server is not responding on its Unix socket' >>"$1"
       stop_server KILL
     fi
     sleep 0.01

@@ -222,7 +222,7 @@ acquire_pid_file() {
   until ln "$PID_FILE.$$" "$PID_FILE" 2>/dev/null; do
     if is_owner_alive "$PID_FILE"; then
       rm -f "$PID_FILE.$$"
-      log_message "is running already as pid $owner_pid"
+      log_message "already running as pid $owner_pid"
       exit 0
     elif ln "$PID_FILE.$$" "$PID_FILE.clear" 2>/dev/null; then
       if is_stale_pid_file "$PID_FILE"; then rm -f "$PID_FILE"; fi
@@ -424,7 +424,7 @@ record_start() {
 sync_directories() { sync "$node_dir" "$DATA_DIR" "${FORCE_FILE%/*}" "${clean_stop_file%/*}" 2>/dev/null; }
 
 # wait_after_record_failure: reports that record_start failed, and sleeps before the next attempt.
-wait_after_record_failure() { wait_with_reason "cannot write its records into $node_dir: is the disk full, or not ours to write?"; }
+wait_after_record_failure() { wait_with_reason "cannot write the start records to $node_dir: is the disk full, or is the directory not writable?"; }
 
 # has_known_sentinels: succeeds if a majority of the Sentinels have replied with an ID that this node recorded at its
 # last start. A Sentinel that has lost its state restarts with a new ID.
@@ -484,14 +484,14 @@ preserve_aof() {
     name=$epoch.${file##*/}
     # The supervisor may create the same link concurrently, so a separate rm and ln could fail.
     [ ! -f "$file" ] || { (umask 077 && mkdir -p "$lost_writes_dir") && ln -f "$file" "$lost_writes_dir/$name"; } ||
-      log_message "cannot set $file aside: what it wrote last and $reported_master never got is lost"
+      log_message "cannot preserve $file: any writes that were not replicated to $reported_master are lost"
   done
 }
 
 # has_only_ignored_rdb: succeeds if the node's only data is an RDB file that Redis will ignore because the AOF is
 # enabled. Sets `ignored_rdb_reason` to a message that explains this.
 has_only_ignored_rdb() {
-  ignored_rdb_reason="its data is in $RDB_FILE alone, which Redis does not read with an append-only file switched on: it would start empty; switch that off, start, and switch it on while the cluster runs"
+  ignored_rdb_reason="its only data is in $RDB_FILE, which Redis ignores when appendonly is enabled, so the node would start empty; disable appendonly, start the cluster, then enable it again while the cluster is running"
   [ "$APPEND_ONLY" = yes ] && ! has_data && [ -s "$DATA_DIR/$RDB_FILE" ]
 }
 
@@ -521,7 +521,7 @@ NODES
 # poll_peers: queries the other Redis nodes. Sets:
 #   peer_count       the number of other nodes
 #   peer_replies     the number that replied and have finished loading
-#   peer_with_data   "NAME holds N keys" for a node that has keys, or empty
+#   peer_with_data   "NAME has N keys" for a node that has keys, or empty
 #   promotable_peer  a replica with keys and a nonzero priority (it has synced since it started), or empty
 poll_peers() {
   peer_count=$(printf '%s\n' "$REDIS_NODES" | awk -v own="$NODE" '$1 != "" && $1 != own { n++ } END { print n + 0 }')
@@ -529,7 +529,7 @@ poll_peers() {
   while read -r peer_name peer_keys peer_role peer_priority; do
     [ -n "$peer_name" ] || continue
     peer_replies=$((peer_replies + 1))
-    [ "$peer_keys" -eq 0 ] || peer_with_data="$peer_name holds $peer_keys keys"
+    [ "$peer_keys" -eq 0 ] || peer_with_data="$peer_name has $peer_keys keys"
     [ "$peer_keys" -eq 0 ] || [ "$peer_role" != slave ] || [ "$peer_priority" -eq 0 ] || promotable_peer=$peer_name
   done <<REPLIES
 $(query_all_peers)
@@ -587,14 +587,14 @@ has_suspect_sentinels() { [ "$epoch" -eq 0 ] && ! has_known_sentinels; }
 can_start_as_master() {
   reason=''
   if is_hold_active; then
-    reason="it is held back from starting as master: $hold_reason"
+    reason="a restart hold prevents it from starting as master: $hold_reason"
     return 1
   fi
   configured_master=$(read_configured_master)
   # A Sentinel that is finishing a failover has seen this node as master, so an outdated `replicaof` in CONF does not
   # count.
   if [ -n "$configured_master" ] && [ "$failover_finishing" = no ]; then
-    reason="the Sentinels name it master, but by its own record it followed $configured_master: the Sentinels may have lost their state"
+    reason="the Sentinels report it as master, but it was last configured as a replica of $configured_master; the Sentinels may have lost their state"
     return 1
   fi
   if is_bootstrapping; then return 0; fi
@@ -604,20 +604,20 @@ can_start_as_master() {
   if ! has_data || may_have_lost_writes || has_suspect_sentinels; then poll_peers; fi
   if ! has_data; then
     if [ -n "$peer_with_data" ]; then
-      reason="its data directory is empty while $peer_with_data: as master it would empty every replica; the Sentinels must promote a node that has the data"
+      reason="its data directory is empty but $peer_with_data, and starting as master would erase the data on every replica; the Sentinels must promote a node that has the data"
     elif has_only_ignored_rdb; then
       reason=$ignored_rdb_reason
     elif [ "$epoch" -gt 0 ]; then
-      reason="its data directory is empty although config epoch $epoch shows that there was data"
+      reason="its data directory is empty, but config epoch $epoch shows that the cluster had data before"
     elif [ "$peer_replies" -lt "$peer_count" ]; then
-      reason="its data directory is empty, and $((peer_count - peer_replies)) of $peer_count other nodes have not said yet that they are empty too"
+      reason="its data directory is empty, and $((peer_count - peer_replies)) of $peer_count other nodes have not yet confirmed that they are empty too"
     fi
   elif may_have_lost_writes && [ -n "$promotable_peer" ]; then
-    reason="it keeps no append-only file and did not stop cleanly, so $promotable_peer may hold newer writes: the Sentinels must decide"
+    reason="it did not shut down cleanly and appendonly is disabled, so $promotable_peer may have newer writes; the Sentinels must decide which node becomes master"
   elif has_suspect_sentinels && [ $(((peer_replies + 1) * 2)) -le $((peer_count + 1)) ]; then
     # Unknown Sentinels at epoch 0 may have lost their state. Nodes that have been through a failover refuse to start
     # under such Sentinels, so a running majority of the nodes shows that there was no failover.
-    reason="the Sentinels know of no failover (config epoch 0) and are not the ones this node knew, and only $peer_replies of $peer_count other nodes are up to confirm that there was none"
+    reason="the Sentinels report no past failover (config epoch 0) but their IDs have changed since this node last started, and only $peer_replies of $peer_count other nodes are up to confirm that no failover happened"
   fi
   [ -z "$reason" ]
 }
@@ -683,7 +683,7 @@ finish_start() {
       'slave up')
         # The node started as a replica, or was demoted while fenced. Restore both min-replicas and the priority.
         lift_fence "CONFIG SET replica-priority $PRIORITY"
-        log_message "is in sync with its master; replica-priority $PRIORITY"
+        log_message "in sync with the master; replica-priority set to $PRIORITY"
         return
         ;;
       master)
@@ -700,13 +700,13 @@ finish_start() {
           if [ "$sentinel_hangs" = no ]; then stable_period=120; else stable_period=500; fi
           if [ "$confirmations" -ge 3 ] && [ $((polled_at - confirmed_since)) -ge "$stable_period" ]; then
             lift_fence
-            log_message "is confirmed as master at config epoch $epoch; takes writes"
+            log_message "confirmed as master at config epoch $epoch; accepting writes"
             return
           fi
         else
           confirmations=0
           if [ -n "$reported_master" ] && [ "$reported_master" != "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending" = no ] && is_trusted_master "$reported_master"; then
-            log_message "the Sentinels moved the master to $reported_master while this node started; follows it"
+            log_message "the master changed to $reported_master while this node was starting; replicating from the new master"
             send_to_self "REPLICAOF $reported_master" 'CONFIG SET replica-priority 0' 'CONFIG REWRITE'
           fi
         fi
@@ -752,7 +752,7 @@ start_redis() {
       poll_sentinels
       if [ "$epoch" -lt 0 ]; then epoch=$(read_min_epoch); fi
       record_start forced '' "${epoch:-0}" || { wait_after_record_failure; continue; }
-      log_message 'starts as master because it was told to (--force-master), whatever the Sentinels say'
+      log_message 'starts as master without confirmation from the Sentinels (--force-master)'
       rm -f "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file"
       assign_data_id
       sync_directories
@@ -761,35 +761,35 @@ start_redis() {
     poll_sentinels
     min_epoch=$(read_min_epoch)
     if [ "$reply_count" -lt "$MAJORITY" ]; then
-      wait_with_reason "only $reply_count of $SENTINEL_COUNT Sentinels answer, and $MAJORITY must name the master"
+      wait_with_reason "only $reply_count of $SENTINEL_COUNT Sentinels are responding; $MAJORITY are required to identify the master"
     elif [ "$votes" -lt "$MAJORITY" ] && ! is_last_resort_master; then
-      wait_with_reason "the Sentinels do not agree on the master yet (config epoch $epoch: $votes of $SENTINEL_COUNT name $reported_master)"
+      wait_with_reason "the Sentinels do not agree on the master yet (config epoch $epoch: $votes of $SENTINEL_COUNT report $reported_master)"
     elif [ -z "$min_epoch" ] && [ "$reported_master" != "$(read_configured_master)" ]; then
-      wait_with_reason "its start record $node_dir/started is empty or damaged, so it cannot check whether the Sentinels have lost their state; if $reported_master has the newest data, delete that file or run vedette up --force-master with that node"
+      wait_with_reason "its start record $node_dir/started is empty or corrupt, so it cannot check whether the Sentinels have lost their state; if $reported_master has the newest data, delete that file or run vedette up --force-master with that node"
     elif [ -n "$min_epoch" ] && [ "$epoch" -lt "$min_epoch" ] && [ "$reported_master" != "$(read_configured_master)" ]; then
-      wait_with_reason "the Sentinels are at config epoch $epoch, but this node has lived through epoch $min_epoch: they lost their state, and what they say is older than this node's data"
+      wait_with_reason "the Sentinels are at config epoch $epoch, but this node has already seen epoch $min_epoch; the Sentinels have lost their state, and their view is older than this node's data"
     elif ! is_trusted_master "$reported_master"; then
-      wait_with_reason "the Sentinels name $reported_master as master, which is no node of this cluster: it would be told the password"
+      wait_with_reason "the Sentinels report $reported_master as master, but that address is not a node of this cluster; replicating from it would disclose the password"
     elif [ "$reported_master" != "$ADDRESS" ]; then
-      log_message "starts as a replica of $reported_master (config epoch $epoch), not to be promoted before it is in sync"
+      log_message "starts as a replica of $reported_master (config epoch $epoch); not eligible for promotion until it is in sync"
       preserve_aof
       # shellcheck disable=SC2086 # three options with a value each
       exec_redis replica "$reported_master" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
     elif [ "$failover_pending" = yes ]; then
-      wait_with_reason 'a failover is in progress; the Sentinels will name the new master'
+      wait_with_reason 'a failover is in progress, and the Sentinels have not reported the new master yet'
     elif can_start_as_master && [ -n "$restart_grace" ]; then
       # Docker restarts a dead master within 0.5 s. Wait once for RESTART_GRACE seconds and check again, so that the
       # supervisor has time to take a restart hold and request a failover.
       sleep "$restart_grace"
       restart_grace=''
     elif [ -z "$reason" ]; then
-      log_message "starts as master (config epoch $epoch), refusing writes until the Sentinels confirm it"
+      log_message "starts as master (config epoch $epoch); writes are rejected until the Sentinels confirm it as master"
       # shellcheck disable=SC2086 # two options with a value each
       exec_redis master '' "$epoch" --replica-priority "$PRIORITY" $fence_options
     elif [ "$failover_finishing" = yes ] && find_peer_with_data; then
       # The Sentinel that leads the failover accepts no new failover request until this node is up. Starting as a
       # replica is safe: the Sentinels see that the node is not a master, and promote one that has the data.
-      log_message "$reason; starts as a replica of $data_peer_address, so that they can"
+      log_message "$reason; starting as a replica of $data_peer_address so that the Sentinels can fail over"
       preserve_aof
       # shellcheck disable=SC2086 # three options with a value each
       exec_redis replica "$data_peer_address" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
@@ -807,11 +807,11 @@ start_redis() {
 create_working_config() {
   if [ -s "$CONF" ] || [ -z "${TEMPLATE:-}" ]; then return 0; fi
   if ! [ -r "$TEMPLATE" ]; then
-    log_message "cannot read $TEMPLATE: user $(id -u) needs to read it, and to enter its directory"
+    log_message "cannot read $TEMPLATE: user $(id -u) needs read access to the file and execute access to its directory"
     exit 1
   fi
   mkdir -p "$node_dir" && render_template | replace_file "$CONF.rendered" && replace_file "$CONF" <"$CONF.rendered" || {
-    log_message "cannot write $CONF: is the disk full, or the volume not ours to write?"
+    log_message "cannot write $CONF: is the disk full, or is the volume not writable?"
     exit 1
   }
 }
@@ -856,7 +856,7 @@ raise_down_after() {
     *) false ;;
   esac || {
     rm -f "$CONF.tmp.$$"
-    log_message "cannot read or write $CONF: is the disk full, or is it not ours to write?"
+    log_message "cannot read or write $CONF: is the disk full, or is the file not writable?"
     exit 1
   }
 }
@@ -903,7 +903,7 @@ wait_while_suspended() {
   [ -z "$terminating" ] || exit 0
   for suffix in '' .rendered; do
     [ ! -s "$SUSPEND_FILE.next$suffix" ] || replace_file "$CONF$suffix" <"$SUSPEND_FILE.next$suffix" || {
-      log_message "cannot write $CONF: is the disk full, or the volume not ours to write?"
+      log_message "cannot write $CONF: is the disk full, or is the volume not writable?"
       exit 1
     }
   done

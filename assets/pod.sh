@@ -196,7 +196,7 @@ check_isolation() {
   : >"$isolated_file"
   send_to_self 'CONFIG SET min-replicas-max-lag 10' "CONFIG SET min-replicas-to-write $FENCE" >/dev/null
   preserve_aof
-  log_message "takes no writes: $acked_count of $peer_count replicas and $reply_count of $SENTINEL_COUNT Sentinels are within reach"
+  log_message "rejecting writes because this master is isolated: only $acked_count of $peer_count replicas and $reply_count of $SENTINEL_COUNT Sentinels are reachable"
 }
 
 # preserve_aof: hard-links the AOF files into `preserved_dir`. After the partition, the node may resync from the new
@@ -205,7 +205,7 @@ preserve_aof() {
   [ -d "$DATA_DIR/$AOF_DIR" ] || return 0
   rm -rf "$preserved_dir"
   (umask 077 && mkdir -p "$preserved_dir") && ln "$DATA_DIR/$AOF_DIR"/* "$preserved_dir" ||
-    log_message 'cannot set its files aside: if it is replaced, what it wrote last is lost'
+    log_message 'cannot preserve the AOF files: if another node is promoted, the unreplicated writes of this node will be lost'
 }
 
 # publish_preserved_aof: moves the preserved AOF files to `held/lost-writes`, where `vedette lost-writes` reads them.
@@ -228,7 +228,7 @@ publish_preserved_aof() {
 # lift_fence: restores the configured min-replicas settings and removes the isolation marker.
 lift_fence() {
   send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" >/dev/null && rm -f "$isolated_file"
-  log_message 'is within reach again'
+  log_message 'no longer isolated; restored the min-replicas settings'
 }
 
 # poll_sentinels SECONDS: queries all Sentinels for the master, with a timeout of SECONDS. The queries run in parallel,
@@ -459,14 +459,14 @@ switch_over() {
   if [ -n "$propagate" ]; then echo "SENTINEL FAILOVER $MASTER_NAME" >&4 && read -r reply <&5; fi
   case $reply in
     OK | *INPROG*) ;;
-    *) request_failover || { log_message 'ends as master: no Sentinel begins a failover'; return; } ;;
+    *) request_failover || { log_message 'shutting down without a switchover: no Sentinel started a failover'; return; } ;;
   esac
   if [ "$reply" = OK ] && await_promotion && await_master_role; then
     successor=$candidate
   elif await_successor; then
     propagate=''
   else
-    log_message 'ends as master: the Sentinels have promoted no other node in time'
+    log_message 'shutting down without a switchover: the Sentinels did not promote another node in time'
     return
   fi
   # If all replicas caught up, AOF files preserved from now on contain no lost writes. Record the files that existed
@@ -474,7 +474,7 @@ switch_over() {
   [ "$lagging_count" -gt 0 ] || printf '%s\n' "$prior_lost_writes" >"$node_dir/handed-over"
   [ -z "$propagate" ] || propagate_decision
   demote_self "$successor"
-  log_message "has handed over to $successor"
+  log_message "switchover completed; the new master is $successor"
 }
 
 # set_restart_hold "UNTIL REASON": writes HOLD_FILE, which keeps this node from starting as master until UNTIL (Unix
@@ -485,7 +485,7 @@ set_restart_hold() {
   { printf '%s\n' "$1" >"$HOLD_FILE.$$" && mv -f "$HOLD_FILE.$$" "$HOLD_FILE"; } || exit 1
   [ -e "$leaving_file" ] || return 0
   rm -f "$HOLD_FILE"
-  echo 'its pod ends, and hands the master over by itself' >&2
+  echo 'the pod is terminating and has already started its own switchover' >&2
   exit 1
 }
 

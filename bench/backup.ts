@@ -84,7 +84,7 @@ async function createBackup(cluster: ManagedCluster, compression: "none" | "gzip
     "--json",
   ]);
   const manifest = parseBackupManifest(output);
-  if (manifest?.verified?.ok !== true) throw new Error(`the backup is not good: ${output}`);
+  if (manifest?.verified?.ok !== true) throw new Error(`the backup failed verification: ${output}`);
   return { manifest, peakMb };
 }
 
@@ -109,7 +109,7 @@ async function runWithPeakMemory(cwd: string, args: string[]): Promise<{ out: st
   const timer = setInterval(() => (peakMb = Math.max(peakMb, readPeakMemoryMb(child.pid))), 50);
   const code = await new Promise((resolve) => child.once("close", resolve));
   clearInterval(timer);
-  if (code !== 0) throw new Error(`vedette ${args.join(" ")} ended with ${String(code)}`);
+  if (code !== 0) throw new Error(`vedette ${args.join(" ")} exited with code ${String(code)}`);
   return { out: output, peakMb };
 }
 
@@ -143,16 +143,16 @@ function summarizeRates(runs: readonly BackupRun[]): Measurement[] {
     createMeasurement("backup", label, "MB/s", samples, { baseline, ...targets });
   return [
     summarize(
-      "saved, checked and stored",
+      "snapshot, check and store",
       runs.map(({ plain }) => getStoreRate(plain)),
       { targets: [{ field: "ratio", bound: "least", value: 0.9 }] },
     ),
     summarize(
-      "the same, packed with gzip",
+      "snapshot, check and store, with gzip",
       runs.map(({ gzip }) => getStoreRate(gzip)),
     ),
     summarize(
-      "the same, packed and proved",
+      "full backup, with gzip and verification",
       runs.map(({ gzip }) => getTotalRate(gzip)),
     ),
   ];
@@ -164,17 +164,17 @@ function summarizeCosts(runs: readonly BackupRun[], small: MeasuredBackup): Meas
   return [
     createMeasurement(
       "backup",
-      "proving it, per GB of RDB",
+      "verification, per GB of RDB",
       "ms",
       runs.map(({ gzip }) => getVerifyMsPerGb(gzip)),
     ),
     createMeasurement(
       "backup",
-      "most memory of the process",
+      "peak memory of the backup process",
       "MB",
       runs.map(({ gzip }) => gzip.peakMb),
       {
-        baseline: { label: "a small data set", samples: runs.map(() => small.peakMb) },
+        baseline: { label: "small data set", samples: runs.map(() => small.peakMb) },
         targets: [{ field: "ratio", bound: "most", value: 1.5 }],
       },
     ),
@@ -196,11 +196,11 @@ async function measureClientLatency(bench: BenchContext, cluster: ManagedCluster
     duringCopy.push(computeP99(await measureLatencies(cluster, copyWithRedisCli(cluster))));
   }
   return [
-    createMeasurement("backup", "p99 of the master's clients meanwhile", "ms", duringBackup, {
+    createMeasurement("backup", "p99 client latency on the master during a backup", "ms", duringBackup, {
       baseline: { label: "no backup", samples: withoutBackup },
       targets: [{ field: "ratio", bound: "most", value: 1.1 }],
     }),
-    createMeasurement("backup", "the same", "ms", duringBackup, {
+    createMeasurement("backup", "p99 client latency on the master during a backup", "ms", duringBackup, {
       baseline: { label: "redis-cli --rdb", samples: duringCopy },
     }),
   ];
@@ -224,6 +224,6 @@ async function measureRestore(
   }
   return [
     createMeasurement("backup", "restore, per GB of RDB", "ms", totalMs),
-    createMeasurement("backup", "of that without a master, replicas included", "ms", downtimeMs),
+    createMeasurement("backup", "restore downtime including replica sync, per GB of RDB", "ms", downtimeMs),
   ];
 }

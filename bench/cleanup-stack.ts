@@ -47,7 +47,7 @@ export class CleanupStack {
       try {
         await cleanup();
       } catch (error) {
-        process.stderr.write(`bench: clearing up: ${String(error)}\n`);
+        process.stderr.write(`bench: cleanup failed: ${String(error)}\n`);
       }
     }
   }

@@ -24,7 +24,7 @@ export async function benchCliStartup(bench: BenchContext): Promise<Measurement[
   }
   await cluster.destroy();
   const baseline = { label: "node -e 0", samples: samples.emptyNode };
-  const timeTarget = { field: "ours", bound: "most", value: 200 } as const;
+  const timeTarget = { field: "value", bound: "most", value: 200 } as const;
   return [
     createMeasurement("status", "vedette status", "ms", samples.status, {
       baseline,

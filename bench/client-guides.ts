@@ -125,7 +125,7 @@ async function countMissingKeys(port: number, keys: readonly string[]): Promise<
     let lost = 0;
     for (let offset = 0; offset < keys.length; offset += AUDIT_BATCH_SIZE) {
       const values = await redis.call("MGET", ...keys.slice(offset, offset + AUDIT_BATCH_SIZE));
-      if (!Array.isArray(values)) throw new Error(`MGET answered ${String(values)}`);
+      if (!Array.isArray(values)) throw new Error(`unexpected reply to MGET: ${String(values)}`);
       lost += values.filter((value) => value === null).length;
     }
     return lost;

@@ -26,7 +26,7 @@ interface ClientOutcome {
   neverRecovered: boolean;
 }
 
-const CLIENT_NAMES = ["ours", "ioredis", "node-redis"] as const;
+const CLIENT_NAMES = ["vedette", "ioredis", "node-redis"] as const;
 type ClientName = (typeof CLIENT_NAMES)[number];
 
 /**
@@ -57,14 +57,14 @@ function summarizeRuns(fault: Fault, runs: Record<ClientName, ClientOutcome>[]):
   ];
   return (["ioredis", "node-redis"] as const).flatMap((name) => {
     const compareClients = (label: string, unit: MeasurementUnit, samples: (name: ClientName) => number[]) =>
-      createMeasurement("clients", `${fault}: ${label}`, unit, samples("ours"), {
-        baseline: { label: `${name}, its defaults`, samples: samples(name) },
+      createMeasurement("clients", `${fault}: ${label}`, unit, samples("vedette"), {
+        baseline: { label: `${name} with default settings`, samples: samples(name) },
       });
     return [
       compareClients("longest write gap", "ms", (client) => getSamples(client, "gapMs")),
       compareClients("acknowledged writes lost", "writes", (client) => getSamples(client, "lost")),
       compareClients("failed writes", "writes", (client) => getSamples(client, "errors")),
-      compareClients(`never recovered, of ${runs.length}`, "turns", countNeverRecovered),
+      compareClients(`runs without recovery, out of ${runs.length}`, "runs", countNeverRecovered),
     ];
   });
 }
@@ -99,8 +99,8 @@ async function measureFault(bench: BenchContext, fault: Fault): Promise<Record<C
       }),
     );
     if (vedette === undefined || ioredis === undefined || node === undefined)
-      throw new Error("three clients ran");
-    return { ours: vedette, ioredis, "node-redis": node };
+      throw new Error("expected results from three clients");
+    return { vedette, ioredis, "node-redis": node };
   } finally {
     for (const { close } of connections) close();
     await cluster.destroy();
@@ -126,7 +126,7 @@ function listSentinelAddresses({ topology }: ManagedCluster): { host: string; po
 
 function openVedetteClient(cluster: ManagedCluster): OpenClient {
   return startIoredisLoad(
-    "ours",
+    "vedette",
     new Redis(sentinelConnector({ sentinels: listSentinelAddresses(cluster), name: cluster.topology.name })),
   );
 }
@@ -156,5 +156,5 @@ async function openNodeRedis(cluster: ManagedCluster): Promise<OpenClient> {
 }
 
 function formatOutcome(name: ClientName, { gapMs, lost, errors, neverRecovered }: ClientOutcome): string {
-  return `${name} gap ${neverRecovered ? "for ever" : `${Math.round(gapMs)} ms`}, lost ${lost}, errors ${errors}`;
+  return `${name} gap ${neverRecovered ? "unbounded (never recovered)" : `${Math.round(gapMs)} ms`}, lost ${lost}, errors ${errors}`;
 }

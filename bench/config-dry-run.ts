@@ -19,8 +19,10 @@ export async function benchConfigDryRun(bench: BenchContext): Promise<Measuremen
   if (originalCacheHome === undefined) delete process.env["XDG_CACHE_HOME"];
   else process.env["XDG_CACHE_HOME"] = originalCacheHome;
   await cluster.destroy();
-  const targets = [{ field: "ours", bound: "most", value: 500 } as const];
+  const targets = [{ field: "value", bound: "most", value: 500 } as const];
   return [
-    createMeasurement("config-dry-run", "a new configuration, on top of up", "ms", samples, { targets }),
+    createMeasurement("config-dry-run", "time added to up by a new configuration", "ms", samples, {
+      targets,
+    }),
   ];
 }

@@ -52,7 +52,12 @@ export async function benchDurability(bench: BenchContext): Promise<Measurement[
   const fenceDelays: number[] = [];
   for (let run = 0; run < bench.runs; run++) fenceDelays.push(await measureFenceDelay(bench));
   measurements.push(
-    createMeasurement("durability", "fenced, all replicas silent: writes taken for", "ms", fenceDelays),
+    createMeasurement(
+      "durability",
+      "fenced, all replicas unreachable: time until writes are rejected",
+      "ms",
+      fenceDelays,
+    ),
   );
   return [...measurements, ...(await measureThroughputByMode(bench))];
 }
@@ -199,9 +204,9 @@ async function measureFenceDelay(bench: BenchContext): Promise<number> {
     for (const { id } of replicas) await cluster.injectFault(id, "hang");
     const isRefusingWrites = async () => load.errors > 10 && load.getMsSinceLastAck() > 100;
     if ((await measureTimeUntil(RECOVERY_TIMEOUT_MS, isRefusingWrites)) === null)
-      throw new Error("the fence never closed");
+      throw new Error("the master never started rejecting writes");
     bench.log(
-      `fenced, silent replicas: refuses after ${Math.round(performance.now() - startedAt - load.getMsSinceLastAck())} ms`,
+      `fenced, all replicas unreachable: writes rejected after ${Math.round(performance.now() - startedAt - load.getMsSinceLastAck())} ms`,
     );
     return performance.now() - startedAt - load.getMsSinceLastAck();
   } finally {

@@ -20,17 +20,17 @@ const WARM_UP_WRITES = 50;
 const FAILOVER_TIMEOUT_MS = 60_000;
 const NO_SUPERVISOR_FLAG = "--no-supervisor";
 
-const MILESTONES = ["first acknowledged write", "all Sentinels agree", "all replicas linked"] as const;
+const MILESTONES = ["first acknowledged write", "all Sentinels agree", "all replicas connected"] as const;
 type Milestone = (typeof MILESTONES)[number];
 type FailoverRun = Record<Milestone, number> & { promotions: number; lost: number };
 
 const TARGETS: Record<Milestone, MeasurementTarget[]> = {
   "first acknowledged write": [
-    { field: "ours", bound: "most", value: 300 },
+    { field: "value", bound: "most", value: 300 },
     { field: "ratio", bound: "most", value: 0.05 },
   ],
-  "all Sentinels agree": [{ field: "ours", bound: "most", value: 3_000 }],
-  "all replicas linked": [{ field: "ours", bound: "most", value: 3_000 }],
+  "all Sentinels agree": [{ field: "value", bound: "most", value: 3_000 }],
+  "all replicas connected": [{ field: "value", bound: "most", value: 3_000 }],
 };
 
 /**
@@ -51,15 +51,19 @@ export async function benchFailover(bench: BenchContext): Promise<Measurement[]>
     supervisedRuns.push(await killMaster(supervised, []));
     unsupervisedRuns.push(await killMaster(unsupervised, [NO_SUPERVISOR_FLAG]));
     bench.log(
-      `turn ${run + 1}: ${formatRun(supervisedRuns.at(-1))} | supervisor off: ${formatRun(unsupervisedRuns.at(-1))}`,
+      `run ${run + 1}: ${formatRun(supervisedRuns.at(-1))} | supervisor off: ${formatRun(unsupervisedRuns.at(-1))}`,
     );
   }
   await Promise.all([supervised.destroy(), unsupervised.destroy()]);
   logSpeedup(bench, supervisedRuns, unsupervisedRuns);
   return [
     ...MILESTONES.map((milestone) => compareMilestone(milestone, supervisedRuns, unsupervisedRuns)),
-    summarizeTotal("promotions beyond one a kill", supervisedRuns, countExtraPromotions),
-    summarizeTotal("promotions beyond one a kill, supervisor off", unsupervisedRuns, countExtraPromotions),
+    summarizeTotal("promotions in excess of one per kill", supervisedRuns, countExtraPromotions),
+    summarizeTotal(
+      "promotions in excess of one per kill, supervisor off",
+      unsupervisedRuns,
+      countExtraPromotions,
+    ),
     summarizeTotal("acknowledged writes lost", supervisedRuns, ({ lost }) => lost),
     summarizeTotal("acknowledged writes lost, supervisor off", unsupervisedRuns, ({ lost }) => lost),
   ];
@@ -89,9 +93,9 @@ function summarizeTotal(
 ): Measurement {
   const total = runs.map(count).reduce((sum, value) => sum + value, 0);
   const targets: MeasurementTarget[] = label.startsWith("promotions")
-    ? [{ field: "ours", bound: "most", value: 0 }]
+    ? [{ field: "value", bound: "most", value: 0 }]
     : [];
-  return createMeasurement("failover", `kill -9: ${label}`, "in all", [total], { targets });
+  return createMeasurement("failover", `kill -9: ${label}`, "total", [total], { targets });
 }
 
 /**
@@ -101,7 +105,7 @@ async function killMaster(cluster: ManagedCluster, upArgs: string[]): Promise<Fa
   const ctx = cluster.createContext();
   const before = await observeCluster(ctx);
   const oldMaster = requireNode(ctx.topology, before.master?.node ?? "");
-  if (oldMaster.kind !== "redis") throw new Error(`${oldMaster.id} is no Redis node`);
+  if (oldMaster.kind !== "redis") throw new Error(`${oldMaster.id} is not a Redis node`);
   const observerOptions = {
     keyNamespace: "bench",
     isDetailed: false,
@@ -131,7 +135,7 @@ async function killMaster(cluster: ManagedCluster, upArgs: string[]): Promise<Fa
     const [firstWriteMs, agreedMs, linkedMs] = await Promise.all([
       waitFor(getFirstWriteMs, "a write is acknowledged again"),
       waitFor(async () => (await probe.haveSentinelsAgreed()) && getElapsedMs(), "all Sentinels agree"),
-      waitFor(async () => (await probe.areReplicasLinked()) && getElapsedMs(), "all replicas are linked"),
+      waitFor(async () => (await probe.areReplicasLinked()) && getElapsedMs(), "all replicas are connected"),
     ]);
     await workload.stop();
     await cluster.timeCommand("up", ...upArgs);
@@ -139,7 +143,7 @@ async function killMaster(cluster: ManagedCluster, upArgs: string[]): Promise<Fa
     return {
       "first acknowledged write": firstWriteMs,
       "all Sentinels agree": agreedMs,
-      "all replicas linked": linkedMs,
+      "all replicas connected": linkedMs,
       promotions: (after.epoch ?? NaN) - (before.epoch ?? NaN),
       lost: (await workload.auditNode(after.master?.node ?? ""))?.missing.length ?? NaN,
     };
@@ -152,7 +156,8 @@ async function killMaster(cluster: ManagedCluster, upArgs: string[]): Promise<Fa
 
 async function waitFor<T>(condition: () => Promise<T | null | false>, description: string): Promise<T> {
   const result = await pollUntil(condition, { timeoutMs: FAILOVER_TIMEOUT_MS, intervalMs: 5 });
-  if (result === null) throw new Error(`waiting until ${description}: not within ${FAILOVER_TIMEOUT_MS} ms`);
+  if (result === null)
+    throw new Error(`waiting until ${description}: timed out after ${FAILOVER_TIMEOUT_MS} ms`);
   return result;
 }
 
@@ -252,6 +257,6 @@ function logSpeedup(
     supervisedRuns.map((run, index) => (unsupervisedRuns[index]?.[milestone] ?? NaN) / run[milestone]),
   );
   bench.log(
-    `${milestone}: ${speedup.toFixed(1)} times sooner than with the supervisor off (median of ${supervisedRuns.length})`,
+    `${milestone}: ${speedup.toFixed(1)} times faster than with the supervisor off (median of ${supervisedRuns.length})`,
   );
 }

@@ -37,8 +37,8 @@ export async function benchKubernetes(bench: BenchContext): Promise<Measurement[
   }
   const getGaps = (fault: Exclude<keyof KubernetesRun, "firstWriteMs">) =>
     runs.flatMap((run) => run[fault]?.longestGapMs ?? []);
-  const atMost = (value: number) => ({ targets: [{ field: "ours", bound: "most", value } as const] });
-  const baseline = { label: "Sentinel alone", samples: getGaps("sentinelOnly") };
+  const atMost = (value: number) => ({ targets: [{ field: "value", bound: "most", value } as const] });
+  const baseline = { label: "Sentinel only", samples: getGaps("sentinelOnly") };
   const lost = runs.flatMap(({ crash, deletion, drain, nodeLoss, nodeLossWithSupervisor }) => [
     crash.confirmedLost,
     deletion.lost,
@@ -49,33 +49,45 @@ export async function benchKubernetes(bench: BenchContext): Promise<Measurement[
   return [
     createMeasurement(
       "kubernetes",
-      "helm install to the first write",
+      "time from helm install to the first write",
       "ms",
       runs.map(({ firstWriteMs }) => firstWriteMs),
       atMost(20_000),
     ),
-    createMeasurement("kubernetes", "the master's process crashes: gap", "ms", getGaps("crash"), {
+    createMeasurement("kubernetes", "master process crash: write gap", "ms", getGaps("crash"), {
       baseline,
       ...atMost(500),
     }),
-    createMeasurement("kubernetes", "its pod is deleted: gap", "ms", getGaps("deletion"), {
+    createMeasurement("kubernetes", "master pod deleted: write gap", "ms", getGaps("deletion"), {
       baseline,
       ...atMost(500),
     }),
     ...(NODE_CONTROL_COMMAND === undefined
       ? []
       : [
-          createMeasurement("kubernetes", "its machine is drained: gap", "ms", getGaps("drain"), {
-            baseline,
-            ...atMost(500),
-          }),
-          createMeasurement("kubernetes", "its machine is lost: gap", "ms", getGaps("nodeLoss"), {
-            baseline,
-            ...atMost(6_000),
-          }),
           createMeasurement(
             "kubernetes",
-            "the same with the supervisor on it: gap",
+            "master's Kubernetes node drained: write gap",
+            "ms",
+            getGaps("drain"),
+            {
+              baseline,
+              ...atMost(500),
+            },
+          ),
+          createMeasurement(
+            "kubernetes",
+            "master's Kubernetes node lost: write gap",
+            "ms",
+            getGaps("nodeLoss"),
+            {
+              baseline,
+              ...atMost(6_000),
+            },
+          ),
+          createMeasurement(
+            "kubernetes",
+            "Kubernetes node with master and supervisor lost: write gap",
             "ms",
             getGaps("nodeLossWithSupervisor"),
             {
@@ -84,7 +96,13 @@ export async function benchKubernetes(bench: BenchContext): Promise<Measurement[
             },
           ),
         ]),
-    createMeasurement("kubernetes", "confirmed writes lost, worst", "writes", [Math.max(...lost)], atMost(0)),
+    createMeasurement(
+      "kubernetes",
+      "confirmed writes lost, worst case",
+      "writes",
+      [Math.max(...lost)],
+      atMost(0),
+    ),
   ];
 }
 

@@ -43,14 +43,14 @@ export async function benchLostWrites(bench: BenchContext): Promise<Measurement[
       "ms",
       runs.large.map((result) => result[key]),
       {
-        baseline: { label: "hardly any data", samples: runs.small.map((result) => result[key]) },
-        ...(maxMs !== undefined && { targets: [{ field: "ours", bound: "most", value: maxMs }] }),
+        baseline: { label: "almost no data", samples: runs.small.map((result) => result[key]) },
+        ...(maxMs !== undefined && { targets: [{ field: "value", bound: "most", value: maxMs }] }),
       },
     );
   return [
-    summarize("beside 1 GB: a woken master follows after", "demotionMs", 200),
-    summarize("beside 1 GB: another master is named after a crash within", "crashMs"),
-    summarize("beside 1 GB: another master is named after a freeze within", "hangMs"),
+    summarize("1 GB of data: time to demote a resumed master", "demotionMs", 200),
+    summarize("1 GB of data: failover time after a crash", "crashMs"),
+    summarize("1 GB of data: failover time after a freeze", "hangMs"),
   ];
 }
 
@@ -70,7 +70,7 @@ async function measureRun(cluster: ManagedCluster): Promise<FailoverRun> {
   const demotionMs = await measureDuration(async () => {
     await cluster.injectFault(frozen.id, "continue");
     if (!(await pollUntil(isReplica, { timeoutMs: FAILOVER_TIMEOUT_MS, intervalMs: 2 })))
-      throw new Error(`${frozen.id} follows nobody`);
+      throw new Error(`${frozen.id} did not become a replica`);
   });
   return { crashMs, hangMs, demotionMs };
 }
@@ -80,7 +80,7 @@ async function waitForHealthyMaster(cluster: ManagedCluster) {
   await cluster.waitForRecovery([], "settled", HEALTHY_TIMEOUT_MS);
   const { master } = await cluster.observe();
   const node = cluster.topology.redis.nodes.find(({ id }) => id === master?.node);
-  if (node === undefined) throw new Error("no master is named");
+  if (node === undefined) throw new Error("the Sentinels report no master");
   return node;
 }
 

@@ -118,7 +118,11 @@ function parseBenchArgs(args: string[]): BenchOptions | null {
   if (unknown.length === 0 && Number.isInteger(runs) && runs > 0) {
     return { names, runs, quick: values.quick, markdown: values.markdown };
   }
-  log(unknown.length > 0 ? `bench: no bench ${unknown.join(", ")}` : "bench: --runs takes a whole number");
+  log(
+    unknown.length > 0
+      ? `bench: unknown benchmark ${unknown.join(", ")}`
+      : "bench: --runs must be a positive integer",
+  );
   log(`usage: npm run bench -- [${Object.keys(BENCHMARKS).join("|")}]... [--runs N] [--quick] [--markdown]`);
   return null;
 }
@@ -140,7 +144,7 @@ function writeResults(measurements: readonly Measurement[], options: BenchOption
     file,
     `${JSON.stringify({ schema: 1, at: timestamp, host, ...options, measurements: evaluated }, null, 2)}\n`,
   );
-  log(`written to ${relative(root, file)}`);
+  log(`results written to ${relative(root, file)}`);
 }
 
 function log(line: string): void {

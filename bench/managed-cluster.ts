@@ -110,7 +110,8 @@ export class ManagedCluster {
   /** Returns the port of the master that a majority of the Sentinels reports. */
   async queryMasterPort(): Promise<number> {
     const { master } = await this.observe();
-    if (master === null) throw new Error(`no majority names a master of the cluster in ${this.dir}`);
+    if (master === null)
+      throw new Error(`no majority of the Sentinels agrees on a master for the cluster in ${this.dir}`);
     return master.port;
   }
 
@@ -136,7 +137,7 @@ export class ManagedCluster {
   async waitForNewMaster(port: number, timeoutMs: number): Promise<void> {
     const hasMoved = async () => ![null, port].includes((await this.observe()).master?.port ?? null);
     if ((await measureTimeUntil(timeoutMs, hasMoved)) === null)
-      throw new Error(`nobody took over from port ${port}`);
+      throw new Error(`no replica was promoted to replace the master on port ${port}`);
   }
 
   /**
@@ -156,7 +157,7 @@ export class ManagedCluster {
 
   async getSupervisorPid(): Promise<number> {
     const { pid } = await this.runtime.getSupervisorStatus();
-    if (pid === null) throw new Error(`the cluster in ${this.dir} has no supervisor`);
+    if (pid === null) throw new Error(`the cluster in ${this.dir} has no running supervisor`);
     return pid;
   }
 

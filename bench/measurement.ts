@@ -18,17 +18,17 @@ export interface Measurement {
 
 export type MeasurementUnit =
   | "ms"
-  | "in all"
+  | "total"
   | "requests/s"
   | "MB"
   | "MB/s"
   | "% of a core"
   | "writes"
-  | "turns"
+  | "runs"
   | "series";
 
 export interface MeasurementTarget {
-  field: "ours" | "ratio";
+  field: "value" | "ratio";
   bound: "most" | "least";
   value: number;
 }
@@ -61,7 +61,7 @@ export function createMeasurement(
 export function meetsTargets(measurement: Measurement): boolean | null {
   if (measurement.targets.length === 0) return null;
   return measurement.targets.every(({ field, bound, value }) => {
-    const measured = (field === "ours" ? measurement.value : measurement.ratio) ?? NaN;
+    const measured = (field === "value" ? measurement.value : measurement.ratio) ?? NaN;
     return bound === "most" ? measured <= value : measured >= value;
   });
 }

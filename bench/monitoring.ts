@@ -37,10 +37,10 @@ export async function benchMonitoring(bench: BenchContext): Promise<Measurement[
     ),
     createMeasurement(
       "monitoring",
-      `CPU of a node per second, scraped every ${SCRAPE_INTERVAL_SECONDS} s`,
+      `node CPU time per second, scraped every ${SCRAPE_INTERVAL_SECONDS} s`,
       "ms",
       costs.map(({ nodeMs }) => nodeMs / SCRAPE_INTERVAL_SECONDS),
-      { targets: [{ field: "ours", bound: "most", value: 1 }] },
+      { targets: [{ field: "value", bound: "most", value: 1 }] },
     ),
     ...(await measurePrometheusCost(bench, cluster)),
   ];
@@ -50,15 +50,16 @@ export async function benchMonitoring(bench: BenchContext): Promise<Measurement[
 }
 
 const SCRAPE_COST_LABELS = {
-  wallMs: "one scrape of a node: time",
-  nodeMs: "one scrape of a node: CPU of the node",
-  exporterMs: "one scrape of a node: CPU of its exporter",
+  wallMs: "one scrape of a node: duration",
+  nodeMs: "one scrape of a node: node CPU time",
+  exporterMs: "one scrape of a node: exporter CPU time",
 };
 
 async function measureScrapeCost(cluster: ManagedCluster, scrapes: number) {
   const exporter = (await cluster.inspectAuxServices()).find(({ node }) => node === "redis-exporter-master");
   const node = (await cluster.observe()).nodes.find((each) => each.node === NODE);
-  if (exporter?.pid == null || node?.pid == null) throw new Error("the master or its exporter does not run");
+  if (exporter?.pid == null || node?.pid == null)
+    throw new Error("the master or its exporter is not running");
   const target = listAuxServices(cluster.topology).find(({ id }) => id === exporter.node);
   if (target === undefined) throw new Error("the master has no exporter");
   const url = `${getMonitoringUrl(target)}/metrics`;
@@ -85,20 +86,20 @@ async function measurePrometheusCost(bench: BenchContext, cluster: ManagedCluste
   const before = readUsage("prometheus")[0]?.cpuMs ?? NaN;
   await systemClock.sleep(windowMs);
   const [prometheus] = readUsage("prometheus");
-  if (prometheus === undefined) throw new Error("Prometheus does not run");
+  if (prometheus === undefined) throw new Error("Prometheus is not running");
   const series = await (
     await requirePrometheus(cluster.createContext())
   ).query("prometheus_tsdb_head_series");
   const exporters = readUsage("exporter").map(({ rssBytes }) => rssBytes / MEGABYTE);
-  const name = `Prometheus, ${SCRAPE_INTERVAL_SECONDS} s, after ${windowMs / 60_000} min`;
+  const name = `Prometheus, ${SCRAPE_INTERVAL_SECONDS} s scrape interval, after ${windowMs / 60_000} min`;
   return [
     createMeasurement("monitoring", `${name}: memory`, "MB", [prometheus.rssBytes / MEGABYTE], {
-      targets: [{ field: "ours", bound: "most", value: 150 }],
+      targets: [{ field: "value", bound: "most", value: 150 }],
     }),
     createMeasurement("monitoring", `${name}: CPU`, "% of a core", [
       (100 * (prometheus.cpuMs - before)) / windowMs,
     ]),
     createMeasurement("monitoring", `${name}: series`, "series", [series[0]?.value ?? NaN]),
-    createMeasurement("monitoring", "an exporter: memory", "MB", exporters),
+    createMeasurement("monitoring", "memory per exporter", "MB", exporters),
   ];
 }

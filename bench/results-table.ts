@@ -5,7 +5,7 @@ import {
   type MeasurementUnit,
 } from "./measurement.ts";
 
-const HEADER = ["Bench", "What", "Vedette", "Compared with", "Ratio", "Target", "Met"];
+const HEADER = ["Benchmark", "Measurement", "Vedette", "Baseline", "Ratio", "Target", "Met"];
 
 /** Renders the measurements as a Markdown table or as plain text for a terminal. */
 export function renderResultsTable(measurements: readonly Measurement[], markdown: boolean): string {
@@ -39,7 +39,7 @@ function formatTarget({ field, bound, value }: MeasurementTarget, unit: Measurem
 }
 
 function formatAmount(value: number, unit: MeasurementUnit): string {
-  const isInteger = ["ms", "requests/s", "writes", "turns", "in all", "series"].includes(unit);
+  const isInteger = ["ms", "requests/s", "writes", "runs", "total", "series"].includes(unit);
   const isSmall = unit === "ms" && value < 10;
   const digits = isSmall ? 2 : isInteger ? 0 : unit === "MB" || unit === "MB/s" ? 1 : 2;
   return `${value.toFixed(digits)} ${unit}`;

@@ -30,10 +30,12 @@ export async function benchRollingOperations(bench: BenchContext): Promise<Measu
   await cluster.timeCommand("up");
   const emptyClusterRuns = await repeatRuns(bench, () => measureUnderLoad(bench, cluster, ["restart"]));
   const rollingRuns = {
-    "from an adopted server": await measureAdoption(bench, cluster),
+    "switchover from an adopted server": await measureAdoption(bench, cluster),
     "restart of all nodes": await repeatRuns(bench, () => measureUnderLoad(bench, cluster, ["restart"])),
     upgrade: await measureUpgrades(bench, cluster),
-    "other ports, users and TLS": await repeatRuns(bench, () => measureAccessMigration(bench, cluster)),
+    "access migration (ports, users and TLS)": await repeatRuns(bench, () =>
+      measureAccessMigration(bench, cluster),
+    ),
   };
   const allAtOnceRuns = await repeatRuns(bench, () =>
     measureUnderLoad(bench, cluster, ["restart", "--all-at-once"]),
@@ -44,9 +46,9 @@ export async function benchRollingOperations(bench: BenchContext): Promise<Measu
   const getMaxLost = (runs: OperationRun[]) => [Math.max(...getSamples("lost", runs))];
   return [
     ...Object.entries(rollingRuns).map(([label, runs]) =>
-      createMeasurement("rolling", `${label}: longest gap of a client`, "ms", getSamples("gapMs", runs), {
+      createMeasurement("rolling", `${label}: longest write gap`, "ms", getSamples("gapMs", runs), {
         baseline: toBaseline(getSamples("gapMs", allAtOnceRuns)),
-        targets: [{ field: "ours", bound: "most", value: 500 }],
+        targets: [{ field: "value", bound: "most", value: 500 }],
       }),
     ),
     createMeasurement(
@@ -60,21 +62,21 @@ export async function benchRollingOperations(bench: BenchContext): Promise<Measu
     ),
     createMeasurement(
       "rolling",
-      "restart of all nodes, which have no data yet",
+      "restart of all nodes, empty cluster",
       "ms",
       getSamples("durationMs", emptyClusterRuns),
       {
-        targets: [{ field: "ours", bound: "most", value: 30_000 }],
+        targets: [{ field: "value", bound: "most", value: 30_000 }],
       },
     ),
     createMeasurement(
       "rolling",
-      "acknowledged writes lost, worst",
+      "acknowledged writes lost, worst case",
       "writes",
       getMaxLost(Object.values(rollingRuns).flat()),
       {
         baseline: toBaseline(getMaxLost(allAtOnceRuns)),
-        targets: [{ field: "ours", bound: "most", value: 0 }],
+        targets: [{ field: "value", bound: "most", value: 0 }],
       },
     ),
   ];

@@ -17,8 +17,8 @@ const VARIANTS = [
 ] as const;
 
 const SCENARIOS = {
-  "frozen and woken": freezeAndResumeMaster,
-  "SENTINEL FAILOVER by hand": forceSentinelFailover,
+  "master frozen and resumed": freezeAndResumeMaster,
+  "manual SENTINEL FAILOVER": forceSentinelFailover,
 };
 
 interface StaleWrites {
@@ -54,16 +54,22 @@ export async function benchStaleMasterWrites(bench: BenchContext): Promise<Measu
       measurements.push(
         createMeasurement(
           "stale-master",
-          `${scenario}: writes taken afterwards`,
+          `${scenario}: writes accepted by the old master`,
           "writes",
           getSamples("writes"),
           {
             baseline: toBaseline("writes"),
           },
         ),
-        createMeasurement("stale-master", `${scenario}: until the last one`, "ms", getSamples("ms"), {
-          baseline: toBaseline("ms"),
-        }),
+        createMeasurement(
+          "stale-master",
+          `${scenario}: time until the old master's last write`,
+          "ms",
+          getSamples("ms"),
+          {
+            baseline: toBaseline("ms"),
+          },
+        ),
       );
     });
   }
@@ -85,7 +91,7 @@ async function measureRun(
     writing = clients.run(finished.signal);
     const isWarm = async () => clients.accepted.length > WARM_UP_WRITES;
     if (!(await pollUntil(isWarm, { timeoutMs: WAIT_TIMEOUT_MS })))
-      throw new Error("the master takes no writes");
+      throw new Error("the master does not accept writes");
     const replacedAt = await replaceMaster(cluster);
     const isReplica = async () => String(await cluster.call(master.port, "ROLE")).startsWith("slave");
     await pollUntil(isReplica, { timeoutMs: WAIT_TIMEOUT_MS });
@@ -121,6 +127,6 @@ async function forceSentinelFailover(cluster: ManagedCluster): Promise<number> {
     return roles.some((role) => String(role).startsWith("master"));
   };
   if (!(await pollUntil(isPromoted, { timeoutMs: WAIT_TIMEOUT_MS, intervalMs: 2 })))
-    throw new Error("nobody was promoted");
+    throw new Error("no replica was promoted");
   return performance.now();
 }

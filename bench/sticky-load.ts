@@ -85,6 +85,6 @@ export class StickyLoad {
       const address = parseMasterAddress(reply);
       if (address !== null) return connect({ ...address, timeoutMs: CONNECTION_TIMEOUT_MS });
     }
-    throw new Error("no Sentinel names a master");
+    throw new Error("no Sentinel reports a master");
   }
 }

@@ -42,20 +42,20 @@ export async function measureIdleUsage(
   const cpu = Math.max(
     ...after.map(({ cpuMs }, index) => (100 * (cpuMs - (before[index]?.cpuMs ?? NaN))) / elapsed),
   );
-  const label = clusters.length === 1 ? "idle, 1 cluster" : `idle, the worst of ${clusters.length} clusters`;
+  const label = clusters.length === 1 ? "idle, 1 cluster" : `idle, worst of ${clusters.length} clusters`;
   bench.log(`${label}: ${memory.toFixed(1)} MB, ${cpu.toFixed(2)} % of a core`);
   return [
     createMeasurement(name, `${label}: memory`, "MB", [memory], {
-      targets: [{ field: "ours", bound: "most", value: 80 }],
+      targets: [{ field: "value", bound: "most", value: 80 }],
     }),
     createMeasurement(name, `${label}: CPU`, "% of a core", [cpu], {
-      targets: [{ field: "ours", bound: "most", value: 1 }],
+      targets: [{ field: "value", bound: "most", value: 1 }],
     }),
   ];
 }
 
 function requireProcessUsage(pid: number) {
   const processUsage = getProcessUsage(pid);
-  if (processUsage === null) throw new Error(`the supervisor (pid ${pid}) is gone`);
+  if (processUsage === null) throw new Error(`the supervisor (pid ${pid}) has exited`);
   return processUsage;
 }

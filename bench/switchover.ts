@@ -41,9 +41,9 @@ export async function benchSwitchover(bench: BenchContext): Promise<Measurement[
     runs.map((run) => run[key]);
   return [
     createMeasurement("switchover", "writes paused", "ms", getSamples(switchoverRuns, "pausedMs"), {
-      targets: [{ field: "ours", bound: "most", value: 300 }],
+      targets: [{ field: "value", bound: "most", value: 300 }],
     }),
-    createMeasurement("switchover", "longest gap of a client", "ms", getSamples(switchoverRuns, "gapMs"), {
+    createMeasurement("switchover", "longest write gap", "ms", getSamples(switchoverRuns, "gapMs"), {
       baseline: toBaseline(getSamples(baselineRuns, "gapMs")),
     }),
     createMeasurement(
@@ -53,12 +53,12 @@ export async function benchSwitchover(bench: BenchContext): Promise<Measurement[
       [getMaxLost(switchoverRuns)],
       {
         baseline: toBaseline([getMaxLost(baselineRuns)]),
-        targets: [{ field: "ours", bound: "most", value: 0 }],
+        targets: [{ field: "value", bound: "most", value: 0 }],
       },
     ),
     createMeasurement(
       "switchover",
-      "acknowledged writes a turn",
+      "acknowledged writes per run",
       "writes",
       getSamples(switchoverRuns, "acknowledged"),
       {
@@ -116,7 +116,7 @@ async function waitUntilStable(cluster: ManagedCluster): Promise<void> {
     },
     { timeoutMs: HEALTHY_TIMEOUT_MS, intervalMs: 100 },
   );
-  if (result === null) throw new Error(`the cluster in ${cluster.dir} did not become whole`);
+  if (result === null) throw new Error(`the cluster in ${cluster.dir} did not become healthy`);
 }
 
 async function runSwitchover(cluster: ManagedCluster): Promise<number> {

@@ -67,19 +67,21 @@ export async function compareThroughput(
       testCase,
       servers,
     );
-    const label = `${testCase.test.toUpperCase()}, ${testCase.pipeline === 1 ? "not pipelined" : `${testCase.pipeline} a round trip`}`;
-    const baseline = { label: "bare, 3 replicas", samples: unmanagedRates };
+    const label = `${testCase.test.toUpperCase()}, ${testCase.pipeline === 1 ? "not pipelined" : `pipeline depth ${testCase.pipeline}`}`;
+    const baseline = { label: "plain Redis, 3 replicas", samples: unmanagedRates };
     const targets = [{ field: "ratio", bound: "least", value: 0.97 } as const];
     measurements.push(createMeasurement(name, label, "requests/s", managedRates, { baseline, targets }));
     if (standaloneRates !== undefined) {
       const samples = standaloneRates;
       measurements.push(
         createMeasurement(name, label, "requests/s", managedRates, {
-          baseline: { label: "bare, no replica", samples },
+          baseline: { label: "plain Redis, no replicas", samples },
         }),
       );
     }
-    bench.log(`${label}: ${(measurements.at(includeStandalone ? -2 : -1)?.ratio ?? NaN).toFixed(3)} of bare`);
+    bench.log(
+      `${label}: ${(measurements.at(includeStandalone ? -2 : -1)?.ratio ?? NaN).toFixed(3)} times the throughput of plain Redis`,
+    );
   }
   for (const server of [unmanaged, standalone]) await server?.stop();
   return measurements;
@@ -109,7 +111,7 @@ async function startUnmanagedMaster(
     return nodes[0]?.state === "up" && nodes[0].connectedReplicas === count - 1;
   };
   if ((await measureTimeUntil(60_000, areReplicasLinked)) === null)
-    throw new Error(`the bare server on ${port} has no ${count - 1} replicas`);
+    throw new Error(`the unmanaged server on port ${port} does not have ${count - 1} connected replicas`);
   return { port, stop: () => cluster.stop("SIGKILL") };
 }
 
@@ -161,7 +163,7 @@ async function runRedisBenchmark(
   ];
   const { stdout } = await promisify(execFile)("redis-benchmark", args);
   const rate = Number(/^"(?:SET|GET)","([\d.]+)"/m.exec(stdout)?.[1]);
-  if (Number.isNaN(rate)) throw new Error(`redis-benchmark said:\n${stdout}`);
+  if (Number.isNaN(rate)) throw new Error(`unexpected redis-benchmark output:\n${stdout}`);
   return rate;
 }
 
@@ -184,7 +186,7 @@ export async function waitUntilServerIdle({
       return !behind && !/^(aof_rewrite_in_progress|rdb_bgsave_in_progress):1/m.test(info);
     };
     if ((await measureTimeUntil(120_000, isIdle)) === null)
-      throw new Error(`the server on ${port} does not come to rest`);
+      throw new Error(`the server on port ${port} did not become idle`);
   } finally {
     redis.close();
   }

@@ -17,13 +17,13 @@ export async function benchTls(bench: BenchContext): Promise<Measurement[]> {
   const measurements: Measurement[] = [];
   for (const testCase of THROUGHPUT_CASES) {
     const [tlsRates = [], plainRates = []] = await sampleThroughput(bench, testCase, [secured, plain]);
-    const label = `${testCase.test.toUpperCase()}, ${testCase.pipeline === 1 ? "not pipelined" : `${testCase.pipeline} a round trip`}`;
+    const label = `${testCase.test.toUpperCase()}, ${testCase.pipeline === 1 ? "not pipelined" : `pipeline depth ${testCase.pipeline}`}`;
     measurements.push(
       createMeasurement("tls", label, "requests/s", tlsRates, {
-        baseline: { label: "plain text", samples: plainRates },
+        baseline: { label: "plaintext", samples: plainRates },
       }),
     );
-    bench.log(`${label}: ${(measurements.at(-1)?.ratio ?? NaN).toFixed(3)} of plain text`);
+    bench.log(`${label}: ${(measurements.at(-1)?.ratio ?? NaN).toFixed(3)} times the plaintext throughput`);
   }
   return measurements;
 }

@@ -15,7 +15,7 @@ import type { BenchContext } from "./cleanup-stack.ts";
 const STARTUP_TIMEOUT_MS = 60_000;
 const KEY_COUNT = 10_000;
 
-const PHASES = ["up, new", "down", "up, with data"] as const;
+const PHASES = ["up, new cluster", "down", "up, with data"] as const;
 type PhaseDurations = Record<(typeof PHASES)[number], number>;
 
 /**
@@ -29,14 +29,14 @@ export async function benchUpAndDown(bench: BenchContext): Promise<Measurement[]
     managedRuns.push(await measureManagedRun(bench));
     unmanagedRuns.push(await measureUnmanagedRun(bench));
     bench.log(
-      `turn ${run + 1}: ${formatDurations(managedRuns.at(-1))} | by hand: ${formatDurations(unmanagedRuns.at(-1))}`,
+      `run ${run + 1}: ${formatDurations(managedRuns.at(-1))} | manual setup: ${formatDurations(unmanagedRuns.at(-1))}`,
     );
   }
   return PHASES.map((phase) => {
     const targets: MeasurementTarget[] =
-      phase === "down" ? [] : [{ field: "ours", bound: "most", value: 5_000 }];
+      phase === "down" ? [] : [{ field: "value", bound: "most", value: 5_000 }];
     const baseline = {
-      label: "by hand, stock settings",
+      label: "manual setup, default settings",
       samples: unmanagedRuns.map((times) => times[phase]),
     };
     return createMeasurement(
@@ -56,7 +56,7 @@ async function measureManagedRun(bench: BenchContext): Promise<PhaseDurations> {
   const stopMs = await cluster.timeCommand("down");
   const secondStartMs = await cluster.timeCommand("up");
   await cluster.destroy();
-  return { "up, new": firstStartMs, down: stopMs, "up, with data": secondStartMs };
+  return { "up, new cluster": firstStartMs, down: stopMs, "up, with data": secondStartMs };
 }
 
 async function measureUnmanagedRun(bench: BenchContext): Promise<PhaseDurations> {
@@ -75,7 +75,7 @@ async function measureUnmanagedRun(bench: BenchContext): Promise<PhaseDurations>
   const stopMs = performance.now() - startedAt;
   const secondStartMs = await start();
   await cluster.stop("SIGKILL");
-  return { "up, new": firstStartMs, down: stopMs, "up, with data": secondStartMs };
+  return { "up, new cluster": firstStartMs, down: stopMs, "up, with data": secondStartMs };
 }
 
 /**

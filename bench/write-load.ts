@@ -66,7 +66,7 @@ export class WriteLoad {
       for (let offset = 0; offset < this.acknowledged.length; offset += AUDIT_BATCH_SIZE) {
         const keys = this.acknowledged.slice(offset, offset + AUDIT_BATCH_SIZE);
         const values = await redis.call("MGET", ...keys);
-        if (!Array.isArray(values)) throw new Error(`MGET answered ${String(values)}`);
+        if (!Array.isArray(values)) throw new Error(`unexpected reply to MGET: ${String(values)}`);
         lost += values.filter((value) => value === null).length;
       }
       return lost;

@@ -1,78 +1,83 @@
-# What stands here is the default. docs/kubernetes.md tells of the cluster that comes of it.
+# Default values. See docs/kubernetes.md for a description of the resulting cluster.
 
-# The cluster is called after the release: so are its objects, and the master that clients ask the Sentinels for.
+# Overrides the cluster name, which defaults to the release name. It is used in the names of the Kubernetes objects
+# and as the master name that clients pass to the Sentinels.
 fullnameOverride: ""
 
-# redis or valkey.
+# The server to run: redis or valkey.
 engine: redis
-# Its official image, unless you have your own. The tag has to be a fixed one.
+# Defaults to the engine's official image. The tag must be a fixed version.
 image:
   registry: ""
   repository: ""
   tag: ""
 
 replica:
-  # Beside the first master. Who is master later is up to the Sentinels.
+  # Number of replicas, in addition to the initial master. The Sentinels decide which node is master later.
   replicas: 3
   persistence:
-    # Of each data node's disk. Kubernetes changes neither of them later.
+    # Volume size and storage class of each data node. Kubernetes does not allow changing either later.
     size: 8Gi
     storageClass: ""
 
 sentinel:
   replicas: 3
-  # A majority of them, and 5000.
+  # Defaults: a majority of the Sentinels for quorum, and 5000 for downAfterMilliseconds.
   quorum:
   downAfterMilliseconds:
 
-# Memory of each data node: dev 256mb, small 1gb, medium 4gb, large 16gb.
+# Memory preset for each data node: dev (256mb), small (1gb), medium (4gb) or large (16gb).
 size: dev
-# Requests and limits of each data node, in place of what follows from size.
+# Resource requests and limits of each data node. Overrides the values derived from size.
 resources: {}
 
 auth:
   enabled: true
-  # A Secret with a password for each of app, operator, replication, sentinel, exporter and backup. Without one the chart makes them and keeps
-  # them; Argo CD needs one, since it would make new ones at each look.
+  # An existing Secret with a password for each of these users: app, operator, replication, sentinel, exporter and
+  # backup. If empty, the chart generates the passwords and keeps them. Required with Argo CD, which would otherwise
+  # generate new passwords every time it renders the chart.
   usersExistingSecret: ""
 
-# With a Secret that has ca.crt, tls.crt and tls.key, as cert-manager makes it, everything speaks TLS. It is switched on and off
-# between helm uninstall and helm install, as auth.enabled is.
+# To enable TLS for all connections, name a Secret with ca.crt, tls.crt and tls.key, such as one from cert-manager.
+# Enabling or disabling TLS requires helm uninstall followed by helm install, as does changing auth.enabled.
 tls:
   existingSecret: ""
 
-# Only pods with the label RELEASE-client: "true" reach the nodes then, where the network of your Kubernetes knows policies.
+# If enabled, only client pods with the label RELEASE-client: "true" can connect to the nodes. Requires a network
+# plugin that enforces network policies.
 networkPolicy:
   enabled: false
 
-# An exporter beside each node, and what Prometheus' operator and Grafana look for: a PodMonitor, alerts and dashboards.
+# Runs an exporter sidecar for each node, and creates a PodMonitor and alerts for the Prometheus Operator, and
+# dashboards for Grafana.
 metrics:
   enabled: false
-  # As monitoring.alerts in vedette.yaml: { RedisLowHitRate: off, RedisMemoryHigh: { threshold: 0.8, for: 10m } }
+  # Same format as monitoring.alerts in vedette.yaml: { RedisLowHitRate: off, RedisMemoryHigh: { threshold: 0.8, for: 10m } }
   alerts: {}
-  # Of the exporter, unless its official one will do.
+  # The exporter image. Defaults to the official image.
   image: ""
 
-# Whatever else vedette.yaml has (`vedette init` writes one), in its own words.
+# Any other vedette.yaml settings, in the format of that file. Run `vedette init` for a commented example.
 config: {}
 #  durability: fenced
 #  redis: { config: { maxmemory-policy: allkeys-lru } }
 
-# Vedette's program is too large for a release of Helm. Either an image has it (`docker build .` in a checkout), or it comes beside the chart:
+# The Vedette bundle is too large for a Helm release. Either set vedette.image to an image that contains it (run
+# `docker build .` in a checkout), or apply it separately from the chart:
 #   vedette render --bundle | kubectl apply --server-side -f -
 vedette:
   image: ""
-  # Of the Node.js with which it runs then.
+  # The Node.js image that runs the bundle if vedette.image is empty.
   nodeImage: ""
-  # A Secret with variables for its own pod, such as credentials of a bucket for backups.
+  # A Secret with environment variables for the supervisor pod, such as credentials for the backup bucket.
   environmentSecret: ""
-  # Of its own disk, on which backups are made and kept: 8Gi.
+  # Size of the supervisor's volume, on which backups are created and stored. Default: 8Gi.
   storage: ""
 
-# Of all objects.
+# Labels to add to all objects.
 commonLabels: {}
 
-# Of all pods, as Kubernetes has them.
+# Standard Kubernetes pod settings, applied to all pods.
 imagePullSecrets: []
 nodeSelector: {}
 tolerations: []

@@ -64,11 +64,11 @@ is_version_at_least() {
 
 # check_node: exits with an error unless Node.js `node_minimum` or later is on the PATH.
 check_node() {
-  download_hint='https://nodejs.org/en/download has it for every system.'
-  has_command node || die "Vedette needs Node.js $node_minimum or newer, and there is no \`node\` on the PATH. $download_hint"
+  download_hint='Download it from https://nodejs.org/en/download'
+  has_command node || die "Vedette requires Node.js $node_minimum or newer, but \`node\` was not found on the PATH. $download_hint"
   node_version=$(node --version)
   is_version_at_least "${node_version#v}" "$node_minimum" ||
-    die "Vedette needs Node.js $node_minimum or newer; \`node\` here is $node_version. $download_hint"
+    die "Vedette requires Node.js $node_minimum or newer, but \`node\` is version $node_version. $download_hint"
 }
 
 # install_npm_packages: runs `npm ci` if node_modules is missing or older than package-lock.json.
@@ -82,12 +82,12 @@ install_npm_packages() {
   else
     return 0
   fi
-  has_command npm || die "Vedette needs npm to install its packages ($reason), and there is no \`npm\` on the PATH."
+  has_command npm || die "Vedette requires npm to install its dependencies ($reason), but \`npm\` was not found on the PATH."
   log_message "Running npm ci ($reason) ..."
   # All packages are development dependencies, because they are bundled. Without --include=dev, NODE_ENV=production
   # would skip them.
   npm ci --include=dev --no-audit --no-fund --loglevel=error >&2 ||
-    die 'npm ci failed (see above). Is the package registry reachable? Then run the same make command again.'
+    die 'npm ci failed (see above). Check that the package registry is reachable, then run the same make command again.'
   touch "$lock"
 }
 
@@ -118,12 +118,12 @@ find_missing_redis() {
 
 # check_redis_version: exits with an error unless redis-server is version `redis_minimum` or later.
 check_redis_version() {
-  redis_version=$(redis-server --version) || die 'redis-server is on the PATH but does not run.'
+  redis_version=$(redis-server --version) || die 'redis-server is on the PATH but failed to run.'
   redis_version=${redis_version#* v=}
   redis_version=${redis_version%% *}
   is_version_at_least "$redis_version" "$redis_minimum" ||
-    die "Vedette needs Redis $redis_minimum or newer (7.0 or newer recommended); \`redis-server\` here is $redis_version." \
-      'https://redis.io/docs/latest/operate/oss_and_stack/install/ has newer packages.'
+    die "Vedette requires Redis $redis_minimum or newer (7.0 or newer recommended), but \`redis-server\` is version $redis_version." \
+      'For newer packages, see https://redis.io/docs/latest/operate/oss_and_stack/install/'
 }
 
 # choose_redis_packages: selects the packages for the binaries in `missing`. Exits if no supported package manager
@@ -150,8 +150,8 @@ choose_redis_packages() {
   elif has_command brew; then
     manager=brew packages=redis install_command='brew install redis'
   else
-    die "Vedette needs Redis $redis_minimum or newer on the PATH (missing: $missing), and knows only apt-get, dnf and" \
-      'brew to install it. https://redis.io/docs/latest/operate/oss_and_stack/install/ tells how to get it here.'
+    die "Vedette requires Redis $redis_minimum or newer on the PATH (missing: $missing), and can install it only with apt-get," \
+      'dnf or brew. To install it manually, see https://redis.io/docs/latest/operate/oss_and_stack/install/'
   fi
 }
 
@@ -195,10 +195,10 @@ install_redis() {
   [ -n "$missing" ] || return 0
   choose_redis_packages
   uid=$(id -u)
-  explanation="Vedette runs real Redis processes and these are missing: $missing."
+  explanation="Vedette requires these Redis binaries, which are missing: $missing."
   if [ "$manager" = brew ]; then
     # Homebrew refuses to run as root, and does not start services.
-    [ "$uid" -ne 0 ] || die "$explanation Run this as an ordinary user, then make again:" "$install_command"
+    [ "$uid" -ne 0 ] || die "$explanation Run this command as a non-root user, then run make again:" "$install_command"
     log_message "$explanation Running: $install_command"
     brew install redis >&2 || die "brew install redis failed (see above)."
   elif [ "$uid" -eq 0 ]; then
@@ -212,7 +212,7 @@ install_redis() {
       sh "$self" install-redis "$manager" "$packages" || exit 1
   else
     log_message "$explanation"
-    log_message 'Installing them needs root, which this user does not have. Run this, then the same make command again:'
+    log_message 'Installing them requires root access. Run this command, then run the same make command again:'
     log_message ''
     log_message "    $install_command"
     log_message ''
@@ -221,7 +221,7 @@ install_redis() {
   trap - INT
   hash -r
   find_missing_redis
-  [ -z "$missing" ] || die "$manager has finished, but these are still not on the PATH: $missing"
+  [ -z "$missing" ] || die "$manager finished, but these binaries are still not on the PATH: $missing"
 }
 
 # --- Docker --------------------------------------------------------------------------------------------------
@@ -255,8 +255,8 @@ choose_docker_packages() {
 install_docker() {
   find_missing_docker docker
   [ -n "$missing" ] || return 0
-  explanation="Vedette runs the cluster in containers and these are missing: $missing."
-  has_command apt-get || die "$explanation https://docs.docker.com/engine/install/ tells how to get Docker and Compose here."
+  explanation="The Docker runtime requires these binaries, which are missing: $missing."
+  has_command apt-get || die "$explanation To install Docker and Compose, see https://docs.docker.com/engine/install/"
   choose_docker_packages
   install_command="sudo apt-get update && sudo apt-get install -y --no-install-recommends $packages"
   if [ "$(id -u)" -eq 0 ]; then
@@ -267,7 +267,7 @@ install_docker() {
     sudo -n sh "$self" install-docker "$packages" || exit 1
   else
     log_message "$explanation"
-    log_message 'Installing them needs root, which this user does not have. Run this, then the same make command again:'
+    log_message 'Installing them requires root access. Run this command, then run the same make command again:'
     log_message ''
     log_message "    $install_command"
     log_message ''
@@ -336,8 +336,8 @@ install_all_test_packages() {
     [ -z "$packages" ] || all_packages="$all_packages $packages" group_count=$((group_count + 1))
   done
   [ "$group_count" -gt 1 ] || return 0
-  log_message "The tests run real servers, and need$all_packages. Installing with apt-get (no service is started)."
-  sh "$self" install-redis apt-get "${all_packages# }" || log_message 'Trying them part by part.'
+  log_message "The tests need these packages:$all_packages. Installing with apt-get (no service is started)."
+  sh "$self" install-redis apt-get "${all_packages# }" || log_message 'Retrying the installation one package group at a time.'
 }
 
 # install_for_tests GROUP SUBJECT FAILURE_MESSAGE: installs the missing packages of GROUP. SUBJECT names the tests that
@@ -345,7 +345,7 @@ install_all_test_packages() {
 install_for_tests() {
   "find_packages_for_$1"
   [ -n "$packages" ] || return 0
-  log_message "The tests of $2 need $packages. Installing with apt-get (no service is started)."
+  log_message "The tests for $2 need $packages. Installing with apt-get (no service is started)."
   sh "$self" install-redis apt-get "$packages" || log_message "$3"
   hash -r
 }
@@ -357,22 +357,22 @@ install_for_tests() {
 install_from_conda_forge() {
   [ ! -x "node_modules/.cache/$2/bin/$2" ] || return 0
   if ! has_command micromamba; then
-    log_message "$3 need $1, which Debian lacks and micromamba would install. They will be skipped (CONTRIBUTING.md)."
+    log_message "$3 need $1, which is not in Debian and requires micromamba to install. These tests will be skipped (see CONTRIBUTING.md)."
     return 0
   fi
-  log_message "$3 need $1. Installing with micromamba, from conda-forge."
+  log_message "$3 need $1. Installing from conda-forge with micromamba."
   micromamba create -y -q -p "$PWD/node_modules/.cache/$2" --override-channels -c conda-forge "$1" >&2 ||
-    log_message 'They will be skipped.'
+    log_message 'These tests will be skipped.'
 }
 
 # prepare_checkout_for_tests: installs the test dependencies that live inside the checkout, and builds Vedette. Does not
 # require root.
 prepare_checkout_for_tests() {
   install_npm_packages
-  has_command helm || install_from_conda_forge kubernetes-helm=4.2 helm 'The tests of the chart'
+  has_command helm || install_from_conda_forge kubernetes-helm=4.2 helm 'The Helm chart tests'
   if [ "${TEST_ALL:-}" = 1 ]; then
-    install_from_conda_forge redis-server=8.8 redis-server 'The tests of an upgrade to Redis 8'
-    install_from_conda_forge valkey-server=9.1 valkey-server 'The tests of an upgrade to Valkey'
+    install_from_conda_forge redis-server=8.8 redis-server 'The Redis 8 upgrade tests'
+    install_from_conda_forge valkey-server=9.1 valkey-server 'The Valkey upgrade tests'
   fi
   build_if_stale
 }
@@ -393,14 +393,14 @@ prepare_for_tests() {
   install_proxy all
   install_shellcheck
   if is_root_with_apt; then
-    install_for_tests engine containers 'They will be skipped.'
+    install_for_tests engine containers 'These tests will be skipped.'
   else
     prepare_checkout_for_tests
   fi
   find_packages_for_swift
-  install_optional 'The S3 tests' "$packages" 'They will be skipped.'
+  install_optional 'The S3 tests' "$packages" 'These tests will be skipped.'
   find_packages_for_test_tools
-  install_optional 'The client, slow disk and console tests' "$packages" 'They will be skipped.'
+  install_optional 'The client, slow disk and console tests' "$packages" 'These tests will be skipped.'
 }
 
 # --- Auxiliary services ----------------------------------------------------------------------------------------
@@ -430,14 +430,14 @@ find_packages_for_proxy() {
 # without them.
 install_monitoring() {
   find_packages_for_monitoring "$1"
-  install_optional 'Metrics and alerts' "$packages" 'The cluster goes without them.'
+  install_optional 'Metrics and alerts' "$packages" 'The cluster will run without metrics and alerts.'
 }
 
 # install_proxy all|wanted: installs HAProxy. A failure is only reported, and `vedette up` reports the missing proxy
 # too.
 install_proxy() {
   find_packages_for_proxy "$1"
-  install_optional 'The proxy' "$packages" 'The cluster goes without it.'
+  install_optional 'The proxy' "$packages" 'The cluster will run without the proxy.'
 }
 
 # install_optional SUBJECT "PACKAGE..." FAILURE_MESSAGE: installs packages with apt-get, without starting their
@@ -454,7 +454,7 @@ install_optional() {
     sudo -n env "VEDETTE_POLICY_RC_D=$policy_file" "VEDETTE_UNIT_DIRS=$unit_directories" \
       sh "$self" install-redis apt-get "$2" || log_message "$3"
   else
-    log_message "$1 $verb $2, which takes root to install. $3 Later:" \
+    log_message "$1 $verb $2, but the installation requires root access. $3 To install later, run:" \
       "sudo apt-get install -y --no-install-recommends $2"
   fi
   hash -r
@@ -484,7 +484,7 @@ forbid_service_start() {
   owns_policy=yes
   cat >"$policy_file" <<POLICY
 #!/bin/sh
-# $policy_marker: what Vedette installs does not start by itself.
+# $policy_marker: prevents the newly installed services from starting automatically.
 for word in "\$@"; do
   case \${word%.service} in redis-server | redis-sentinel | docker | docker.socket | containerd | prometheus | prometheus-* | haproxy | swift-* | rsync) exit 101 ;; esac
 done
@@ -505,7 +505,7 @@ apt_install() {
   # shellcheck disable=SC2086 # a list of words
   if ! run_apt -s install --no-install-recommends $1; then
     : >"$log_file"
-    log_message 'Running apt-get update (it does not know these packages yet) ...'
+    log_message 'Running apt-get update (the packages are not in the package lists) ...'
     run_apt update || return 1
     updated=yes
   fi
@@ -514,7 +514,7 @@ apt_install() {
   [ "$updated" = no ] || return 1
   # Outdated package lists can refer to versions that the mirrors no longer have.
   : >"$log_file"
-  log_message 'Running apt-get update (the installation failed; its lists may be old) ...'
+  log_message 'Running apt-get update (the installation failed; the package lists may be outdated) ...'
   # shellcheck disable=SC2086
   run_apt update && run_apt -y install --no-install-recommends $1
 }
@@ -548,7 +548,7 @@ install_as_root() {
       # shellcheck disable=SC2086 # a list of words
       dnf install -y -q $2 >>"$log_file" 2>&1 || installed=no
       ;;
-    *) die "scripts/bootstrap.sh: no such package manager: $1" ;;
+    *) die "scripts/bootstrap.sh: unsupported package manager: $1" ;;
   esac
   # Disable the services after a failure too, because some of the packages may have been installed.
   for service in $services; do
@@ -556,7 +556,7 @@ install_as_root() {
   done
   [ "${installed:-yes}" = no ] || return 0
   tail -n 20 "$log_file" >&2
-  die "$1 could not install $2 (its last words are above). Is this machine online?"
+  die "$1 could not install $2 (see its output above). Check the network connection of this host."
 }
 
 # install_docker_as_root "PACKAGE...": installs the packages with apt-get, and lets Debian start the Docker engine. On
@@ -566,7 +566,7 @@ install_docker_as_root() {
   log_file=$(mktemp)
   apt_install "$1" || {
     tail -n 20 "$log_file" >&2
-    die "apt-get could not install $1 (its last words are above). Is this machine online?"
+    die "apt-get could not install $1 (see its output above). Check the network connection of this host."
   }
 }
 

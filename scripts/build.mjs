@@ -78,7 +78,7 @@ const ioredisStartupPlugin = {
       const text = await readFile(path, "utf8");
       const loop = "commands.forEach(function (commandName) {";
       if (!text.includes(loop))
-        throw new Error(`${path} is written in another way: look whether quick-methods is needed`);
+        throw new Error(`${path} has changed: check whether the quick-methods plugin is still needed`);
       const patch =
         "{ const { sendCommand } = Commander.prototype; delete Commander.prototype.sendCommand; Commander.prototype.sendCommand = sendCommand; }";
       return { contents: text.replace(loop, `${patch}\n${loop}`), loader: "js" };

@@ -55,7 +55,7 @@ function rankFailures(summaries) {
 function main(cliArgs) {
   const runs = Number(process.env["FLAKY_RUNS"] || 5);
   if (!Number.isInteger(runs) || runs < 1) {
-    console.error("FLAKY_RUNS must be a whole number above 0");
+    console.error("FLAKY_RUNS must be a positive integer");
     process.exit(2);
   }
   const args = cliArgs.some((each) => each.startsWith("--project"))
@@ -66,7 +66,7 @@ function main(cliArgs) {
   const summaries = [];
   try {
     for (let run = 1; run <= runs; run++) {
-      console.log(`\nrun ${run} of ${runs}, with ${loadProcesses.length} processors kept busy`);
+      console.log(`\nrun ${run} of ${runs}, with ${loadProcesses.length} CPUs under load`);
       const summary = runOnce(args, directory);
       if (summary === null) break;
       summaries.push(summary);
@@ -78,7 +78,7 @@ function main(cliArgs) {
   const ranked = rankFailures(summaries);
   console.log(`\n${ranked.length || "no"} tests failed in ${summaries.length} of ${runs} runs`);
   for (const { count, fatalCount, first } of ranked)
-    console.log(`  ${count} times, ${fatalCount} of them failing the run: ${formatFailure(first)}`);
+    console.log(`  ${count} failures, ${fatalCount} of which failed the run: ${formatFailure(first)}`);
   const allRunsFinished = summaries.length === runs;
   process.exitCode = allRunsFinished && ranked.every(({ fatalCount }) => fatalCount === 0) ? 0 : 1;
 }

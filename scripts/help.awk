@@ -18,5 +18,5 @@ BEGIN {
 }
 
 END {
-  print "\nVariables: FILE= the cluster's file, NODE= one node, ARGS= more arguments, YES=1 no questions, RUNTIME= where nodes run"
+  print "\nVariables: FILE= configuration file, NODE= node name, ARGS= extra arguments, YES=1 skip confirmation, RUNTIME= local, docker or kubernetes"
 }

@@ -29,9 +29,9 @@ export async function renderThirdPartyLicenses(root, inputs) {
     const manifest = JSON.parse(await readFile(join(root, directory, "package.json"), "utf8"));
     const text = await readLicenseText(join(root, directory));
     sections.push(
-      `${manifest.name} ${manifest.version} (${manifest.license})\n\n${text || "No licence file in the package."}`,
+      `${manifest.name} ${manifest.version} (${manifest.license})\n\n${text || "The package contains no license file."}`,
     );
   }
   const separator = `\n\n${"-".repeat(78)}\n\n`;
-  return `Vedette's bundles contain code of these packages.${separator}${sections.join(separator)}\n`;
+  return `Vedette's bundles contain code from the following packages.${separator}${sections.join(separator)}\n`;
 }

@@ -4,9 +4,9 @@ import { stripVTControlCharacters } from "node:util";
 /** The summary truncates error messages; Vitest has printed them in full. */
 const MAX_ERROR_LENGTH = 200;
 
-/** Only tests that start real processes can time out because the machine is busy. */
+/** Only tests that start real processes can time out because the host is busy. */
 const RETRYABLE_FILES = /^test\/(integration|docker|attack)\//;
-/** Timeouts in more files than this point to a defect, not to a busy machine. */
+/** Timeouts in more files than this point to a defect, not to a busy host. */
 const MAX_RETRIED_FILES = 8;
 
 const isFailed = ({ status }) => status === "failed";

@@ -114,7 +114,7 @@ async function main() {
     runTests(args),
   ]);
   if (lintExitCode !== 0) {
-    const error = "see `lint:` above, or type make lint";
+    const error = "see the `lint:` lines above, or run `make lint`";
     summary.failures.push({ file: "npm run lint", test: null, line: null, error });
     summary.failed += 1;
   }

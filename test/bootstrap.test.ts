@@ -34,7 +34,7 @@ afterEach(async () => {
 
 function findOnPath(tool: string): string {
   const directory = (process.env["PATH"] ?? "").split(delimiter).find((dir) => existsSync(join(dir, tool)));
-  if (directory === undefined) throw new Error(`this test needs ${tool} on the PATH`);
+  if (directory === undefined) throw new Error(`this test requires ${tool} on the PATH`);
   return join(directory, tool);
 }
 
@@ -161,8 +161,8 @@ describe("a host with all dependencies installed", () => {
   });
 
   test.each([
-    ["redis-server", "6.0.16", "needs Redis 6.2 or newer"],
-    ["redis-server", "5.0.7", "needs Redis 6.2 or newer"],
+    ["redis-server", "6.0.16", "requires Redis 6.2 or newer"],
+    ["redis-server", "5.0.7", "requires Redis 6.2 or newer"],
   ])("rejects %s %s", async (binary, version, message) => {
     const host = await createFakeHost({ redis: true });
     await host.stub(binary, renderRedisVersionStub(version));
@@ -183,7 +183,7 @@ describe("a host with all dependencies installed", () => {
   test("reports that Node.js is missing", async () => {
     const host = await createFakeHost({ redis: true });
     await rm(join(host.bin, "node"));
-    expect(host.run().output).toMatch(/no `node` on the PATH.*nodejs\.org/);
+    expect(host.run().output).toMatch(/`node` was not found on the PATH.*nodejs\.org/);
   });
 
   test("requires the same minimum Node.js version as package.json", async () => {
@@ -213,7 +213,7 @@ describe("npm packages and the build", () => {
     const { code, output } = host.run();
     expect(code).toBe(1);
     expect(output).toContain("node_modules is missing");
-    expect(output.trimEnd()).toMatch(/npm ci failed.*reachable\?.*again\.$/);
+    expect(output.trimEnd()).toMatch(/npm ci failed.*registry is reachable, .*again\.$/);
   });
 
   test.each(["src/index.ts", "package.json"])("rebuilds when %s changes", async (file) => {
@@ -236,7 +236,7 @@ describe("root on Debian without Redis", () => {
     await host.stub("apt-get", renderAptGetStub(host));
     const { code, output } = host.run();
     expect(output).toMatch(
-      /these are missing: redis-server .*Installing with apt-get: redis-server redis-sentinel/,
+      /Redis binaries, which are missing: redis-server .*Installing with apt-get: redis-server redis-sentinel/,
     );
     expect(code).toBe(0);
     const calls = await host.calls();
@@ -274,7 +274,9 @@ describe("root on Debian without Redis", () => {
     const { code, output } = host.run();
     expect(code).toBe(1);
     expect(output).toContain("E: Could not resolve deb.debian.org");
-    expect(output.trimEnd()).toMatch(/apt-get could not install .*Is this machine online\?$/);
+    expect(output.trimEnd()).toMatch(
+      /apt-get could not install .*Check the network connection of this host\.$/,
+    );
     expect(existsSync(host.policy)).toBe(false);
   });
 
@@ -385,7 +387,7 @@ describe("other systems", () => {
   test("does not run Homebrew as root", async () => {
     const host = await createFakeHost({ redis: false });
     await host.stub("brew", renderRedisInstallStub(host));
-    expect(host.run().output).toMatch(/ordinary user.*brew install redis/);
+    expect(host.run().output).toMatch(/non-root user.*brew install redis/);
     expect((await host.calls()).filter((call) => call.startsWith("brew"))).toEqual([]);
   });
 
@@ -437,7 +439,7 @@ describe("Docker and optional test dependencies", () => {
     await symlink(findOnPath("cp"), join(host.bin, "cp"));
     const { code, output } = host.run("docker");
     expect(output).toMatch(
-      /these are missing: docker docker-compose\. Installing with apt-get: docker\.io docker-compose/,
+      /these binaries, which are missing: docker docker-compose\. Installing with apt-get: docker\.io docker-compose/,
     );
     expect(code).toBe(0);
     expect((await host.calls()).filter((call) => call.startsWith("systemctl disable"))).toEqual([]);
@@ -489,7 +491,9 @@ done`,
     await host.stub("apt-get", 'case "$*" in *" -y install "*) exit 100 ;; esac');
     const { code, output } = host.run("test");
     expect(code).toBe(0);
-    expect(output).toMatch(/console tests need python3-redis strace\. Installing[^]*They will be skipped/);
+    expect(output).toMatch(
+      /console tests need python3-redis strace\. Installing[^]*These tests will be skipped/,
+    );
     expect((await host.calls()).at(-1)).toContain("python3-redis strace");
     await host.stub("id", "echo 1000");
     expect(host.run("test")).toEqual({
@@ -515,7 +519,7 @@ done`,
       `case "$*" in *" -y install "*) "${host.policy}" docker start; echo "policy docker $?" >>"${host.directory}/calls" ;; esac`,
     );
     const { code, output } = host.run("test");
-    expect(output).toMatch(/The tests of containers need docker\.io iptables docker-compose\. Installing/);
+    expect(output).toMatch(/The tests for containers need docker\.io iptables docker-compose\. Installing/);
     expect(code).toBe(0);
     expect(await host.calls()).toContain("policy docker 101");
     await host.stub("id", "echo 1000");
@@ -554,7 +558,10 @@ describe("test dependencies on a fresh host", () => {
   test("installs the remaining packages if one is unavailable", async () => {
     const host = await createFreshHost();
     await host.stub("apt-get", `case "$*" in *haproxy*) exit 100 ;; esac\n${renderAptGetStub(host)}`);
-    expect(host.run("test")).toEqual({ code: 0, output: expect.stringContaining("goes without it.") });
+    expect(host.run("test")).toEqual({
+      code: 0,
+      output: expect.stringContaining("will run without the proxy."),
+    });
     expect(await listInstalledPackages(host)).toContain("redis-server redis-sentinel redis-tools");
   });
 
@@ -656,7 +663,7 @@ done`;
     await host.stub("apt-get", "exit 100");
     expect(host.run("monitoring")).toMatchObject({
       code: 0,
-      output: expect.stringContaining("The cluster goes without them."),
+      output: expect.stringContaining("The cluster will run without metrics and alerts."),
     });
     await host.stub("id", "echo 1000");
     const { code, output } = host.run("monitoring");

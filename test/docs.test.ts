@@ -18,7 +18,7 @@ const pages = new Map(
 const documents = [...pages.keys()];
 const getPage = (path: string): MarkdownPage => {
   const parsed = pages.get(path);
-  if (parsed === undefined) throw new Error(`there is no ${path}`);
+  if (parsed === undefined) throw new Error(`${path} does not exist`);
   return parsed;
 };
 
@@ -29,7 +29,7 @@ function checkInternalLink(from: string, link: string): string | null {
   const [path = "", anchor] = decodeURI(link).split("#");
   const target = path === "" ? from : posix.join(posix.dirname(from), path).replace(/\/$/, "");
   const exists = repoFiles.some((file) => file === target || file.startsWith(`${target}/`));
-  if (!exists) return `${link}: there is no ${target}`;
+  if (!exists) return `${link}: ${target} does not exist`;
   if (anchor === undefined || pages.get(target)?.anchors.has(anchor)) return null;
   return `${link}: ${target} has no such heading`;
 }
@@ -39,7 +39,7 @@ function checkInternalLink(from: string, link: string): string | null {
  * not access the network.
  */
 function checkExternalLink(link: string): string | null {
-  if (!URL.canParse(link)) return `${link}: is no URL`;
+  if (!URL.canParse(link)) return `${link}: is not a valid URL`;
   const { protocol, hostname } = new URL(link);
   const isLocal = hostname === "127.0.0.1" || hostname === "localhost";
   return protocol === "https:" || (protocol === "http:" && isLocal) ? null : `${link}: is not https`;
@@ -79,7 +79,7 @@ async function checkMakeArgs(args: readonly string[]): Promise<string | null> {
   const command = `make ${args.join(" ")}`;
   const variables = args.flatMap((word) => /^([A-Z][A-Z0-9_]*)=/.exec(word)?.[1] ?? []);
   const unknown = variables.filter((name) => !readRepoFile("Makefile").includes(name));
-  if (unknown.length > 0) return `${command}: the Makefile knows no ${unknown.join(", ")}`;
+  if (unknown.length > 0) return `${command}: the Makefile does not use ${unknown.join(", ")}`;
   const { MAKEFLAGS: _flags, MFLAGS: _old, MAKELEVEL: _level, ...env } = process.env;
   try {
     const { stdout } = await execFile("make", ["-n", "--no-print-directory", ...args], {
@@ -133,7 +133,7 @@ describe("documentation checks", () => {
     expect(checkInternalLink("docs/findings.md", "../config")).toBeNull();
     expect(checkInternalLink("docs/findings.md", "operations.md#forget")).toMatch(/no such heading/);
     expect(checkInternalLink("README.md", "#no-such")).toMatch(/no such heading/);
-    expect(checkInternalLink("README.md", "operations.md")).toMatch(/there is no operations.md/);
+    expect(checkInternalLink("README.md", "operations.md")).toMatch(/operations.md does not exist/);
     expect([checkExternalLink("https://redis.io/docs/"), checkExternalLink("http://127.0.0.1:9092")]).toEqual(
       [null, null],
     );

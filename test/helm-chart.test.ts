@@ -43,7 +43,7 @@ async function renderChart(values: object, kubernetes = currentKubernetes): Prom
   const { manifest, size } = await kubernetes.render("cache", "chart", values);
   expect(size).toBeLessThan(MAX_SECRET_BYTES / 4);
   const documents = parseAllDocuments(manifest);
-  if (!Array.isArray(documents)) throw new Error("it is empty");
+  if (!Array.isArray(documents)) throw new Error("the rendered manifest is empty");
   return documents.map((each) => each.toJS() as RenderedObject).filter((each) => each !== null);
 }
 
@@ -170,7 +170,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
       ],
       [
         "monitoring with TLS and no replicas",
-        { metrics: { enabled: true }, tls: { existingSecret: "ours" }, replica: { replicas: 0 } },
+        { metrics: { enabled: true }, tls: { existingSecret: "custom-tls" }, replica: { replicas: 0 } },
         { monitoring: { grafana: null } },
       ],
       ["no passwords", { auth: { enabled: false } }, { security: { auth: "off" } }],
@@ -191,12 +191,12 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
     it.each([
       ["an unknown chart value", { replica: { count: 3 } }, /replica.*count/],
       ["an unknown configuration key", { config: { durabilty: "fenced" } }, /config.*durabilty/],
-      ["an invalid object name", { fullnameOverride: "My.Cache" }, /My\.Cache: .*lower-case/],
+      ["an invalid object name", { fullnameOverride: "My.Cache" }, /My\.Cache: .*lowercase/],
       ["a reserved label", { commonLabels: { "vedette.io/role": "master" } }, /vedette.io.role/],
       [
         "a custom maxmemory without resources",
         { config: { redis: { config: { maxmemory: "2gb" } } } },
-        /set resources/,
+        /resources must also be set/,
       ],
     ])("rejects %s", async (_, values, expectedError) => {
       await expect(renderChart(values)).rejects.toThrow(expectedError);
@@ -231,14 +231,14 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
     );
 
     it.each([
-      ["redis-1", { replica: { replicas: 2 } }, /redis-1 is master.*switchover --to redis-0/],
+      ["redis-1", { replica: { replicas: 2 } }, /redis-1 is the master.*switchover --to redis-0/],
       ["redis-0", { replica: { replicas: 2 } }, /^made$/],
       ["redis-3", { replica: { replicas: 4 }, config: { redis: { port: 6379 } } }, /^made$/],
-      ["redis-0", { tls: { existingSecret: "ours" } }, /tls.existingSecret: .*helm uninstall/],
+      ["redis-0", { tls: { existingSecret: "custom-tls" } }, /tls.existingSecret: .*helm uninstall/],
       ["redis-0", { auth: { enabled: false } }, /auth.enabled: .*helm uninstall/],
       ["redis-0", { config: { sentinel: { port: 27000 } } }, /config.sentinel.port: .* port 26379/],
       ["redis-0", { replica: { persistence: { size: "20Gi" } } }, /replica.persistence.size: .*edit pvc/],
-      ["nobody", { replica: { replicas: 2 } }, /replica.replicas: .*with 3 first/],
+      ["nobody", { replica: { replicas: 2 } }, /replica.replicas: .*with 3 replicas first/],
       ["nobody", { auth: { enabled: false }, replica: { persistence: { size: "20Gi" } } }, /^made$/],
     ])(
       "rejects only unsafe upgrades of four nodes with %s as master: %j",

@@ -21,7 +21,7 @@ const renderTable = (titles: readonly string[], rows: readonly (readonly string[
 const SECTIONS: Record<string, () => Promise<string>> = {
   recording: async () =>
     renderTable(
-      ["series", "what it is"],
+      ["series", "description"],
       buildRecordingRules(monitoring).map(({ record, help }) => [formatInlineCode(record), help]),
     ),
   alerts: async () =>
@@ -29,7 +29,7 @@ const SECTIONS: Record<string, () => Promise<string>> = {
       .map((rule) => {
         const { threshold } = ALERT_DEFAULTS[rule.alert];
         const limit = threshold === null ? "" : `, threshold ${threshold}`;
-        const delay = rule.for === null ? "at once" : `after ${rule.for}`;
+        const delay = rule.for === null ? "immediately" : `after ${rule.for}`;
         const runbookLink = `[Runbook](runbooks/${rule.alert}.md)`;
         return `### ${rule.alert}\n\n_${rule.severity}_, ${delay}${limit}. ${rule.description} ${runbookLink}.\n\n\`\`\`promql\n${rule.expr}\n\`\`\``;
       })
@@ -40,7 +40,7 @@ const SECTIONS: Record<string, () => Promise<string>> = {
     metrics.recordBackupPeriod(0);
     const entries = await metrics.registry.getMetricsAsJSON();
     return renderTable(
-      ["metric", "type", "what it is"],
+      ["metric", "type", "description"],
       entries.map(({ name, type, help }) => [formatInlineCode(name), String(type), help]),
     );
   },
@@ -48,7 +48,7 @@ const SECTIONS: Record<string, () => Promise<string>> = {
     DASHBOARD_DEFINITIONS.map(
       ({ title, panels }) =>
         `### ${title}\n\n${renderTable(
-          ["panel", "what it means"],
+          ["panel", "description"],
           panels.map((panel) => [panel.title, panel.description]),
         )}`,
     ).join("\n\n"),

@@ -29,7 +29,7 @@ import { buildDefaultCluster } from "./support/cluster-builder.ts";
 const SCRIPT = resolve("assets/node-start.sh");
 
 const REDIS_CLI_STUB = `#!/bin/sh
-# Where nodes answer only once so many are asked, who asks one after the other gets no answer.
+# Barrier: a node replies only after the given number of queries has arrived, so sequential queries get no reply.
 meet() {
   [ -e "$FAKE/meet-$1" ] || return 0
   echo >>"$FAKE/met-$1"
@@ -150,7 +150,7 @@ function readRedisConf(id: string): string {
 
 function getNode(id: string): RedisNode {
   const found = topology.redis.nodes.find((each) => each.id === id);
-  if (found === undefined) throw new Error(`no node ${id}`);
+  if (found === undefined) throw new Error(`unknown node ${id}`);
   return found;
 }
 
@@ -244,7 +244,7 @@ async function startNode(id: string): Promise<string> {
     timeoutMs: 10_000,
     intervalMs: 10,
   });
-  return outcome ?? "nothing happened";
+  return outcome ?? "neither started nor waiting";
 }
 
 function getLastStartArgs(): string | null {
@@ -303,7 +303,7 @@ describe("role selection at startup", () => {
     writeNodeFile("redis-slave-1", "secret", "password");
     spawnScript("redis-slave-1", { KERNEL_NET: join(stubDataDir, "none") });
     expect(await waitForOutcome("redis-slave-1")).toMatch(
-      /^waits: .*127.0.0.1 7777 as master, which is no node/,
+      /^waits: .*127.0.0.1 7777 as master, but that address is not a node/,
     );
     expect(await startNode("redis-slave-2")).toContain("--replica-priority 0");
   });
@@ -341,7 +341,7 @@ describe("role selection at startup", () => {
     setListeners(ownUid + 1, [first ?? 0, ...others]);
     const wasSentinelQueried = () => existsSync(join(stubDataDir, "heard"));
     spawnScript("redis-slave-1", { KERNEL_NET: stubDataDir, ...env });
-    expect(await waitForOutcome("redis-slave-1")).toMatch(/^waits: only 0 of 3 Sentinels answer/);
+    expect(await waitForOutcome("redis-slave-1")).toMatch(/^waits: only 0 of 3 Sentinels are responding/);
     expect(wasSentinelQueried()).toBe(false);
     setListeners(ownUid, others);
     await pollUntil(async () => getLastStartArgs(), { timeoutMs: 10_000, intervalMs: 10 });
@@ -440,7 +440,7 @@ describe("role selection at startup", () => {
     setUpTopology(buildDefaultCluster().sentinels(2).topology);
     setSentinelViews(SELF, SELF, null, null, null);
     expect(await startNode("redis-master")).toBe(
-      "waits: only 2 of 5 Sentinels answer, and 3 must name the master",
+      "waits: only 2 of 5 Sentinels are responding; 3 are required to identify the master",
     );
     setSentinelViews(SELF, SELF, null, null, SELF);
     await pollUntil(async () => getLastStartArgs(), { timeoutMs: 5_000 });
@@ -460,7 +460,7 @@ describe("waiting at startup", () => {
             `id-${port}\n\nERR No such master with that name\n`,
           );
       },
-      /^waits: only 1 of 3 Sentinels answer, and 2 must/,
+      /^waits: only 1 of 3 Sentinels are responding; 2 are required/,
     ],
     [
       "when its configuration has a quoted `slaveof` line",
@@ -469,15 +469,15 @@ describe("waiting at startup", () => {
         const text = 'port 1\nreplicaof 127.0.0.1 1\nslaveof "127.0.0.1" 6380\nappendonly yes\n';
         writeFileSync(join(paths.redis("redis-master"), "redis.conf"), text);
       },
-      /by its own record it followed 127\.0\.0\.1 6380:/,
+      /last configured as a replica of 127\.0\.0\.1 6380;/,
     ],
     [
       "when no Sentinel replies",
       () => setSentinelViews(),
-      /^waits: only 0 of 3 Sentinels answer, and 2 must/,
+      /^waits: only 0 of 3 Sentinels are responding; 2 are required/,
     ],
     ["when only a minority of the Sentinels replies", () => setSentinelViews(SELF), /^waits: only 1 of 3/],
-    ["while the Sentinels disagree", () => setSentinelViews(SELF, OTHER), /do not agree .*1 of 3 name/],
+    ["while the Sentinels disagree", () => setSentinelViews(SELF, OTHER), /do not agree .*1 of 3 report/],
     [
       "when only one Sentinel has the highest epoch and can still propagate it through a running node",
       () => {
@@ -494,22 +494,22 @@ describe("waiting at startup", () => {
     [
       "during a restart hold",
       () => writeRestartHold(60),
-      /held back from starting as master: a failover is asked for/,
+      /a restart hold prevents it from starting as master: a failover was requested/,
     ],
     [
       "when it was last configured as a replica",
       () => writeRedisConf("redis-master", 6381),
-      /by its own record it followed 127.0.0.1 6381/,
+      /last configured as a replica of 127.0.0.1 6381/,
     ],
     [
       "when its start record has a later epoch",
       () => writeNodeFile("redis-master", "started", "2 master \n"),
-      /epoch 0, but this node has lived through epoch 2/,
+      /epoch 0, but this node has already seen epoch 2/,
     ],
     [
       "when it was promoted since its last start but the Sentinels report the old epoch",
       () => writeNodeFile("redis-master", "started", "0 replica 127.0.0.1 6380\n"),
-      /lived through epoch 1/,
+      /already seen epoch 1/,
     ],
     [
       "with an empty directory while a peer has keys",
@@ -523,7 +523,7 @@ describe("waiting at startup", () => {
           "db7:keys=4,expires=1",
         ]);
       },
-      /empty while redis-slave-3 holds 7 keys/,
+      /empty but redis-slave-3 has 7 keys/,
     ],
     [
       "with an empty directory after a failover",
@@ -532,7 +532,7 @@ describe("waiting at startup", () => {
         const view = { ...SELF, epoch: 1 };
         setSentinelViews(view, view, view);
       },
-      /empty although config epoch 1/,
+      /empty, but config epoch 1/,
     ],
     [
       "with an empty directory and an expired bootstrap marker",
@@ -540,7 +540,7 @@ describe("waiting at startup", () => {
         wipeDataDir("redis-master");
         writeNodeFile("redis-master", "bootstrap", `${Math.floor(Date.now() / 1000) - 1}\n`);
       },
-      /3 of 3 other nodes have not said yet/,
+      /3 of 3 other nodes have not yet confirmed/,
     ],
     [
       "with an empty directory after a failover, despite a bootstrap marker",
@@ -550,7 +550,7 @@ describe("waiting at startup", () => {
         const view = { ...SELF, epoch: 1 };
         setSentinelViews(view, view, view);
       },
-      /empty although config epoch 1/,
+      /empty, but config epoch 1/,
     ],
     [
       "with an empty directory once the master has had replicas, despite a bootstrap marker",
@@ -559,7 +559,7 @@ describe("waiting at startup", () => {
         writeNodeFile("redis-master", "bootstrap", `${Math.floor(Date.now() / 1000) + 30}\n`);
         setSentinelViews(SELF, { ...SELF, replicas: 3 }, SELF);
       },
-      /3 of 3 other nodes have not said yet/,
+      /3 of 3 other nodes have not yet confirmed/,
     ],
     [
       "with an empty directory until all peers report that they are empty too",
@@ -568,7 +568,7 @@ describe("waiting at startup", () => {
         setInfoReply("redis-slave-1", EMPTY_REPLICA_INFO);
         setInfoReply("redis-slave-2", ["loading:1", "role:slave"]);
       },
-      /2 of 3 other nodes have not said yet/,
+      /2 of 3 other nodes have not yet confirmed/,
     ],
     [
       "when its data is in a file that Redis would not read",
@@ -578,7 +578,7 @@ describe("waiting at startup", () => {
         for (const id of ["redis-slave-1", "redis-slave-2", "redis-slave-3"])
           setInfoReply(id, EMPTY_REPLICA_INFO);
       },
-      /its data is in dump.rdb alone/,
+      /its only data is in dump.rdb/,
     ],
     [
       "for a majority of the nodes when the Sentinels are unknown and report no failover",
@@ -586,7 +586,7 @@ describe("waiting at startup", () => {
         writeNodeFile("redis-master", "sentinels", "");
         setInfoReply("redis-slave-1", EMPTY_REPLICA_INFO);
       },
-      /not the ones this node knew, and only 1 of 3 other nodes/,
+      /their IDs have changed since this node last started, and only 1 of 3 other nodes/,
     ],
   ])("waits %s", async (_, arrange, expected) => {
     setSentinelViews(SELF, SELF, SELF);
@@ -631,7 +631,7 @@ describe("waiting at startup", () => {
     );
     const view = { ...OTHER, epoch: 1 };
     setSentinelViews(view, view, view);
-    expect(await startNode("redis-master")).toMatch(/cannot write its records/);
+    expect(await startNode("redis-master")).toMatch(/cannot write the start records/);
     expect(listServerStarts()).toEqual([]);
   });
 
@@ -644,7 +644,7 @@ describe("waiting at startup", () => {
   function writeRestartHold(seconds: number): void {
     writeFileSync(
       paths.hold("redis-master"),
-      `${Math.floor(Date.now() / 1000) + seconds} a failover is asked for\n`,
+      `${Math.floor(Date.now() / 1000) + seconds} a failover was requested\n`,
     );
   }
 });
@@ -661,18 +661,18 @@ describe("a second failure during a failover", () => {
   const after: SentinelView = { masterPort: NEW_MASTER_PORT, epoch: 1 };
   const PHASES = {
     chosen: { leader: { ...before, flags: leaderFlags }, others: before },
-    "promoted and seen": {
+    "promotion observed": {
       leader: { ...after, monitoredPort: OLD_MASTER_PORT, flags: leaderFlags },
       others: before,
     },
-    told: { leader: { ...after, monitoredPort: OLD_MASTER_PORT, flags: leaderFlags }, others: after },
+    announced: { leader: { ...after, monitoredPort: OLD_MASTER_PORT, flags: leaderFlags }, others: after },
     over: { leader: after, others: after },
   };
   type SecondFailure =
     | "successor"
     | "leader"
     | "other Sentinel"
-    | "successor, with a Sentinel away"
+    | "successor, with a Sentinel down"
     | "all replicas";
   type Outcome = "master" | "replica" | "waits";
 
@@ -681,29 +681,29 @@ describe("a second failure during a failover", () => {
   it.each<[keyof typeof PHASES, SecondFailure, old: [Outcome, boolean], next: [Outcome, boolean]]>([
     // The leader aborts the failover after its timeout and selects another replica.
     ["chosen", "successor", ["waits", true], ["replica", false]],
-    ["chosen", "successor, with a Sentinel away", ["waits", true], ["replica", false]],
+    ["chosen", "successor, with a Sentinel down", ["waits", true], ["replica", false]],
     ["chosen", "leader", ["master", true], ["replica", false]],
     ["chosen", "other Sentinel", ["waits", true], ["replica", false]],
     ["chosen", "all replicas", ["waits", false], ["replica", false]],
     // The leader informs the other Sentinels within one tick, through a running node.
-    ["promoted and seen", "successor", ["waits", true], ["waits", false]],
-    ["promoted and seen", "successor, with a Sentinel away", ["waits", true], ["waits", false]],
-    ["promoted and seen", "leader", ["master", true], ["replica", false]],
-    ["promoted and seen", "all replicas", ["waits", false], ["master", false]],
-    ["told", "successor", ["replica", false], ["master", true]],
+    ["promotion observed", "successor", ["waits", true], ["waits", false]],
+    ["promotion observed", "successor, with a Sentinel down", ["waits", true], ["waits", false]],
+    ["promotion observed", "leader", ["master", true], ["replica", false]],
+    ["promotion observed", "all replicas", ["waits", false], ["master", false]],
+    ["announced", "successor", ["replica", false], ["master", true]],
     // The leader waits for the successor indefinitely, and the remaining Sentinel is not a majority.
-    ["told", "successor, with a Sentinel away", ["replica", false], ["master", false]],
-    ["told", "leader", ["replica", false], ["master", true]],
-    ["told", "all replicas", ["replica", false], ["master", false]],
+    ["announced", "successor, with a Sentinel down", ["replica", false], ["master", false]],
+    ["announced", "leader", ["replica", false], ["master", true]],
+    ["announced", "all replicas", ["replica", false], ["master", false]],
     ["over", "successor", ["replica", false], ["master", true]],
-    ["over", "successor, with a Sentinel away", ["replica", false], ["master", true]],
+    ["over", "successor, with a Sentinel down", ["replica", false], ["master", true]],
     ["over", "leader", ["replica", false], ["master", true]],
     ["over", "all replicas", ["replica", false], ["master", false]],
   ])(
     "starts both nodes in the expected roles (failover phase: %s; second failure: %s)",
     async (phase, second, old, next) => {
       const { leader, others } = PHASES[phase];
-      const isSentinelDown = second === "other Sentinel" || second.includes("away");
+      const isSentinelDown = second === "other Sentinel" || second.includes("Sentinel down");
       const views = [second === "leader" ? null : leader, others, isSentinelDown ? null : others];
       const up = second === "all replicas" ? [] : ["redis-slave-2", "redis-slave-3"];
       setSentinelViews(...views);
@@ -756,7 +756,7 @@ describe("a node without an append-only file", () => {
 
   it("waits for the Sentinels to decide after a crash", async () => {
     expect(await startNode("redis-master")).toMatch(
-      /did not stop cleanly, so redis-slave-1 may hold newer writes/,
+      /did not shut down cleanly and appendonly is disabled, so redis-slave-1 may have newer writes/,
     );
   });
 
@@ -804,7 +804,7 @@ describe("state files after a power failure", () => {
     async (record) => {
       setSentinelViews(SELF, SELF, SELF);
       writeNodeFile("redis-master", "started", record);
-      expect(await startNode("redis-master")).toMatch(/^waits: its start record .* is empty or damaged/);
+      expect(await startNode("redis-master")).toMatch(/^waits: its start record .* is empty or corrupt/);
     },
   );
 
@@ -863,14 +863,14 @@ describe("state files after a power failure", () => {
     const fullConfig = `${"# padding\n".repeat(500)}requirepass secret\n`;
     writeNodeFile("redis-master", "redis.conf", fullConfig);
     setSentinelViews(SELF, SELF, SELF);
-    expect(await startNode("redis-master")).toMatch(/^waits: cannot write its records/);
+    expect(await startNode("redis-master")).toMatch(/^waits: cannot write the start records/);
     expect(readRedisConf("redis-master")).toBe(fullConfig);
   });
 
   it("waits if the records cannot be synced", async () => {
     writeStub("sync", "#!/bin/sh\nexit 1\n");
     setSentinelViews(SELF, SELF, SELF);
-    expect(await startNode("redis-master")).toMatch(/^waits: cannot write its records/);
+    expect(await startNode("redis-master")).toMatch(/^waits: cannot write the start records/);
   });
 });
 
@@ -881,14 +881,16 @@ describe("in a container", () => {
 
   it("gives the supervisor time to place a restart hold before it restarts as master", async () => {
     // The stub writes the restart hold exactly during the script's grace period.
-    const holdRecord = `${Math.floor(Date.now() / 1000) + 60} a failover is asked for`;
+    const holdRecord = `${Math.floor(Date.now() / 1000) + 60} a failover was requested`;
     writeStub(
       "sleep",
       `#!/bin/sh\n[ "$1" != 0.55 ] || { echo '${holdRecord}' >"$HELD"; exit 0; }\nexec /bin/sleep "$@"\n`,
     );
     setSentinelViews(SELF, SELF, SELF);
     spawnScript("redis-master", { RESTART_GRACE: "0.55", HELD: paths.hold("redis-master") });
-    expect(await waitForOutcome("redis-master")).toMatch(/held back from starting as master/);
+    expect(await waitForOutcome("redis-master")).toMatch(
+      /a restart hold prevents it from starting as master/,
+    );
     rmSync(paths.hold("redis-master"));
     expect(await pollUntil(async () => getLastStartArgs(), { timeoutMs: 5_000 })).toBe(FENCED_MASTER_ARGS);
   });
@@ -900,7 +902,7 @@ describe("in a container", () => {
     await startNode("redis-master");
     writeFileSync(
       paths.hold("redis-master"),
-      `${Math.floor(Date.now() / 1000) + 60} a failover is asked for\n`,
+      `${Math.floor(Date.now() / 1000) + 60} a failover was requested\n`,
     );
     await systemClock.sleep(2_000); // allow-sleep: verifies that no command is sent in this window
     expect(readSentCommands()).toBe("");
@@ -944,7 +946,9 @@ describe("in a container", () => {
     const output = child.stdout?.setEncoding("utf8").toArray();
     await once(child, "exit");
     expect(child.exitCode).toBe(1);
-    expect(String(await output)).toMatch(/cannot read .*nowhere\.conf: user \d+ needs to read it/);
+    expect(String(await output)).toMatch(
+      /cannot read .*nowhere\.conf: user \d+ needs read access to the file/,
+    );
   });
 });
 
@@ -1136,7 +1140,7 @@ describe("starting a Sentinel", () => {
       writeFileSync(join(nodeDir, "sentinel.conf.rendered"), MONITOR);
       await startSentinel(MONITOR + OTHER_LINES, { SUSPEND_FILE: getExportedConfPath() });
       const [shell] = children;
-      if (shell === undefined) throw new Error("nothing was started");
+      if (shell === undefined) throw new Error("the wrapper shell was not started");
       return shell;
     };
     const expectEventually = async (condition: () => boolean) =>
@@ -1156,11 +1160,11 @@ describe("starting a Sentinel", () => {
       expect(existsSync(`${getExportedConfPath()}.next`)).toBe(false);
     });
 
-    it.each(["while it runs", "while it rests"])(
+    it.each(["while it is running", "while it is suspended"])(
       "exits on SIGTERM without restarting the Sentinel %s",
       async (when) => {
         const shell = await startWrapperShell();
-        if (when === "while it rests") {
+        if (when === "while it is suspended") {
           shell.kill("SIGHUP");
           await expectEventually(() => existsSync(getExportedConfPath()));
         }

@@ -33,7 +33,7 @@ const readRunbook = (name: string) => readRepoFile(`${RUNBOOK_DIR}/${name}.md`);
 
 function parseMonitoredTopology(text: string) {
   const { topology } = parseTopology(text, "/x/vedette.yaml", "vedette.yaml");
-  if (topology.monitoring === null) throw new Error("monitoring is on by default");
+  if (topology.monitoring === null) throw new Error("expected monitoring to be enabled by default");
   return { topology, monitoring: topology.monitoring };
 }
 

@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { formatSummary, selectRetries, summarize, type Outcome, type Run } from "../scripts/test-report.mjs";
 
 const LIVE_FILE = "test/integration/a.test.ts";
-const TIMEOUT = { name: "WaitTimeoutError", message: "not settled:\nlogs", line: 12 };
+const TIMEOUT = { name: "WaitTimeoutError", message: "the cluster did not converge:\nlogs", line: 12 };
 const LOST_WRITE = { name: "AssertionError", message: "expected [ 7 ] to equal []", line: 20 };
 
 function createOutcome(test: string | null, errors: Outcome["errors"] = [], file = LIVE_FILE): Outcome {
@@ -56,7 +56,7 @@ describe("the summary", () => {
 
   it("lists a timeout whose retry passed", () => {
     expect(getSummaryLines(createRun(createOutcome("a", [TIMEOUT])), createRun(createOutcome("a")))).toEqual([
-      `RETRIED ${LIVE_FILE}:12: a: WaitTimeoutError: not settled:`,
+      `RETRIED ${LIVE_FILE}:12: a: WaitTimeoutError: the cluster did not converge:`,
       "1 passed, 0 failed, 0 skipped",
     ]);
   });
@@ -78,9 +78,14 @@ describe("the summary", () => {
       "a test times out twice",
       createRun(createOutcome("a", [TIMEOUT])),
       createRun(createOutcome("a", [TIMEOUT])),
-      /not settled/,
+      /did not converge/,
     ],
-    ["the retry leaves out the file", createRun(createOutcome("a", [TIMEOUT])), createRun(), /not settled/],
+    [
+      "the retry leaves out the file",
+      createRun(createOutcome("a", [TIMEOUT])),
+      createRun(),
+      /did not converge/,
+    ],
     [
       "Vitest fails outside a test",
       { ...createRun(createOutcome("a")), exitCode: 1 },

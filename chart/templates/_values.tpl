@@ -1,11 +1,11 @@
-{{- /* The topology file that the values come to. What they leave empty is left to Vedette. */}}
+{{- /* Builds vedette.yaml from the chart values. Empty values are omitted, so that Vedette's defaults apply. */}}
 {{- define "vedette.topology" }}
 {{- $name := .Values.fullnameOverride | default .Release.Name }}
 {{- if not (regexMatch "^[a-z0-9]([a-z0-9-]{0,39}[a-z0-9])?$" $name) }}
-{{- fail (printf "%s: the release's name, or fullnameOverride, must be lower-case letters, digits and dashes, 41 at most" $name) }}
+{{- fail (printf "%s: the release name (or fullnameOverride) must consist of at most 41 lowercase letters, digits and dashes" $name) }}
 {{- end }}
 {{- if and (dig "redis" "config" "maxmemory" "" .Values.config) (not .Values.resources) }}
-{{- fail "config.redis.config.maxmemory: set resources as well; a node's limit should be twice that and 128Mi" }}
+{{- fail "config.redis.config.maxmemory: resources must also be set; the memory limit of a node should be twice maxmemory plus 128Mi" }}
 {{- end }}
 {{- $image := "" }}
 {{- with .Values.image }}
@@ -65,7 +65,7 @@
 {{- mergeOverwrite $file (deepCopy .Values.config) | toYaml }}
 {{- end }}
 
-{{- /* What the objects are made of, as JSON: mostly what that file says, or what holds where it says nothing. */}}
+{{- /* Returns the inputs of the object templates as JSON: mostly the settings in that vedette.yaml, or their defaults. */}}
 {{- define "vedette.values" }}
 {{- $file := include "vedette.topology" . | trim }}
 {{- $said := fromYaml $file }}
@@ -121,7 +121,7 @@
 | toJson }}
 {{- end }}
 
-{{- /* Until when the cluster counts as one that has never held data: without any disk of its nodes, and only where Kubernetes can be asked. */}}
+{{- /* Returns the end of the bootstrap period (Unix seconds), during which the cluster counts as new and empty. Set only on an install that can query the Kubernetes API and finds no volume of a Redis node. */}}
 {{- define "vedette.bootstrap" }}
 {{- if and .Release.IsInstall (lookup "v1" "ServiceAccount" .Release.Namespace "default") }}
 {{- $disk := printf "data-%s-redis-" (.Values.fullnameOverride | default .Release.Name) }}

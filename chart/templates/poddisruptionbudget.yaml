@@ -1,4 +1,4 @@
-{{- /* Made from src/render/kubernetes by its tests: npx vitest run --project unit chart -u. */}}
+{{- /* Generated from src/render/kubernetes. To regenerate, run: npx vitest run --project unit chart -u. */}}
 {{- $v := include "vedette.values" . | fromJson }}
 ---
 apiVersion: "{{ $v.budgets }}"

@@ -1,4 +1,4 @@
-{{- /* Passwords are made once: an upgrade, and a release of the same name after this one, find them again. */}}
+{{- /* Passwords are generated once. An upgrade, or a later release with the same name, reuses them. */}}
 {{- $v := include "vedette.values" . | fromJson }}
 {{- if not .Values.auth.usersExistingSecret }}
 {{- $secret := lookup "v1" "Secret" .Release.Namespace $v.usersSecret | default dict }}

@@ -14,7 +14,7 @@ export async function readBoundedText(source: AsyncIterable<Uint8Array>, maxByte
   for await (const chunk of source) {
     bytes += chunk.length;
     if (bytes > maxBytes)
-      throw new ForeignContentError(`it is larger than ${prettyBytes(maxBytes)}, as none of ours is`);
+      throw new ForeignContentError(`the content exceeds the size limit of ${prettyBytes(maxBytes)}`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString("utf8");

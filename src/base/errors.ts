@@ -22,7 +22,7 @@ export class VedetteError extends Error {
 
 /** Creates the error for an operation that was refused before it changed anything. */
 export function createRefusalError(message: string, next: string): VedetteError {
-  return new VedetteError(`${message}; nothing was touched`, { next });
+  return new VedetteError(`${message}; nothing was changed`, { next });
 }
 
 /** An invalid command line or configuration (exit code 2). Nothing was changed. */

@@ -29,7 +29,7 @@ it("returns the host's free memory when no cgroup sets a limit", () => {
 it("applies the limit of any ancestor slice and counts the page cache as free", () => {
   const found = computeWithFiles(SERVICE_CGROUP_FILES);
   expect(found).toEqual({ bytes: 1.5 * GB, cgroup: "/system.slice" });
-  expect(describeFreeMemory(found)).toBe("1.5 GB are free below the limit of control group /system.slice");
+  expect(describeFreeMemory(found)).toBe("1.5 GB are free under the memory limit of cgroup /system.slice");
   const high = {
     ...SERVICE_CGROUP_FILES,
     "sys/fs/cgroup/system.slice/vedette.service/memory.high": `${1.2 * GB}`,

@@ -42,7 +42,7 @@ export function computeFreeMemory(
 
 /** Describes the free memory, and the cgroup that limits it, for use in a message. */
 export function describeFreeMemory({ bytes, cgroup }: FreeMemory): string {
-  return `${prettyBytes(bytes)} are free${cgroup === null ? "" : ` below the limit of control group ${cgroup}`}`;
+  return `${prettyBytes(bytes)} are free${cgroup === null ? "" : ` under the memory limit of cgroup ${cgroup}`}`;
 }
 
 /** The file locations and names of cgroup v2 and v1. */

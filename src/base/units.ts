@@ -82,3 +82,8 @@ export function formatBytes(bytes: number): string {
 
 /** Formats a duration in ms as seconds with one decimal: 1500 → `1.5 s`. */
 export const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
+
+/** Formats a count with a noun that has a regular plural: `1 backup`, `3 backups`. */
+export function pluralize(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}

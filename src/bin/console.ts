@@ -22,14 +22,14 @@ async function main(args: string[]): Promise<void> {
   });
   process.chdir(values.dir ?? ".");
   const { topology } = loadTopology(values.file ?? null, process.cwd(), "local");
-  if (topology.console === null) return log("vedette.yaml has no console any more");
+  if (topology.console === null) return log("the console is no longer enabled in vedette.yaml; exiting");
   const secrets = readAvailableSecrets(topology, log);
   const ctx = createContext(topology, new LocalRuntime(topology, secrets), secrets, log);
   const shutdown = new AbortController();
   for (const name of ["SIGTERM", "SIGINT"] as const) process.once(name, () => shutdown.abort());
   process.on("SIGHUP", () => {}); // keep running when the terminal closes
   await serveConsole(ctx, createConsoleDependencies(topology, topology.console), shutdown.signal, (url) =>
-    log(`serves ${url}`),
+    log(`serving the console at ${url}`),
   );
 }
 

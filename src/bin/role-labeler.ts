@@ -75,7 +75,8 @@ class StandbyPropagator {
       shouldPropagate: ({ forced, from }) =>
         !forced && this.colocatedNodes.includes(findNodeByAddress(topology, from.host, from.port)?.id ?? ""),
       onPropagating: () => {},
-      onPropagated: ({ leader, to }) => log(`has told the others that ${leader} made ${to} master`),
+      onPropagated: ({ leader, to }) =>
+        log(`propagated the failover to the other nodes: ${leader} promoted ${to} to master`),
     });
     this.subscriptions = topology.sentinel.nodes.map(
       (node) =>

@@ -44,7 +44,7 @@ import { ErrorDeduplicator } from "../engine/background-task.ts";
 const RETRY_INTERVAL_MS = 1_000;
 
 const WATCH_ONLY_NOTICE =
-  "watches only: from here no process is seen to end, so fast failover is off and nothing is restarted but by Docker (docs/docker.md)";
+  "running in watch-only mode: process exits cannot be detected, so fast failover is off and only Docker restarts nodes (see docs/docker.md)";
 
 /**
  * Runs the supervisor: `node dist/supervisor.js [-f FILE] [--runtime RUNTIME]`. `vedette up` or systemd starts
@@ -71,7 +71,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
   );
   if (!isLockAcquired(lock)) {
     process.stdout.write(
-      `${formatLogLine(`cluster ${topology.name} has a supervisor already (pid ${lock.pid})`)}\n`,
+      `${formatLogLine(`cluster ${topology.name} already has a supervisor (pid ${lock.pid})`)}\n`,
     );
     return 0;
   }
@@ -83,7 +83,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
   };
   // Log unhandled errors and keep running. The cluster needs the supervisor even if some files are
   // unreadable, for example after a command run by another user.
-  const failureLog = new ErrorDeduplicator((reason) => log(`something failed: ${reason}`));
+  const failureLog = new ErrorDeduplicator((reason) => log(`unhandled error: ${reason}`));
   process
     .removeAllListeners("unhandledRejection")
     .on("unhandledRejection", (error) => failureLog.reportOnce(describeError(error)));
@@ -185,7 +185,8 @@ async function retryUntilSuccess<T>(task: () => Promise<T>, log: (line: string) 
     try {
       return await task();
     } catch (error) {
-      if (describeError(error) !== lastError) log(`waits: ${(lastError = describeError(error))}`);
+      if (describeError(error) !== lastError)
+        log(`retrying after an error: ${(lastError = describeError(error))}`);
     }
   }
 }
@@ -230,7 +231,7 @@ async function watchRuntimeEvents(
     } catch (error) {
       const reason = describeError(error);
       if (!signal.aborted && reason !== lastError)
-        log(`is not told what happens, and looks itself: ${reason}`);
+        log(`could not subscribe to runtime events; falling back to polling: ${reason}`);
       lastError = reason;
     }
     await systemClock.sleep(RETRY_INTERVAL_MS, signal);

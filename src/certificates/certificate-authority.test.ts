@@ -45,9 +45,11 @@ it("reports a wrong CA, a wrong key, an invalid date and malformed PEM", async (
   const otherCa = await createCertificateAuthority({ name: "other", ...validity });
   const otherPair = await issueCertificate(otherCa, { name: "node", hosts, ...validity });
   expect(findKeyPairProblem(otherCa.cert, pair, now)).toMatch(/not signed by other/);
-  expect(findKeyPairProblem(ca.cert, { ...pair, key: otherPair.key }, now)).toMatch(/key is not that/);
-  expect(findKeyPairProblem(ca.cert, pair, validity.notAfter)).toMatch(/run out/);
-  expect(findKeyPairProblem(ca.cert, pair, now - DAY_MS)).toMatch(/valid from/);
+  expect(findKeyPairProblem(ca.cert, { ...pair, key: otherPair.key }, now)).toMatch(
+    /private key does not match the certificate/,
+  );
+  expect(findKeyPairProblem(ca.cert, pair, validity.notAfter)).toMatch(/certificate expired/);
+  expect(findKeyPairProblem(ca.cert, pair, now - DAY_MS)).toMatch(/not valid before/);
   expect(() => parseCertificateInfo("half a certificate")).toThrow();
 });
 
@@ -64,7 +66,7 @@ it.skipIf(!hasOpenssl())("issues certificates that pass strict OpenSSL verificat
 it("issues client certificates that a server cannot use", async () => {
   const client = await issueCertificate(ca, { name: "client", hosts: [], ...validity });
   expect([canActAsServer(pair.cert), canActAsServer(client.cert)]).toEqual([true, false]);
-  expect(findKeyPairProblem(ca.cert, client, now)).toMatch(/not be used for serverAuth/);
+  expect(findKeyPairProblem(ca.cert, client, now)).toMatch(/does not allow serverAuth/);
   expect(findKeyPairProblem(ca.cert, client, now, true)).toBeNull();
   const server = createServer({ ...client }, (socket) => socket.end()).listen(0, "127.0.0.1");
   await once(server, "listening");

@@ -109,6 +109,6 @@ async function exportKey(key: webcrypto.CryptoKey): Promise<string> {
 
 async function importKey(pem: string): Promise<webcrypto.CryptoKey> {
   const [der] = x509.PemConverter.decode(pem);
-  if (der === undefined) throw new Error("the key of the authority holds no key");
+  if (der === undefined) throw new Error("the CA key file contains no PEM-encoded key");
   return webcrypto.subtle.importKey("pkcs8", der, KEY_ALGORITHM, false, ["sign"]);
 }

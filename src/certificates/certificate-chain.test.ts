@@ -25,21 +25,26 @@ const CASES = [
   ["intermediate CA in the CA file", intermediate + root, leaf.cert, null],
   ["unrelated CA in the CA file", otherCa.cert + root, fullChain.cert, null],
   ["root CA in both files", root, fullChain.cert + root, null],
-  ["missing root CA", intermediate, leaf.cert, /Issuing was signed by Example Root.*neither.*must be there/],
+  [
+    "missing root CA",
+    intermediate,
+    leaf.cert,
+    /Issuing was signed by Example Root.*neither.*must contain the self-signed root CA/,
+  ],
   [
     "missing root CA, intermediate CA in both files",
     intermediate,
     fullChain.cert,
-    /no node would believe another/,
+    /the nodes would not trust each other/,
   ],
-  ["missing intermediate CA", root, leaf.cert, /signed by Example Issuing.*behind the nodes' own/],
-  ["root CA presented but not trusted", intermediate, fullChain.cert + root, /lacks Example Root/],
+  ["missing intermediate CA", root, leaf.cert, /signed by Example Issuing.*after the node certificate/],
+  ["root CA presented but not trusted", intermediate, fullChain.cert + root, /does not contain Example Root/],
   ["different root CA with the same name", otherChain.root, fullChain.cert, /signed by Example Root/],
   [
     "intermediate CA before the leaf",
     root,
     intermediate + leaf.cert,
-    /begins with .* Example Issuing.*own certificate first/,
+    /first certificate in the file is Example Issuing.*node certificate first/,
   ],
 ] as const;
 
@@ -74,9 +79,9 @@ it("reports an expired intermediate CA, a mismatched key and invalid PEM", async
     now,
     true,
   );
-  expect(problem?.reason).toMatch(/Example Issuing has signed.*has run out/);
+  expect(problem?.reason).toMatch(/Example Issuing, an issuer of.*certificate expired/);
   const keyProblem = await findChainProblem(root, { ...fullChain, key: otherChain.leaf.key }, now, true);
-  expect(keyProblem?.reason).toMatch(/not the key/);
+  expect(keyProblem?.reason).toMatch(/private key does not match the certificate/);
   await expect(findChainProblem("no certificate", fullChain, now, true)).rejects.toThrow();
 });
 
@@ -86,7 +91,7 @@ it("accepts a serverAuth-only certificate only if client certificates are not re
   expect(await findChainProblem(server.root, pair, now, false)).toBeNull();
   const problem = await findChainProblem(server.root, pair, now, true);
   expect(`${problem?.reason}; ${problem?.next}`).toMatch(
-    /not be used for clientAuth.*clientCertificates: off/,
+    /does not allow clientAuth.*clientCertificates: off/,
   );
   const client = await issueCertificateChain({ usages: ["client"] });
   expect((await findChainProblem(client.root, client.leaf, now, false))?.reason).toMatch(/serverAuth/);

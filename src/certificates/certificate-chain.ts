@@ -18,7 +18,8 @@ export interface CertificateProblem {
   next: string;
 }
 
-const REISSUE_HINT = "have one made by your authority, and name the three files that belong together";
+const REISSUE_HINT =
+  "get a new certificate from your CA, and configure the matching CA, certificate and key files";
 
 /**
  * Checks that nodes using this CA file and key pair would accept each other's certificates. Returns the
@@ -39,15 +40,15 @@ export async function findChainProblem(
 ): Promise<CertificateProblem | null> {
   const [trusted, presented] = [parseCertificates(ca), parseCertificates(pair.cert)];
   const [leaf] = presented;
-  if (leaf === undefined || trusted.length === 0) throw new Error("there is no certificate in it");
+  if (leaf === undefined || trusted.length === 0) throw new Error("no PEM certificate was found");
   const key = createPrivateKey(pair.key);
   if (!leaf.checkPrivateKey(key)) {
     if (!presented.some((candidate) => candidate.checkPrivateKey(key)))
-      return { part: "key", reason: "it is not the key of the certificate", next: REISSUE_HINT };
+      return { part: "key", reason: "the private key does not match the certificate", next: REISSUE_HINT };
     return {
       part: "cert",
-      reason: `it begins with the certificate of ${getSubjectName(leaf)}, and the key belongs to a later one`,
-      next: "put the nodes' own certificate first, and behind it the one that has issued it",
+      reason: `the first certificate in the file is ${getSubjectName(leaf)}, but the private key belongs to a later one`,
+      next: "put the node certificate first in the file, followed by the certificate of its issuer",
     };
   }
   const validityProblem = findValidityProblem(leaf, now);
@@ -78,16 +79,20 @@ export function findTrustAnchor(ca: string, cert: string): string {
  */
 function createClientAuthProblem(leaf: X509Certificate, code: string): CertificateProblem {
   const reason =
-    findKeyUsageProblem(leaf, ["clientAuth"]) ?? `nodes would refuse it from one another (${code})`;
+    findKeyUsageProblem(leaf, ["clientAuth"]) ?? `the certificate fails TLS client verification (${code})`;
   return {
     part: "cert",
-    reason: `${reason}, and nodes show it to one another`,
-    next: "set security.clientCertificates: off, and nobody is asked for one; or have one made for clientAuth and serverAuth",
+    reason: `${reason}, but the nodes also use it as a client certificate when they connect to each other`,
+    next: "set security.clientCertificates: off to stop requesting client certificates, or get a certificate that allows both clientAuth and serverAuth",
   };
 }
 
 function createRejectedProblem(code: string): CertificateProblem {
-  return { part: "cert", reason: `nodes would refuse it from one another (${code})`, next: REISSUE_HINT };
+  return {
+    part: "cert",
+    reason: `the nodes would reject this certificate when they connect to each other (${code})`,
+    next: REISSUE_HINT,
+  };
 }
 
 /**
@@ -106,29 +111,29 @@ function findBrokenChainLink(
   if (outOfDate !== undefined)
     return {
       part: trusted.includes(outOfDate) ? "ca" : "cert",
-      reason: `${getSubjectName(outOfDate)} has signed what nodes show, and its own certificate: ${findValidityProblem(outOfDate, now)}`,
-      next: "get the present one from your authority, and put it in the place of the old one",
+      reason: `${getSubjectName(outOfDate)}, an issuer of the node certificate, is not valid: ${findValidityProblem(outOfDate, now)}`,
+      next: "replace that certificate with the current one from your CA",
     };
   if (isRoot(last)) {
     if (trusted.some((candidate) => candidate.raw.equals(last.raw))) return null;
     return {
       part: "ca",
-      reason: `it lacks ${getSubjectName(last)}, which stands behind what nodes show`,
-      next: `put the certificate of ${getSubjectName(last)} into it`,
+      reason: `the file does not contain ${getSubjectName(last)}, the root CA of the node certificate`,
+      next: `add the certificate of ${getSubjectName(last)} to the CA file`,
     };
   }
   const missing = getCommonName(last.issuer);
-  const reason = `${getSubjectName(last)} was signed by ${missing}, whose certificate is in neither file`;
+  const reason = `${getSubjectName(last)} was signed by ${missing}, whose certificate is in neither the CA file nor the certificate file`;
   if (trusted.some(isRoot))
     return {
       part: "cert",
       reason,
-      next: `put the certificate of ${missing} into it, behind the nodes' own; or name that authority in security.certificates.ca`,
+      next: `add the certificate of ${missing} to the certificate file, after the node certificate; or set security.certificates.ca to that CA`,
     };
   return {
     part: "ca",
-    reason: `${reason}: no node would believe another`,
-    next: `put the certificate of ${missing} into it: the authority that has signed itself must be there, not only one that it has signed`,
+    reason: `${reason}, so the nodes would not trust each other`,
+    next: `add the certificate of ${missing} to the CA file; it must contain the self-signed root CA, not only an intermediate CA`,
   };
 }
 

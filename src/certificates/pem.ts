@@ -66,8 +66,10 @@ export function findKeyPairProblem(
     findValidityProblem(leaf, now) ??
     findKeyUsageProblem(leaf, clientOnly ? ["clientAuth"] : ["clientAuth", "serverAuth"]);
   if (reason !== null) return reason;
-  if (!leaf.checkPrivateKey(createPrivateKey(key))) return "the key is not that of the certificate";
-  return isSignedBy(leaf, caCert) ? null : `it was not signed by ${getCommonName(caCert.subject)}`;
+  if (!leaf.checkPrivateKey(createPrivateKey(key))) return "the private key does not match the certificate";
+  return isSignedBy(leaf, caCert)
+    ? null
+    : `the certificate was not signed by ${getCommonName(caCert.subject)}`;
 }
 
 /**
@@ -75,8 +77,8 @@ export function findKeyPairProblem(
  * @param now ms since the Unix epoch
  */
 export function findValidityProblem({ validFrom, validTo }: X509Certificate, now: number): string | null {
-  if (Date.parse(validTo) <= now) return `it has run out on ${validTo}`;
-  return Date.parse(validFrom) > now ? `it is valid from ${validFrom} on` : null;
+  if (Date.parse(validTo) <= now) return `the certificate expired on ${validTo}`;
+  return Date.parse(validFrom) > now ? `the certificate is not valid before ${validFrom}` : null;
 }
 
 /**
@@ -89,7 +91,9 @@ export function findKeyUsageProblem(
 ): string | null {
   const usages: readonly string[] | undefined = cert.keyUsage;
   const missing = required.filter((usage) => usages !== undefined && !usages.includes(KEY_USAGE_OIDS[usage]));
-  return missing.length === 0 ? null : `it may not be used for ${missing.join(" and ")}`;
+  return missing.length === 0
+    ? null
+    : `the certificate's extended key usage does not allow ${missing.join(" and ")}`;
 }
 
 /** Returns true if `issuer` issued `cert` and the signature is valid. */

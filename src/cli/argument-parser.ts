@@ -27,11 +27,11 @@ export function buildArgumentParser(
   showAllCommands: boolean,
 ): Command {
   const program = new Command("vedette")
-    .description("Highly available Redis with Sentinel: stand it up, run it, prove it.")
+    .description("Deploy, operate and test highly available Redis with Sentinel.")
     .version(VERSION, "-V, --version", "print the version")
-    .option("-f, --file <file>", "the cluster's file (default ./vedette.yaml, else the built-in defaults)")
-    .option("--runtime <name>", "where nodes run: local (processes), docker or kubernetes")
-    .option("-y, --yes", "do not ask before something is destroyed")
+    .option("-f, --file <file>", "configuration file (default: ./vedette.yaml, or the built-in defaults)")
+    .option("--runtime <name>", "runtime for the nodes: local (processes), docker or kubernetes")
+    .option("-y, --yes", "skip confirmation prompts for destructive actions")
     .option("--debug", "show stack traces")
     .helpOption("-h, --help", "show help")
     .helpCommand(false)
@@ -53,7 +53,7 @@ export function buildArgumentParser(
   if (showAllCommands)
     program.addHelpText(
       "after",
-      `\nAlso: connect-slave-N, connect-sentinel-N. Everything behind \`--\` goes to redis-cli.`,
+      `\nAliases: connect-slave-N, connect-sentinel-N. Arguments after \`--\` are passed to redis-cli.`,
     );
   return program;
 }
@@ -63,12 +63,12 @@ function renderShortHelp(): string {
   return [
     "Usage: vedette COMMAND",
     "",
-    "Highly available Redis with Sentinel: stand it up, run it, prove it.",
+    "Deploy, operate and test highly available Redis with Sentinel.",
     "",
     ...COMMANDS.filter(({ common }) => common).map(({ usage, summary }) => formatRow(usage, summary)),
     "",
-    formatRow("vedette COMMAND --help", "its options"),
-    formatRow("vedette --help --all", "every command"),
+    formatRow("vedette COMMAND --help", "show the options of a command"),
+    formatRow("vedette --help --all", "list all commands"),
     "",
   ].join("\n");
 }
@@ -129,14 +129,14 @@ export async function toUsageError(
   const rawMessage = error.code === "commander.help" ? "a subcommand is missing" : error.message;
   const message = rawMessage.replace(/^error: /, "").replace(/\n\(Did/, " (did");
   return new UsageError(message, {
-    next: "type `vedette --help` for the list of commands",
+    next: "run `vedette --help` to list the commands",
   });
 }
 
 async function createMissingNodeError(args: readonly string[]): Promise<UsageError> {
   const { listCompletionCandidates } = await import("./completions.ts");
   const { redis, sentinels } = listCompletionCandidates([...args, ""]);
-  return new UsageError(`Which node? ${[...redis, ...sentinels].join(", ")}`.trim(), {
-    next: `type its name behind the command, or \`vedette --help\``,
+  return new UsageError(`specify a node: ${[...redis, ...sentinels].join(", ")}`.trim(), {
+    next: `add the node name after the command, or run \`vedette --help\``,
   });
 }

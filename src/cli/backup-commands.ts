@@ -2,30 +2,33 @@ import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "../terminal/com
 
 const TO_OPTION = [
   "--to <location>",
-  "another place than the one in vedette.yaml: a directory, or s3://bucket/folder",
+  "use this backup location instead of the one in vedette.yaml: a directory or s3://bucket/folder",
 ] as const;
-const IDENTITY_OPTION = ["--identity <file>", "age identities, to open an encrypted backup"] as const;
-const FULL_OPTION = ["--full", "read every key for the digest, instead of some"] as const;
+const IDENTITY_OPTION = [
+  "--identity <file>",
+  "age identity file for decrypting an encrypted backup",
+] as const;
+const FULL_OPTION = ["--full", "compute the digest from all keys instead of a sample"] as const;
 
 /** The backup and restore commands. */
 export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   {
     usage: "backup",
-    summary: "save all data from the most caught-up replica, and prove it by loading it",
+    summary: "back up the most up-to-date replica, and verify the backup by loading it",
     common: true,
     options: [
-      ["--from <node>", "from this node"],
+      ["--from <node>", "back up this node"],
       TO_OPTION,
       FULL_OPTION,
-      ["--scheduled", "have Vedette's supervisor make the scheduled one now, with its own credentials"],
-      ["--cron", "print lines for cron and units for systemd that do it by a schedule, instead"],
+      ["--scheduled", "run the scheduled backup now, in the supervisor and with its credentials"],
+      ["--cron", "only print crontab lines and systemd units for scheduling backups"],
       JSON_OPTION,
     ],
     load: async () => (await import("../features/backup/backup-command.ts")).runBackupCommand,
   },
   {
     usage: "backup list",
-    summary: "every backup: size, age, whether it is good",
+    summary: "list backups with their size, age and verification status",
     options: [
       ["--skip-hidden", "do not search a versioned bucket for backups behind delete markers"],
       TO_OPTION,
@@ -35,64 +38,64 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   },
   {
     usage: "backup archive",
-    summary: "add what is new in append-only files to the archive, as the supervisor does all the time",
+    summary: "archive new AOF data now (the supervisor does this continuously)",
     options: [TO_OPTION, JSON_OPTION],
     load: async () => (await import("../features/backup/backup-archive-command.ts")).runBackupArchiveCommand,
   },
   {
     usage: "backup show <id>",
-    summary: "one backup: where it is from and what is in it; latest is the newest good one",
+    summary: "show the source and contents of a backup (`latest`: the newest verified one)",
     options: [TO_OPTION, JSON_OPTION],
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupShowCommand,
   },
   {
     usage: "backup verify [ids...]",
-    summary: "load backups into a server of their own and compare them with their source",
-    options: [["--all", "every one"], FULL_OPTION, IDENTITY_OPTION, TO_OPTION, JSON_OPTION],
+    summary: "load backups into a temporary server and compare them with their source",
+    options: [["--all", "verify all backups"], FULL_OPTION, IDENTITY_OPTION, TO_OPTION, JSON_OPTION],
     load: async () => (await import("../features/backup/backup-command.ts")).runBackupVerifyCommand,
   },
   {
     usage: "backup prune",
-    summary: "show which backups may go and why the others stay",
-    options: [["--apply", "delete those that may go"], TO_OPTION, JSON_OPTION],
+    summary: "show which backups can be deleted, and why the others are kept",
+    options: [["--apply", "delete the backups that are not kept"], TO_OPTION, JSON_OPTION],
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupPruneCommand,
   },
   {
     usage: "backup delete <ids...>",
-    summary: "delete backups; not the last good one",
-    options: [["--force", "even the last good one"], TO_OPTION, JSON_OPTION],
+    summary: "delete backups, except the last verified one",
+    options: [["--force", "allow deleting the last verified backup"], TO_OPTION, JSON_OPTION],
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupDeleteCommand,
   },
   {
     usage: "backup release <ids...>",
-    summary: "let backups go that are kept since many keys went after them: it was meant so",
+    summary: "allow pruning of backups that were pinned after a large drop in key count",
     options: [TO_OPTION, JSON_OPTION],
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupReleaseCommand,
   },
   {
     usage: "backup import <name>",
-    summary: "make what a lost cluster has left this cluster's own, as backup list names it",
+    summary: "import the backups of a lost cluster (use the name that `backup list` shows)",
     options: [TO_OPTION, JSON_OPTION],
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupImportCommand,
   },
   {
     usage: "restore [id]",
-    summary: "put a backup (or a dump.rdb of anybody) in the place of all data, which is kept until --commit",
+    summary: "replace all data with a backup or any RDB file; the old data is kept until --commit",
     options: [
-      ["--commit", "delete the data that was kept: there is no way back then"],
-      ["--rollback", "bring it back"],
-      ["--resume", "go on with a restore that was cut short"],
+      ["--commit", "delete the old data; a rollback is then no longer possible"],
+      ["--rollback", "undo the restore and return to the old data"],
+      ["--resume", "continue an interrupted restore"],
       [
         "--to-time <time>",
-        "the cluster's data at that time, from the archive: 2026-01-31T12:00:03Z, or 10m ago as 10m",
+        "restore to a point in time from the archive: 2026-01-31T12:00:03Z, or 10m for 10 minutes ago",
       ],
-      ["--node <node>", "the node that gets the data and is master then"],
-      ["--parallel <n>", "how many replicas copy the data at a time; all of them unless given"],
-      ["--keep-expired", "keys that have run out since the backup come back, without a lifetime"],
+      ["--node <node>", "load the data on this node and make it the master"],
+      ["--parallel <n>", "number of replicas that resync at the same time (default: all)"],
+      ["--keep-expired", "also restore keys that have expired since the backup, without their TTL"],
       ["--force", "restore a backup that fails verification, if its checksum matches"],
-      ["--ignore-capacity", "restore even if the estimated memory or disk space is not free"],
-      ["--into <file>", "into another cluster, named by its file"],
-      ["--inspect", "redis-cli on a server that has loaded it; no cluster is touched"],
+      ["--ignore-capacity", "restore even if the estimated memory or disk space is not available"],
+      ["--into <file>", "restore into the cluster that this configuration file defines"],
+      ["--inspect", "open redis-cli on a temporary server with the backup; no cluster is changed"],
       TO_OPTION,
       IDENTITY_OPTION,
       DRY_RUN_OPTION,

@@ -7,12 +7,15 @@ import { MONITORING_COMMANDS } from "./monitoring-commands.ts";
 const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   {
     usage: "up",
-    summary: "start the cluster, or what is missing of it",
+    summary: "start the cluster, or any part of it that is not running",
     common: true,
     options: [
-      ["--force-master <node>", "start with this node as master, whatever the records say"],
-      ["--no-supervisor", "do not start Vedette's supervisor"],
-      ["--commit", "let clients come in the way of before no more, though some may"],
+      ["--force-master <node>", "start with this node as master, ignoring the recorded state"],
+      ["--no-supervisor", "do not start the supervisor"],
+      [
+        "--commit",
+        "disable the previous ports, passwords and plaintext access, even if clients still use them",
+      ],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
@@ -22,20 +25,21 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   },
   {
     usage: "down",
-    summary: "stop everything, keep all data",
+    summary: "stop the cluster and keep all data",
     common: true,
-    options: [["--force", "kill instead of stopping cleanly"], DRY_RUN_OPTION, JSON_OPTION],
+    options: [
+      ["--force", "kill the processes instead of shutting them down cleanly"],
+      DRY_RUN_OPTION,
+      JSON_OPTION,
+    ],
     load: async () => (await import("../features/lifecycle/down-command.ts")).runDownCommand,
   },
   {
     usage: "restart [node]",
-    summary: "restart one node after the other while clients go on, or one node",
+    summary: "restart one node, or all nodes one at a time while clients are served",
     options: [
-      ["--all-at-once", "stop everything first: nobody reads or writes for some seconds"],
-      [
-        "--wait <duration>",
-        "fail unless the node is in sync after so long (else: as long as it comes further)",
-      ],
+      ["--all-at-once", "stop all nodes first; reads and writes fail for a few seconds"],
+      ["--wait <duration>", "sync timeout (default: wait while the sync makes progress)"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
@@ -43,14 +47,14 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   },
   {
     usage: "upgrade",
-    summary: "have the nodes run the Redis that is installed by now, while clients go on",
+    summary: "upgrade the nodes to the installed Redis version, one at a time",
     options: [
       [
         "--to <target>",
-        "a directory with redis-server, an image, or its version; vedette.yaml says so from then on",
+        "a directory with redis-server, an image, or an image version; it is saved in vedette.yaml",
       ],
-      ["--rollback", "the version they ran before the last upgrade"],
-      ["--accept <names>", "continue despite these risks of the preflight report (comma-separated)"],
+      ["--rollback", "return to the version from before the last upgrade"],
+      ["--accept <names>", "continue despite these risks from the preflight report (comma-separated)"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
@@ -60,7 +64,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     usage: "start <node>",
     summary: "start one node",
     options: [
-      ["--force-master", "start it as master, whatever the Sentinels say"],
+      ["--force-master", "start the node as master, even if the Sentinels disagree"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
@@ -69,15 +73,19 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   {
     usage: "stop <node>",
     summary: "stop one node and keep it stopped",
-    options: [["--force", "kill it"], DRY_RUN_OPTION, JSON_OPTION],
+    options: [
+      ["--force", "kill the process instead of shutting it down cleanly"],
+      DRY_RUN_OPTION,
+      JSON_OPTION,
+    ],
     load: async () => (await import("../features/lifecycle/start-stop-command.ts")).runStopCommand,
   },
   {
     usage: "pause",
-    summary: "hold failover and Vedette's supervisor for a while, for maintenance",
+    summary: "pause automatic failover and the supervisor for maintenance",
     options: [
-      ["--for <duration>", "how long, such as 30m or 2h; it ends by itself then"],
-      ["--reason <text>", "the reason: shown wherever the cluster is"],
+      ["--for <duration>", "length of the pause, such as 30m or 2h; it then expires automatically"],
+      ["--reason <text>", "reason for the pause, shown in the cluster status"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
@@ -85,7 +93,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   },
   {
     usage: "resume",
-    summary: "end a pause",
+    summary: "resume automatic failover and the supervisor after a pause",
     options: [DRY_RUN_OPTION, JSON_OPTION],
     // Passed by the pause timer. Ends the pause only if it has expired.
     hiddenFlags: ["--expired"],
@@ -95,7 +103,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     usage: "reinit <node>",
     summary: "rebuild a replica from the master's data",
     options: [
-      ["--no-keep", "delete its old data first, where the disk cannot hold both"],
+      ["--no-keep", "delete the replica's old data first, if the disk cannot hold both copies"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
@@ -103,9 +111,9 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   },
   {
     usage: "sentinel reset",
-    summary: "have the Sentinels forget what is no longer there",
+    summary: "remove stale replica and Sentinel entries from the Sentinels",
     options: [
-      ["--all", "reset every Sentinel, also those without stale entries"],
+      ["--all", "reset every Sentinel, including those without stale entries"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
@@ -114,11 +122,11 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   },
   {
     usage: "switchover",
-    summary: "move the master to another node without losing a write",
+    summary: "move the master role to a replica without losing writes",
     common: true,
     options: [
-      ["--to <node>", "which one (default: the best replica)"],
-      ["--reason <text>", "why, for the history"],
+      ["--to <node>", "replica to promote (default: the best candidate)"],
+      ["--reason <text>", "reason to record in the history"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
@@ -127,14 +135,14 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   },
   {
     usage: "adopt [server]",
-    summary: "take the place of a Redis that you have, while its clients go on",
+    summary: "migrate from an existing Redis server while it keeps serving clients",
     options: [
-      ["--user <name>", "as whom to log in there; its password is in REDISCLI_AUTH"],
-      ["--sentinels <addresses>", "its Sentinels (HOST:PORT,...); required if it has any"],
-      ["--replicas <addresses>", "its replicas (HOST:PORT,...); required if it has any"],
-      ["--rollback", "one step back: that server is master again, or is left as it was"],
-      ["--commit", "that server is gone for good"],
-      ["--accept <names>", "continue despite these risks of the preflight report (comma-separated)"],
+      ["--user <name>", "user on the existing server; the password is read from REDISCLI_AUTH"],
+      ["--sentinels <addresses>", "the server's Sentinels (HOST:PORT,...); required if it has any"],
+      ["--replicas <addresses>", "the server's replicas (HOST:PORT,...); required if it has any"],
+      ["--rollback", "undo the last step: make the server master again, or detach from it"],
+      ["--commit", "complete the migration after the server has been permanently stopped"],
+      ["--accept <names>", "continue despite these risks from the preflight report (comma-separated)"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
@@ -142,17 +150,17 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   },
   {
     usage: "clean",
-    summary: "stop everything and delete all data and state",
+    summary: "stop the cluster and delete all data and state",
     options: [DRY_RUN_OPTION, JSON_OPTION],
     load: async () => (await import("../features/lifecycle/down-command.ts")).runCleanCommand,
   },
   {
     usage: "service install",
-    summary: "have systemd start the cluster at boot (prints the unit without root)",
+    summary: "install a systemd unit that starts the cluster at boot (without root: print it)",
     options: [
-      ["--print", "print the unit, install nothing"],
-      ["--user", "a unit of the user's own systemd"],
-      ["-o, --out <dir>", "only write the unit there (for images and packages)"],
+      ["--print", "print the unit without installing it"],
+      ["--user", "install a systemd user unit"],
+      ["-o, --out <dir>", "only write the unit to this directory (for images and packages)"],
     ],
     load: async () => (await import("../features/lifecycle/service-command.ts")).runServiceInstallCommand,
   },
@@ -161,21 +169,24 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
 const CONNECTION_COMMANDS = defineCommandGroup("Connecting", [
   {
     usage: "connect [node]",
-    summary: "redis-cli on a node; behind `--`, a command for it",
-    options: [["--role <role>", "`master`, or `replica` for the replica that lags least"]],
+    summary: "open redis-cli on a node, or run the command given after `--`",
+    options: [["--role <role>", "connect to the `master`, or to the `replica` with the least lag"]],
     load: async () => (await import("../features/connect/connect-command.ts")).runConnectCommand,
   },
   {
     usage: "connect-master",
-    summary: "redis-cli on the master that the Sentinels name",
+    summary: "open redis-cli on the current master",
     common: true,
     load: async () => (await import("../features/connect/connect-command.ts")).runConnectMasterCommand,
   },
   {
     usage: "connect-info",
-    summary: "the settings a client needs to follow the master from here; with --client code to paste",
+    summary: "show client connection settings, or sample code with --client",
     options: [
-      ["--client <name>", "ioredis, node-redis, redis-py, jedis, lettuce, go-redis, cli or url"],
+      [
+        "--client <name>",
+        "print code for ioredis, node-redis, redis-py, jedis, lettuce, go-redis, cli or url",
+      ],
       JSON_OPTION,
     ],
     load: async () => (await import("../features/connect/connect-info-command.ts")).runConnectInfoCommand,
@@ -185,12 +196,12 @@ const CONNECTION_COMMANDS = defineCommandGroup("Connecting", [
 const DATA_COMMANDS = defineCommandGroup("Data", [
   {
     usage: "lost-writes [id]",
-    summary: "writes that a failover dropped: which they were, and put them back",
+    summary: "show or replay writes that were lost in a failover",
     options: [
-      ["--values", "show values, too, and not only keys"],
-      ["--export <file>", "write them as Redis reads them, for redis-cli --pipe"],
-      ["--apply", "put back those whose keys nobody has written to since, after showing them"],
-      ["--delete", "delete them for good"],
+      ["--values", "show values as well as keys"],
+      ["--export <file>", "export the writes in RESP format, for redis-cli --pipe"],
+      ["--apply", "show and then replay the writes whose keys have not changed since"],
+      ["--delete", "permanently delete the saved writes"],
       JSON_OPTION,
     ],
     load: async () => (await import("../features/lost-writes/lost-writes-command.ts")).runLostWritesCommand,
@@ -208,47 +219,47 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
     usage: "init",
     summary: "write a commented vedette.yaml",
     options: [
-      ["-o, --out <file>", "where to (default vedette.yaml)"],
+      ["-o, --out <file>", "output file (default vedette.yaml)"],
       [
         "--security <mode>",
-        "on: users, passwords and TLS, all made by Vedette; off (the default) for this machine alone",
+        "on: generate users, passwords and TLS certificates; off (default): for local access only",
       ],
-      ["--force", "replace a file that is there"],
+      ["--force", "overwrite an existing file"],
     ],
     load: async () => (await import("../features/configuration/init-command.ts")).runInitCommand,
   },
   {
     usage: "validate",
-    summary: "check vedette.yaml, and have a real server try it",
+    summary: "validate vedette.yaml and test it on a temporary Redis server",
     options: [JSON_OPTION],
     load: async () => (await import("../features/configuration/validate-command.ts")).runValidateCommand,
   },
   {
     usage: "render",
-    summary: "write the configuration files into config/, to be read",
+    summary: "write the generated configuration files to config/ for review",
     options: [
-      ["-o, --out <dir>", "where to (default config)"],
-      ["--bundle", "on Kubernetes: only Vedette's program, which its Helm chart leaves out"],
-      ["--kube-version <version>", "on Kubernetes: for this version of it (default: today's)"],
+      ["-o, --out <dir>", "output directory (default config)"],
+      ["--bundle", "on Kubernetes: render only the Vedette bundle, which the Helm chart omits"],
+      ["--kube-version <version>", "on Kubernetes: target this Kubernetes version (default: a current one)"],
       DRY_RUN_OPTION,
     ],
     load: async () => (await import("./render-command.ts")).runRenderCommand,
   },
   {
     usage: "config show",
-    summary: "every key's value and where it comes from",
+    summary: "show the effective value and source of every setting",
     options: [JSON_OPTION],
     load: async () => (await import("../features/configuration/config-show-command.ts")).runConfigShowCommand,
   },
   {
     usage: "version",
-    summary: "the versions of Vedette, Node.js and Redis",
+    summary: "show the versions of Vedette, Node.js and Redis",
     options: [JSON_OPTION],
     load: async () => (await import("./version-command.ts")).runVersionCommand,
   },
   {
     usage: "completion [shell]",
-    summary: "tab completion for bash, zsh, fish or powershell",
+    summary: "print a tab completion script for bash, zsh, fish or powershell",
     load: async () => (await import("./completion-command.ts")).runCompletionCommand,
   },
 ]);

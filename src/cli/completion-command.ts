@@ -5,10 +5,11 @@ import type { Invocation } from "../terminal/command.ts";
 
 /** For each shell, the command that enables completion, with a hint on making it permanent. */
 const INSTALL_HINTS: Readonly<Record<string, string>> = {
-  bash: "source <(vedette completion bash)                        # in ~/.bashrc, to keep it",
-  zsh: "source <(vedette completion zsh)                         # in ~/.zshrc behind compinit, to keep it",
+  bash: "source <(vedette completion bash)                        # add to ~/.bashrc to make it permanent",
+  zsh: "source <(vedette completion zsh)                         # add to ~/.zshrc after compinit to make it permanent",
   fish: "vedette completion fish > ~/.config/fish/completions/vedette.fish",
-  powershell: "vedette completion powershell | Out-String | Invoke-Expression   # in $PROFILE, to keep it",
+  powershell:
+    "vedette completion powershell | Out-String | Invoke-Expression   # add to $PROFILE to make it permanent",
 };
 
 /**
@@ -30,16 +31,16 @@ export async function runCompletionCommand({ io, args }: Invocation): Promise<nu
   if (install === undefined) {
     const message =
       shell === ""
-        ? "making a completion script: for which shell?"
-        : `making a completion script for ${shell}`;
+        ? "generating a completion script: no shell was specified"
+        : `generating a completion script: ${shell} is not a supported shell`;
     throw new UsageError(message, {
-      next: `type one of: ${Object.keys(INSTALL_HINTS)
+      next: `run one of: ${Object.keys(INSTALL_HINTS)
         .map((name) => `vedette completion ${name}`)
         .join(", ")}`,
     });
   }
   if (shell === "bash") io.out(BASH_COMPLETION_FALLBACK);
   new RootCommand().setup("vedette", "vedette", shell);
-  if (io.terminal) io.log(`\n# to use it:\n#   ${install}`);
+  if (io.terminal) io.log(`\n# to enable completion, run:\n#   ${install}`);
   return 0;
 }

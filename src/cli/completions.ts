@@ -19,9 +19,9 @@ export interface CompletionCandidates {
 type CompletionHandler = (addValue: (value: string, description: string) => void) => void;
 
 const GLOBAL_OPTIONS = [
-  ["-f, --file <file>", "the cluster's file"],
-  ["--runtime <name>", "where nodes run"],
-  ["-y, --yes", "do not ask before something is destroyed"],
+  ["-f, --file <file>", "configuration file"],
+  ["--runtime <name>", "runtime for the nodes"],
+  ["-y, --yes", "skip confirmation prompts for destructive actions"],
   ["--debug", "show stack traces"],
   ["-h, --help", "show help"],
 ] as const;
@@ -73,7 +73,7 @@ export function buildCompletionTree(candidates: CompletionCandidates): RootComma
   for (const node of [...candidates.redis, ...candidates.sentinels]) {
     const short = /^redis-((?:slave|sentinel)-\d+)$/.exec(node)?.[1];
     if (short !== undefined)
-      addOptions(root.command(`connect-${short}`, `redis-cli on ${node}`), GLOBAL_OPTIONS, candidates);
+      addOptions(root.command(`connect-${short}`, `open redis-cli on ${node}`), GLOBAL_OPTIONS, candidates);
   }
   return root;
 }

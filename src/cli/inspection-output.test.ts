@@ -113,12 +113,12 @@ describe("vedette ps output", () => {
         pid: 702,
         state: "waiting",
         startedAt: FIXTURE_NOW - 2000,
-        reason: "only 1 of 3 Sentinels answer, and 2 must name the master",
+        reason: "only 1 of 3 Sentinels are responding; 2 are required to identify the master",
       }),
       createProcess("redis-slave-2", {
         ...stopped,
         isInBackoff: true,
-        reason: "it ended 6 times within 60s, the last time by SIGSEGV",
+        reason: "it exited 6 times within 60 s, most recently with SIGSEGV",
       }),
       createProcess("redis-slave-3", { ...stopped, shouldRun: false }),
       createProcess("redis-sentinel-1", { pid: 800 }),
@@ -183,7 +183,7 @@ describe("vedette info output", () => {
     "vedette.yaml",
   );
   const [master, replica, sentinel] = listAllNodes(topology);
-  if (!master || !replica || !sentinel) throw new Error("three nodes");
+  if (!master || !replica || !sentinel) throw new Error("expected three nodes");
   const infos: NodeInfo[] = [
     {
       node: master,

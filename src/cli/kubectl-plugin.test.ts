@@ -8,13 +8,13 @@ it("selects the only cluster in a namespace, or the one named by --cluster", () 
 });
 
 it.each<[string, string[], Parameters<typeof selectCluster>[1], string]>([
-  ["no cluster exists", [], { namespace: "data" }, "there is no cluster of Vedette's in namespace data"],
-  ["several clusters exist", ["cache", "queue"], {}, "there are several clusters in this namespace"],
+  ["no cluster exists", [], { namespace: "data" }, "no Vedette cluster was found in namespace data"],
+  ["several clusters exist", ["cache", "queue"], {}, "more than one cluster was found in this namespace"],
   [
     "the named cluster does not exist",
     ["cache"],
     { cluster: "queue" },
-    "there is no cluster queue in this namespace",
+    "cluster queue was not found in this namespace",
   ],
 ])("throws a usage error if %s", (_, clusters, selector, reason) => {
   expect(() => selectCluster(clusters, selector)).toThrow(reason);

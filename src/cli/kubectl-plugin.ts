@@ -26,11 +26,11 @@ interface ClusterSelector {
 export async function runKubectlPlugin(argv: readonly string[], io: Io): Promise<number> {
   let code = 2;
   const program = new Command("kubectl vedette")
-    .description("Vedette's commands for a cluster on Kubernetes, without its vedette.yaml")
-    .argument("[command...]", "as after `vedette`: status, switchover, drill kill ...")
-    .option("-n, --namespace <name>", "where the cluster is; else the context's")
-    .option("--context <name>", "of kubectl; else the current one")
-    .option("--cluster <name>", "which one, where there are several")
+    .description("Run Vedette commands on a cluster in Kubernetes, without a local vedette.yaml")
+    .argument("[command...]", "the command to run: status, switchover, drill kill ...")
+    .option("-n, --namespace <name>", "namespace of the cluster (default: the context's namespace)")
+    .option("--context <name>", "kubectl context (default: the current context)")
+    .option("--cluster <name>", "cluster name, if the namespace has more than one")
     .passThroughOptions()
     .exitOverride()
     .configureOutput({ writeOut: (text) => io.out(text), writeErr: (text) => io.log(text.trimEnd()) })
@@ -66,8 +66,8 @@ async function withClusterConfigFile(
   const name = selectCluster(await listClusterNames(kubectl), selector);
   const text = await readDeployedConfig(kubectl, name);
   if (text === "")
-    throw new VedetteError(`Kubernetes has lost the ${TOPOLOGY_FILE} of ${name}`, {
-      next: "vedette up, where that file is",
+    throw new VedetteError(`the copy of ${TOPOLOGY_FILE} for cluster ${name} is missing from Kubernetes`, {
+      next: "run `vedette up` in the directory that contains the original file",
     });
   const dir = mkdtempSync(join(tmpdir(), "kubectl-vedette-"));
   try {
@@ -77,7 +77,7 @@ async function withClusterConfigFile(
     const code = await runCommand(file);
     if (readFileSync(file, "utf8") !== original)
       io.log(
-        `put the new images.redis into the vedette.yaml of ${name} as well: its next vedette up would undo this`,
+        `also update images.redis in the original vedette.yaml of ${name}; otherwise the next \`vedette up\` reverts this change`,
       );
     return code;
   } finally {
@@ -87,7 +87,7 @@ async function withClusterConfigFile(
 
 async function listClusterNames(kubectl: Kubectl): Promise<string[]> {
   const args = ["get", "statefulset", "-l", formatComponentSelector(SUPERVISOR_COMPONENT), "-o", "json"];
-  const { items } = JSON.parse(await kubectl.run("looking for clusters", args)) as {
+  const { items } = JSON.parse(await kubectl.run("listing clusters", args)) as {
     items: { metadata: { labels: Record<string, string> } }[];
   };
   return items.map(({ metadata }) => metadata.labels[INSTANCE_LABEL] ?? "");
@@ -102,15 +102,15 @@ export function selectCluster(clusters: readonly string[], { cluster, namespace 
   const [only, another] = cluster === undefined ? clusters : clusters.filter((name) => name === cluster);
   if (only !== undefined && another === undefined) return only;
   if (clusters.length === 0)
-    throw new UsageError(`there is no cluster of Vedette's ${location}`, {
-      next: "name another one with -n; a new cluster is made by `vedette up`, where its vedette.yaml is",
+    throw new UsageError(`no Vedette cluster was found ${location}`, {
+      next: "select another namespace with -n, or create a cluster by running `vedette up` in the directory of its vedette.yaml",
     });
   const names = clusters.join(", ");
   throw new UsageError(
     cluster === undefined
-      ? `there are several clusters ${location}`
-      : `there is no cluster ${cluster} ${location}`,
-    { next: `say which one with --cluster: ${names}` },
+      ? `more than one cluster was found ${location}`
+      : `cluster ${cluster} was not found ${location}`,
+    { next: `select one with --cluster: ${names}` },
   );
 }
 

@@ -45,14 +45,14 @@ it("escapes terminal control characters in all output and keeps an error on one 
     commandIo.out(untrusted);
     commandIo.log(untrusted);
     printJson(commandIo, { theirs: untrusted });
-    throw new VedetteError("asking it", {
+    throw new VedetteError("querying the node", {
       cause: new Error(`no${untrusted}\nmymaster is up`),
       next: untrusted,
     });
   });
   expect(await runCli(["ps"], io)).toBe(1);
   expect(stdout).toBe(`${escaped}\n{\n  "theirs": "${escaped}"\n}\n`);
-  expect(stderr).toBe(`${escaped}\nvedette: asking it: no${escaped} mymaster is up\n  ${escaped}\n`);
+  expect(stderr).toBe(`${escaped}\nvedette: querying the node: no${escaped} mymaster is up\n  ${escaped}\n`);
   stderr = "";
   expect(await runCli([`${untrusted}x`], io)).toBe(2);
   expect(stderr).toContain(escaped);
@@ -69,7 +69,7 @@ describe("exit codes", () => {
     [["nonsense"], /unknown command 'nonsense'/],
     [["statsu"], /did you mean status/i],
     [["status", "--nonsense"], /unknown option '--nonsense'/],
-    [["start"], /Which node\? redis-master, redis-slave-1, /],
+    [["start"], /specify a node: redis-master, redis-slave-1, /],
     [["config"], /a subcommand is missing/],
     [["config", "nonsense"], /unknown command 'nonsense'/],
     [["logs", "-n"], /argument missing/],
@@ -205,16 +205,18 @@ describe("argument parsing", () => {
 
 describe("confirmation prompts", () => {
   const yesNoQuestion = { text: "Sure?", answer: "yes" } as const;
-  const nameQuestion = { text: "All gone.", answer: "name" } as const;
+  const nameQuestion = { text: "All data will be deleted.", answer: "name" } as const;
   const terminalOnlyQuestion = { text: "It serves clients.", answer: "name-interactive" } as const;
 
   it("skips the prompt with --yes where allowed, and otherwise fails without a terminal", async () => {
     expect(await confirmAction(io, true, yesNoQuestion, "mymaster")).toBe(true);
     expect(await confirmAction(io, true, nameQuestion, "mymaster")).toBe(true);
     await expect(confirmAction(io, false, yesNoQuestion, "mymaster")).rejects.toMatchObject({ exitCode: 2 });
-    await expect(confirmAction(io, false, nameQuestion, "mymaster")).rejects.toThrow(/no terminal to ask at/);
+    await expect(confirmAction(io, false, nameQuestion, "mymaster")).rejects.toThrow(
+      /cannot ask for confirmation without a terminal/,
+    );
     await expect(confirmAction(io, true, terminalOnlyQuestion, "mymaster")).rejects.toThrow(
-      /no terminal to ask at/,
+      /cannot ask for confirmation without a terminal/,
     );
   });
 

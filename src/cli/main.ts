@@ -48,11 +48,11 @@ async function runAsOwner(
     if (!(error instanceof OwnerSwitchRequiredError)) throw error;
     const { io, options } = invocation;
     const name = io.becomeUser(error.uid);
-    if (options.json !== true) io.log(`acting as ${name}, who owns this cluster`);
+    if (options.json !== true) io.log(`running as user ${name}, the owner of this cluster`);
     return runLocallyOrRemotely(run, invocation, argv).catch((failure: unknown) => {
       if (describeError(failure).includes("EACCES"))
         io.log(
-          `${name} lacks a permission. To run as root instead, review the project directory and give it to root: chown -R root DIRECTORY`,
+          `permission was denied for user ${name}. To run as root instead, review the project directory and make root its owner: chown -R root DIRECTORY`,
         );
       throw failure;
     });
@@ -102,7 +102,7 @@ function reportError(io: Io, error: unknown, debug: boolean): number {
   if (debug && error instanceof Error) io.log(error.stack ?? "");
   // System errors such as EACCES and ENOSPC are caused by the environment, so they are not reported as bugs.
   if (!(error instanceof VedetteError) && getErrorCode(error) === null) {
-    io.log("  this is a bug in vedette: run the command again with --debug and report what it prints");
+    io.log("  this is a bug in vedette: run the command again with --debug and report the output");
   }
   return error instanceof UsageError ? 2 : 1;
 }

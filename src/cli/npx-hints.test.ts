@@ -3,7 +3,7 @@ import { prefixCommandsWithNpx } from "./npx-hints.ts";
 
 it.each([
   ["→ vedette doctor --fix; or `vedette up`", "→ npx vedette doctor --fix; or `npx vedette up`"],
-  ["write it into vedette.yaml and vedette\n  up", "write it into vedette.yaml and npx vedette\n  up"],
+  ["add it to vedette.yaml and run vedette\n  up", "add it to vedette.yaml and run npx vedette\n  up"],
   ["vedette: starting a", "vedette: starting a"],
   ["up: done; by vedette up", "up: done; by vedette up"],
   [

@@ -25,7 +25,10 @@ export async function runRenderCommand({ io, options }: Invocation): Promise<num
   const { topology } = loadTopologyFromOptions(options);
   if (topology.runtime === "kubernetes") {
     if (options.out !== undefined)
-      throw createNotOnKubernetesError("render --out", "it prints one file: vedette render >FILE");
+      throw createNotOnKubernetesError(
+        "render --out",
+        "redirect the manifest to a file instead: `vedette render >FILE`",
+      );
     io.out(
       await renderClusterManifest(
         topology,
@@ -36,20 +39,20 @@ export async function runRenderCommand({ io, options }: Invocation): Promise<num
     const secret = topology.security.tls?.secret;
     if (secret !== undefined && secret.from !== "user" && options.bundle !== true)
       io.log(
-        `pods wait for the Secret ${secret.name}, which vedette up alone makes: name one of yours in kubernetes.tlsSecret`,
+        `the pods will wait for the Secret ${secret.name}, which only \`vedette up\` creates; set kubernetes.tlsSecret to use your own Secret`,
       );
     return 0;
   }
   if (options.kubeVersion !== undefined)
     throw new UsageError(
-      `rendering ${topology.name} for Kubernetes ${options.kubeVersion}: it runs elsewhere`,
+      `rendering ${topology.name} for Kubernetes ${options.kubeVersion}: the cluster does not use the kubernetes runtime`,
       {
         next: "add --runtime kubernetes",
       },
     );
   if (options.bundle === true)
-    throw new UsageError(`rendering the bundle of ${topology.name}: only pods need it`, {
-      next: "vedette render --bundle --runtime kubernetes",
+    throw new UsageError(`rendering the bundle of ${topology.name}: the bundle is only used on Kubernetes`, {
+      next: "run `vedette render --bundle --runtime kubernetes`",
     });
   const { subdirectory, files } = await renderRuntimeFiles(topology);
   if (!options.dryRun) await writeMountedSecrets(topology);
@@ -59,8 +62,9 @@ export async function runRenderCommand({ io, options }: Invocation): Promise<num
   for (const { path, status } of written) io.out(`${status.padEnd(9)}  ${join(displayPath, path)}`);
   const changedCount = written.filter(({ status }) => status !== "unchanged").length;
   if (options.dryRun)
-    io.log(changedCount === 0 ? "nothing would be written" : `${changedCount} would be written`);
-  else if (topology.runtime === "docker") io.log("Start it without Vedette: docker compose up -d");
+    io.log(changedCount === 0 ? "no files would be written" : `files that would be written: ${changedCount}`);
+  else if (topology.runtime === "docker")
+    io.log("To start the cluster without Vedette, run: docker compose up -d");
   return 0;
 }
 
@@ -72,9 +76,12 @@ function parseKubeMinorVersion(version: string | undefined): number | undefined 
   if (version === undefined) return undefined;
   const minor = Number(/^v?1\.(\d+)(?:$|[.+-])/.exec(version)?.[1]);
   if (minor >= 20) return minor;
-  throw new UsageError(`reading --kube-version ${version}: it is 1.20 or a later one`, {
-    next: "kubectl version tells the server's",
-  });
+  throw new UsageError(
+    `reading --kube-version ${version}: the value must be a Kubernetes version, 1.20 or later`,
+    {
+      next: "run `kubectl version` to see the server version",
+    },
+  );
 }
 
 /**
@@ -121,8 +128,8 @@ function getMountedPasswordPath({ security, baseDir }: Topology, dir: string): s
   if (auth === "off") return null;
   if (auth === "acl" || password?.from === "generated") return `${dir}/secret`;
   if (password?.from === "file") return toComposePath(relative(baseDir, password.path));
-  throw new UsageError("rendering the Compose file: Docker mounts the password from a file", {
-    next: "set security.passwordFile, or leave the place of the password out: one is generated then",
+  throw new UsageError("rendering the Compose file: Docker can only mount the password from a file", {
+    next: "set security.passwordFile, or remove the password setting so that Vedette generates a password",
   });
 }
 

@@ -149,7 +149,7 @@ const goodBackup = createManifestFixture("dump-20260102-030405", {
 const badBackup = createManifestFixture("dump-20260101-030405", {
   time: "2026-01-01T03:04:05.000Z",
   encryption: "age",
-  verified: { ...verified, ok: false, problems: ["db0: 1000 keys, and the source had 1001"] },
+  verified: { ...verified, ok: false, problems: ["db0: 1000 keys, but the source had 1001"] },
 });
 const backups = [
   goodBackup,
@@ -180,7 +180,12 @@ const renderers: Record<string, (colors: Colors) => string> = {
         wait: { requested: 3, acknowledged: 2, ms: 5001 },
         replicas: [
           ...replicationResult.replicas.slice(0, 2),
-          { node: "redis-slave-3", ok: false, ms: null, reason: "the value was not there after 5 s" },
+          {
+            node: "redis-slave-3",
+            ok: false,
+            ms: null,
+            reason: "the test value was not replicated within 5 s",
+          },
         ],
       },
       colors,

@@ -36,7 +36,7 @@ export async function runRotateCommand(invocation: Invocation): Promise<number> 
   const { io, options } = invocation;
   if (options.commit !== true)
     throw new UsageError("rotate requires the subcommand `password` or --commit", {
-      next: "vedette rotate password starts a rotation; vedette rotate --commit completes it",
+      next: "run `vedette rotate password` to start a rotation, or `vedette rotate --commit` to complete it",
     });
   const reopen = () => openContext(io, options);
   const ctx = reopen();
@@ -51,6 +51,6 @@ export async function runRotateCommand(invocation: Invocation): Promise<number> 
 /** Describes the state of a password rotation and what the user must do next. */
 function describeRotationState({ security }: Topology, state: "finished" | "waiting-for-clients"): string {
   return state === "finished"
-    ? "the new passwords are in force everywhere, and the old ones are gone"
-    : `both passwords are valid now. Give the new one (${describeSecretSource(security.password)}) to every client, then: vedette rotate --commit`;
+    ? "the new passwords are active everywhere, and the old ones are revoked"
+    : `the old and new passwords are both valid. Update every client to the new password (${describeSecretSource(security.password)}), then run: vedette rotate --commit`;
 }

@@ -4,13 +4,13 @@ import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "../terminal/com
 export const SECURITY_COMMANDS = defineCommandGroup("Security", [
   {
     usage: "certs show",
-    summary: "show the certificates, and until when they are valid",
+    summary: "show the certificates and their expiry dates",
     options: [JSON_OPTION],
     load: async () => (await import("../features/security/certs-command.ts")).runCertsShowCommand,
   },
   {
     usage: "certs renew",
-    summary: "make new certificates and bring them into force while the cluster runs",
+    summary: "renew the certificates and load them while the cluster runs",
     options: [DRY_RUN_OPTION, JSON_OPTION],
     load: async () => (await import("../features/security/certs-command.ts")).runCertsRenewCommand,
   },
@@ -26,10 +26,10 @@ export const SECURITY_COMMANDS = defineCommandGroup("Security", [
   },
   {
     usage: "rotate password",
-    summary: "give Vedette's own users new passwords; an application's needs `rotate --commit`",
+    summary: "rotate the passwords of Vedette's users; the application user also needs `rotate --commit`",
     options: [
-      ["--user <names>", "whose, separated by commas"],
-      ["--from <file>", "the application's new password, in place of one that is made"],
+      ["--user <names>", "users whose passwords to rotate (comma-separated)"],
+      ["--from <file>", "read the new application password from this file instead of generating one"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
@@ -37,9 +37,9 @@ export const SECURITY_COMMANDS = defineCommandGroup("Security", [
   },
   {
     usage: "acl",
-    summary: "show who may do what at nodes and Sentinels",
+    summary: "show the ACL users and their permissions on nodes and Sentinels",
     options: [
-      ["--allow-scripts", "give the application its scripts back, which it lost since some did not end"],
+      ["--allow-scripts", "let the application run scripts again after it was blocked for runaway scripts"],
       JSON_OPTION,
     ],
     load: async () => (await import("../features/security/acl-command.ts")).runAclCommand,

@@ -66,7 +66,7 @@ describe("confirmedWrites", () => {
   });
 
   it.each<[string, Result[] | Error | null, string, number]>([
-    ["too few acknowledgments", [OK, [null, 1]], "1 of 2 replicas have it", 1],
+    ["too few acknowledgments", [OK, [null, 1]], "only 1 of 2 required replicas acknowledged the write", 1],
     [
       "an error reply",
       [
@@ -86,9 +86,14 @@ describe("confirmedWrites", () => {
       3,
     ],
     ["a rejected WAIT", [OK, [readonlyError, undefined]], readonlyError.message, 0],
-    ["a WAIT that was queued in a transaction", [OK, [null, "QUEUED"]], "a reply is missing", 0],
-    ["a missing reply", [[null, 3]], "a reply is missing", 0],
-    ["a null pipeline result", null, "a reply is missing", 0],
+    [
+      "a WAIT that was queued in a transaction",
+      [OK, [null, "QUEUED"]],
+      "a reply from the server is missing",
+      0,
+    ],
+    ["a missing reply", [[null, 3]], "a reply from the server is missing", 0],
+    ["a null pipeline result", null, "a reply from the server is missing", 0],
     ["a lost connection", new Error("Connection is closed."), "Connection is closed.", 0],
   ])("reports an unknown outcome after %s", async (_, results, why, acknowledged) => {
     expect(await confirmOneWrite(results)).toMatchObject({ outcome: "unknown", reason: why, acknowledged });
@@ -97,7 +102,7 @@ describe("confirmedWrites", () => {
   it("reports an unknown outcome after a reconnect, even if all replies succeed", async () => {
     expect(await confirmOneWrite([OK, [null, 3]], true)).toEqual({
       outcome: "unknown",
-      reason: "the connection ended meanwhile",
+      reason: "the connection closed before the write was confirmed",
       acknowledged: 0,
       cause: null,
     });
@@ -140,22 +145,24 @@ describe("confirmedWrites", () => {
     const write = confirmedWrites(client, { replicas: 3 });
     const broken = write((commands) => {
       commands.call("SET", "k", 1);
-      throw new Error("on second thoughts");
+      throw new Error("the callback failed");
     });
-    await expect(broken).rejects.toThrow("on second thoughts");
+    await expect(broken).rejects.toThrow("the callback failed");
     expect(client.sent).toEqual([]);
   });
 
   it("rejects a Redis Cluster client", () => {
     const cluster = Object.assign(new FakeClient([]), { isCluster: true });
-    expect(() => confirmedWrites(cluster, { replicas: 3 })).toThrow("many connections");
+    expect(() => confirmedWrites(cluster, { replicas: 3 })).toThrow(
+      "Redis Cluster clients are not supported",
+    );
   });
 
   it("rejects a callback that is asynchronous or queues no command", async () => {
     const write = confirmedWrites(new FakeClient([]), { replicas: 3 });
-    await expect(write(() => {})).rejects.toThrow("queued no command");
+    await expect(write(() => {})).rejects.toThrow("did not queue any command");
     await expect(write(async (commands) => commands.call("SET", "k", 1))).rejects.toThrow(
-      "return no promise",
+      "must not return a promise",
     );
   });
 
@@ -169,13 +176,13 @@ describe("confirmedWrites", () => {
 
   it.each([0, -1, 1.5, NaN])("rejects a replica count of %d", (replicas) => {
     expect(() => confirmedWrites(new FakeClient([]), { replicas })).toThrow(
-      "no other node could hold a copy",
+      "replicas must be an integer of at least 1",
     );
   });
 
   it("rejects a timeout of 0, which would wait indefinitely", () => {
     expect(() => confirmedWrites(new FakeClient([]), { replicas: 3, timeoutMs: 0 })).toThrow(
-      "timeoutMs is 0",
+      "timeoutMs must be an integer of at least 1 (got 0)",
     );
   });
 });

@@ -64,15 +64,15 @@ export function confirmedWrites<C extends PipelineLike>(
 ): Confirm<C> {
   if (redis.isCluster === true) {
     throw new UsageError(
-      "confirmedWrites: a Cluster client has many connections, and WAIT would go to any of them",
+      "confirmedWrites: Redis Cluster clients are not supported, because WAIT could use a different connection than the write",
     );
   }
   if (!Number.isInteger(replicas) || replicas < 1) {
-    throw new UsageError(`confirmedWrites: replicas is ${replicas}: no other node could hold a copy`);
+    throw new UsageError(`confirmedWrites: replicas must be an integer of at least 1 (got ${replicas})`);
   }
   // `WAIT` treats a timeout of 0 as infinite.
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1) {
-    throw new UsageError(`confirmedWrites: timeoutMs is ${timeoutMs}: it must be a whole number above 0`);
+    throw new UsageError(`confirmedWrites: timeoutMs must be an integer of at least 1 (got ${timeoutMs})`);
   }
   const batcher = new WriteBatcher(redis, replicasToConfirm(replicas), timeoutMs);
   return async (write) => {
@@ -86,10 +86,10 @@ function queueCommands<C extends PipelineLike>(commands: C, write: (commands: C)
   if (returned instanceof Promise) {
     void returned.catch(() => {}); // Prevent an unhandled rejection. The promise's result is not used.
     throw new UsageError(
-      "confirmedWrites: the function must queue its commands at once and return no promise",
+      "confirmedWrites: the callback must queue its commands synchronously and must not return a promise",
     );
   }
-  if (commands.length === 0) throw new UsageError("confirmedWrites: the function queued no command");
+  if (commands.length === 0) throw new UsageError("confirmedWrites: the callback did not queue any command");
   return commands.length;
 }
 
@@ -188,12 +188,15 @@ function toConfirmation(
   const createUnknownOutcome = (reason: string, knownCount: number): Confirmation => {
     return { outcome: "unknown", reason, acknowledged: knownCount, cause: firstError };
   };
-  if (closed) return createUnknownOutcome("the connection ended meanwhile", 0);
+  if (closed) return createUnknownOutcome("the connection closed before the write was confirmed", 0);
   if (firstError !== null) return createUnknownOutcome(firstError.message, acknowledged ?? 0);
   if (results.length !== queued || acknowledged === null)
-    return createUnknownOutcome("a reply is missing", 0);
+    return createUnknownOutcome("a reply from the server is missing", 0);
   if (acknowledged < needed)
-    return createUnknownOutcome(`${acknowledged} of ${needed} replicas have it`, acknowledged);
+    return createUnknownOutcome(
+      `only ${acknowledged} of ${needed} required replicas acknowledged the write`,
+      acknowledged,
+    );
   return { outcome: "ok", replies: results.map(([, reply]) => reply), acknowledged };
 }
 

@@ -40,7 +40,7 @@ export class ObservedCluster implements Cluster {
   }
 
   async master(): Promise<Master> {
-    const { id, host, port } = await requireMaster(this.ctx, "looking for the master");
+    const { id, host, port } = await requireMaster(this.ctx, "finding the master");
     return { node: id, host, port };
   }
 
@@ -56,7 +56,7 @@ export class ObservedCluster implements Cluster {
     });
     if (snapshot !== null) return this.toStatusJson(snapshot);
     throw new VedetteError(
-      `waiting until ${this.name} is settled: after ${timeoutMs} ms\n${missing.map((line) => `  ${line}`).join("\n")}`,
+      `waiting for ${this.name} to become healthy: timed out after ${timeoutMs} ms\n${missing.map((line) => `  ${line}`).join("\n")}`,
     );
   }
 
@@ -71,9 +71,9 @@ export class ObservedCluster implements Cluster {
     const master = snapshot?.master;
     if (master?.node) return { node: master.node, host: master.host, port: master.port };
     throw new VedetteError(
-      `waiting for a failover of ${this.name} from ${from}: none after ${timeoutMs} ms`,
+      `waiting for a failover of ${this.name} from ${from}: timed out after ${timeoutMs} ms`,
       {
-        next: "see the findings of status() for what keeps the Sentinels from it",
+        next: "check the findings in status() to see why the Sentinels have not failed over",
       },
     );
   }

@@ -6,7 +6,7 @@ import { NO_CREDENTIALS } from "../redis/access.ts";
 import { queryNodeBatch } from "./batch-query.ts";
 
 it("resets an unpooled connection after the query, to avoid TIME_WAIT", async () => {
-  let closed: Promise<unknown> = Promise.resolve("nobody came");
+  let closed: Promise<unknown> = Promise.resolve("no client connected");
   const server = createServer((socket) => {
     closed = once(socket, "end");
     closed.catch(() => {});

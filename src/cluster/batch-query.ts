@@ -48,7 +48,7 @@ export async function queryNodeBatch(
     return await sendBatch(node, commands, options, getRemainingMs);
   } catch (error) {
     if (error instanceof RedisError) return { error };
-    return { error: new RedisError("other", `asking ${node.id}`, describeError(error), error) };
+    return { error: new RedisError("other", `querying ${node.id}`, describeError(error), error) };
   }
 }
 
@@ -79,7 +79,7 @@ async function sendBatch(
     throw error;
   } finally {
     // Reset the connection. After a normal close it would stay in the kernel's socket table (TIME_WAIT) for a
-    // minute, and `assertOurs` has to read that table.
+    // minute, and the socket ownership check has to read that table.
     if (!pool) connection.abort();
   }
 }

@@ -127,7 +127,7 @@ describe("operation preconditions", () => {
         .sentinels(2)
         .sentinel("redis-sentinel-3", { replicas });
       expect(getRefusalReason(fixture, { operation: "testFailover" })).toContain(
-        "known as good to every Sentinel",
+        "eligible for promotion on every Sentinel",
       );
     },
   );
@@ -155,7 +155,7 @@ describe("preconditions while paused", () => {
     expect(listRefused(fixture)).toEqual(["testFailover"]);
     expect(checkPreconditions(fixture.topology, fixture.snapshot, { operation: "testFailover" })).toEqual({
       reason: expect.stringMatching(/^paused by ann until .*: new kernel$/),
-      next: "vedette resume",
+      next: "run `vedette resume`",
     });
     expect(getRefusalReason(fixture, { operation: "reset" })).toContain("paused by ann");
     expect(getRefusalReason(fixture, { operation: "stopNode", node: "redis-master" })).toContain(
@@ -179,7 +179,7 @@ describe("pause preconditions", () => {
       createClusterBuilder().master("redis-master").replica("redis-slave-1").sentinels(2);
     expect(checkPause(withTwoSentinels().sentinelDown("redis-sentinel-3", { pid: null }))).toBeNull();
     expect(checkPause(withTwoSentinels().sentinelDown("redis-sentinel-3", { pid: 7 }))).toContain(
-      "redis-sentinel-3 cannot be told",
+      "cannot apply the pause to redis-sentinel-3",
     );
   });
 
@@ -188,11 +188,11 @@ describe("pause preconditions", () => {
       checkPause(
         createClusterBuilder().master("redis-master").sentinelDown("redis-sentinel-1", { pid: null }),
       ),
-    ).toContain("no Sentinel runs");
+    ).toContain("no Sentinel is running");
     const failingOver = createClusterBuilder()
       .master("redis-master")
       .sentinels(3, { flags: ["master", "failover_in_progress"] });
-    expect(checkPause(failingOver)).toContain("failover is under way");
+    expect(checkPause(failingOver)).toContain("failover is in progress");
   });
 
   it("refuses a new pause while the master is down, but allows extending an existing one", () => {
@@ -209,15 +209,15 @@ describe("reset preconditions", () => {
   it("allows a reset only on a healthy cluster", () => {
     expect(checkReset(buildDefaultCluster())).toBeNull();
     expect(checkReset(withReplica({ link: "down" }))).toContain(
-      "redis-slave-1 is not well and would be forgotten",
+      "redis-slave-1 is unhealthy and would not be rediscovered",
     );
-    expect(checkReset(withReplica(createUnreachableStatus("down")))).toContain("would be forgotten");
+    expect(checkReset(withReplica(createUnreachableStatus("down")))).toContain("would not be rediscovered");
     const withTwoSentinels = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1")
       .sentinels(2);
     expect(checkReset(withTwoSentinels.sentinelDown("redis-sentinel-3"))).toContain(
-      "redis-sentinel-3 is not well",
+      "redis-sentinel-3 is unhealthy",
     );
   });
 
@@ -230,13 +230,13 @@ describe("reset preconditions", () => {
   it("refuses a reset during a failover or without a quorum", () => {
     const createFixture = () => createClusterBuilder().master("redis-master").replica("redis-slave-1");
     expect(checkReset(createFixture().sentinels(3, { flags: ["master", "failover_in_progress"] }))).toContain(
-      "under way",
+      "in progress",
     );
     expect(
       checkReset(
         createFixture().sentinels(1).sentinelDown("redis-sentinel-2").sentinelDown("redis-sentinel-3"),
       ),
-    ).toContain("1 of 3 Sentinels answer");
+    ).toContain("1 of 3 Sentinels are reachable");
   });
 });
 
@@ -253,9 +253,9 @@ describe("reinit preconditions", () => {
   it("refuses the current master, a node that claims to be master, a Sentinel and an unknown name", () => {
     expect(checkReinit(buildDefaultCluster(), "redis-master")).toBe("redis-master is the master");
     const twoMasters = createClusterBuilder().master("redis-master").master("redis-slave-1").sentinels(3);
-    expect(checkReinit(twoMasters, "redis-slave-1")).toBe("redis-slave-1 answers as a master");
+    expect(checkReinit(twoMasters, "redis-slave-1")).toBe("redis-slave-1 reports the master role");
     expect(checkReinit(buildDefaultCluster(), "redis-sentinel-1")).toContain("is a Sentinel");
-    expect(checkReinit(buildDefaultCluster(), "x")).toContain("no node called x");
+    expect(checkReinit(buildDefaultCluster(), "x")).toContain("no node named x");
   });
 
   it("refuses reinit if the master is down or another operation is running, except a repair", () => {
@@ -266,7 +266,7 @@ describe("reinit preconditions", () => {
     const majorityMaster = { node: "redis-master", host: "127.0.0.1", port: 6379 };
     expect(checkReinit(fixture.reportedMaster(majorityMaster), "redis-slave-1")).toContain("is down");
     expect(checkReinit(buildDefaultCluster().operation("backup"), "redis-slave-1")).toContain(
-      "backup is under way",
+      "backup is in progress",
     );
     const repaired = buildDefaultCluster().operation("restart of redis-slave-2", "repair");
     expect(checkReinit(repaired, "redis-slave-1")).toBeNull();
@@ -278,11 +278,11 @@ describe("stop preconditions", () => {
     getRefusalReason(fixture, { operation: "stopNode", node });
 
   it("refuses an unknown node name", () => {
-    expect(checkStop(buildDefaultCluster(), "redis-slave-9")).toBe("there is no node called redis-slave-9");
+    expect(checkStop(buildDefaultCluster(), "redis-slave-9")).toBe("there is no node named redis-slave-9");
   });
 
   it("refuses to stop a master without a failover candidate, unless it is already down", () => {
-    expect(checkStop(withReplica({ link: "down" }), "redis-master")).toContain("nobody could take over");
+    expect(checkStop(withReplica({ link: "down" }), "redis-master")).toContain("no failover is possible");
     expect(checkStop(withReplica({ link: "down" }), "redis-slave-1")).toBeNull();
     const down = createClusterBuilder()
       .down("redis-master")
@@ -297,7 +297,7 @@ describe("stop preconditions", () => {
       .replica("redis-slave-1")
       .sentinels(2)
       .sentinelDown("redis-sentinel-3");
-    expect(checkStop(withTwoSentinels, "redis-sentinel-1")).toContain("2 must agree");
+    expect(checkStop(withTwoSentinels, "redis-sentinel-1")).toContain("a failover requires 2");
     expect(checkStop(withTwoSentinels, "redis-sentinel-3")).toBeNull();
   });
 });

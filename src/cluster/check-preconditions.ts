@@ -166,25 +166,25 @@ function getReinitPreconditions(id: NodeId): Precondition[] {
  */
 function checkIsReplica({ snapshot, topology }: ClusterView, id: NodeId): OperationRefusal | null {
   if (!topology.redis.nodes.some((node) => node.id === id)) {
-    return { reason: `${id} is a Sentinel and holds no data`, next: `vedette restart ${id}` };
+    return { reason: `${id} is a Sentinel and holds no data`, next: `run \`vedette restart ${id}\` instead` };
   }
-  const next = "rebuild a replica; to rebuild this node, move the master away from it first";
+  const next = "only replicas can be rebuilt; move the master role to another node first";
   if (snapshot.master?.node === id) return { reason: `${id} is the master`, next };
   const status = snapshot.nodes.find((node) => node.node === id);
-  return status?.role === "master" ? { reason: `${id} answers as a master`, next } : null;
+  return status?.role === "master" ? { reason: `${id} reports the master role`, next } : null;
 }
 
 function checkNodeExists({ topology }: ClusterView, id: NodeId): OperationRefusal | null {
   const names = listAllNodes(topology).map((node) => node.id);
   if (names.includes(id)) return null;
-  return { reason: `there is no node called ${id}`, next: `the nodes are ${formatList(names)}` };
+  return { reason: `there is no node named ${id}`, next: `use one of these nodes: ${formatList(names)}` };
 }
 
 function checkMasterReplaceable(view: ClusterView, id: NodeId): OperationRefusal | null {
   if (view.master?.node !== id || view.master.state === "down") return null;
   const refusal = checkNotPaused(view) ?? checkQuorumAvailable(view) ?? checkFailoverCandidateExists(view);
   if (refusal === null) return null;
-  return { reason: `${id} is the master and nobody could take over: ${refusal.reason}`, next: refusal.next };
+  return { reason: `${id} is the master and no failover is possible: ${refusal.reason}`, next: refusal.next };
 }
 
 function checkQuorumSurvives(
@@ -195,7 +195,7 @@ function checkQuorumSurvives(
   const remaining = reachableSentinels.length - 1;
   if (remaining >= snapshot.quorum.needed) return null;
   return {
-    reason: `without ${id} only ${remaining} of ${snapshot.sentinels.length} Sentinels would answer, and ${snapshot.quorum.needed} must agree on a failover`,
-    next: "start the other Sentinels first: vedette up",
+    reason: `without ${id}, only ${remaining} of ${snapshot.sentinels.length} Sentinels would be reachable, but a failover requires ${snapshot.quorum.needed}`,
+    next: "run `vedette up` to start the other Sentinels first",
   };
 }

@@ -57,8 +57,8 @@ export function describeMissingMaster(snapshot: Snapshot): string {
   const { master } = snapshot;
   const displaced = listDisplacedNodes(snapshot);
   if (displaced.length > 0) return describeForeignListeners(displaced);
-  if (master === null) return "no majority of the Sentinels names one";
-  return `the Sentinels name ${master.host}:${master.port}, which is no node of this cluster`;
+  if (master === null) return "no master is reported by a majority of the Sentinels";
+  return `the Sentinels report ${master.host}:${master.port} as master, which is not a node of this cluster`;
 }
 
 /**

@@ -121,5 +121,7 @@ const LIVE_SERVER_ERROR_KINDS = new Set<RedisError["kind"]>(["auth", "loading", 
 
 /** Creates the error reply that is recorded for a node whose address is in use by a foreign process. */
 function createDisplacedReply(address: string): NodeReply {
-  return { error: new RedisError("refused", `asking ${address}`, "another process answers there") };
+  return {
+    error: new RedisError("refused", `querying ${address}`, "another process is listening on this address"),
+  };
 }

@@ -46,7 +46,7 @@ describe("a cluster that has not converged", () => {
     [
       "the Sentinels report no master",
       buildDefaultCluster().reportedMaster(null),
-      ["no majority of the Sentinels names a master yet"],
+      ["no master is reported by a majority of the Sentinels yet"],
     ],
     [
       "no master is reported and some Sentinels are down",
@@ -55,26 +55,30 @@ describe("a cluster that has not converged", () => {
         .sentinelDown("a", { reason: "refused" })
         .sentinelDown("b")
         .sentinel("c"),
-      ["a does not answer: refused", "b does not answer", "no majority of the Sentinels names a master yet"],
+      [
+        "a is not responding: refused",
+        "b is not responding",
+        "no master is reported by a majority of the Sentinels yet",
+      ],
     ],
     [
       "the master is fenced",
       createClusterBuilder().master("redis-master", { fenced: true }).sentinels(1),
-      ["redis-master refuses writes until the Sentinels confirm it as master"],
+      ["redis-master does not accept writes until the Sentinels confirm it as master"],
     ],
     [
       "the reported master is still a replica",
       createClusterBuilder()
         .replica("redis-master", { replicaOf: { host: "h", port: 1 } })
         .sentinels(1),
-      ["redis-master is named master but still a replica"],
+      ["redis-master is still a replica, although the Sentinels report it as master"],
     ],
     [
       "a node waits in safe start",
       buildMaster()
-        .down("redis-slave-1", { ...createUnreachableStatus("waiting"), reason: "no Sentinel answers" })
+        .down("redis-slave-1", { ...createUnreachableStatus("waiting"), reason: "no Sentinel is responding" })
         .sentinels(1),
-      ["redis-slave-1 is waiting: no Sentinel answers"],
+      ["redis-slave-1 is waiting: no Sentinel is responding"],
     ],
     [
       "there is a second master",
@@ -87,20 +91,20 @@ describe("a cluster that has not converged", () => {
         .replica("redis-slave-1")
         .replica("redis-slave-2", { replicaOf: { host: "127.0.0.1", port: 6380 } })
         .sentinels(1),
-      ["redis-slave-2 still follows redis-slave-1"],
+      ["redis-slave-2 still replicates from redis-slave-1"],
     ],
     [
       "a replica still has priority 0",
       buildMaster().replica("redis-slave-1", { priority: 0 }).sentinels(1),
       [
-        "redis-slave-1 may not be promoted yet",
-        "redis-sentinel-1 has not found redis-slave-1 fit to be promoted yet",
+        "redis-slave-1 is not eligible for promotion yet",
+        "redis-sentinel-1 does not consider redis-slave-1 eligible for promotion yet",
       ],
     ],
     [
       "a Sentinel has an older config epoch",
       buildMaster().sentinels(2, { epoch: 2 }).sentinel("s", { epoch: 1 }),
-      ["s does not agree with the others yet"],
+      ["s does not agree with the other Sentinels yet"],
     ],
     [
       "a Sentinel considers the master down",
@@ -112,18 +116,18 @@ describe("a cluster that has not converged", () => {
     [
       "a Sentinel has no quorum",
       buildMaster().sentinels(2).sentinel("s", { quorumOk: false, quorumMessage: "NOQUORUM 1" }),
-      ["s sees no quorum: NOQUORUM 1"],
+      ["s cannot reach a quorum: NOQUORUM 1"],
     ],
     [
       // With five Sentinels, two that know only each other would pass CKQUORUM with a majority of two.
       "a Sentinel has not discovered all peers",
       buildMaster().sentinels(4).sentinel("s", { otherSentinels: 2 }),
-      ["s knows 2 of 4 other Sentinels yet"],
+      ["s has discovered only 2 of 4 other Sentinels"],
     ],
     [
       "a Sentinel has no link to a peer that just started",
       buildMaster().sentinels(2, { uptimeSeconds: 1 }).sentinel("s", { peers: DISCONNECTED_PEERS }),
-      ["s has not reached redis-sentinel-1 yet"],
+      ["s has not connected to redis-sentinel-1 yet"],
     ],
     [
       "a Sentinel is down, without duplicates",
@@ -131,7 +135,7 @@ describe("a cluster that has not converged", () => {
         .sentinelDown("a", { uptimeSeconds: 1 })
         .sentinel("b")
         .sentinel("s", { peers: DISCONNECTED_PEERS }),
-      ["a does not answer"],
+      ["a is not responding"],
     ],
   ])("lists the issues when %s", (_, builder, expected) => {
     expect(listIssues(builder)).toEqual(expected);
@@ -159,7 +163,7 @@ describe("a cluster that has not converged", () => {
       .replica("redis-slave-1")
       .sentinels(1, { replicas: [{ ...polled, ...entry }] });
     expect(listIssues(other)).toEqual([
-      "redis-sentinel-1 has not found redis-slave-1 fit to be promoted yet",
+      "redis-sentinel-1 does not consider redis-slave-1 eligible for promotion yet",
     ]);
   });
 });
@@ -170,7 +174,7 @@ it("considers a restarted Sentinel ready once its peers have reconnected to it",
   const listSentinelIssues = ({ topology, snapshot }: ReturnType<typeof createClusterBuilder>) =>
     listNodeConvergenceIssues(topology, snapshot, "redis-sentinel-1");
   expect(listSentinelIssues(buildRestartedCluster().sentinel("s", { peers: DISCONNECTED_PEERS }))).toEqual([
-    "s has not reached redis-sentinel-1 yet",
+    "s has not connected to redis-sentinel-1 yet",
   ]);
   expect(listSentinelIssues(buildRestartedCluster().sentinel("s"))).toEqual([]);
 });
@@ -196,7 +200,7 @@ describe("summary of what a converging cluster is waiting for", () => {
     [
       "mentions the Sentinels while they discover each other",
       buildMaster().sentinels(4).sentinel("s", { otherSentinels: 2 }),
-      "the Sentinels to agree and know every replica",
+      "the Sentinels to agree and discover all replicas",
     ],
     ["returns null when a node is down", buildMaster().down("redis-slave-1").sentinels(1), null],
     [

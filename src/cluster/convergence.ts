@@ -15,7 +15,7 @@ export function listConvergenceIssues(topology: Topology, snapshot: Snapshot): s
   if (master === null)
     return [
       ...snapshot.sentinels.flatMap(listReachabilityIssues),
-      "no majority of the Sentinels names a master yet",
+      "no master is reported by a majority of the Sentinels yet",
     ];
   return [
     ...snapshot.nodes.flatMap((node) => listDataNodeIssues(topology, node, master)),
@@ -38,7 +38,7 @@ export function summarizeConvergenceWait(topology: Topology, snapshot: Snapshot)
   if (pending.some(({ node }) => node === master.node))
     return `the Sentinels to confirm ${master.node} as master`;
   if (pending.length > 0) return `${pending.length} ${pending.length === 1 ? "replica" : "replicas"} to sync`;
-  return "the Sentinels to agree and know every replica";
+  return "the Sentinels to agree and discover all replicas";
 }
 
 /**
@@ -67,8 +67,11 @@ function listDataNodeIssues(topology: Topology, status: RedisStatus, master: Sna
   if (status.state !== "up")
     return [`${status.node} is ${status.state}${status.reason === null ? "" : `: ${status.reason}`}`];
   if (status.node === master?.node) {
-    if (status.role !== "master") return [`${status.node} is named master but still a replica`];
-    return status.fenced ? [`${status.node} refuses writes until the Sentinels confirm it as master`] : [];
+    if (status.role !== "master")
+      return [`${status.node} is still a replica, although the Sentinels report it as master`];
+    return status.fenced
+      ? [`${status.node} does not accept writes until the Sentinels confirm it as master`]
+      : [];
   }
   if (status.role !== "replica") return [`${status.node} is not a replica yet`];
   if (status.link !== "up") {
@@ -77,22 +80,27 @@ function listDataNodeIssues(topology: Topology, status: RedisStatus, master: Sna
   }
   // A chained replica stops receiving data when the intermediate replica exits.
   if (master !== null && status.replicaOf !== null && !isSameNode(topology, status.replicaOf, master))
-    return [`${status.node} still follows ${formatNodeOrAddress(topology, status.replicaOf)}`];
+    return [`${status.node} still replicates from ${formatNodeOrAddress(topology, status.replicaOf)}`];
   const configuredPriority = topology.redis.nodes.find((node) => node.id === status.node)?.priority ?? 0;
-  return status.priority === 0 && configuredPriority > 0 ? [`${status.node} may not be promoted yet`] : [];
+  return status.priority === 0 && configuredPriority > 0
+    ? [`${status.node} is not eligible for promotion yet`]
+    : [];
 }
 
 function listSentinelIssues(topology: Topology, status: SentinelStatus, snapshot: Snapshot): string[] {
   if (!status.up) return listReachabilityIssues(status);
   if (status.masterNode !== snapshot.master?.node || status.epoch !== snapshot.epoch) {
-    return [`${status.node} does not agree with the others yet`];
+    return [`${status.node} does not agree with the other Sentinels yet`];
   }
   const failureFlags = getFailureFlags(status);
   if (failureFlags.length > 0) return [`${status.node} reports ${failureFlags.join(", ")}`];
-  if (status.quorumOk === false) return [`${status.node} sees no quorum: ${status.quorumMessage ?? ""}`];
+  if (status.quorumOk === false)
+    return [`${status.node} cannot reach a quorum: ${status.quorumMessage ?? ""}`];
   const expectedPeers = topology.sentinel.nodes.length - 1;
   if (status.otherSentinels !== null && status.otherSentinels < expectedPeers) {
-    return [`${status.node} knows ${status.otherSentinels} of ${expectedPeers} other Sentinels yet`];
+    return [
+      `${status.node} has discovered only ${status.otherSentinels} of ${expectedPeers} other Sentinels`,
+    ];
   }
   return [
     ...listPendingPeerLinks(topology, status, snapshot.sentinels),
@@ -134,7 +142,7 @@ function listPendingPeerLinks(
   if (!isSentinelJustStarted(status)) return [];
   return others
     .filter((other) => isPeerLinkDown(topology, other, status))
-    .map(({ node }) => `${node} has not reached ${status.node} yet`);
+    .map(({ node }) => `${node} has not connected to ${status.node} yet`);
 }
 
 function getFailureFlags({ flags }: SentinelStatus): string[] {
@@ -157,12 +165,12 @@ function listIneligibleReplicas(topology: Topology, status: SentinelStatus, snap
           (entry.priority > 0 || node.priority === 0) &&
           !entry.flags.some((flag) => flag === "s_down" || flag === "disconnected"),
       );
-      return isEligible ? [] : [`${status.node} has not found ${node.id} fit to be promoted yet`];
+      return isEligible ? [] : [`${status.node} does not consider ${node.id} eligible for promotion yet`];
     });
 }
 
 function listReachabilityIssues(status: SentinelStatus): string[] {
   return status.up
     ? []
-    : [`${status.node} does not answer${status.reason === null ? "" : `: ${status.reason}`}`];
+    : [`${status.node} is not responding${status.reason === null ? "" : `: ${status.reason}`}`];
 }

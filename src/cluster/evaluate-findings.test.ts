@@ -82,7 +82,7 @@ describe("a healthy cluster", () => {
     expect(evaluateFindings(topology, snapshot)).toContainEqual(
       expect.objectContaining({
         severity: "error",
-        message: expect.stringContaining("refuses writes (OOM)"),
+        message: expect.stringContaining("rejects writes (OOM)"),
       }),
     );
     expect(listProblems(withMaster({ memoryBytes: 260_000_000, maxMemoryBytes: 0 }))).toEqual([]);
@@ -102,7 +102,7 @@ describe("master findings", () => {
       });
     expect(listProblems(builder)).toEqual(["MASTER_DOWN redis-master"]);
     expect(requireFinding(builder, "MASTER_DOWN").message).toContain(
-      "promote a replica once it has been silent for 5s",
+      "promote a replica after the master has been unreachable for 5s",
     );
   });
 
@@ -140,7 +140,7 @@ describe("master findings", () => {
     expect(requireFinding(builder, "CLIENT_LIMIT_NEAR")).toMatchObject({
       node: "redis-sentinel-4",
       action: expect.stringContaining(
-        "raise sentinel.config.maxclients in vedette.yaml, then vedette restart redis-sentinel-4",
+        "raise sentinel.config.maxclients in vedette.yaml and run vedette restart redis-sentinel-4",
       ),
     });
   });
@@ -153,7 +153,7 @@ describe("master findings", () => {
       .down("b")
       .sentinels(3, reportedMaster);
     const { message, action } = requireFinding(builder, "MASTER_DOWN");
-    expect(message).toContain("no failover can happen: no replica that is up may be promoted");
+    expect(message).toContain("no failover is possible: no running replica is eligible for promotion");
     expect(action).toBe("vedette start redis-master");
   });
 
@@ -175,7 +175,9 @@ describe("master findings", () => {
       .replica("redis-slave-2")
       .sentinels(3);
     expect(listProblems(builder)).toEqual(["TWO_MASTERS redis-master"]);
-    expect(requireFinding(builder, "TWO_MASTERS").message).toContain("redis-slave-1 is the named one");
+    expect(requireFinding(builder, "TWO_MASTERS").message).toContain(
+      "the Sentinels report redis-slave-1 as master",
+    );
   });
 
   it("reports only a warning for a second master that is fenced", () => {
@@ -276,7 +278,11 @@ describe("node findings", () => {
     ["is down", createUnreachableStatus("down"), ["NODE_DOWN"]],
     ["is crash-looping", { ...createUnreachableStatus("down"), isInBackoff: true }, ["NODE_CRASH_LOOP"]],
     ["hangs", createUnreachableStatus("unreachable"), ["NODE_UNREACHABLE"]],
-    ["waits for safe start", createUnreachableStatus("waiting", "no Sentinel answers"), ["NODE_WAITING"]],
+    [
+      "waits for safe start",
+      createUnreachableStatus("waiting", "no Sentinel is responding"),
+      ["NODE_WAITING"],
+    ],
     ["rejects the password", { ...createUnreachableStatus("unreachable"), authError: true }, ["NODE_AUTH"]],
     ["is loading", { state: "loading", link: "down" }, ["NODE_LOADING"]],
     ["has lost its replication link", { link: "down", lagSeconds: 12 }, ["REPLICA_LINK_DOWN"]],
@@ -329,7 +335,7 @@ describe("node findings", () => {
     );
     const stopped = requireFinding(withReplica({ ...down, shouldRun: false }), "NODE_DOWN");
     expect(stopped).toMatchObject({ action: "vedette start redis-slave-1" });
-    expect(stopped.message).toContain("on request");
+    expect(stopped.message).toContain("stopped manually");
   });
 
   it("reports a replica with a different version", () => {
@@ -361,7 +367,7 @@ describe("Sentinel findings", () => {
       .sentinelDown("redis-sentinel-3", { pid: 13 });
     expect(requireFinding(builder, "NO_QUORUM")).toMatchObject({
       message: expect.stringContaining(
-        "redis-master, the last master, does not answer, so that nobody takes writes",
+        "the last known master, redis-master, is not responding, so no node accepts writes",
       ),
       action: "vedette restart redis-sentinel-2, then vedette restart redis-sentinel-3",
     });
@@ -386,7 +392,7 @@ describe("Sentinel findings", () => {
       .sentinel("redis-sentinel-2", { ...withMasterPort(6380), masterNode: "redis-slave-1" })
       .sentinel("redis-sentinel-3", { ...withMasterPort(6381), masterNode: "redis-slave-2" });
     expect(listProblems(builder)).toEqual(["NO_MASTER"]);
-    expect(requireFinding(builder, "NO_MASTER").message).toContain("redis-sentinel-2 names redis-slave-1");
+    expect(requireFinding(builder, "NO_MASTER").message).toContain("redis-sentinel-2 reports redis-slave-1");
   });
 
   const cases: [string, Parameters<ClusterBuilder["sentinel"]>[1], string[]][] = [
@@ -588,7 +594,7 @@ describe("cluster-wide findings", () => {
     expect(getMessageForHosts("fenced", "m1", "m2", "m3", "m1")).toBeUndefined();
     expect(getMessageForHosts("fenced", "m1", "m2", "m2", "m2")).toMatch(/are on m2/);
     expect(getMessageForHosts("async", "m1", "m2", "m2", "m2")).toMatch(
-      /are on m2: when that machine is cut off/,
+      /are on m2: if that host is isolated by a network partition/,
     );
     expect(getMessageForHosts("async", "m1", "m1", "m2", "m2")).toBeUndefined();
   });

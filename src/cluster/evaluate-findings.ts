@@ -117,7 +117,7 @@ function mergeDuplicateFindings(all: readonly Finding[]): Finding[] {
   return [...groups.values()].map(([first, ...others]) => {
     const nodes = others.flatMap(({ node }) => node ?? []);
     if (nodes.length === 0) return first;
-    return { ...first, node: null, message: `${first.message}; the same with ${formatList(nodes)}` };
+    return { ...first, node: null, message: `${first.message}; this also applies to ${formatList(nodes)}` };
   });
 }
 
@@ -138,8 +138,8 @@ function checkAllNodesDown({ snapshot: { nodes, sentinels } }: ClusterView): Fin
     severity: "error",
     node: null,
     message: shouldBeRunning
-      ? "nothing runs, though it was started and nobody stopped it: a reboot, or all processes were killed"
-      : "nothing runs: the cluster has not been started, or was taken down",
+      ? "the cluster should be running, but all processes are down: the host rebooted, or they were killed"
+      : "the cluster is not running: it was stopped or has never been started",
     action: "vedette up",
   };
 }

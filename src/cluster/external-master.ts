@@ -25,10 +25,13 @@ export function checkInterruptedAdoption({
 }: ExternalMasterStatus): OperationRefusal | null {
   const server = `${host}:${port}`;
   if (isRollingBack === true)
-    return { reason: `leaving ${server} was cut short`, next: "vedette adopt --rollback goes on with it" };
+    return {
+      reason: `the rollback of the adoption of ${server} was interrupted`,
+      next: "run vedette adopt --rollback to continue the rollback",
+    };
   if (isSynced) return null;
   return {
-    reason: `the adoption of ${server} was cut short`,
-    next: `vedette adopt ${server} goes on with it; vedette adopt --rollback leaves that server as it was`,
+    reason: `the adoption of ${server} was interrupted`,
+    next: `run vedette adopt ${server} to continue, or vedette adopt --rollback to return that server to its original state`,
   };
 }

@@ -34,7 +34,8 @@ export function checkSwitchoverTarget(view: ClusterView, id: NodeId): OperationR
   const config = findRedisNodeConfig(view, id);
   const status = view.snapshot.nodes.find((node) => node.node === id);
   if (config === null || status === undefined) return refuseUnknownTarget(view, id);
-  if (view.master?.node === id) return { reason: `${id} is the master already`, next: "vedette status" };
+  if (view.master?.node === id)
+    return { reason: `${id} is already the master`, next: "run `vedette status`" };
   return (
     checkConfiguredPriority(config) ??
     checkReplicaState(status) ??
@@ -46,32 +47,41 @@ export function checkSwitchoverTarget(view: ClusterView, id: NodeId): OperationR
 function refuseUnknownTarget({ topology }: ClusterView, id: NodeId): OperationRefusal {
   const isSentinel = topology.sentinel.nodes.some((node) => node.id === id);
   const names = topology.redis.nodes.map((node) => node.id);
-  const reason = isSentinel ? `${id} is a Sentinel` : `there is no node called ${id}`;
-  return { reason, next: `the nodes are ${formatList(names)}` };
+  const reason = isSentinel ? `${id} is a Sentinel` : `there is no node named ${id}`;
+  return { reason, next: `use one of these nodes: ${formatList(names)}` };
 }
 
 function checkConfiguredPriority({ id, priority }: RedisNode): OperationRefusal | null {
   if (priority > 0) return null;
-  const reason = `${id} has replica-priority 0 in vedette.yaml: it must never be promoted`;
-  return { reason, next: "choose another one with --to" };
+  const reason = `${id} has replica-priority 0 in vedette.yaml, so it must never be promoted`;
+  return { reason, next: "choose another replica with --to" };
 }
 
 function checkReplicaState(status: RedisStatus): OperationRefusal | null {
   const id = status.node;
-  if (status.state !== "up") return { reason: `${id} is ${status.state}`, next: "vedette up" };
-  if (status.role !== "replica") return { reason: `${id} is no replica`, next: "vedette status" };
+  if (status.state !== "up") return { reason: `${id} is ${status.state}`, next: "run `vedette up`" };
+  if (status.role !== "replica") return { reason: `${id} is not a replica`, next: "run `vedette status`" };
   if (status.link === "sync")
-    return { reason: `${id} is being synced just now`, next: "vedette status --watch" };
+    return {
+      reason: `${id} is performing a full resync`,
+      next: "wait for the resync; run `vedette status --watch` to follow the progress",
+    };
   if (status.link !== "up") {
-    return { reason: `${id} has no link to the master`, next: "vedette up, then vedette health" };
+    return {
+      reason: `the replication link of ${id} is down`,
+      next: "run `vedette up`, then `vedette health`",
+    };
   }
   if ((status.priority ?? 0) === 0) {
-    return { reason: `${id} may not be promoted yet`, next: "wait a little: vedette status --watch" };
+    return {
+      reason: `${id} is not eligible for promotion yet`,
+      next: "try again shortly; run `vedette status --watch` to follow the progress",
+    };
   }
   const lagBytes = status.lagBytes;
   if (lagBytes === null || lagBytes <= MAX_SWITCHOVER_LAG_BYTES) return null;
   const reason = `${id} is ${lagBytes} bytes behind; writes would be paused until it has caught up`;
-  return { reason, next: "vedette status --watch, and try again when it is closer" };
+  return { reason, next: "run `vedette status --watch`, and try again when the lag is lower" };
 }
 
 /**
@@ -84,8 +94,8 @@ function checkReplicationSource(
 ): OperationRefusal | null {
   if (master === null || replicaOf === null || isSameNode(topology, replicaOf, master)) return null;
   return {
-    reason: `${node} still follows ${formatNodeOrAddress(topology, replicaOf)}`,
-    next: "wait a little: vedette status --watch",
+    reason: `${node} still replicates from ${formatNodeOrAddress(topology, replicaOf)}`,
+    next: "try again shortly; run `vedette status --watch` to follow the progress",
   };
 }
 
@@ -95,8 +105,8 @@ function checkEligibleForSentinels(view: ClusterView, status: RedisStatus): Oper
   );
   if (rejecting === undefined) return null;
   return {
-    reason: `${rejecting.node} has not found ${status.node} fit to be promoted yet: Sentinels ask every ${view.topology.sentinel.periods.info / 1000} s`,
-    next: "wait a little: vedette sentinel-status",
+    reason: `${rejecting.node} does not consider ${status.node} eligible for promotion yet (Sentinels poll replicas every ${view.topology.sentinel.periods.info / 1000} s)`,
+    next: "try again shortly; run `vedette sentinel-status` to see each Sentinel's view",
   };
 }
 

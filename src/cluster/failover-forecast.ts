@@ -12,25 +12,25 @@ import type { NodeId, Topology } from "../config/topology.ts";
  */
 export function describeFailoverForecast(topology: Topology, snapshot: Snapshot): string {
   const { master, pause, observedAt, supervisor, nodes } = snapshot;
-  if (master?.node == null) return "Nobody of this cluster is master.";
+  if (master?.node == null) return "No node of this cluster is the master.";
   const { node } = master;
   const state = nodes.find((each) => each.node === node)?.state;
   const isDown = state === "down" || state === "unreachable";
   const condition = isDown
-    ? `${node} ${state === "down" ? "is down" : "does not answer"}`
-    : `If ${node} dies now`;
+    ? `${node} ${state === "down" ? "is down" : "is not responding"}`
+    : `If ${node} fails now`;
   const conjunction = isDown ? " and" : ",";
   if (pause !== null)
-    return `${condition}${conjunction} nobody takes over: ${describePause(pause, observedAt)}.`;
+    return `${condition}${conjunction} no replica will be promoted: ${describePause(pause, observedAt)}.`;
   const blocker = findFailoverBlocker(topology, snapshot, node);
-  if (blocker !== null) return `${condition}${conjunction} nobody takes over: ${blocker}.`;
+  if (blocker !== null) return `${condition}${conjunction} no replica can be promoted: ${blocker}.`;
   const successor = predictNextMaster(topology, snapshot);
   const lag = nodes.find((each) => each.node === successor)?.lagBytes ?? null;
-  const lagText = lag === null ? "" : `; it is ${prettyBytes(lag)} behind`;
+  const lagText = lag === null ? "" : ` (replication lag: ${prettyBytes(lag)})`;
   // A process that is still running may only be busy, so its failover has to wait for the down-after period.
   const isFast = supervisor.running && topology.failover.onCrash && state !== "unreachable";
-  const delayText = isFast ? "at once" : `after ${topology.sentinel.downAfterMs / 1000} s`;
-  return `${condition}${conjunction} ${successor ?? "one of its replicas"} takes over ${delayText}${lagText}.`;
+  const delayText = isFast ? "immediately" : `after ${topology.sentinel.downAfterMs / 1000} s`;
+  return `${condition}${conjunction} ${successor ?? "one of its replicas"} will be promoted ${delayText}${lagText}.`;
 }
 
 /**

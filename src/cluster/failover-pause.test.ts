@@ -68,7 +68,7 @@ describe("a failover pause", () => {
     );
     const timingFindings = all.filter((each) => each.code === "SENTINEL_TIMING");
     expect(timingFindings).toMatchObject([
-      { node: null, message: expect.stringMatching(/the same with \S+ and \S+$/) },
+      { node: null, message: expect.stringMatching(/this also applies to \S+ and \S+$/) },
     ]);
   });
 
@@ -81,8 +81,8 @@ describe("a failover pause", () => {
       .reportedMaster({ node: "redis-master", host: "127.0.0.1", port: 6379 })
       .paused();
     const getMessage = (code: string) => getFindings(builder).find((each) => each.code === code)?.message;
-    expect(getMessage("MASTER_DOWN")).toContain("nobody is promoted: paused by ann");
-    expect(getMessage("NODE_DOWN")).not.toContain("the supervisor restarts it");
+    expect(getMessage("MASTER_DOWN")).toContain("no replica will be promoted: paused by ann");
+    expect(getMessage("NODE_DOWN")).not.toContain("the supervisor will restart it");
   });
 });
 

@@ -34,7 +34,7 @@ it("uses the Sentinels' effective quorum and reports that it differs from the co
   expect(topology.sentinel.quorum).toBe(2);
   expect(getRequiredFailoverVotes(topology, snapshot.sentinels)).toBe(3);
   expect(findFailoverBlocker(topology, snapshot, "redis-master")).toBe(
-    "2 of 3 Sentinels can vote, and 3 must agree",
+    "2 of 3 Sentinels can vote, but a failover requires 3",
   );
   const quorumFindings = evaluateFindings(topology, snapshot).filter(
     ({ code }) => code === "SENTINEL_QUORUM",
@@ -48,12 +48,12 @@ it("predicts a promotion only when there are an eligible replica and enough Sent
     describeMasterStopImpact(builder.topology, builder.snapshot, "redis-master");
   const buildMasterAndReplica = () => createClusterBuilder().master("redis-master").replica("redis-slave-1");
   expect(describeImpact(buildMasterAndReplica().sentinels(3))).toBe(
-    "writes fail for about 5 s until the Sentinels have promoted a replica",
+    "writes will fail for about 5 s until the Sentinels have promoted a replica",
   );
   expect(
     describeImpact(createClusterBuilder().master("redis-master").down("redis-slave-1").sentinels(3)),
   ).toBe(
-    "writes fail until it is started again, for nobody is promoted (no replica that is up may be promoted)",
+    "writes will fail until it is started again, because no replica can be promoted (no running replica is eligible for promotion)",
   );
   expect(describeImpact(buildMasterAndReplica().sentinels(1).sentinels(2, { up: false }))).toContain(
     "1 of 3 Sentinels can vote",

@@ -50,12 +50,12 @@ export function findFailoverBlocker(
   const needed = getRequiredFailoverVotes(topology, sentinels);
   const voters = sentinels.filter(({ up, tilt, monitoredNode }) => up && !tilt && monitoredNode === id);
   if (voters.length < needed)
-    return `${voters.length} of ${sentinels.length} Sentinels can vote, and ${needed} must agree`;
+    return `${voters.length} of ${sentinels.length} Sentinels can vote, but a failover requires ${needed}`;
   const hasCandidate = nodes.some(
     ({ node, state, role, priority }) =>
       node !== id && state === "up" && role === "replica" && (priority ?? 0) > 0,
   );
-  return hasCandidate ? null : "no replica that is up may be promoted";
+  return hasCandidate ? null : "no running replica is eligible for promotion";
 }
 
 /** Describes how long writes would fail if this master were stopped now. */
@@ -64,8 +64,8 @@ export function describeMasterStopImpact(topology: Topology, snapshot: Snapshot,
   const blocker =
     pause === null ? findFailoverBlocker(topology, snapshot, id) : describePause(pause, observedAt);
   return blocker === null
-    ? `writes fail for about ${topology.sentinel.downAfterMs / 1000} s until the Sentinels have promoted a replica`
-    : `writes fail until it is started again, for nobody is promoted (${blocker})`;
+    ? `writes will fail for about ${topology.sentinel.downAfterMs / 1000} s until the Sentinels have promoted a replica`
+    : `writes will fail until it is started again, because no replica can be promoted (${blocker})`;
 }
 
 /**

@@ -28,7 +28,7 @@ const CAUSE_PATTERNS: [FailureCause, RegExp][] = [
   ["too many clients", /max number of clients/],
   ["port in use", /address already in use/i],
   ["full disk", /no space left|disk quota|disk full|short write|unable to write command to disk/i],
-  ["permission denied", /permission denied|read-only file system|not permitted|not writable|is it not ours/i],
+  ["permission denied", /permission denied|read-only file system|not permitted|not writable/i],
   ["wrong password", /NOAUTH|WRONGPASS|unable to AUTH/i],
   // Match these before "corrupt data", because a user would discard intact data that is reported as corrupt.
   ["missing module", /no matching module|module data for the module type/],
@@ -50,7 +50,7 @@ const DATA_LOAD_FAILURES: ReadonlySet<FailureCause> = new Set([
  * The reason shown for a running process that refuses connections. Redis listens before it loads its data, so
  * the process must have just started.
  */
-export const NOT_LISTENING_YET_REASON = "it has just started and does not listen yet";
+export const NOT_LISTENING_YET_REASON = "the process has just started and is not listening yet";
 
 /**
  * Returns true if the node rejected the connection because it has reached `maxclients`. Such a node is

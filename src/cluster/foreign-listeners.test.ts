@@ -92,7 +92,7 @@ describe("a cluster whose addresses are used by another cluster", () => {
   it("reports one finding that includes the other cluster's directory", () => {
     const [first] = evaluateFindings(builder.topology, builder.snapshot);
     expect(first).toMatchObject({ code: "FOREIGN_LISTENER", severity: "error", node: null });
-    expect(first?.message).toMatch(/127.0.0.1:6379 and 1 more address are answered by .* in \/srv\/one/);
+    expect(first?.message).toMatch(/127.0.0.1:6379 and 1 more address are in use by .* in \/srv\/one/);
   });
 
   it("suggests the Docker runtime when docker-proxy holds the ports", () => {
@@ -112,7 +112,7 @@ describe("a cluster whose addresses are used by another cluster", () => {
       .sentinels(1);
     const security = { ...topology.security, auth: "acl" } as const;
     expect(evaluateFindings({ ...topology, security }, snapshot)[0]).toMatchObject({
-      message: expect.stringContaining("tell it their passwords"),
+      message: expect.stringContaining("send their passwords to it"),
       action: expect.stringContaining("vedette rotate password"),
     });
     expect(evaluateFindings(topology, snapshot)[0]?.action).not.toContain("rotate");
@@ -167,7 +167,7 @@ it("attributes a single address conflict to the affected node", () => {
     .sentinels(3);
   const reported = evaluateFindings(topology, snapshot);
   expect(reported[0]).toMatchObject({ code: "FOREIGN_LISTENER", node: "redis-slave-1" });
-  expect(reported[0]?.message).toContain("the Sentinels take it for a replica");
+  expect(reported[0]?.message).toContain("the Sentinels mistake it for a replica");
   const failed = buildHealthChecks(topology, snapshot, reported).filter(({ ok }) => !ok);
   expect(failed.map(({ check }) => check)).toEqual(["redis-slave-1"]);
 });
@@ -178,8 +178,8 @@ it("describes one or several address conflicts with the correct plural", () => {
     foreignListener: "X",
   }));
   if (!one || !two || !three) throw new Error("too few nodes");
-  expect(describeForeignListeners([one])).toBe("127.0.0.1:6379 is answered by X");
+  expect(describeForeignListeners([one])).toBe("127.0.0.1:6379 is in use by X");
   expect(describeForeignListeners([one, two, three])).toBe(
-    "127.0.0.1:6379 and 2 more addresses are answered by X",
+    "127.0.0.1:6379 and 2 more addresses are in use by X",
   );
 });

@@ -2,7 +2,7 @@ import type { Topology } from "../config/topology.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
 
 const FOREIGN_LISTENER_HINT =
-  "type the command in that cluster's own directory; to have both, set redis.port and sentinel.port in this one's vedette.yaml to others; a process of no cluster: stop it";
+  "if the process belongs to another cluster, run the command in that cluster's directory, or change redis.port and sentinel.port in this vedette.yaml to run both; otherwise stop the process";
 
 /**
  * Returns advice for resolving an address conflict with a foreign process.
@@ -13,7 +13,7 @@ export function getForeignListenerHint(foreign: string | null | undefined): stri
   // Docker serves published ports through docker-proxy, so this may be the same cluster started directly with
   // Compose.
   return foreign?.includes("docker-proxy")
-    ? "a container has them: if it is this very cluster, started with plain Compose, add --runtime docker; else set redis.port and sentinel.port in vedette.yaml to others"
+    ? "a container is using these ports: if it is this cluster, started directly with Compose, add --runtime docker; otherwise change redis.port and sentinel.port in vedette.yaml"
     : FOREIGN_LISTENER_HINT;
 }
 
@@ -39,12 +39,12 @@ export function listDisplacedNodes({ nodes, sentinels }: Snapshot): (RedisStatus
 
 /**
  * Describes which process has taken the nodes' addresses, for example `127.0.0.1:6379 and 6 more addresses
- * are answered by redis-server (pid 812) of the cluster mymaster in /srv/one`.
+ * are in use by redis-server (pid 812) of the cluster mymaster in /srv/one`.
  */
 export function describeForeignListeners(displaced: readonly (RedisStatus | SentinelStatus)[]): string {
   const [first] = displaced;
   if (first === undefined) return "";
   const more = displaced.length - 1;
   const others = more === 0 ? " is" : ` and ${more} more address${more === 1 ? "" : "es"} are`;
-  return `${first.host}:${first.port}${others} answered by ${first.foreignListener}`;
+  return `${first.host}:${first.port}${others} in use by ${first.foreignListener}`;
 }

@@ -11,14 +11,18 @@ const createLoadTask = (done: number, total: number | null = 2 * GB): NodeTask =
 
 describe("node progress", () => {
   it.each<[NodeTask, number | null, string]>([
-    [createLoadTask(0.5 * GB), null, "redis-master reads its data: 25 % of 2 GB"],
-    [createLoadTask(0.5 * GB), 25e6, "redis-master reads its data: 25 % of 2 GB, 25 MB/s, about 1m left"],
-    [createLoadTask(2 * GB), 25e6, "redis-master reads its data: 100 % of 2 GB, 25 MB/s"],
-    [createLoadTask(0.5 * GB, null), 25e6, "redis-master reads its data: 500 MB, 25 MB/s"],
+    [createLoadTask(0.5 * GB), null, "redis-master is loading its data: 25 % of 2 GB"],
+    [
+      createLoadTask(0.5 * GB),
+      25e6,
+      "redis-master is loading its data: 25 % of 2 GB, 25 MB/s, about 1m left",
+    ],
+    [createLoadTask(2 * GB), 25e6, "redis-master is loading its data: 100 % of 2 GB, 25 MB/s"],
+    [createLoadTask(0.5 * GB, null), 25e6, "redis-master is loading its data: 500 MB, 25 MB/s"],
     [
       { node: "a", progress: { work: "save", done: 10, total: 1000, unit: "keys" } },
       99.6,
-      "a saves its data: 1 % of 1000 keys, 100 keys/s, about 10s left",
+      "a is saving its data: 1 % of 1000 keys, 100 keys/s, about 10s left",
     ],
   ])("describes %o at %s per second as: %s", (task, perSecond, sentence) => {
     expect(describeNodeTask(task, perSecond)).toBe(sentence);

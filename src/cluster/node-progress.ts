@@ -31,14 +31,14 @@ export function getProgressFraction({ done, total }: Progress): number {
 }
 
 const TASK_LABELS: Record<Progress["work"], string> = {
-  load: "reads its data",
-  sync: "copies its master's data",
-  "load-sync": "reads the copy of its master's data",
-  save: "saves its data",
+  load: "is loading its data",
+  sync: "is receiving a full resync",
+  "load-sync": "is loading the data from a full resync",
+  save: "is saving its data",
 };
 
 /**
- * Describes a task's progress, for example `redis-master reads its data: 43 % of 2 GB, 25 MB/s, about 45 s
+ * Describes a task's progress, for example `redis-master is loading its data: 43 % of 2 GB, 25 MB/s, about 45 s
  * left`.
  *
  * @param perSecond the current rate, or null if it is not known yet

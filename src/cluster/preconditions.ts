@@ -20,7 +20,7 @@ import { isAtMaxClients } from "./failure-cause.ts";
 export type Precondition = (view: ClusterView) => OperationRefusal | null;
 
 /** The suggested next step when nodes are down. */
-export const START_NODES_HINT = "vedette up, then vedette health";
+export const START_NODES_HINT = "run `vedette up`, then `vedette health`";
 
 /**
  * Refuses if the configured addresses differ from those of the running nodes, because a node name could then
@@ -53,7 +53,7 @@ export function checkNoForeignListeners({ topology, snapshot }: ClusterView): Op
   const displaced = listDisplacedNodes(snapshot);
   if (displaced.length === 0) return null;
   return {
-    reason: `${describeForeignListeners(displaced)}, not by ${topology.name} as it is kept in ${topology.stateDir}`,
+    reason: `${describeForeignListeners(displaced)}, not by ${topology.name} (state directory ${topology.stateDir})`,
     next: getForeignListenerHint(displaced[0]?.foreignListener),
   };
 }
@@ -64,8 +64,8 @@ export function checkNoOtherOperation({ snapshot: { operation } }: ClusterView):
   // the cluster again.
   if (operation === null || operation.kind === "repair") return null;
   return {
-    reason: `${operation.name} is under way (process ${operation.pid})`,
-    next: "wait until it has ended: vedette status --watch",
+    reason: `${operation.name} is in progress (process ${operation.pid})`,
+    next: "wait for it to finish; run `vedette status --watch` to follow the progress",
   };
 }
 
@@ -81,7 +81,7 @@ export function checkNoPendingRestore(view: ClusterView): OperationRefusal | nul
 /** Refuses while automatic failover is paused. Required by operations that depend on a failover. */
 export function checkNotPaused({ snapshot: { pause, observedAt } }: ClusterView): OperationRefusal | null {
   if (pause === null) return null;
-  return { reason: describePause(pause, observedAt), next: "vedette resume" };
+  return { reason: describePause(pause, observedAt), next: "run `vedette resume`" };
 }
 
 /**
@@ -93,11 +93,13 @@ export function checkSentinelsResponsive({ snapshot }: ClusterView): OperationRe
   const [first] = unresponsive;
   if (first === undefined) {
     const isAnyUp = snapshot.sentinels.some((sentinel) => sentinel.up);
-    return isAnyUp ? null : { reason: "no Sentinel runs: there is nothing to pause", next: START_NODES_HINT };
+    return isAnyUp
+      ? null
+      : { reason: "no Sentinel is running, so there is nothing to pause", next: START_NODES_HINT };
   }
   return {
-    reason: `${formatList(unresponsive.map((sentinel) => sentinel.node))} cannot be told: ${first.reason ?? "no answer"}`,
-    next: `vedette restart ${first.node}, then pause again`,
+    reason: `cannot apply the pause to ${formatList(unresponsive.map((sentinel) => sentinel.node))}: ${first.reason ?? "not responding"}`,
+    next: `run \`vedette restart ${first.node}\`, then pause again`,
   };
 }
 
@@ -120,8 +122,8 @@ export function checkAllNodesPresent({ snapshot, master }: ClusterView): Operati
   ].map((each) => each.node);
   if (unhealthy.length === 0) return null;
   return {
-    reason: `${formatList(unhealthy)} ${unhealthy.length > 1 ? "are" : "is"} not well and would be forgotten: a node that the Sentinels do not know is neither redirected nor demoted when it returns, and a forgotten Sentinel makes the majority smaller`,
-    next: "vedette up, or take out of vedette.yaml what is gone for good",
+    reason: `${formatList(unhealthy)} ${unhealthy.length > 1 ? "are" : "is"} unhealthy and would not be rediscovered after the reset: the Sentinels cannot redirect or demote an unknown node when it returns, and an unknown Sentinel lowers the required majority`,
+    next: "run `vedette up`, or remove permanently lost nodes from vedette.yaml",
   };
 }
 
@@ -135,9 +137,9 @@ export function checkQuorumAvailable({ snapshot }: ClusterView): OperationRefusa
   const refusing = snapshot.sentinels.find((sentinel) => sentinel.quorumOk === false);
   const reason =
     reachable < needed || refusing === undefined
-      ? `${reachable} of ${snapshot.sentinels.length} Sentinels answer and ${needed} must agree on a failover`
+      ? `${reachable} of ${snapshot.sentinels.length} Sentinels are reachable, but a failover requires ${needed}`
       : `${refusing.node} cannot reach a quorum: ${refusing.quorumMessage ?? "no reason given"}`;
-  return { reason, next: "vedette up, then vedette health" };
+  return { reason, next: "run `vedette up`, then `vedette health`" };
 }
 
 /**
@@ -161,22 +163,31 @@ export function checkQuorumIgnoringStalePeers(view: ClusterView): OperationRefus
  */
 export function checkReportedMasterUp({ snapshot, master }: ClusterView): OperationRefusal | null {
   if (snapshot.master === null) {
-    return { reason: "no majority of the Sentinels names a master", next: "vedette sentinel-status" };
+    return {
+      reason: "no master is reported by a majority of the Sentinels",
+      next: "run `vedette sentinel-status`",
+    };
   }
   if (master === null) {
     const { host, port } = snapshot.master;
     return {
-      reason: `the named master ${host}:${port} is no node of this cluster`,
-      next: "vedette sentinel-status",
+      reason: `the Sentinels report ${host}:${port} as master, which is not a node of this cluster`,
+      next: "run `vedette sentinel-status`",
     };
   }
   if (isAtMaxClients(master))
-    return { reason: `the master ${master.node} turns new clients away, us too`, next: "vedette status" };
+    return {
+      reason: `the master ${master.node} has reached maxclients and rejects new connections, including Vedette's`,
+      next: "run `vedette status`",
+    };
   if (master.state !== "up") {
-    return { reason: `the master ${master.node} is ${master.state}`, next: "vedette status --watch" };
+    return { reason: `the master ${master.node} is ${master.state}`, next: "run `vedette status --watch`" };
   }
   if (master.role === "master") return null;
-  return { reason: `${master.node} is named as master but is a replica`, next: "vedette status" };
+  return {
+    reason: `the Sentinels report ${master.node} as master, but it is a replica`,
+    next: "run `vedette status`",
+  };
 }
 
 /** Refuses if more than one unfenced node has the master role. */
@@ -184,8 +195,8 @@ export function checkSingleMaster({ snapshot }: ClusterView): OperationRefusal |
   const masters = snapshot.nodes.filter((node) => node.role === "master" && !node.fenced);
   if (masters.length < 2) return null;
   return {
-    reason: `${formatList(masters.map((node) => node.node))} are both masters`,
-    next: "vedette status",
+    reason: `more than one node is master: ${formatList(masters.map((node) => node.node))}`,
+    next: "run `vedette status`",
   };
 }
 
@@ -193,15 +204,15 @@ export function checkSingleMaster({ snapshot }: ClusterView): OperationRefusal |
 export function checkMasterWritable({ master }: ClusterView): OperationRefusal | null {
   if (master?.fenced !== true) return null;
   return {
-    reason: `${master.node} refuses writes until the Sentinels have confirmed it`,
-    next: "vedette status --watch",
+    reason: `${master.node} does not accept writes until the Sentinels confirm it as master`,
+    next: "run `vedette status --watch`",
   };
 }
 
 /** Refuses while any Sentinel reports a failover in progress. */
 export function checkNoFailoverInProgress({ isFailingOver }: ClusterView): OperationRefusal | null {
   if (!isFailingOver) return null;
-  return { reason: "a failover is under way", next: "vedette status --watch" };
+  return { reason: "a failover is in progress", next: "run `vedette status --watch`" };
 }
 
 /**
@@ -219,12 +230,12 @@ export function checkNoForeignCandidate(view: ClusterView): OperationRefusal | n
   if (isExternalMaster(view.snapshot, foreignReplica))
     return {
       reason: `the Sentinels may promote ${foreignReplica.host}:${foreignReplica.port}, the adopted server`,
-      next: `after a switchover that ends within seconds: try again; else log in to it with redis-cli and type CONFIG SET replica-priority 0`,
+      next: `right after a switchover, try again in a few seconds; otherwise connect to that server with redis-cli and run CONFIG SET replica-priority 0`,
     };
-  const reason = `${foreignReplica.host}:${foreignReplica.port} is not yours, and the Sentinels may promote it`;
+  const reason = `${foreignReplica.host}:${foreignReplica.port} is not a node of this cluster, but the Sentinels may promote it`;
   return {
     reason,
-    next: `${getPreventPromotionHint(view.topology, foreignReplica)}; vedette sentinel reset has the Sentinels forget one that has gone`,
+    next: `${getPreventPromotionHint(view.topology, foreignReplica)}; if it is already stopped, run vedette sentinel reset to remove it from the Sentinels`,
   };
 }
 
@@ -235,25 +246,25 @@ export function checkNoForeignCandidate(view: ClusterView): OperationRefusal | n
 export function checkFailoverCandidateExists(view: ClusterView): OperationRefusal | null {
   const linked = listLinkedReplicas(view);
   if (linked.length === 0)
-    return { reason: "no replica could take over: none has a link to the master", next: START_NODES_HINT };
+    return { reason: "no replica can be promoted: none is connected to the master", next: START_NODES_HINT };
   const promotable = linked.filter((node) => (node.priority ?? 0) > 0);
   if (promotable.length === 0) {
-    return { reason: "no replica may be promoted: all have replica-priority 0", next: START_NODES_HINT };
+    return { reason: "no replica can be promoted: all have replica-priority 0", next: START_NODES_HINT };
   }
   const eligible = promotable.filter((node) =>
     view.reachableSentinels.every((sentinel) => isEligibleForSentinel(view, sentinel, node)),
   );
   if (eligible.length > 0) return null;
   return {
-    reason: `no replica is known as good to every Sentinel yet: they ask every ${view.topology.sentinel.periods.info / 1000} s`,
-    next: "wait a little: vedette sentinel-status",
+    reason: `no replica is eligible for promotion on every Sentinel yet (Sentinels poll replicas every ${view.topology.sentinel.periods.info / 1000} s)`,
+    next: "try again shortly; run `vedette sentinel-status` to see each Sentinel's view",
   };
 }
 
 /** Refuses unless at least one replica has a working replication link. */
 export function checkLinkedReplicaExists(view: ClusterView): OperationRefusal | null {
   if (listLinkedReplicas(view).length > 0) return null;
-  return { reason: "no replica has a link to the master", next: START_NODES_HINT };
+  return { reason: "no replica is connected to the master", next: START_NODES_HINT };
 }
 
 /** Returns the replicas that are up and whose replication link is up. */

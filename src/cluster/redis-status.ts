@@ -22,7 +22,7 @@ import { NOT_LISTENING_YET_REASON } from "./failure-cause.ts";
 import type { NodeProcess, NodeState, Progress, RedisStatus } from "./snapshot.ts";
 
 /** The state and reason of a node that is still loading its data set. */
-export const LOADING_STATE = { state: "loading", reason: "reads its data set" } as const;
+export const LOADING_STATE = { state: "loading", reason: "loading the data set into memory" } as const;
 
 /**
  * Builds a data node's status from its replies and the runtime's information about its process. `lagBytes` is

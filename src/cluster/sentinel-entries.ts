@@ -24,7 +24,7 @@ export function listStaleSentinelEntries(
   return [
     ...replicas,
     ...peers,
-    ...(surplus > 0 ? [`${surplus} Sentinel${surplus > 1 ? "s" : ""} too many`] : []),
+    ...(surplus > 0 ? [`${surplus} extra Sentinel${surplus > 1 ? "s" : ""}`] : []),
   ];
 }
 

@@ -143,7 +143,7 @@ describe("the SENTINEL_TIMING finding", () => {
 
   it("explains that a Sentinel without SENTINEL DEBUG cannot use the fast timing", () => {
     expect(getTimingMessages(fast, { downAfterMs: 1500, periods: null })).toEqual([
-      "redis-sentinel-2 has no SENTINEL DEBUG, so its ping period stays 1s and its down-after 1.5s, expected 1s",
+      "redis-sentinel-2 does not support SENTINEL DEBUG, so its ping period stays at 1s and its down-after at 1.5s, expected 1s",
     ]);
   });
 

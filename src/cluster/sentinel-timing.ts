@@ -70,9 +70,9 @@ export function toSentinelDebugArgs({ ping, info, ask, publish, tilt }: Sentinel
   return Object.entries(pairs).flatMap(([name, ms]) => [`${name}-period`, String(ms)]);
 }
 
-/** Describes an applied timing change, for example `down-after is 1000 ms now`. */
+/** Describes an applied timing change, for example `down-after set to 1000 ms`. */
 export function describeTimingStep(step: SentinelTimingStep): string {
-  if (step.set === "down-after") return `down-after is ${step.ms} ms now`;
+  if (step.set === "down-after") return `down-after set to ${step.ms} ms`;
   const { ping, info, ask, publish, tilt } = step.periods;
-  return `periods are set: ping ${ping} ms, INFO ${info} ms, ask ${ask} ms, publish ${publish} ms, TILT ${tilt} ms`;
+  return `timer periods set to ping ${ping} ms, INFO ${info} ms, ask ${ask} ms, publish ${publish} ms, TILT ${tilt} ms`;
 }

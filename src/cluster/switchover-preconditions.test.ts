@@ -59,9 +59,11 @@ describe("switchover preconditions", () => {
           ?.reason ?? ""
       );
     };
-    expect(getReason({ isSynced: false })).toBe("the adoption of 10.0.0.5:6379 was cut short");
-    expect(getReason({ isSynced: true, isRollingBack: true })).toBe("leaving 10.0.0.5:6379 was cut short");
-    expect(getReason({ isSynced: true, isRollingBack: false })).not.toContain("cut short");
+    expect(getReason({ isSynced: false })).toBe("the adoption of 10.0.0.5:6379 was interrupted");
+    expect(getReason({ isSynced: true, isRollingBack: true })).toBe(
+      "the rollback of the adoption of 10.0.0.5:6379 was interrupted",
+    );
+    expect(getReason({ isSynced: true, isRollingBack: false })).not.toContain("interrupted");
   });
 
   it("distinguishes a promotable adopted server from an unmanaged replica", () => {
@@ -77,7 +79,7 @@ describe("switchover preconditions", () => {
         { ...snapshot, sentinels, externalMaster },
         { operation: "switchover", to: null, lastMoveAt: null },
       );
-    expect(getRefusal(null)?.reason).toContain("10.0.0.5:6379 is not yours");
+    expect(getRefusal(null)?.reason).toContain("10.0.0.5:6379 is not a node of this cluster");
     expect(getRefusal({ ...server, isSynced: true })).toMatchObject({
       reason: expect.stringContaining("the adopted server"),
       next: expect.stringContaining("try again"),
@@ -85,25 +87,30 @@ describe("switchover preconditions", () => {
   });
 
   it.each<[string, ClusterBuilder, string | null, RegExp]>([
-    ["another operation is running", buildDefaultCluster().operation("up"), null, /up is under way/],
-    ["the Sentinels report no master", buildDefaultCluster().reportedMaster(null), null, /no majority/],
-    ["the master refuses writes", withMaster({ fenced: true }), null, /refuses writes/],
+    ["another operation is running", buildDefaultCluster().operation("up"), null, /up is in progress/],
+    [
+      "the Sentinels report no master",
+      buildDefaultCluster().reportedMaster(null),
+      null,
+      /no master is reported by a majority/,
+    ],
+    ["the master refuses writes", withMaster({ fenced: true }), null, /does not accept writes/],
     ["the master hangs", withMaster({ state: "unreachable" }), null, /is unreachable/],
     [
       "a failover is in progress",
       withSentinel({ flags: ["master", "failover_in_progress"] }),
       null,
-      /under way/,
+      /in progress/,
     ],
     [
       "a Sentinel has a different config epoch",
       withSentinel({ epoch: 7 }),
       null,
-      /does not agree|no majority/,
+      /does not agree|no master is reported by a majority/,
     ],
-    ["the target does not exist", buildDefaultCluster(), "redis-slave-9", /no node called redis-slave-9/],
+    ["the target does not exist", buildDefaultCluster(), "redis-slave-9", /no node named redis-slave-9/],
     ["the target is a Sentinel", buildDefaultCluster(), "redis-sentinel-1", /is a Sentinel/],
-    ["the target is the master", buildDefaultCluster(), "redis-master", /is the master already/],
+    ["the target is the master", buildDefaultCluster(), "redis-master", /is already the master/],
     [
       "the target is configured with priority 0",
       withReplica({}, { configuredPriority: 0 }),
@@ -114,16 +121,21 @@ describe("switchover preconditions", () => {
       "the target still runs with priority 0",
       withReplica({ priority: 0 }),
       "redis-slave-1",
-      /may not be promoted yet/,
+      /is not eligible for promotion yet/,
     ],
     ["the target is down", withReplica({ state: "down", role: null }), "redis-slave-1", /is down/],
-    ["the target is syncing", withReplica({ link: "sync" }), "redis-slave-1", /being synced/],
-    ["the target's replication link is down", withReplica({ link: "down" }), "redis-slave-1", /no link/],
+    ["the target is syncing", withReplica({ link: "sync" }), "redis-slave-1", /performing a full resync/],
+    [
+      "the target's replication link is down",
+      withReplica({ link: "down" }),
+      "redis-slave-1",
+      /replication link of redis-slave-1 is down/,
+    ],
     [
       "the target replicates from another node",
       withReplica({ replicaOf: { host: "127.0.0.1", port: 6399 } }),
       "redis-slave-1",
-      /still follows 127\.0\.0\.1:6399/,
+      /still replicates from 127\.0\.0\.1:6399/,
     ],
     [
       "the target lags too far behind",
@@ -135,7 +147,7 @@ describe("switchover preconditions", () => {
       "a Sentinel has not discovered the target",
       withSentinel({ replicas: [] }),
       "redis-slave-1",
-      /redis-sentinel-3 has not found/,
+      /redis-sentinel-3 does not consider/,
     ],
     ["there is no replica", createClusterBuilder().master("redis-master").sentinels(3), null, /no replica/],
   ])("refuses when %s", (_, builder, to, reason) => {

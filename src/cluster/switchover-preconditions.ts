@@ -58,7 +58,7 @@ function checkMasterDemotable(view: ClusterView): OperationRefusal | null {
   const { master } = snapshot;
   if (master === null || master.node !== null) return checkReportedMasterUp(view);
   if (topology.security.auth === "off" || isExternalMaster(snapshot, master)) return null;
-  const reason = `the master ${master.host}:${master.port} is not yours, and nobody tells it a password to stop its writes`;
+  const reason = `the master ${master.host}:${master.port} is not a node of this cluster, and Vedette will not send it a password to pause its writes`;
   return { reason, next: getForcedFailoverCommand(view) };
 }
 
@@ -78,7 +78,10 @@ function checkSentinelsAgree({ snapshot, reachableSentinels }: ClusterView): Ope
     ({ masterNode, epoch }) => masterNode !== snapshot.master?.node || epoch !== snapshot.epoch,
   );
   if (dissenting === undefined) return null;
-  return { reason: `${dissenting.node} does not agree with the others yet`, next: "vedette sentinel-status" };
+  return {
+    reason: `${dissenting.node} does not agree with the other Sentinels yet`,
+    next: "run `vedette sentinel-status`",
+  };
 }
 
 /**
@@ -114,7 +117,7 @@ function checkCooldownElapsed(
   if (elapsedMs < 0 || elapsedMs >= cooldownMs) return null;
   const waitSeconds = Math.ceil((cooldownMs - elapsedMs) / 1000);
   return {
-    reason: `the master was moved ${Math.round(elapsedMs / 100) / 10} s ago, and the Sentinels need ${cooldownMs / 1000} s to be sure`,
+    reason: `the master changed ${Math.round(elapsedMs / 100) / 10} s ago, and the Sentinels need ${cooldownMs / 1000} s to stabilize`,
     next: `try again in ${waitSeconds} s`,
   };
 }
@@ -122,7 +125,10 @@ function checkCooldownElapsed(
 function checkAnyReplicaEligible(view: ClusterView): OperationRefusal | null {
   return selectFailoverCandidate(view) === null
     ? (checkFailoverCandidateExists(view) ??
-        checkFirstLinkedReplica(view) ?? { reason: "no replica could take over", next: START_NODES_HINT })
+        checkFirstLinkedReplica(view) ?? {
+          reason: "no replica is eligible for promotion",
+          next: START_NODES_HINT,
+        })
     : null;
 }
 

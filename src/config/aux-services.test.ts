@@ -32,34 +32,34 @@ describe("auxiliary services", () => {
   });
 
   it.each([
-    ["monitoring: { exporters: { port: 6379 } }", "have the same port"],
-    ["monitoring: { exporters: { port: 65533 } }", "leaves no port"],
-    ["monitoring: { supervisor: { port: 9092 } }", "have the same port"],
-    ["console: { port: 6381 }", "redis-console and redis-slave-2 have the same port"],
-    ["console: { bind: 10.0.0.5 }", "would have passwords read on their way"],
-    ["monitoring: { prometheus: { scrapeInterval: 5m } }", "must be from 250ms to 1m"],
-    ["monitoring: { prometheus: { scrapeInterval: 5ms } }", "must be from 250ms to 1m"],
+    ["monitoring: { exporters: { port: 6379 } }", "use the same port"],
+    ["monitoring: { exporters: { port: 65533 } }", "a port above the maximum"],
+    ["monitoring: { supervisor: { port: 9092 } }", "use the same port"],
+    ["console: { port: 6381 }", "redis-console and redis-slave-2 use the same port"],
+    ["console: { bind: 10.0.0.5 }", "passwords would be sent in plaintext"],
+    ["monitoring: { prometheus: { scrapeInterval: 5m } }", "must be between 250ms and 1m"],
+    ["monitoring: { prometheus: { scrapeInterval: 5ms } }", "must be between 250ms and 1m"],
     ["monitoring: { prometheus: { scrapeInterval: 15 } }", "monitoring.prometheus.scrapeInterval: must be a"],
     ["monitoring: { prometheus: { retention: 400000d } }", "must be at most 3650d"],
-    ['monitoring: { prometheus: { port: "9092" } }', "monitoring.prometheus.port: must be a whole number"],
-    ["monitoring: { prometeus: on }", "monitoring.prometeus: is not a key of monitoring; did you mean"],
+    ['monitoring: { prometheus: { port: "9092" } }', "monitoring.prometheus.port: must be an integer"],
+    ["monitoring: { prometeus: on }", "monitoring.prometeus: is not a known key in monitoring; did you mean"],
     [
       "monitoring: { alerts: { RedisMemoryHigh: { for: 10 } } }",
       "monitoring.alerts.RedisMemoryHigh.for: must",
     ],
-    ["monitoring: { alerts: { RedisMemoryHigh: { threshold: 80 } } }", "a share from 0 to 1 (found 80)"],
+    ["monitoring: { alerts: { RedisMemoryHigh: { threshold: 80 } } }", "a ratio between 0 and 1 (found 80)"],
     [
       "monitoring: { alertmanager: { email: { to: a@b } } }",
-      "monitoring.alertmanager.email: needs from: an e-mail",
+      "monitoring.alertmanager.email: requires from: an email",
     ],
-    ["monitoring: { alertmanager: { webhook: 'http://[::bad' } }", "must be a link"],
+    ["monitoring: { alertmanager: { webhook: 'http://[::bad' } }", "must be an http:// or https:// URL"],
     [
       "monitoring: { alertmanager: { email: { to: a@b, from: a@b, smarthost: 'm:99999' } } }",
-      "a port up to 65535",
+      "a port no higher than 65535",
     ],
-    ["monitoring: { alertmanager: on }", "has nobody to tell"],
-    ["monitoring: { prometheus: off, grafana: on }", "needs Prometheus"],
-    ["monitoring: { alerts: { RedisNoMaster: { threshold: 3 } } }", "has no meaning"],
+    ["monitoring: { alertmanager: on }", "has no receiver"],
+    ["monitoring: { prometheus: off, grafana: on }", "requires Prometheus"],
+    ["monitoring: { alerts: { RedisNoMaster: { threshold: 3 } } }", "this alert has no threshold"],
     ["monitoring: { alerts: { RedisNoMastr: off } }", "RedisNoMaster"],
     ["monitoring: { timeScale: 0 }", "from 0.01 to 10"],
     ["monitoring: 5", "must be on, off or a mapping"],
@@ -70,7 +70,7 @@ describe("auxiliary services", () => {
   it("configures the Slack and email receivers and references their secrets by file path", () => {
     const text = `monitoring: { alertmanager: { slack: { channel: '#r', urlFile: url }, email: { to: a@b, from: c@d, smarthost: 'm:25', passwordFile: pw } } }`;
     const settings = load(text).monitoring?.alertmanager;
-    if (settings == null) throw new Error("it has an Alertmanager");
+    if (settings == null) throw new Error("expected Alertmanager settings");
     const yaml = renderAlertmanagerConfig(settings, 1, {
       resolveSecretPath: (file) => file,
       resolveSecretUrl: (file) => ({ url_file: file }),

@@ -103,7 +103,7 @@ export function isMonitoringService(service: AuxService): service is MonitoringS
 
 /** Returns the monitoring settings. Throws if monitoring is off. */
 export function requireMonitoring({ monitoring }: Topology): MonitoringSettings {
-  if (monitoring === null) throw new Error("what watches is there with `monitoring` alone");
+  if (monitoring === null) throw new Error("monitoring services require `monitoring` to be enabled");
   return monitoring;
 }
 
@@ -137,8 +137,8 @@ function requireServiceIn<Of extends AuxService>(
 ): Of {
   const service = services.find((entry) => entry.id === id);
   if (service !== undefined) return service;
-  throw new UsageError(`looking for ${id}: cluster ${topology.name} has nothing of that name`, {
-    next: "vedette ps lists what it has",
+  throw new UsageError(`looking up ${id}: cluster ${topology.name} has no service with that name`, {
+    next: "run `vedette ps` to list the nodes and services",
   });
 }
 

@@ -23,7 +23,7 @@ export function parseRedisConf(text: string): NumberedConfLine[] {
     if (line === "" || line.startsWith("#")) return [];
     const tokens = splitArguments(line);
     if (tokens === null)
-      throw new VedetteError(`reading a configuration: line ${index + 1} has unbalanced quotes`);
+      throw new VedetteError(`parsing a Redis configuration file: line ${index + 1} has unbalanced quotes`);
     const [name, ...args] = tokens;
     return name === undefined ? [] : [{ name: name.toLowerCase(), args, line: index + 1 }];
   });

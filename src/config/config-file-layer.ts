@@ -31,7 +31,7 @@ export function readConfigLayer(
     const name = normalizeDirectiveName(rawName);
     const path = `${key}.${rawName}`;
     if (layer.has(name)) {
-      problems.error(path, `sets ${name} a second time`, { atKey: true, hint: "keep one of them" });
+      problems.error(path, `is a duplicate of ${name}`, { atKey: true, hint: "remove one of the two entries" });
       continue;
     }
     const entry = readDirective(file, { name, path }, value, problems);
@@ -91,12 +91,12 @@ export function parseDirectiveValue(
   const reject = (message: string) => ({ message, hint: null });
   const items = [value].flat().map(formatScalar);
   if (items.some((item) => item.includes("\0")))
-    return reject("must not contain a NUL character: Redis would read only what stands before it");
+    return reject("must not contain a NUL character: Redis would ignore everything after it");
   const shape = getDirectiveShape(file, name);
-  if (shape === "word" && Array.isArray(value)) return reject("takes one value, not a list");
+  if (shape === "word" && Array.isArray(value)) return reject("must be a single value, not a list");
   const lines =
     shape === "line" || shape === "lines" ? splitItems(items, shape) : items.map((item) => [item]);
-  if (lines === null) return reject("has quotes that do not balance");
+  if (lines === null) return reject("has unbalanced quotes");
   return validateDirectiveValue(name, lines) ?? { lines };
 }
 

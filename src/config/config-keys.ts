@@ -86,7 +86,7 @@ export function optionalKey<Value>(
   whenUnset: string,
   description: string,
 ): ConfigKey<Value | null> {
-  return nullableKey(createSchema, `${description}; ${whenUnset}`, (value) => String(value ?? whenUnset));
+  return nullableKey(createSchema, `${description}; default: ${whenUnset}`, (value) => String(value ?? whenUnset));
 }
 
 /** Defines a string key that is mandatory within its section. */
@@ -216,5 +216,5 @@ export function fileKey(description: string, whenUnset = "none"): ConfigKey<stri
 }
 
 function appendDefault(fallback: unknown, description?: string): string {
-  return description === undefined ? String(fallback) : `${description}; ${String(fallback)}`;
+  return description === undefined ? String(fallback) : `${description}; default: ${String(fallback)}`;
 }

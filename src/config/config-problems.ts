@@ -48,7 +48,7 @@ export class TopologyError extends UsageError {
 
   constructor(problems: readonly ConfigProblem[]) {
     super(problems.map(formatConfigProblem).join("\n"), {
-      next: `Fix ${problems.length === 1 ? "it" : "them"} and check with: vedette validate`,
+      next: `Fix ${problems.length === 1 ? "it" : "them"} and then run: vedette validate`,
     });
     this.problems = problems;
   }

@@ -106,17 +106,17 @@ function reportIssue(issue: Issue, value: unknown, problems: ProblemCollector): 
   const known = listConfigKeys(issue.path);
   for (const unknown of issue.keys) {
     const parentName = key === "" ? "vedette.yaml" : key;
-    problems.error(key === "" ? unknown : `${key}.${unknown}`, `is not a key of ${parentName}`, {
+    problems.error(key === "" ? unknown : `${key}.${unknown}`, `is not a known key in ${parentName}`, {
       atKey: true,
       hint: formatTypoSuggestion(unknown, known) ?? `known keys: ${known.join(", ")}`,
     });
   }
 }
 
-/** Reports a missing required key at its parent section, such as `needs from: an e-mail address`. */
+/** Reports a missing required key at its parent section, such as `requires from: an e-mail address`. */
 function reportMissing({ path, message }: Issue, problems: ProblemCollector): void {
   const expected = message.replace(/^must be /, "");
-  problems.error(formatKeyPath(path.slice(0, -1)), `needs ${String(path.at(-1))}: ${expected}`);
+  problems.error(formatKeyPath(path.slice(0, -1)), `requires ${String(path.at(-1))}: ${expected}`);
 }
 
 /**
@@ -172,7 +172,7 @@ export function createConfigJsonSchema(): Record<string, unknown> {
     if (definition !== undefined) definition.properties = createDirectiveProperties(file);
   }
   const { $schema, ...rest } = schema;
-  return { $schema, title: "Vedette topology", ...rest };
+  return { $schema, title: "Vedette configuration", ...rest };
 }
 
 /**

@@ -14,180 +14,220 @@ export function renderConfigTemplate(schemaPath: string | null = null, secure = 
   return modeline + (secure ? CONFIG_TEMPLATE.replace(/^security:$/m, "security: on") : CONFIG_TEMPLATE);
 }
 
-const CONFIG_TEMPLATE = `# The settings of this Redis cluster. Every key is optional; what stands here is the default.
-# Check it with \`vedette validate\`, see every effective value and its origin with \`vedette config show\`.
-# Durations have a unit (500ms, 5s, 2m); sizes are read as Redis reads them (1k = 1000, 1kb = 1024).
+const CONFIG_TEMPLATE = `# Vedette configuration for one Redis cluster: a master, its replicas and the Sentinels.
+#
+# Every key is optional. The values in this file are the defaults; commented-out keys are examples.
+# Run \`vedette validate\` to check the file, and \`vedette config show\` to list every effective value and
+# its origin.
+#
+# Durations need a unit (500ms, 5s, 2m). Sizes use the units of redis.conf (1k = 1000 bytes, 1kb = 1024 bytes).
+# Relative paths are resolved from the directory of this file.
 
-# The cluster's name, and the master's name that clients ask the Sentinels for.
+# The name of the cluster. It is also the master name that clients use to query the Sentinels.
 name: mymaster
-# Names are addresses, and stay when roles move: redis-slave-1 may be master. \`numbered\` calls nodes redis-1, redis-2 and so on.
-# It is for a cluster that was never started: its data lies under the names.
+# How data nodes are named. A node keeps its name after a failover, so redis-slave-1 can become the master.
+#   roles     redis-master, redis-slave-1, redis-slave-2, ...
+#   numbered  redis-1, redis-2, redis-3, ...
+# Choose this before the first start, because each node's data is stored under its name.
 naming: roles
 
-# Where nodes run: local, as processes of this machine, docker, in its containers, or kubernetes, as pods on many.
-# What a cluster was started with counts until \`vedette clean\`.
+# Where the nodes run. Once started, a cluster keeps its runtime until you run \`vedette clean\`.
+#   local       processes on this host
+#   docker      Docker containers on this host
+#   kubernetes  pods in a Kubernetes cluster
 runtime: local
-# Where redis-server and redis-cli are that nodes run as processes, if not on PATH. \`vedette upgrade --to\` writes it.
+# The directory that contains redis-server and redis-cli, for the local runtime. By default, they are looked
+# up on PATH. \`vedette upgrade --to\` sets this key.
 # binaries: /opt/redis-8/bin
 
-# With true, drills and other commands that hurt ask for the name to be typed.
+# Set to true on a production cluster. Failure drills then require you to type the cluster name to confirm.
 production: false
 
 failover:
-  # How soon Sentinel finds a master that is silent (it hangs, its host is gone).
-  #   standard     after 5s, with Sentinel's own timers
-  #   fast         after 1s: sets downAfter, failoverTimeout, parallelSyncs and periods of sentinel (below), unless given
+  # How quickly Sentinel detects an unreachable master, such as a hung process or a failed host.
+  #   standard  after 5s, with Sentinel's built-in timers
+  #   fast      after 1s; changes the defaults of downAfter, failoverTimeout, parallelSyncs and periods in
+  #             the sentinel section below
   detection: standard
-  # When the master's process has ended, ask Sentinel for a failover at once instead of waiting for downAfter, and tell
-  # the other Sentinels of the decision at once. A hang or a dead host stays a matter of downAfter.
+  # When the master process exits, request a Sentinel failover immediately instead of waiting for
+  # sentinel.downAfter. Detecting a hung process or a failed host still takes sentinel.downAfter.
   onCrash: on
-  # Carries what a Sentinel has decided to the others at once, also when it failed over by itself.
+  # Send a Sentinel's failover decision to the other Sentinels immediately, whether Vedette requested the
+  # failover or Sentinel started it.
   propagate: on
 
-# What a write that was acknowledged survives: docs/failover.md has what each costs and loses, measured.
-#   async      as Redis does it: a master that dies may take its last writes with it
-#   fenced     a master that is cut off refuses writes after at most 4 s, so that it loses no more than those
-#   confirmed  for clients that ask with WAIT: what they call written is on a majority of the nodes
+# How well acknowledged writes are protected. See docs/failover.md for the measured cost and data loss.
+#   async      standard Redis replication; the most recent writes can be lost when the master fails
+#   fenced     a master that cannot reach any replica rejects writes after at most 4s, which limits the data
+#              loss in a network partition
+#   confirmed  for clients that use WAIT; a confirmed write is stored on a majority of the nodes
 durability: async
 
-# Data, logs and working copies of configuration files go to stateDir/NAME. Paths start from this file.
+# The state directory. Data, logs and generated configuration files are stored in stateDir/NAME, where NAME is
+# the cluster name.
 stateDir: .vedette
 
-# How backups are made and kept: docs/backups.md.
+# Backups and their retention. See docs/backups.md.
 backup:
-  # The directory that stores backups.
+  # The directory in which backups are stored.
   dir: backups
-  # A bucket in place of dir. Credentials come from the environment or an AWS profile, never from this file.
+  # Store backups in an S3 bucket instead of dir. Credentials are read from the environment or an AWS profile,
+  # never from this file.
   # s3:
   #   url: s3://my-backups/redis
-  #   endpoint: https://storage.example.com # of a server other than Amazon's
+  #   endpoint: https://storage.example.com # only for S3-compatible storage other than Amazon S3
   #   region: eu-central-1
-  # gzip, or none where the disk is large and the processor is busy.
+  # Either gzip or none. Use none to save CPU time if you have enough disk space.
   compression: gzip
-  # With recipients of age (https://age-encryption.org) only the owners of their keys can open backups.
+  # Encrypt backups for these age public keys (https://age-encryption.org). Only a matching private key can
+  # decrypt them.
   # recipients: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p]
-  # The keys, where backups are to be verified and restored. Keep a copy elsewhere: without them nobody opens a backup.
+  # The file with the age private keys, which are needed to verify and restore encrypted backups. Keep a copy
+  # in another location: without the keys, the backups cannot be restored.
   # identityFile: ./backup-identity
-  # The newest of each of the last so many hours, days, weeks and months stays: vedette backup prune.
+  # The retention policy for \`vedette backup prune\`. It keeps the newest backup of each of the last N hours,
+  # days, weeks and months.
   keep: { hourly: 24, daily: 7, weekly: 4, monthly: 12 }
-  # When Vedette's supervisor makes one and lets old ones go, as cron has it; never, unless set.
+  # A cron schedule on which the supervisor (Vedette's background process) creates a backup and prunes old
+  # ones. By default, no backups are scheduled.
   # schedule: "0 2 * * *"
-  # When it drills a restore in a throw-away copy of the cluster (vedette drill restore --sandbox).
+  # A cron schedule on which the supervisor tests a restore in a temporary copy of the cluster
+  # (\`vedette drill restore --sandbox\`).
   # drill: "0 3 1 * *"
+  # The time zone of both schedules. The default is the host's time zone.
   # timeZone: Europe/Berlin
-  # Up to so much later, so that many clusters do not begin at the same moment.
+  # The maximum delay added to a scheduled run, so that many clusters do not start at the same time.
   jitter: 1m
-  # Archive append-only files as they grow, so that vedette restore --to-time goes back to any second.
+  # Point-in-time recovery. If true, the append-only files are archived continuously, so that
+  # \`vedette restore --to-time\` can restore the data as of any second.
   pointInTime: false
+  # How often new writes are archived, and how long the archive keeps them.
   archiveInterval: 1m
   archiveRetention: 7d
 
-# What the cluster is for; one name or a list of those that go together.
-#   cache        evicts least recently used keys when memory is full
-#   store        never evicts, and refuses writes that no replica would receive
-#   read-heavy   frees memory in the background
-#   write-heavy  rewrites the append-only file less often, lets replicas fall further behind
+# Redis tuning for your workload. Set one profile, or a list of compatible profiles.
+#   cache        evict the least recently used keys when memory is full
+#   store        never evict keys, and reject writes when no replica is connected
+#   read-heavy   free memory in the background
+#   write-heavy  rewrite the append-only file less often, and tolerate more replication lag
 # profile: store
 
-# Memory of each node: dev 256mb, small 1gb, medium 4gb, large 16gb. The larger ones also keep more for
-# replicas that were away for a while. Leave as much again free for copies made while saving.
+# The maxmemory of each node: dev (256mb), small (1gb), medium (4gb) or large (16gb). The medium and large sizes
+# also increase the replication backlog and buffers. Keep the same amount of memory free for copy-on-write
+# during saves.
 # size: dev
 
-# Addresses every node listens on. Anything but loopback needs \`security: on\`, or a password.
+# The addresses that every node listens on. A non-loopback address requires \`security: on\` or a password.
 bind: 127.0.0.1
 
-# The address under which peers, Sentinels and clients reach the nodes, if it is not the first of bind.
+# The address that other nodes, Sentinels and clients use to reach the nodes. The default is the first address
+# in bind.
 # announce: 10.0.0.5
 
-# Who may come in, and how: docs/security.md. \`security: on\` is \`auth: acl\` and \`tls: on\`, and all that they need is made:
-# users, passwords and certificates. To set more than that, write the keys below in place of the word.
+# Authentication and TLS. See docs/security.md.
+# \`security: on\` is short for \`auth: acl\` and \`tls: on\`; Vedette generates the users, passwords and
+# certificates. For more control, set the keys below instead of using the short form.
 security:
-  # off, which is right on a loopback address alone: whoever reaches a node may do everything. Or password: clients,
-  # replicas and Sentinels give the same one. Or acl: the application, replicas, Sentinels, exporters and Vedette each
-  # have a user of their own, which may do no more than it needs. Passwords are generated, unless one of these three has
-  # the application's (with password: the only) one.
+  # The authentication mode.
+  #   off       no authentication (default); any client has full access, so use it only on loopback
+  #   password  clients, replicas and Sentinels share one password
+  #   acl       the application, replicas, Sentinels, exporters and Vedette each have their own ACL user
+  #             with minimal permissions
   # auth: acl
+
+  # Passwords are generated by default. To provide the application's password (or the shared password, with
+  # \`auth: password\`), set one of these three keys.
   # passwordFile: ./secret
   # passwordEnv: REDIS_PASSWORD
   # passwordCommand: pass show redis
 
-  # With auth: acl, what the application may do: everything with data, nothing with the server (+@default; add to it, such
-  # as +sort).
+  # The application's ACL user, for \`auth: acl\`. The rule +@default allows data commands and denies
+  # administrative commands. Add more rules if needed, such as +sort.
   # application:
   #   name: app
   #   keys: ["*"]
   #   channels: ["[^_]*", "_[^_]*", "__key*"]
   #   commands: ["+@default"]
 
-  # Everything speaks TLS on the same ports, and nothing speaks plain text. Certificates are made, unless you name yours;
-  # clients need not show one (optional), must (required), or are not asked (off, as with yours).
+  # Use TLS on all node and Sentinel ports, and disable plaintext connections. Port numbers do not change.
   # tls: on
+  # Whether clients must present a certificate: optional, required or off. The default is optional, or off if
+  # you provide your own certificates.
   # clientCertificates: optional
+  # Your own CA, certificate and private key. By default, Vedette generates them.
   # certificates: { ca: ./ca.crt, cert: ./redis.crt, key: ./redis.key }
 
+# The supervisor is Vedette's background process. It monitors the nodes and restarts those that exit
+# unexpectedly.
 supervisor:
-  # A node that ends unexpectedly is restarted. After so many restarts within the window it is told as an error,
-  # and tried less and less often until it has been up for the window.
+  # After this many restarts within the window, a node is reported as crash-looping. The supervisor then
+  # restarts it with increasing delays, until the node stays up for a full window.
   restarts: 5
   window: 60s
-  # When the application overloads the cluster, the supervisor raises a finding and an alert. With on, it may also revoke the
-  # application's scripting permission, flush scripts, close its connections and block it temporarily: docs/security.md.
+  # If the application overloads the cluster, the supervisor raises a finding and an alert. When this is on,
+  # it may also revoke the application's scripting permission, flush scripts, close the application's
+  # connections and block it temporarily. See docs/security.md.
   restrictApplication: off
 
+# Log rotation. Each node's log is rotated at maxSize, and keep is the number of rotated files to retain.
 logs:
   maxSize: 10mb
   keep: 5
 
-# Writes that a master had taken and its successor never got are kept for \`vedette lost-writes\`: so much, for so long.
+# In a failover, writes that the old master accepted but the new master never received are saved for
+# \`vedette lost-writes\`. These keys limit their total size and how long they are kept.
 lostWrites:
   maxSize: 1gb
   keep: 30d
 
-# The limits for a drill: the longest time without an acknowledged write, and acknowledged writes lost.
+# The limits that a failure drill must meet to pass.
 slo:
+  # The longest allowed time without an acknowledged write.
   writeGap: 10s
+  # The number of acknowledged writes that may be lost.
   lostWrites: 0
 
-# One address that always takes writes, for clients that do not ask Sentinels: docs/proxy.md. It is HAProxy, which is
-# started beside the nodes; off, unless this is here. \`proxy: on\` takes these ports.
+# An HAProxy instance that gives clients without Sentinel support a fixed address for the current master. It is
+# disabled by default. \`proxy: on\` enables it with the default ports. See docs/proxy.md.
 # proxy:
-#   # Anything but loopback needs security.auth.
+#   # The addresses to listen on. A non-loopback address requires security.auth.
 #   bind: 127.0.0.1
-#   # Leads to the master, or nowhere.
+#   # Forwards to the current master, and to no node while there is no master.
 #   writePort: 6400
-#   # Leads to replicas that follow their master, or off.
+#   # Forwards to replicas that are connected to the master. Set to off to disable.
 #   readPort: 6401
-#   # HAProxy's own page, on 127.0.0.1; off unless it has a port.
+#   # The port of the HAProxy statistics page, on 127.0.0.1. Disabled by default.
 #   statsPort: 6402
-#   # Between two checks of a node or a Sentinel.
+#   # The interval between health checks of each node and Sentinel.
 #   checkInterval: 500ms
 
-# A page for the browser that shows how the cluster is: docs/console.md. \`console: off\` leaves it out.
+# The web console, which shows the cluster status. \`console: off\` disables it. See docs/console.md.
 console:
-  # An address other than loopback requires \`security: on\`. With authentication on, the console requires a login on every address.
+  # A non-loopback address requires \`security: on\`. If authentication is enabled, the console requires a login
+  # even on loopback.
   bind: 127.0.0.1
   port: 6500
 
-# What watches the cluster: docs/monitoring.md. All of it listens on 127.0.0.1. \`monitoring: off\` leaves it out; so
-# do \`prometheus: off\` and \`grafana: off\` for these alone.
+# The monitoring services, which all listen on 127.0.0.1. \`monitoring: off\` disables all of them;
+# \`prometheus: off\` and \`grafana: off\` disable one service. See docs/monitoring.md.
 monitoring:
   exporters:
-    # The first one's; there is one for each Redis node and then one for each Sentinel.
+    # The port of the first exporter. Each data node, then each Sentinel, has an exporter on consecutive ports.
     port: 9121
   supervisor:
-    # Where the supervisor tells its own figures.
+    # The port of the supervisor's metrics endpoint.
     port: 9120
   prometheus:
     port: 9092
     scrapeInterval: 15s
-    # Older figures go; so do the oldest ones beyond the size.
+    # Metrics are deleted after the retention time, or oldest first when they exceed maxSize.
     retention: 15d
     maxSize: 1gb
   grafana:
     port: 3001
-    # A file with the administrator's password; by default one is generated.
+    # A file that contains the Grafana admin password. By default, a password is generated.
     # passwordFile: ./grafana-password
-  # Tells people; off unless it has somebody to tell.
+  # Sends alert notifications. Disabled by default; it needs at least one webhook, email or Slack receiver.
   # alertmanager:
   #   port: 9093
   #   webhook: https://example.com/alerts
@@ -201,77 +241,93 @@ monitoring:
   #   slack:
   #     channel: '#redis'
   #     urlFile: ./slack-url
-  # Each alert may be switched off, or have another patience or threshold.
+  # Per-alert overrides. Set an alert to off, or change its threshold or its \`for\` duration (how long the
+  # condition must hold before the alert fires).
   alerts:
     # RedisMemoryHigh:
     #   for: 10m
     #   threshold: 0.8
-  # Multiplies every span of time in the rules: 0.05 has alerts fire at once, to try them out.
+  # Multiplies every duration in the alert rules. To test alerts, use 0.05, so that they fire within seconds.
   timeScale: 1
-  # Where the pages are that alerts link to, before /AlertName.md: where you publish docs/runbooks, or pages of your own.
+  # The base URL or path of the runbooks. Each alert links to AlertName.md under it. Set it to the location where
+  # you publish docs/runbooks or your own runbooks.
   runbooks: docs/runbooks
 
-# Container images, for runtime: docker and runtime: kubernetes.
+# Container images for the docker and kubernetes runtimes. Each image must have a fixed tag.
 # images:
-#   # Of Redis nodes and Sentinels; the default follows from docker.engine. Only a fixed tag is taken.
+#   # The image for data nodes and Sentinels. The default depends on docker.engine.
 #   redis: ${ENGINE_IMAGES.redis}
-#   # Of the proxy, and of what watches them: docs/monitoring.md tells what was tried.
+#   # The images for the proxy and the monitoring services. See docs/monitoring.md for the tested versions.
 #   proxy: ${AUX_SERVICE_IMAGES.proxy}
 #   exporter: ${AUX_SERVICE_IMAGES.exporter}
 #   prometheus: ${AUX_SERVICE_IMAGES.prometheus}
 #   alertmanager: ${AUX_SERVICE_IMAGES.alertmanager}
 #   grafana: ${AUX_SERVICE_IMAGES.grafana}
 
-# Limits of each Redis container, for runtime: docker and runtime: kubernetes (unless kubernetes.resources is set).
+# Resource limits of each Redis container, for the docker and kubernetes runtimes. On Kubernetes,
+# kubernetes.resources takes precedence.
 # resources:
-#   # By default the memory is twice maxmemory and 128mb, for what a save copies.
+#   # The default memory limit is twice maxmemory plus 128mb, to allow for copy-on-write during saves.
 #   memory: 640mb
 #   cpus: 2
 
-# How nodes run in containers (runtime: docker): docs/docker.md.
+# Settings for the docker runtime. See docs/docker.md.
 docker:
-  # A network of their own with an address each (bridge), or the machine's (host; Linux only).
+  # The network mode.
+  #   bridge  a dedicated Docker network in which each node has its own IP address
+  #   host    the host's network (Linux only)
   network: bridge
-  # Of that network, a /24: nodes have .10 and up, Sentinels .120 and up.
+  # The subnet of the bridge network, from /16 to /24. Data node addresses start at .10, and Sentinel addresses
+  # at .120.
   subnet: 172.28.0.0/24
-  # Whose server the image has: redis or valkey.
+  # The server that the image contains, either redis or valkey.
   engine: redis
 
-# On which Kubernetes nodes run, and with what disks (runtime: kubernetes): docs/kubernetes.md.
+# Settings for the kubernetes runtime. See docs/kubernetes.md.
 kubernetes:
-  # Of kubectl; by default its current context, and the namespace of that.
+  # The kubectl context and namespace. The defaults are the current context and its namespace.
   # context: production
   # namespace: data
-  # storageClass: fast-ssd # of all disks; by default Kubernetes' own
-  storage: 8Gi # of each data node
-  supervisorStorage: 8Gi # of Vedette's own pod, where backups are made and kept
-  # With the Node.js that Vedette runs on; and one with Vedette in it, else its program comes with the cluster's objects.
+  # The StorageClass of all volumes. By default, the Kubernetes default StorageClass is used.
+  # storageClass: fast-ssd
+  # The volume size of each data node.
+  storage: 8Gi
+  # The volume size of the supervisor pod, where backups are created and stored.
+  supervisorStorage: 8Gi
+  # The Node.js image that runs Vedette. The Vedette code is deployed with the cluster's Kubernetes objects.
   # image: ${NODE_IMAGE}
+  # Alternatively, an image that already contains Vedette.
   # vedetteImage: registry.example/vedette:1
-  # Secrets of yours: the passwords, the certificate, and variables for Vedette's own pod, such as a bucket's credentials.
+  # Existing Secrets with the passwords, the TLS certificate, and environment variables for the supervisor pod
+  # (such as S3 credentials).
   # usersSecret: redis-users
   # tlsSecret: redis-tls
   # environmentSecret: backup-credentials
-  # resources: { requests: { cpu: 500m, memory: 1Gi }, limits: { memory: 2Gi } } # of data nodes; else they follow from maxmemory
-  # With on, only pods with the label NAME-client (true) reach the nodes. Below is what all objects and all pods have besides.
+  # Requests and limits of each data node. By default, they are derived from maxmemory.
+  # resources: { requests: { cpu: 500m, memory: 1Gi }, limits: { memory: 2Gi } }
+  # When this is on, only pods with the label NAME-client=true can connect to the nodes. NAME is the cluster name.
   networkPolicy: off
+  # Additional labels for all objects.
   # labels: { team: shop }
+  # Additional fields for the spec of all pods.
   # pods: { nodeSelector: { disk: fast }, tolerations: [{ key: redis, operator: Exists }], imagePullSecrets: [{ name: registry }] }
 
+# The data nodes (the master and its replicas).
 redis:
-  # Beside the initial master. Who is master later is up to the Sentinels.
+  # The number of replicas, not counting the master. After the first start, Sentinel decides which node is master.
   replicas: 3
-  # The initial master's port; replicas take the next ones.
+  # The port of the initial master. The replicas use the following ports.
   port: 6379
-  # Each node's data goes to dataDir/NODE; the default is in stateDir.
+  # Store each node's data in dataDir/NODE. By default, the data is stored in the state directory.
   # dataDir: /var/lib/vedette
-  # Any redis.conf directive, for all nodes. A list gives one several times: save: [3600 1, 300 100].
+  # Any redis.conf directives, applied to all data nodes. To repeat a directive, use a list, as in
+  # \`save: [3600 1, 300 100]\`.
   config:
     # maxmemory: 256mb
     # maxmemory-policy: allkeys-lru
     # appendfsync: everysec
     # repl-backlog-size: 64mb
-  # The same for one node, named redis-master or redis-slave-1 to redis-slave-3.
+  # Overrides for individual data nodes, by name (redis-master, or redis-slave-1 to redis-slave-3).
   nodes:
     # redis-slave-2:
     #   port: 6390
@@ -281,30 +337,35 @@ redis:
     #   config:
     #     replica-priority: 50
 
+# The Sentinels, which monitor the master and perform failovers.
 sentinel:
+  # The number of Sentinels.
   count: 3
-  # The first Sentinel's port; the others take the next ones.
+  # The port of the first Sentinel. The others use the following ports.
   port: 26379
-  # Sentinels that must find the master down before a failover starts; the default is a majority of count.
+  # The number of Sentinels that must agree that the master is down before a failover starts. The default is a
+  # majority of count.
   # quorum: 2
-  # Silence after which a Sentinel takes a node for down: at least its ping period and 200ms more. Below 1500ms it is
-  # lowered once the Sentinel runs with its periods: on disk stands 1500ms, for it starts with its own.
+  # How long a node must be unreachable before a Sentinel considers it down (down-after-milliseconds). The
+  # minimum is periods.ping plus 200ms. A Sentinel always starts with its built-in periods, so it starts with at
+  # least 1500ms; Vedette applies a lower value after it has set the periods.
   # downAfter: 5s
-  # A limit of each phase of a failover; after a failed attempt twice this passes before the next.
+  # The timeout of each failover phase. A failed failover is retried after twice this time.
   # failoverTimeout: 10s
-  # Replicas that follow a new master at the same time.
+  # The number of replicas that are reconfigured for a new master at the same time.
   # parallelSyncs: 1
-  # Sentinel's own timers; it forgets them when it stops, so they are set again after each start.
+  # Sentinel's internal timers. Sentinel does not persist them, so Vedette sets them again after each start.
   periods:
     # ping: 1s
     # info: 10s
     # ask: 1s
     # publish: 2s
     # tilt: 30s
-  # Any sentinel.conf directive; those about the master without its name.
+  # Any sentinel.conf directives, applied to all Sentinels. Omit the "sentinel" prefix and the master name.
   config:
     # notification-script: /usr/local/bin/page-someone
-  # One Sentinel, named redis-sentinel-1 to redis-sentinel-3: port, bind, announce, config.
+  # Overrides for individual Sentinels, by name (redis-sentinel-1 to redis-sentinel-3). The supported keys are
+  # port, bind, announce and config.
   nodes:
     # redis-sentinel-1:
     #   port: 26400

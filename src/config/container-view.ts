@@ -61,7 +61,7 @@ function bindToAllInterfaces<Node extends ClusterNode>(topology: Topology, node:
   const unprotected: Directive = {
     name: "protected-mode",
     args: ["no"],
-    origin: { from: "derived", reason: "in a network of its own" },
+    origin: { from: "derived", reason: "isolated container network" },
   };
   const directives = node.directives.filter(
     ({ name, origin }) => name !== unprotected.name || origin.from === "file",
@@ -70,7 +70,7 @@ function bindToAllInterfaces<Node extends ClusterNode>(topology: Topology, node:
   return {
     ...node,
     bind: ["0.0.0.0"],
-    announceOrigin: { from: "derived", reason: "in a network of its own" },
+    announceOrigin: { from: "derived", reason: "isolated container network" },
     directives: isConfigured ? directives : [...directives, unprotected],
   };
 }

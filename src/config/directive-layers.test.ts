@@ -10,38 +10,38 @@ describe("directives", () => {
     listTopologyProblems(`redis:\n  config:\n    ${line}\n`).map((p) => p.slice("vedette.yaml:".length));
 
   it.each([
-    ["port: 1", "3:5 redis.config.port: is written by Vedette itself; set redis.port"],
-    ["SlaveOf: 10.0.0.1 6379", "3:5 redis.config.SlaveOf: is written by Vedette itself; Sentinel decides"],
-    ["requirepass: hunter2", "3:5 redis.config.requirepass: is written by Vedette itself; set security.auth"],
-    ["cluster-enabled: true", "3:5 redis.config.cluster-enabled: is written by Vedette itself"],
+    ["port: 1", "3:5 redis.config.port: is managed by Vedette and cannot be set; set redis.port"],
+    ["SlaveOf: 10.0.0.1 6379", "3:5 redis.config.SlaveOf: is managed by Vedette and cannot be set; remove it, because Sentinel decides"],
+    ["requirepass: hunter2", "3:5 redis.config.requirepass: is managed by Vedette and cannot be set; set security.auth"],
+    ["cluster-enabled: true", "3:5 redis.config.cluster-enabled: is managed by Vedette and cannot be set"],
     [
       "notification-script: /x",
       "3:5 redis.config.notification-script: is a Sentinel directive; set it in sentinel.config",
     ],
-    ["sentinel monitor: x", "3:5 redis.config.sentinel monitor: is not the name of a directive"],
-    ['"a b": x', "3:5 redis.config.a b: is not the name of a directive"],
-    ['"x\\nport": 1', "3:5 redis.config.x\\nport: is not the name of a directive"],
+    ["sentinel monitor: x", "3:5 redis.config.sentinel monitor: is not a valid directive name"],
+    ['"a b": x', "3:5 redis.config.a b: is not a valid directive name"],
+    ['"x\\nport": 1', "3:5 redis.config.x\\nport: is not a valid directive name"],
     ["appendonly: always", "3:17 redis.config.appendonly: must be one of yes, no"],
-    ["maxmemory: [1gb, 2gb]", "3:16 redis.config.maxmemory: takes one value, not a list (found a list)"],
+    ["maxmemory: [1gb, 2gb]", "3:16 redis.config.maxmemory: must be a single value, not a list (found a list)"],
     [
       "maxmemory:",
-      "3:5 redis.config.maxmemory: must be a text, a number, true or false, or a list of them (found nothing)",
+      "3:5 redis.config.maxmemory: must be a string, a number, true or false, or a list of them (found nothing)",
     ],
-    ["loadmodule: '\"a'", "3:17 redis.config.loadmodule: has quotes that do not balance"],
+    ["loadmodule: '\"a'", "3:17 redis.config.loadmodule: has unbalanced quotes"],
     ['proc-title-template: "a\\0b"', "3:26 redis.config.proc-title-template: must not contain a NUL"],
     [
       "tls-key-file-pass: hunter2",
-      "3:5 redis.config.tls-key-file-pass: would put a secret into readable files",
+      "3:5 redis.config.tls-key-file-pass: would expose the passphrase in generated configuration files",
     ],
-    ["replica-priority: high", "3:23 redis.config.replica-priority: must be a whole number without a unit"],
+    ["replica-priority: high", "3:23 redis.config.replica-priority: must be an integer without a unit"],
     [
       "user: [app on nopass, default on nopass ~* &* +@all -@dangerous]",
-      "3:11 redis.config.user: changes the user default, by which Vedette, replicas and Sentinels log in; every",
+      "3:11 redis.config.user: must not change the default user, which Vedette, replicas and Sentinels use to authenticate; use a different",
     ],
-    ["user: app on >hunter2 ~*", "3:11 redis.config.user: has a password in clear; give its SHA-256"],
+    ["user: app on >hunter2 ~*", "3:11 redis.config.user: contains a plaintext password; use its SHA-256"],
     [
       "slave-priority: 1\n    replica-priority: 2",
-      "4:5 redis.config.replica-priority: sets replica-priority a second time",
+      "4:5 redis.config.replica-priority: is a duplicate of replica-priority",
     ],
   ])("rejects %s", (line, expected) => {
     const problems = listConfigProblems(line);
@@ -53,10 +53,10 @@ describe("directives", () => {
     const text =
       "sentinel:\n  config:\n    down-after-milliseconds: 1000\n    monitor: x\n    requirepass: y\n";
     expect(listTopologyProblems(text)).toEqual([
-      "vedette.yaml:3:5 sentinel.config.down-after-milliseconds: is written by Vedette itself; set sentinel.downAfter",
-      "vedette.yaml:4:5 sentinel.config.monitor: is written by Vedette itself; set name, redis.port and sentinel.quorum",
+      "vedette.yaml:3:5 sentinel.config.down-after-milliseconds: is managed by Vedette and cannot be set; set sentinel.downAfter",
+      "vedette.yaml:4:5 sentinel.config.monitor: is managed by Vedette and cannot be set; set name, redis.port and sentinel.quorum",
       expect.stringContaining(
-        "vedette.yaml:5:5 sentinel.config.requirepass: is written by Vedette itself; set security.auth",
+        "vedette.yaml:5:5 sentinel.config.requirepass: is managed by Vedette and cannot be set; set security.auth",
       ),
     ]);
   });

@@ -42,7 +42,7 @@ export function listBuiltInRedisLayers(
 ): DirectiveLayer[] {
   const profiles: WorkloadProfile[] = [profile ?? []].flat();
   for (const conflict of findProfileConflicts(profiles)) {
-    problems.error("profile", `names profiles that contradict each other: ${conflict}`);
+    problems.error("profile", `contains conflicting profiles: ${conflict}`);
   }
   const defaults = createBuiltInLayer(getRedisDefaults(replicas), { from: "default" });
   const maxSyncReplicas = defaults.get("repl-diskless-sync-max-replicas");
@@ -108,15 +108,15 @@ export function preventHiddenPromotion(layer: DirectiveLayer, problems: ProblemC
   if (priority?.origin.from === "file" && priority.lines[0]?.[0] !== "0")
     problems.error(
       priority.origin.key,
-      "would have a node promoted that replica-announced: no hides from clients",
+      "must be 0 with replica-announced: no, or Sentinel could promote a node that is hidden from clients",
       {
         found: priority.lines[0]?.[0],
-        hint: "leave one of them out",
+        hint: "remove replica-priority or replica-announced",
       },
     );
   layer.set("replica-priority", {
     lines: [["0"]],
-    origin: { from: "derived", reason: "a hidden node is never promoted" },
+    origin: { from: "derived", reason: "a hidden replica must not be promoted" },
   });
 }
 

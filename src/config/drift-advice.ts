@@ -3,18 +3,18 @@
  * leave the nodes with different settings.
  */
 export const PARTIAL_MIGRATION_MESSAGE =
-  "some nodes have taken a change of addresses or `security`, and others not";
+  "only some nodes have applied a change to the addresses or `security`";
 
 /** Message that identifies an address change as requiring a full restart. */
 export const RESTART_REQUIRED_MESSAGE =
-  "bind, announce and container addresses cannot change while the cluster runs";
+  "bind, announce and container addresses cannot be changed while the cluster is running";
 
 /** The advice for a change that needs a full restart. */
 export const APPLY_BY_RESTART_ADVICE =
-  "vedette restart --all-at-once applies the change (reads and writes stop for some seconds); to keep what runs, undo the edit";
+  "run `vedette restart --all-at-once` to apply the change (reads and writes stop for a few seconds), or undo the edit to keep the current settings";
 
 /** The advice for applying new access settings or addresses to a running cluster. */
-export const APPLY_LIVE_ADVICE = "vedette up applies the change while clients go on";
+export const APPLY_LIVE_ADVICE = "run `vedette up` to apply the change without downtime";
 
 /**
  * Returns the advice for a message that describes how the configured addresses or access settings differ from
@@ -23,6 +23,6 @@ export const APPLY_LIVE_ADVICE = "vedette up applies the change while clients go
 export function getDriftAdvice(drift: string): string {
   if (drift.includes(RESTART_REQUIRED_MESSAGE)) return APPLY_BY_RESTART_ADVICE;
   return drift.includes(PARTIAL_MIGRATION_MESSAGE)
-    ? "vedette up goes on with it"
-    : `${APPLY_LIVE_ADVICE}; to keep what runs, undo the edit`;
+    ? "run `vedette up` to finish applying the change"
+    : `${APPLY_LIVE_ADVICE}, or undo the edit to keep the current settings`;
 }

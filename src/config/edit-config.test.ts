@@ -2,7 +2,7 @@ import { expect, it, describe } from "vitest";
 import { withConfigKey, addMissingConfigKeys, setConfigKeys } from "./edit-config.ts";
 import { parseTopology } from "./load-topology.ts";
 
-const FILE = `# ours
+const FILE = `# a comment
 name: shop # short
 images: { redis: redis:7.4.2 } # pinned
 `;

@@ -32,7 +32,7 @@ durability: fenced
     ["redis.nodes.redis-slave-1.config.maxmemory", "1gb | vedette.yaml:10:32"],
     ["redis.nodes.redis-master.config.maxmemory", "256mb | default"],
     ["redis.nodes.redis-slave-1.port", "7001 | vedette.yaml:5:3"],
-    ["redis.nodes.redis-master.bind", "127.0.0.1 | derived: the same for all nodes"],
+    ["redis.nodes.redis-master.bind", "127.0.0.1 | derived: inherited from bind"],
     ["sentinel.config.notification-script", "/bin/page | vedette.yaml:12:13"],
     ["security.passwordFile", "/srv/pw | vedette.yaml:3:13"],
   ])("shows the value and origin of %s", (key, expected) => expect(findRows(key)).toEqual([expected]));

@@ -148,7 +148,7 @@ function listNodeRows(resolved: ResolvedTopology, nodes: readonly ClusterNode[])
       ...(node.kind === "redis" ? [["dataDir", node.dataDir] satisfies [string, string]] : []),
     ];
     return values.map(([setting, value]) => {
-      const derived: SettingOrigin = { from: "derived", reason: "nodes are on different addresses" };
+      const derived: SettingOrigin = { from: "derived", reason: "nodes have different addresses" };
       const fallback: SettingOrigin = setting === "announce" ? derived : { from: "default" };
       const origin = origins.get(`${key}.${setting}`) ?? fallback;
       return { key: `${key}.${setting}`, value, origin: describeOrigin(origin, topology) };

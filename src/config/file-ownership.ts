@@ -38,7 +38,7 @@ export class OwnerSwitchRequiredError extends UsageError {
     path: string,
   ) {
     super(`opening the cluster as root: ${path} belongs to uid ${uid}, who could run commands as root`, {
-      next: `run this program as that user: sudo -u '#${uid}' COMMAND`,
+      next: `run the command as that user: sudo -u '#${uid}' COMMAND`,
     });
   }
 }

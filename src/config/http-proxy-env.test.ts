@@ -13,7 +13,7 @@ it("selects the proxy that is configured for the URL's scheme", () => {
   expect(getProxyForUrl(BUCKET, { ALL_PROXY: HTTPS_PROXY })).toBe(HTTPS_PROXY);
   expect(getProxyForUrl(BUCKET, {})).toBeNull();
   expect(resolveProxy(BUCKET, { HTTPS_PROXY: "socks5://x:1" })).toBeNull();
-  expect(resolveProxy("no link")).toBeNull();
+  expect(resolveProxy("not a URL")).toBeNull();
 });
 
 it.each([

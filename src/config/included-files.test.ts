@@ -32,7 +32,7 @@ it("applies included directives over the defaults and under the directives in ve
   writeConf("deeper.conf", "user deep on nopass\nHZ 20\n");
   writeConf(
     "base.conf",
-    "# ours\nappendonly no\nsave 60 1\nsave 10 9\nmaxmemory 5mb\nmaxmemory 6mb\ninclude deeper.conf\n",
+    "# a comment\nappendonly no\nsave 60 1\nsave 10 9\nmaxmemory 5mb\nmaxmemory 6mb\ninclude deeper.conf\n",
   );
   const { topology } = load(
     "redis: { config: { include: base.conf, maxmemory: 1gb, user: app on nopass }, nodes: { redis-master: { config: { hz: 30 } } } }",
@@ -64,7 +64,7 @@ it("ignores included address directives, and rejects other managed or invalid di
   writeConf("whole.conf", "port 6379\nbind 0.0.0.0\nmaxclients 500\n");
   const { advice } = load("redis: { config: { include: whole.conf } }");
   expect(advice.map(({ message }) => message.replaceAll(dir, "DIR"))).toEqual([
-    "has settings that count for nothing: port (DIR/whole.conf:1), bind (DIR/whole.conf:2)",
+    "contains settings that are ignored: port (DIR/whole.conf:1), bind (DIR/whole.conf:2)",
   ]);
   writeConf(
     "relied.conf",
@@ -73,11 +73,11 @@ it("ignores included address directives, and rejects other managed or invalid di
   const problems = listProblems("redis: { config: { include: relied.conf } }");
   expect(problems).toEqual([
     expect.stringMatching(
-      /^vedette\.yaml:1:\d+ redis\.config\.include: DIR\/relied\.conf:1 requirepass is written by/,
+      /^vedette\.yaml:1:\d+ redis\.config\.include: DIR\/relied\.conf:1 requirepass is managed by/,
     ),
-    expect.stringContaining("DIR/relied.conf:2 replicaof is written by Vedette itself; Sentinel decides"),
-    expect.stringContaining("DIR/relied.conf:3 user changes the user default"),
-    expect.stringContaining("DIR/relied.conf:4 replica-priority must be a whole number"),
+    expect.stringContaining("DIR/relied.conf:2 replicaof is managed by Vedette and cannot be set; remove it, because Sentinel decides"),
+    expect.stringContaining("DIR/relied.conf:3 user must not change the default user"),
+    expect.stringContaining("DIR/relied.conf:4 replica-priority must be an integer"),
   ]);
   expect(problems.join("")).not.toContain("hunter2");
 });

@@ -63,8 +63,8 @@ export function readIncludedLayer(paths: readonly string[], context: IncludeCont
       });
   }
   if (ignored.length > 0) {
-    const hint = "Vedette writes that itself: see `vedette config show`";
-    context.problems.info(context.origin.key, `has settings that count for nothing: ${ignored.join(", ")}`, {
+    const hint = "Vedette manages these settings; run `vedette config show` to see the effective values";
+    context.problems.info(context.origin.key, `contains settings that are ignored: ${ignored.join(", ")}`, {
       hint,
     });
   }

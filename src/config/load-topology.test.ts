@@ -21,7 +21,7 @@ describe("loading the configuration file", () => {
     writeFileSync(ymlPath, "name: short\n");
     expect(loadTopology(null, dir).topology).toMatchObject({ name: "short", file: ymlPath });
     writeFileSync(path.join(dir, "vedette.yaml"), "name: long\n");
-    expect(() => loadTopology(null, dir)).toThrow("there are vedette.yaml and vedette.yml");
+    expect(() => loadTopology(null, dir)).toThrow("both vedette.yaml and vedette.yml exist");
     expect(loadTopology("vedette.yml", dir).topology.name).toBe("short");
     rmSync(ymlPath);
     rmSync(path.join(dir, "vedette.yaml"));
@@ -57,8 +57,8 @@ describe("loading the configuration file", () => {
       expect(error).toBeInstanceOf(UsageError);
       expect((error as UsageError).exitCode).toBe(2);
       expect((error as Error).message.split("\n")).toEqual([
-        'vedette.yaml:1:1 nmae: is not a key of vedette.yaml; did you mean "name"?',
-        "vedette.yaml:3:9 redis.port: must be a whole number from 1 to 65535 (found 0)",
+        'vedette.yaml:1:1 nmae: is not a known key in vedette.yaml; did you mean "name"?',
+        "vedette.yaml:3:9 redis.port: must be an integer from 1 to 65535 (found 0)",
       ]);
     }
   });

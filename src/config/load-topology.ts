@@ -112,7 +112,7 @@ function assertTrustedFiles(currentUid: number, topology: Topology, opened: read
     directories.find((each) => each.role !== "state" && canAnyUserReplaceEntries(each.path));
   if (writable !== undefined)
     throw new UsageError(
-      `reading ${writable.path}: it is world-writable, so any user could run commands as you`,
+      `reading ${writable.path}: the path is world-writable, so any user could run commands as you`,
       {
         next: `review the contents, then run: chmod o-w ${writable.path}`,
       },
@@ -163,8 +163,8 @@ function findDefaultFile(cwd: string): string {
     existsSync(path.resolve(cwd, name)),
   );
   if (hasDefault === true && hasAlternative === true)
-    throw new UsageError(`choosing the cluster's file: there are ${DEFAULT_FILE} and ${ALTERNATIVE_FILE}`, {
-      next: "delete one of them, or name the one that counts with -f",
+    throw new UsageError(`selecting the configuration file: both ${DEFAULT_FILE} and ${ALTERNATIVE_FILE} exist`, {
+      next: "delete one of them, or select one with -f",
     });
   return hasAlternative === true ? ALTERNATIVE_FILE : DEFAULT_FILE;
 }
@@ -197,7 +197,7 @@ function readConfigFile(file: string, required: boolean, read: ReadFile): string
     return read(file);
   } catch (cause) {
     if (getErrorCode(cause) === "ENOENT" && !required) return null;
-    const next = getErrorCode(cause) === "ENOENT" ? "Write a commented one with: vedette init" : undefined;
+    const next = getErrorCode(cause) === "ENOENT" ? "run `vedette init` to create a configuration file" : undefined;
     throw new UsageError(`reading ${file}`, { cause, ...(next === undefined ? {} : { next }) });
   }
 }

@@ -10,17 +10,17 @@ import {
  * displayed.
  */
 
-const MASTER_ROLE_HINT = "Sentinel decides who is master";
-const PASSWORD_HINT = "set security.auth: password or acl, which gives every node and Sentinel what it needs";
-const SUPERVISION_HINT = "Vedette runs and supervises the process";
-const ANNOUNCE_HINT = "set announce, for all nodes or under nodes";
+const MASTER_ROLE_HINT = "remove it, because Sentinel decides which node is master";
+const PASSWORD_HINT = "set security.auth to password or acl, which configures authentication on all nodes and Sentinels";
+const SUPERVISION_HINT = "remove it, because Vedette starts and supervises the process";
+const ANNOUNCE_HINT = "set announce at the top level, or for one node under redis.nodes or sentinel.nodes";
 
 const RESERVED_COMMON: Record<string, string> = {
-  bind: "set bind, for all nodes or under nodes",
+  bind: "set bind at the top level, or for one node under redis.nodes or sentinel.nodes",
   daemonize: SUPERVISION_HINT,
   pidfile: SUPERVISION_HINT,
   supervised: SUPERVISION_HINT,
-  logfile: "logs go to the state directory: see logs.maxSize and logs.keep",
+  logfile: "logs are written to the state directory; see logs.maxSize and logs.keep",
   masterauth: PASSWORD_HINT,
   masteruser: PASSWORD_HINT,
   requirepass: PASSWORD_HINT,
@@ -28,7 +28,7 @@ const RESERVED_COMMON: Record<string, string> = {
 
 const RESERVED_REDIS: Record<string, string> = {
   ...RESERVED_COMMON,
-  "cluster-enabled": "Vedette runs one master with replicas under Sentinel, not Redis Cluster",
+  "cluster-enabled": "Redis Cluster is not supported; Vedette runs one master with replicas and Sentinels",
   dir: "set redis.dataDir, or dataDir under redis.nodes",
   port: "set redis.port, or port under redis.nodes",
   "replica-announce-ip": ANNOUNCE_HINT,
@@ -45,7 +45,7 @@ const RESERVED_SENTINEL: Record<string, string> = {
   "auth-user": PASSWORD_HINT,
   "config-epoch": MASTER_ROLE_HINT,
   "current-epoch": MASTER_ROLE_HINT,
-  dir: "each Sentinel works in the state directory: set stateDir",
+  dir: "set stateDir, which contains each Sentinel's working directory",
   "down-after-milliseconds": "set sentinel.downAfter",
   "failover-timeout": "set sentinel.failoverTimeout",
   "known-replica": MASTER_ROLE_HINT,
@@ -53,11 +53,11 @@ const RESERVED_SENTINEL: Record<string, string> = {
   "known-slave": MASTER_ROLE_HINT,
   "leader-epoch": MASTER_ROLE_HINT,
   monitor: "set name, redis.port and sentinel.quorum",
-  myid: "each Sentinel makes and keeps its own",
+  myid: "remove it, because each Sentinel generates and stores its own ID",
   "parallel-syncs": "set sentinel.parallelSyncs",
   port: "set sentinel.port, or port under sentinel.nodes",
   replicaof: MASTER_ROLE_HINT,
-  sentinel: "write the key without the word sentinel, such as notification-script: /path",
+  sentinel: "omit the sentinel prefix, for example notification-script: /path",
   "sentinel-pass": PASSWORD_HINT,
   "sentinel-user": PASSWORD_HINT,
 };
@@ -122,10 +122,10 @@ export interface DirectiveRejection {
  */
 export function validateDirectiveName(file: ConfFileKind, name: string): DirectiveRejection | null {
   const reservedHint = getReservedDirectiveHint(file, name);
-  if (reservedHint !== null) return { message: "is written by Vedette itself", hint: reservedHint };
+  if (reservedHint !== null) return { message: "is managed by Vedette and cannot be set", hint: reservedHint };
   if (SECRET_DIRECTIVES.has(name)) {
-    const hint = "use a key file without a pass phrase that only its owner can read";
-    return { message: "would put a secret into readable files", hint };
+    const hint = "use a key file without a passphrase, and make it readable only by its owner";
+    return { message: "would expose the passphrase in generated configuration files", hint };
   }
   if (getDirectiveShape(file, name) !== null) return null;
   if (file === "redis" && getSentinelDirectiveForm(name) !== "plain") {
@@ -133,7 +133,7 @@ export function validateDirectiveName(file: ConfFileKind, name: string): Directi
   }
   if (!/^[a-z0-9_][a-z0-9_.-]*$/.test(name)) {
     const rest = /^sentinel\s+([a-z-]+)/.exec(name)?.[1];
-    return { message: "is not the name of a directive", hint: rest === undefined ? null : `write "${rest}"` };
+    return { message: "is not a valid directive name", hint: rest === undefined ? null : `use "${rest}"` };
   }
   return null;
 }
@@ -143,7 +143,7 @@ const VALUE_FORMATS = [
   {
     names: ["replica-priority", "min-replicas-to-write", "min-replicas-max-lag"],
     pattern: /^\d{1,9}$/,
-    message: "must be a whole number without a unit",
+    message: "must be an integer without a unit",
   },
   { names: ["appendonly", "replica-announced"], pattern: /^(?:yes|no)$/i, message: "must be one of yes, no" },
 ];
@@ -165,12 +165,12 @@ export function validateDirectiveValue(name: string, lines: string[][]): Directi
  */
 function validateUserLines(lines: string[][]): DirectiveRejection | null {
   if (lines.some(([name]) => name === "default")) {
-    const hint = "every other name is free";
-    return { message: "changes the user default, by which Vedette, replicas and Sentinels log in", hint };
+    const hint = "use a different user name";
+    return { message: "must not change the default user, which Vedette, replicas and Sentinels use to authenticate", hint };
   }
   if (!lines.some((args) => args.some((rule) => rule.startsWith(">") || rule.startsWith("<")))) return null;
   return {
-    message: "has a password in clear",
-    hint: "give its SHA-256 as #<hex>: printf %s PASSWORD | sha256sum",
+    message: "contains a plaintext password",
+    hint: "use its SHA-256 hash in the form #<hex>; compute it with: printf %s PASSWORD | sha256sum",
   };
 }

@@ -107,7 +107,7 @@ class TopologyResolver {
     this.#settings = ROOT_SECTION.read(raw, "", this.#values);
     if (runtime !== undefined && runtime !== this.#settings.runtime) {
       this.#settings.runtime = runtime;
-      const reason = "asked for, or as the cluster was started";
+      const reason = "from --runtime, or the runtime that the cluster was started with";
       this.#values.origins.set("runtime", { from: "derived", reason });
     }
     this.#stateDir = path.join(this.#settings.stateDir, this.#settings.name);
@@ -256,7 +256,7 @@ class TopologyResolver {
     if (node.port === undefined) {
       this.#values.origins.set(
         `${key}.port`,
-        this.#values.getInheritedOrigin(portKey, `counted from ${portKey}`),
+        this.#values.getInheritedOrigin(portKey, `assigned sequentially from ${portKey}`),
       );
     }
     const port =
@@ -281,7 +281,7 @@ class TopologyResolver {
       return [this.#values.resolve(`${key}.bind`, override, "")].flat().flatMap(splitBindEntries);
     this.#values.origins.set(
       `${key}.bind`,
-      this.#values.getInheritedOrigin("bind", "the same for all nodes"),
+      this.#values.getInheritedOrigin("bind", "inherited from bind"),
     );
     return this.#settings.bind;
   }
@@ -289,7 +289,7 @@ class TopologyResolver {
   #resolveDataDir(key: string, id: string, override: string | undefined): string {
     if (override !== undefined) return this.#values.resolvePath(`${key}.dataDir`, override, "");
     const common = this.#redis.dataDir;
-    const reason = common === null ? "within stateDir" : "redis.dataDir and the node's name";
+    const reason = common === null ? "inside stateDir" : "redis.dataDir and the node name";
     this.#values.origins.set(`${key}.dataDir`, { from: "derived", reason });
     return common === null ? path.join(this.#stateDir, "redis", id, "data") : path.join(common, id);
   }
@@ -301,6 +301,6 @@ function readNumber(layer: DirectiveLayer, name: string): number {
 
 function requireNonEmpty<T>(items: T[]): [T, ...T[]] {
   const [first, ...rest] = items;
-  if (first === undefined) throw new Error("a cluster has at least one node of each kind");
+  if (first === undefined) throw new Error("a cluster must have at least one data node and one Sentinel");
   return [first, ...rest];
 }

@@ -6,28 +6,28 @@ import { ENGINE_IMAGES } from "./settings/default-images.ts";
 const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ["a scalar", "hello", ["vedette.yaml must be a mapping of keys"]],
   ["a list", "- a", ["vedette.yaml must be a mapping of keys"]],
-  ["broken YAML", "name: [a\n", ["vedette.yaml:2:1 not valid YAML"]],
-  ["tabs", "redis:\n\tport: 1\n", ["vedette.yaml:2:1 not valid YAML"]],
-  ["two documents", "name: a\n---\nname: b\n", ["vedette.yaml:2:1 holds more than one YAML document"]],
+  ["broken YAML", "name: [a\n", ["vedette.yaml:2:1 invalid YAML"]],
+  ["tabs", "redis:\n\tport: 1\n", ["vedette.yaml:2:1 invalid YAML"]],
+  ["two documents", "name: a\n---\nname: b\n", ["vedette.yaml:2:1 contains more than one YAML document"]],
   [
     "a duplicate key",
     "name: a\nname: b\n",
-    ["vedette.yaml:2:1 the same key is given twice; keep one of them"],
+    ["vedette.yaml:2:1 duplicate key; remove one of the duplicates"],
   ],
-  ["a mapping as key", "? {a: 1}\n: 2\n", ["vedette.yaml:1:3 a key must be plain text"]],
-  ["an unknown alias", "name: a\nbind: *b\n", ["vedette.yaml:2:7 bind: refers to &b, which is not defined"]],
-  ["an unknown tag", "name: !x a\n", ["vedette.yaml:1:7 not valid YAML"]],
-  ["a prototype key", "__proto__: 1\n", ["vedette.yaml:1:1 __proto__: is not a key of vedette.yaml"]],
+  ["a mapping as key", "? {a: 1}\n: 2\n", ["vedette.yaml:1:3 a key must be a string"]],
+  ["an unknown alias", "name: a\nbind: *b\n", ["vedette.yaml:2:7 bind: refers to the undefined anchor &b"]],
+  ["an unknown tag", "name: !x a\n", ["vedette.yaml:1:7 invalid YAML"]],
+  ["a prototype key", "__proto__: 1\n", ["vedette.yaml:1:1 __proto__: is not a known key in vedette.yaml"]],
   [
     "a nested unknown key",
     "sentinel:\n  downafter: 5s\n",
-    ['vedette.yaml:2:3 sentinel.downafter: is not a key of sentinel; did you mean "downAfter"?'],
+    ['vedette.yaml:2:3 sentinel.downafter: is not a known key in sentinel; did you mean "downAfter"?'],
   ],
   [
     "an unknown key of a node",
     "redis:\n  nodes:\n    redis-slave-1: { prot: 7000 }\n",
     [
-      'vedette.yaml:3:22 redis.nodes.redis-slave-1.prot: is not a key of redis.nodes.redis-slave-1; did you mean "port"?',
+      'vedette.yaml:3:22 redis.nodes.redis-slave-1.prot: is not a known key in redis.nodes.redis-slave-1; did you mean "port"?',
     ],
   ],
   [
@@ -39,30 +39,30 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     "a subnet with host bits set",
     "runtime: docker\ndocker: { subnet: 10.1.2.0/22 }\n",
     [
-      'vedette.yaml:2:19 docker.subnet: must begin where the network begins: 10.1.0.0/22 (found "10.1.2.0/22")',
+      'vedette.yaml:2:19 docker.subnet: must be a network address with no host bits set: use 10.1.0.0/22 (found "10.1.2.0/22")',
     ],
   ],
   [
     "invalid Docker settings",
     "runtime: docker\ndocker:\n  subnet: 172.28.0.0/25\n  engine: keydb\nimages: { redis: redis }\nresources: { cpus: 0 }\n",
     [
-      'vedette.yaml:3:11 docker.subnet: must be a private network from /16 to /24, such as 172.28.0.0/24 (found "172.28.0.0/25")',
+      'vedette.yaml:3:11 docker.subnet: must be a private IPv4 subnet from /16 to /24, such as 172.28.0.0/24 (found "172.28.0.0/25")',
       'vedette.yaml:4:11 docker.engine: must be one of redis, valkey (found "keydb")',
-      `vedette.yaml:5:18 images.redis: must be the name of an image with its tag, such as ${ENGINE_IMAGES.redis} (found "redis")`,
-      "vedette.yaml:6:20 resources.cpus: must be a number of cores such as 0.5 or 2 (found 0)",
+      `vedette.yaml:5:18 images.redis: must be an image name with a tag, such as ${ENGINE_IMAGES.redis} (found "redis")`,
+      "vedette.yaml:6:20 resources.cpus: must be a number of CPU cores, such as 0.5 or 2 (found 0)",
     ],
   ],
   [
     "a container memory limit that is too low for maxmemory",
     "runtime: docker\nsize: small\nresources: { memory: 1gb }\n",
     [
-      'vedette.yaml:3:22 resources.memory: leaves too little room for redis-master, which has maxmemory 1gb (found "1gb"); 2176mb is safe while it saves',
+      'vedette.yaml:3:22 resources.memory: is too low for redis-master, which has maxmemory 1gb (found "1gb"); use 2176mb to allow for copy-on-write during saves',
     ],
   ],
   [
     "a data directory for containers",
     "runtime: docker\nredis: { dataDir: /srv }\n",
-    ["vedette.yaml:2:19 redis.dataDir: has no meaning in containers: their data is in Docker's volumes"],
+    ["vedette.yaml:2:19 redis.dataDir: is not supported with runtime: docker, which stores data in Docker volumes"],
   ],
   [
     "a duration without unit",
@@ -82,7 +82,7 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   [
     "a fraction of a millisecond",
     "supervisor: { window: 1.5ms }\n",
-    ["vedette.yaml:1:23 supervisor.window: must be at least 1ms, in whole"],
+    ["vedette.yaml:1:23 supervisor.window: must be at least 1ms, with no fractions"],
   ],
   [
     "a size with a fraction",
@@ -97,17 +97,17 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   [
     "a port as text",
     'redis: { port: "6379" }\n',
-    ['vedette.yaml:1:16 redis.port: must be a whole number from 1 to 65535 (found "6379")'],
+    ['vedette.yaml:1:16 redis.port: must be an integer from 1 to 65535 (found "6379")'],
   ],
   [
     "no value",
     "redis:\n  port:\n",
-    ["vedette.yaml:2:3 redis.port: must be a whole number from 1 to 65535 (found nothing)"],
+    ["vedette.yaml:2:3 redis.port: must be an integer from 1 to 65535 (found nothing)"],
   ],
   [
     "too many replicas",
     "redis: { replicas: 1e9 }\n",
-    ["vedette.yaml:1:20 redis.replicas: must be a whole number from 0 to 99"],
+    ["vedette.yaml:1:20 redis.replicas: must be an integer from 0 to 99"],
   ],
   [
     "a non-boolean value",
@@ -124,14 +124,14 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     "conflicting profiles",
     "profile: [store, cache]\n",
     [
-      "vedette.yaml:1:10 profile: names profiles that contradict each other: store sets maxmemory-policy noeviction and cache",
+      "vedette.yaml:1:10 profile: contains conflicting profiles: store sets maxmemory-policy noeviction and cache",
     ],
   ],
   [
     "a path as name",
     "name: ../../etc\n",
     [
-      'vedette.yaml:1:7 name: must be letters, digits, dot, dash or underscore (at most 63), not starting with dot or dash (found "../../etc")',
+      'vedette.yaml:1:7 name: must be at most 63 letters, digits, dots, dashes or underscores, not starting with a dot or dash (found "../../etc")',
     ],
   ],
   ["a name with a slash", "name: a/b\n", ["vedette.yaml:1:7 name: must be"]],
@@ -141,7 +141,7 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     "a name that is invalid in Docker",
     "runtime: docker\nname: _shop\n",
     [
-      'vedette.yaml:2:7 name: must begin with a letter or digit where nodes run in containers (found "_shop")',
+      'vedette.yaml:2:7 name: must start with a letter or digit with runtime: docker (found "_shop")',
     ],
   ],
   ["a name with a leading dash", "name: -rf\n", ["vedette.yaml:1:7 name: must be"]],
@@ -181,24 +181,24 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   [
     "the same node twice",
     "redis:\n  nodes:\n    redis-slave-1: {}\n    redis-slave-1: {}\n",
-    ["vedette.yaml:4:5 the same key is given twice"],
+    ["vedette.yaml:4:5 duplicate key"],
   ],
   [
     "a duplicate port",
     "redis:\n  nodes:\n    redis-slave-2: { port: 6380 }\n",
     [
-      "vedette.yaml:3:28 redis.nodes.redis-slave-2.port: redis-slave-2 and redis-slave-1 have the same port (found 6380)",
+      "vedette.yaml:3:28 redis.nodes.redis-slave-2.port: redis-slave-2 and redis-slave-1 use the same port (found 6380)",
     ],
   ],
   [
     "a port that conflicts with a Sentinel",
     "redis: { port: 26381 }\n",
-    ["vedette.yaml:1:16 redis.port: redis-master and redis-sentinel-3 have the same port (found 26381)"],
+    ["vedette.yaml:1:16 redis.port: redis-master and redis-sentinel-3 use the same port (found 26381)"],
   ],
   [
     "ports above 65535",
     "redis: { port: 65533 }\n",
-    ["vedette.yaml:1:16 redis.port: leaves no port for redis-slave-3: ports end at 65535 (found 65536)"],
+    ["vedette.yaml:1:16 redis.port: assigns redis-slave-3 a port above the maximum of 65535 (found 65536)"],
   ],
   [
     "a quorum larger than the number of Sentinels",
@@ -208,19 +208,19 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   [
     "a quorum of zero",
     "sentinel: { quorum: 0 }\n",
-    ["vedette.yaml:1:21 sentinel.quorum: must be a whole number from 1 to 99 (found 0)"],
+    ["vedette.yaml:1:21 sentinel.quorum: must be an integer from 1 to 99 (found 0)"],
   ],
   [
     "writes that need more replicas than there are",
     "redis: { replicas: 1, config: { min-replicas-to-write: 2 } }\n",
     [
-      "vedette.yaml:1:56 redis.config.min-replicas-to-write: asks for 2 connected replicas before a write, and there are 1",
+      "vedette.yaml:1:56 redis.config.min-replicas-to-write: requires 2 connected replicas to accept writes, but redis.replicas is 1",
     ],
   ],
   [
     "the store profile without replicas",
     "profile: store\nredis: { replicas: 0 }\n",
-    ["vedette.yaml:1:10 profile: asks for 1 connected replicas before a write, and there are 0"],
+    ["vedette.yaml:1:10 profile: requires 1 connected replica to accept writes, but redis.replicas is 0"],
   ],
   [
     "an unknown durability",
@@ -230,62 +230,62 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   [
     "fenced durability without replicas",
     "durability: fenced\nredis: { replicas: 0 }\n",
-    ["vedette.yaml:1:13 durability: asks for 1 connected replicas before a write, and there are 0"],
+    ["vedette.yaml:1:13 durability: requires 1 connected replica to accept writes, but redis.replicas is 0"],
   ],
   [
     "a directive that weakens the durability level",
     "durability: confirmed\nredis: { config: { min-replicas-to-write: 1 } }\n",
     [
-      "vedette.yaml:2:43 redis.config.min-replicas-to-write: takes back what durability: confirmed promises: it needs 2 (found 1)",
+      "vedette.yaml:2:43 redis.config.min-replicas-to-write: breaks the guarantee of durability: confirmed (the value must be at least 2) (found 1)",
     ],
   ],
   [
     "per-node directives that disable fenced durability",
     "durability: fenced\nredis:\n  nodes:\n    redis-master: { config: { min-slaves-to-write: 0 } }\n    redis-slave-1: { config: { min-replicas-max-lag: 0 } }\n",
     [
-      "vedette.yaml:4:52 redis.nodes.redis-master.config.min-slaves-to-write: takes back what durability: fenced promises: it needs 1 (found 0)",
-      "vedette.yaml:5:54 redis.nodes.redis-slave-1.config.min-replicas-max-lag: takes back what durability: fenced promises: 0 switches min-replicas-to-write off (found 0)",
+      "vedette.yaml:4:52 redis.nodes.redis-master.config.min-slaves-to-write: breaks the guarantee of durability: fenced (the value must be at least 1) (found 0)",
+      "vedette.yaml:5:54 redis.nodes.redis-slave-1.config.min-replicas-max-lag: breaks the guarantee of durability: fenced (0 disables min-replicas-to-write) (found 0)",
     ],
   ],
   [
     "confirmed writes under unequal priorities",
     "durability: confirmed\nredis: { nodes: { redis-slave-2: { config: { replica-priority: 50 } } } }\n",
     [
-      "vedette.yaml:2:64 redis.nodes.redis-slave-2.config.replica-priority: durability: confirmed needs the same replica-priority on every node; Sentinel",
+      "vedette.yaml:2:64 redis.nodes.redis-slave-2.config.replica-priority: durability: confirmed requires the same replica-priority on every node; Sentinel",
     ],
   ],
   [
     "no promotable replica",
     "redis: { config: { slave-priority: 0 } }\n",
-    ["vedette.yaml:1:36 redis.config.slave-priority: replica-priority 0 on every replica"],
+    ["vedette.yaml:1:36 redis.config.slave-priority: replica-priority 0 is set on every replica"],
   ],
   [
     "only hidden replicas",
     "redis: { config: { replica-announced: no } }\n",
-    ["vedette.yaml:1:39 redis.config.replica-announced: replica-announced: no on every replica means"],
+    ["vedette.yaml:1:39 redis.config.replica-announced: replica-announced: no is set on every replica, so"],
   ],
   [
     "a hidden node that may be promoted",
     "redis: { nodes: { redis-slave-1: { config: { replica-announced: no, replica-priority: 5 } } } }\n",
-    ["vedette.yaml:1:87 redis.nodes.redis-slave-1.config.replica-priority: would have a node promoted that"],
+    ["vedette.yaml:1:87 redis.nodes.redis-slave-1.config.replica-priority: must be 0 with replica-announced: no"],
   ],
   [
     "maxclients too low for the cluster's own connections",
     "redis: { config: { maxclients: 17 } }\n",
     [
-      "vedette.yaml:1:32 redis.config.maxclients: maxclients leaves no room for clients: the cluster itself has up to 18",
+      "vedette.yaml:1:32 redis.config.maxclients: maxclients is too low to allow clients: the cluster itself uses up to 18",
     ],
   ],
   [
     "maxmemory-clients too low for the cluster's own connections",
     "redis: { config: { maxmemory-clients: 100kb } }\n",
-    ["vedette.yaml:1:39 redis.config.maxmemory-clients: maxmemory-clients leaves no room for clients"],
+    ["vedette.yaml:1:39 redis.config.maxmemory-clients: maxmemory-clients is too low to allow clients"],
   ],
   [
     "a command renamed on only some nodes",
     "redis: { nodes: { redis-slave-1: { config: { rename-command: HSET x } } } }\n",
     [
-      "vedette.yaml:1:62 redis.nodes.redis-slave-1.config.rename-command: renames commands on redis-slave-1 alone",
+      "vedette.yaml:1:62 redis.nodes.redis-slave-1.config.rename-command: renames commands only on redis-slave-1",
     ],
   ],
   [
@@ -339,57 +339,57 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     (bind): [string, string, string[]] => [
       `an open bind of ${bind}`,
       `announce: 10.0.0.1\nbind: ${bind}\n`,
-      ["vedette.yaml:2:7 bind: can be reached from other machines without a password"],
+      ["vedette.yaml:2:7 bind: exposes the nodes to other hosts without authentication"],
     ],
   ),
   [
     "one node exposed without a password",
     "sentinel:\n  nodes:\n    redis-sentinel-2:\n      bind: 10.0.0.1\n",
     [
-      "vedette.yaml:4:13 sentinel.nodes.redis-sentinel-2.bind: can be reached from other machines without a password",
+      "vedette.yaml:4:13 sentinel.nodes.redis-sentinel-2.bind: exposes the nodes to other hosts without authentication",
     ],
   ],
   [
     "a wildcard bind without an announce address",
     "bind: 0.0.0.0\nsecurity: { passwordFile: p }\n",
-    ["vedette.yaml:1:7 bind: does not tell which address peers and clients should use"],
+    ["vedette.yaml:1:7 bind: is a wildcard address, which other nodes and clients cannot connect to"],
   ],
   [
     "a wildcard announce address",
     "announce: 0.0.0.0\n",
-    ["vedette.yaml:1:11 announce: does not tell which address peers and clients should use"],
+    ["vedette.yaml:1:11 announce: is a wildcard address, which other nodes and clients cannot connect to"],
   ],
   [
     "an announce address that the node does not listen on",
     "announce: 10.0.0.1\n",
-    ["vedette.yaml:1:11 announce: redis-master announces an address on which it does not listen"],
+    ["vedette.yaml:1:11 announce: redis-master announces an address that it does not listen on"],
   ],
   [
     "a backup directory inside the state directory",
     "backup: { dir: .vedette/mymaster/backups }\n",
-    ["vedette.yaml:1:16 backup.dir: lies inside the cluster's state directory"],
+    ["vedette.yaml:1:16 backup.dir: is inside the cluster's state directory"],
   ],
   [
     "a shared data directory",
     "redis:\n  nodes:\n    redis-slave-1: { dataDir: d }\n    redis-slave-2: { dataDir: ./d }\n",
     [
-      "vedette.yaml:4:31 redis.nodes.redis-slave-2.dataDir: is the directory of both redis-slave-1 and redis-slave-2",
+      "vedette.yaml:4:31 redis.nodes.redis-slave-2.dataDir: is the data directory of both redis-slave-1 and redis-slave-2",
     ],
   ],
   [
     "a data directory that contains the project",
     "redis: { nodes: { redis-master: { dataDir: .. } } }\n",
-    ["vedette.yaml:1:44 redis.nodes.redis-master.dataDir: holds more than the node's data"],
+    ["vedette.yaml:1:44 redis.nodes.redis-master.dataDir: contains the configuration directory or the state directory"],
   ],
   [
     "protected mode in containers",
     "runtime: docker\nredis: { config: { protected-mode: yes } }\n",
-    ["vedette.yaml:2:36 redis.config.protected-mode: keeps the nodes from each other"],
+    ["vedette.yaml:2:36 redis.config.protected-mode: blocks connections between the containers"],
   ],
   [
     "one Unix socket for all nodes",
     "redis: { config: { unixsocket: /tmp/r.sock } }\n",
-    ["vedette.yaml:1:32 redis.config.unixsocket: is the same for redis-master and redis-slave-1"],
+    ["vedette.yaml:1:32 redis.config.unixsocket: has the same value for redis-master and redis-slave-1"],
   ],
 ];
 
@@ -449,56 +449,56 @@ describe("advice", () => {
   it.each([
     [
       "redis: { config: { dual-channel-replication-enabled: yes } }",
-      "info redis.config.dual-channel-replication-enabled: makes every full sync fail on Valkey 9.1 while any hash field has a TTL",
+      "info redis.config.dual-channel-replication-enabled: makes every full resync fail on Valkey 9.1 while any hash field has a TTL",
     ],
     [
       'security: { auth: acl, application: { commands: ["+@all", "-@admin", "-@dangerous", "+info"] } }',
-      "info security.application.commands: lets the application stop every node for good",
+      "info security.application.commands: allows the application to block any node indefinitely",
     ],
     [
       'security: { auth: acl, application: { channels: ["orders:*", "*:*"] } }',
-      "info security.application.channels: lets the application move the master",
+      "info security.application.channels: allows the application to change which node is master",
     ],
     [
       "security: { auth: acl }\nredis: { config: { loadmodule: /a.so } }",
-      "info redis.config.loadmodule: adds commands that the application may not send yet",
+      "info redis.config.loadmodule: adds module commands that the application's ACL user is not allowed to run",
     ],
-    ["sentinel: { count: 1 }", "info sentinel.count: with one Sentinel the loss of one"],
-    ["sentinel: { count: 2 }", "info sentinel.count: with two Sentinels the loss of one"],
-    ["sentinel: { count: 4 }", "info sentinel.count: 4 Sentinels survive the loss of no more"],
+    ["sentinel: { count: 1 }", "info sentinel.count: with one Sentinel, automatic failover is impossible if one fails"],
+    ["sentinel: { count: 2 }", "info sentinel.count: with two Sentinels, automatic failover is impossible if one fails"],
+    ["sentinel: { count: 4 }", "info sentinel.count: 4 Sentinels tolerate no more failures"],
     [
       "sentinel: { count: 5, quorum: 2 }",
-      "info sentinel.quorum: 2 of 5 Sentinels may call the master down, but a failover needs 3 votes",
+      "info sentinel.quorum: 2 of 5 Sentinels can mark the master as down, but a failover needs 3 votes",
     ],
     [
       "sentinel: { quorum: 3 }",
-      "info sentinel.quorum: fewer than 3 reachable Sentinels never call the master down",
+      "info sentinel.quorum: a failover needs 3 reachable Sentinels to mark the master as down",
     ],
     [
       "sentinel: { failoverTimeout: 3m }",
-      "info sentinel.failoverTimeout: after a failed attempt nobody tries again for 6m",
+      "info sentinel.failoverTimeout: a failed failover is not retried for 6m",
     ],
-    ["redis: { replicas: 0 }", "info redis.replicas: without a replica nothing can take over"],
+    ["redis: { replicas: 0 }", "info redis.replicas: failover is impossible without a replica"],
     [
       "redis: { nodes: { redis-slave-1: { config: { replica-priority: 10 } } } }",
       "info redis.nodes: replicas have different priorities",
     ],
     [
       'redis: { config: { appendonly: no, save: "" } }',
-      "info redis.config: with neither an append-only file nor snapshots every node",
+      "info redis.config: AOF and RDB persistence are both disabled, so every node",
     ],
     [
       "durability: fenced\nredis: { replicas: 1 }",
-      "info durability: with one replica no write is accepted while any node is down",
+      "info durability: with only one replica, writes are rejected while either node is down",
     ],
     [
       "durability: confirmed\nredis: { replicas: 1 }",
-      "info durability: with one replica no write is accepted while any node is down",
+      "info durability: with only one replica, writes are rejected while either node is down",
     ],
-    ["production: true", "info production: at maxmemory allkeys-lru evicts keys"],
+    ["production: true", "info production: the default maxmemory-policy allkeys-lru evicts keys"],
     [
       "security: { passwordFile: p }\nbind: 10.0.0.1\nredis: { nodes: { redis-slave-1: { bind: [127.0.0.1, 10.0.0.1], announce: 127.0.0.1 } } }",
-      "info redis.nodes.redis-slave-1.announce: redis-slave-1 is known by 127.0.0.1",
+      "info redis.nodes.redis-slave-1.announce: redis-slave-1 announces the loopback address 127.0.0.1",
     ],
   ])("gives advice for %s", (text, expected) => {
     expect(listAdvice(text).map((item) => item.slice(0, expected.length))).toEqual([expected]);

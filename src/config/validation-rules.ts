@@ -1,7 +1,7 @@
 import type { ResolvedTopology } from "./topology.ts";
 import type { ProblemCollector } from "./config-problems.ts";
 import * as addresses from "./rules/address-rules.ts";
-import * as companions from "./rules/aux-service-rules.ts";
+import * as auxServices from "./rules/aux-service-rules.ts";
 import * as data from "./rules/data-rules.ts";
 import * as docker from "./rules/docker-rules.ts";
 import * as durability from "./rules/durability-rules.ts";
@@ -48,14 +48,14 @@ const RULES: ValidationRule[] = [
   security.checkHelloChannelAccess,
   security.checkScriptDebugAccess,
   security.checkModuleCommandAccess,
-  companions.checkExposedProxyRequiresAuth,
-  companions.checkProxyCheckInterval,
-  companions.checkExposedConsoleRequiresTls,
-  companions.checkAuxServicePorts,
-  companions.checkPrometheusDurations,
-  companions.checkAlertmanagerHasReceiver,
-  companions.checkPrometheusDependents,
-  companions.checkAlertThresholds,
+  auxServices.checkExposedProxyRequiresAuth,
+  auxServices.checkProxyCheckInterval,
+  auxServices.checkExposedConsoleRequiresTls,
+  auxServices.checkAuxServicePorts,
+  auxServices.checkPrometheusDurations,
+  auxServices.checkAlertmanagerHasReceiver,
+  auxServices.checkPrometheusDependents,
+  auxServices.checkAlertThresholds,
 ];
 
 /**

@@ -48,7 +48,7 @@ export class ValueResolver {
   resolveDuration(key: string, value: string | undefined, fallback: number): number {
     const ms = value === undefined ? undefined : (parseDuration(value) ?? undefined);
     if (value !== undefined && (ms === undefined || ms < 1)) {
-      this.problems.error(key, "must be at least 1ms, in whole milliseconds", { found: value });
+      this.problems.error(key, "must be at least 1ms, with no fractions of a millisecond", { found: value });
     }
     return this.resolve(key, ms === 0 ? undefined : ms, fallback);
   }

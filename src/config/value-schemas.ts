@@ -48,7 +48,7 @@ export function booleanSchema() {
 
 /** Returns a schema for an integer from `min` to `max`, inclusive. */
 export function integerSchema(min: number, max: number) {
-  const message = mustError(`be a whole number from ${min} to ${max}`);
+  const message = mustError(`be an integer from ${min} to ${max}`);
   return z.int(message).min(min, message).max(max, message);
 }
 
@@ -64,7 +64,7 @@ export function portOrOffSchema() {
 
 /** Returns a schema for a duration with a unit, such as `5s`. */
 export function durationSchema() {
-  return stringSchema("a duration with its unit, such as 5s, 500ms or 2m", DURATION_PATTERN);
+  return stringSchema("a duration with a unit, such as 5s, 500ms or 2m", DURATION_PATTERN);
 }
 
 /** Returns a schema for a size, either with a unit such as `10mb` or as a number of bytes. */

@@ -55,21 +55,21 @@ function tryParseDocument(
     problems.errorAt(
       null,
       null,
-      `cannot be read as YAML: ${error instanceof Error ? error.message : "unreadable"}`,
+      `cannot be parsed as YAML: ${error instanceof Error ? error.message : "unreadable"}`,
     );
     return null;
   }
 }
 
 function describeYamlError(code: string, message: string): string {
-  if (code === "DUPLICATE_KEY") return "the same key is given twice";
-  if (code === "MULTIPLE_DOCS") return "holds more than one YAML document";
-  return `not valid YAML: ${message.replaceAll(/\s*\n\s*/g, " ")}`;
+  if (code === "DUPLICATE_KEY") return "duplicate key";
+  if (code === "MULTIPLE_DOCS") return "contains more than one YAML document";
+  return `invalid YAML: ${message.replaceAll(/\s*\n\s*/g, " ")}`;
 }
 
 function getYamlErrorHint(code: string): string | null {
   if (code === "TAB_AS_INDENT") return "indent with spaces";
-  if (code === "DUPLICATE_KEY") return "keep one of them";
+  if (code === "DUPLICATE_KEY") return "remove one of the duplicates";
   return null;
 }
 
@@ -96,7 +96,7 @@ class YamlConverter {
       if (typeof name !== "string" && typeof name !== "number") {
         const offset =
           isScalar(pair.key) || isMap(pair.key) || isSeq(pair.key) ? pair.key.range?.[0] : undefined;
-        this.problems.errorAt(this.getPosition(offset), null, "a key must be plain text");
+        this.problems.errorAt(this.getPosition(offset), null, "a key must be a string");
         continue;
       }
       const path = key === "" ? String(name) : `${key}.${name}`;
@@ -113,7 +113,7 @@ class YamlConverter {
     this.problems.errorAt(
       this.getPosition(node.range?.[0]),
       key,
-      `refers to &${node.source}, which is not defined`,
+      `refers to the undefined anchor &${node.source}`,
     );
     return null;
   }
@@ -128,7 +128,7 @@ class YamlConverter {
 
   #reportOverflow(): null {
     if (!this.#overflow)
-      this.problems.errorAt(null, null, "is nested too deeply or too large to be a cluster's file");
+      this.problems.errorAt(null, null, "is too large or too deeply nested for a configuration file");
     this.#overflow = true;
     return null;
   }

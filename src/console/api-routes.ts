@@ -14,8 +14,8 @@ import { getLoadedValue } from "./background-data.ts";
 import type { SseStreamServer } from "./console-limits.ts";
 import type { ConsoleView, ClusterWatcher } from "./cluster-watcher.ts";
 
-const NOT_LOADED_MESSAGE = "it is being read: ask again\n";
-export const INVALID_MONTH_MESSAGE = "a month is written ?month=2026-12\n";
+const NOT_LOADED_MESSAGE = "the data is still loading; try again\n";
+export const INVALID_MONTH_MESSAGE = "use the format YYYY-MM, for example ?month=2026-12\n";
 
 /**
  * Registers the console's JSON API, and Patroni-style health check endpoints for load balancers and probes.
@@ -67,13 +67,13 @@ export function registerApiRoutes(
     }),
   );
   app.get("/openapi.json", (request) => request.json(buildOpenApiDocument(topology.name)));
-  app.get("/liveness", (request) => request.text("here\n"));
+  app.get("/liveness", (request) => request.text("ok\n"));
   app.get("/readiness", async (request) => {
     const { snapshot, writes } = await watcher.getView();
     const failed = evaluateServingChecks(snapshot, writes).filter(({ ok }) => !ok);
     return respondToProbe(
       failed.length === 0,
-      failed.map(({ check, detail }) => `${check}: ${detail}`).join("\n") || "serves",
+      failed.map(({ check, detail }) => `${check}: ${detail}`).join("\n") || "ready",
       request,
     );
   });
@@ -83,7 +83,7 @@ export function registerApiRoutes(
     const isMaster = view.snapshot.master?.node === node && view.writes.ok === true;
     return respondToProbe(
       isMaster,
-      isMaster ? "takes writes" : "is not the master, or takes no writes",
+      isMaster ? "master, accepts writes" : "not the master, or does not accept writes",
       request,
     );
   });
@@ -91,12 +91,13 @@ export function registerApiRoutes(
     const node = findNodeStatus(await watcher.getView(), request.req.param("node"));
     const lagParam = request.req.query("lag");
     const maxLagBytes = lagParam === undefined ? Infinity : parseSize(lagParam);
-    if (maxLagBytes === null) return request.text(`lag=${lagParam} is no size such as 1mb\n`, 400);
+    if (maxLagBytes === null)
+      return request.text(`lag=${lagParam} is not a valid size; use a value such as 1mb\n`, 400);
     const isHealthyReplica =
       node?.role === "replica" && node.link === "up" && (node.lagBytes ?? 0) <= maxLagBytes;
     return respondToProbe(
       isHealthyReplica,
-      isHealthyReplica ? "follows" : "does not follow the master closely enough",
+      isHealthyReplica ? "replica, in sync" : "not a connected replica, or lags too far behind the master",
       request,
     );
   });

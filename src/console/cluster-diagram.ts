@@ -49,7 +49,8 @@ export function renderClusterDiagram(
       ? {
           node: master === null ? "no master" : formatNodeOrAddress(topology, master),
           tone: master === null ? "bad" : "sentinel",
-          statusText: master === null ? "the Sentinels name none" : "master, and no node of this cluster",
+          statusText:
+            master === null ? "none reported by the Sentinels" : "master, not a node of this cluster",
           hostLabel: master === null ? null : getHostLabel(master),
         }
       : toNodeBox(masterNode);
@@ -67,12 +68,12 @@ export function renderClusterDiagram(
       </ul>
     </div>
     <div class="votes">
-      <p>${quorum.reachable} of ${sentinels.length} Sentinels answer, ${quorum.needed} needed</p>
+      <p>${quorum.reachable} of ${sentinels.length} Sentinels reachable, ${quorum.needed} needed</p>
       <ul>
         ${sentinels.map((sentinel) => {
           const reportedMaster =
-            sentinel.master === null ? "nobody" : formatNodeOrAddress(topology, sentinel.master);
-          const statusText = sentinel.up ? `names ${reportedMaster}` : "does not answer";
+            sentinel.master === null ? "no node" : formatNodeOrAddress(topology, sentinel.master);
+          const statusText = sentinel.up ? `reports ${reportedMaster} as master` : "unreachable";
           return html`<li>
             ${renderNodeBox({ node: sentinel.node, tone: sentinel.up ? "sentinel" : "bad", statusText, hostLabel: getHostLabel(sentinel) }, unresponsive)}
           </li>`;
@@ -93,17 +94,17 @@ function describeNodeState(
   failoverCandidate: NodeId | null,
 ): string {
   if (state !== "up") return state;
-  if (isMaster) return fenced ? "master, refuses writes" : "master";
-  if (role !== "replica") return "master, and not the named one";
-  if (link !== "up") return link === "sync" ? "replica, copies all data" : "replica without a link";
-  return node === failoverCandidate ? "replica, next in line" : "replica";
+  if (isMaster) return fenced ? "master, rejects writes" : "master";
+  if (role !== "replica") return "master, not confirmed by the Sentinels";
+  if (link !== "up") return link === "sync" ? "replica, full resync" : "replica, link down";
+  return node === failoverCandidate ? "replica, failover candidate" : "replica";
 }
 
 const isLinked = ({ state, link }: RedisStatus): boolean => state === "up" && link === "up";
 
 function formatLag(status: RedisStatus): string {
-  if (!isLinked(status)) return "no copy";
-  return status.lagBytes === null ? "copies" : `${prettyBytes(status.lagBytes)} behind`;
+  if (!isLinked(status)) return "not in sync";
+  return status.lagBytes === null ? "replicating" : `${prettyBytes(status.lagBytes)} behind`;
 }
 
 function renderNodeBox(

@@ -31,7 +31,7 @@ export interface UnresponsiveNode {
 
 /** Describes how long an unresponsive node has not replied. */
 export const describeUnresponsiveNode = ({ ms }: UnresponsiveNode): string =>
-  `has not answered for ${(ms / 1_000).toFixed(1)} s`;
+  `has not responded for ${(ms / 1_000).toFixed(1)} s`;
 
 /**
  * A node counts as unresponsive after this long without a reply. Even on a busy host, most replies are

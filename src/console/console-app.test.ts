@@ -127,18 +127,18 @@ it("explains the error for an unknown page, an expired link and a cross-site req
     return `${response.status} ${(await response.text()).replaceAll(/<[^>]+>|\s+/g, " ").replaceAll(/ +/g, " ")}`;
   };
   expect(await fetchText("/nowhere")).toMatch(
-    /^404 .*There is no such page.*link is wrong.*Back to the cluster/,
+    /^404 .*Page not found.*link is incorrect.*Back to the cluster/,
   );
-  expect(await fetchText("/finding/NONE")).toMatch(/^404 .*There is no such page/);
-  expect(await fetchText("/report?month=13")).toMatch(/^400 .*There is no such month .*\?month=2026-12/);
-  expect(await fetchText("/share/old")).toMatch(/^403 .*This link is over.*vedette console/);
+  expect(await fetchText("/finding/NONE")).toMatch(/^404 .*Page not found/);
+  expect(await fetchText("/report?month=13")).toMatch(/^400 .*Invalid month .*\?month=2026-12/);
+  expect(await fetchText("/share/old")).toMatch(/^403 .*This link has expired.*vedette console/);
   const crossSiteHeaders = {
     ...headers,
     origin: "https://evil.example",
     "content-type": "application/x-www-form-urlencoded",
   };
   expect(await fetchText("/login", { method: "POST", headers: crossSiteHeaders, body: "" })).toMatch(
-    /^403 .*was not taken.*own address/,
+    /^403 .*Request rejected.*open the console directly/,
   );
   expect(
     await fetchText("/job/stop", {
@@ -146,7 +146,7 @@ it("explains the error for an unknown page, an expired link and a cross-site req
       headers: { ...headers, origin: ORIGIN },
       body: new URLSearchParams(),
     }),
-  ).toMatch(/^403 .*Nothing was done.*log in.*again/);
+  ).toMatch(/^403 .*Nothing was changed.*log in.*again/);
 });
 
 it("hides job links from share-link sessions only", async () => {

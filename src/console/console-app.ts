@@ -54,9 +54,9 @@ type ConsoleAppContext = Pick<Context, "topology" | "clock">;
 const MAX_FORM_BYTES = 16_384;
 
 const REQUEST_REJECTED_MESSAGE =
-  "the browser says that another site's page has sent it, or it is too long: open the console by its own address and give it there";
+  "the request came from another site or is too large; open the console directly and submit the form again";
 const LOCALHOST_ONLY_MESSAGE =
-  "this console answers at localhost alone: open it there, or set console.bind in vedette.yaml\n";
+  "this console accepts requests only at localhost; open it there, or set console.bind in vedette.yaml\n";
 
 /** Creates the console's HTTP application: HTML pages, the JSON API, and the security middleware for both. */
 export function createConsoleApp(
@@ -116,8 +116,7 @@ export function createConsoleApp(
   });
   app.get("/report", async (request) => {
     const month = await watcher.getMonthReport(request.req.query("month"));
-    if (month === null)
-      return respondWithError(request, 400, "There is no such month", INVALID_MONTH_MESSAGE.trim());
+    if (month === null) return respondWithError(request, 400, "Invalid month", INVALID_MONTH_MESSAGE.trim());
     return request.html(await renderMonthlyReport(month));
   });
   app.get("/style.css", (request) =>
@@ -144,17 +143,17 @@ export function createConsoleApp(
     respondWithError(
       request,
       404,
-      "There is no such page",
-      "the link is wrong, or an old one; /openapi.json has what there is for programs",
+      "Page not found",
+      "the link is incorrect or outdated; see /openapi.json for the API endpoints",
     ),
   );
   app.onError((error, request) =>
     error instanceof HTTPException
-      ? respondWithError(request, error.status, "This was not taken", REQUEST_REJECTED_MESSAGE)
+      ? respondWithError(request, error.status, "Request rejected", REQUEST_REJECTED_MESSAGE)
       : respondWithError(
           request,
           500,
-          "This cannot be shown now",
+          "Internal error",
           isAuthorized(request) ? describeError(error) : "log in to see the cause",
         ),
   );

@@ -33,7 +33,7 @@ export function installAuthMiddleware(app: Hono, isLoginRequired: boolean, sessi
     const session = KEY_NAME_PATHS.has(path) ? getOperatorSession(request, sessions) : sessions.find(request);
     if (session !== null) return next();
     if (method !== "GET" || /^\/(?:api|live)\/|^\/openapi/.test(path))
-      return request.text("log in first, at /login\n", 401);
+      return request.text("authentication required; log in at /login\n", 401);
     const { pathname, search } = new URL(request.req.url);
     return request.redirect(getLoginUrl(pathname + search));
   });
@@ -76,7 +76,7 @@ export function registerAuthRoutes(
       return respondWithLoginPage(request, returnPath, name, true);
     }
     throttle.reset();
-    sessions.start(request, "operator", name || "somebody");
+    sessions.start(request, "operator", name || "unknown user");
     return request.redirect(returnPath, 303);
   });
   app.post("/logout", (request) => {
@@ -87,9 +87,9 @@ export function registerAuthRoutes(
     if (!sessions.isShareToken(request.req.param("token")))
       return request.html(
         renderPlainPage(
-          "This link is over",
+          "This link has expired",
           html`<p>
-            The console has restarted or its password has changed. <code>vedette console</code> prints the
+            The console was restarted or its password was changed. Run <code>vedette console</code> to get the
             current link.
           </p>`,
         ),
@@ -102,7 +102,7 @@ export function registerAuthRoutes(
     return request.html(
       renderPlainPage(
         topology.name,
-        html`<p><a href="/wall">Go on</a></p>`,
+        html`<p><a href="/wall">Continue</a></p>`,
         html`<meta http-equiv="refresh" content="0; url=/wall" />`,
       ),
     );
@@ -134,9 +134,9 @@ function renderLoginPage(cluster: string, returnPath: string, name: string, isWr
   return renderPlainPage(
     `Log in to ${cluster}`,
     html`<form method="post" action="/login">
-      ${isWrongPassword ? html`<p class="refused" role="alert">That is not the password.</p>` : null}
+      ${isWrongPassword ? html`<p class="refused" role="alert">Incorrect password.</p>` : null}
       <label
-        >Your name, for the history
+        >Your name (recorded in the history)
         <input
           name="name"
           value="${name}"
@@ -156,7 +156,7 @@ function renderLoginPage(cluster: string, returnPath: string, name: string, isWr
       /></label>
       <input type="hidden" name="to" value="${returnPath}" />
       <button>Log in</button>
-      <p>The owner of the cluster has it: <code>vedette console</code> prints it.</p>
+      <p>The cluster's owner can get the password by running <code>vedette console</code>.</p>
     </form>`,
   );
 }

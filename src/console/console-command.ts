@@ -28,7 +28,9 @@ export async function runConsoleCommand({ io, options }: Invocation): Promise<nu
   const { topology, runtime } = ctx;
   if (options.newPassword === true) {
     resetConsolePassword(topology.stateDir);
-    io.log("  all who were logged in have to do it again, and links to look are over");
+    io.log(
+      "  password changed: all users must log in again, and existing read-only links are no longer valid",
+    );
   }
   const settings = topology.console ?? DEFAULT_CONSOLE_SETTINGS;
   const service = (await runtime.auxServices.inspect()).find(
@@ -50,7 +52,7 @@ export async function runConsoleCommand({ io, options }: Invocation): Promise<nu
   }
   const port = options.port === undefined ? settings.port : Number(options.port);
   if (!Number.isInteger(port) || port < 0 || port > 65_535)
-    throw new UsageError(`reading --port ${options.port}: it takes a number from 0 to 65535`);
+    throw new UsageError(`parsing --port ${options.port}: the port must be an integer from 0 to 65535`);
   const dependencies = createConsoleDependencies(topology, { ...settings, port });
   await serveConsole(ctx, dependencies, createStopSignal(), (url) => {
     // A cluster that was never started has no state directory in which to store the password.
@@ -63,7 +65,7 @@ export async function runConsoleCommand({ io, options }: Invocation): Promise<nu
         needsLogin ? dependencies.linkToken() : null,
       );
     else io.out(url);
-    io.log("  Ctrl-C ends the console, and nothing else");
+    io.log("  press Ctrl-C to stop the console; the cluster is not affected");
   });
   return 0;
 }
@@ -83,7 +85,7 @@ function printConsoleAccess(
     hostAddress === undefined ? url : getConsoleUrl({ bind: hostAddress, port: Number(new URL(url).port) });
   io.log(
     linkToken === null
-      ? `  to give orders; everybody on this machine may look, and ${url}/wall is for a screen on the wall`
+      ? `  the password is needed only to run jobs; any user on this host can view the console (wall display: ${url}/wall)`
       : `  read-only link, valid until the console restarts: ${externalUrl}/share/${linkToken}`,
   );
 }

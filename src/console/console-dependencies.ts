@@ -61,9 +61,12 @@ function readConsoleCertificate({ name, security: { tls } }: Topology): { cert: 
   const files = tls === null ? null : getTlsFiles(tls, CONSOLE_ID);
   const [cert, key] = files === null ? [null, null] : [readText(files.cert), readText(files.key)];
   if (cert !== null && key !== null) return { cert, key };
-  throw new VedetteError(`serving the console of ${name} to other machines: it has no certificate`, {
-    next: "vedette up makes one where vedette.yaml says `security: on`",
-  });
+  throw new VedetteError(
+    `serving the console of ${name} to other hosts: the console has no TLS certificate`,
+    {
+      next: "set `security: on` in vedette.yaml and run `vedette up` to generate one",
+    },
+  );
 }
 
 const dryRunOutputSchema = z.object({

@@ -56,9 +56,9 @@ export async function serveConsole(
     });
   } catch (cause) {
     const isPortInUse = getErrorCode(cause) === "EADDRINUSE";
-    throw new VedetteError(`serving the console at ${listenAddress.bind}:${listenAddress.port}`, {
+    throw new VedetteError(`serving the console on ${listenAddress.bind}:${listenAddress.port}`, {
       cause,
-      ...(isPortInUse && { next: "another port: vedette console --port 6501" }),
+      ...(isPortInUse && { next: "use another port, for example `vedette console --port 6501`" }),
     });
   } finally {
     clearInterval(reloadTimer);

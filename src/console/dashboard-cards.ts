@@ -10,6 +10,7 @@ import { renderTile, type Html } from "../html/html.ts";
 import { getRolesAndOutages } from "./timeline.ts";
 import { formatTimeWithDay } from "../base/time-format.ts";
 import type { ConsoleView } from "./cluster-watcher.ts";
+import { pluralize } from "../base/units.ts";
 
 /** The maximum number of clients that are listed for writing to a replica. */
 const MAX_LISTED_CLIENTS = 5;
@@ -29,21 +30,20 @@ export function renderClientsCard(view: ConsoleView): Html {
   return html`<section class="card">
     <h2>Clients</h2>
     <div class="tiles">
-      ${renderTile(formatWriteLatency(writeLatencyMs), "for the master's answer to a write")}
-      ${renderTile(gap === null ? "none" : formatSpanDuration(gap), "longest time without writes today")}
-      ${renderTile(`${count}`, topRejection === undefined ? "commands refused in the last hour" : `refused in the last hour, most with ${topRejection.reason} at ${topRejection.node}`, count > 0 ? " bad" : "")}
-      ${renderTile(`${connected}`, "connections to the nodes, Sentinels and replicas among them")}
+      ${renderTile(formatWriteLatency(writeLatencyMs), "write latency")}
+      ${renderTile(gap === null ? "none" : formatSpanDuration(gap), "longest write outage today")}
+      ${renderTile(`${count}`, topRejection === undefined ? "commands rejected in the last hour" : `commands rejected in the last hour, mostly ${topRejection.reason} on ${topRejection.node}`, count > 0 ? " bad" : "")}
+      ${renderTile(`${connected}`, "connections to data nodes, including those from Sentinels and replicas")}
     </div>
-    ${misdirected
-      .slice(0, MAX_LISTED_CLIENTS)
-      .map(
-        ({ node, client, command }) =>
-          html`<p class="note">
-            ${client} writes (${command}) to ${node}, which is a replica and refuses. It has to ask the
-            Sentinels who is master, and connect anew on READONLY: <code>vedette connect-info</code>
-          </p>`,
-      )}
-    ${misdirected.length > MAX_LISTED_CLIENTS ? html`<p class="soft">${misdirected.length - MAX_LISTED_CLIENTS} more do so.</p>` : null}
+    ${misdirected.slice(0, MAX_LISTED_CLIENTS).map(
+      ({ node, client, command }) =>
+        html`<p class="note">
+          ${client} sends writes (${command}) to the replica ${node}, which rejects them. The client must
+          discover the master through Sentinel and reconnect on READONLY errors. See
+          <code>vedette connect-info</code>.
+        </p>`,
+    )}
+    ${misdirected.length > MAX_LISTED_CLIENTS ? html`<p class="soft">Other clients that write to a replica: ${misdirected.length - MAX_LISTED_CLIENTS}.</p>` : null}
   </section>`;
 }
 
@@ -67,24 +67,24 @@ export function renderDataSafetyCard({ snapshot, history, backups }: ConsoleView
   const restoreVerifiedAt = findLastRestoreDrillTime(history);
   const backupSummary = getLoadedValue(backups);
   return html`<section class="card">
-    <h2>Is my data safe?</h2>
+    <h2>Data safety</h2>
     <div class="tiles">
-      ${backupSummary === null ? null : renderTile(formatAge(backupSummary.newestVerified, "none"), "last backup that was loaded and whole", backupSummary.newestVerified === null ? " bad" : "", true)}
-      ${backupSummary === null ? null : renderTile(backupSummary.oldestVerified === null ? "nowhere" : formatTimeWithDay(backupSummary.oldestVerified, now), describeRecoveryWindow(backupSummary, now), "", true)}
-      ${renderTile(formatAge(restoreVerifiedAt, "never"), "last restore that was practised and passed", "", true)}
-      ${renderTile(["none", "once"][lostWriteRecordCount] ?? `${lostWriteRecordCount} times`, "writes dropped by a failover, and not put back yet", lostWriteRecordCount > 0 ? " bad" : "", true)}
+      ${backupSummary === null ? null : renderTile(formatAge(backupSummary.newestVerified, "none"), "last verified backup", backupSummary.newestVerified === null ? " bad" : "", true)}
+      ${backupSummary === null ? null : renderTile(backupSummary.oldestVerified === null ? "none" : formatTimeWithDay(backupSummary.oldestVerified, now), describeRecoveryWindow(backupSummary, now), "", true)}
+      ${renderTile(formatAge(restoreVerifiedAt, "never"), "last successful restore drill", "", true)}
+      ${renderTile(["none", "once"][lostWriteRecordCount] ?? `${lostWriteRecordCount} times`, "writes lost in a failover and not yet replayed", lostWriteRecordCount > 0 ? " bad" : "", true)}
     </div>
-    ${backups === null ? html`<p class="soft">The list of backups is being read.</p>` : null}
-    ${backups !== null && "error" in backups ? html`<p class="note">The list of backups cannot be read: ${backups.error}. <code>vedette backup list</code> tries it again.</p>` : null}
-    ${backupSummary !== null && backupSummary.newestVerified === null ? html`<p class="note">What is deleted by mistake is gone, for replicas delete it, too. <code>vedette backup</code> makes a backup and proves it; <code>backup.schedule</code> in vedette.yaml has one made each night.</p>` : null}
-    ${backupSummary !== null && backupSummary.unreadable > 0 ? html`<p class="note">${backupSummary.unreadable} backups cannot be read: <code>vedette backup list</code> says why.</p>` : null}
-    ${restoreVerifiedAt === null ? html`<p class="soft">A backup that was never restored is a hope: <code>vedette drill restore --sandbox</code> practises it on a copy.</p>` : null}
+    ${backups === null ? html`<p class="soft">Loading the list of backups.</p>` : null}
+    ${backups !== null && "error" in backups ? html`<p class="note">Could not list the backups: ${backups.error}. Run <code>vedette backup list</code> to try again.</p>` : null}
+    ${backupSummary !== null && backupSummary.newestVerified === null ? html`<p class="note">There is no verified backup, and replicas do not protect against accidental deletion. Run <code>vedette backup</code> to create and verify a backup, and set <code>backup.schedule</code> in vedette.yaml for nightly backups.</p>` : null}
+    ${backupSummary !== null && backupSummary.unreadable > 0 ? html`<p class="note">${pluralize(backupSummary.unreadable, "backup")} cannot be read. Run <code>vedette backup list</code> for details.</p>` : null}
+    ${restoreVerifiedAt === null ? html`<p class="soft">No restore drill has passed yet. Run <code>vedette drill restore --sandbox</code> to test a restore on a copy of the cluster.</p>` : null}
     ${lostWrites.map((lost) => html`<p class="note">${describeLostWrites(lost)}: <code>vedette lost-writes ${lost.id}</code></p>`)}
-    ${unreadableLostWrites.map(({ id, node }) => html`<p class="note">The record of dropped writes of ${node} cannot be read: <code>vedette lost-writes ${id}</code></p>`)}
+    ${unreadableLostWrites.map(({ id, node }) => html`<p class="note">The record of writes lost on ${node} cannot be read. Run <code>vedette lost-writes ${id}</code> for details.</p>`)}
   </section>`;
 }
 
 function describeRecoveryWindow({ recoveryWindow }: BackupCoverage, now: number): string {
-  if (recoveryWindow === null) return "is how far back one can go, backup by backup";
-  return `is how far back one can go; to any second from ${formatTimeWithDay(recoveryWindow.from, now)} to ${formatTimeWithDay(recoveryWindow.until, now)}`;
+  if (recoveryWindow === null) return "oldest verified backup";
+  return `oldest verified backup; point-in-time recovery from ${formatTimeWithDay(recoveryWindow.from, now)} to ${formatTimeWithDay(recoveryWindow.until, now)}`;
 }

@@ -36,7 +36,7 @@ const FAILOVER: FailoverRecord = {
   to: "redis-master",
   epoch: 1,
   initiator: "supervisor",
-  cause: "its process died",
+  cause: "master process died",
   leader: null,
   attempts: null,
   durationsMs: {
@@ -51,7 +51,7 @@ const FAILOVER: FailoverRecord = {
     rejoined: null,
   },
   writeGapMs: null,
-  promotion: { rule: "only-one", reason: "the only one", behindBytes: null, candidates: null },
+  promotion: { rule: "only-one", reason: "the only eligible replica", behindBytes: null, candidates: null },
   sources: ["supervisor"],
 };
 
@@ -110,11 +110,11 @@ it("shows write outages, the reason for the replica choice, and user actions in 
     createEvent(10, { kind: "config", cause: "maxmemory 1gb", by: "vedette up" }),
   ];
   const text = await renderOverview(buildDefaultCluster(), { history, failovers: { value: [FAILOVER] } });
-  expect(text).toContain("The history begins at");
+  expect(text).toContain("The history starts on");
   expect(text).toMatch(/could not write for 250ms: failover from redis-slave-1 to redis-master/);
   expect(text).toMatch(/<title>redis-slave-1: down, \d\d:\d\d to \d\d:\d\d/);
-  expect(text).toContain("chosen: the only one");
-  expect(text).toContain("0ms redis-slave-1 fails → 250ms redis-master is master");
+  expect(text).toContain("selection: the only eligible replica");
+  expect(text).toContain("0ms redis-slave-1 failed → 250ms redis-master was promoted to master");
   expect(text).toContain("maxmemory 1gb; by vedette up");
 });
 
@@ -124,11 +124,11 @@ it("warns when the clock was set back and hides history entries from the future"
   const text = await renderOverview(buildDefaultCluster(), {
     history: [createEventAt(-5), createEventAt(50)],
   });
-  expect(text).toMatch(/clock was set back, and one entry.*change -5/s);
+  expect(text).toMatch(/clock was set back: one history entry.*change -5/s);
   expect(text).not.toContain("change 50");
   expect(
     await renderOverview(buildDefaultCluster(), { history: [createEventAt(50), createEventAt(51)] }),
-  ).toMatch(/clock was set back, and 2 entries/);
+  ).toMatch(/clock was set back: 2 history entries/);
   expect(await renderOverview(buildDefaultCluster(), { history: [createEventAt(-5)] })).not.toContain(
     "set back",
   );
@@ -139,9 +139,9 @@ it("suggests vedette up when the entire cluster is down", async () => {
     .down("redis-master")
     .down("redis-slave-1")
     .sentinelDown("redis-sentinel-1");
-  const writes = { ok: false, reason: "no Sentinel names a master", since: null, latencyMs: null };
+  const writes = { ok: false, reason: "no Sentinel reports a master", since: null, latencyMs: null };
   expect(await renderOverview(stopped, { writes })).toMatch(
-    /NO WRITES<small>nothing runs.*<code>vedette up<\/code>/s,
+    /NO WRITES<small>the cluster should be running, but all processes are down.*<code>vedette up<\/code>/s,
   );
 });
 
@@ -155,9 +155,9 @@ it("shows rejected commands and clients that write to a replica", async () => {
     },
   });
   expect(text).toMatch(/>under 5 ms</);
-  expect(text).toMatch(/tile bad">\s*<b[^>]*>42<.*most with READONLY at redis-slave-1/s);
-  expect(text).toMatch(/10\.0\.0\.5:4000 \(worker\) writes \(SET\) to redis-slave-1/);
-  expect(await renderOverview()).toMatch(/<b class="">0<.*commands refused in the last hour/s);
+  expect(text).toMatch(/tile bad">\s*<b[^>]*>42<.*mostly READONLY on redis-slave-1/s);
+  expect(text).toMatch(/10\.0\.0\.5:4000 \(worker\) sends writes \(SET\) to the replica redis-slave-1/);
+  expect(await renderOverview()).toMatch(/<b class="">0<.*commands rejected in the last hour/s);
 });
 
 it("shows the backup status, or the error if backups cannot be listed", async () => {
@@ -169,17 +169,17 @@ it("shows the backup status, or the error if backups cannot be listed", async ()
     unreadable: 0,
   };
   const text = await renderOverview(buildDefaultCluster(), { backups: { value: backupSummary } });
-  expect(text).toMatch(/>1 hour ago<.*last backup that was loaded and whole/s);
-  expect(text).toMatch(/>never<.*restore that was practised/s);
+  expect(text).toMatch(/>1 hour ago<.*last verified backup/s);
+  expect(text).toMatch(/>never<.*last successful restore drill/s);
   const none = await renderOverview(buildDefaultCluster(), {
     backups: { value: { ...backupSummary, newestVerified: null, oldestVerified: null } },
   });
-  expect(none).toMatch(/tile bad.*<code>vedette backup<\/code> makes a backup/s);
+  expect(none).toMatch(/tile bad.*<code>vedette backup<\/code> to create and verify a backup/s);
   const failed = await renderOverview(buildDefaultCluster(), {
-    backups: { error: "asking the bucket: no such host" },
+    backups: { error: "listing objects: no such host" },
   });
-  expect(failed).toContain("cannot be read: asking the bucket: no such host.");
-  expect(await renderOverview()).toContain("is being read");
+  expect(failed).toContain("Could not list the backups: listing objects: no such host.");
+  expect(await renderOverview()).toContain("Loading the list of backups");
 });
 
 it("counts lost-write records that cannot be read and shows the command to inspect them", async () => {
@@ -188,8 +188,8 @@ it("counts lost-write records that cannot be read and shows the command to inspe
   const text = await renderOverview(buildDefaultCluster(), {
     snapshot: { ...snapshot, unreadableLostWrites: lostWritesUnread },
   });
-  expect(text).toMatch(/tile bad">\s*<b[^>]*>once<.*writes dropped by a failover/s);
-  expect(text).toContain("cannot be read: <code>vedette lost-writes 20260101-000000-redis-master</code>");
+  expect(text).toMatch(/tile bad">\s*<b[^>]*>once<.*writes lost in a failover/s);
+  expect(text).toContain("cannot be read. Run <code>vedette lost-writes 20260101-000000-redis-master</code>");
 });
 
 it("renders the metric graphs and forecasts when memory will be full", async () => {
@@ -204,7 +204,7 @@ it("renders the metric graphs and forecasts when memory will be full", async () 
   const graphs = GRAPH_TITLES.map((title) =>
     createMetricGraph(
       title,
-      title === "Memory of maxmemory" ? [createLine("redis-slave-2", (i) => 0.4 + i / 1_000)] : [],
+      title === "Memory usage (% of maxmemory)" ? [createLine("redis-slave-2", (i) => 0.4 + i / 1_000)] : [],
     ),
   );
   const lineWithGap = createLine("redis-master", (i) => (i === 30 ? NaN : i));
@@ -213,14 +213,14 @@ it("renders the metric graphs and forecasts when memory will be full", async () 
   const rendered = getPageRenderer("metrics")(topology, {
     ...createView(),
     getMetrics: () => ({
-      value: { graphs, prometheusError: "asking Prometheus: refused", slowCommands: slow },
+      value: { graphs, prometheusError: "querying Prometheus: connection refused", slowCommands: slow },
     }),
   });
   const text = String(await rendered);
   expect(text.match(/<figure>/g)).toHaveLength(GRAPH_TITLES.length);
   expect(text).toMatch(/class="line0" d="M[^"M]+M[^"M]+"/); // the path has a gap
-  expect(text).toMatch(/memory of redis-slave-2 is full in\s+9 hours/);
-  expect(text).toContain("asking Prometheus: refused");
+  expect(text).toMatch(/redis-slave-2 will reach maxmemory in\s+9 hours/);
+  expect(text).toContain("querying Prometheus: connection refused");
   expect(text).toMatch(/KEYS<.*3 times/s);
 });
 
@@ -235,21 +235,23 @@ it("renders a self-contained monthly report and states when a month has no data"
   expect(report).toMatch(/no writes for 250ms/);
   expect(report).not.toMatch(/https?:|src=|@import|url\(|<script|<link|<img/i);
   expect(await renderMonthlyReport(buildMonthlyReport(snapshot, [], [], span))).toContain(
-    "Nothing is known of the cluster in this month",
+    "No data is available for this month",
   );
 });
 
 it("names the next failover candidate, or the reason why there is none", () => {
   const { topology, snapshot } = buildDefaultCluster();
   expect(describeFailoverForecast(topology, snapshot)).toMatch(
-    /^If redis-master dies now, redis-slave-\d takes over at once; it is 0 B behind/,
+    /^If redis-master fails now, redis-slave-\d will be promoted immediately \(replication lag: 0 B\)/,
   );
   const dead = createClusterBuilder().down("redis-master").replica("redis-slave-1").sentinels(3);
   expect(describeFailoverForecast(dead.topology, dead.snapshot)).toMatch(
-    /^redis-master is down and redis-slave-1 takes over/,
+    /^redis-master is down and redis-slave-1 will be promoted/,
   );
   const alone = createClusterBuilder().master("redis-master").sentinels(3);
-  expect(describeFailoverForecast(alone.topology, alone.snapshot)).toContain("nobody takes over: no replica");
+  expect(describeFailoverForecast(alone.topology, alone.snapshot)).toContain(
+    "no replica can be promoted: no running replica",
+  );
 });
 
 it("escapes HTML in finding messages", async () => {

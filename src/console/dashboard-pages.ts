@@ -25,13 +25,13 @@ type PageRenderer = (topology: Topology, view: ConsoleView) => Html;
 export const LIVE_PAGES = new Map<string, PageRenderer>([
   ["all", renderOverviewPage],
   ["metrics", (topology, view) => html`${renderMetricsPage(topology, view)} ${renderFooter(view)}`],
-  ["day", createTimelinePage("The last day", 24 * HOUR_MS)],
-  ["month", createTimelinePage("The last month", 31 * 24 * HOUR_MS)],
+  ["day", createTimelinePage("Last 24 hours", 24 * HOUR_MS)],
+  ["month", createTimelinePage("Last 31 days", 31 * 24 * HOUR_MS)],
   ["wall", renderWallPage],
 ]);
 
 const NAV_LINKS = {
-  all: "Now",
+  all: "Overview",
   metrics: "Metrics",
   day: "Day",
   month: "Month",
@@ -57,8 +57,8 @@ export function renderConsolePage(title: string, name: string, content: Html, ca
       ${name === "wall" ? null : renderNavBar(title, name, canRunJobs)}
       <main id="now" data-from="/live/${name}">${content}</main>
       <p id="lost" hidden>
-        No news any more: this is what was last known. <code>vedette status</code> in a terminal says how the
-        cluster is, and <code>vedette console</code> brings this page back.
+        Connection lost. This page shows the last known state. Run <code>vedette status</code> to check the
+        cluster, or <code>vedette console</code> to reopen the console.
       </p>
     </body>`,
     LIVE_PAGES.has(name) ? LIVE_UPDATE_SCRIPT_TAG : null,
@@ -126,7 +126,7 @@ function renderOverviewPage(topology: Topology, view: ConsoleView): Html {
       ${problems.length > 0 ? parts : parts.toReversed()}
     </div>
     <section class="card">
-      <h2>The last hour</h2>
+      <h2>Last hour</h2>
       ${renderTimeline(topology, view, snapshot.observedAt - HOUR_MS, 5)}
     </section>
     ${renderClientsCard(view)} ${renderDataSafetyCard(view)} ${renderFooter(view)}`;
@@ -142,12 +142,13 @@ function renderFindingsCard(problems: readonly Finding[], infos: readonly Findin
       <h2>${title}</h2>
       ${renderList(visible)} ${collapsed}
     </section>`;
-  if (problems.length === 0) return infos.length === 0 ? null : renderCard("Good to know", infos, null);
+  if (problems.length === 0)
+    return infos.length === 0 ? null : renderCard("Informational findings", infos, null);
   const collapsedInfos = html`<details>
-    <summary>${infos.length} more to know</summary>
+    <summary>Informational findings (${infos.length})</summary>
     ${renderList(infos)}
   </details>`;
-  return renderCard("What to do", problems, infos.length === 0 ? null : collapsedInfos);
+  return renderCard("Action required", problems, infos.length === 0 ? null : collapsedInfos);
 }
 
 function renderFindingItem({ code, severity, message, action }: Finding): Html {
@@ -165,7 +166,10 @@ const COMMAND_PATTERN =
   /(vedette (?:backup (?:archive|release)|certs renew|sentinel reset|drill [a-z]+|[a-z]+(?:-[a-z]+)*)(?: --[\w-]+| [a-z]+-[\w-]+)*)/;
 
 function highlightCommands(action: string): Html {
-  return html`${action.split(COMMAND_PATTERN).map((part, index) => (index % 2 === 0 ? part : html`<code>${part}</code>`))}`;
+  return html`${action
+    .replaceAll("`", "")
+    .split(COMMAND_PATTERN)
+    .map((part, index) => (index % 2 === 0 ? part : html`<code>${part}</code>`))}`;
 }
 
 function createTimelinePage(title: string, durationMs: number): PageRenderer {

@@ -15,13 +15,13 @@ import { formatDateAndMinute } from "../base/time-format.ts";
 /**
  * The menu of jobs that can be started from the cluster pages. It is a native popover, so it needs no script.
  */
-export const JOB_MENU_HTML: Html = html`<button popovertarget="job-menu">Orders</button>
-  <nav class="job-menu" id="job-menu" popover aria-label="Orders">
+export const JOB_MENU_HTML: Html = html`<button popovertarget="job-menu">Jobs</button>
+  <nav class="job-menu" id="job-menu" popover aria-label="Jobs">
     ${Object.entries(JOB_DEFINITIONS).map(
       ([name, { title, description }]) =>
         html`<a href="/job/${name}"><b>${title}</b> <small>${description}</small></a>`,
     )}
-    <a href="/jobs"><b>What was ordered</b> <small>And how it ended.</small></a>
+    <a href="/jobs"><b>Job history</b> <small>Show recent jobs and their results.</small></a>
   </nav>`;
 
 /**
@@ -30,7 +30,7 @@ export const JOB_MENU_HTML: Html = html`<button popovertarget="job-menu">Orders<
  */
 export function renderJobLink(action: string): Html | null {
   const link = getJobFormUrl(action);
-  return link === null ? null : html`<a class="do" href="${link}">See what it does</a>`;
+  return link === null ? null : html`<a class="do" href="${link}">Preview</a>`;
 }
 
 /** The state of a job form: the job type, the values entered so far and the CSRF token. */
@@ -61,7 +61,7 @@ export function renderJobForm(
       <form method="post" action="/job/${form.name}">
         <input type="hidden" name="token" value="${form.token}" />
         ${fields.map((field) => fieldRenderers[field](topology, form))}
-        <button>See what it does</button>
+        <button>Preview</button>
       </form>`,
   );
 }
@@ -89,34 +89,34 @@ export function renderJobPreview(
         ${
           question !== null && question.answer !== "yes"
             ? html`<label
-                >Type the cluster's name, ${topology.name}, to go on
+                >Type the cluster name (${topology.name}) to confirm
                 <input name="sure" required autocomplete="off"
               /></label>`
             : html`<input type="hidden" name="sure" value="${topology.name}" />`
         }
-        <button>Do it</button>
+        <button>Run</button>
       </form>`,
   );
 }
 
 const JOB_STATE_LABELS = {
-  running: ["plain", "Under way"],
+  running: ["plain", "In progress"],
   done: ["good", "Done"],
   failed: ["bad", "Failed"],
-  interrupted: ["bad", "Cut short"],
+  interrupted: ["bad", "Interrupted"],
 } as const;
 
 /** Renders the part of a job's page that is updated while the job runs. */
 export function renderJobProgress({ state, argv, by, reason, at, output }: JobStatus): Html {
   const [tone, title] = JOB_STATE_LABELS[state];
   return html`<h1 class="${tone}">${title}<small>${formatJobCommand(argv)}</small></h1>
-    <p>${formatDateAndMinute(at)}, for ${by}${formatReasonSuffix(reason)}</p>
-    <pre tabindex="0">${output.replaceAll(/^ {2}/gm, "").trim() || "It has not said anything yet."}</pre>
+    <p>${formatDateAndMinute(at)}, started by ${by}${formatReasonSuffix(reason)}</p>
+    <pre tabindex="0">${output.replaceAll(/^ {2}/gm, "").trim() || "No output yet."}</pre>
     ${
       state === "interrupted"
         ? html`<p>
-            Its command was killed. <code>vedette status</code> tells how things stand; the next command puts
-            right what it left.
+            The job's process was killed. Run <code>vedette status</code> to check the cluster. The next
+            command cleans up after the interrupted job.
           </p>`
         : null
     }`;
@@ -128,10 +128,10 @@ export function renderJobPage(job: JobStatus): Html {
     formatJobCommand(job.argv),
     html`<body>
       <main id="now" class="plain-page" data-from="/live/job/${job.id}">${renderJobProgress(job)}</main>
-      <nav class="plain-page" aria-label="Elsewhere">
-        <a href="/">Back to the cluster</a> · <a href="/jobs">What was ordered</a>
+      <nav class="plain-page" aria-label="Other pages">
+        <a href="/">Back to the cluster</a> · <a href="/jobs">Job history</a>
       </nav>
-      <p id="lost" hidden>This page gets no news any more. The order goes on without it.</p>
+      <p id="lost" hidden>Connection lost. This page no longer updates, but the job is not affected.</p>
     </body>`,
     html`${LIVE_UPDATE_SCRIPT_TAG}<noscript
         >${job.state === "running" ? html`<meta http-equiv="refresh" content="2" />` : null}</noscript
@@ -144,13 +144,13 @@ export function renderJobList({ name }: Topology, jobs: readonly JobStatus[]): H
   const renderItem = ({ id, argv, by, reason, at, state }: JobStatus) =>
     html`<li>
       <a href="/jobs/${id}">${formatJobCommand(argv)}</a>: ${JOB_STATE_LABELS[state][1].toLowerCase()}<br />
-      <span class="code">${formatDateAndMinute(at)}, for ${by}${formatReasonSuffix(reason)}</span>
+      <span class="code">${formatDateAndMinute(at)}, started by ${by}${formatReasonSuffix(reason)}</span>
     </li>`;
   return renderPlainPage(
-    `Orders: ${name}`,
+    `Jobs: ${name}`,
     html`${
         jobs.length === 0
-          ? html`<p>Nothing yet.</p>`
+          ? html`<p>No jobs yet.</p>`
           : html`<ul>
               ${jobs.map(renderItem)}
             </ul>`
@@ -187,26 +187,26 @@ function renderSelect(
 
 function renderTargetField({ redis }: Topology, { input }: JobFormState): Html {
   const nodes = redis.nodes.map(({ id }) => id);
-  return renderSelect("Who takes over", "to", "the best replica", nodes, input.to);
+  return renderSelect("New master", "to", "the best eligible replica", nodes, input.to);
 }
 
 function renderNodeField(topology: Topology, { name, input }: JobFormState): Html {
   const nodes = listAllNodes(topology).map(({ id }) => id);
   return renderSelect(
-    "Which node",
+    "Node",
     "node",
-    name === "restart" ? "all, one after the other" : "choose",
+    name === "restart" ? "all nodes, one at a time" : "select a node",
     nodes,
     input.node,
   );
 }
 
 function renderDurationField(_: Topology, { input }: JobFormState): Html {
-  return html`<label>For how long <input name="for" value="${input.for ?? "30m"}" required /></label>`;
+  return html`<label>Duration <input name="for" value="${input.for ?? "30m"}" required /></label>`;
 }
 
 function renderReasonField(_: Topology, { input }: JobFormState): Html {
   return html`<label
-    >Why, for the history <input name="reason" value="${input.reason ?? ""}" maxlength="200"
+    >Reason (recorded in the history) <input name="reason" value="${input.reason ?? ""}" maxlength="200"
   /></label>`;
 }

@@ -120,9 +120,10 @@ async function* streamJobProgress(
 function respondForbidden(request: Request, name: string): Response | Promise<Response> {
   const login = getLoginUrl(`/job/${name}`);
   const message = html`<p>
-    Nothing was done. Orders need the password: <a href="${login}">log in</a> and give it again.
+    Nothing was changed. Running a job requires a valid login: <a href="${login}">log in</a> and submit the
+    job again.
   </p>`;
-  return request.html(renderPlainPage("Not ordered", message), 403);
+  return request.html(renderPlainPage("Job not started", message), 403);
 }
 
 /**
@@ -143,8 +144,11 @@ function validateConfirmation(
   fingerprint: string,
   cluster: string,
 ): string[] {
-  if (shown !== fingerprint) return ["Things have changed since, and this is what it would do now."];
-  return sure === cluster ? [] : [`That is not the cluster's name, ${cluster}. Nothing was touched.`];
+  if (shown !== fingerprint)
+    return ["The cluster has changed since the preview. Review the updated plan and confirm again."];
+  return sure === cluster
+    ? []
+    : [`The name that you typed does not match the cluster name (${cluster}). Nothing was changed.`];
 }
 
 function readJobInput(form: Record<string, unknown>): JobInput {

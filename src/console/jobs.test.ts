@@ -19,17 +19,17 @@ it("builds the command line from the form fields", () => {
 });
 
 it("reports invalid fields and rejects values that are not node names", () => {
-  expect(toCommandLine("stop", {})).toEqual(["Choose a node."]);
-  expect(toCommandLine("restart", { node: "--all-at-once" })).toEqual(["There is no node --all-at-once."]);
+  expect(toCommandLine("stop", {})).toEqual(["Select a node."]);
+  expect(toCommandLine("restart", { node: "--all-at-once" })).toEqual(["Node --all-at-once does not exist."]);
   expect(toCommandLine("switchover", { to: "redis-sentinel-1" })).toEqual([
-    "There is no data node redis-sentinel-1.",
+    "Data node redis-sentinel-1 does not exist.",
   ]);
-  expect(toCommandLine("pause", { for: "soon" })).toEqual([expect.stringContaining("with the unit")]);
+  expect(toCommandLine("pause", { for: "soon" })).toEqual([expect.stringContaining("with a unit")]);
 });
 
 it("links a finding's command to a job form only if the console can run it", () => {
   expect(getJobFormUrl("vedette start redis-slave-1")).toBe("/job/start?node=redis-slave-1");
-  expect(getJobFormUrl("vedette switchover --to redis-slave-1; then vedette up")).toBe(
+  expect(getJobFormUrl("vedette switchover --to redis-slave-1; then run vedette up")).toBe(
     "/job/switchover?to=redis-slave-1",
   );
   expect(getJobFormUrl("vedette resume")).toBe("/job/resume");

@@ -26,43 +26,47 @@ interface JobDefinition {
  */
 export const JOB_DEFINITIONS = {
   switchover: {
-    title: "Move the master",
-    description: "Another node takes over, and no write is lost.",
+    title: "Switchover",
+    description: "Promote a replica to master without losing writes.",
     fields: ["to", "reason"],
     takesReason: true,
   },
   pause: {
     title: "Pause failover",
-    description: "For maintenance: a master that is away is not replaced meanwhile. It ends by itself.",
+    description: "Suspend automatic failover for maintenance. The pause expires automatically.",
     fields: ["for", "reason"],
     takesReason: true,
   },
-  resume: { title: "Resume failover", description: "Ends a pause.", fields: ["reason"] },
+  resume: {
+    title: "Resume failover",
+    description: "End the pause and enable automatic failover again.",
+    fields: ["reason"],
+  },
   restart: {
     title: "Restart",
-    description: "One node after the other, while clients go on, or one alone.",
+    description: "Restart one node, or all nodes one at a time while clients keep working.",
     fields: ["node", "reason"],
   },
   up: {
-    title: "Bring up",
-    description: "Starts what is missing, and has all nodes run with what vedette.yaml says by now.",
+    title: "Start and apply configuration",
+    description: "Start any stopped processes and apply the current vedette.yaml to all nodes.",
     fields: ["reason"],
   },
   backup: {
     title: "Back up",
-    description: "All data, with a proof that it can be read.",
+    description: "Create a full backup and verify that it can be loaded.",
     fields: ["reason"],
     staticPreview:
-      "saves all data from the most caught-up replica, and proves it by loading it; clients go on",
+      "back up all data from the most up-to-date replica, then verify the backup by loading it; clients are not interrupted",
   },
   start: {
     title: "Start a node",
-    description: "It is meant to be up from then on.",
+    description: "Start a node. The supervisor then keeps it running.",
     fields: ["node", "reason"],
   },
   stop: {
     title: "Stop a node",
-    description: "Nobody brings it back until it is started again.",
+    description: "Stop a node. The supervisor does not restart it until you start it again.",
     fields: ["node", "reason"],
   },
 } as const satisfies Record<string, JobDefinition>;
@@ -98,13 +102,13 @@ export function parseJobRequest(topology: Topology, name: JobName, input: JobInp
   const reason = sanitizeInputLine(input.reason ?? "", 200);
   const problems = [
     ...(fields.includes("node") && (node === "" ? name !== "restart" : !isNode(node))
-      ? [node === "" ? "Choose a node." : `There is no node ${node}.`]
+      ? [node === "" ? "Select a node." : `Node ${node} does not exist.`]
       : []),
     ...(to !== "" && !topology.redis.nodes.some(({ id }) => id === to)
-      ? [`There is no data node ${to}.`]
+      ? [`Data node ${to} does not exist.`]
       : []),
     ...(fields.includes("for") && parseDuration(duration) === null
-      ? ["Say for how long, with the unit: 30m or 2h."]
+      ? ["Enter a duration with a unit, such as 30m or 2h."]
       : []),
   ];
   if (problems.length > 0) return problems;

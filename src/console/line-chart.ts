@@ -58,7 +58,7 @@ export function renderLineChart(
     <figcaption title="${description}">${title}</figcaption>
     ${
       values.length === 0
-        ? html`<p class="soft">${graph.series.length === 0 ? "No figures yet." : "None."}</p>`
+        ? html`<p class="soft">${graph.series.length === 0 ? "No data yet." : "No values to show."}</p>`
         : html`<svg class="lines" viewBox="0 0 ${WIDTH} ${BOTTOM + 22}" role="img" aria-label="${title}">
             ${renderTimeGrid(axis, TOP, BOTTOM)}
             ${[0, maxValue / 2, maxValue].map(

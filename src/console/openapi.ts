@@ -95,13 +95,13 @@ const createGetPath = (summary: string, responses: object, parameters?: object[]
 });
 
 const createJsonResponse = (schema: object) => ({
-  description: "As it is now",
+  description: "The current state",
   content: { "application/json": { schema } },
 });
 
 const HEALTH_CHECK_RESPONSES = {
-  200: { description: "It is so", content: PLAIN_TEXT_CONTENT },
-  503: { description: "It is not, and why", content: PLAIN_TEXT_CONTENT },
+  200: { description: "The check passed", content: PLAIN_TEXT_CONTENT },
+  503: { description: "The check failed; the body contains the reason", content: PLAIN_TEXT_CONTENT },
 };
 
 const createHealthCheckPath = (summary: string, parameters: object[] = []) =>
@@ -111,7 +111,7 @@ const nodeParameter = { name: "node", in: "path", required: true, schema: { type
 const lagParameter = {
   name: "lag",
   in: "query",
-  description: "How far behind it may be, as 1mb",
+  description: "The maximum allowed replication lag, such as 1mb",
   schema: { type: "string" },
 };
 
@@ -120,26 +120,26 @@ const lagParameter = {
  * `docs/json-output.md`. Fields may be added later.
  */
 const JSON_ENDPOINT_SUMMARIES = {
-  "/api/history": "The last month: failovers, and what else happened, as `vedette history --json` has it",
-  "/api/report": "A month in figures, as `vedette report --json` has it",
+  "/api/history": "Failovers and other events of the last month, in the format of `vedette history --json`",
+  "/api/report": "The monthly report, in the format of `vedette report --json`",
   "/api/clients":
-    "Refusals by nodes in the last hour (`rejections`), and clients that write to a replica (`misdirected`)",
-  "/api/backups": "How far back one can go; times are wall clock ms",
+    "Commands that nodes rejected in the last hour (`rejections`), and clients that write to a replica (`misdirected`)",
+  "/api/backups": "The available recovery points; times are Unix time in ms",
   "/api/metrics":
-    "The last hour: `graphs` of lines with points of wall clock ms and a value, and `slowCommands`",
-  "/api/memory": "Memory use, by how keys' names begin, from a sample",
+    "Metrics for the last hour: `graphs` (series of points, each a Unix time in ms and a value) and `slowCommands`",
+  "/api/memory": "Memory usage by key prefix, estimated from a sample",
 };
 
 const monthParameter = {
   name: "month",
   in: "query",
-  description: "Such as 2026-12",
+  description: "The month, such as 2026-12",
   schema: { type: "string" },
 };
 
 const JSON_ENDPOINT_RESPONSES = {
   200: createJsonResponse({ type: "object" }),
-  503: { description: "It cannot be read, or not yet", content: PLAIN_TEXT_CONTENT },
+  503: { description: "The data is unavailable or still loading", content: PLAIN_TEXT_CONTENT },
 };
 
 const createJsonPath = (path: string, summary: string) =>
@@ -151,9 +151,9 @@ export function buildOpenApiDocument(cluster: string) {
   const status = z.toJSONSchema(statusResponseSchema, { target: "draft-2020-12" });
   return {
     openapi: "3.1.0",
-    info: { title: `Vedette's console of ${cluster}`, version: "1" },
+    info: { title: `Vedette console API for ${cluster}`, version: "1" },
     paths: {
-      "/api/status": createGetPath("The whole cluster, as `vedette status --json` has it", {
+      "/api/status": createGetPath("The cluster status, in the format of `vedette status --json`", {
         200: createJsonResponse(status),
       }),
       ...Object.fromEntries(
@@ -163,18 +163,20 @@ export function buildOpenApiDocument(cluster: string) {
         ]),
       ),
       "/api/events": createGetPath(
-        "Events from now on, as `vedette history --follow --json` has them: each `data` is one such object",
+        "A stream of new events; each `data` field is one object in the format of `vedette history --follow --json`",
         { 200: { description: "Server-sent events", content: stream } },
       ),
       "/readiness": createHealthCheckPath(
-        "Clients can write, a majority of the Sentinels answers and a replica is in sync",
+        "Check that the cluster accepts writes, a majority of the Sentinels is reachable and a replica is in sync",
       ),
-      "/liveness": createHealthCheckPath("The console runs"),
-      "/primary/{node}": createHealthCheckPath("That node is the master and takes writes", [nodeParameter]),
-      "/replica/{node}": createHealthCheckPath("That node follows the master closely enough", [
+      "/liveness": createHealthCheckPath("Check that the console is running"),
+      "/primary/{node}": createHealthCheckPath("Check that the node is the master and accepts writes", [
         nodeParameter,
-        lagParameter,
       ]),
+      "/replica/{node}": createHealthCheckPath(
+        "Check that the node replicates from the master within the allowed lag",
+        [nodeParameter, lagParameter],
+      ),
     },
   };
 }

@@ -6,17 +6,17 @@ export const CONSOLE_PAGE_CSS = `
 .bar strong { font-size: 17px; overflow-wrap: anywhere; }
 .pages { display: flex; flex-wrap: wrap; gap: 2px; margin: 0 auto 0 0; font-size: 15px; }
 .pages a { padding: 5px 10px; border-radius: 8px; color: var(--soft); text-decoration: none; }
-.pages a:hover { color: var(--ink); } .pages [aria-current] { background: var(--told-bg); color: var(--ink); font-weight: 650; }
+.pages a:hover { color: var(--ink); } .pages [aria-current] { background: var(--neutral-bg); color: var(--ink); font-weight: 650; }
 button, .do { display: inline-block; padding: 7px 14px; border: 1px solid var(--soft); border-radius: 8px; background: var(--card); color: var(--ink); font: inherit; text-decoration: none; cursor: pointer; }
 button:hover, .do:hover { border-color: var(--ink); } :focus-visible { outline: 3px solid var(--accent); outline-offset: 2px; }
 .do { padding: 3px 10px; font-size: 14px; }
 .job-menu { width: min(360px, calc(100vw - 24px)); max-height: calc(100vh - 76px); overflow: auto; padding: 8px; border: 1px solid var(--line); border-radius: 12px; background: var(--card); color: var(--ink); }
 .job-menu:popover-open { position: fixed; inset: 62px max(20px, calc(50vw - 600px)) auto auto; margin: 0; box-shadow: 0 12px 40px rgb(0 0 0 / .25); }
 .job-menu a { display: block; padding: 7px 12px; border-radius: 8px; color: inherit; text-decoration: none; line-height: 1.35; }
-.job-menu a:hover, .job-menu a:focus { background: var(--told-bg); } .job-menu b { font-weight: 650; } .job-menu small { display: block; color: var(--soft); font-size: 13px; }
+.job-menu a:hover, .job-menu a:focus { background: var(--neutral-bg); } .job-menu b { font-weight: 650; } .job-menu small { display: block; color: var(--soft); font-size: 13px; }
 .viewer .do { display: none; }
 
-.console h1 { padding: 18px 24px 20px; border-radius: 14px; background: var(--told); color: var(--card); font-size: clamp(30px, 4.4vw, 54px); line-height: 1.1; }
+.console h1 { padding: 18px 24px 20px; border-radius: 14px; background: var(--neutral); color: var(--card); font-size: clamp(30px, 4.4vw, 54px); line-height: 1.1; }
 .console h1 small { display: block; margin-top: .35em; font-size: max(17px, .44em); line-height: 1.3; font-weight: 500; letter-spacing: 0; }
 .console h1.good { background: var(--good); } .console h1.bad { background: var(--bad); } .console h1.poor { background: var(--poor); }
 .console h1.title { padding: 0; background: none; color: inherit; font-size: 23px; }
@@ -24,7 +24,7 @@ button:hover, .do:hover { border-color: var(--ink); } :focus-visible { outline: 
 .picture { container-type: inline-size; margin: 22px 0; min-width: 0; } .board .picture { margin: 0; }
 .board { margin-top: 24px; } .outlook { margin: 0 0 16px; font-size: 18px; line-height: 1.4; }
 
-/* A tree, for what is narrow or has many nodes. */
+/* Tree layout, for narrow screens or many nodes. */
 .cluster { font-size: 14px; line-height: 1.35; } .cluster ul { margin: 0; padding: 0; list-style: none; }
 .box { min-width: 0; padding: .5em .9em .6em; border: 2px solid var(--soft); border-radius: .7em; background: var(--card); overflow-wrap: anywhere; }
 .box { display: flex; flex-wrap: wrap; gap: 0 1em; align-items: baseline; justify-content: space-between; }
@@ -59,7 +59,7 @@ button:hover, .do:hover { border-color: var(--ink); } :focus-visible { outline: 
 .findings .good { border-color: var(--good); } .findings .bad { border-color: var(--bad); } .findings .poor { border-color: var(--rejecting-writes); }
 .findings .severity { margin-right: 2px; text-transform: uppercase; font-size: 12px; letter-spacing: .04em; } .findings .bad .severity { color: var(--bad); } .findings .poor .severity { color: var(--poor); }
 .findings p { margin: 4px 0 6px; color: var(--soft); }
-.console code, .plain-page code { padding: 1px 5px; border-radius: 5px; background: var(--told-bg); color: var(--ink); user-select: all; overflow-wrap: anywhere; }
+.console code, .plain-page code { padding: 1px 5px; border-radius: 5px; background: var(--neutral-bg); color: var(--ink); user-select: all; overflow-wrap: anywhere; }
 .code { color: var(--soft); font-size: 13px; }
 .graphs { display: grid; grid-template-columns: repeat(auto-fill, minmax(min(340px, 100%), 1fr)); gap: 24px 28px; }
 figure { margin: 0; } figcaption { font-weight: 600; font-size: 15px; } figure .legend { gap: 0 14px; }

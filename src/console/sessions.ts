@@ -110,7 +110,7 @@ function generateToken(): string {
 
 /**
  * Compares two secrets in constant time. A slow hash would add no protection, because the password is stored
- * in plain text so that it can be printed.
+ * in plaintext so that it can be printed.
  */
 function isSameSecret(one: string, other: string): boolean {
   const digest = (text: string) => createHash("sha256").update(text).digest();

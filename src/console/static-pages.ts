@@ -26,13 +26,13 @@ export function renderMemoryPage({ node, sampled, prefixes }: KeyPrefixReport): 
     );
   });
   return html`<section class="card">
-    <h1 class="title">What takes the memory</h1>
+    <h1 class="title">Memory usage by key prefix</h1>
     ${prefixes.length === 0 ? html`<p>There are no keys.</p>` : null} ${renderHtmlTable(rows)}
     <p class="soft">
-      By how names begin, up to the first colon, from a sample of ${sampled} keys of ${node}. Beginnings that
-      few keys share are not named. <code>vedette metrics --prefixes</code> tells the same.
+      Keys are grouped by the prefix up to the first colon, based on a sample of ${sampled} keys from ${node}.
+      Rare prefixes are not listed separately. <code>vedette metrics --prefixes</code> shows the same data.
     </p>
-    <p><a href="/metrics">Back to the figures</a></p>
+    <p><a href="/metrics">Back to the metrics</a></p>
   </section>`;
 }
 

@@ -43,7 +43,7 @@ export function renderTimeline(topology: Topology, view: ConsoleView, since: num
   const step = (now - since) / TIME_STEP_COUNT;
   const [from, to] = [since, now].map((time) => Math.ceil(time / step) * step) as [number, number];
   const historyStart = Math.min(...history.map(({ time }) => time));
-  if (history.length === 0) return html`<p class="soft">Nothing has happened yet.</p>`;
+  if (history.length === 0) return html`<p class="soft">No events yet.</p>`;
   const clockWarning = renderClockWarning(
     history.filter(({ time }) => time > now + CLOCK_SKEW_TOLERANCE_MS).length,
   );
@@ -58,12 +58,12 @@ export function renderTimeline(topology: Topology, view: ConsoleView, since: num
       node,
       periods: stretches.map((interval) => (interval.toMs === now ? { ...interval, toMs: to } : interval)),
     })),
-    { node: "done", periods: entries.flatMap(toActionMarkers) },
+    { node: "actions", periods: entries.flatMap(toActionMarkers) },
   ];
   const failoverTimes = failovers.filter(({ time }) => time >= since).map(({ time }) => time);
   return html`${clockWarning}
     <p>
-      ${historyStart > since ? `The history begins at ${formatDayMonth(historyStart)} ${formatHourMinute(historyStart)}. ` : ""}${describeWriteGaps(gaps)}
+      ${historyStart > since ? `The history starts on ${formatDayMonth(historyStart)} ${formatHourMinute(historyStart)}. ` : ""}${describeWriteGaps(gaps)}
     </p>
     <div class="scroll roomy">
       ${renderRoleChart(seriesList, createWallClockAxis(from, to), failoverTimes)}
@@ -81,9 +81,9 @@ export function renderTimeline(topology: Topology, view: ConsoleView, since: num
 function renderClockWarning(count: number): Html | null {
   if (count === 0) return null;
   return html`<p class="note">
-    This machine's clock was set back, and ${count === 1 ? "one entry" : `${count} entries`} of the history
-    ${count === 1 ? "lies" : "lie"} ahead of it: see with <code>date</code> whether it is right now.
-    <code>vedette history</code> has them all.
+    This host's clock was set back: ${count === 1 ? "one history entry" : `${count} history entries`}
+    ${count === 1 ? "is" : "are"} in the future. Run <code>date</code> to check the clock.
+    <code>vedette history</code> shows all entries.
   </p>`;
 }
 
@@ -116,7 +116,7 @@ function toActionMarkers(entry: HistoryEntry): RoleSeries["periods"] {
 }
 
 function renderHistoryTable(entries: readonly HistoryEntry[], maxRows: number, now: number): Html {
-  if (entries.length === 0) return html`<p class="soft">Nothing happened in this time.</p>`;
+  if (entries.length === 0) return html`<p class="soft">No events in this period.</p>`;
   const isToday = (time: number) => new Date(time).toDateString() === new Date(now).toDateString();
   const rows = entries.slice(0, maxRows).map((entry) => {
     const { time } = entry;

@@ -24,22 +24,25 @@ describe("connection target selection", () => {
       node: "redis-slave-1",
       host: "127.0.0.1",
       port: 6380,
-      description: "redis-slave-1 is master now, at 127.0.0.1:6380",
+      description: "redis-slave-1 is the current master, at 127.0.0.1:6380",
     });
   });
 
   it("selects the in-sync replica with the least lag for the replica role", () => {
     expect(choose(createFailedOverCluster(), { role: "replica" }).description).toBe(
-      "redis-slave-2 is a replica now of redis-slave-1 (14 bytes behind), at 127.0.0.1:6381",
+      "redis-slave-2 is currently a replica of redis-slave-1 (14 bytes behind), at 127.0.0.1:6381",
     );
   });
 
   it.each([
-    ["redis-master", "redis-master is a replica now of redis-slave-1 (900 bytes behind), at 127.0.0.1:6379"],
-    ["redis-slave-3", "redis-slave-3 is a replica now of redis-slave-1 (link down), at 127.0.0.1:6382"],
+    [
+      "redis-master",
+      "redis-master is currently a replica of redis-slave-1 (900 bytes behind), at 127.0.0.1:6379",
+    ],
+    ["redis-slave-3", "redis-slave-3 is currently a replica of redis-slave-1 (link down), at 127.0.0.1:6382"],
     [
       "redis-sentinel-2",
-      "redis-sentinel-2 is a Sentinel and names redis-slave-1 as master, at 127.0.0.1:26380",
+      "redis-sentinel-2 is a Sentinel and reports redis-slave-1 as master, at 127.0.0.1:26380",
     ],
   ])("selects %s by name and describes its role", (node, description) => {
     expect(choose(createFailedOverCluster(), { node }).description).toBe(description);
@@ -50,32 +53,36 @@ describe("connection target selection", () => {
       .master("redis-master")
       .replica("redis-slave-1", { role: "master" })
       .sentinels(3);
-    expect(choose(fixture, { node: "redis-slave-1" }).description).toContain("the Sentinels do not name it");
+    expect(choose(fixture, { node: "redis-slave-1" }).description).toContain(
+      "the Sentinels do not report it as master",
+    );
   });
 
   it("points out that a master is fenced", () => {
     const fixture = createClusterBuilder().master("redis-master", { fenced: true }).sentinels(3);
-    expect(choose(fixture, { role: "master" }).description).toContain("refuses writes");
+    expect(choose(fixture, { role: "master" }).description).toContain("rejects writes");
   });
 
   it("throws if the Sentinels report no master, even though the configured master is up", () => {
     expect(() => choose(createFailedOverCluster().reportedMaster(null), { role: "master" })).toThrow(
-      /no majority/,
+      /no master is reported by a majority/,
     );
     const withForeignMaster = createFailedOverCluster().reportedMaster({
       host: "10.0.0.9",
       port: 1,
       node: null,
     });
-    expect(() => choose(withForeignMaster, { role: "master" })).toThrow("10.0.0.9:1, which is no node");
+    expect(() => choose(withForeignMaster, { role: "master" })).toThrow(
+      "10.0.0.9:1 as master, which is not a node",
+    );
   });
 
   it("throws if the reported master is down", () => {
     const fixture = createClusterBuilder()
-      .master("redis-master", createUnreachableStatus("down", "ended by SIGKILL"))
+      .master("redis-master", createUnreachableStatus("down", "killed by SIGKILL"))
       .sentinels(3);
     expect(() => choose(fixture, { role: "master" })).toThrow(
-      "connecting to redis-master at 127.0.0.1:6379: ended by SIGKILL",
+      "connecting to redis-master at 127.0.0.1:6379: killed by SIGKILL",
     );
   });
 
@@ -84,13 +91,13 @@ describe("connection target selection", () => {
       .master("redis-master")
       .replica("redis-slave-1", { link: "sync" })
       .sentinels(3);
-    expect(() => choose(fixture, { role: "replica" })).toThrow(/none is linked/);
+    expect(() => choose(fixture, { role: "replica" })).toThrow(/no replica is connected/);
   });
 
   it("throws if the node rejects the password", () => {
     const fixture = createClusterBuilder()
       .master("redis-master", { ...createUnreachableStatus("unreachable", "NOAUTH"), authError: true })
       .sentinels(3);
-    expect(() => choose(fixture, { node: "redis-master" })).toThrow(/rejects the password/);
+    expect(() => choose(fixture, { node: "redis-master" })).toThrow(/rejected the cluster's password/);
   });
 });

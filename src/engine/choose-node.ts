@@ -13,7 +13,7 @@ export interface ConnectionTarget {
   node: NodeId;
   host: string;
   port: number;
-  /** For example: `redis-slave-1 is master now, at 127.0.0.1:6380`. */
+  /** For example: `redis-slave-1 is the current master, at 127.0.0.1:6380`. */
   description: string;
 }
 
@@ -34,8 +34,8 @@ export function selectConnectionTarget(
   const address = `${host}:${port}`;
   if (!isReachable(status)) {
     const reason = status.authError
-      ? "it rejects the password of this cluster"
-      : (status.reason ?? "it is down");
+      ? "the node rejected the cluster's password"
+      : (status.reason ?? "the node is down");
     throw new VedetteError(`connecting to ${node} at ${address}: ${reason}`, {
       next: suggestNextStep(status),
     });
@@ -52,7 +52,7 @@ function findRequestedNode(snapshot: Snapshot, selector: NodeSelector): RedisSta
   if ("role" in selector)
     return selector.role === "master" ? requireCurrentMaster(snapshot) : requireBestReplica(snapshot);
   const status = [...snapshot.nodes, ...snapshot.sentinels].find(({ node }) => node === selector.node);
-  if (status === undefined) throw new VedetteError(`connecting to ${selector.node}: there is no such node`);
+  if (status === undefined) throw new VedetteError(`connecting to ${selector.node}: the node does not exist`);
   return status;
 }
 
@@ -62,7 +62,7 @@ function requireCurrentMaster(snapshot: Snapshot): RedisStatus {
   throw new VedetteError(
     `connecting to the master of ${snapshot.cluster}: ${describeMissingMaster(snapshot)}`,
     {
-      next: "type `vedette status` to see why",
+      next: "run `vedette status` for details",
     },
   );
 }
@@ -83,9 +83,10 @@ function requireBestReplica(snapshot: Snapshot): RedisStatus {
     );
   if (best !== undefined) return best;
   const foreign = listDisplacedNodes(snapshot);
-  const reason = foreign.length > 0 ? describeForeignListeners(foreign) : "none is linked to its master";
+  const reason =
+    foreign.length > 0 ? describeForeignListeners(foreign) : "no replica is connected to the master";
   throw new VedetteError(`connecting to a replica of ${cluster}: ${reason}`, {
-    next: "type `vedette status` to see why, or name a node: `vedette connect NODE`",
+    next: "run `vedette status` for details, or specify a node with `vedette connect NODE`",
   });
 }
 
@@ -97,8 +98,8 @@ function isReachable(status: RedisStatus | SentinelStatus): boolean {
 function suggestNextStep({ node, authError, pid, foreignListener }: RedisStatus | SentinelStatus): string {
   if (foreignListener !== null) return getForeignListenerHint(foreignListener);
   if (authError)
-    return "the node runs with another password than security of vedette.yaml says: vedette restart --all-at-once has all nodes take it";
-  return pid === null ? `start it with \`vedette start ${node}\`` : `look at \`vedette logs ${node}\``;
+    return "the node's password differs from the one configured in vedette.yaml; run `vedette restart --all-at-once` to apply the configured password to all nodes";
+  return pid === null ? `start it with \`vedette start ${node}\`` : `check \`vedette logs ${node}\``;
 }
 
 function describeCurrentRole(
@@ -107,19 +108,19 @@ function describeCurrentRole(
   status: RedisStatus | SentinelStatus,
 ): string {
   if ("up" in status) {
-    const masterName = status.master === null ? "nobody" : formatNodeOrAddress(topology, status.master);
-    return `is a Sentinel and names ${masterName} as master`;
+    const masterName = status.master === null ? "no node" : formatNodeOrAddress(topology, status.master);
+    return `is a Sentinel and reports ${masterName} as master`;
   }
-  if (status.state === "loading") return "reads its data set";
-  if (status.role === "replica") return `is a replica now${describeReplicationLink(topology, status)}`;
-  if (status.fenced) return "is master now, but refuses writes until the Sentinels confirm it";
+  if (status.state === "loading") return "is loading its dataset";
+  if (status.role === "replica") return `is currently a replica${describeReplicationLink(topology, status)}`;
+  if (status.fenced) return "is the current master, but rejects writes until the Sentinels confirm it";
   return snapshot.master?.node === status.node
-    ? "is master now"
-    : "calls itself master, but the Sentinels do not name it";
+    ? "is the current master"
+    : "has the master role, but the Sentinels do not report it as master";
 }
 
 function describeReplicationLink(topology: Topology, { replicaOf, link, lagBytes }: RedisStatus): string {
   const master = replicaOf === null ? "" : ` of ${formatNodeOrAddress(topology, replicaOf)}`;
   if (link !== "up") return `${master} (link ${link ?? "unknown"})`;
-  return `${master} (${lagBytes === null ? "linked" : `${lagBytes} bytes behind`})`;
+  return `${master} (${lagBytes === null ? "link up" : `${lagBytes} bytes behind`})`;
 }

@@ -30,7 +30,7 @@ export async function runDetachedCliCommand(
   const failure = await new Promise<string | null>((resolve) => {
     child.once("error", (error) => resolve(error.message));
     child.once("close", (code, signal) => {
-      resolve(signal === null ? (code === 0 ? null : `exit code ${code}`) : `ended by ${signal}`);
+      resolve(signal === null ? (code === 0 ? null : `exit code ${code}`) : `killed by ${signal}`);
     });
   });
   return failure === null ? null : (readErrorFromLog(logFile) ?? failure);

@@ -38,7 +38,7 @@ async function observeWithPids(...pids: (number | null)[]) {
     getSupervisorStatus: async () => ({ running: false, pid: null, startedAt: null }),
     store: createMemoryStore(),
     describeAddressDrift: async () => null,
-    describePortOwner: async () => "somebody",
+    describePortOwner: async () => "another program",
   };
   return (await observeCluster(createContext(topology, runtime as Runtime, NO_SECRETS))).nodes[0];
 }
@@ -49,10 +49,10 @@ it("does not report a node that started during the observation as a foreign list
 
 it("reports the owner of a foreign listener on a node's port, but none of its details", async () => {
   const { host, port } = server.address;
-  const reason = `${host}:${port} is answered by somebody`;
+  const reason = `${host}:${port} is in use by another program`;
   expect(await observeWithPids(null, null)).toMatchObject({
     state: "down",
-    foreignListener: "somebody",
+    foreignListener: "another program",
     reason,
     pid: null,
   });
@@ -62,12 +62,12 @@ it("reports the lease holder while waiting for the lease", async () => {
   const lines: string[] = [];
   const runtime: Partial<Runtime> = {
     acquireLease: async (name, _, wait) => {
-      wait?.onWait?.("the supervisor, which is at work: restart of redis-slave-2");
+      wait?.onWait?.("the supervisor (in progress: restart of redis-slave-2)");
       return createFakeLease();
     },
   };
   const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
   const ctx = createContext(topology, runtime as Runtime, NO_SECRETS, (line) => lines.push(line));
   expect(await withLease(ctx, "up", "change", async ({ token }) => token)).toBe(1);
-  expect(lines).toEqual(["waiting for the supervisor, which is at work: restart of redis-slave-2 ..."]);
+  expect(lines).toEqual(["waiting for the supervisor (in progress: restart of redis-slave-2) ..."]);
 });

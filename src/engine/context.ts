@@ -166,11 +166,14 @@ export function requireNode(topology: Topology, id: NodeId): ClusterNode {
   if (node !== null) return node;
   const names = [...topology.redis.nodes, ...topology.sentinel.nodes].map((each) => each.id).join(", ");
   if (listAuxServices(topology).some((auxService) => auxService.id === id))
-    throw new UsageError(`looking for node ${id}: it stands beside the cluster, and is none of its nodes`, {
-      next: `the supervisor restarts it when it ends; vedette up takes over what has changed; vedette logs ${id}`,
-    });
-  throw new UsageError(`looking for node ${id}: cluster ${topology.name} has none of that name`, {
-    next: `its nodes are ${names}`,
+    throw new UsageError(
+      `looking up node ${id}: ${id} is an auxiliary service, not a data node or Sentinel`,
+      {
+        next: `run \`vedette up\` to apply configuration changes, or \`vedette logs ${id}\` to see its log; the supervisor restarts the service if it exits`,
+      },
+    );
+  throw new UsageError(`looking up node ${id}: cluster ${topology.name} has no node with that name`, {
+    next: `use one of these nodes: ${names}`,
   });
 }
 

@@ -51,18 +51,24 @@ describe("a cron schedule", () => {
 
   it("retries a failed or interrupted run with backoff, up to the attempt limit", () => {
     const due = parseTime("2026-03-10T02:00:00Z");
-    let record = { lastDueAt: due, at: due, running: false, attempts: 1, error: "no room" as string | null };
+    let record = {
+      lastDueAt: due,
+      at: due,
+      running: false,
+      attempts: 1,
+      error: "disk full" as string | null,
+    };
     const waits: number[] = [];
     for (let now = due; now < due + 12 * 3_600_000; now += 60_000) {
       const retry = planScheduledRun(nightly(), record, now);
       if (retry === null) continue;
-      expect(retry).toMatchObject({ lastDueAt: due, running: true, error: "no room" });
+      expect(retry).toMatchObject({ lastDueAt: due, running: true, error: "disk full" });
       waits.push((now - record.at) / 60_000);
       record = { ...retry, running: false };
     }
     expect(waits).toEqual([10, 20, 40]);
     const killed = { lastDueAt: due, at: due, running: true, attempts: 1, error: null };
     expect(planScheduledRun(nightly(), killed, due + 599_999)).toBeNull();
-    expect(planScheduledRun(nightly(), killed, due + 600_000)?.error).toBe("it was cut short");
+    expect(planScheduledRun(nightly(), killed, due + 600_000)?.error).toBe("the run was interrupted");
   });
 });

@@ -49,7 +49,11 @@ export function planScheduledRun(
   now: number,
 ): ScheduledTaskStatus | null {
   const due = getLastScheduledTime(schedule, now);
-  const started = { at: now, running: true, error: before.running ? "it was cut short" : before.error };
+  const started = {
+    at: now,
+    running: true,
+    error: before.running ? "the run was interrupted" : before.error,
+  };
   if (due !== null && due > before.lastDueAt)
     return now < due + getScheduleJitterMs(schedule, due)
       ? null

@@ -7,7 +7,7 @@ import { runBinary } from "./run-binary.ts";
  * the one installed on this host.
  */
 export async function detectInstalledServer({ runtime }: Context, action?: string): Promise<InstalledServer> {
-  const step = "asking the server for its version";
+  const step = "checking the server version";
   const binary = await runtime.resolveBinary("redis-server");
   const output = await runBinary(action === undefined ? step : `${action}: ${step}`, binary, ["--version"]);
   const getField = (name: string) => new RegExp(`\\b${name}=(\\S+)`).exec(output)?.[1] ?? null;

@@ -15,7 +15,7 @@ it("allows data that fits, and any amount if there is no limit", () => {
 it("rejects data that would cause evictions and reports the sizes", () => {
   const shortage = findMemoryShortage(createMemoryInfo(52_428_800, 104_857_600, "allkeys-lru"), 62_914_560);
   expect(shortage).toBe(
-    "it may write 60 MiB and 50 MiB of maxmemory 100 MiB are in use: allkeys-lru would evict keys of others",
+    "the test data needs up to 60 MiB, but 50 MiB of maxmemory 100 MiB is already in use, so allkeys-lru would evict the application's keys",
   );
 });
 
@@ -24,6 +24,6 @@ it("refuses a single small key on a server that is full", () => {
     "volatile-ttl would evict",
   );
   expect(findMemoryShortage(createMemoryInfo(99_500_000, 100_000_000, "noeviction"), 1_000)).toContain(
-    "would be refused",
+    "would be rejected",
   );
 });

@@ -21,9 +21,9 @@ export function findMemoryShortage(memory: MemoryInfo, bytes: number): string | 
   if (bytes <= headroomBytes) return null;
   const consequence =
     policy === "noeviction"
-      ? "writes of others would be refused (noeviction)"
-      : `${policy} would evict keys of others`;
-  return `it may write ${formatSize(bytes)} and ${formatSize(usedBytes)} of maxmemory ${formatSize(maxBytes)} are in use: ${consequence}`;
+      ? "the application's writes would be rejected (noeviction)"
+      : `${policy} would evict the application's keys`;
+  return `the test data needs up to ${formatSize(bytes)}, but ${formatSize(usedBytes)} of maxmemory ${formatSize(maxBytes)} is already in use, so ${consequence}`;
 }
 
 /**

@@ -70,7 +70,7 @@ export async function requireMaster(ctx: Context, activity: string): Promise<Clu
   throw new VedetteError(
     `${activity}: cluster ${ctx.topology.name} has no master: ${describeMissingMaster(snapshot)}`,
     {
-      next: "type `vedette status` to see why",
+      next: "run `vedette status` for details",
     },
   );
 }
@@ -118,7 +118,7 @@ async function addForeignPortOwners(ctx: Context, snapshot: Snapshot): Promise<S
     return {
       ...status,
       foreignListener: foreign,
-      reason: `${status.host}:${status.port} is answered by ${foreign}`,
+      reason: `${status.host}:${status.port} is in use by ${foreign}`,
     };
   };
   const [nodes, sentinels] = await Promise.all([
@@ -190,7 +190,7 @@ async function readRestoreStatus({ runtime }: Context): Promise<RestoreStatus | 
     const record = await runtime.store.read(RESTORE_RECORD);
     return record === null ? null : { source: record.source, isComplete: record.phase === "done" };
   } catch (error) {
-    return { source: `something: ${describeError(error)}`, isComplete: false };
+    return { source: `an unknown source (${describeError(error)})`, isComplete: false };
   }
 }
 

@@ -72,8 +72,8 @@ export function assertImpactsConfirmed(
   const unconfirmed = costs.find((cost) => !known.includes(stripQuantities(cost)));
   if (unconfirmed === undefined) return;
   throw createRefusalError(
-    `${activity} has a cost that was not shown: ${unconfirmed}`,
-    "vedette status, then type it again",
+    `${activity} now has an impact that was not in the confirmed plan: ${unconfirmed}`,
+    "check `vedette status`, then run the command again",
   );
 }
 

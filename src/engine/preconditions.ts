@@ -50,7 +50,7 @@ export class PreconditionError extends VedetteError {}
 
 function throwIfRefused(refusal: OperationRefusal | null, activity: string): void {
   if (refusal === null) return;
-  throw new PreconditionError(`${activity}: ${refusal.reason}; nothing was touched`, { next: refusal.next });
+  throw new PreconditionError(`${activity}: ${refusal.reason}; nothing was changed`, { next: refusal.next });
 }
 
 /**
@@ -65,7 +65,7 @@ export function assertManagedForStop({ topology }: Context, snapshot: Snapshot, 
     .some(({ pid }) => pid !== null);
   if (foreign.length === 0 || isRunning) return;
   const target = only ?? `cluster ${topology.name}`;
-  const message = `stopping ${target}: it does not run; ${describeForeignListeners(foreign)}; nothing was touched`;
+  const message = `stopping ${target}: ${target} is not running; ${describeForeignListeners(foreign)}; nothing was changed`;
   throw new VedetteError(message, { next: getForeignListenerHint(foreign[0]?.foreignListener) });
 }
 
@@ -108,8 +108,8 @@ export async function assertStopKeepsData(
   for (const { node, reason } of unreachable) {
     if (await runtime.persistsOnShutdown(node)) continue;
     throw createRefusalError(
-      `stopping ${node}: it runs and cannot be asked whether all its data is on disk: ${reason}`,
-      `wait until it answers or another node is master (vedette status); vedette stop ${node} --force ends it with what is on disk`,
+      `stopping ${node}: cannot verify that all its data is on disk, because the node is running but unreachable: ${reason}`,
+      `wait until ${node} responds or another node is master (see \`vedette status\`), or run \`vedette stop ${node} --force\` and lose any data that is not on disk`,
     );
   }
 }
@@ -122,8 +122,10 @@ export async function assertNoResourceConflicts(
   const conflicts = await runtime.findStartBlockers(nodes);
   if (conflicts.length === 0) return;
   throw new VedetteError(
-    `starting cluster ${topology.name}: others have what it needs\n${conflicts.map((line) => `  ${line}`).join("\n")}`,
-    { next: "stop their owners, or set redis.port and sentinel.port to others; nothing was started" },
+    `starting cluster ${topology.name}: required resources are already in use\n${conflicts.map((line) => `  ${line}`).join("\n")}`,
+    {
+      next: "stop the processes that use them, or change redis.port and sentinel.port; no process was started",
+    },
   );
 }
 
@@ -154,8 +156,8 @@ export async function assertLegacyAccessUnchanged({ runtime, topology }: Context
   const legacyAccess = await runtime.store.read(LEGACY_ACCESS_RECORD);
   if (legacyAccess === null || legacyAccess.isClosing || canKeepLegacyAccess(topology, legacyAccess)) return;
   throw new UsageError(
-    `starting cluster ${topology.name}: the previous ports or users of an access migration are still enabled, and vedette.yaml now has other access settings (${describeExposure(topology)}); nothing was touched`,
-    { next: "undo the edit, run vedette up --commit, then repeat the edit" },
+    `starting cluster ${topology.name}: the previous ports or users of an access migration are still enabled, but vedette.yaml now has different access settings (${describeExposure(topology)}); nothing was changed`,
+    { next: "undo the edit, run `vedette up --commit`, then repeat the edit" },
   );
 }
 
@@ -167,8 +169,8 @@ export async function assertNoInterruptedRestore({ runtime, topology }: Context)
   const record = await runtime.store.read(RESTORE_RECORD);
   if (record === null || record.phase === "done") return;
   throw createRefusalError(
-    `starting cluster ${topology.name}: the restore of ${record.source} was cut short`,
-    "vedette restore --resume goes on with it, vedette restore --rollback brings the old data back",
+    `starting cluster ${topology.name}: the restore of ${record.source} was interrupted`,
+    "run `vedette restore --resume` to continue the restore, or `vedette restore --rollback` to return to the previous data",
   );
 }
 
@@ -185,15 +187,15 @@ export async function assertAccessSettingsMatch(
   const [first] = [...pending].filter(([, changes]) => needsAccessMigration(changes)).map(([id]) => id);
   if (first !== undefined)
     throw createRefusalError(
-      `${activity}: \`security\` has changed in vedette.yaml, and ${first} runs as it was before`,
+      `${activity}: \`security\` has changed in vedette.yaml, but ${first} is still running with the previous settings`,
       APPLY_LIVE_ADVICE,
     );
   const { nodes, sentinels } = await observeCluster(ctx);
   const running = [...nodes, ...sentinels].filter(({ pid }) => pid !== null);
   if (running.length === 0 || running.some(({ authError }) => !authError)) return;
   throw createRefusalError(
-    `${activity}: the cluster runs, and its nodes reject our password`,
-    "if it was changed, vedette restart --all-at-once has all nodes take it (nobody reads or writes for some seconds)",
+    `${activity}: the cluster is running, but its nodes reject the configured password`,
+    "if you changed the password, run `vedette restart --all-at-once` to apply it to all nodes (reads and writes stop for a few seconds)",
   );
 }
 
@@ -228,9 +230,12 @@ export function requireSnapshotMaster(ctx: Context, snapshot: Snapshot, activity
   const id = snapshot.master?.node ?? null;
   const node = id === null ? null : requireNode(ctx.topology, id);
   if (node?.kind === "redis") return node;
-  throw new VedetteError(`${activity}: no majority of the Sentinels names a node of ${ctx.topology.name}`, {
-    next: "vedette sentinel-status",
-  });
+  throw new VedetteError(
+    `${activity}: no node of ${ctx.topology.name} is reported as master by a majority of the Sentinels`,
+    {
+      next: "run `vedette sentinel-status` for details",
+    },
+  );
 }
 
 /**
@@ -241,17 +246,19 @@ export function requireSnapshotMaster(ctx: Context, snapshot: Snapshot, activity
 export async function assertForceMasterAllowed(ctx: Context, forcedNode: NodeId): Promise<void> {
   const activity = `starting with ${forcedNode} as master`;
   if (requireNode(ctx.topology, forcedNode).kind === "sentinel")
-    throw new VedetteError(`${activity}: it is a Sentinel`);
+    throw new VedetteError(`${activity}: ${forcedNode} is a Sentinel, not a data node`);
   const { nodes, master: reportedMaster } = await observeCluster(ctx);
   if (reportedMaster !== null && reportedMaster.node === null)
     throw new VedetteError(
-      `${activity}: the Sentinels run, and name ${reportedMaster.host}:${reportedMaster.port}, which is no node of this cluster`,
-      { next: `vedette switchover --to ${forcedNode}; if that server has gone for good, vedette down first` },
+      `${activity}: the Sentinels are running and report ${reportedMaster.host}:${reportedMaster.port} as master, which is not a node of this cluster`,
+      {
+        next: `run \`vedette switchover --to ${forcedNode}\`; if that master is permanently gone, run \`vedette down\` first and retry`,
+      },
     );
   const master = nodes.find((each) => each.node === reportedMaster?.node);
   if (master === undefined || !isWritableMaster(master)) return;
   throw new VedetteError(
-    `${activity}: ${master.node} is master and alive; forcing would lose what it has taken since`,
-    { next: "leave --force-master out; to make another node master, type `vedette switchover --to NODE`" },
+    `${activity}: ${master.node} is already running as master; forcing another master would lose its recent writes`,
+    { next: "omit --force-master; to change the master, run `vedette switchover --to NODE`" },
   );
 }

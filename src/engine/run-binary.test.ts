@@ -17,14 +17,14 @@ it("reports the exit status and the last output lines on failure", async () => {
   await expect(runNodeScript("console.error('no such thing'); process.exit(3)")).rejects.toThrow(
     /^trying: node: exit code 3\n {2}no such thing$/,
   );
-  await expect(runNodeScript("process.kill(process.pid, 'SIGKILL')")).rejects.toThrow("ended by SIGKILL");
+  await expect(runNodeScript("process.kill(process.pid, 'SIGKILL')")).rejects.toThrow("killed by SIGKILL");
   await expect(runBinary("trying", { path: "/no/such/program", args: [] }, [])).rejects.toThrow(
     "trying: running program",
   );
 });
 
 it("does not pass REDISCLI_AUTH to the process", async () => {
-  process.env["REDISCLI_AUTH"] = "the user's own";
+  process.env["REDISCLI_AUTH"] = "user-password";
   try {
     const print = "console.log(process.env.REDISCLI_AUTH)";
     expect(await runNodeScript(print)).toBe("undefined\n");

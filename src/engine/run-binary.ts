@@ -52,7 +52,7 @@ export async function runBinary(
     const failure = await new Promise<string | null>((resolve, reject) => {
       child.once("error", reject);
       child.once("close", (code, exitSignal) =>
-        resolve(exitSignal === null ? (code === 0 ? null : `exit code ${code}`) : `ended by ${exitSignal}`),
+        resolve(exitSignal === null ? (code === 0 ? null : `exit code ${code}`) : `killed by ${exitSignal}`),
       );
     });
     signal?.throwIfAborted();

@@ -68,12 +68,14 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   "reset-role": async (ctx, step) => ctx.runtime.resetRole(step.node, null),
   start: async (ctx, step) => {
     const { pid, alreadyRunning } = await ctx.runtime.start(step.node, { force: step.force });
-    if (pid === null) ctx.report(`${step.node} started, and has ended again`);
+    if (pid === null) ctx.report(`${step.node} started but has already exited`);
     else if (!alreadyRunning) ctx.report(`${step.node} started (pid ${pid})`);
     else {
       const nodeProcess = (await ctx.runtime.inspect()).find(({ node }) => node === step.node);
       const stateText =
-        nodeProcess?.state === "waiting" ? "waits already to be started safely" : "runs already";
+        nodeProcess?.state === "waiting"
+          ? "is already waiting until it can start safely"
+          : "is already running";
       ctx.report(`${step.node} ${stateText} (pid ${pid})`);
     }
   },
@@ -82,9 +84,11 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
     const { node, timeoutMs } = step;
     const isResponsive = step.mode === "kill" || (await killBlockingScript(ctx, node));
     if (!isResponsive)
-      ctx.report(`${node} is killed: it is in a script that has written, and hears nothing else`);
+      ctx.report(
+        `killing ${node}: it is blocked by a script that has already written data and cannot be interrupted`,
+      );
     const stopping = ctx.runtime.stop(node, isResponsive ? step.mode : "kill", timeoutMs);
-    const result = await withProgressReports(ctx, node, `${node} has not ended yet`, stopping);
+    const result = await withProgressReports(ctx, node, `${node} has not exited yet`, stopping);
     if (result.outcome === "graceful") ctx.report(`${step.node} stopped (${result.durationMs} ms)`);
     else if (result.outcome === "killed") ctx.report(`${step.node} killed (${result.durationMs} ms)`);
   },
@@ -96,7 +100,7 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
     // a running supervisor restarts if its configuration has changed
     const { running } = await ctx.runtime.getSupervisorStatus();
     const { pid, alreadyRunning } = await ctx.runtime.startSupervisor();
-    if (!alreadyRunning && !running) ctx.report(`Vedette's supervisor started (pid ${pid})`);
+    if (!alreadyRunning && !running) ctx.report(`supervisor started (pid ${pid})`);
   },
   "stop-supervisor": async (ctx, step) => ctx.runtime.stopSupervisor(step.timeoutMs),
   "prepare-aux-services": prepareAuxServices,
@@ -120,12 +124,12 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   sleep: async (ctx, step) => ctx.clock.sleep(step.ms),
   "set-aside": async (ctx, step) => {
     ctx.report(
-      `the old data of ${step.node} is in ${await ctx.runtime.data.setAside(step.node, step.stamp)}`,
+      `moved the previous data of ${step.node} to ${await ctx.runtime.data.setAside(step.node, step.stamp)}`,
     );
   },
   "link-aside": async (ctx, step) => {
     const path = await ctx.runtime.data.linkAside(step.node, step.stamp);
-    if (path !== null) ctx.report(`the present data of ${step.node} stays in ${path}`);
+    if (path !== null) ctx.report(`kept the current data of ${step.node} in ${path}`);
   },
   "restore-aside": async (ctx, step) => ctx.runtime.data.restoreAside(step.node, step.stamp, step.merge),
   "install-data": async (ctx, step) => ctx.runtime.data.install(step.node, step.files),
@@ -149,6 +153,6 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   // The flush reaches the replicas through replication.
   flush: async (ctx, { node, databases }) => {
     await withNode(ctx, node, (redis) => redis.call("FLUSHALL", "ASYNC"), FLUSH_TIMEOUT_MS);
-    ctx.report(`deleted all keys of ${databases.join(", ")} through ${node}`);
+    ctx.report(`deleted all keys in ${databases.join(", ")} on ${node}`);
   },
 };

@@ -30,7 +30,7 @@ beforeEach(() => {
   runtime.start = async (node) => {
     journals.push(readJournal());
     if (node === "bad") throw new Error("no such program");
-    if (node === "refused") throw new VedetteError("starting refused: it is not wanted");
+    if (node === "refused") throw new VedetteError("starting refused: the node is disabled");
     started.push(node);
     return { pid: 7, alreadyRunning: false };
   };
@@ -111,7 +111,7 @@ describe("step runner", () => {
 
   it("rethrows a VedetteError unchanged", async () => {
     await expect(runSteps(ctx, "up", createFakeLease(1), [createStartStep("refused")])).rejects.toThrow(
-      /^starting refused: it is not wanted$/,
+      /^starting refused: the node is disabled$/,
     );
   });
 
@@ -126,13 +126,13 @@ describe("step runner", () => {
     writeFileSync(file, JSON.stringify(interrupted));
     messages = [];
     await runSteps(ctx, "down", createFakeLease(2), []);
-    expect(messages).toEqual([expect.stringContaining("`up`, was cut short before it could start b")]);
+    expect(messages).toEqual([expect.stringContaining("(`up`) was interrupted before it could start b")]);
   });
 
   it("throws the original error even if the journal cannot be written", async () => {
     ctx.runtime.start = async () => {
       rmSync(dir, { recursive: true });
-      writeFileSync(dir, "a file in the place of the directory");
+      writeFileSync(dir, "a file instead of the directory");
       throw new VedetteError("the real reason");
     };
     await expect(runSteps(ctx, "up", createFakeLease(1), [createStartStep("a")])).rejects.toThrow(

@@ -80,7 +80,7 @@ function reportInterruptedOperation(ctx: Context, last: Journal | null): void {
   if (last?.state !== "running") return;
   const next = last.steps.find((step) => !step.done);
   ctx.report(
-    `the last operation, \`${last.operation}\`, was cut short${next === undefined ? "" : ` before it could ${describeStep(next)}`}; this one starts from what is there`,
+    `the previous operation (\`${last.operation}\`) was interrupted${next === undefined ? "" : ` before it could ${describeStep(next)}`}; continuing from the current state`,
   );
 }
 

@@ -121,31 +121,31 @@ export function formatResourceName({ kind, name }: OwnedResource): string {
 export function describeStep(step: Step): string {
   switch (step.do) {
     case "bind-state-dir":
-      return "mark the state directory as this cluster's";
+      return "assign the state directory to this cluster";
     case "prepare":
       return step.initialMaster === null
-        ? `bring the configuration of ${step.node} up to date`
-        : `make the configuration of ${step.node} (master ${step.initialMaster.master.host}:${step.initialMaster.master.port})`;
+        ? `update the configuration of ${step.node}`
+        : `create the configuration of ${step.node} (master ${step.initialMaster.master.host}:${step.initialMaster.master.port})`;
     case "set-desired-state":
-      return `note that ${step.nodes.join(", ")} ${step.nodes.length === 1 ? "is" : "are"} meant to be ${step.up === true ? "up" : step.up === false ? "down" : "down as long as this lasts"}`;
+      return `set the desired state of ${step.nodes.join(", ")} to ${step.up === true ? "running" : step.up === false ? "stopped" : "stopped until this operation ends"}`;
     case "reset-role":
-      return `have ${step.node} forget which failovers it has lived through`;
+      return `discard the role and config epoch that ${step.node} recorded at its last start`;
     case "start":
-      return step.force ? `start ${step.node} as master, whatever the Sentinels say` : `start ${step.node}`;
+      return step.force ? `start ${step.node} as master, overriding the Sentinels` : `start ${step.node}`;
     case "await-started":
-      return `see whether ${step.node} starts`;
+      return `check that ${step.node} has started`;
     case "stop":
       return step.mode === "kill" ? `kill ${step.node}` : `stop ${step.node}`;
     case "persist-data":
-      return `see that all data of ${step.node} is on disk`;
+      return `persist all data of ${step.node} to disk`;
     case "reconfigure":
-      return `apply the changed configuration to ${step.nodes.join(", ")}, which run on`;
+      return `apply the changed configuration to ${step.nodes.join(", ")} without a restart`;
     case "set-config":
-      return `set ${step.settings.map(([name, value]) => `${name} ${value === "" ? '""' : value}`).join(", ")} at ${step.node}`;
+      return `set ${step.settings.map(([name, value]) => `${name} ${value === "" ? '""' : value}`).join(", ")} on ${step.node}`;
     case "set-sentinel":
-      return `set ${step.option} ${step.value} at ${step.node}`;
+      return `set ${step.option} ${step.value} on ${step.node}`;
     case "start-supervisor":
-      return "start Vedette's supervisor";
+      return "start the supervisor";
     case "stop-supervisor":
       return "stop the supervisor";
     case "prepare-aux-services":
@@ -153,98 +153,98 @@ export function describeStep(step: Step): string {
     case "start-aux-service":
       return `start ${step.node}`;
     case "drain-proxy":
-      return "have the proxy take no new clients, and leave those that it has where they are for some seconds";
+      return "drain the proxy: stop accepting new connections and keep the existing ones for a few seconds";
     case "hold-proxy":
-      return "have the proxy keep its clients while no Sentinel runs";
+      return "configure the proxy to keep its client connections while the Sentinels are stopped";
     case "release-proxy":
-      return "have the proxy ask the Sentinels again";
+      return "configure the proxy to query the Sentinels for the master again";
     case "reload-aux-service":
-      return `have ${step.node} read its configuration again`;
+      return `reload the configuration of ${step.node}`;
     case "await-aux-services":
-      return "wait until monitoring, proxy and console answer, where enabled";
+      return "wait until monitoring, proxy and console respond, where enabled";
     case "shorten-info-period":
-      return "let the Sentinels look more often for a moment";
+      return "temporarily shorten the Sentinels' INFO polling interval";
     case "set-periods":
-      return "set the Sentinels' periods back";
+      return "restore the Sentinels' configured polling intervals";
     case "set-down-after":
-      return "have every Sentinel wait as long as it should before it takes a node for down";
+      return "apply the effective down-after-milliseconds to every Sentinel";
     case "record-pause":
-      return `note that ${step.record.by} pauses for ${formatDuration(step.record.until - step.record.since)}`;
+      return `record a failover pause of ${formatDuration(step.record.until - step.record.since)} by ${step.record.by}`;
     case "start-pause-timer":
-      return "start the timer that ends the pause";
+      return "start the timer that ends the failover pause";
     case "raise-down-after":
-      return `have every Sentinel wait ${formatDuration(step.ms)} before it takes a node for down`;
+      return `raise down-after-milliseconds to ${formatDuration(step.ms)} on every Sentinel`;
     case "expire-pause":
-      return "note that the pause is over";
+      return "mark the failover pause as expired";
     case "end-pause":
-      return "have every Sentinel wait as long as vedette.yaml says before it takes a node for down";
+      return "restore down-after-milliseconds from vedette.yaml on every Sentinel";
     case "reset-sentinel":
-      return `have ${step.node} forget all replicas and Sentinels, and find again those that are there`;
+      return `reset ${step.node} (SENTINEL RESET) so that it rediscovers the running replicas and Sentinels`;
     case "sleep":
       return `wait ${formatDuration(step.ms)}`;
     case "set-aside":
-      return `set the data of ${step.node} aside`;
+      return `move the current data of ${step.node} aside`;
     case "link-aside":
-      return `keep what ${step.node} holds now, before it copies another node`;
+      return `keep a copy of the current data of ${step.node} before it resyncs from another node`;
     case "restore-aside":
-      return `put the old data of ${step.node} back${step.merge ? "" : ", in place of what it holds now"}`;
+      return `restore the previous data of ${step.node}${step.merge ? "" : ", replacing its current data"}`;
     case "install-data":
-      return `put the data into ${step.node}, as ${step.files.map(({ path }) => path).join(" and ")}`;
+      return `install the data on ${step.node} as ${step.files.map(({ path }) => path).join(" and ")}`;
     case "set-initial-master":
-      return `have ${step.node} start from ${step.initialMaster.master.host}:${step.initialMaster.master.port} as master at config epoch ${step.initialMaster.epoch}`;
+      return `configure ${step.node} to start with master ${step.initialMaster.master.host}:${step.initialMaster.master.port} at config epoch ${step.initialMaster.epoch}`;
     case "await-synced":
-      return `wait until ${step.node} has copied the data of its master and may be promoted`;
+      return `wait until ${step.node} is in sync with its master and eligible for promotion`;
     case "delete-aside":
-      return `delete the old data of ${step.node}`;
+      return `delete the previous data of ${step.node}`;
     case "renew-certificates":
-      return "make new certificates for every node, Sentinel and client";
+      return "generate new certificates for every node, Sentinel and client";
     case "reload-certificate":
-      return `have ${step.node} read its certificate again, while it runs`;
+      return `reload the certificate of ${step.node} without a restart`;
     case "accept-passwords":
-      return `have ${step.node} let in the other password of ${step.users.join(", ")} as well`;
+      return `configure ${step.node} to accept both the old and the new password of ${step.users.join(", ")}`;
     case "use-passwords":
-      return `have ${step.node} go to others with the passwords in use`;
+      return `configure ${step.node} to authenticate to other nodes with the current passwords`;
     case "set-users":
-      return `give the users of vedette.yaml their passwords and rules at ${step.nodes.join(", ")}`;
+      return `apply the ACL users and passwords from vedette.yaml to ${step.nodes.join(", ")}`;
     case "retire-passwords":
-      return `have ${step.node} let in the old password of ${step.users.join(", ")} no more`;
+      return `revoke the old password of ${step.users.join(", ")} on ${step.node}`;
     case "mark-config-applied":
-      return `note that ${step.node} runs with what its configuration says now`;
+      return `record that ${step.node} is running with its current configuration`;
     case "begin-access-migration":
       return step.legacyAccess === null || step.legacyAccess.isClosing
-        ? "let clients come in the new way alone from now on"
-        : "let clients come in the old way as well, for as long as some do";
+        ? "switch clients to the new access settings only"
+        : "keep the previous access settings enabled while clients still use them";
     case "start-nodes":
       return `start ${step.nodes.join(", ")} again`;
     case "migrate-access":
-      return `stop ${step.stoppedNodes.join(", ")} for a moment, and have ${step.batches.flat().join(", ")} listen, let in and follow as vedette.yaml says, while running`;
+      return `stop ${step.stoppedNodes.join(", ")} briefly, and apply the listener, authentication and replication settings from vedette.yaml to ${step.batches.flat().join(", ")} without a restart`;
     case "record-addresses":
-      return "note where the nodes are now";
+      return "record the current node addresses";
     case "end-access-migration":
-      return "note that they have taken all that";
+      return "record that the nodes have applied the new access settings";
     case "mark-legacy-access-closing":
       return "record that legacy access is being disabled";
     case "close-legacy-access":
-      return "let clients come in the old way no more";
+      return "disable the previous access settings (legacy access)";
     case "force-promotion":
-      return `ask the Sentinels to fail over to ${step.node}`;
+      return `request a Sentinel failover to ${step.node}`;
     case "set-replicaof":
       return step.master === null
-        ? `have ${step.node} copy nobody any more`
-        : `have ${step.node} copy ${step.master.host}:${step.master.port}`;
+        ? `stop replication on ${step.node} (REPLICAOF NO ONE)`
+        : `configure ${step.node} to replicate from ${step.master.host}:${step.master.port}`;
     case "prefer-replica":
-      return `have the Sentinels prefer ${step.node} (its replica-priority, set back afterwards)`;
+      return `temporarily change replica-priority so that the Sentinels prefer ${step.node}`;
     case "move-master":
-      return `pause writes on ${step.from} for ${step.pauseMs / 1000} s at most, wait until ${step.to} has every byte, ask a Sentinel for the failover, and have ${step.from} follow`;
+      return `pause writes on ${step.from} for up to ${step.pauseMs / 1000} s, wait until ${step.to} has caught up, request a Sentinel failover, and make ${step.from} a replica`;
     case "restore-settings":
-      return "give every node its own settings back";
+      return "restore the node settings that the switchover changed";
     case "await":
       return step.condition !== "sentinels-reachable"
         ? "wait until every replica is in sync and all Sentinels agree"
-        : "wait until every Sentinel answers";
+        : "wait until every Sentinel responds";
     case "delete":
       return `delete ${formatResourceName(step.resource)}`;
     case "flush":
-      return `delete all keys of ${step.databases.join(", ")} through ${step.node}`;
+      return `delete all keys in ${step.databases.join(", ")} on ${step.node}`;
   }
 }

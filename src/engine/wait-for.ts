@@ -10,7 +10,8 @@ import { pollUntil } from "../base/clock.ts";
 import { findNodeByAddress, type NodeId } from "../config/topology.ts";
 import { observeCluster } from "./observe-cluster.ts";
 
-const DEFAULT_HINT = "type `vedette status` for the whole picture, `vedette logs NODE` for one node's story";
+const DEFAULT_HINT =
+  "run `vedette status` for the cluster state, or `vedette logs NODE` for the log of one node";
 
 /**
  * Waits until the cluster meets a condition, for as long as it makes progress.
@@ -34,13 +35,16 @@ export async function waitForCondition(
   const seconds = Math.round((ctx.clock.monotonic() - startedAt) / 1000);
   const stallText =
     !isWaitFutile(snapshot, missing) && seconds > stallTimeoutMs / 1000
-      ? `, the last ${stallTimeoutMs / 1000} s of them without any progress`
+      ? ` (no progress in the last ${stallTimeoutMs / 1000} s)`
       : "";
   const lines = missing.map((line) => `\n  ${line}`).join("");
   const remediations = suggestRemediations(ctx, snapshot, missing);
-  throw new VedetteError(`waiting for cluster ${ctx.topology.name}: after ${seconds} s${stallText}${lines}`, {
-    next: remediations.length > 0 ? remediations.join("\n  ") : DEFAULT_HINT,
-  });
+  throw new VedetteError(
+    `waiting for cluster ${ctx.topology.name}: not ready after ${seconds} s${stallText}${lines}`,
+    {
+      next: remediations.length > 0 ? remediations.join("\n  ") : DEFAULT_HINT,
+    },
+  );
 }
 
 function listUnmetConditions(ctx: Context, condition: AwaitCondition, snapshot: Snapshot): string[] {
@@ -50,7 +54,7 @@ function listUnmetConditions(ctx: Context, condition: AwaitCondition, snapshot: 
     return listConvergenceIssues(ctx.topology, { ...snapshot, sentinels });
   }
   const unreachable = snapshot.sentinels.filter((each) => !each.up);
-  return unreachable.map((each) => `${each.node}: ${each.reason ?? "no answer"}`);
+  return unreachable.map((each) => `${each.node}: ${each.reason ?? "not responding"}`);
 }
 
 /**
@@ -114,8 +118,8 @@ export async function waitForNodeStart(ctx: Context, id: NodeId): Promise<void> 
   if (result === null) return reportIfWaiting(ctx, await observeCluster(ctx), id);
   if (result.status === undefined || !hasExited(result.status)) return;
   const { reason } = result.status;
-  throw new VedetteError(`starting ${id}: it has ended again: ${reason}`, {
-    next: findSuggestedAction(ctx, result.snapshot, id) ?? `vedette logs ${id}`,
+  throw new VedetteError(`starting ${id}: the process exited during startup: ${reason}`, {
+    next: findSuggestedAction(ctx, result.snapshot, id) ?? `run \`vedette logs ${id}\``,
   });
 }
 
@@ -128,7 +132,7 @@ function reportIfWaiting(ctx: Context, snapshot: Snapshot, id: NodeId): void {
   if (status === undefined || "up" in status || status.state !== "waiting") return;
   const advice = findSuggestedAction(ctx, snapshot, id);
   ctx.report(
-    `${id} still waits: ${status.reason ?? "nobody knows why"}${advice === null ? "" : ` → ${advice}`}`,
+    `${id} is still waiting to start: ${status.reason ?? "reason unknown"}${advice === null ? "" : ` → ${advice}`}`,
   );
 }
 
@@ -165,10 +169,9 @@ export async function waitForReplicaSync(ctx: Context, id: NodeId, stallTimeoutM
     reportProgress: true,
   });
   if (missing.length === 0) return;
-  throw new VedetteError(
-    `waiting for ${id}: ${missing[0]}, and for ${stallTimeoutMs / 1000} s nothing has moved`,
-    { next: `vedette logs ${id}` },
-  );
+  throw new VedetteError(`waiting for ${id}: ${missing[0]}; no progress for ${stallTimeoutMs / 1000} s`, {
+    next: `run \`vedette logs ${id}\``,
+  });
 }
 
 function findSyncBlocker(
@@ -178,15 +181,15 @@ function findSyncBlocker(
   priority: number,
 ): string | null {
   const status = nodes.find((each) => each.node === id);
-  if (status === undefined) return `${id} is not there`;
+  if (status === undefined) return `${id} is not part of the cluster`;
   if (status.state !== "up") return `${id} is ${status.state}${status.reason ? `: ${status.reason}` : ""}`;
   const upstream =
     status.replicaOf === null
       ? null
       : findNodeByAddress(ctx.topology, status.replicaOf.host, status.replicaOf.port);
   if (status.role !== "replica" || upstream?.id !== master?.node)
-    return `${id} does not follow the master yet`;
-  if (status.link === "sync") return `${id} copies the data set`;
-  if (status.link !== "up") return `${id} has no link to its master yet`;
-  return status.priority === priority ? null : `${id} may not be promoted yet`;
+    return `${id} does not replicate from the master yet`;
+  if (status.link === "sync") return `${id} is performing a full resync`;
+  if (status.link !== "up") return `${id} is not connected to its master yet`;
+  return status.priority === priority ? null : `${id} is not eligible for promotion yet`;
 }

@@ -10,7 +10,7 @@ export const BASE_CSS = `
   --page: light-dark(#f5f6f8, #10151d); --card: light-dark(#fff, #19212c); --ink: light-dark(#1b2330, #e6ebf2);
   --soft: light-dark(#5d6878, #9aa7b8); --line: light-dark(#dfe3e9, #2c3746); --good: light-dark(#147a46, #6fd39b);
   --good-bg: light-dark(#e2f4ea, #173527); --bad: light-dark(#b3261e, #ff8f85); --bad-bg: light-dark(#fbe6e4, #43201f);
-  --told: light-dark(#5d6878, #9aa7b8); --told-bg: light-dark(#eceff3, #263040); --accent: light-dark(#2158c7, #86b1ff);
+  --neutral: light-dark(#5d6878, #9aa7b8); --neutral-bg: light-dark(#eceff3, #263040); --accent: light-dark(#2158c7, #86b1ff);
   --ack: light-dark(#3d7be0, #5b93ee); --gap: light-dark(#f7d9d6, #4a2726); --master: light-dark(#1d4fb8, #6ea2ff);
   --replica: light-dark(#a9c8f5, #2d4b7a); --watching: light-dark(#cfd5dd, #3a4554); --rejecting-writes: light-dark(#e8a33d, #d9982f);
   --link-down: light-dark(#f3d9a4, #6d5a30); --loading: light-dark(#d8c8f0, #5d4a7d); --locked: light-dark(#8b5fbf, #a57bd8);
@@ -36,7 +36,7 @@ code { font: 14px ui-monospace, SFMono-Regular, Menlo, Consolas, monospace; }
 .card > .top { display: flex; gap: 16px; align-items: flex-start; justify-content: space-between; }
 .badge {
   display: inline-block; border-radius: 999px; padding: 3px 12px; font-weight: 650; font-size: 14px;
-  white-space: nowrap; color: var(--told); background: var(--told-bg);
+  white-space: nowrap; color: var(--neutral); background: var(--neutral-bg);
 }
 .badge.good { color: var(--good); background: var(--good-bg); }
 .badge.bad { color: var(--bad); background: var(--bad-bg); }
@@ -59,7 +59,7 @@ td small { display: block; color: var(--soft); font-size: 13px; }
 td.wide, th.wide { padding-left: 12px; white-space: nowrap; }
 .expected { color: var(--soft); }
 .mark { width: 26px; font-weight: 700; padding-right: 6px; }
-.mark.good { color: var(--good); } .mark.bad { color: var(--bad); } .mark.told { color: var(--soft); }
+.mark.good { color: var(--good); } .mark.bad { color: var(--bad); } .mark.neutral { color: var(--soft); }
 .chart { display: block; width: 100%; min-width: 720px; height: auto; }
 .chart text { font: 12px system-ui, -apple-system, "Segoe UI", Roboto, Arial, sans-serif; fill: var(--ink); }
 .chart .tick, .chart .soft { fill: var(--soft); font-size: 11px; }
@@ -128,7 +128,7 @@ function bring(old, next) {
     if (old.data !== next.data) old.data = next.data;
     return;
   }
-  // Elements that the reader has opened stay open.
+  // Elements that the user has opened stay open.
   for (const { name } of [...old.attributes]) if (name !== "open" && !next.hasAttribute(name)) old.removeAttribute(name);
   for (const { name, value } of next.attributes) if (old.getAttribute(name) !== value) old.setAttribute(name, value);
   const [were, are] = [[...old.childNodes], [...next.childNodes]];
@@ -145,7 +145,7 @@ news.onmessage = ({ data }) => {
   bring(now, next);
 };
 news.addEventListener("end", () => news.close());
-// An answer that is none ends it for good, as when the session is over: a new page leads to the login.
+// An invalid response, for example after the session expires, closes the stream permanently. Reloading shows the login page.
 news.onerror = () => {
   lost.hidden = false;
   if (news.readyState === EventSource.CLOSED) setTimeout(() => location.reload(), 3000);

@@ -59,7 +59,7 @@ describe("AOF scanner", () => {
     expect(await find(99)).toBe(text.indexOf("*3"));
     expect(await find(100)).toBe(text.lastIndexOf("*2"));
     expect(await find(101)).toBeNull();
-    await expect(find(101, `${text}damaged\r\n`)).rejects.toThrow("where a command belongs");
+    await expect(find(101, `${text}damaged\r\n`)).rejects.toThrow("expected a command");
   });
 
   it("reports a timestamp only if the input has a timestamp annotation", () => {
@@ -69,11 +69,11 @@ describe("AOF scanner", () => {
   });
 
   it.each([
-    ["SET a 1\r\n", /where a command belongs/],
-    ["*1\r\nPING\r\n", /where the length of a value belongs/],
-    ["*1\r\n$-1\r\n", /where the length/],
-    ["*0\r\n", /where a command belongs/],
-    ["*".repeat(2_000), /a line without an end/],
+    ["SET a 1\r\n", /expected a command/],
+    ["*1\r\nPING\r\n", /expected the length of a value/],
+    ["*1\r\n$-1\r\n", /expected the length/],
+    ["*0\r\n", /expected a command/],
+    ["*".repeat(2_000), /a header line is too long/],
   ])("reports a parse error for the corrupt input %j", (damaged, expectedError) => {
     const valid = encodeCommand("SET", "a", "1");
     const scanner = scan(valid + damaged);

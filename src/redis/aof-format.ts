@@ -85,7 +85,7 @@ export class AofScanner {
     const part = chunk.subarray(position, end === -1 ? chunk.length : end + 1);
     this.bytesRead += part.length;
     this.line = this.line.length === 0 ? part : Buffer.concat([this.line, part]);
-    if (this.line.length > MAX_LINE_BYTES) this.parseError = "a line without an end";
+    if (this.line.length > MAX_LINE_BYTES) this.parseError = "a header line is too long";
     else if (end !== -1) {
       this.parseLine(this.line);
       this.line = Buffer.alloc(0);
@@ -99,13 +99,13 @@ export class AofScanner {
     if (this.remainingArgs > 0) {
       if (line[0] === BULK_STRING_PREFIX && Number.isInteger(number) && number >= 0)
         this.remainingBytes = number + 2;
-      else this.parseError = `${JSON.stringify(text.slice(0, 40))} where the length of a value belongs`;
+      else this.parseError = `expected the length of a value, found ${JSON.stringify(text.slice(0, 40))}`;
     } else if (line[0] === ARRAY_PREFIX && Number.isInteger(number) && number > 0) {
       this.remainingArgs = number;
       this.start = this.bytesRead - line.length;
       this.argv = [];
     } else if (line[0] === ANNOTATION_PREFIX) this.parseAnnotation(text);
-    else this.parseError = `${JSON.stringify(text.slice(0, 40))} where a command belongs`;
+    else this.parseError = `expected a command, found ${JSON.stringify(text.slice(0, 40))}`;
   }
 
   private parseAnnotation(text: string): void {

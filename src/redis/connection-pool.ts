@@ -35,7 +35,7 @@ export class ConnectionPool {
     const connection = await connect(options);
     if (this.isClosed) {
       connection.close();
-      throw new RedisError("closed", key, "nobody asks any more");
+      throw new RedisError("closed", key, "the connection pool was closed");
     }
     // Exempt this connection from `maxmemory-clients` eviction. Before Redis 7, the command does not exist
     // and is not needed.

@@ -46,7 +46,7 @@ async function captureRedisError(promise: Promise<unknown>): Promise<RedisError>
     () => null,
     (error: unknown) => error,
   );
-  if (!(error instanceof RedisError)) throw new Error(`no RedisError but ${String(error)}`);
+  if (!(error instanceof RedisError)) throw new Error(`expected a RedisError, got ${String(error)}`);
   return error;
 }
 
@@ -75,7 +75,9 @@ describe("connect", () => {
     });
     const redis = await connect({ host, port, timeoutMs: 30_000 });
     expect(await redis.call("PING")).toBe("a\nb");
-    expect((await captureRedisError(redis.call("INFO"))).message).toContain("its answer has no end");
+    expect((await captureRedisError(redis.call("INFO"))).message).toContain(
+      "the reply exceeds the size limit",
+    );
     expect(sent).toBeLessThan(512);
   });
 
@@ -88,15 +90,15 @@ describe("connect", () => {
   });
 
   // Redis sends this error without waiting for a command (networking.c, acceptCommonHandler).
-  it.each(["at once", "when it is asked"])(
+  it.each(["immediately", "after the first command"])(
     "reports why the server rejected the client (error sent %s)",
     async (when) => {
       const refuse = (socket: Socket) => socket.end("-ERR max number of clients reached\r\n");
       const port = await startFakeServer((_, socket) => (refuse(socket), null));
-      if (when === "at once") servers[0]?.on("connection", refuse);
+      if (when === "immediately") servers[0]?.on("connection", refuse);
       const request = (async () => {
         const redis = await connect({ host, port, timeoutMs: 1000 });
-        if (when === "at once") await new Promise<void>((resolve) => redis.onClose(resolve));
+        if (when === "immediately") await new Promise<void>((resolve) => redis.onClose(resolve));
         return redis.callPipelined([["INFO"], ["CONFIG", "GET", "maxmemory"]]);
       })();
       const error = await captureRedisError(request);

@@ -21,7 +21,7 @@ export interface ConnectOptions extends ConnectionTarget {
   username?: string | null;
   /**
    * The UIDs of the local users whose servers may receive passwords. If another user's process listens on the
-   * port, no password is sent and the attempt fails with the kind `stranger`. If omitted, the listener is not
+   * port, no password is sent and the attempt fails with the kind `foreign-listener`. If omitted, the listener is not
    * checked.
    */
   trustedUids?: readonly number[];
@@ -85,9 +85,10 @@ export interface RedisConnection {
 
 /**
  * The error text for a connection that closes during the TLS handshake. Redis rejects excess clients before
- * the handshake (acceptCommonHandler), so it cannot send a reason.
+ * the handshake (acceptCommonHandler), so it cannot send a reason. src/cluster/failure-cause.ts matches "max number of clients".
  */
-const CLOSED_BEFORE_HANDSHAKE = "it hung up before the TLS handshake, as with its max number of clients";
+const CLOSED_BEFORE_HANDSHAKE =
+  "the server closed the connection before the TLS handshake; it may have reached its max number of clients";
 
 /** How long a closed connection may keep the process alive if the peer does not respond to the FIN, in ms. */
 const LINGER_MS = 20;
@@ -231,7 +232,7 @@ class IoredisConnection implements RedisConnection {
     const pipeline = this.redis.pipeline();
     for (const [command, ...args] of commands) pipeline.call(command, ...args);
     const [name, ...rest] = first;
-    const action = `${formatCommandName(name, rest)} and ${commands.length - 1} more at`;
+    const action = `${formatCommandName(name, rest)} and ${commands.length - 1} more commands on`;
     const results = (await this.awaitWithTimeout(timeoutMs, action, pipeline.exec())) ?? [];
     const replies = results.map(([error, value], index) => {
       const [command, ...args] = commands[index] ?? first;

@@ -32,12 +32,12 @@ export async function* readReplicationBacklog(
   announced: { host: string; port: number } | null = null,
 ): AsyncGenerator<Buffer> {
   if (until <= from) return;
-  const action = `reading the writes of ${options.host}:${options.port} from offset ${from}`;
+  const action = `reading the replication backlog of ${options.host}:${options.port} from offset ${from}`;
   const socket = openSocket(options);
   // Each `await` below handles socket errors itself. This listener prevents an error between them from
   // crashing the process.
   socket.on("error", () => {});
-  socket.setTimeout(options.timeoutMs, () => socket.destroy(new Error("it does not answer")));
+  socket.setTimeout(options.timeoutMs, () => socket.destroy(new Error("the server is not responding")));
   // Send the handshake commands one at a time: Redis rejects `PSYNC` while a reply is pending (syncCommand).
   const address =
     announced === null ? [] : ["ip-address", announced.host, "listening-port", String(announced.port)];
@@ -59,7 +59,7 @@ export async function* readReplicationBacklog(
         reply = Buffer.concat([reply, chunk]);
         const end = reply.indexOf("\n");
         if (end === -1 && reply.length > MAX_HANDSHAKE_LINE_BYTES)
-          throw new Error("the server that answers there is not Redis");
+          throw new Error("the server at this address is not Redis");
         if (end === -1) continue;
         assertHandshakeReply(action, reply.toString("latin1", 0, end).trim(), handshake.length === 1);
         rest = reply.subarray(end + 1);
@@ -72,7 +72,7 @@ export async function* readReplicationBacklog(
       remainingBytes -= rest.length;
       if (remainingBytes <= 0) return;
     }
-    throw new VedetteError(`${action}: it hung up`);
+    throw new VedetteError(`${action}: the server closed the connection`);
   } catch (cause) {
     throw cause instanceof VedetteError ? cause : new VedetteError(action, { cause });
   } finally {
@@ -98,7 +98,9 @@ function assertHandshakeReply(action: string, reply: string, isPsync: boolean): 
     ? reply.startsWith("+CONTINUE")
     : !/^-(?!ERR .*without any password)/.test(reply);
   if (isAccepted) return;
-  const reason = reply.startsWith("+FULLRESYNC") ? "it has that part no more" : reply.slice(1);
+  const reason = reply.startsWith("+FULLRESYNC")
+    ? "the backlog no longer contains this range"
+    : reply.slice(1);
   throw new VedetteError(`${action}: ${reason}`);
 }
 

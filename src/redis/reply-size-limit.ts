@@ -17,7 +17,8 @@ export function limitReplySize(redis: Redis): () => void {
     const { stream } = redis;
     stream.on("data", () => {
       bytesRead = stream.bytesRead;
-      if (bytesRead - replyStart > MAX_REPLY_BYTES) stream.destroy(new Error("its answer has no end"));
+      if (bytesRead - replyStart > MAX_REPLY_BYTES)
+        stream.destroy(new Error("the reply exceeds the size limit"));
     });
   });
   return resetCount;

@@ -35,7 +35,7 @@ it.skipIf(!existsSync("/proc/net/tcp"))(
   async () => {
     const refused = {
       kind: "foreign-listener",
-      message: expect.stringMatching(/another user.*was told no password/),
+      message: expect.stringMatching(/another user.*no password was sent/),
     };
     await expect(connect(createOptions([uid + 1]))).rejects.toMatchObject(refused);
     await expect(

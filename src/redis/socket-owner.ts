@@ -9,7 +9,7 @@ import { RedisError } from "./redis-error.ts";
  * Any local user can listen on the port of a stopped node, and may also hold a certificate from a shared CA.
  * Remote peers and systems without /proc cannot be checked.
  *
- * @throws `RedisError` of the kind `stranger`
+ * @throws `RedisError` of the kind `foreign-listener`
  */
 export async function assertTrustedListener(
   stream: unknown,
@@ -19,8 +19,8 @@ export async function assertTrustedListener(
   if (!(stream instanceof Socket)) return;
   const uid = await findPeerUid(stream);
   if (uid === null || trustedUids.includes(uid)) return;
-  const reason = `a server of another user (uid ${uid}) listens there, and was told no password`;
-  throw new RedisError("foreign-listener", `logging in to ${host}:${port}`, reason);
+  const reason = `the port belongs to a process of another user (uid ${uid}), so no password was sent`;
+  throw new RedisError("foreign-listener", `authenticating to ${host}:${port}`, reason);
 }
 
 /**

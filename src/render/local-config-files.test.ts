@@ -42,8 +42,8 @@ describe("rendered default configuration", () => {
 
   it("starts each file with a header that identifies it and points to vedette.yaml", () => {
     for (const { content } of bundle) {
-      expect(content).toMatch(/^# redis-[a-z0-9-]+: (?:redis|sentinel)\.conf of /);
-      expect(content).toContain("Edit vedette.yaml and render again");
+      expect(content).toMatch(/^# redis-[a-z0-9-]+: (?:redis|sentinel)\.conf for /);
+      expect(content).toContain("edit vedette.yaml and render again");
     }
   });
 

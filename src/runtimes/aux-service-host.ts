@@ -53,7 +53,7 @@ export const NO_AUX_SERVICES: AuxServiceHost = {
   getPendingChanges: async () => [],
   prepare: async () => {},
   start: async (id) => {
-    throw new Error(`starting ${id}: nothing is started from here`);
+    throw new Error(`starting ${id}: this runtime does not run auxiliary services`);
   },
   reload: async () => {},
   getRenewalAction: () => "restart",

@@ -82,7 +82,7 @@ export function getPinnedFilesDir(task: PinningTask): string {
 }
 
 const rejectNoDataAccess = async (): Promise<never> => {
-  throw new VedetteError("acting on the data of a node: there is none within reach from here");
+  throw new VedetteError("accessing a node's data: this runtime has no access to the data files");
 };
 
 /** The data access of runtimes that reach nodes only over the network. Every method rejects. */

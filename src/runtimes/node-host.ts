@@ -155,7 +155,9 @@ export interface NodeHost {
  */
 export function createUnsavedDataError(id: NodeId, timeoutMs: number, more = ""): VedetteError {
   return new VedetteError(
-    `stopping ${id}: it did not end within ${timeoutMs} ms, and killing it would lose what it has not saved${more}`,
-    { next: `fix what keeps it from saving, or accept the loss with \`vedette stop ${id} --force\`` },
+    `stopping ${id}: the process did not exit within ${timeoutMs} ms, and killing it would lose unsaved data${more}`,
+    {
+      next: `fix the problem that prevents the save, or accept the data loss and run \`vedette stop ${id} --force\``,
+    },
   );
 }

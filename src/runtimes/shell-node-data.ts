@@ -32,12 +32,12 @@ export abstract class ShellNodeData {
 
   async getDiskUsage(id: NodeId): Promise<DataDiskUsage> {
     const volume = this.getVolume(id);
-    const action = `measuring volume ${volume.name}`;
+    const action = `checking the disk usage of volume ${volume.name}`;
     const output = await volume.run(action, DISK_USAGE_SCRIPT, []);
     const [disk = "", free, used, ...aside] = output.trim().split("\n");
     const kilobytes = [free, used].map(Number);
     if (kilobytes.some((each) => !Number.isFinite(each)))
-      throw new VedetteError(`${action}: it says ${output.trim()}`);
+      throw new VedetteError(`${action}: unexpected output: ${output.trim()}`);
     const [freeKb = 0, usedKb = 0] = kilobytes;
     return {
       disk,
@@ -49,27 +49,27 @@ export abstract class ShellNodeData {
 
   async setAside(id: NodeId, stamp: number): Promise<string> {
     const volume = await this.requireStoppedVolume(id, "setting aside the data of");
-    await volume.run(`setting the data in volume ${volume.name} aside`, SET_ASIDE_SCRIPT, [String(stamp)]);
+    await volume.run(`setting aside the data in volume ${volume.name}`, SET_ASIDE_SCRIPT, [String(stamp)]);
     return describeVolumePath(volume, `/data/aside-${stamp}`);
   }
 
   async linkAside(id: NodeId, stamp: number): Promise<string | null> {
     const volume = this.getVolume(id);
-    const output = await volume.run(`keeping the data in volume ${volume.name}`, LINK_ASIDE_SCRIPT, [
+    const output = await volume.run(`hard-linking the data in volume ${volume.name}`, LINK_ASIDE_SCRIPT, [
       String(stamp),
     ]);
     return output.trim() === "" ? null : describeVolumePath(volume, `/data/aside-${stamp}`);
   }
 
   async restoreAside(id: NodeId, stamp: number, merge: boolean): Promise<void> {
-    const volume = await this.requireStoppedVolume(id, "taking back the data of");
+    const volume = await this.requireStoppedVolume(id, "restoring the set-aside data of");
     const args = [String(stamp), String(merge)];
-    await volume.run(`taking back old data in volume ${volume.name}`, RESTORE_ASIDE_SCRIPT, args);
+    await volume.run(`restoring set-aside data in volume ${volume.name}`, RESTORE_ASIDE_SCRIPT, args);
   }
 
   async deleteAside(id: NodeId): Promise<void> {
     const volume = this.getVolume(id);
-    await volume.run(`deleting old data in volume ${volume.name}`, DELETE_ASIDE_SCRIPT, []);
+    await volume.run(`deleting set-aside data in volume ${volume.name}`, DELETE_ASIDE_SCRIPT, []);
   }
 
   async list(id: NodeId, dir: string): Promise<DataFile[]> {
@@ -98,7 +98,7 @@ export abstract class ShellNodeData {
   async pinFile(id: NodeId, task: PinningTask, path: string): Promise<void> {
     const script = 'mkdir -p -m 700 "$2" && { [ -e "$2/${1##*/}" ] || ln "$1" "$2/"; }';
     const paths = [`${CONTAINER_DATA_DIR}/${path}`, `${CONTAINER_DATA_DIR}/${getPinnedFilesDir(task)}`];
-    await text(await this.getShell(id)(`holding ${path}`, script, paths));
+    await text(await this.getShell(id)(`hard-linking ${path}`, script, paths));
   }
 
   async pinAofFiles(id: NodeId, task: PinningTask, from: string, prefix: string): Promise<void> {
@@ -107,33 +107,36 @@ export abstract class ShellNodeData {
       `${CONTAINER_DATA_DIR}/${getPinnedFilesDir(task)}`,
       prefix,
     ];
-    await text(await this.getShell(id)(`holding ${from}`, PIN_AOF_FILES_SCRIPT, paths));
+    await text(await this.getShell(id)(`hard-linking the files in ${from}`, PIN_AOF_FILES_SCRIPT, paths));
   }
 
   async unpinFiles(id: NodeId, task: PinningTask, names: readonly string[] | null): Promise<void> {
     const dir = `${CONTAINER_DATA_DIR}/${getPinnedFilesDir(task)}`;
     const paths = names === null ? [dir] : names.map((name) => `${dir}/${name}`);
     if (paths.length === 0) return;
-    await text(await this.getShell(id)("releasing files", 'rm -rf -- "$@"', paths));
+    await text(await this.getShell(id)("removing hard links", 'rm -rf -- "$@"', paths));
   }
 
   /** Throws if the node is running or has files that would be mixed with new data. */
   protected async assertEmpty(id: NodeId): Promise<void> {
-    const volume = await this.requireStoppedVolume(id, "putting data into");
-    const action = `putting data into volume ${volume.name}`;
+    const volume = await this.requireStoppedVolume(id, "installing data on");
+    const action = `installing data in volume ${volume.name}`;
     const existingFiles = (await volume.run(action, LIST_DATA_SCRIPT, [])).trim();
     if (existingFiles !== "")
-      throw new VedetteError(`${action}: it holds ${existingFiles.replaceAll("\n", ", ")}`);
+      throw new VedetteError(
+        `${action}: the volume is not empty: it contains ${existingFiles.replaceAll("\n", ", ")}`,
+      );
   }
 
   private async requireStoppedVolume(id: NodeId, action: string): Promise<ShellVolume> {
-    if (await this.isRunning(id, `${action} ${id}`)) throw new VedetteError(`${action} ${id}: it runs`);
+    if (await this.isRunning(id, `${action} ${id}`))
+      throw new VedetteError(`${action} ${id}: the node is still running`);
     return this.getVolume(id);
   }
 }
 
 function describeVolumePath({ name }: ShellVolume, path: string): string {
-  return `${path.replace("/data/", "")} of volume ${name}`;
+  return `${path.replace("/data/", "")} in volume ${name}`;
 }
 
 const DISK_USAGE_SCRIPT = `

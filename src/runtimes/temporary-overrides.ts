@@ -47,8 +47,8 @@ export const PING_PERIOD_DIRECTIVE = "repl-ping-replica-period";
 export const SUSPENDED_PING_PERIOD = "3600";
 
 /**
- * Restores the ping period of a node that exited during a switchover, after a Sentinel had rewritten its file. The start script resets
- * the other settings that a switchover changes.
+ * Restores the ping period of a node that exited during a switchover, after a Sentinel had rewritten its
+ * file. The start script resets the other settings that a switchover changes.
  */
 function restorePingPeriod({ directives }: ClusterNode, conf: string): string {
   const configured = directives.findLast(({ name }) => name === PING_PERIOD_DIRECTIVE)?.args[0];

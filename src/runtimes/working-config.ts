@@ -225,7 +225,7 @@ export function formatDirective(name: string, args: string[]): string {
 }
 
 function createMissingConfigError(node: ClusterNode): VedetteError {
-  return new VedetteError(`starting ${node.id}: it has no configuration in the state directory yet`, {
-    next: "type `vedette up`, which looks at every node's records before it makes one",
+  return new VedetteError(`starting ${node.id}: the node has no configuration in the state directory yet`, {
+    next: "run `vedette up`, which checks the records of all nodes before it creates the configuration",
   });
 }

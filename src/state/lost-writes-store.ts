@@ -104,7 +104,7 @@ const lostWritesSchema = z.object({
   cause: z.string(),
   advice: z.string(),
 });
-export type lostWritesSchema = z.infer<typeof lostWritesSchema>;
+export type LostWrites = z.infer<typeof lostWritesSchema>;
 
 /**
  * The digest of each key on the successor when the lost writes were saved. Null for a key that was modified
@@ -132,11 +132,11 @@ const HANDLED_DIVERGENCES_RECORD: StateRecord<string[]> = {
   schema: z.array(z.string()),
 };
 
-type LostWritesRef = Pick<lostWritesSchema, "id">;
-const getEntryRecord = ({ id }: LostWritesRef): StateRecord<lostWritesSchema> => ({
+type LostWritesRef = Pick<LostWrites, "id">;
+const getEntryRecord = ({ id }: LostWritesRef): StateRecord<LostWrites> => ({
   name: `${LOST_WRITES_FOLDER}/${id}`,
   schema: lostWritesSchema,
-  critical: { description: "of them", next: "vedette status" },
+  critical: { description: "the writes that were lost in a failover", next: "run `vedette status`" },
 });
 const getKeyDigestsRecord = ({ id }: LostWritesRef): StateRecord<KeyDigests> => ({
   name: `${LOST_WRITES_FOLDER}/${id}.keys`,
@@ -160,7 +160,7 @@ export function updateDivergencePoints(
 
 export interface LostWritesScan {
   /** The readable entries, oldest first. */
-  entries: lostWritesSchema[];
+  entries: LostWrites[];
   unreadable: UnreadableLostWrites[];
 }
 
@@ -183,12 +183,12 @@ export async function scanLostWrites(store: ClusterStore): Promise<LostWritesSca
 }
 
 /** Returns the readable lost-writes entries, oldest first. */
-export async function readLostWrites(store: ClusterStore): Promise<lostWritesSchema[]> {
+export async function readLostWrites(store: ClusterStore): Promise<LostWrites[]> {
   return (await scanLostWrites(store)).entries;
 }
 
 /** Stores a lost-writes entry. */
-export function saveLostWrites(store: ClusterStore, entry: lostWritesSchema): Promise<void> {
+export function saveLostWrites(store: ClusterStore, entry: LostWrites): Promise<void> {
   return store.write(getEntryRecord(entry), entry);
 }
 

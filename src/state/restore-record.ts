@@ -52,7 +52,7 @@ export const RESTORE_RECORD: StateRecord<RestoreRecord> = {
   name: "restore",
   schema: restoreRecordSchema,
   critical: {
-    description: "how far a restore is",
-    next: "old data is in aside-* below the data directories: look there before you delete that file",
+    description: "the progress of a restore",
+    next: "before you delete that file, check the aside-* directories in the data directories: they contain the previous data",
   },
 };

@@ -28,7 +28,7 @@ export const ROTATION_RECORD: StateRecord<RotationRecord> = {
   name: "rotation",
   schema: rotationRecordSchema,
   critical: {
-    description: "how far a rotation of passwords is",
-    next: "*.next and *.previous in secrets/ are the other passwords: look before you delete that file",
+    description: "the progress of a password rotation",
+    next: "before you delete that file, check *.next and *.previous in secrets/: they contain the new and the previous passwords",
   },
 };

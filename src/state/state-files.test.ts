@@ -57,7 +57,7 @@ describe("state files", () => {
 
   const failWithCode = (code: string) =>
     withFileErrorAdvice("writing desired-state.json", () => {
-      throw Object.assign(new Error(`${code}: it refuses`), { code });
+      throw Object.assign(new Error(`${code}: operation failed`), { code });
     });
 
   it.each(["EACCES", "EROFS", "ENOSPC"])("adds context and advice to a %s error", (code) => {
@@ -79,7 +79,7 @@ describe("state files", () => {
   });
 
   it("rethrows unknown errors unchanged", () => {
-    expect(() => failWithCode("EMFILE")).toThrow("EMFILE: it refuses");
+    expect(() => failWithCode("EMFILE")).toThrow("EMFILE: operation failed");
   });
 
   it("deletes a directory while another process is still writing to it", async () => {

@@ -12,18 +12,20 @@ const PRIVATE_DIR_MODE = 0o700;
 
 /** Remediation advice by file system error code. */
 const REMEDIES: Record<string, string> = {
-  EACCES: "work as the user who owns it, or choose another place with `stateDir` in vedette.yaml",
-  EPERM: "work as the user who owns it, or choose another place with `stateDir` in vedette.yaml",
-  EROFS: "choose a place that can be written to with `stateDir` in vedette.yaml",
-  EEXIST: "a file is where a directory must be: move it away",
-  ENOTDIR: "a file is where a directory must be: move it away",
-  ENOSPC: "the disk is full: make room",
-  EDQUOT: "the quota is used up: make room",
+  EACCES:
+    "run the command as the user who owns the path, or set `stateDir` in vedette.yaml to another directory",
+  EPERM:
+    "run the command as the user who owns the path, or set `stateDir` in vedette.yaml to another directory",
+  EROFS: "set `stateDir` in vedette.yaml to a writable directory",
+  EEXIST: "a file exists where a directory is required: move or delete the file",
+  ENOTDIR: "a file exists where a directory is required: move or delete the file",
+  ENOSPC: "the disk is full: free up disk space",
+  EDQUOT: "the disk quota is exceeded: free up disk space",
 };
 
 /** Creates a directory and its parents, accessible only to the owner. */
 export function createPrivateDir(path: string): void {
-  withFileErrorAdvice(`making the directory ${path}`, () =>
+  withFileErrorAdvice(`creating the directory ${path}`, () =>
     mkdirSync(path, { recursive: true, mode: PRIVATE_DIR_MODE }),
   );
 }

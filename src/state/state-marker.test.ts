@@ -62,7 +62,7 @@ describe("a state directory", () => {
     writeStateMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
     expect(() => openState(createTopology("b.yaml"))).toThrow(UsageError);
     expect(() => openState(createTopology("b.yaml"))).toThrow(
-      `belongs to the file ${base}/a.yaml, not to ${base}/b.yaml`,
+      `belongs to the configuration file ${base}/a.yaml, not to ${base}/b.yaml`,
     );
   });
 

@@ -134,9 +134,9 @@ export function assertStateDirUsable(topology: Topology, paths: StatePaths): voi
   // place.
   if (!existsSync(dirname(owner))) return;
   throw new UsageError(
-    `opening ${paths.root}: it belongs to the file ${owner}, not to ${getConfigFile(topology)}`,
+    `opening ${paths.root}: this state directory belongs to the configuration file ${owner}, not to ${getConfigFile(topology)}`,
     {
-      next: "give this cluster another `name` or `stateDir`, or point -f at the file that the state belongs to",
+      next: "set a different `name` or `stateDir` for this cluster, or pass the other configuration file with -f",
     },
   );
 }
@@ -188,9 +188,9 @@ function assertSameNodeNames({ redis, name }: Topology, { nodes }: StateMarker):
   if (nodes.length === 0 || nodes.some(({ id }) => redis.nodes.some((node) => node.id === id))) return;
   const recordedNames = nodes.map(({ id }) => id).join(", ");
   throw new UsageError(
-    `opening cluster ${name}: its nodes are ${recordedNames}, and vedette.yaml calls them otherwise`,
+    `opening cluster ${name}: its nodes are named ${recordedNames}, but vedette.yaml uses different names`,
     {
-      next: "put `naming` back; other names are for a new cluster, which vedette backup and vedette restore fill",
+      next: "revert the `naming` setting; to use other names, create a new cluster and move the data with `vedette backup` and `vedette restore`",
     },
   );
 }
@@ -203,9 +203,9 @@ function assertNotWritableByOthers(dir: string): void {
   const mode = statSync(dir, { throwIfNoEntry: false })?.mode ?? 0;
   if ((mode & 0o022) === 0) return;
   throw new UsageError(
-    `opening ${dir}: others than its owner may write to it, and it holds passwords and data`,
+    `opening ${dir}: the directory contains passwords and data, but is writable by users other than its owner`,
     {
-      next: `look whether anything in it is not yours, then chmod go-w ${dir}`,
+      next: `check the directory for files that you did not create, then run \`chmod go-w ${dir}\``,
     },
   );
 }
@@ -282,7 +282,7 @@ export function describeSecurityDrift(topology: Topology, paths: StatePaths): st
   ];
   return recorded === configured
     ? null
-    : `it runs with ${recorded}, and vedette.yaml has ${configured} by now`;
+    : `the cluster is running with ${recorded}, but vedette.yaml now specifies ${configured}`;
 }
 
 function formatAccessSettings({ security: { auth, tls } }: Topology): string {

@@ -46,7 +46,8 @@ beforeEach(() => {
           : { name: operation, kind: "change", pid: 1, since: 1, token: 1, isWaiting },
     }),
     acquireLease: async (name, kind) => {
-      if (operation !== null && !(kind === "repair" && isWaiting)) throw new Error(`${operation} is at work`);
+      if (operation !== null && !(kind === "repair" && isWaiting))
+        throw new Error(`${operation} is in progress`);
       heldLeases += 1;
       beforeLease();
       return createFakeLease(1, () => (heldLeases -= 1));
@@ -80,7 +81,7 @@ beforeEach(() => {
       onStartFailed: (node, reason) => events.push(`failed ${node}: ${reason}`),
     },
     {
-      describeExit: (node) => (node === "redis-master" ? "ended by SIGKILL" : null),
+      describeExit: (node) => (node === "redis-master" ? "killed by SIGKILL" : null),
       readExitReason: async () => exitReason,
     },
   );
@@ -122,10 +123,13 @@ describe("ProcessRestarter", () => {
   it("restarts an exited process immediately and reports how it exited", async () => {
     await runPass();
     simulateExit("redis-slave-1");
-    expect(await runPass()).toEqual(["down redis-slave-1: its process is gone", "start redis-slave-1"]);
+    expect(await runPass()).toEqual([
+      "down redis-slave-1: the process no longer exists",
+      "start redis-slave-1",
+    ]);
     expect(await runPass()).toEqual([`up redis-slave-1 ${now - 200}`]);
     simulateExit("redis-master");
-    expect(await runPass()).toContain("down redis-master: ended by SIGKILL");
+    expect(await runPass()).toContain("down redis-master: killed by SIGKILL");
     expect(heldLeases).toBe(0);
   });
 
@@ -154,7 +158,7 @@ describe("ProcessRestarter", () => {
   it("only observes while it may not act, and restarts the node afterward", async () => {
     await runPass();
     simulateExit("redis-slave-1");
-    expect(await runPass({ act: false })).toEqual(["down redis-slave-1: its process is gone"]);
+    expect(await runPass({ act: false })).toEqual(["down redis-slave-1: the process no longer exists"]);
     expect(await runPass()).toEqual(["start redis-slave-1"]);
   });
 
@@ -201,7 +205,7 @@ describe("ProcessRestarter", () => {
     const withMaster = { ...snapshot, master: { host: "127.0.0.1", port: 6379, node: "redis-master" } };
     await runPass({ snapshot: withMaster });
     simulateExit("redis-master");
-    expect(await runPass({ snapshot: withMaster })).toEqual(["down redis-master: ended by SIGKILL"]);
+    expect(await runPass({ snapshot: withMaster })).toEqual(["down redis-master: killed by SIGKILL"]);
     expect(await runPass({ snapshot: withMaster, after: 24_000 })).toEqual([]);
     // down-after (5 s) + 2 x failover-timeout (10 s) have passed
     expect(await runPass({ snapshot: withMaster, after: 2_000 })).toEqual(["start redis-master"]);
@@ -225,7 +229,7 @@ describe("ProcessRestarter", () => {
     const all: string[] = [];
     for (let i = 0; i < 10_000; i++) all.push(...(await runPass({ after: 400 })));
     expect(all.filter((each) => each.startsWith("fails"))).toEqual([
-      "fails redis-slave-1: it ended 6 times within 60 s; again after 10000 ms",
+      "fails redis-slave-1: it exited 6 times within 60 s; again after 10000 ms",
     ]);
     const pauses = all.flatMap((each) => /still fails .* again after (\d+) ms/.exec(each)?.[1] ?? []);
     expect(pauses.slice(0, 7).map(Number)).toEqual([20, 40, 80, 160, 300, 300, 300].map((s) => s * 1_000));
@@ -259,7 +263,7 @@ describe("ProcessRestarter", () => {
     simulateExit("redis-slave-1");
     beforeLease = () => table.set("redis-slave-1", createProcess("redis-slave-1", 99));
     expect(await runPass()).toEqual([
-      "down redis-slave-1: its process is gone: Bad file format reading the append only file",
+      "down redis-slave-1: the process no longer exists: Bad file format reading the append only file",
     ]);
     beforeLease = () => {};
     simulateExit("redis-slave-1");

@@ -103,7 +103,7 @@ export class ProcessRestarter {
       return;
     if (!shouldRun && pid === null) return this.events.onDown(node, "stopped on request");
     const reason = await this.exitInfo.readExitReason(node);
-    const exitStatus = this.exitInfo.describeExit(node, previousPid) ?? "its process is gone";
+    const exitStatus = this.exitInfo.describeExit(node, previousPid) ?? "the process no longer exists";
     this.events.onDown(node, reason === null ? exitStatus : `${exitStatus}: ${reason}`);
   }
 

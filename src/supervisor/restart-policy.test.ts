@@ -39,11 +39,11 @@ describe("decideRestart", () => {
   });
 
   it("reports a crash loop only if too many exits fall within the window, and still retries", () => {
-    expect(decide(FREQUENT_RESTARTS)).toEqual({ after: 10_000, failing: "it ended 6 times within 60 s" });
+    expect(decide(FREQUENT_RESTARTS)).toEqual({ after: 10_000, failing: "it exited 6 times within 60 s" });
     expect(decide({ restarts: [30_000, ...FREQUENT_RESTARTS.restarts.slice(1)] }).failing).toBeNull();
     const exitReason = "bind: Address already in use";
     expect(decide({ ...FREQUENT_RESTARTS, exitReason }).failing).toBe(
-      `it ended 6 times within 60 s: ${exitReason}`,
+      `it exited 6 times within 60 s: ${exitReason}`,
     );
   });
 
@@ -51,7 +51,7 @@ describe("decideRestart", () => {
     expect([0, 1, 2, 5, 500].map(getCrashLoopDelayMs)).toEqual([10_000, 20_000, 40_000, 300_000, 300_000]);
     expect(decide({ restarts: [], crashLoopRetries: 3 })).toEqual({
       after: 80_000,
-      failing: "it has ended 9 times",
+      failing: "it has exited 9 times",
     });
     expect(decide({ restarts: [], crashLoopRetries: 5_000 }).after).toBe(300_000);
   });

@@ -70,8 +70,8 @@ function getCrashLoopReason(
   if (crashLoopRetries === null && recent < limit.restarts) return null;
   const frequency =
     crashLoopRetries === null || crashLoopRetries === 0
-      ? `it ended ${recent + 1} times within ${limit.windowMs / 1000} s`
-      : `it has ended ${limit.restarts + 1 + crashLoopRetries} times`;
+      ? `it exited ${recent + 1} times within ${limit.windowMs / 1000} s`
+      : `it has exited ${limit.restarts + 1 + crashLoopRetries} times`;
   return exitReason === null ? frequency : `${frequency}: ${exitReason}`;
 }
 

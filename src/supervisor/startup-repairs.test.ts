@@ -14,7 +14,7 @@ describe("a leftover fence", () => {
       {
         node: "redis-master",
         settings: ["min-replicas-to-write", "1", "min-replicas-max-lag", "10"],
-        reason: "the Sentinels confirm it as master",
+        reason: "the Sentinels have confirmed it as master",
       },
     ]);
   });

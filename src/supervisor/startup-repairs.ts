@@ -96,7 +96,7 @@ function planFenceRepair(
     {
       node: node.id,
       settings: getMinReplicasSettings(node),
-      reason: "the Sentinels confirm it as master",
+      reason: "the Sentinels have confirmed it as master",
       delayMs: allReachable ? FENCE_DELAY_MS.allReachable : FENCE_DELAY_MS.someUnreachable,
       generation: `${status.runId} ${snapshot.epoch}`,
     },

@@ -167,7 +167,10 @@ export class Supervisor {
   private async runPass(): Promise<void> {
     const now = this.ctx.clock.monotonic();
     const tilted = now - this.lastPassAt > TILT_THRESHOLD_MS;
-    if (tilted) this.ctx.report("was frozen or the clock jumped: looks again before it acts");
+    if (tilted)
+      this.ctx.report(
+        "the supervisor was suspended or the clock jumped; observing the cluster again before taking any action",
+      );
     try {
       const processes = await this.inspectProcesses();
       await this.reactToMasterExit(processes, tilted);
@@ -187,7 +190,7 @@ export class Supervisor {
       }
     } catch (error) {
       // Keep supervising after errors such as a full disk.
-      this.ctx.report(`this pass failed: ${describeError(error)}`);
+      this.ctx.report(`supervision cycle failed: ${describeError(error)}`);
     }
     // Measure from the end of the pass, so that a slow pass is not mistaken for a suspension.
     this.lastPassAt = this.ctx.clock.monotonic();
@@ -205,7 +208,9 @@ export class Supervisor {
     this.lastObservedAt = -Infinity;
     const { from } = reaction;
     if ("skipReason" in reaction) {
-      this.ctx.report(`the master ${from} has ended; left to Sentinel's own pace: ${reaction.skipReason}`);
+      this.ctx.report(
+        `master ${from} exited; skipping the fast failover and leaving the failover to Sentinel: ${reaction.skipReason}`,
+      );
       return;
     }
     const { promoted: to, epoch, requestedAt, durationsMs } = reaction.promotion;
@@ -307,7 +312,8 @@ export class Supervisor {
       const node = requireNode(this.ctx.topology, id);
       if (node.kind !== "redis") continue;
       await setNodeConfig(this.ctx, id, ["replica-priority", String(node.priority)]);
-      const cause = "may be promoted: by the recorded positions no surviving node holds newer data";
+      const cause =
+        "made eligible for promotion: the recorded replication offsets show that no surviving node has newer data";
       this.recordEvent({ kind: "config", node: id, epoch: snapshot.epoch, cause });
     }
     // The Sentinels' last INFO poll may be 10 s old and show no promotable replica. `Supervisor.timing`
@@ -325,14 +331,14 @@ export class Supervisor {
       onMasterReplaced: (node, epoch) => this.lostWrites.onMasterReplaced(node, epoch),
       onDemoted: (node, { master, epoch }) => {
         this.lostWrites.onDemoted(node);
-        const cause = `still acted as master; now a replica of ${master}`;
+        const cause = `was still acting as master; reconfigured as a replica of ${master}`;
         this.recordEvent({ kind: "config", node, epoch, cause });
       },
     };
   }
 
   private recordPropagatedFailover({ leader, from, to, epoch, durationsMs }: PropagatedFailover): void {
-    const cause = `the Sentinels moved the master (${leader} led), and their decision was spread at once`;
+    const cause = `the Sentinels promoted a new master (leader: ${leader}), and the supervisor propagated the change immediately`;
     this.recordEvent({ kind: "failover", from, to, epoch, durationsMs, cause });
     this.requestObservation();
   }
@@ -361,9 +367,7 @@ export class Supervisor {
         ...getRequestedFailoverFlag(event, this.snapshot),
         by: "supervisor",
       })
-      .catch((error: unknown) =>
-        this.ctx.report(`could not write into the history: ${describeError(error)}`),
-      );
+      .catch((error: unknown) => this.ctx.report(`could not append to the history: ${describeError(error)}`));
     this.ctx.report(
       [event.kind, event.node, event.from && `${event.from} -> ${event.to}`, event.cause]
         .filter(Boolean)

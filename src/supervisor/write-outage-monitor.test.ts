@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { trackWriteOutage } from "./write-outage-monitor.ts";
 
-const firstFailure = { at: 1_000, reason: "the master a does not answer" };
+const firstFailure = { at: 1_000, reason: "the master a is not responding" };
 const MIN = 60_000;
 
 it("reports an outage once at the second failed observation, and once when writes recover", () => {
@@ -24,7 +24,7 @@ it("ends a previous supervisor's outage at its last observation after a long gap
   const endEvent = {
     time: 5_000,
     kind: "writes-resumed",
-    cause: "after 4s or later: nobody watched from then on",
+    cause: "after 4s or later (the supervisor was not monitoring the cluster after that)",
   };
   expect(trackWriteOutage(inherited, null, 5 * MIN)).toEqual({ events: [endEvent], outage: null });
   expect(trackWriteOutage(inherited, { ...firstFailure, at: 5 * MIN }, 5 * MIN)).toEqual({

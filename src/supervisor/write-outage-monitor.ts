@@ -38,7 +38,10 @@ export function trackWriteOutage(
     const formatElapsed = (until: number) =>
       `after ${prettyMs(Math.max(0, until - outage.since), { compact: true })}`;
     const [time, cause] = hasObservationGap
-      ? [outage.observedAt, `${formatElapsed(outage.observedAt)} or later: nobody watched from then on`]
+      ? [
+          outage.observedAt,
+          `${formatElapsed(outage.observedAt)} or later (the supervisor was not monitoring the cluster after that)`,
+        ]
       : [now, formatElapsed(now)];
     const endEvent: OutageUpdate["events"][number] = { time, kind: "writes-resumed", cause };
     const next =
@@ -61,7 +64,7 @@ export class WriteOutageMonitor {
   private firstFailure: { at: number; reason: string } | null = null;
   private hasSucceeded = false;
   private readonly task = new BackgroundTask((reason) =>
-    this.ctx.report(`could not write down whether clients can write: ${reason}`),
+    this.ctx.report(`could not record write availability: ${reason}`),
   );
 
   /**

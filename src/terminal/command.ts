@@ -16,7 +16,7 @@ export type CommandHandler = (invocation: Invocation) => Promise<number>;
 
 type CommandGroup =
   | "Lifecycle"
-  | "Watching"
+  | "Monitoring"
   | "Connecting"
   | "Testing"
   | "Data"
@@ -54,7 +54,7 @@ export function defineCommandGroup(
 
 /** Options shared by many commands, defined once to keep their help text consistent. */
 export const JSON_OPTION = ["--json", "print JSON (see docs/json-output.md)"] as const;
-export const DRY_RUN_OPTION = ["--dry-run", "show the steps and touch nothing"] as const;
+export const DRY_RUN_OPTION = ["--dry-run", "show the steps without changing anything"] as const;
 
 /**
  * Thrown when a command opens a Kubernetes cluster from outside, where its nodes are unreachable. The CLI
@@ -62,6 +62,6 @@ export const DRY_RUN_OPTION = ["--dry-run", "show the steps and touch nothing"] 
  */
 export class RemoteExecutionRequired extends Error {
   constructor(readonly topology: Topology) {
-    super(`cluster ${topology.name} is on Kubernetes`);
+    super(`cluster ${topology.name} runs on Kubernetes`);
   }
 }

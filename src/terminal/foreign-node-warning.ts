@@ -9,5 +9,6 @@ import type { Io } from "./io.ts";
  */
 export async function warnAboutForeignNodes(io: Io, ctx: Context): Promise<void> {
   const foreign = listDisplacedNodes(await observeCluster(ctx));
-  if (foreign.length > 0) io.log(`not this cluster's: ${describeForeignListeners(foreign)}`);
+  if (foreign.length > 0)
+    io.log(`warning: found servers that do not belong to this cluster: ${describeForeignListeners(foreign)}`);
 }

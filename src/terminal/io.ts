@@ -110,15 +110,15 @@ export async function confirmAction(
   const requiresTerminal = answer === "name-interactive";
   if (yes && !requiresTerminal) return true;
   if (!io.interactive)
-    throw new UsageError(`${text} (there is no terminal to ask at)`, {
+    throw new UsageError(`${text} (cannot ask for confirmation without a terminal)`, {
       next: requiresTerminal
-        ? "--yes does not do here: type the command at a terminal; nothing was touched"
-        : "add --yes (with make: YES=1) if this is what you want; nothing was touched",
+        ? "run the command in an interactive terminal, because --yes is not accepted for this action; nothing was changed"
+        : "add --yes (with make: YES=1) to confirm; nothing was changed",
     });
   const { promptText, promptYesNo } = await import("./prompts.ts");
-  const namePrompt = `${text} Type the cluster's name, ${name}, to go on:`;
+  const namePrompt = `${text} Type the cluster name (${name}) to continue:`;
   const isConfirmed = answer === "yes" ? await promptYesNo(text) : (await promptText(namePrompt)) === name;
-  if (!isConfirmed) io.log("nothing was touched");
+  if (!isConfirmed) io.log("nothing was changed");
   return isConfirmed;
 }
 
@@ -132,7 +132,7 @@ export function writeOutputFile(io: Io, file: string, text: string): void {
   try {
     writeFileSync(file, text);
   } catch (cause) {
-    throw new VedetteError(`writing ${file}`, { cause, next: "name a file in a directory that exists" });
+    throw new VedetteError(`writing ${file}`, { cause, next: "specify a file in an existing directory" });
   }
   io.log(`wrote ${file}`);
 }
@@ -166,7 +166,7 @@ export async function runAsProcess(command: (argv: string[], io: Io) => Promise<
 export function createInterruptSignal(
   io: Io,
   activity: string,
-  cleanupMessage = "putting things back, a moment",
+  cleanupMessage = "cleaning up, please wait",
 ): AbortSignal {
   const controller = new AbortController();
   const interrupt = () => {

@@ -57,7 +57,7 @@ describe("runtime selection for a cluster that was started", () => {
     expect(selectTopology().runtime).toBe("docker");
     expect(warnings).toEqual([
       expect.stringMatching(
-        /says runtime local, and the cluster was started with docker, which counts until `vedette clean`/,
+        /specifies runtime local, but the cluster was started with docker; using docker until you run `vedette clean`/,
       ),
     ]);
   });
@@ -67,13 +67,15 @@ describe("runtime selection for a cluster that was started", () => {
     writeRuntimeConfig(null);
     expect(selectTopology("docker").runtime).toBe("docker");
     expect(() => selectTopology("local")).toThrow(UsageError);
-    expect(() => selectTopology("local")).toThrow(/mymaster was started with docker, and its data is there/);
+    expect(() => selectTopology("local")).toThrow(
+      /mymaster was started with runtime docker, which has its data/,
+    );
   });
 });
 
 it("rejects an unknown runtime", () => {
   writeRuntimeConfig(null);
-  expect(() => selectTopology("podman")).toThrow(/there are local, docker, kubernetes/);
+  expect(() => selectTopology("podman")).toThrow(/valid values are local, docker, kubernetes/);
 });
 
 describe("a state directory with another schema", () => {

@@ -58,7 +58,7 @@ export function loadTopologyWithRuntime(
   if (requested !== undefined) throw createRuntimeMismatchError(topology, startedWith);
   if (resolved.origins.get("runtime")?.from === "file")
     warn(
-      `vedette.yaml says runtime ${topology.runtime}, and the cluster was started with ${startedWith}, which counts until \`vedette clean\``,
+      `vedette.yaml specifies runtime ${topology.runtime}, but the cluster was started with ${startedWith}; using ${startedWith} until you run \`vedette clean\``,
     );
   return loadTopology(file, process.cwd(), parseRuntimeKind(startedWith));
 }
@@ -70,14 +70,16 @@ export function loadTopologyWithRuntime(
 export function parseRuntimeKind(text: string): RuntimeKind {
   const runtime = RUNTIME_KINDS.find((kind) => kind === text);
   if (runtime !== undefined) return runtime;
-  throw new UsageError(`choosing the runtime ${text}: there are ${RUNTIME_KINDS.join(", ")}`);
+  throw new UsageError(
+    `selecting runtime ${text}: unknown runtime; valid values are ${RUNTIME_KINDS.join(", ")}`,
+  );
 }
 
 function createRuntimeMismatchError(topology: Topology, startedWith: string): UsageError {
   return new UsageError(
-    `choosing the runtime ${topology.runtime}: cluster ${topology.name} was started with ${startedWith}, and its data is there`,
+    `selecting runtime ${topology.runtime}: cluster ${topology.name} was started with runtime ${startedWith}, which has its data`,
     {
-      next: `leave --runtime out; to move, back it up (\`vedette backup\`), \`vedette clean\`, and start anew, or give the new cluster another \`name\``,
+      next: `omit --runtime; to change the runtime, run \`vedette backup\` and \`vedette clean\` and start the cluster again, or give the new cluster a different \`name\``,
     },
   );
 }

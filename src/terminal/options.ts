@@ -118,5 +118,7 @@ export interface CliOptions {
 export function parseWaitOption({ wait }: CliOptions): number | null {
   const ms = wait === undefined ? null : parseDuration(wait);
   if (wait === undefined || ms !== null) return ms;
-  throw new UsageError(`reading --wait ${wait}: it is no duration`, { next: "such as --wait 60s" });
+  throw new UsageError(`parsing --wait ${wait}: not a valid duration`, {
+    next: "use a value such as --wait 60s",
+  });
 }

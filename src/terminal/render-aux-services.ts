@@ -11,7 +11,7 @@ export function renderAuxServiceLines({ auxServices }: Snapshot, colors: Colors)
   const proxies = auxServices.filter(({ kind }) => kind === "proxy");
   return [
     ...proxies.map((service) =>
-      isUp(service) ? `proxy: the master at ${service.url}` : formatServiceStatus(service, colors),
+      isUp(service) ? `proxy: ${service.url} (routes to the master)` : formatServiceStatus(service, colors),
     ),
     ...auxServices
       .filter(({ kind }) => kind === "console")
@@ -55,7 +55,7 @@ export function renderAuxServiceUrls(
       const hints: Partial<Record<AuxServiceKind, string>> = {
         grafana: `  (user admin${formatPasswordHint("grafana")})`,
         alertmanager: `  (user ${ALERTMANAGER_USER}${formatPasswordHint("alertmanager")})`,
-        proxy: "  (always the master)",
+        proxy: "  (routes to the current master)",
       };
       const hint = hints[service.kind] ?? "";
       return `  ${service.kind.padEnd(13)}${service.url}${hint}`;

@@ -36,7 +36,7 @@ async function runWithOptions(
   const ctx = { topology: { name: "mymaster" } } as Context;
   const presenter = {
     plan: () => "would delete a",
-    result: ({ deleted }: DeleteResult) => `${deleted.join()} is gone`,
+    result: ({ deleted }: DeleteResult) => `${deleted.join()} was deleted`,
   };
   const invocation = { io, args: [], options, rest: [] };
   const code = await runOperationInCli(
@@ -50,10 +50,12 @@ async function runWithOptions(
 }
 
 it("shows the plan and runs the operation if it is confirmed or needs no confirmation", async () => {
-  const expected = ["note would delete a", "out a is gone", 0];
+  const expected = ["note would delete a", "out a was deleted", 0];
   expect(await runWithOptions({ yes: true })).toEqual(expected);
   expect(await runWithOptions({}, false)).toEqual(expected);
-  await expect(runWithOptions({})).rejects.toThrow("Delete a? (there is no terminal to ask at)");
+  await expect(runWithOptions({})).rejects.toThrow(
+    "Delete a? (cannot ask for confirmation without a terminal)",
+  );
 });
 
 it("changes nothing with --dry-run, and prints the prompt if the plan is empty", async () => {

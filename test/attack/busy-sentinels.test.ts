@@ -49,7 +49,7 @@ async function expectFailoverUnderFlood(cluster: LiveCluster, connections: numbe
   const isBusy = async () => (await cluster.observe()).sentinels.every(({ up }) => !up);
   expect(await pollUntil(isBusy, { timeoutMs: 20_000 })).toBe(true);
 
-  await cluster.runtime.hold(oldMaster, Date.now() + 120_000, "it must not come back by itself");
+  await cluster.runtime.hold(oldMaster, Date.now() + 120_000, "the test prevents an automatic restart");
   await cluster.kill(oldMaster);
   const hasNewMaster = async () =>
     (await cluster.observe()).nodes.some(

@@ -40,6 +40,6 @@ it("with restrictApplication, disconnects an application that fills a Sentinel's
   for (let count = 100; count < 200 && !socket.closed; count += 1)
     await subscribe(socket, `${count}${LONG_CHANNEL_NAME}`);
   expect(await pollUntil(async () => socket.closed, { timeoutMs: 20_000 }), cluster.collectLogs()).toBe(true);
-  const isLogged = async () => cluster.collectLogs().includes("connections of app that had subscribed");
+  const isLogged = async () => cluster.collectLogs().includes("Pub/Sub connections of user app");
   expect(await pollUntil(isLogged, { timeoutMs: 10_000 }), cluster.collectLogs()).toBe(true);
 });

@@ -70,6 +70,6 @@ it("refuses to restore a forged backup that would create an administrator", asyn
   };
   for (const node of cluster.topology.redis.nodes)
     await expect(readPasswordAsAttacker(node)).rejects.toMatchObject({ kind: "auth" });
-  expect([code, err]).toEqual([1, expect.stringContaining("behind its data")]);
+  expect([code, err]).toEqual([1, expect.stringContaining("extra bytes after its data")]);
   expect(await cluster.call(await cluster.getMaster(), "GET", "shop:1")).toBe("one");
 });

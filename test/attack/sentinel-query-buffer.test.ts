@@ -49,7 +49,7 @@ async function startStandaloneSentinel(): Promise<{ path: string; operator: Redi
     timeoutMs: 20_000,
     intervalMs: 20,
   });
-  if (operator === null) throw new Error("the Sentinel does not start");
+  if (operator === null) throw new Error("the Sentinel did not start");
   return { path, operator };
 }
 

@@ -14,8 +14,8 @@ import {
 
 /** Attackers that run as another OS user, which requires root. */
 const NEEDS_ROOT: readonly Attacker[] = [
-  "another user of a node's machine",
-  "a local user without a certificate, on a stopped node's port",
+  "an attacker with a local account on a node's host",
+  "a local attacker without a certificate who listens on a stopped node's port",
 ];
 
 /**
@@ -34,7 +34,7 @@ describe.each(Object.keys(SECURITY_MODES) as SecurityModeName[])("with security:
   const shared = useSharedCluster(async () => {
     const cluster = await LiveCluster.createAndStart(`security: ${SECURITY_MODES[mode]}\n`);
     await cluster.waitForConvergence();
-    await cluster.writeReplicated("confidential", "what nobody may read");
+    await cluster.writeReplicated("confidential", "a confidential value");
     return cluster;
   });
 

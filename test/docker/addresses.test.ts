@@ -87,7 +87,7 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
     it("lists every address in `vedette addresses` and probes it from the host", async () => {
       const result = runVedetteSync(cluster.dir, "addresses");
       expect(result.code).toBe(0);
-      expect(result.out).toMatch(/A client on this machine reaches every address/);
+      expect(result.out).toMatch(/Clients on this host can reach every address/);
       const addressList = await probeAdvertisedAddresses(cluster.ctx);
       expect(addressList.addresses).toHaveLength(6);
       expect(addressList.addresses.every(({ node, pingMs }) => node !== null && pingMs !== null)).toBe(true);
@@ -164,7 +164,7 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
         writeFileSync(file, edited);
         expect(await runVedetteInProcess(before.dir, "up", "--commit")).toMatchObject({
           code: 2,
-          err: expect.stringMatching(/nothing was touched[^]*restart --all-at-once/),
+          err: expect.stringMatching(/nothing was changed[^]*restart --all-at-once/),
         });
       }
       expect(await listPids()).toEqual(pids);

@@ -177,7 +177,7 @@ monitoring: off
       await compose("stop", ...cluster.listSentinelIds());
       await docker("restart", getContainerName(replica));
       const isWaitLogged = async () =>
-        /waits: only 0 of 3 Sentinels answer/.test(
+        /waits: only 0 of 3 Sentinels are responding/.test(
           await docker("logs", "--tail", "5", getContainerName(replica)),
         );
       expect(await pollUntil(isWaitLogged, { timeoutMs: 20_000, intervalMs: 100 })).not.toBeNull();
@@ -193,7 +193,7 @@ monitoring: off
         const readLog = async () => docker("logs", name);
         const waitForLog = (pattern: RegExp) =>
           pollUntil(async () => pattern.test(await readLog()), { timeoutMs: 30_000, intervalMs: 100 });
-        expect(await waitForLog(/watches only: .* fast failover is off/)).not.toBeNull();
+        expect(await waitForLog(/watch-only mode: .* fast failover is off/)).not.toBeNull();
         expect(await waitForLog(/supervisor started/)).not.toBeNull();
         expect(await docker("inspect", "-f", "{{json .Mounts}}", name)).not.toContain("docker.sock");
         expect(await docker("exec", name, "id", "-u")).toBe("1000");
@@ -201,7 +201,9 @@ monitoring: off
         await docker("kill", getContainerName(oldMaster));
         const master = await waitForNewMaster(oldMaster);
         expect(
-          await waitForLog(new RegExp(`failover ${oldMaster} -> ${master} .*the Sentinels moved the master`)),
+          await waitForLog(
+            new RegExp(`failover ${oldMaster} -> ${master} .*the Sentinels promoted a new master`),
+          ),
         ).not.toBeNull();
         const history = await docker("exec", name, "cat", `/state/${cluster.topology.name}/history.jsonl`);
         expect(history).toContain('"kind":"failover"');
@@ -214,10 +216,10 @@ monitoring: off
     itExtended(
       "allows `vedette status` but refuses `vedette up` on containers that it did not create",
       async () => {
-        expect(runVedetteSync(dir, "status").out).toMatch(/quorum ok \(3 of 3 Sentinels answer/);
+        expect(runVedetteSync(dir, "status").out).toMatch(/quorum ok \(3 of 3 Sentinels reachable/);
         const up = runVedetteSync(dir, "up");
         expect(up.code).toBe(1);
-        expect(up.err).toMatch(/container plain\d+-redis-master already, made by Compose in/);
+        expect(up.err).toMatch(/already in use by container plain\d+-redis-master, created by Compose in/);
         expect(up.err).toMatch(/docker compose down/);
       },
     );

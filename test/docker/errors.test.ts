@@ -51,15 +51,15 @@ function runUpWithDockerHost(
 describe("without a usable Docker engine", () => {
   it("reports an unreachable engine and how to install one", () => {
     const { code, err } = runUpWithDockerHost("unix:///nowhere/docker.sock");
-    expect(err).toMatch(/no Docker engine answers at \/nowhere\/docker\.sock/);
-    expect(err).toMatch(/install Docker .* or choose --runtime local/);
+    expect(err).toMatch(/cannot connect to the Docker engine at \/nowhere\/docker\.sock/);
+    expect(err).toMatch(/install Docker .* or use --runtime local/);
     expect(err).not.toMatch(/\n {4}at /);
     expect(code).toBe(1);
   });
 
   it("refuses a remote engine, which cannot read the generated files", () => {
     const { code, err } = runUpWithDockerHost("tcp://10.1.2.3:2375");
-    expect(err).toMatch(/its engine is at tcp:\/\/10\.1\.2\.3:2375/);
+    expect(err).toMatch(/the engine is at tcp:\/\/10\.1\.2\.3:2375/);
     expect(code).toBe(2);
   });
 
@@ -76,7 +76,9 @@ describe("without a usable Docker engine", () => {
       );
     });
     server.close();
-    expect(stderr).toMatch(/engine 18\.09\.1 speaks API 1\.39, and 1\.41 is needed/);
+    expect(stderr).toMatch(
+      /Docker Engine 18\.09\.1 supports API version 1\.39, but 1\.41 or newer is required/,
+    );
     expect(stderr).toMatch(/upgrade Docker to 20\.10/);
   });
 });
@@ -95,7 +97,7 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
       { uid: 65_534, gid: 65_534 },
       copyPackageTo(dir),
     );
-    expect(err).toMatch(/you may not use Docker's socket/);
+    expect(err).toMatch(/you do not have permission to use the Docker socket/);
     expect(err).toMatch(/usermod -aG docker/);
     expect(code).toBe(1);
   });
@@ -114,7 +116,7 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
     await docker("network", "create", "--subnet", subnet.replace(".0/24", ".128/25"), `other${port}`);
     const { code, err } = runVedetteSync(dir, "up");
     await docker("network", "rm", `other${port}`);
-    expect(err).toMatch(new RegExp(`overlaps with .* of Docker's network other${port}: set docker\\.subnet`));
+    expect(err).toMatch(new RegExp(`overlaps with .* of Docker network other${port}: set docker\\.subnet`));
     expect(code).toBe(1);
     await expectNoContainers();
   });
@@ -123,7 +125,7 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
     await docker("create", "--name", `err${port}-redis-slave-2`, ENGINE_IMAGES.redis, "true");
     const { code, err } = runVedetteSync(dir, "up");
     await docker("rm", `err${port}-redis-slave-2`);
-    expect(err).toMatch(/there is a container err\d+-redis-slave-2 already, not made by Compose/);
+    expect(err).toMatch(/already in use by container err\d+-redis-slave-2, not created by Compose/);
     expect(code).toBe(1);
     await expectNoContainers();
   });
@@ -131,7 +133,7 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
   it("reports an image that cannot be pulled and how to load it offline", async () => {
     writeConfig("images: { redis: 'redis:0.0.1' }\n");
     const { code, err } = runVedetteSync(dir, "up");
-    expect(err).toMatch(/fetching the image redis:0\.0\.1/);
+    expect(err).toMatch(/fetching image redis:0\.0\.1/);
     expect(err).toMatch(/docker load -i FILE/);
     expect(code).toBe(1);
     await expectNoContainers();
@@ -151,7 +153,9 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
     writeFileSync(file, `${text}images: { redis: 'redis:0.0.1' }\n`);
     const { code, out } = runVedetteSync(dir, "validate"); // `validate` does not pull images.
     expect(code).toBe(0);
-    expect(out).toMatch(/^info .*no server has tried this configuration: .*redis:0\.0\.1.*docker pull/m);
+    expect(out).toMatch(
+      /^info .*the configuration was not tested on a real server: .*redis:0\.0\.1.*docker pull/m,
+    );
   });
 
   it("reports that Compose is not installed", async () => {

@@ -109,7 +109,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
 
   it("fails over immediately when the master's container is killed", async () => {
     const master = await cluster.getMaster();
-    await cluster.writeReplicated("before", "its death");
+    await cluster.writeReplicated("before", "the crash");
     const result = await testFailover(
       cluster.ctx,
       { master, fault: "kill" },
@@ -119,7 +119,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
     // Do not assert `lost: 0`: the container's network goes down with it, so writes in flight to the replicas
     // are lost.
     expect(result).toMatchObject({ ok: true, before: master });
-    expect(await cluster.call(await cluster.getMaster(), "GET", "before")).toBe("its death");
+    expect(await cluster.call(await cluster.getMaster(), "GET", "before")).toBe("the crash");
     expect((await runVedetteInProcess(cluster.dir, "history")).out).toMatch(
       /master process died; failover started immediately/,
     );
@@ -142,7 +142,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
       expect(await cluster.call(finalSnapshot.master?.node ?? "", "GET", `crash-${turn}`)).toBe("1");
     }
     expect(countFastFailovers(), cluster.collectLogs()).toBe(before + 2);
-    expect((await runVedetteInProcess(cluster.dir, "history")).out).toMatch(/node-down .* ended by SIGKILL/);
+    expect((await runVedetteInProcess(cluster.dir, "history")).out).toMatch(/node-down .* killed by SIGKILL/);
   });
 
   itExtended("recovers unreplicated writes after the master crashes or hangs", async () => {
@@ -212,7 +212,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
 
   it("takes a backup from a replica and verifies it with the image's server", async () => {
     await cluster.writeReplicated("kept", "1");
-    expect((await runSuccessfully("backup")).out).toMatch(/good: loaded in/);
+    expect((await runSuccessfully("backup")).out).toMatch(/verified: loaded in/);
   });
 
   itExtended("inspects a backup, restores it, and rolls back the restore", async () => {
@@ -255,7 +255,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
       expect(finding?.message).toContain("Bad file format reading the append only file");
       expect(finding?.action).toBe(`vedette reinit ${target}`);
       const result = await runVedetteInProcess(cluster.dir, "reinit", target, "--yes");
-      expect(result.err).toMatch(/is in aside-\d+ of volume/);
+      expect(result.err).toMatch(/moved the previous data of \S+ to aside-\d+ in volume/);
       expect(result.code).toBe(0);
       expect((await cluster.runtime.data.getDiskUsage(target)).asideLocations).toEqual([]);
     },
@@ -271,7 +271,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
         await singleNode.writeReplicated("kept", "1");
         const finding = await corruptAof(singleNode, "redis-master");
         const [, command = ""] =
-          /^(docker run .*manifest'), .* then vedette start/.exec(finding?.action ?? "") ?? [];
+          /^(docker run .*manifest'), .* then run vedette start/.exec(finding?.action ?? "") ?? [];
         execFileSync("sh", ["-c", command.replace(" -it ", " -i ")], { input: "y\n" }); // tests have no TTY
         expect((await runVedetteInProcess(singleNode.dir, "start", "redis-master")).code).toBe(0);
         await singleNode.waitForConvergence();
@@ -343,9 +343,9 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
   it("rejects the local runtime for a cluster that was started with Docker", async () => {
     const result = await runVedetteInProcess(cluster.dir, "up", "--runtime", "local");
     expect(result.code).toBe(2);
-    expect(result.err).toMatch(/was started with docker, and its data is there/);
+    expect(result.err).toMatch(/was started with runtime docker, which has its data/);
     expect(runVedetteSync(cluster.dir, "up", "--runtime", "podman").err).toMatch(
-      /there are local, docker, kubernetes/,
+      /valid values are local, docker, kubernetes/,
     );
   });
 
@@ -358,7 +358,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
       await cluster.writeReplicated("moved", "1");
       const movedDir = `${cluster.dir}-moved`;
       renameSync(cluster.dir, movedDir);
-      expect((await runVedetteInProcess(movedDir, "down")).out).toMatch(/is down/);
+      expect((await runVedetteInProcess(movedDir, "down")).out).toMatch(/stopped in [\d.]+ s/);
       expect(await docker.docker("ps", "-q")).toBe("");
       const file = join(movedDir, "vedette.yaml");
       const subnet = allocateTestSubnet();

@@ -30,10 +30,10 @@ const SECURITY =
 
 /** The attackers whose attacks work the same way against containers as against local processes. */
 const ATTACKERS = [
-  "another machine",
-  "another user of a node's machine",
-  "an application that was broken into",
-  "an exporter that was broken into",
+  "an attacker on another host",
+  "an attacker with a local account on a node's host",
+  "an attacker with the application's credentials",
+  "an attacker with an exporter's credentials",
 ] as const;
 
 describe.skipIf(dockerSkipReason !== null)(
@@ -71,7 +71,7 @@ describe.skipIf(dockerSkipReason !== null)(
     });
 
     it.each(ATTACKERS)("gives %s the same access as on the local runtime", async (attacker) => {
-      await cluster.writeReplicated("confidential", "what nobody may read");
+      await cluster.writeReplicated("confidential", "secret value");
       const expectedAccess = ACCESS_LEVELS[THREAT_MATRIX[attacker]["acl and tls"]];
       expect(await ATTACKS[attacker](cluster, "acl and tls")).toEqual(expectedAccess);
     });
@@ -196,7 +196,7 @@ describe.skipIf(dockerSkipReason !== null)(
         const refused = runVedetteSync(unsecured.dir, "up");
         expect(refused).toMatchObject({
           code: 2,
-          err: expect.stringMatching(/nothing was touched[^]*--commit/),
+          err: expect.stringMatching(/nothing was changed[^]*--commit/),
         });
         const finished = runVedetteSync(unsecured.dir, "up", "--commit");
         expect(finished.code, finished.err).toBe(0);
@@ -247,7 +247,7 @@ ${SECURITY}
         const oldMaster = await cluster.getMaster();
         await dockerEnv.engine().docker("kill", `${cluster.topology.name}-${oldMaster}`);
         await cluster.waitFor(
-          "another master",
+          "a new master",
           ({ master }) => ![undefined, null, oldMaster].includes(master?.node),
         );
         await dockerEnv.engine().docker("start", `${cluster.topology.name}-${oldMaster}`);

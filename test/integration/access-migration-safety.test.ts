@@ -68,7 +68,7 @@ describe.skipIf(NETWORK_ADDRESS === undefined)("changing the bind address", () =
       edit(NETWORK_BIND + ACL, NO_AUTH_YAML);
       await changePorts();
       expect(await run(2, "up")).toMatch(
-        /cannot change while[^]*nothing was touched[^]*restart --all-at-once/,
+        /cannot be changed while[^]*nothing was changed[^]*restart --all-at-once/,
       );
       expect(await run(0, "status")).toMatch(/CONFIG_NOT_APPLIED[^]*--all-at-once/);
       expect(await listPids(first)).toEqual(pids);
@@ -88,7 +88,7 @@ describe.skipIf(NETWORK_ADDRESS === undefined)("changing the bind address", () =
       const pids = await listPids(first);
       edit(NO_AUTH_YAML, `${NETWORK_BIND}security: on\n`);
       await changePorts();
-      expect(await run(2, "up")).toMatch(/nothing was touched[^]*two steps[^]*restart --all-at-once/);
+      expect(await run(2, "up")).toMatch(/nothing was changed[^]*two steps[^]*restart --all-at-once/);
       await run(2, "up", "--commit");
       expect(await listPids(first)).toEqual(pids);
       await first.writeReplicated("after", "1");

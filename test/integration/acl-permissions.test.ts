@@ -48,8 +48,8 @@ afterEach(async () => {
  */
 async function startServer(kind: CommandPermissions["serverKind"]): Promise<RedisConnection> {
   const [node] = topology[kind].nodes;
-  if (node === undefined) throw new Error("a topology has nodes");
-  const dir = mkdtempSync(join(tmpdir(), "rights-"));
+  if (node === undefined) throw new Error("the topology has no nodes");
+  const dir = mkdtempSync(join(tmpdir(), "acl-permissions-"));
   dirs.push(dir);
   const users = renderAuthLines(topology, node, {
     passwords: createUniformPasswords(SECRET),
@@ -69,7 +69,7 @@ async function startServer(kind: CommandPermissions["serverKind"]): Promise<Redi
   };
   const tryConnect = () => connect({ ...connectOptions, timeoutMs: 5_000 }).catch(() => null);
   const connection = await pollUntil(tryConnect, { timeoutMs: 20_000, intervalMs: 20 });
-  if (connection === null) throw new Error("the server does not start with these users");
+  if (connection === null) throw new Error("the server failed to start with these ACL users");
   return connection;
 }
 
@@ -137,8 +137,8 @@ describe.each(["redis", "sentinel"] as const)("ACL permissions on a %s node", (k
       const expected = expectedUsers.get(name);
       if (expected === actual) return [];
       return expected === undefined
-        ? `Redis ${version} has ${name}, which nobody has thought about: say in test/support/command-permissions.ts who needs it for his task (now: ${actual || "nobody"}), and let config/acl-users.ts agree`
-        : `${name}: may be sent by ${actual || "nobody"}, and should be by ${expected || "nobody"}`;
+        ? `Redis ${version} has the unclassified command ${name}: list the users that need it in test/support/command-permissions.ts (currently allowed: ${actual || "none"}), and update config/acl-users.ts to match`
+        : `${name}: allowed for ${actual || "no user"}, expected ${expected || "no user"}`;
     });
     expect(mismatches).toEqual([]);
   });

@@ -74,8 +74,8 @@ it("sends no password to a forged Sentinel, and revokes the external server's ac
   for (const node of cluster.listDataNodeIds())
     await waitForText(() => cluster.call(node, "ACL", "USERS"), "thief");
   const { out: diagnosis } = await runVedetteInProcess(cluster.dir, "doctor", "--json");
-  expect(diagnosis).toContain("grants operator more than vedette.yaml does (1 password)");
-  expect(diagnosis).toContain("own and thief may run administrative commands");
+  expect(diagnosis).toContain("grants operator more permissions than vedette.yaml defines (1 password)");
+  expect(diagnosis).toContain("own and thief can run administrative commands");
   const session = await connect({
     ...getConnectTarget(cluster.topology.redis.nodes[0]),
     ...planted[0],
@@ -93,7 +93,7 @@ it("sends no password to a forged Sentinel, and revokes the external server's ac
   );
   expect(await probeAccess(cluster, [...planted, ...internal])).toEqual([]);
   await expect(session.call("PING")).rejects.toThrow("closed");
-  expect(await probeAccess(cluster, [{ username: "own", password: "mine" }])).toEqual(["see figures"]);
+  expect(await probeAccess(cluster, [{ username: "own", password: "mine" }])).toEqual(["read metrics"]);
   expect(await probeAccess(cluster, [cluster.ctx.getAccess("application")])).toContain("use shop:*");
   expect((await runVedetteInProcess(cluster.dir, "doctor", "--json")).out).not.toContain("USERS_DIFFER");
 });
@@ -177,7 +177,9 @@ for (const server of CURRENT_SERVERS)
       expect(await diagnose()).not.toMatch(/USERS_DIFFER|USER_UNMANAGED/);
       for (const node of cluster.listDataNodeIds())
         await cluster.call(node, "ACL", "SETUSER", "own", ">planted");
-      expect(await diagnose()).toContain("grants own more than vedette.yaml does (1 password)");
+      expect(await diagnose()).toContain(
+        "grants own more permissions than vedette.yaml defines (1 password)",
+      );
     },
   );
 
@@ -188,7 +190,7 @@ itExtended(
     const replica = await old.startReplica();
     const refusal = {
       code: 1,
-      err: expect.stringContaining(`replicas at ${replica.name} that you have not named`),
+      err: expect.stringContaining(`replicas at ${replica.name} that you have not listed`),
     };
     expect(await attempt("adopt", old.name)).toMatchObject(refusal);
     const sentinel = await old.startSentinel(cluster.topology.name);
@@ -316,7 +318,7 @@ itExtended(
     await switchOver();
     await old.call("CONFIG", "REWRITE"); // as Sentinel does after a role change
     await succeed("adopt", "--rollback");
-    expect(await succeed("adopt", "--rollback")).toContain("is as it was");
+    expect(await succeed("adopt", "--rollback")).toContain("was restored to its original state");
     expect(old.readConfig()).not.toMatch(/^(replicaof|masteruser|user operator|replica-priority 0)/m);
     expect(old.readConfig()).not.toContain(cluster.ctx.secrets.passwords?.replication);
 

@@ -69,11 +69,11 @@ it.each<AdoptionCase>([
     );
 
   expect(await runCommand("adopt", external.name)).toContain(
-    `${external.name} is the master, and all nodes copy it`,
+    `${external.name} is the master and all nodes replicate from it`,
   );
   await cluster.waitFor("the external server is the master", ({ master }) => master?.port === external?.port);
   expect(await listRelevantFindings()).toMatchObject([
-    { code: "ADOPTING", message: expect.stringContaining("the master is") },
+    { code: "ADOPTING", message: expect.stringContaining("the master is the adopted server") },
   ]);
   const proxied = { host: "127.0.0.1", port };
   const application = running.ctx.getAccess("application");
@@ -102,13 +102,13 @@ it.each<AdoptionCase>([
   expect(await writer.findLostWrites(true)).toEqual([]);
   expect(await cluster.call(await cluster.getMaster(), "GET", "from")).toBe("before");
   expect(await listRelevantFindings()).toMatchObject([
-    { code: "ADOPTING", message: expect.stringContaining("the way back") },
+    { code: "ADOPTING", message: expect.stringContaining("a rollback is still possible") },
   ]);
 
   await waitUntilRollbackReady(running);
   await expect(
     adoptOperation.run(running.ctx, rollbackRequest, detachPlan, new AbortController().signal),
-  ).rejects.toThrow("it has become a replica meanwhile");
+  ).rejects.toThrow("the server became a replica after the plan was confirmed");
   await runCommand("adopt", "--rollback");
   await cluster.waitFor(
     "the external server is the master again",
@@ -127,7 +127,7 @@ it.each<AdoptionCase>([
 
   // Interrupts the rollback after the external server is detached and a managed node has become the master.
   const report = (line: string) => {
-    if (line.includes("redis-sentinel-3 started")) throw new Error("cut short");
+    if (line.includes("redis-sentinel-3 started")) throw new Error("interrupted");
   };
   const ctx = { ...running.ctx, report };
   await expect(
@@ -212,7 +212,7 @@ it("adopts a server with its own Sentinels and passwords, redirects their client
   expect(messages).toEqual([]);
   await external.stop();
   await stopMonitoring();
-  expect(messages).toEqual(externalSentinels.map(() => expect.stringContaining("may still watch")));
+  expect(messages).toEqual(externalSentinels.map(() => expect.stringContaining("may still monitor")));
 });
 
 it("resumes a killed adoption with the same command, and refuses to finish while the external server runs", async () => {
@@ -238,7 +238,10 @@ it("resumes a killed adoption with the same command, and refuses to finish while
   expect(await running.call(await running.getMaster(), "GET", "from")).toBe("before");
 
   const refusal = await runCommand("adopt", "--commit");
-  expect(refusal).toMatchObject({ code: 1, err: expect.stringContaining("it runs; nothing was touched") });
+  expect(refusal).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("the old server is still running; nothing was changed"),
+  });
 });
 
 it("leaves the external server unchanged if its CONFIG command is unavailable", async () => {
@@ -263,7 +266,7 @@ it("refuses to roll back to an external master that was failed over and has retu
   const retry = await runCommand("adopt", external.name);
   expect(retry).toMatchObject({
     code: 1,
-    err: expect.stringContaining("is the master, and all nodes copy it"),
+    err: expect.stringContaining("is already the master, and all nodes replicate from it"),
   });
   // Prevents the Sentinels from making it a replica of the new master, which would discard the writes that
   // only it has.
@@ -272,7 +275,7 @@ it("refuses to roll back to an external master that was failed over and has retu
     await running.waitFor("a managed node is promoted", ({ master }) => (master?.node ?? null) !== null);
   });
   const refusal = await runCommand("adopt", "--rollback");
-  expect(refusal).toMatchObject({ code: 1, err: expect.stringContaining("nothing was touched") });
+  expect(refusal).toMatchObject({ code: 1, err: expect.stringContaining("nothing was changed") });
 });
 
 it.skipIf(isNonRoot)(
@@ -313,7 +316,10 @@ itExtended(
       expect((await runVedetteInProcess(running.dir, ...args, "--yes")).code).toBe(0);
     await external.killServer();
     const result = await runVedetteInProcess(running.dir, "adopt", "--commit", "--yes");
-    expect(result, result.err).toMatchObject({ code: 0, out: `${external.name} is forgotten\n` });
+    expect(result, result.err).toMatchObject({
+      code: 0,
+      out: `the adoption is committed; ${external.name} was removed from the cluster\n`,
+    });
     const { sentinels } = await running.waitForConvergence();
     expect(
       sentinels.flatMap(({ replicas }) => replicas.filter(({ port }) => port === external?.port)),

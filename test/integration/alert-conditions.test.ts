@@ -60,7 +60,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       const status = (await cluster.observe()).nodes.find(
         ({ role, link }) => role === "replica" && link === "up",
       );
-      if (status === undefined) throw new Error("there is no replica");
+      if (status === undefined) throw new Error("no connected replica was found");
       return getNode(status.node);
     }
 
@@ -118,7 +118,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       const forceFailover = async () => {
         const epoch = (await cluster.observe()).epoch ?? 0;
         await call(cluster.listSentinelIds()[0] ?? "", "SENTINEL", "FAILOVER", cluster.topology.name);
-        await cluster.waitFor("the master has moved", (snapshot) => (snapshot.epoch ?? 0) > epoch);
+        await cluster.waitFor("the failover has completed", (snapshot) => (snapshot.epoch ?? 0) > epoch);
         await cluster.waitForConvergence();
       };
       expect(await listFiringAlerts(cluster)).not.toContain("RedisFailoverStorm");
@@ -304,7 +304,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       await verifyAlertCycle(
         ["VedetteBackupFailed"],
         async () => {
-          writeFileSync(backupDir, "a file where a directory is meant to be");
+          writeFileSync(backupDir, "a file in place of the directory");
           const missed = { lastDueAt: 0, at: 0, running: false, attempts: 0, error: null };
           await cluster.runtime.store.write(getScheduledRunRecord("backup"), missed);
         },
@@ -355,7 +355,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       const details = {
         uncertainCount: 0,
         incompleteReason: null,
-        cause: "its process ended",
+        cause: "the master's process exited",
         advice: "a test",
       };
       await verifyAlertCycle(

@@ -187,7 +187,9 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus", "alertmanag
           ),
         ]);
         const finding = await pollUntil(findDeliveryFailure, { timeoutMs: 30_000 });
-        expect(finding?.message).toMatch(/^alerts reach nobody: the webhook at nowhere\.invalid: .*lookup/);
+        expect(finding?.message).toMatch(
+          /^alerts cannot be delivered to any receiver: the webhook at nowhere\.invalid: .*lookup/,
+        );
         expect(finding?.message + result.out).not.toContain(TOKEN);
         await waitForAlertsToFire(cluster, ["VedetteAlertsUndelivered"]);
         await setWebhookUrl(`http://127.0.0.1:${hook.port}/`);

@@ -175,7 +175,7 @@ for (const server of CURRENT_SERVERS)
         "--to",
         storeDir,
       );
-      expect([code, out]).toEqual([1, expect.stringContaining("NOT GOOD")]);
+      expect([code, out]).toEqual([1, expect.stringContaining("VERIFICATION FAILED")]);
       expect(readFileSync(join(storeDir, `${manifest.id}.json`), "utf8")).toContain("different field TTLs");
     });
 

@@ -72,7 +72,7 @@ describe("backups in a bucket with versioning", EXTENDED, () => {
   it("lists and restores a backup after every object was deleted", async () => {
     const id = await backUp("backed up");
     await deleteObjects();
-    expect(await run("backup", "list")).toMatch(new RegExp(`${id} .* good, hidden`));
+    expect(await run("backup", "list")).toMatch(new RegExp(`${id} .* (?<!not )verified, hidden`));
     expect(JSON.parse(await run("backup", "list", "--json"))).toMatchObject({
       backups: [],
       hidden: [{ id }],
@@ -87,7 +87,7 @@ describe("backups in a bucket with versioning", EXTENDED, () => {
     await deleteObjects(new RegExp(`^${newer}\\.rdb`));
     expect(await tryRun("restore", "latest", "--yes")).toMatchObject({
       code: 2,
-      err: expect.stringContaining(`vedette restore ${older}, or vedette restore ${newer}`),
+      err: expect.stringContaining(`\`vedette restore ${older}\` or \`vedette restore ${newer}\``),
     });
     await run("restore", newer, "--dry-run");
   });
@@ -115,7 +115,9 @@ describe("backups in a bucket with versioning", EXTENDED, () => {
     await deleteObjects(/\.aof/);
     await run("restore", ...toTime, "--dry-run");
     await deleteObjects();
-    expect(await run("backup", "list")).toMatch(/reaches \(.* behind delete markers\)/);
+    expect(await run("backup", "list")).toMatch(
+      /available to restore --to-time \(.* behind delete markers\)/,
+    );
     expect(await restoreAndRead(...toTime)).toBe("archived");
   });
 

@@ -74,7 +74,7 @@ describe.skipIf(shouldSkipSwiftTests())("backups in an S3 bucket", () => {
     expect(await run("backup", "--to", "ftp://x")).toMatchObject({ code: 2 });
     expect(await run("restore", "latest", "--yes")).toMatchObject({
       code: 1,
-      err: expect.stringContaining("no good one"),
+      err: expect.stringContaining("no verified backup"),
     });
     expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("value");
   });

@@ -207,7 +207,7 @@ describe("creating a backup", () => {
     try {
       const { verified } = await takeBackup(cluster.ctx, neverAborted);
       expect(verified).toMatchObject({ ok: true, samples: 0 });
-      expect(cluster.messages.join("\n")).toContain("no values are compared, only keys are counted");
+      expect(cluster.messages.join("\n")).toContain("verification will compare only key counts, not values");
       await setAclRules("-time");
       await expect(takeBackup(cluster.ctx, neverAborted)).rejects.toMatchObject({
         cause: expect.objectContaining({ message: expect.stringContaining("'time'") }),
@@ -232,7 +232,9 @@ describe("creating a backup", () => {
     await cluster.start(...replicas);
     expect(manifest.source).toMatchObject({ node: master, role: "master" });
     expect(second).toMatchObject({ expected: { offset: null }, verified: { ok: true } });
-    expect(cluster.messages).toContain(`taken from ${master}: the master, since no replica has a link to it`);
+    expect(cluster.messages).toContain(
+      `backing up from ${master}: the master, because no replica is connected`,
+    );
   });
 });
 
@@ -297,7 +299,7 @@ describe("failed and concurrent backups", () => {
         Readable.from(start === 0 ? [Buffer.from("another file")] : []),
     });
     await expect(takeBackup(withRuntime({ data: tamperedData }), neverAborted)).rejects.toThrow(
-      /another state in its file/,
+      /did not match the state that the node reported/,
     );
     expect([listBackupFiles(), listWorkDirs()]).toEqual([[], []]);
   });
@@ -322,7 +324,7 @@ describe("failed and concurrent backups", () => {
     const failed = spawnSync("bash", ["-c", limited], { cwd: cluster.dir, encoding: "utf8" });
     expect([failed.status, failed.stderr]).toEqual([
       1,
-      expect.stringMatching(/writing dump-.* to .*\n.*no more/),
+      expect.stringMatching(/writing dump-.* to .*\n.*free up disk space/),
     ]);
     expect([listBackupFiles(), listWorkDirs()]).toEqual([[], []]);
     expect((await takeBackup(cluster.ctx, neverAborted)).verified?.ok).toBe(true);
@@ -346,7 +348,7 @@ describe("failed and concurrent backups", () => {
       let stderr = "";
       running.stderr?.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
       // The timeout is long because the backup runs at a reduced CPU priority.
-      const checkPhase = async () => (running.exitCode === null ? hasReachedPhase() : "it has ended");
+      const checkPhase = async () => (running.exitCode === null ? hasReachedPhase() : "the process exited");
       const state = await waitFor<boolean | string>(`the phase ${phase}`, checkPhase, {
         timeoutMs: 150_000,
         intervalMs,
@@ -373,7 +375,9 @@ describe("failed and concurrent backups", () => {
     const first = takeBackup(cluster.ctx, neverAborted);
     expect(await pollUntil(isSaving, { timeoutMs: 10_000 })).not.toBeNull();
     await setKeySaveDelay(0);
-    await expect(takeBackup(cluster.ctx, neverAborted)).rejects.toThrow(/another one .* is under way/);
+    await expect(takeBackup(cluster.ctx, neverAborted)).rejects.toThrow(
+      /another backup task .* is in progress/,
+    );
     const manifest = await first;
     expect(listBackupFiles()).toEqual([`${manifest.id}.json`, manifest.file]);
   });
@@ -391,7 +395,7 @@ describe("failed and concurrent backups", () => {
 describe("verification without a redis-server binary", () => {
   const withRdbChecker = (path: string) => {
     const findBinary = async (name: RedisBinaryName) => {
-      if (name !== "redis-check-rdb") throw new VedetteError("looking for it: it is not here");
+      if (name !== "redis-check-rdb") throw new VedetteError("locating the binary: not found");
       return {
         path,
         args: [],
@@ -414,7 +418,7 @@ describe("verification without a redis-server binary", () => {
     });
     const ctxWithoutBinaries = withRuntime({
       resolveBinary: async () => {
-        throw new VedetteError("looking for it: it is not here");
+        throw new VedetteError("locating the binary: not found");
       },
     });
     expect((await takeBackup(ctxWithoutBinaries, neverAborted)).verified).toBeNull();
@@ -498,20 +502,20 @@ describe("verifying a backup against its source", () => {
     const forged = await createTamperedBackup(["DEL", "hash"]);
     expect((await verifyBackup(forged)).verified).toMatchObject({
       ok: false,
-      problems: expect.arrayContaining([expect.stringMatching(/^db0: \d+ keys, and the source had \d+$/)]),
+      problems: expect.arrayContaining([expect.stringMatching(/^db0: \d+ keys, but the source had \d+$/)]),
     });
   });
 
   it("fails if a TTL is missing or a sampled value differs", async () => {
     const withoutTtl = await verifyBackup(await createTamperedBackup(["PERSIST", "going"]));
-    expect(withoutTtl.verified?.problems.join()).toMatch(/db0: 0 keys with a lifetime, and the source had 1/);
+    expect(withoutTtl.verified?.problems.join()).toMatch(/db0: 0 keys with a TTL, but the source had 1/);
     const manifest = await takeBackup(cluster.ctx, neverAborted);
     const [sample] = manifest.expected.samples.filter(({ db, type }) => db === 0 && type === "string");
     const changed = await verifyBackup(
       await createTamperedBackup(["SET", sample?.key ?? "", "other", "KEEPTTL"]),
     );
     const isSampled = changed.expected.samples.some(({ db, key }) => db === 0 && key === sample?.key);
-    if (isSampled) expect(changed.verified?.problems.join()).toContain("has another value");
+    if (isSampled) expect(changed.verified?.problems.join()).toContain("has a different value");
   });
 
   it("fails if the file is truncated or has a flipped bit", async () => {
@@ -549,8 +553,10 @@ describe("backup commands", () => {
     );
     renameSync(newer, join(cluster.dir, "away"));
     const signal = new AbortController().signal;
-    await expect(deleteBackupsOperation.run(ctx, request, plan, signal)).rejects.toThrow("no good backup");
-    await expect(pruneBackupsOperation.run(ctx, request, plan, signal)).rejects.toThrow("no good backup");
+    await expect(deleteBackupsOperation.run(ctx, request, plan, signal)).rejects.toThrow(
+      "no verified backup",
+    );
+    await expect(pruneBackupsOperation.run(ctx, request, plan, signal)).rejects.toThrow("no verified backup");
     renameSync(join(cluster.dir, "away"), newer);
   }
 
@@ -560,7 +566,7 @@ describe("backup commands", () => {
     const { id } = JSON.parse(created.out) as BackupManifest;
     const second = await run("backup", "--from", await cluster.getMaster());
     expect(second.code, second.err).toBe(0);
-    expect(second.out).toMatch(/good: loaded in/);
+    expect(second.out).toMatch(/verified: loaded in/);
     const list = await run("backup", "list", "--json");
     expect(JSON.parse(list.out)).toMatchObject({
       schema: 1,
@@ -573,12 +579,12 @@ describe("backup commands", () => {
     expect((await run("backup", "show", "latest")).out).toContain(dir);
     expect(await run("backup", "show", "dump-1")).toMatchObject({
       code: 1,
-      err: expect.stringContaining("none called dump-1"),
+      err: expect.stringContaining("no backup named dump-1"),
     });
     expect((await run("backup", "verify", "--all", "--full")).code).toBe(0);
     expect(await run("backup", "verify")).toMatchObject({ code: 2 });
     const prune = await run("backup", "prune");
-    expect([prune.code, prune.out]).toEqual([0, expect.stringMatching(/hourly 1.*the last good one/)]);
+    expect([prune.code, prune.out]).toEqual([0, expect.stringMatching(/hourly 1.*newest verified backup/)]);
     expect(prune.err).toContain("--apply");
     expect(listBackupFiles()).toHaveLength(4);
     await expectLastGoodIsKept(id);
@@ -587,7 +593,7 @@ describe("backup commands", () => {
     const [last = ""] = listBackupFiles().map((name) => name.split(".")[0] ?? "");
     expect(await run("backup", "delete", last, "--yes")).toMatchObject({
       code: 1,
-      err: expect.stringContaining("no good backup"),
+      err: expect.stringContaining("no verified backup"),
     });
     expect((await run("backup", "delete", last, "--yes", "--force")).code).toBe(0);
     expect(listBackupFiles()).toEqual([]);
@@ -646,7 +652,10 @@ describe("backup commands", () => {
     );
     const emptyId = await createBackup();
     expect((await run("restore", "latest", "--yes")).err).toMatch(
-      new RegExp(`Which backup\\? ${emptyId}.* has 0 keys; ${fullId}.*vedette restore ${fullId}`, "s"),
+      new RegExp(
+        `the choice of backup is ambiguous: the newest verified backup, ${emptyId}, has 0 keys, but ${fullId}.*vedette restore ${fullId}`,
+        "s",
+      ),
     );
     // An attacker with write access to the store can forge a backup that appears to come from this cluster.
     const forgedPath = join(cluster.topology.backup.dir, "dump-theirs");
@@ -662,14 +671,19 @@ describe("backup commands", () => {
     writeFileSync(`${forgedPath}.json`, JSON.stringify({ ...written, ...forgedFields }));
     writeFileSync(`${forgedPath}.rdb`, "");
     expect((await run("restore", "latest", "--yes")).err).toMatch(
-      new RegExp(`history does not know dump-theirs; it knows ${emptyId}.*vedette restore ${emptyId}`, "s"),
+      new RegExp(
+        `history has no record of dump-theirs; the newest verified backup that it records is ${emptyId}.*vedette restore ${emptyId}`,
+        "s",
+      ),
     );
     for (const extension of ["json", "rdb"]) rmSync(`${forgedPath}.${extension}`);
     const keep = "backup: { keep: { hourly: 1, daily: 0, weekly: 0, monthly: 0 } }\n";
     const text = readFileSync(join(cluster.dir, "vedette.yaml"), "utf8");
     writeFileSync(join(cluster.dir, "vedette.yaml"), text + keep);
     try {
-      expect((await run("backup", "prune", "--apply", "--yes")).out).toContain("before a fall to 0 keys");
+      expect((await run("backup", "prune", "--apply", "--yes")).out).toContain(
+        "pinned (key count later dropped to 0)",
+      );
       expect((await run("backup", "release", fullId)).code).toBe(0);
       expect((await run("status")).out).not.toContain("KEY_COUNT_DROP");
       expect((await run("backup", "prune", "--apply", "--yes")).code).toBe(0);
@@ -698,7 +712,7 @@ describe("backup commands", () => {
       expect(manifest.file).toMatch(/\.rdb\.gz\.age$/);
       expect(await run("backup", "verify", manifest.id)).toMatchObject({
         code: 1,
-        err: expect.stringContaining("it is encrypted"),
+        err: expect.stringContaining("the backup is encrypted"),
       });
       expect((await run("backup", "verify", manifest.id, "--identity", file)).code).toBe(0);
     } finally {

@@ -148,7 +148,7 @@ it("keeps ownership of the cluster and its data when the directory is moved", as
     expect(status.out).toMatch(/quorum ok \(3 of 3/);
     // Until they restart, the nodes would rewrite their configuration files at the old path.
     const refused = await runVedetteInProcess(dir, "switchover", "--yes");
-    expect(refused.err).toContain(`moved here from ${cluster.topology.stateDir} while it ran`);
+    expect(refused.err).toContain(`moved here from ${cluster.topology.stateDir} while it was running`);
     expect(refused.err).toContain("vedette restart");
     const restart = await runVedetteInProcess(dir, "restart", "--all-at-once", "--yes");
     expect(restart.code, restart.err).toBe(0);

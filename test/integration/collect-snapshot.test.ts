@@ -135,7 +135,7 @@ async function waitFor(description: string, condition: () => Promise<unknown>): 
     timeoutMs: 40_000,
     intervalMs: 100,
   });
-  if (met === null) throw new Error(`${description}: not within 40 s`);
+  if (met === null) throw new Error(`${description}: timed out after 40 s`);
 }
 
 afterAll(async () => {

@@ -11,7 +11,7 @@ import { readSecrets } from "../../src/runtimes/host/cluster-secrets.ts";
 import { parseTopology } from "../../src/config/load-topology.ts";
 import { formatConfigProblem } from "../../src/config/config-problems.ts";
 
-const dir = mkdtempSync(join(tmpdir(), "vedette-rehearsal-"));
+const dir = mkdtempSync(join(tmpdir(), "vedette-dry-run-"));
 afterAll(() => removeTree(dir));
 
 function writeFixture(name: string, text: string, mode = 0o600): string {
@@ -100,51 +100,57 @@ describe("configuration that would fail at runtime", () => {
     // Cases from public bug reports.
     [
       "sentinel: { config: { rename-command: CONFIG x } }",
-      "sentinel.config.rename-command: keeps * unknown command 'x'",
+      "sentinel.config.rename-command: Vedette, replicas or Sentinels cannot run a required command:* unknown command 'x'",
     ],
     [
       "sentinel: { config: { notification-script: DIR/on call/page.sh } }",
-      "sentinel.config.notification-script: the server cannot start again from what it writes back*without spaces",
+      "sentinel.config.notification-script: the server cannot restart after it rewrites its configuration file*without spaces",
     ],
     [
       "security: { passwordFile: password }\nredis: { config: { aclfile: DIR/app.acl } }",
-      "redis.config.aclfile: everybody is let in without the password*user default on >PASSWORD",
+      "redis.config.aclfile: the server accepts clients without a password*user default on >PASSWORD",
     ],
     [
       "security: { passwordFile: password }\nredis: { config: { aclfile: DIR/weak.acl } }",
-      "redis.config.aclfile: keeps Vedette, replicas or Sentinels from what they must do: NOPERM",
+      "redis.config.aclfile: Vedette, replicas or Sentinels cannot run a required command: NOPERM",
     ],
     // Similar cases.
     [
       "redis: { config: { include: wrong.conf } }",
-      "redis.config.include: DIR/wrong.conf:2 maxmemory: the server does not start with it: argument must be a memory value",
+      "redis.config.include: DIR/wrong.conf:2 maxmemory: the server fails to start: argument must be a memory value",
     ],
     [
       "security: { auth: acl, passwordFile: password, application: { commands: [+@all, -@dangeros] } }",
-      "security.application: the server does not start with it: *'-@dangeros'*Unknown command",
+      "security.application: the server fails to start: *'-@dangeros'*Unknown command",
     ],
     [
       "security: { passwordFile: password }\nredis: { config: { aclfile: DIR/alone.acl } }",
-      "redis.config.aclfile: keeps *no permissions to run the 'psync' command",
+      "redis.config.aclfile: Vedette, replicas or Sentinels cannot run a required command: *no permissions to run the 'psync' command",
     ],
     [
       "redis: { config: { appendonly: no, shutdown-on-sigterm: nosave } }",
-      "redis.config.shutdown-on-sigterm: loses what was written",
+      "redis.config.shutdown-on-sigterm: written data is lost",
     ],
     // The cluster would run, but some Vedette commands would fail.
     [
       `redis: { config: { rename-command: ['EVAL ""', 'BGSAVE ""', 'FLUSHALL wipe'] } }`,
-      "redis.config.rename-command: keeps these from working: vedette backup (BGSAVE), the comparison of values by vedette backup (EVAL), vedette flush-all (FLUSHALL), vedette lost-writes (EVAL) (found",
+      "redis.config.rename-command: these features will not work: vedette backup (BGSAVE), value comparison in vedette backup (EVAL), vedette flush-all (FLUSHALL), vedette lost-writes (EVAL) (found",
     ],
     [
       "security: { passwordFile: password }\nredis: { config: { aclfile: DIR/no-scripts.acl } }",
-      "redis.config.aclfile: keeps these from working: the comparison of values by vedette backup (EVAL)",
+      "redis.config.aclfile: these features will not work: value comparison in vedette backup (EVAL)",
     ],
-    ["redis: { config: { rename-command: PSYNC x } }", "redis.config.rename-command: keeps *PSYNC"],
-    ["redis: { config: { maxmemory: 1 } }", "redis.config.maxmemory: keeps *OOM"],
+    [
+      "redis: { config: { rename-command: PSYNC x } }",
+      "redis.config.rename-command: Vedette, replicas or Sentinels cannot run a required command: *PSYNC",
+    ],
+    [
+      "redis: { config: { maxmemory: 1 } }",
+      "redis.config.maxmemory: Vedette, replicas or Sentinels cannot run a required command: *OOM",
+    ],
     [
       "redis: { config: { loadmodule: /no/such.so } }",
-      "redis.config.loadmodule: the server does not start with it: Module /no/such.so",
+      "redis.config.loadmodule: the server fails to start: Module /no/such.so",
     ],
     [
       "sentinel: { config: { client-reconfig-script: /no/such.sh } }",
@@ -153,11 +159,11 @@ describe("configuration that would fail at runtime", () => {
     // Invalid values, which only the server can detect: Vedette has no table of valid values.
     [
       'redis:\n  config:\n    appendfsync: "no  # max"\n    maxmemory: 1.5gb\n    appndonly: true\n    save: hourly\n  nodes:\n    redis-slave-1: { config: { io-threads: 0 } }',
-      "redis.config.appendfsync: the server does not start with it: *must be one of*",
-      "redis.config.maxmemory: the server does not start with it: argument must be a memory value",
-      'redis.config.appndonly: the server does not start with it: Bad directive*did you mean "appendonly"?',
-      "redis.config.save: the server does not start with it: Invalid save parameters",
-      "redis.nodes.redis-slave-1.config.io-threads: the server does not start with it: argument must be between 1 and 128",
+      "redis.config.appendfsync: the server fails to start: *must be one of*",
+      "redis.config.maxmemory: the server fails to start: argument must be a memory value",
+      'redis.config.appndonly: the server fails to start: Bad directive*did you mean "appendonly"?',
+      "redis.config.save: the server fails to start: Invalid save parameters",
+      "redis.nodes.redis-slave-1.config.io-threads: the server fails to start: argument must be between 1 and 128",
     ],
   ])("%s", async (yaml, ...expected) => {
     const found = await findProblems(yaml);
@@ -198,7 +204,7 @@ it("caches a passed dry run until the configuration or a file that it refers to 
   const monitorDisabledYaml = "redis: { config: { rename-command: 'MONITOR \"\"' } }\n";
   const first = await findProblems(monitorDisabledYaml, sandbox);
   const firstRunCount = runCount;
-  expect(first).toEqual([expect.stringContaining("keeps these from working: vedette slowlog (MONITOR)")]);
+  expect(first).toEqual([expect.stringContaining("these features will not work: vedette slowlog (MONITOR)")]);
   // reported again from the cache, without another run
   expect([await findProblems(`\n${monitorDisabledYaml}`, sandbox), runCount]).toEqual([first, firstRunCount]);
 });

@@ -81,7 +81,7 @@ it("reports an unresponsive master immediately, and a write outage if it stays u
   await received.end();
   expect(reportedOutage).toBe(true);
   expect(received.text.split("NO WRITES")[0]).toMatch(
-    /Writes unknown<small>the master \S+ has not answered for/,
+    /Writes unknown<small>the master \S+ has not responded for/,
   );
 });
 
@@ -100,10 +100,10 @@ it("shows the history, client errors, backup status and node metrics", async () 
     getCluster(),
     replica?.node ?? "",
     (redis) => redis.callPipelined([["SET", "a", "b"]]),
-    async () => expect(await waitForPage("/", /READONLY at/, /writes \(SET\) to/)).toBe(true),
+    async () => expect(await waitForPage("/", /READONLY on/, /writes \(SET\) to/)).toBe(true),
     50,
   );
-  const timelinePatterns = [/Clients could not write for/, /is back as a replica/, /backup that was loaded/];
+  const timelinePatterns = [/Clients could not write for/, /rejoined as a replica/, /last verified backup/];
   expect(await waitForPage("/", ...timelinePatterns)).toBe(true);
   expect(await waitForPage("/metrics", /class="line0" d="M/)).toBe(true);
   await getCluster().call(
@@ -142,7 +142,7 @@ it("records an outage when the master is running but does not accept writes", as
   const { out } = await runVedetteInProcess(getCluster().dir, "report", "--json");
   const { gaps } = JSON.parse(out) as { gaps: { from: string; reason: string }[] };
   const recentGaps = gaps.filter(({ from }) => Date.parse(from) >= startedAt);
-  expect(recentGaps.map(({ reason }) => reason)).toEqual([`the master ${master} does not answer`]);
+  expect(recentGaps.map(({ reason }) => reason)).toEqual([`the master ${master} is not responding`]);
 });
 
 it("rejects an unknown Host header to prevent DNS rebinding", async () => {
@@ -169,7 +169,7 @@ it("prints the URL of the running console, and refuses to start another on a por
   const second = runVedetteSync(getCluster().dir, "console", "--port", new URL(getConsoleUrl()).port);
   expect(second).toMatchObject({
     code: 1,
-    err: expect.stringContaining("another port: vedette console --port"),
+    err: expect.stringContaining("use another port, for example `vedette console --port"),
   });
 });
 
@@ -200,14 +200,14 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
   /** Submits a job using only the keyboard, from the cluster page to the job's progress page. */
   async function submitJob(title: string, reason: string, node?: string): Promise<void> {
     await page.goto(getConsoleUrl());
-    await page.getByRole("button", { name: "Orders" }).press("Enter");
-    await page.getByRole("link", { name: title }).press("Enter");
-    await page.waitForURL(/\/(?:order|login)/);
+    await page.getByRole("button", { name: "Jobs" }).press("Enter");
+    await page.getByRole("link", { name: new RegExp(`^${title}`) }).press("Enter");
+    await page.waitForURL(/\/(?:job\/|login)/);
     if ((await readHeading()).startsWith("Log in")) await logIn();
-    if (node !== undefined) await page.getByLabel("Which node").selectOption(node);
-    await page.getByLabel("Why").fill(reason);
-    await page.getByLabel("Why").press("Enter");
-    await page.getByRole("button", { name: "Do it" }).press("Enter");
+    if (node !== undefined) await page.getByLabel("Node").selectOption(node);
+    await page.getByLabel("Reason").fill(reason);
+    await page.getByLabel("Reason").press("Enter");
+    await page.getByRole("button", { name: "Run" }).press("Enter");
     await page.waitForURL("**/jobs/*");
   }
 
@@ -230,7 +230,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
       expect(await page.locator("h1").innerText()).toContain(`the master ${oldMaster} is down`);
 
       page = await browserContext.newPage();
-      await submitJob("Resume failover", "it is in");
+      await submitJob("Resume failover", "disk replaced");
       await writer.waitForWrite();
       await page.goto(getConsoleUrl());
       await waitForHeading("Writes OK");
@@ -239,7 +239,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
     }
     const { out } = await runVedetteInProcess(getCluster().dir, "history");
     expect(out).toMatch(/pause .*a new disk.* for Anna/);
-    expect(out).toMatch(/resume.*it is in; by vedette resume for Anna/);
+    expect(out).toMatch(/resume.*disk replaced; by vedette resume for Anna/);
   });
 
   itExtended(
@@ -265,7 +265,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
       await submitJob("Stop a node", "a new disk", replica);
       await waitForJobDone();
       await waitForNodeState(replica, false);
-      await submitJob("Bring up", "it is in");
+      await submitJob("Start and apply configuration", "disk replaced");
       await waitForJobDone();
       await waitForNodeState(replica, true);
       runVedetteSync(getCluster().dir, "stop", "redis-sentinel-1");
@@ -282,7 +282,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
       for (const pattern of [
         /backup .*before the change/,
         /a new disk/,
-        /it is in/,
+        /disk replaced/,
         /needed/,
         /a new kernel/,
       ])
@@ -292,7 +292,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
 
   it("completes a switchover even if the console is killed during it", async () => {
     const [oldMaster, jobRunner] = [await getCluster().getMaster(), new CliJobRunner(getCluster().topology)];
-    await submitJob("Move the master", "practice");
+    await submitJob("Switchover", "practice");
     expect(jobRunner.listRecent()[0]).toMatchObject({ state: "running", by: "Anna", reason: "practice" });
     const consolePid = (await inspectConsole())?.pid ?? 0;
     // Wait until the switchover has started. If the console died earlier, the supervisor would be busy
@@ -300,7 +300,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
     const hasStarted = async () => (await getCluster().runtime.store.getOperation())?.kind === "move-master";
     expect(await pollUntil(hasStarted, { timeoutMs: 20_000, intervalMs: 10 })).toBe(true);
     process.kill(consolePid, "SIGKILL");
-    await page.getByText("gets no news any more").waitFor();
+    await page.getByText("This page no longer updates").waitFor();
     expect(
       await pollUntil(async () => jobRunner.listRecent()[0]?.state === "done", POLL_OPTIONS),
       jobRunner.listRecent()[0]?.output,
@@ -318,7 +318,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
     await waitForHeading("Writes OK");
     expect(await page.getByRole("link").count()).toBe(0);
     await page.goto(getConsoleUrl());
-    await page.getByRole("button", { name: "Orders" }).click();
+    await page.getByRole("button", { name: "Jobs" }).click();
     await page.getByRole("link", { name: "Stop a node" }).click();
     await waitForHeading("Log in");
     await expectAccessible(page);
@@ -327,11 +327,11 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
     await page.getByRole("button", { name: "Log in" }).click();
     await page.getByRole("alert").waitFor();
     await logIn();
-    await page.getByLabel("Which node").selectOption("redis-sentinel-1");
+    await page.getByLabel("Node").selectOption("redis-sentinel-1");
     await expectAccessible(page);
     resetConsolePassword(getCluster().topology.stateDir);
-    await page.getByRole("button", { name: "See what it does" }).click();
-    await waitForHeading("Not ordered");
+    await page.getByRole("button", { name: "Preview" }).click();
+    await waitForHeading("Job not started");
     expect((await getCluster().observe()).sentinels.every(({ up }) => up)).toBe(true);
   });
 

@@ -28,7 +28,8 @@ afterAll(async () => cluster?.destroy());
 
 it("accepts a certificate chain with only its root CA, and refuses to start without the root", async () => {
   writeFileSync(join(cluster.dir, "ca.crt"), initialChain.intermediate);
-  const expectedError = /ca\.crt: Example Issuing was signed by Example Root.*in neither file/;
+  const expectedError =
+    /ca\.crt: Example Issuing was signed by Example Root.*in neither the CA file nor the certificate file/;
   expect(await run("validate")).toMatchObject({ code: 2, out: expect.stringMatching(expectedError) });
   expect(await run("up")).toMatchObject({ code: 2, err: expect.stringMatching(expectedError) });
   writeFileSync(join(cluster.dir, "ca.crt"), initialChain.root);
@@ -52,6 +53,6 @@ it("restarts with a renewed certificate that is server-only and lacks the nodes'
   expect(down.code, down.err).toBe(0);
   const up = await run("up");
   expect(up.code, up.err).toBe(0);
-  expect(up.err).toContain("not good for 127.0.0.1");
+  expect(up.err).toContain("not valid for 127.0.0.1");
   await waitForHealthSuccess(cluster.dir);
 });

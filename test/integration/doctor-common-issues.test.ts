@@ -67,7 +67,7 @@ describe("vedette doctor on common issues", () => {
   it("diagnoses and fixes a replica that does not connect to its master", async () => {
     await cluster.call("redis-slave-2", "REPLICAOF", "nowhere.invalid", "6379");
     const output = await waitForDoctorFinding("REPLICA_WRONG_MASTER");
-    expect(output).toContain("follows nowhere.invalid:6379, expected redis-master");
+    expect(output).toContain("replicates from nowhere.invalid:6379, expected redis-master");
     await runPrintedCommands(output, /vedette restart redis-slave-2/g);
     await expectResolved();
   });
@@ -88,7 +88,7 @@ describe("vedette doctor on common issues", () => {
     await withFirewallRule(packetLossRule, async () => {
       await writeLargeValues(master);
       const output = await waitForDoctorFinding("REPLICA_LAGS");
-      expect(output).toContain("reads more slowly than clients write, or the network is slower");
+      expect(output).toContain("the replica or the network cannot keep up with the write rate");
     });
     await expectResolved();
   });
@@ -101,7 +101,7 @@ describe("vedette doctor on common issues", () => {
     expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor", "--yes")).code).toBe(0);
     const output = await waitForDoctorFinding("MEMORY_HIGH");
     expect(output).toMatch(/MiB of 40(\.0)? MiB maxmemory/);
-    expect(output).toContain("raise maxmemory in vedette.yaml, then vedette up");
+    expect(output).toContain("raise maxmemory in vedette.yaml, then run vedette up");
     writeFileSync(file, text);
     expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).code).toBe(0);
     await expectResolved();

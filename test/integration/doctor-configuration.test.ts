@@ -61,7 +61,7 @@ async function applySetting(name: string, value: string, resolvedCode?: string):
   const text = readFileSync(file, "utf8");
   writeFileSync(file, text.replace(new RegExp(`${name}: .*`), `${name}: ${value}`));
   const up = await runVedetteInProcess(cluster.dir, "up", "--no-supervisor");
-  expect(up.err, up.out).not.toContain("restart");
+  expect(up.err, up.out).not.toMatch(/(?<!without a )restart/);
   expect(up.code).toBe(0);
   cluster = LiveCluster.open(cluster.dir);
   harness = harness.withCluster(cluster, resolvedCode);
@@ -83,7 +83,8 @@ async function overflowReplicaBuffer(id: string): Promise<void> {
     },
     { timeoutMs: 60_000, intervalMs: 50 },
   );
-  if (overflowed === null) throw new Error(`no copy was closed:\n${cluster.collectLogs()}`);
+  if (overflowed === null)
+    throw new Error(`no full resync overflowed the output buffer:\n${cluster.collectLogs()}`);
 }
 
 const KILOBYTE = "x".repeat(1024);
@@ -107,7 +108,7 @@ describe("vedette doctor on a problematic configuration", () => {
     const ballast = join(disk, "ballast");
     writeFileSync(ballast, Buffer.alloc(250 * 2 ** 20));
     const finding = await harness.waitForOnlyFinding("DISK_SPACE redis-slave-1");
-    expect(finding.action).toContain("make room");
+    expect(finding.action).toContain("free up space or enlarge the disk");
     rmSync(ballast);
     await harness.waitForBaseline();
   });
@@ -123,7 +124,9 @@ describe("vedette doctor on a problematic configuration", () => {
     await cluster.call(id, "SET", "much", KILOBYTE.repeat(64)); // more than fits in the file's last page
     await cluster.call("redis-slave-1", "BGSAVE");
     const finding = await harness.waitForFinding("SAVE_FAILING redis-slave-1");
-    expect(finding.action).toMatch(/free disk space .*vedette connect redis-slave-1 -- BGSAVE/);
+    expect(finding.action).toMatch(
+      /free up space on the data disk .*vedette connect redis-slave-1 -- BGSAVE/,
+    );
     rmSync(ballast);
     const canSave = async () => {
       await cluster.call("redis-slave-1", "BGSAVE").catch(() => null); // the previous save may still be running

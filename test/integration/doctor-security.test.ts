@@ -25,7 +25,9 @@ describe("vedette doctor with ACL users and TLS", () => {
     expect(JSON.stringify(loginFinding)).not.toContain("outdated");
     await cluster.call("redis-master", "CLIENT", "KILL", "TYPE", "replica");
     const linkFinding = await harness.waitForOnlyFinding("REPLICA_LINK_DOWN redis-slave-1");
-    expect(linkFinding.message).toContain("its login (masteruser, masterauth) is not the cluster's");
+    expect(linkFinding.message).toContain(
+      "its replication credentials (masteruser, masterauth) do not match the cluster's",
+    );
     await cluster.call("redis-master", "ACL", "LOG", "RESET");
     await harness.applyRemedy(linkFinding);
     await cluster.waitForConvergence();
@@ -64,25 +66,31 @@ describe("vedette doctor with ACL users and TLS", () => {
   it("reports USERS_DIFFER before a failover exposes the difference to clients", async () => {
     await cluster.call("redis-slave-1", "ACL", "DELUSER", "app");
     await harness.applyRemedy(
-      await harness.waitForOnlyFinding("USERS_DIFFER redis-slave-1", /does not know app/),
+      await harness.waitForOnlyFinding("USERS_DIFFER redis-slave-1", /has no ACL user for app/),
     );
     await harness.waitForBaseline();
     await cluster.call("redis-slave-2", "ACL", "SETUSER", "app", "+flushall");
-    await harness.applyRemedy(await harness.waitForOnlyFinding("USERS_DIFFER redis-slave-2", /other rules/));
+    await harness.applyRemedy(
+      await harness.waitForOnlyFinding(
+        "USERS_DIFFER redis-slave-2",
+        /differs from the other nodes in the ACL rules/,
+      ),
+    );
     await harness.waitForBaseline();
     // Only a minority of the nodes has the correct ACL rules.
     for (const node of ["redis-master", "redis-slave-1"])
       await cluster.call(node, "ACL", "SETUSER", "app", "off");
-    expect((await harness.waitForFinding("USERS_DIFFER redis-slave-1", /refuses app/)).severity).toBe(
-      "error",
-    );
+    expect(
+      (await harness.waitForFinding("USERS_DIFFER redis-slave-1", /rejects the configured password for app/))
+        .severity,
+    ).toBe("error");
     await harness.applyRemedy(await harness.waitForFinding("USERS_DIFFER redis-slave-1"));
     await harness.applyRemedy(await harness.waitForFinding("USERS_DIFFER redis-master"));
     await harness.waitForBaseline();
     await cluster.call("redis-slave-2", "ACL", "SETUSER", "guest", "on", "nopass", "+@all", "~*");
     const passwordless = await harness.waitForOnlyFinding(
       "USERS_DIFFER redis-slave-2",
-      /guest in without a password/,
+      /accepts guest without a password/,
     );
     expect(passwordless).toMatchObject({ severity: "error", fix: null });
     await cluster.call("redis-slave-2", "ACL", "DELUSER", "guest");
@@ -91,12 +99,15 @@ describe("vedette doctor with ACL users and TLS", () => {
 
   it("reports PASSWORD_NOT_APPLIED after a password file is edited", async () => {
     const file = join(cluster.topology.stateDir, "secrets/app");
-    writeFileSync(file, "chosen-by-somebody\n");
+    writeFileSync(file, "manually-set-password\n");
     const reloadedHarness = harness.withCluster(LiveCluster.open(cluster.dir));
-    const finding = await reloadedHarness.waitForOnlyFinding("PASSWORD_NOT_APPLIED", /do not let app in/);
+    const finding = await reloadedHarness.waitForOnlyFinding(
+      "PASSWORD_NOT_APPLIED",
+      /reject the password of user app/,
+    );
     expect(finding.message).toContain(file);
-    expect(JSON.stringify(finding)).not.toContain("chosen-by-somebody");
-    expect(finding.action).toMatch(/^vedette up,/);
+    expect(JSON.stringify(finding)).not.toContain("manually-set-password");
+    expect(finding.action).toMatch(/^run vedette up to apply it,/);
     expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).code).toBe(0);
     await reloadedHarness.waitForBaseline();
   });

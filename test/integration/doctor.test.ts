@@ -40,14 +40,14 @@ describe("vedette doctor on a healthy cluster", () => {
     await cluster.runtime.killSupervisor();
     expect((await runVedetteInProcess(cluster.dir, "doctor")).code).toBe(1);
     const unconfirmed = await runVedetteInProcess(cluster.dir, "doctor", "--fix");
-    expect(unconfirmed.err).toContain("start Vedette's supervisor");
+    expect(unconfirmed.err).toContain("start the supervisor");
     expect(unconfirmed.code, "the fix was not confirmed").toBe(2);
     expect((await cluster.runtime.getSupervisorStatus()).running).toBe(false);
     const fixed = runVedetteSync(cluster.dir, "doctor", "--fix", "--yes", "--json");
     expect(fixed.code).toBe(0);
     expect(JSON.parse(fixed.out)).toMatchObject({
       healthy: true,
-      fixed: ["start Vedette's supervisor"],
+      fixed: ["start the supervisor"],
     });
     expect((await cluster.runtime.getSupervisorStatus()).running).toBe(true);
     // Stop the supervisor, so that it does not repair the faults that the following tests expect `doctor` to
@@ -95,11 +95,11 @@ describe("configuration drift", () => {
     await cluster.call("redis-slave-1", "CONFIG", "SET", "timeout", "90");
     const finding = await harness.waitForOnlyFinding(
       "SETTING_DRIFT redis-slave-1",
-      /as all other nodes do: timeout is 90/,
+      /differ from all other nodes: timeout is 90/,
     );
     expect(finding).toMatchObject({
       fix: null,
-      action: expect.stringContaining("what is right of timeout"),
+      action: expect.stringContaining("set timeout to the intended value"),
     });
     await cluster.call("redis-slave-1", "CONFIG", "SET", "timeout", "0");
     await harness.waitForBaseline();
@@ -196,7 +196,7 @@ describe("client behavior", () => {
     // Write in parts, so that no command appears in the slow log.
     for (let n = 0; n < 44; n += 1) await cluster.call("redis-master", "RPUSH", "big", "x".repeat(2 ** 18));
     const finding = await harness.waitForOnlyFinding("BIG_KEYS redis-slave-1");
-    expect(finding.message).toMatch(/"big" in db0, 1\d/);
+    expect(finding.message).toMatch(/"big" in db0 \(1\d/);
     await cluster.call("redis-master", "UNLINK", "big");
     await harness.waitForBaseline();
   });
@@ -236,7 +236,7 @@ describe("host problems", () => {
       const unit = join(units, `vedette-${cluster.topology.name}.service`);
       writeFileSync(unit, readFileSync(unit, "utf8").replaceAll(process.execPath, "/opt/node-18/bin/node"));
       const finding = await harness.waitForOnlyFinding("SERVICE_BROKEN");
-      expect(finding.message).toContain("/opt/node-18/bin/node, which is not there");
+      expect(finding.message).toContain("/opt/node-18/bin/node, which does not exist");
       expect(install()).toMatchObject({ code: 0 });
       await harness.waitForBaseline();
     } finally {
@@ -310,7 +310,7 @@ describe("backup problems", () => {
     const futureFinding = await backupHarness.waitForOnlyFinding("BACKUP_IN_FUTURE");
     expect(futureFinding.action).toContain(`vedette backup delete ${futureBackup.id}`);
     expect((await runVedetteInProcess(cluster.dir, "backup", "prune")).out).toMatch(
-      /dump-2099.* dated later than now/,
+      /dump-2099.* timestamp in the future/,
     );
     expect((await runVedetteInProcess(cluster.dir, "backup", "show", "latest")).out).toContain(
       name.slice(0, -".json".length),

@@ -75,5 +75,5 @@ it("restarts a replica under its current master after the Sentinels have lost th
   await cluster().waitFor("the replica is replicating again", (now) =>
     now.nodes.some(({ node, link }) => node === replica && link === "up"),
   );
-  await expect(startNode(ctx, replica, true)).rejects.toThrow(`${master?.node} is master and alive`);
+  await expect(startNode(ctx, replica, true)).rejects.toThrow(`${master?.node} is already running as master`);
 });

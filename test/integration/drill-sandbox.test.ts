@@ -77,7 +77,7 @@ describe("vedette drill --sandbox", () => {
     expect(result).toMatchObject({ schema: 1, cluster: "shop", sandbox: true, ok: true });
     const alert = { name: "RedisFailoverHappened", state: "fired" };
     expect(result.scenarios[0].runs[0].alert).toMatchObject(alert);
-    expect(output.err).toContain("the alert RedisFailoverHappened fires");
+    expect(output.err).toContain("alert RedisFailoverHappened fired");
     expect(result.scenarios[0].runs[0]).toMatchObject({ scenario: "kill", ok: true, writes: { lost: 0 } });
     expect(output.err).toMatch(/^ +\d+ ms {2}redis-master +killed \(SIGKILL\)/m);
     expect(output.err).not.toContain("\u001B[");

@@ -77,7 +77,7 @@ describe("running a drill", () => {
     // Lost writes confirm that the partition worked, because an isolated master cannot replicate the writes
     // that it acknowledges.
     if (id === "partition") expect(run.writes.lost).toBeGreaterThan(0);
-    if (id === "partition") expect(run.caveat).toMatch(/logical/);
+    if (id === "partition") expect(run.caveat).toMatch(/simulated/);
     await expectDrillCleanedUp(cluster);
   });
 
@@ -150,7 +150,7 @@ describe("drill cleanup and preconditions", () => {
           () => {},
           neverAborted,
         ),
-      ).rejects.toThrow(new RegExp(`nothing was touched\n.*${replica} may not be promoted`));
+      ).rejects.toThrow(new RegExp(`nothing was changed\n.*${replica} is not eligible for promotion`));
       expect(JSON.stringify((await cluster.runtime.inspect()).map((each) => each.pid))).toBe(pids);
     } finally {
       await cluster.call(replica, "CONFIG", "SET", "replica-priority", "100");
@@ -168,7 +168,7 @@ describe("drill cleanup and preconditions", () => {
           () => {},
           neverAborted,
         ),
-      ).rejects.toThrow(/would evict keys of others; nothing was written/);
+      ).rejects.toThrow(/would evict the application's keys; nothing was written/);
     } finally {
       await cluster.call(master, "CONFIG", "SET", "maxmemory", "256mb");
     }
@@ -208,7 +208,7 @@ describe("running a drill suite", () => {
     ]);
     for (const { checks } of suite.scenarios[0]?.runs ?? [])
       expect(checks.filter((check) => check.ok === false).map((check) => check.id)).toEqual(["writeGap"]);
-    expect(skipped).toEqual(["supervisor-loss: no supervisor runs that could be killed"]);
+    expect(skipped).toEqual(["supervisor-loss: the supervisor is not running"]);
     expect(suite.scenarios[0]?.summary.writeGapMs).toMatchObject({ runs: 2 });
     const drillEvents = readHistoryFile(cluster.runtime.paths.history).filter(
       (event) => event.kind === "drill",

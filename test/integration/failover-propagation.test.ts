@@ -30,7 +30,7 @@ async function hangMaster(): Promise<ReceivedSentinelEvent[]> {
   try {
     await cluster.runtime.injectFault(oldMaster, "hang");
     await cluster.waitFor(
-      "all Sentinels agree and all replicas are linked",
+      "all Sentinels agree and all replicas are connected",
       (snapshot) => {
         const agreeing = snapshot.sentinels.filter(
           (sentinel) => sentinel.up && sentinel.epoch === snapshot.epoch && sentinel.masterNode !== oldMaster,
@@ -81,7 +81,7 @@ describe("automatic Sentinel failover", () => {
     const firstEvents = [findFirstPromotionEvent(await hangMaster())];
     expect(listFailovers()).toHaveLength(1);
     expect(listFailovers()[0]).toMatchObject({ from: "redis-master", by: "supervisor" });
-    expect(listFailovers()[0]?.cause).toContain("spread");
+    expect(listFailovers()[0]?.cause).toContain("propagated");
 
     // All three Sentinels restart without subscribers, so the supervisor must subscribe again.
     const oldRunIds = (await cluster.observe()).sentinels.map((sentinel) => sentinel.runId);
@@ -94,7 +94,7 @@ describe("automatic Sentinel failover", () => {
     expect(await pollUntil(isSupervisorSubscribed, { timeoutMs: 20_000 })).toBe(true);
     firstEvents.push(findFirstPromotionEvent(await hangMaster()));
     expect(listFailovers()).toHaveLength(2);
-    expect(listFailovers().every(({ cause }) => cause?.includes("spread"))).toBe(true);
+    expect(listFailovers().every(({ cause }) => cause?.includes("propagated"))).toBe(true);
     // The supervisor has 100 to 250 ms before the leader polls the promoted node. Without propagation,
     // `+config-update-from` is never the first event.
     expect(firstEvents).toContain("+config-update-from");
@@ -110,6 +110,6 @@ describe("automatic Sentinel failover", () => {
     expect(findFirstPromotionEvent(await hangMaster())).toBe("+promoted-slave");
     await cluster.waitFor("the failover is recorded in the history", () => listFailovers().length > 0);
     expect(listFailovers()).toHaveLength(1);
-    expect(listFailovers()[0]?.cause).not.toContain("spread");
+    expect(listFailovers()[0]?.cause).not.toContain("propagated");
   });
 });

@@ -77,7 +77,9 @@ describe("the fast failover profile", () => {
       return sentinelLines.map((line) => line.replace(/^.*redis-sentinel-2: /, "").slice(0, 15));
     };
     expect(await pollUntil(async () => readLoggedSteps().length >= 3, { timeoutMs: 10_000 })).toBe(true);
-    expect(readLoggedSteps()).toEqual(["down-after is 1", "periods are set", "down-after is 1"]);
+    expect(readLoggedSteps()).toEqual(["down-after set ", "timer periods s", "down-after set "]);
+    const supervisorLog = readFileSync(`${cluster.runtime.paths.logs}/supervisor.log`, "utf8");
+    expect(supervisorLog.match(/redis-sentinel-2: down-after set to 1/g)).toHaveLength(2);
     await cluster.call(
       "redis-sentinel-3",
       "SENTINEL",

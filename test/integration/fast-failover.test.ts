@@ -56,7 +56,9 @@ describe("fast failover when the master exits", () => {
     await prober.stop();
     await writer.stop();
     // Simulates a supervisor that was delayed and acts on a stale observation.
-    await expect(requestFailover(cluster.ctx, "redis-sentinel-1", before)).rejects.toThrow("another master");
+    await expect(requestFailover(cluster.ctx, "redis-sentinel-1", before)).rejects.toThrow(
+      "the Sentinel now reports a different master",
+    );
     expect(await cluster.countMasterChanges(), "exactly one failover per crash").toBe(moves + 1);
     expect(prober.findStaleMasters()).toEqual([]);
     expect(await writer.findLostWrites()).toEqual([]);
@@ -94,7 +96,7 @@ describe("fast failover when the master exits", () => {
     expect(question).toBeNull();
     await expect(
       stopOperation.run(cluster.ctx, { node, force: true }, plan, new AbortController().signal),
-    ).rejects.toThrow(`stopping ${node}: it has become the master meanwhile`);
+    ).rejects.toThrow(`stopping ${node}: the node has become the master since the command started`);
     expect(await cluster.call(node, "PING")).toBe("PONG");
   });
 

@@ -76,7 +76,7 @@ describe.runIf(process.getuid?.() === ROOT)(
       (command) => {
         // The file's group must not become the group of the process.
         for (const path of [dir, file]) chownSync(path, OWNER, ROOT);
-        expect(runAs(ROOT, ...command.split(" ")).stderr).toContain("acting as nobody");
+        expect(runAs(ROOT, ...command.split(" ")).stderr).toContain("running as user nobody");
         expect(readExecutions()).toEqual(AS_OWNER);
       },
     );
@@ -109,7 +109,7 @@ describe.runIf(process.getuid?.() === ROOT)(
       expect(() => loadTopology(file, dir)).not.toThrow();
       mkdirSync(join(dir, ".vedette"));
       chmodSync(join(dir, ".vedette"), 0o777);
-      expect(() => openCluster(file)).toThrow(/\.vedette: it is world-writable/);
+      expect(() => openCluster(file)).toThrow(/\.vedette: the path is world-writable/);
       expect(readExecutions()).toEqual([]);
     });
 

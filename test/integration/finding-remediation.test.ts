@@ -85,7 +85,7 @@ async function modifyAofFile(
   change: (file: string) => void,
 ): Promise<void> {
   const node = requireNode(cluster.topology, id);
-  if (node.kind !== "redis") throw new Error(`${id} has no data`);
+  if (node.kind !== "redis") throw new Error(`${id} is not a data node`);
   await cluster.runtime.stopSupervisor(10_000);
   await cluster.runtime.stop(id, "graceful", 10_000);
   const dir = join(node.dataDir, "appendonlydir");
@@ -187,7 +187,7 @@ describe("recommended actions of findings", () => {
     );
     openClients(20);
     const finding = await waitForFinding(cluster, "CLIENT_LIMIT_REACHED", node.id);
-    expect(finding.action).toMatch(/^end clients that nobody needs; .* raise redis\.config\.maxclients/);
+    expect(finding.action).toMatch(/^close unneeded client connections, or raise redis\.config\.maxclients/);
     for (const client of clients) client.destroy();
     await pollUntil(
       async () => (await collectFindings(cluster)).every(({ code }) => code !== "CLIENT_LIMIT_REACHED"),
@@ -233,7 +233,7 @@ describe("a single node without replicas", () => {
     await corruptIncrementalAof(cluster, "redis-master");
     const finding = await waitForFinding(cluster, "NODE_CRASH_LOOP", "redis-master");
     expect(finding.message).toMatch(
-      /does not stay up: Bad file format reading the append only file \S+; the supervisor tries again in \S+( \S+)?$/,
+      /is in a crash loop: Bad file format reading the append only file \S+; the supervisor will restart it in \S+( \S+)?$/,
     );
     const up = await runVedetteInProcess(cluster.dir, "up");
     expect(up.code).toBe(1);
@@ -246,7 +246,7 @@ describe("a single node without replicas", () => {
       return code === 1 ? err : null;
     };
     const startError = await pollUntil(getStartError, { timeoutMs: 60_000, intervalMs: 500 });
-    expect(startError).toContain("it has ended again: Bad file format");
+    expect(startError).toContain("the process exited during startup: Bad file format");
     expect(startError).toContain(finding.action);
     await runRecommendedAction(cluster, finding);
     await expectResolved(cluster);
@@ -258,12 +258,12 @@ describe("a single node without replicas", () => {
     await modifyAofFile(cluster, "redis-master", ".base.rdb", (file) => setRdbVersion((base = file), "0012"));
     const finding = await waitForFinding(cluster, "NODE_CRASH_LOOP", "redis-master");
     expect(finding.message).toContain("Can't handle RDB format version 12");
-    expect(finding.action).toContain("install the newer Redis again");
+    expect(finding.action).toContain("reinstall the newer Redis version");
     for (const command of [["up"], ["start", "redis-master"], ["restart"]]) {
       const { code, err } = await runVedetteInProcess(cluster.dir, ...command);
       expect(code, err).toBe(1);
-      expect(err).toContain("its data has a format that the server");
-      expect(err).toContain("nothing was touched");
+      expect(err).toContain("cannot load the format of the existing data");
+      expect(err).toContain("nothing was changed");
     }
     setRdbVersion(base, "0010"); // simulates installing a Redis that can read the file
     await runRecommendedAction(cluster, finding);

@@ -44,7 +44,7 @@ async function occupyPort(port: number): Promise<Server> {
     );
   };
   const server = await pollUntil(attempt, { timeoutMs: 10_000 });
-  if (server === null) throw new Error(`port ${port} does not get free`);
+  if (server === null) throw new Error(`port ${port} is still in use`);
   return server;
 }
 
@@ -64,17 +64,20 @@ it("dismisses only informational findings, and requires and records a reason", a
   expect(await runVedetteInProcess(cluster.dir, "dismiss", "NO_SUCH", "--reason", "x")).toMatchObject({
     code: 2,
   });
-  await runCommand("dismiss", "one_host", "--reason", "the second one comes in May");
+  await runCommand("dismiss", "one_host", "--reason", "a second host arrives in May");
   const warning = await runVedetteInProcess(
     cluster.dir,
     "dismiss",
     "SUPERVISOR_DOWN",
     "--reason",
-    "it is a test",
+    "test cluster",
   );
-  expect(warning).toMatchObject({ code: 1, err: expect.stringContaining("it is no advice") });
+  expect(warning).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("only informational findings can be dismissed"),
+  });
   expect(await readOutput("status")).not.toContain("ONE_HOST");
-  expect(await readOutput("doctor")).toMatch(/dismissed: ONE_HOST, by .*: the second one comes in May/);
+  expect(await readOutput("doctor")).toMatch(/dismissed: ONE_HOST, by .*: a second host arrives in May/);
   await runCommand("dismiss", "ONE_HOST", "--undo");
   expect(await readOutput("status")).toContain("ONE_HOST");
 });
@@ -88,7 +91,7 @@ it("shows write availability in the first line of status, and waits for it in he
   const master = await cluster.getMaster();
   await cluster.call(master, "CONFIG", "SET", "min-replicas-to-write", "9");
   expect(await readStatusHeadline()).toMatch(
-    /NO WRITES: the master .* refuses them: fewer replicas are in sync/,
+    /NO WRITES: the master .* does not accept writes: fewer replicas are in sync/,
   );
   expect(await checkServing("--wait", "1s")).toMatchObject({
     code: 1,
@@ -111,7 +114,7 @@ it("reports writes as unavailable if the reported master is a replica or has pau
   expect(await probeWritesOn(master)).toMatchObject({ ok: true });
   expect(await probeWritesOn(replica)).toMatchObject({
     ok: false,
-    reason: expect.stringContaining("it is a replica now"),
+    reason: expect.stringContaining("it has become a replica"),
   });
 
   // Use a separate server: pausing the cluster's master would block the Sentinels' hello messages, and they
@@ -132,7 +135,7 @@ it("reports writes as unavailable if the reported master is a replica or has pau
   await paused.call("CLIENT", "PAUSE", "60000", "WRITE");
   expect(await probeExternalMaster()).toMatchObject({
     ok: false,
-    reason: expect.stringContaining("does not answer"),
+    reason: expect.stringContaining("is not responding"),
   });
 });
 
@@ -188,7 +191,7 @@ describe("master findings", () => {
     await cluster.call("redis-master", "REPLICAOF", "NO", "ONE");
     expect(await runVedetteInProcess(cluster.dir, "stop", other?.id ?? "")).toMatchObject({
       code: 2,
-      err: expect.stringContaining("answers as master, though no majority"),
+      err: expect.stringContaining("has the master role, although no majority"),
     });
     await runCommand("restart", other?.id ?? "");
     await cluster.waitFor(
@@ -287,7 +290,9 @@ ${NO_AUTH_YAML}`,
       const path = process.env["PATH"];
       process.env["PATH"] = "/nowhere";
       try {
-        expect((await smallHarness.waitForFinding(`PROXY_MISSING ${proxy}`)).action).toContain("install it");
+        expect((await smallHarness.waitForFinding(`PROXY_MISSING ${proxy}`)).action).toContain(
+          "install the missing binary",
+        );
         expect((await smallHarness.waitForFinding(`AUX_SERVICE_MISSING ${exporter}`)).severity).toBe("info");
       } finally {
         process.env["PATH"] = path;

@@ -32,7 +32,7 @@ describe("generated password", () => {
     expect(up.code, up.err).toBe(0);
     cluster = LiveCluster.open(created.dir);
     secret = readFileSync(getSecretFilePath(cluster.topology.security.password) ?? "", "utf8").trim();
-    expect(up.out).toContain("clients need the password in ");
+    expect(up.out).toContain("clients authenticate with the password in ");
     expect(up.out + up.err).not.toContain(secret);
   }, 60_000);
 
@@ -54,7 +54,7 @@ describe("generated password", () => {
     "is not sent by an exporter to a scrape target that the caller chooses",
     async () => {
       const master = cluster.topology.redis.nodes[0];
-      await cluster.writeReplicated("confidential", "what nobody may read");
+      await cluster.writeReplicated("confidential", "a confidential value");
       const url = getAuxServiceUrl(
         cluster.topology,
         requireAuxService(cluster.topology, getExporterId(master.id)),
@@ -90,7 +90,7 @@ describe("generated password", () => {
       const [, another, node] = cluster.listDataNodeIds();
       const sentinel = cluster.listSentinelIds().at(-1);
       if (another === undefined || node === undefined || sentinel === undefined)
-        throw new Error("three of each");
+        throw new Error("the test requires three data nodes and a Sentinel");
       for (const id of [sentinel, node]) expect((await runInline("stop", id, "--yes")).code).toBe(0);
       const foreignListeners = await Promise.all(
         [sentinel, node].map((id) => ForeignListener.listen(requireNode(cluster.topology, id).port)),
@@ -99,7 +99,7 @@ describe("generated password", () => {
         const { findings } = JSON.parse(run("status", "--json").out) as { findings: Finding[] };
         const finding = findings.find(({ code }) => code === "FOREIGN_LISTENER");
         expect(finding?.message).toMatch(
-          /and 1 more address are answered by .* of another user .*tell it their passwords/,
+          /and 1 more address are in use by .* of another user .*send their passwords to it/,
         );
         for (const command of ["doctor", `connect ${node} -- PING`])
           expect([command, run(...command.split(" ")).code]).toEqual([command, 1]);

@@ -74,7 +74,8 @@ describe("vedette history", () => {
     expect(second?.promotion.candidates).toHaveLength(2);
     // A Sentinel hello message that is still being replicated during the last observation makes one replica
     // appear to be ahead.
-    const offsetsMayHaveMoved = second?.promotion.reason?.includes("offsets may have moved since") ?? false;
+    const offsetsMayHaveMoved =
+      second?.promotion.reason?.includes("the offsets may have changed afterward") ?? false;
     if (!offsetsMayHaveMoved) expect(["priority", "offset", "run-id"]).toContain(second?.promotion.rule);
     expect(second?.promotion.behindBytes).toBeGreaterThanOrEqual(0);
 
@@ -145,7 +146,7 @@ describe("vedette history --events", () => {
     const { to } = await killMaster(false);
     for (const sentinel of cluster.listSentinelIds())
       await expectEvent(
-        `the switch, by ${sentinel}`,
+        `the +switch-master event from ${sentinel}`,
         (event) => event["source"] === sentinel && event["event"] === "+switch-master",
       );
     await expectEvent(

@@ -143,7 +143,9 @@ describe("info", () => {
 
   it("prints one section of one node, and distinguishes an empty section from an unknown one", async () => {
     const one = await runInline("info", "redis-sentinel-2", "--section", "sentinel");
-    expect(one.out).toMatch(/^=== redis-sentinel-2 {2}sentinel now.*\n# sentinel\nsentinel_masters:1\n/);
+    expect(one.out).toMatch(
+      /^=== redis-sentinel-2 {2}currently sentinel.*\n# sentinel\nsentinel_masters:1\n/,
+    );
     expect(await runInline("info", "redis-master", "--section", "keyspace")).toMatchObject({ code: 0 });
     expect(await runInline("info", "redis-master", "--section", "nonsense")).toMatchObject({ code: 1 });
   });
@@ -215,13 +217,13 @@ describe("connect", () => {
     });
     const { out, err } = runInSubprocess("connect", "--role", "master", "--", "GET", "who");
     expect(out).toBe("master\n");
-    expect(err).toMatch(/^redis-master is master now, at 127\.0\.0\.1:\d+\n$/);
+    expect(err).toMatch(/^redis-master is the current master, at 127\.0\.0\.1:\d+\n$/);
   });
 
   it("connects to a replica, node or Sentinel by role or shortcut command", async () => {
     expect(runInSubprocess("connect", "--role", "replica", "--", "ROLE").out).toMatch(/^slave\n/);
     expect(runInSubprocess("connect-slave-2", "--", "ROLE").err).toMatch(
-      /^redis-slave-2 is a replica now of redis-master \(\d+ bytes behind\)/,
+      /^redis-slave-2 is currently a replica of redis-master \(\d+ bytes behind\)/,
     );
     const sentinel = runInSubprocess(
       "connect-sentinel-3",
@@ -231,7 +233,7 @@ describe("connect", () => {
       cluster.topology.name,
     );
     expect(sentinel.out).toBe(`127.0.0.1\n${cluster.topology.redis.nodes[0].port}\n`);
-    expect(sentinel.err).toContain("names redis-master as master");
+    expect(sentinel.err).toContain("reports redis-master as master");
   });
 
   it("returns the exit code of redis-cli, and rejects a missing, conflicting or unknown target", async () => {
@@ -329,7 +331,7 @@ describe("slowlog", () => {
   it("shows every command of one node with --raw, including after the node restarts", async () => {
     expect(await runInline("slowlog", "--raw")).toMatchObject({
       code: 2,
-      err: expect.stringContaining("of which node"),
+      err: expect.stringContaining("--raw requires a node name"),
     });
     expect((await runInline("slowlog", "redis-sentinel-1")).code).toBe(2);
     const command = new StreamingCommand("slowlog", "--raw", "redis-slave-3", "--json");
@@ -360,7 +362,7 @@ describe("stopped node", () => {
     });
     expect(await runInline("info", "redis-slave-2")).toMatchObject({
       code: 1,
-      out: expect.stringContaining("no answer"),
+      out: expect.stringContaining("unreachable"),
     });
     expect(await runInline("connect-slave-2")).toMatchObject({
       code: 1,

@@ -27,13 +27,13 @@ function runWithFakeKubectl(script: string, ...args: string[]) {
 
 it("runs a command in the supervisor's pod and passes through its stdout, stderr and exit code", () => {
   const result = runWithFakeKubectl(
-    "echo '{}'; echo 'not well' >&2; echo 'command terminated with exit code 1' >&2; exit 1",
+    "echo '{}'; echo 'unhealthy' >&2; echo 'command terminated with exit code 1' >&2; exit 1",
     "--runtime",
     "kubernetes",
     "status",
     "--json",
   );
-  expect(result).toMatchObject({ code: 1, out: "{}\n", err: "not well\n" });
+  expect(result).toMatchObject({ code: 1, out: "{}\n", err: "unhealthy\n" });
   expect(result.calls()).toMatch(/^--namespace data exec .*cache-supervisor-0 .* status --json\n$/);
 });
 
@@ -94,11 +94,14 @@ const createChangingReply = (first: object, later: object) =>
 it("replaces no pod if the impact differs from the plan that was shown", () => {
   const plan = { strategy: "rolling", order: ["redis-1"], switchoverFrom: null, costs: [], question: null };
   const result = runWithFakeKubectl(
-    createChangingReply(plan, { ...plan, costs: ["nobody can write"] }),
+    createChangingReply(plan, { ...plan, costs: ["clients cannot write"] }),
     "restart",
     "redis-1",
   );
-  expect(result).toMatchObject({ code: 1, err: expect.stringContaining("not shown: nobody can write") });
+  expect(result).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("not in the confirmed plan: clients cannot write"),
+  });
   expect(result.calls()).not.toContain("delete");
 });
 
@@ -120,8 +123,11 @@ const createRedisStatefulSet = (image: string, ready: number) => ({
 });
 
 it.each([
-  ["its pods have redis:7.4.3 by now", createRedisStatefulSet("redis:7.4.3", 4)],
-  ["by now not all pods are ready", createRedisStatefulSet("redis:7.4.2", 3)],
+  ["the image of the pods changed from redis:7.4.2 to redis:7.4.3", createRedisStatefulSet("redis:7.4.3", 4)],
+  [
+    "the cluster changed after the upgrade was planned: some pods are not ready",
+    createRedisStatefulSet("redis:7.4.2", 3),
+  ],
 ])("refuses an upgrade if the cluster changed after the plan was shown: %s", (reason, later) => {
   const result = runWithFakeKubectl(
     createChangingReply(createRedisStatefulSet("redis:7.4.2", 4), later),
@@ -130,7 +136,7 @@ it.each([
     "8.0.1",
     "--yes",
   );
-  expect(result).toMatchObject({ code: 1, err: expect.stringMatching(`${reason}.*nothing was touched`) });
+  expect(result).toMatchObject({ code: 1, err: expect.stringMatching(`${reason}.*nothing was changed`) });
   expect(result.calls().trim().split("\n")).toHaveLength(2);
 });
 
@@ -163,7 +169,7 @@ it.each([
     expect(result).toMatchObject({
       code: 0,
       out: "seen\n",
-      err: expect.stringContaining("from another one"),
+      err: expect.stringContaining("running the command in the role labeler's pod instead"),
     });
   },
 );

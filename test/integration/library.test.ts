@@ -177,7 +177,9 @@ describe("the installed package", () => {
     const caller = spawn(process.execPath, [writeScript(script)], { stdio: ["ignore", "pipe", "inherit"] });
     let pids: string[];
     try {
-      const exited = once(caller, "exit").then(() => expect.fail("it has ended before it told its ports"));
+      const exited = once(caller, "exit").then(() =>
+        expect.fail("the process exited before it printed its ports"),
+      );
       const [chunk] = (await Promise.race([once(caller.stdout, "data"), exited])) as [Buffer];
       pids = findPidsByPort(JSON.parse(String(chunk)));
       expect(pids).toHaveLength(2);

@@ -201,9 +201,9 @@ it("refuses a changed dataDir on a stopped cluster until the data has been moved
   editConfig((text) => text.replace("replicas: 1", "replicas: 1, dataDir: data"));
   const refused = await runVedetteInProcess(cluster.dir, "up", "--no-supervisor");
   expect(refused.code).toBe(2);
-  expect(refused.err).toContain("it would not read the data that it has written");
+  expect(refused.err).toContain("these nodes would not load their existing data");
   // Move the data as the error message advises.
-  const moves = [...refused.err.matchAll(/its data is in (\S+), and it would look in (\S+)$/gm)];
+  const moves = [...refused.err.matchAll(/its data is in (\S+), but it would load data from (\S+)$/gm)];
   expect(moves).toHaveLength(2);
   for (const [, from = "", to = ""] of moves) {
     mkdirSync(join(to, ".."), { recursive: true });
@@ -270,7 +270,7 @@ describe("configuration changes", () => {
     expect((await up()).code).toBe(0);
     expect(await readPolicy()).toContain("noeviction");
     expect(await readLimits()).not.toEqual(originalLimits);
-    expect((await up()).err).toMatch(/databases .* waits for a restart/);
+    expect((await up()).err).toMatch(/databases .* requires a restart/);
 
     editConfig((text) => text.replace(edit, ""));
     expect((await up()).code).toBe(0);
@@ -313,7 +313,7 @@ describe("configuration changes", () => {
     for (const command of ["up", "restart"]) {
       const refused = await runVedetteInProcess(cluster.dir, command);
       expect(refused.code).toBe(2);
-      expect(refused.err).toMatch(new RegExp(`${promoted} deletes .* MiB of keys at once`));
+      expect(refused.err).toMatch(new RegExp(`${promoted} will immediately evict .* MiB of keys`));
     }
     expect(await cluster.call(promoted, "EXISTS", "large")).toBe(1);
     // With `noeviction`, no confirmation is needed because no keys are evicted.
@@ -367,7 +367,7 @@ describe("configuration changes", () => {
     editConfig((text) => text.replace("config: { maxmemory: lots }", "dataDir: elsewhere"));
     const refused = await runVedetteInProcess(cluster.dir, "restart");
     expect(refused.code).toBe(2);
-    expect(refused.err).toContain("it would not read the data that it has written");
+    expect(refused.err).toContain("these nodes would not load their existing data");
     expect(await listRunningNodes()).toHaveLength(3);
   });
 });
@@ -393,7 +393,7 @@ describe("nodes with individual settings", () => {
       expect(health.code).toBe(1);
       expect(health.out).toMatch(new RegExp(`${node}.*ANONYMOUS_ACCESS`));
       expect((await runVedetteInProcess(cluster.dir, "restart", node)).code).toBe(0);
-      await cluster.waitFor(`${node} asks again`, ({ nodes, sentinels }) =>
+      await cluster.waitFor(`${node} requires authentication again`, ({ nodes, sentinels }) =>
         [...nodes, ...sentinels].every(({ allowsAnonymous, pid }) => pid !== null && !allowsAnonymous),
       );
     }
@@ -447,7 +447,7 @@ describe("password authentication", () => {
     }
     const authenticatedCtx = { ...cluster.ctx, access: createPasswordAccess(secret) };
     const replica = cluster.topology.redis.nodes[1];
-    if (replica === undefined) throw new Error("no replica");
+    if (replica === undefined) throw new Error("the cluster has no replica");
     await withNode(authenticatedCtx, replica, (redis) =>
       redis.call("CONFIG", "SET", "requirepass", "another"),
     );

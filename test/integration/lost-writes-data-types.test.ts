@@ -76,7 +76,7 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
     const newer = await withMaster(readAllTypes);
     const { err } = await runLostWrites("--apply");
     expect(await withMaster(readAllTypes)).toEqual(newer);
-    expect(err).toContain("0 writes can be put back");
+    expect(err).toContain("0 writes can be replayed");
   });
 
   test("--apply treats a newer key TTL, field TTL or acknowledgment as a change", async () => {
@@ -113,7 +113,7 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
         ]),
     );
     expect((await runLostWrites("--apply")).out).toMatch(
-      /1 writes are back, 3 stay kept\n.*: msetex, sorted, copy \(db 1\)/,
+      /1 write replayed, 3 skipped \(still saved\)\n.*: msetex, sorted, copy \(db 1\)/,
     );
   });
 

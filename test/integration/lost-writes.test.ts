@@ -62,7 +62,8 @@ async function waitForLostWrites(node: NodeId) {
       (each) => each.node === node && !returnedEntryIds.has(each.id),
     );
   const entry = await pollUntil(findNewEntry, { timeoutMs: 60_000 });
-  if (entry === null) throw new Error(`nothing was kept of ${node}\n${getCluster().collectLogs()}`);
+  if (entry === null)
+    throw new Error(`no lost writes were collected from ${node}\n${getCluster().collectLogs()}`);
   returnedEntryIds.add(entry.id);
   return entry;
 }
@@ -89,7 +90,9 @@ describe("lost writes with the AOF enabled", () => {
       expect.objectContaining({ code: "WRITES_DROPPED", node: oldMaster }),
     );
     const list = await run("lost-writes", id);
-    expect(list.out).toMatch(/4 writes [^]*why: its process ended[^]*SET +alone\n[^]*MSET +shared beside\n/);
+    expect(list.out).toMatch(
+      /4 writes [^]*cause: the master's process exited[^]*SET +alone\n[^]*MSET +shared beside\n/,
+    );
     expect(list.out).not.toContain("a value");
     expect((await run("lost-writes", "--values")).out).toContain("a value");
     const file = join(getCluster().dir, "lost.aof");
@@ -101,14 +104,18 @@ describe("lost writes with the AOF enabled", () => {
     await getCluster().writeReplicated("shared", "3");
     expect((await run("lost-writes", "--apply")).code).toBe(2);
     const applied = await run("lost-writes", "--apply", "--yes");
-    expect(applied.out).toMatch(/3 writes are back, 1 stay kept\n +written to since, or perhaps: shared/);
+    expect(applied.out).toMatch(
+      /3 writes replayed, 1 skipped \(still saved\)\n +keys that were or may have been modified since the failover: shared/,
+    );
     expect([
       await readKey("alone"),
       await readKey("counter"),
       await readKey("shared"),
       await readKey("beside"),
     ]).toEqual(["a value", "2", "3", null]);
-    expect((await run("lost-writes", "--apply", "--yes")).err).toContain("0 writes can be put back, 1 stay");
+    expect((await run("lost-writes", "--apply", "--yes")).err).toContain(
+      "0 writes can be replayed, 1 skipped",
+    );
     expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
     expect((await run("status")).code).toBe(0);
   });
@@ -127,7 +134,7 @@ describe("lost writes with the AOF enabled", () => {
     expect(await run("lost-writes", "--delete", "--yes")).toMatchObject({ code: 1, err: mentionsRecord });
     expect(await run("lost-writes", id, "--apply", "--yes")).toMatchObject({ code: 1, err: mentionsRecord });
     writeFileSync(join(dir, `${id}.json`), '{ "schema": 1 }');
-    expect((await run("lost-writes")).err).toMatch(/: id is wrong \([^{}]+\); make that file readable/);
+    expect((await run("lost-writes")).err).toMatch(/: id is invalid \([^{}]+\); make that file readable/);
     const readFindings = async () => JSON.parse((await run("status", "--json")).out).findings;
     const finding = expect.objectContaining({
       code: "WRITES_DROPPED",
@@ -196,7 +203,7 @@ describe("lost writes with the AOF enabled", () => {
     // The divergence point is uncertain: the new master may already have the first write, and reapplying it
     // would count it twice.
     expect((await run("lost-writes", id)).out).toMatch(/INCR +copied\n[^]*SET +last-1\n[^]*SET +last-2\n/);
-    expect((await run("lost-writes", "--apply", "--yes")).err).toContain("0 writes can be put back");
+    expect((await run("lost-writes", "--apply", "--yes")).err).toContain("0 writes can be replayed");
     expect(await readKey("copied")).toBe("1");
     expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
   });
@@ -220,7 +227,7 @@ describe("lost writes with the AOF enabled", () => {
     const entry = await waitForLostWrites(oldMaster);
     expect(entry).toMatchObject({
       commands: 1,
-      cause: expect.stringMatching(/^EVAL held it up for 4\.\d s$/),
+      cause: expect.stringMatching(/^EVAL blocked the master for 4\.\d s$/),
     });
     expect((await run("lost-writes", "--apply", "--yes")).code).toBe(0);
     expect(await readKey("late")).toBe("yes");
@@ -244,7 +251,7 @@ describe("lost writes with the AOF enabled", () => {
     expect(drillRun.writes.lost).toBeGreaterThan(0);
     expect(await waitForLostWrites(oldMaster)).toMatchObject({ commands: 1 });
     expect(drillRun.checks.find(({ id }) => id === "dropped")?.measured).toMatch(/^1 write /);
-    expect((await run("lost-writes", "--apply", "--yes")).out).toContain("1 writes are back");
+    expect((await run("lost-writes", "--apply", "--yes")).out).toContain("1 write replayed");
   });
 
   it("reports when a drill cannot determine which writes it lost", async () => {
@@ -263,11 +270,11 @@ describe("lost writes with the AOF enabled", () => {
     };
     expect(await measureDropped(async () => [])).toEqual([]);
     const failingList = () => Promise.reject(new Error("input/output error"));
-    expect(await measureDropped(failingList)).toEqual(["not known: input/output error"]);
+    expect(await measureDropped(failingList)).toEqual(["unknown: input/output error"]);
     expect(await measureDropped(failingList, null), "no writes are lost without a failover").toEqual([]);
     expect(
       await measureDropped(async () => [{ name: "0.appendonly.aof.1.incr.aof", bytes: 9, modifiedAtMs: 0 }]),
-    ).toEqual(["not known: the files of redis-master are not read yet"]);
+    ).toEqual(["unknown: the files of redis-master have not been scanned for lost writes yet"]);
   });
 });
 
@@ -381,6 +388,6 @@ describe("lost writes with the AOF disabled", () => {
       }),
     );
     expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
-    expect((await run("lost-writes")).out).toContain("no failover has dropped a write");
+    expect((await run("lost-writes")).out).toContain("no lost writes to replay or delete");
   });
 });

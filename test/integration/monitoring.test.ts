@@ -150,7 +150,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
 
   it("evaluates all recording and alert rules in Prometheus", async () => {
     const { monitoring } = cluster.topology;
-    if (monitoring === null) throw new Error("it is watched");
+    if (monitoring === null) throw new Error("monitoring is not enabled");
     const api = await requirePrometheus(cluster.ctx);
     for (const { record } of buildRecordingRules(monitoring))
       expect([record, (await api.query(record)).length > 0]).toEqual([record, true]);
@@ -229,7 +229,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
       master: (await queryPanel("Master")).map(({ labels }) => labels["instance"]),
       up: await readPanelValues("Nodes up"),
       of: await readPanelValues("Nodes up", 1),
-      linked: await readPanelValues("Replicas linked"),
+      linked: await readPanelValues("Connected replicas"),
       quorum: await readPanelValues("Sentinel quorum"),
       keys: await readPanelValues("Keys per database"),
       lagging: (await queryPanel("Replication lag in bytes"))
@@ -315,7 +315,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     const getPrometheusPid = async () =>
       (await cluster.runtime.auxServices.inspect()).find(({ kind }) => kind === "prometheus")?.pid ?? null;
     const before = await getPrometheusPid();
-    if (before === null) throw new Error("Prometheus does not run");
+    if (before === null) throw new Error("Prometheus is not running");
     execFileSync("kill", ["-9", String(before)]);
     const newPid = await pollUntil(
       async () => {
@@ -429,7 +429,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     ]);
     await cluster.start("redis-sentinel-1", "redis-sentinel-2");
     const replica = (await cluster.observe()).nodes.find(({ role }) => role === "replica")?.node;
-    if (replica === undefined) throw new Error("there is no replica");
+    if (replica === undefined) throw new Error("the cluster has no replica");
     await cluster.kill(replica);
     await waitForAlertsToFire(cluster, ["RedisNodeDown", "RedisReplicasMissing"]);
     await cluster.start(replica);

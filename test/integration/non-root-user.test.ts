@@ -53,7 +53,7 @@ it.runIf(process.getuid?.() === 0)("runs a cluster as a non-root user", async ()
     });
     expect(asRoot, asRoot.stderr).toMatchObject({
       status: 0,
-      stderr: expect.stringContaining("acting as nobody"),
+      stderr: expect.stringContaining("running as user nobody"),
     });
     const stateFiles = readdirSync(join(home, ".vedette"), { recursive: true, encoding: "utf8" });
     expect(stateFiles.filter((name) => statSync(join(home, ".vedette", name)).uid !== NOBODY_UID)).toEqual(

@@ -111,7 +111,7 @@ describe("password rotation for Vedette's internal users", () => {
     const failures = writer.failureCount;
     const result = run("rotate", "password");
     expect(result.code, result.err).toBe(0);
-    expect(result.out).toContain("in force everywhere");
+    expect(result.out).toContain("active everywhere");
     await writer.waitForWrite();
     expect(writer.failureCount).toBe(failures);
     const fresh = readAccessByUser();
@@ -159,12 +159,12 @@ describe("password rotation for Vedette's internal users", () => {
       const refused = run("rotate", "password");
       expect(refused).toMatchObject({
         code: 1,
-        err: expect.stringContaining("redis-slave-1 does not answer"),
+        err: expect.stringContaining("redis-slave-1 is not responding"),
       });
       expect(await cluster.runtime.store.read(ROTATION_RECORD)).toBeNull();
-      expect(run("rotate", "password", "--user", "somebody")).toMatchObject({
+      expect(run("rotate", "password", "--user", "unknown-user")).toMatchObject({
         code: 2,
-        err: expect.stringContaining("the users are app, operator"),
+        err: expect.stringContaining("specify one of these users: app, operator"),
       });
       expect(run("rotate", "password", "--from", "x")).toMatchObject({
         code: 2,
@@ -172,7 +172,7 @@ describe("password rotation for Vedette's internal users", () => {
       });
       expect(run("rotate", "--commit")).toMatchObject({
         code: 1,
-        err: expect.stringContaining("none is under way"),
+        err: expect.stringContaining("no rotation is in progress"),
       });
     },
   );
@@ -187,7 +187,7 @@ async function expectOverlappingPasswords(security: string): Promise<void> {
   const user = security.includes("acl") ? ["--user", "app"] : [];
   const rotation = run("rotate", "password", ...user);
   expect(rotation.code, rotation.err).toBe(0);
-  expect(rotation.out).toContain("then: vedette rotate --commit");
+  expect(rotation.out).toContain("then run: vedette rotate --commit");
   const fresh = readAccessByUser().application;
   expect(fresh.password).not.toBe(old.password);
   for (const access of [old, fresh]) expect((await tryAuthenticate(access)).every(Boolean)).toBe(true);
@@ -195,7 +195,7 @@ async function expectOverlappingPasswords(security: string): Promise<void> {
   expect(run("status").out).toContain("ROTATION_UNFINISHED");
 
   const early = run("rotate", "--commit");
-  expect(early).toMatchObject({ code: 1, err: expect.stringContaining("(shop) at redis-master") });
+  expect(early).toMatchObject({ code: 1, err: expect.stringContaining("(shop) connected to redis-master") });
   expect((await tryAuthenticate(old)).every(Boolean)).toBe(true);
   client.close();
   // With a single shared password, the test's own connections are indistinguishable from an application's.
@@ -208,7 +208,7 @@ async function expectOverlappingPasswords(security: string): Promise<void> {
   const closed = once(finishing, "close");
   while (finishing.exitCode === null) await tryNodeCommand(master, old);
   await closed;
-  expect([finishing.exitCode, stderr]).toEqual([1, expect.stringContaining("it is valid again")]);
+  expect([finishing.exitCode, stderr]).toEqual([1, expect.stringContaining("the old password was restored")]);
   expect((await tryAuthenticate(old)).every(Boolean)).toBe(true);
 
   const result = run("rotate", "--commit");
@@ -262,7 +262,7 @@ itExtended("rotates a password in passwordFile, but refuses to rotate one from p
     writeFileSync(file, text.replace(/passwordFile: \S+/, `passwordCommand: cat ${dir}/own`));
     expect(run("rotate", "password")).toMatchObject({
       code: 2,
-      err: expect.stringContaining("Vedette cannot change it there"),
+      err: expect.stringContaining("change the password at its source"),
     });
   } finally {
     rmSync(dir, { recursive: true, force: true });

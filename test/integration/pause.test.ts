@@ -166,7 +166,7 @@ describe("pause without a supervisor", () => {
   it("is refused without changes if a running Sentinel does not reply", async () => {
     await cluster.runtime.injectFault("redis-sentinel-2", "hang");
     await expect(pauseFailover(cluster.ctx, createPauseRequest(HALF_HOUR_MS))).rejects.toThrow(
-      /redis-sentinel-2 cannot be told/,
+      /cannot apply the pause to redis-sentinel-2:/,
     );
     await cluster.runtime.injectFault("redis-sentinel-2", "continue");
     await cluster.waitFor("nothing changed", isResumed);
@@ -178,13 +178,13 @@ describe("pause without a supervisor", () => {
       expect((await runVedetteInProcess(cluster.dir, "pause", "--for", "6s")).code).toBe(0);
       expect(hasDownAfter(6_000)(await cluster.observe())).toBe(true);
       await cluster.waitFor("down-after is restored", isResumed);
-      expect(readHistoryEntries("resume").at(-1)).toMatchObject({ by: "the pause's timer" });
+      expect(readHistoryEntries("resume").at(-1)).toMatchObject({ by: "the pause timer" });
     });
 
     it("ends a pause that was recorded by a clock two hours ahead", async () => {
       await pauseFailover(cluster.ctx, createPauseRequest(HALF_HOUR_MS));
       const record = await cluster.runtime.store.read(PAUSE_RECORD);
-      if (record === null) throw new Error("nothing is noted");
+      if (record === null) throw new Error("the pause is not recorded");
       const clockSkewMs = 4 * HALF_HOUR_MS;
       await cluster.runtime.store.write(PAUSE_RECORD, {
         ...record,

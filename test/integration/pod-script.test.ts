@@ -125,7 +125,7 @@ it("waits for a lagging replica before it requests the failover", async () => {
 
 it("waits for a running switchover, so that two failovers are never requested at once", async () => {
   const from = await cluster.getMaster();
-  const hold = `${Math.ceil(Date.now() / 1000) + 60} the master is being switched over`;
+  const hold = `${Math.ceil(Date.now() / 1000) + 60} a switchover is in progress`;
   await rm(`${cluster.runtime.paths.redis(from)}/leaving`, { force: true }); // as a new pod does at startup
   await runPodScript(from, "hold", hold);
   const switchover = runPodScript(from, "switchover");
@@ -134,7 +134,7 @@ it("waits for a running switchover, so that two failovers are never requested at
   await cluster.runtime.releaseHold(from);
   await switchover;
   expect(await isDemoted()).toBe(true);
-  await expect(runPodScript(from, "hold", hold)).rejects.toThrow("hands the master over by itself");
+  await expect(runPodScript(from, "hold", hold)).rejects.toThrow("has already started its own switchover");
 });
 
 it("does not switch over when a replica shuts down", async () => {
@@ -167,9 +167,9 @@ it("keeps running when the node is stopped intentionally, and exits when the nod
   const waitUntilReady = () => pollUntil(async () => isReady(), { timeoutMs: 30_000, intervalMs: 100 });
   expect(await waitUntilReady()).toBe(true);
   // that would lift the new server's fence
-  expect(readFileSync(`${dir}/pod.log`, "utf8")).not.toContain("within reach again");
+  expect(readFileSync(`${dir}/pod.log`, "utf8")).not.toContain("no longer isolated");
   const { stdout } = await promisify(execFile)("sh", ["assets/pod.sh", dir, "stop", "TERM", "20"]);
-  expect(stdout).toBe("gone\n");
+  expect(stdout).toBe("exited\n");
   await runPodScript(node, "started"); // must pass, or Kubernetes would kill the pod
   expect(await pollUntil(async () => !isReady(), { timeoutMs: 30_000, intervalMs: 100 })).toBe(true);
   expect(pod.exitCode).toBeNull();
@@ -206,7 +206,7 @@ it.each(["vedette stop", "Kubernetes"])(
     await cluster.call(node, "CONFIG", "SET", "appendonly", "yes");
     if (initiator === "vedette stop") {
       const { stdout } = await promisify(execFile)("sh", ["assets/pod.sh", dir, "stop", "TERM", "20"]);
-      expect(stdout).toBe("gone\n");
+      expect(stdout).toBe("exited\n");
     }
     pod.kill("SIGTERM");
     expect(await exited).toEqual([0, null]);

@@ -83,7 +83,7 @@ describe("archiving by the supervisor", () => {
     const now = await waitForNextSecond();
     expect(await waitUntilArchived(now + 1)).toBe(true);
     const listed = await run("backup", "list");
-    expect(listed.out).toMatch(/restore --to-time reaches/);
+    expect(listed.out).toMatch(/time ranges available to restore --to-time/);
     const preview = runVedetteSync(
       cluster.dir,
       "restore",
@@ -107,14 +107,14 @@ describe("archiving by the supervisor", () => {
         .observe()
         .then((snapshot) => evaluateFindings(cluster.topology, { ...snapshot, observedAt: time }));
     const finding = (await getFindingsAt(Date.now() + 60_000)).find(({ code }) => code === "ARCHIVE_BEHIND");
-    expect(finding?.message).toMatch(/nobody adds to it/);
+    expect(finding?.message).toMatch(/no process is updating it/);
   });
 
   it("rejects a time outside the archive, an invalid time, and a time combined with a backup name", async () => {
     const early = await run("restore", "--to-time", "2020-01-01T00:00:00Z", "--yes");
     expect([early.code, early.err]).toEqual([
       1,
-      expect.stringMatching(/does not reach it[^]*it reaches from/),
+      expect.stringMatching(/does not cover the requested time[^]*choose a time from/),
     ]);
     expect(await run("restore", "--to-time", "yesterday", "--yes")).toMatchObject({
       code: 2,
@@ -220,7 +220,7 @@ describe("AOF archive", () => {
 
   it("starts from a new base file on a replica, appends new writes, and continues across an AOF rewrite", async () => {
     const first = await runArchiver();
-    expect(first).toMatchObject({ newChainReason: "there was none before" });
+    expect(first).toMatchObject({ newChainReason: "there is no active chain" });
     expect((await cluster.observe()).master?.node).not.toBe(first.node);
     const one = await writeKeyAndGetTime("one");
     await archiveUpTo(one);
@@ -266,7 +266,9 @@ describe("AOF archive", () => {
     expect((await runArchiver()).chain).not.toBe(chain);
     expect(readFileSync(outsideFile, "utf8")).toBe("theirs");
     const { unreadable } = await readChainCatalog(store, await loadBackupOwner(cluster.ctx));
-    expect(unreadable).toEqual([{ id: "chain-1", reason: "its manifest names a file that is not its own" }]);
+    expect(unreadable).toEqual([
+      { id: "chain-1", reason: "the manifest refers to a file that does not belong to this archive chain" },
+    ]);
     const one = await writeKeyAndGetTime("one");
     await archiveUpTo(one);
     expect(listKeysAt(one)).toEqual(["one"]);
@@ -285,7 +287,7 @@ describe("AOF archive", () => {
     expect(listRecoveryWindows(await listChains())).toHaveLength(2);
     expect(restore(between, "--inspect", "--", "PING")).toMatchObject({
       code: 1,
-      err: expect.stringMatching(/does not reach it/),
+      err: expect.stringMatching(/does not cover the requested time/),
     });
     expect(listKeysAt(after)).toEqual(["after", "between"]);
   });
@@ -294,7 +296,7 @@ describe("AOF archive", () => {
     const { chain } = await runArchiver();
     const manifest = (await listChains()).find(({ id }) => id === chain);
     const number = String((manifest?.segments.length ?? 0) + 1).padStart(6, "0");
-    writeFileSync(join(store.location, `${chain}.${number}.aof.gz.age`), "half of it");
+    writeFileSync(join(store.location, `${chain}.${number}.aof.gz.age`), "partial segment");
     const one = await writeKeyAndGetTime("one");
     await archiveUpTo(one);
     expect(listKeysAt(one)).toEqual(["one"]);
@@ -322,7 +324,7 @@ describe("AOF archive", () => {
     await cluster.waitForConvergence();
     await cluster.call(master, "CONFIG", "SET", "client-output-buffer-limit", limits[1] ?? "");
     const next = await runArchiver();
-    expect(next.newChainReason).toMatch(/copied its master anew/);
+    expect(next.newChainReason).toMatch(/performed a full resync/);
     expect(next.chain).not.toBe(chain);
     // The new base file holds the data from the full resync, and the new chain holds the writes after it.
     const one = await writeKeyAndGetTime("one");
@@ -333,7 +335,7 @@ describe("AOF archive", () => {
     await cluster.kill(last.node);
     await cluster.start(last.node);
     await cluster.waitForConvergence();
-    expect((await runArchiver()).newChainReason).toMatch(/was started again/);
+    expect((await runArchiver()).newChainReason).toMatch(/was restarted/);
     const two = await writeKeyAndGetTime("two");
     await archiveUpTo(two);
     expect(listKeysAt(two)).toEqual(["big", "one", "two"]);
@@ -384,7 +386,7 @@ describe("AOF archive", () => {
     const archiving = runArchiver();
     await setSaveDelay("0");
     expect((await pendingBackup).verified).toMatchObject({ ok: true, problems: [] });
-    expect((await archiving).newChainReason).toBe("there was none before");
+    expect((await archiving).newChainReason).toBe("there is no active chain");
   });
 
   it("refuses to restore from a corrupted file or with the wrong decryption key", async () => {
@@ -402,7 +404,7 @@ describe("AOF archive", () => {
     writeFileSync(join(cluster.dir, "other"), await generateIdentity());
     expect(restore(one, "--identity", "other", "--yes")).toMatchObject({
       code: 1,
-      err: expect.stringContaining("none of the identities fits"),
+      err: expect.stringContaining("no age identity matches"),
     });
     expect(listKeysAt(one)).toEqual(["one"]);
   });

@@ -74,7 +74,7 @@ it("changes ports without client errors and forwards the old ports until up --co
   await configureNewPorts();
   // `connect-info` shows the new ports before the change is applied.
   expect(await runOk("connect-info")).toContain(`:${openCurrentCluster().topology.sentinel.nodes[0].port}`);
-  expect(await runOk("up")).toContain("clients may still come in the old way as well");
+  expect(await runOk("up")).toContain("clients can still connect with the previous access settings");
   const migrated = openCurrentCluster();
   expect(migrated.topology.redis.nodes[0].port).not.toBe(master.port);
   expect((await migrated.waitForConvergence()).epoch).toBe(epoch);
@@ -98,10 +98,10 @@ it("changes ports without client errors and forwards the old ports until up --co
   });
   await migrated.waitFor(
     "the legacy client is reported",
-    ({ legacyAccess }) => legacyAccess?.clients[0] === "127.0.0.1 at redis-master",
+    ({ legacyAccess }) => legacyAccess?.clients[0] === "127.0.0.1 on redis-master",
   );
   expect(await runOk("status")).toMatch(
-    /LEGACY_ACCESS_OPEN[^]*at the old addresses[^]*127.0.0.1 at redis-master/,
+    /LEGACY_ACCESS_OPEN[^]*to the previous\s+addresses[^]*127.0.0.1 on redis-master/,
   );
   legacyClient.close();
   await runOk("up", "--commit");
@@ -117,15 +117,17 @@ it("resumes a killed port migration, refuses to revert it halfway, and can retur
   const originalConfig = readFileSync(file, "utf8");
   await configureNewPorts();
   const newConfig = readFileSync(file, "utf8");
-  await runAndKillAt("redis-master listens", "all", "up");
+  await runAndKillAt("redis-master is listening", "all", "up");
   writeFileSync(file, originalConfig);
   const reverted = await runVedetteInProcess(shared().dir, "up");
   expect(reverted).toMatchObject({
     code: 2,
-    err: expect.stringMatching(/others not[^]*nothing was touched/),
+    err: expect.stringMatching(/only some nodes have applied[^]*nothing was changed/),
   });
   expect(reverted.err).toContain(`redis-master 127.0.0.1:${/redis: \{ port: (\d+)/.exec(newConfig)?.[1]}`);
-  expect((await runVedetteInProcess(shared().dir, "status")).out).toContain("vedette up goes on with it");
+  expect((await runVedetteInProcess(shared().dir, "status")).out).toContain(
+    "run `vedette up` to finish applying the change",
+  );
   writeFileSync(file, newConfig);
   await runOk("up");
   await openCurrentCluster().waitForConvergence();
@@ -143,16 +145,16 @@ async function runFailingUp(): Promise<void> {
   const messages: string[] = [];
   const report = (line: string) => {
     messages.push(line);
-    if (line.includes("redis-master listens")) throw new Error("too late");
+    if (line.includes("redis-master is listening")) throw new Error("injected failure");
   };
   await expect(bringClusterUp({ ...ctx, report }, { force: null, supervisor: true })).rejects.toThrow(
     "could not",
   );
-  expect(messages.at(-1)).toMatch(/goes on from here by itself.*watchdog\.log/);
+  expect(messages.at(-1)).toMatch(/will resume from here automatically.*watchdog\.log/);
 }
 
 it.each([
-  ["is killed", () => runAndKillAt("stopped for a moment", "alone", "up")],
+  ["is killed", () => runAndKillAt("stopped temporarily", "alone", "up")],
   ["fails", runFailingUp],
 ])(
   "restarts the Sentinels and the supervisor automatically if up %s while they are stopped",
@@ -193,7 +195,7 @@ it("enables and disables ACL and TLS online, and directs legacy clients to ports
   const refused = await runVedetteInProcess(shared().dir, "up");
   expect(refused).toMatchObject({
     code: 2,
-    err: expect.stringMatching(/would find TLS at the same ports; nothing was touched[^]*--commit/),
+    err: expect.stringMatching(/their ports would require TLS; nothing was changed[^]*--commit/),
   });
   await configureNewPorts();
   await runOk("up");
@@ -256,7 +258,7 @@ it("enables and disables ACL and TLS online, and directs legacy clients to ports
     /^refused/,
   );
   expect([await queryProxy(NO_CREDENTIALS), await queryProxy(application)]).toEqual(["1", "1"]);
-  expect(await runOk("status")).toContain("may still come in with TLS");
+  expect(await runOk("status")).toContain("is still enabled, so clients can connect with TLS");
   await runOk("up", "--commit");
   expect([await queryProxy(NO_CREDENTIALS), await queryProxy(application)]).toEqual([
     "1",

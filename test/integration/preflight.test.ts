@@ -268,5 +268,5 @@ it.skipIf(REDIS_8.isSkipped || VALKEY_9.isSkipped).each([
   await runVedetteInProcess(cluster.dir, "down");
   writeFileSync(file, original.replace(from.yaml, to.yaml));
   const started = await runVedetteInProcess(cluster.dir, "up", "--no-supervisor");
-  expect(started).toMatchObject({ code: 1, err: expect.stringContaining("nothing was touched") });
+  expect(started).toMatchObject({ code: 1, err: expect.stringContaining("nothing was changed") });
 });

@@ -238,7 +238,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () 
     // Wait for the supervisor's log line. A finished proxy health check also frees a slot, but that is not
     // the behavior under test.
     const hasFreedSlots = async () =>
-      /ended \d+ connections that took the places of others/.test(cluster.collectLogs());
+      /closed \d+ connections to free up connection slots/.test(cluster.collectLogs());
     expect(await pollUntil(hasFreedSlots, POLL_OPTIONS)).toBe(true);
     const operator = await pollUntil(
       () => connectTo(redisPort, cluster.ctx.access).catch(() => null),
@@ -359,11 +359,13 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () 
     writeFileSync(file, text); // revert the change, as a user would after the warning
     expect((await run("up")).code).toBe(0);
     expect(up.code, up.err).toBe(0);
-    expect(up.err).toContain(`redis-proxy goes on as it was: port ${busyPort} is taken by`);
+    expect(up.err).toContain(
+      `redis-proxy keeps its previous configuration: port ${busyPort} is already in use by`,
+    );
     expect(health).toMatchObject({
       code: 1,
       out: expect.stringContaining(
-        `is still at ${IS_EXTENDED_RUN ? "rediss" : "redis"}://127.0.0.1:${port}, `,
+        `is still listening on ${IS_EXTENDED_RUN ? "rediss" : "redis"}://127.0.0.1:${port} instead of `,
       ),
     });
     expect(await getProxyPid()).toBe(before);

@@ -41,14 +41,14 @@ it("refuses a switchover while a port change has not been applied", async () => 
   const refused = await runVedetteInProcess(cluster.dir, "switchover", "--yes");
   writeFileSync(file, text);
   expect(refused.code).toBe(1);
-  expect(refused.err).toMatch(/redis-sentinel-1 \d+ → \d+[^]*vedette up applies the change/);
+  expect(refused.err).toMatch(/redis-sentinel-1 \d+ → \d+[^]*run `vedette up` to apply the change/);
 });
 
 it("refuses to use the state directory with a different configuration file", async () => {
   writeFileSync(join(cluster.dir, "other.yaml"), readFileSync(join(cluster.dir, "vedette.yaml")));
   const refused = await runVedetteInProcess(cluster.dir, "-f", "other.yaml", "down");
   expect(refused.code).toBe(2);
-  expect(refused.err).toContain("belongs to the file");
+  expect(refused.err).toContain("belongs to the configuration file");
   expect(await listRunningNodes()).toHaveLength(6);
 });
 

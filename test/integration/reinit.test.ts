@@ -36,7 +36,9 @@ describe("reinit", () => {
     await startDivergedCluster();
     const before = await getDataId();
     const dryRun = await runVedetteInProcess(cluster.dir, "reinit", NODE, "--dry-run");
-    expect(dryRun.out).toMatch(/deletes the data of redis-slave-1[\s\S]*set the data of redis-slave-1 aside/);
+    expect(dryRun.out).toMatch(
+      /deletes the data of redis-slave-1[\s\S]*move the current data of redis-slave-1 aside/,
+    );
     expect(await getDataId()).toBe(before);
     const refused = await runVedetteInProcess(cluster.dir, "reinit", NODE);
     expect(refused.code, "no terminal for the confirmation").toBe(2);
@@ -59,7 +61,7 @@ describe("reinit", () => {
     await expect(reinitReplica(cluster.ctx, request)).rejects.toThrow(/redis-master is the master/);
     await cluster.call("redis-slave-2", "REPLICAOF", "NO", "ONE");
     await expect(reinitReplica(cluster.ctx, { ...request, node: "redis-slave-2" })).rejects.toThrow(
-      /answers as a master|both masters/,
+      /reports the master role|more than one node is master/,
     );
     expect(existsSync(join(cluster.topology.stateDir, "redis", "redis-slave-2", "data"))).toBe(true);
   });
@@ -73,18 +75,20 @@ describe("reinit", () => {
     await cluster.kill("redis-slave-2");
     await expect(
       reinitOperation.run(cluster.ctx, request, plan, new AbortController().signal),
-    ).rejects.toThrow(/has a cost that was not shown: no other replica could be promoted/);
+    ).rejects.toThrow(
+      /has an impact that was not in the confirmed plan: no other replica is eligible for promotion/,
+    );
     expect(await getDataId()).toBe(before);
   });
 
   it("keeps the old data and reports its path on failure, and deletes it after a successful retry", async () => {
     await startDivergedCluster();
     const failingRuntime = Object.create(cluster.runtime, {
-      start: { value: () => Promise.reject(new Error("no memory")) },
+      start: { value: () => Promise.reject(new Error("out of memory")) },
     }) as Context["runtime"];
     await expect(
       reinitReplica({ ...cluster.ctx, runtime: failingRuntime }, { node: NODE, keepOldData: true }),
-    ).rejects.toThrow(/no memory; its old data is kept in .*aside-\d+/);
+    ).rejects.toThrow(/out of memory; the node's old data is kept in .*aside-\d+/);
     expect(listSetAsideDirs()).toHaveLength(1);
     await reinitReplica(cluster.ctx, { node: NODE, keepOldData: true });
     expect(listSetAsideDirs()).toEqual([]);
@@ -100,7 +104,10 @@ describe("reinit", () => {
     const stopped = await runVedetteInProcess(cluster.dir, "stop", "redis-master", "--yes");
     await cluster.runtime.injectFault(NODE, "continue");
     for (const result of [refused, stopped])
-      expect(result).toMatchObject({ code: 1, err: expect.stringContaining("its data is in memory alone") });
+      expect(result).toMatchObject({
+        code: 1,
+        err: expect.stringContaining("the data exists only in memory"),
+      });
     await cluster.waitForConvergence();
     const { findings } = JSON.parse((await runVedetteInProcess(cluster.dir, "doctor", "--json")).out) as {
       findings: Diagnosis[];

@@ -85,7 +85,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     const { out } = await run("lost-writes", "--apply", "--yes");
     expect(await call("ACL", "USERS")).not.toContain("thief");
     expect(await call("MGET", "a", "planted", "bystander", "b")).toEqual([null, null, "1", "2"]);
-    expect(out).toMatch(/2 writes are back, 6 stay kept\n.*: ACL, EVAL, FLUSHALL/);
+    expect(out).toMatch(/2 writes replayed, 6 skipped \(still saved\)\n.*: ACL, EVAL, FLUSHALL/);
   });
 
   test("lost-writes --export writes only data commands and reports the commands that it skipped", async () => {
@@ -117,7 +117,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
       "newer",
       "lost",
     ]);
-    expect(out).toMatch(/3 writes are back, 2 stay kept\n.*: k \(db 1\), m \(db 2\)/);
+    expect(out).toMatch(/3 writes replayed, 2 skipped \(still saved\)\n.*: k \(db 1\), m \(db 2\)/);
   });
 
   test("lost-writes --apply does not write to database 0 in place of a database that does not exist", async () => {
@@ -132,7 +132,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     await plantLostWrites(aof, ["0:large", "0:counter"]);
     // A value above the digest limit has no known state, so a client's write cannot be ruled out.
     const { out } = await run("lost-writes", "--apply", "--yes");
-    expect(out).toMatch(/5000 writes are back, 1 stay kept\n.*: large/);
+    expect(out).toMatch(/5000 writes replayed, 1 skipped \(still saved\)\n.*: large/);
   });
 
   test("lost-writes --apply keeps a value that a client writes between two batches", EXTENDED, async () => {
@@ -152,7 +152,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     await client;
     expect(await call("LRANGE", "list", "0", "-1")).toEqual(["newer", "lost"]);
     expect(await call("MGET", "filler0", "filler4998")).toEqual(["2", "2"]);
-    expect(out).toMatch(/5003 writes are back, 1 stay kept\n.*: list/);
+    expect(out).toMatch(/5003 writes replayed, 1 skipped \(still saved\)\n.*: list/);
   });
 
   test("restore --to-time --dry-run refuses an archive segment that contains a script", async () => {

@@ -42,7 +42,7 @@ it("keeps writes made while the AOF was off across a restart with changed ports 
   editConfig((text) => text.replace("replicas: 1", `replicas: 1, ${lowMemoryConfig}`));
   expect(await runVedetteInProcess(cluster.dir, "restart", "--all-at-once")).toMatchObject({
     code: 2,
-    err: expect.stringMatching(/With the new maxmemory [^]*nothing was touched/),
+    err: expect.stringMatching(/With the new maxmemory, [^]*nothing was changed/),
   });
   editConfig((text) => text.replace(`, ${lowMemoryConfig}`, ""));
   expect(await readKeyAfter("ports", "restart", "--all-at-once", "--yes")).toBe("moved");
@@ -68,7 +68,10 @@ it("stops an unresponsive master only if all its data is on disk", async () => {
   await cluster.runtime.injectFault(master, "hang");
   for (const command of [["down"], ["stop", master, "--yes"]]) {
     const refused = await runVedetteInProcess(cluster.dir, ...command);
-    expect(refused).toMatchObject({ code: 1, err: expect.stringContaining("cannot be asked whether") });
+    expect(refused).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("cannot verify that all its data is on disk"),
+    });
   }
   expect((await cluster.runtime.inspect()).every(({ pid }) => pid !== null)).toBe(true);
   await cluster.runtime.injectFault(master, "continue");

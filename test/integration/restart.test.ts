@@ -85,7 +85,10 @@ it("requires confirmation and changes nothing when a lower maxmemory would evict
   );
   const refused = await runVedetteInProcess(cluster.dir, "restart");
   writeFileSync(file, text);
-  expect(refused).toMatchObject({ code: 2, err: expect.stringMatching(/deletes .* MiB of keys at once/) });
+  expect(refused).toMatchObject({
+    code: 2,
+    err: expect.stringMatching(/will immediately evict .* MiB of keys/),
+  });
   expect(await listPids()).toEqual(before);
   expect(await cluster.call(master, "EXISTS", "large")).toBe(1);
 });
@@ -139,7 +142,7 @@ it("uses the current master when a switchover happened after the restart was pla
   await switchOverBeforeRestart(cluster.ctx, oldMaster, signal);
   const [master, before] = [await cluster.getMaster(), await listPids()];
   await expect(runPlannedRestart(master)).rejects.toThrow(
-    `restarting ${master}: it has become the master meanwhile`,
+    `restarting ${master}: the node has become the master since the restart was planned`,
   );
   expect(await listPids()).toEqual(before);
   expect(await runPlannedRestart(oldMaster)).toMatchObject({ restarted: [oldMaster], master });
@@ -176,7 +179,7 @@ it("delays the switchover until no node is rewriting its AOF", async () => {
   );
   await expect
     .poll(() => messages, { timeout: 20_000 })
-    .toEqual([`waiting: ${replica} writes its append-only file anew`]);
+    .toEqual([`waiting for ${replica} to finish its AOF rewrite`]);
   // Disabling `appendonly` aborts the AOF rewrite.
   await cluster.call(replica, "CONFIG", "SET", "rdb-key-save-delay", "0", "appendonly", "no");
   await cluster.call(replica, "CONFIG", "SET", "appendonly", "yes");
@@ -192,7 +195,7 @@ it("fails when the restarted node is not in sync within the --wait timeout", asy
   await cluster.call(master, "ACL", "SETUSER", user, "-psync", "-sync");
   const timedOut = await runVedetteInProcess(cluster.dir, "restart", replica, "--wait", "1ms");
   await cluster.call(master, "ACL", "SETUSER", user, "+psync", "+sync");
-  expect(timedOut).toMatchObject({ code: 1, err: expect.stringContaining("it runs again, but") });
+  expect(timedOut).toMatchObject({ code: 1, err: expect.stringContaining("the node is running again, but") });
   expect(timedOut.err).not.toContain("waiting:"); // Only a longer wait prints this progress message.
   expect(await runVedetteInProcess(cluster.dir, "restart", "--wait", "1s")).toMatchObject({ code: 2 });
   await cluster.waitForConvergence();
@@ -207,7 +210,7 @@ it("refuses a rolling restart and changes nothing while a node is down", async (
   const refused = await runVedetteInProcess(cluster.dir, "restart", "--yes");
   expect(refused).toMatchObject({
     code: 1,
-    err: expect.stringMatching(new RegExp(`${replica} is down[^]*or vedette restart --all-at-once`)),
+    err: expect.stringMatching(new RegExp(`${replica} is down[^]*or run \`vedette restart --all-at-once\``)),
   });
   expect(await listPids()).toEqual(before);
 });

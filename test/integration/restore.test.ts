@@ -115,7 +115,7 @@ describe("restore", () => {
     );
     expect(await run("restore", backupId)).toMatchObject({
       code: 2,
-      err: expect.stringContaining("nothing was touched"),
+      err: expect.stringContaining("nothing was changed"),
     });
     expect(await readClusterKeys()).toEqual(keysAfterBackup);
   });
@@ -155,7 +155,9 @@ describe("restore", () => {
     await runSuccessfully("up"); // The data from before the restore is stored as an AOF.
     expect(await run("restore", "--rollback", "--yes")).toMatchObject({
       code: 2,
-      err: expect.stringMatching(/data is in appendonlydir\/appendonly.aof, and it would read dump.rdb/),
+      err: expect.stringMatching(
+        /data is in appendonlydir\/appendonly.aof, but the node would load dump.rdb/,
+      ),
     });
     expect(await readClusterKeys()).toEqual(backupKeys);
     writeFileSync(configFile, text);
@@ -164,7 +166,7 @@ describe("restore", () => {
     expect(await listSetAsideData()).toEqual([]);
     expect(await run("restore", "--rollback", "--yes")).toMatchObject({
       code: 1,
-      err: expect.stringContaining("none is under way"),
+      err: expect.stringContaining("no restore is in progress"),
     });
   });
 
@@ -183,7 +185,7 @@ describe("restore", () => {
     await runSuccessfully("restore", "--commit", "--yes");
     expect(await listSetAsideData()).toEqual([]);
     await expect(rollBackRestoreOperation.run(cluster.ctx, null, plan, neverAborted)).rejects.toThrow(
-      "another command has ended this restore meanwhile; nothing was touched",
+      "another command has finished this restore in the meantime; nothing was changed",
     );
   });
 
@@ -203,9 +205,9 @@ describe("restore", () => {
     const { plan } = await restoreOperation.propose(cluster.ctx, request, true);
     await switchOverBeforeRestart(cluster.ctx, await cluster.getMaster(), neverAborted);
     onTestFinished(() => cluster.runtime.store.write(RESTORE_RECORD, null));
-    const beforeFirstStep = AbortSignal.abort(new Error("far enough"));
+    const beforeFirstStep = AbortSignal.abort(new Error("aborted before the first step"));
     await expect(restoreOperation.run(cluster.ctx, request, plan, beforeFirstStep)).rejects.toThrow(
-      "far enough",
+      "aborted before the first step",
     );
     const record = await cluster.runtime.store.read(RESTORE_RECORD);
     expect(record).toMatchObject({ master: plan.record.master, previousMaster: await cluster.getMaster() });
@@ -224,7 +226,7 @@ describe("restore", () => {
     writeFileSync(path, JSON.stringify({ ...manifest, sha256: "other" }));
     expect(await run(...args, "--force")).toMatchObject({
       code: 1,
-      err: expect.stringContaining("is not what was stored"),
+      err: expect.stringContaining("does not match the checksum in its manifest"),
     });
     writeFileSync(path, JSON.stringify(manifest));
     expect(await run(...args)).toMatchObject({
@@ -234,7 +236,7 @@ describe("restore", () => {
     expect(await readClusterKeys()).toEqual(keysAfterBackup);
 
     const { err } = await runSuccessfully(...args, "--force");
-    expect(err).toMatch(/has another value \(ignored[^]*NOT passed verification/);
+    expect(err).toMatch(/has a different value \(ignored[^]*NOT passed verification/);
     expect(await cluster.runtime.store.read(RESTORE_RECORD)).toMatchObject({ force: true });
     expect(await readClusterKeys()).toEqual(backupKeys);
     await runSuccessfully("restore", "--commit", "--yes");
@@ -349,9 +351,12 @@ describe("restore", () => {
     try {
       expect(queryWithManifest({})).toMatchObject({
         out: "200\n",
-        err: expect.stringContaining("it was proved at"),
+        err: expect.stringContaining("the backup was already verified at"),
       });
-      const refused = { code: 1, err: expect.stringMatching(/about 1 PB of memory.*free[^]*vedette down/) };
+      const refused = {
+        code: 1,
+        err: expect.stringMatching(/not enough memory: about 1 PB is needed.*free[^]*vedette down/),
+      };
       expect(queryWithManifest({ verified: null })).toMatchObject(refused);
     } finally {
       writeFileSync(path, text);
@@ -365,7 +370,9 @@ describe("restore", () => {
       ["SET", "lasting", "b", "EX", "9999"],
     );
     const { out } = await runSuccessfully("restore", "./brief.rdb", "--dry-run");
-    expect(out).toContain("1 of 202 keys has run out since, and will be gone. --keep-expired");
+    expect(out).toContain(
+      "1 of 202 keys has expired since the data was saved and will not be restored. Pass --keep-expired",
+    );
     const queryBackup = (...command: string[]) =>
       runVedetteSync(
         cluster.dir,
@@ -425,10 +432,10 @@ describe("restore with invalid input", () => {
       return err;
     };
     expect(await expectUsageError("--commit", "--rollback")).toContain(
-      "--commit and --rollback exclude each other",
+      "--commit and --rollback cannot be combined",
     );
     expect(await expectUsageError(backupId, "--node", "redis-sentinel-1")).toContain(
-      "name one of redis-master",
+      "specify one of redis-master",
     );
   });
 
@@ -440,25 +447,28 @@ describe("restore with invalid input", () => {
   };
 
   it("rejects a missing or corrupt backup and changes nothing", async () => {
-    await expectRefusal(/none called dump-1/, "dump-1");
+    await expectRefusal(/no backup named dump-1/, "dump-1");
     await expectRefusal(/no such file/i, "./nothing.rdb");
     const stored = join(cluster.topology.backup.dir, `${backupId}.rdb.gz`);
     const bytes = readFileSync(stored);
     try {
       writeFileSync(stored, bytes.subarray(0, bytes.length - 9));
-      await expectRefusal(/reading .*gz|is not what was stored/, backupId);
+      await expectRefusal(
+        /reading .*gz|has \d+ bytes, but its manifest records|does not match the checksum in its manifest/,
+        backupId,
+      );
       writeFileSync(stored, gzipSync(Buffer.alloc(100, "x")));
-      await expectRefusal(/is not what was stored: \d+ bytes/, backupId);
+      await expectRefusal(/has \d+ bytes, but its manifest records/, backupId);
     } finally {
       writeFileSync(stored, bytes);
     }
     writeFileSync(join(cluster.dir, "garbage.rdb"), "REDIS0011garbage");
-    await expectRefusal(/a server cannot load it/, "./garbage.rdb");
+    await expectRefusal(/the server rejected the data/, "./garbage.rdb");
   });
 
   it("rejects keys in a database that the nodes do not have and changes nothing", async () => {
     await createModifiedRdb("many.rdb", ["SELECT", "20"], ["SET", "far", "away"]);
-    await expectRefusal(/keys in db20, and the last database of redis-master.* is db15/, "./many.rdb");
+    await expectRefusal(/keys in db20, but the highest database on redis-master.* is db15/, "./many.rdb");
   });
 
   it("rejects an RDB file from a newer Redis version and changes nothing", async () => {
@@ -483,7 +493,7 @@ describe("interrupted restore", () => {
   async function expectResumeAfterKill(phase: RestoreRecord["phase"]): Promise<void> {
     await killRestoreInPhase(phase);
     expect((await run("status")).out).toContain("RESTORE_UNFINISHED");
-    expect(await run("up")).toMatchObject({ code: 1, err: expect.stringContaining("was cut short") });
+    expect(await run("up")).toMatchObject({ code: 1, err: expect.stringContaining("was interrupted") });
     await runSuccessfully("restore", "--resume", "--yes");
     expect(await readClusterKeys()).toEqual(backupKeys);
     await runSuccessfully("restore", "--commit", "--yes");

@@ -27,7 +27,7 @@ describe("S3 store without a working bucket", () => {
   test("fails within 5 s when the connection is refused", async () => {
     const startedAt = performance.now();
     const error = await expectVedetteError((await openS3Store(createS3Settings())).prepare("shop"));
-    expect(error.message).toContain("http://127.0.0.1:1 does not answer");
+    expect(error.message).toContain("http://127.0.0.1:1 is not responding");
     expect(performance.now() - startedAt).toBeLessThan(5_000);
   });
 
@@ -84,7 +84,7 @@ describe("S3 store without a working bucket", () => {
         ).toBe(true);
         expect(checksums).toEqual(Array(2).fill(createHash("md5").update("{}").digest("base64")));
         const error = await expectVedetteError(store.delete("dump-1.rdb"));
-        expect(error.message).toContain("says AccessDenied: protected by object lock");
+        expect(error.message).toContain("returned AccessDenied: protected by object lock");
       } finally {
         objectLockServer.closeAllConnections();
         objectLockServer.close();
@@ -115,13 +115,13 @@ describe("S3 store without a working bucket", () => {
         const serverUrl = `http://127.0.0.1:${typeof address === "object" ? address?.port : ""}`;
         const store = await openS3Store(createS3Settings({ endpoint: serverUrl }));
         expect(describeError(await expectVedetteError(store.list()))).toMatch(
-          /the list has no end|longer than the \d+ bytes/,
+          /the listing repeats a page|exceeds the limit of \d+ bytes/,
         );
         expect(describeError(await expectVedetteError(store.read("a.json", 10)))).toContain(
-          "larger than 10 B",
+          "exceeds the size limit of 10 B",
         );
         expect(describeError(await expectVedetteError(store.delete("../../other/a")))).toContain(
-          "no file of ours is called so",
+          "invalid name for a backup file",
         );
         expect(sent).toBeLessThanOrEqual(64 * 1024 * 1024);
       } finally {
@@ -136,7 +136,7 @@ describe("S3 store without a working bucket", () => {
         requestTimeoutMs: 500,
       });
       const error = await expectVedetteError(store.prepare("shop"));
-      expect(error.message).toContain(`${getEndpoint()} does not answer`);
+      expect(error.message).toContain(`${getEndpoint()} is not responding`);
     });
 
     test("reports the correct region when the bucket is in another region", async () => {

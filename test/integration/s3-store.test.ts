@@ -87,7 +87,7 @@ describe.skipIf(shouldSkipSwiftTests())("S3 store on a Swift bucket", () => {
     await store.delete("b.rdb");
     expect(await store.list()).toEqual([{ name: "a.json", bytes: 12 }]);
     expect(await store.read("b.rdb")).toBeNull();
-    expect((await expectVedetteError(store.open("b.rdb"))).message).toContain("there is no such file");
+    expect((await expectVedetteError(store.open("b.rdb"))).message).toContain("the file does not exist");
   });
 
   test.each([1, 1024, PART_BYTES, 2 * PART_BYTES])(
@@ -146,14 +146,14 @@ describe.skipIf(shouldSkipSwiftTests())("S3 store on a Swift bucket", () => {
   });
 
   test("removes the partial upload and rethrows the error when the source stream fails midway", async () => {
-    const sourceError = new VedetteError("the source is gone");
+    const sourceError = new VedetteError("the source stream failed");
     const content = createRandomStream(12, () => Promise.reject(sourceError));
     await expect(store.create("dump.rdb", content, BACKUP_CREATE_OPTIONS)).rejects.toBe(sourceError);
     await expectEmptyBucket();
   });
 
   test("stores nothing and rethrows the error when the source stream failed before the upload", async () => {
-    const sourceError = new Error("gone before");
+    const sourceError = new Error("failed before the upload");
     const content = createRandomStream(1);
     content.once("error", () => {});
     content.destroy(sourceError);
@@ -183,7 +183,7 @@ describe.skipIf(shouldSkipSwiftTests())("S3 store on a Swift bucket", () => {
     const content = createRandomStream(12, () => swift.deleteBucket(TEST_BUCKET));
     const error = await expectVedetteError(store.create("dump.rdb", content, BACKUP_CREATE_OPTIONS));
     expect(error.message).toMatch(
-      /(storing part \d of|completing) redis\/shop\/dump\.rdb \(s3:.*(there is no bucket|the upload is gone)/,
+      /(uploading part \d of|completing the upload of) redis\/shop\/dump\.rdb \(s3:.*(the bucket \S+ does not exist|the multipart upload no longer exists)/,
     );
     expect([error.next, error.cause]).toEqual([expect.any(String), expect.any(Error)]);
   });
@@ -219,8 +219,12 @@ describe.skipIf(shouldSkipSwiftTests())("S3 store on a Swift bucket", () => {
   ])("reports a wrong %s without revealing the secret", async (_, variable, value) => {
     vi.stubEnv(variable, value);
     const error = await expectVedetteError((await openStore()).prepare("shop"));
-    expect(error.message).toBe(`listing (s3://${TEST_BUCKET}/redis/shop): the credentials were refused`);
-    expect(error.next).toContain(`AWS_SECRET_ACCESS_KEY, or the profile: they must be of ${swift.endpoint}`);
+    expect(error.message).toBe(
+      `listing objects (s3://${TEST_BUCKET}/redis/shop): the credentials were rejected`,
+    );
+    expect(error.next).toContain(
+      `AWS_SECRET_ACCESS_KEY, or the AWS profile: the credentials must be valid for ${swift.endpoint}`,
+    );
     expect(describeError(error) + String(error.next)).not.toMatch(/(wrong|vedette)-secret/);
   });
 
@@ -231,8 +235,8 @@ describe.skipIf(shouldSkipSwiftTests())("S3 store on a Swift bucket", () => {
       missing.create("dump.rdb", createRandomStream(1), BACKUP_CREATE_OPTIONS),
     ])
       expect(await expectVedetteError(operation)).toMatchObject({
-        message: expect.stringContaining("there is no bucket nobodys"),
-        next: expect.stringContaining("Vedette creates no buckets"),
+        message: expect.stringContaining("the bucket nobodys does not exist"),
+        next: expect.stringContaining("Vedette does not create buckets"),
       });
   });
 });

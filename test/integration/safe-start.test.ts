@@ -137,9 +137,11 @@ describe("safe start around a failover", () => {
   it("resets replica-priority when a forced promotion is interrupted", async () => {
     const [replica = ""] = listOtherRedisNodes(await cluster.getMaster());
     const report = () => {
-      throw new Error("cut short");
+      throw new Error("interrupted by the test");
     };
-    await expect(forcePromotion({ ...cluster.ctx, report }, replica)).rejects.toThrow("cut short");
+    await expect(forcePromotion({ ...cluster.ctx, report }, replica)).rejects.toThrow(
+      "interrupted by the test",
+    );
     // A promotion closes all client connections, so poll until the query succeeds.
     const readPriority = () => cluster.call(replica, "CONFIG", "GET", "replica-priority");
     await expect.poll(readPriority).toEqual(["replica-priority", "100"]);
@@ -152,9 +154,9 @@ describe("safe start around a failover", () => {
     await applyAclRule("-config");
     try {
       await expect(forcePromotion(cluster.ctx, master)).rejects.toMatchObject({
-        message: expect.stringContaining("may keep replica-priority 1"),
+        message: expect.stringContaining("may still have replica-priority 1"),
         cause: { reply: "NOPERM" },
-        next: `type \`vedette restart ${master}\``,
+        next: `run \`vedette restart ${master}\``,
       });
     } finally {
       await applyAclRule("+config");
@@ -168,7 +170,7 @@ describe("safe start around a failover", () => {
     await applyAclRule("-config");
     try {
       await expect(forcePromotion(cluster.ctx, replica)).rejects.toMatchObject({ reply: "NOPERM" });
-      expect(cluster.messages.at(-1)).toContain(`${replica} may keep replica-priority 1`);
+      expect(cluster.messages.at(-1)).toContain(`${replica} may still have replica-priority 1`);
     } finally {
       await applyAclRule("+config");
     }
@@ -200,14 +202,14 @@ describe("master that restarts before the Sentinels mark it as down", () => {
   it("keeps the master down until its restart hold is released", async () => {
     const master = await cluster.getMaster();
     const findMasterStatus = (snapshot: Snapshot) => snapshot.nodes.find(({ node }) => node === master);
-    await cluster.runtime.hold(master, Date.now() + 60_000, "a failover is about to be asked for");
+    await cluster.runtime.hold(master, Date.now() + 60_000, "a failover is about to be requested");
     await cluster.kill(master);
     await cluster.start(master);
     const snapshot = await cluster.waitFor(
       "the master waits to start",
       (observed) => findMasterStatus(observed)?.state === "waiting",
     );
-    expect(findMasterStatus(snapshot)?.reason).toContain("a failover is about to be asked for");
+    expect(findMasterStatus(snapshot)?.reason).toContain("a failover is about to be requested");
     await cluster.runtime.releaseHold(master);
     await cluster.waitFor("the master is up again", (observed) => findMasterStatus(observed)?.state === "up");
   });
@@ -355,7 +357,7 @@ describe("safe start with unreachable Sentinels", () => {
       "the master waits to start",
       (observed) => observed.nodes[0]?.state === "waiting",
     );
-    expect(snapshot.nodes[0]?.reason).toMatch(/only 0 of 3 Sentinels answer/);
+    expect(snapshot.nodes[0]?.reason).toMatch(/only 0 of 3 Sentinels are responding/);
     await cluster.runtime.start("redis-master", { force: true });
     await cluster.waitFor(
       "the master is up and not fenced",
@@ -395,7 +397,7 @@ describe("safe start after a second fault", () => {
       writeFileSync(join(cluster.topology.stateDir, "redis", node, "started"), "");
     await cluster.start(...cluster.listSentinelIds(), ...cluster.listDataNodeIds());
     await cluster.waitFor("the master waits because of its start record", ({ nodes }) =>
-      /empty or damaged/.test(nodes[0]?.reason ?? ""),
+      /empty or corrupt/.test(nodes[0]?.reason ?? ""),
     );
     await cluster.up({ force: "redis-master" });
     await cluster.waitForConvergence();

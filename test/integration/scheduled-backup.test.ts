@@ -87,7 +87,10 @@ it("keeps BACKUP_FAILED after a manual backup, and clears it when backup --sched
   });
   await cluster.runtime.killSupervisor();
   const withoutSupervisor = await runVedetteInProcess(cluster.dir, "backup", "--scheduled");
-  expect(withoutSupervisor).toMatchObject({ code: 1, err: expect.stringContaining("does not run") });
+  expect(withoutSupervisor).toMatchObject({
+    code: 1,
+    err: expect.stringContaining("the supervisor is not running"),
+  });
 });
 
 it("prunes old backups according to the retention policy after a scheduled backup", async () => {

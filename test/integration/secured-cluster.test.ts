@@ -396,7 +396,7 @@ describe("cluster with ACL users and TLS", () => {
       const before = await buildCertificateReports(cluster.ctx);
       expect(await run("certs", "renew")).toMatchObject({
         code: 1,
-        err: expect.stringMatching(new RegExp(`${replica} does not answer[^]*vedette up`)),
+        err: expect.stringMatching(new RegExp(`${replica} is not responding[^]*vedette up`)),
       });
       expect(await buildCertificateReports(cluster.ctx)).toEqual(before);
       writeFileSync(file, "half a certif");

@@ -46,7 +46,7 @@ describe("changing the security settings of a running cluster", () => {
       writeFileSync(file, unsecuredYaml);
       expect(run("up")).toMatchObject({
         code: 2,
-        err: expect.stringContaining("it runs with security.auth acl"),
+        err: expect.stringContaining("the cluster is running with security.auth acl"),
       });
       const unsecured = run("restart", "--all-at-once", "--yes");
       expect(unsecured.code, unsecured.err).toBe(0);
@@ -72,7 +72,7 @@ describe("changing the security settings of a running cluster", () => {
       await cluster.up();
       writeFileSync(join(cluster.dir, "secret"), "second\n");
       const refused = run("restart", "redis-slave-1");
-      expect(refused.err).toMatch(/`security` has changed[^]*vedette up applies the change/);
+      expect(refused.err).toMatch(/`security` has changed[^]*run `vedette up` to apply the change/);
       expect(refused.code).toBe(1);
       const [node] = cluster.topology.redis.nodes;
       const pingWithPassword = (password: string) =>

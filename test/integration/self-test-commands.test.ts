@@ -120,7 +120,7 @@ describe("test-replication", () => {
     await cluster.call(master, "CONFIG", "SET", "maxmemory", "1mb");
     try {
       await expect(testReplication(cluster.ctx)).rejects.toThrow(
-        /would evict keys of others; nothing was written/,
+        /would evict the application's keys; nothing was written/,
       );
     } finally {
       await cluster.call(master, "CONFIG", "SET", "maxmemory", "256mb");
@@ -223,12 +223,14 @@ describe("test-failover", () => {
     const other = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
     await expect(
       testFailover(cluster.ctx, { fault: "kill", master: other }, () => {}, neverAborted),
-    ).rejects.toThrow(`the master was ${other} and is now ${master}; nothing was touched`);
+    ).rejects.toThrow(`the master changed from ${other} to ${master}; nothing was changed`);
     expect(JSON.stringify((await cluster.runtime.inspect()).map((each) => each.pid))).toBe(pids);
     const replicas = cluster.listDataNodeIds().filter((node) => node !== master);
     for (const node of replicas) await cluster.call(node, "CONFIG", "SET", "replica-priority", "0");
     try {
-      await expect(prepareFailoverTest(cluster.ctx)).rejects.toThrow(/no replica may be promoted/);
+      await expect(prepareFailoverTest(cluster.ctx)).rejects.toThrow(
+        /no replica can be promoted: all have replica-priority 0/,
+      );
     } finally {
       for (const node of replicas) await cluster.call(node, "CONFIG", "SET", "replica-priority", "100");
     }
@@ -323,7 +325,7 @@ describe("benchmark", () => {
   it("refuses a run that could evict keys, and reports the memory sizes", async () => {
     const large = parseBenchmarkSettings({ requests: "200000", dataSize: "1000", tests: "lpush" });
     await expect(runBenchmark(cluster.ctx, large, neverAborted)).rejects.toThrow(
-      /it may write \d{3} MiB and .* of maxmemory 256 MiB are in use: allkeys-lru would evict keys of others/,
+      /the test data needs up to \d{3} MiB, but .* of maxmemory 256 MiB is already in use, so allkeys-lru would evict the application's keys/,
     );
     await expectOnlyUserKeys(10);
   });
@@ -332,7 +334,7 @@ describe("benchmark", () => {
     const lock = await cluster.runtime.store.acquireLock("benchmark");
     try {
       await expect(runBenchmark(cluster.ctx, parseBenchmarkSettings(smallRun), neverAborted)).rejects.toThrow(
-        /another one .* is under way/,
+        /another benchmark task .* is in progress/,
       );
     } finally {
       await lock.release();

@@ -47,9 +47,7 @@ describe.skipIf(!hasOpenssl())("Sentinel connector with TLS and ACL users", () =
     const redis = createClient({ tls: {}, maxRetriesPerRequest: 0 });
     const firstError = new Promise<Error>((resolve) => redis.once("error", resolve));
     await expect(redis.set("k", 1)).rejects.toThrow();
-    expect((await firstError).message).toMatch(
-      /looking for the master tlsmaster: .*(certificate|self-signed)/,
-    );
+    expect((await firstError).message).toMatch(/finding the master tlsmaster: .*(certificate|self-signed)/);
   });
 
   it("works without permission to run ROLE", async () => {

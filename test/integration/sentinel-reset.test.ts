@@ -98,7 +98,7 @@ describe("sentinel reset", () => {
     cluster = await LiveCluster.createAndStart();
     await cluster.kill("redis-slave-1");
     await expect(previewSentinelReset(cluster.ctx, { all: true })).rejects.toThrow(
-      /redis-slave-1 is not well/,
+      /redis-slave-1 is unhealthy/,
     );
     await cluster.start("redis-slave-1");
     await cluster.waitForConvergence();

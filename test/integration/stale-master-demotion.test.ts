@@ -51,7 +51,7 @@ async function withStickyClients(
 /** Waits until the supervisor has sent the address of the current master to the frozen old master. */
 async function waitForDemotionSent(oldMaster: NodeId): Promise<void> {
   const { master, epoch } = await cluster().waitForNewMaster(oldMaster);
-  const expectedLine = `${oldMaster}: is told that ${master?.node} was named in its place (config epoch ${epoch})`;
+  const expectedLine = `${oldMaster}: demoting it to a replica because ${master?.node} replaced it as master (config epoch ${epoch})`;
   const log = join(cluster().runtime.paths.logs, "supervisor.log");
   const isLogged = async () => readFileSync(log, "utf8").includes(expectedLine);
   expect(await pollUntil(isLogged, { timeoutMs: 30_000 }), expectedLine).toBe(true);

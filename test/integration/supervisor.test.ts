@@ -53,12 +53,12 @@ async function waitForRestart(node: string, previousPid: number | null | undefin
     },
     { timeoutMs: 20_000 },
   );
-  expect(restarted, `${node} came back`).toBe(true);
+  expect(restarted, `${node} was restarted`).toBe(true);
 }
 
 async function killSupervisor(): Promise<number> {
   const { pid } = await cluster.runtime.getSupervisorStatus();
-  if (pid === null) throw new Error("no supervisor runs");
+  if (pid === null) throw new Error("the supervisor is not running");
   process.kill(pid, "SIGKILL");
   await pollUntil(async () => !(await cluster.runtime.getSupervisorStatus()).running, {
     timeoutMs: 5_000,
@@ -98,7 +98,10 @@ describe("supervisor on a shared cluster", () => {
     const nodeDownEvents = readHistoryFile(cluster.runtime.paths.history).filter(
       ({ kind }) => kind === "node-down",
     );
-    expect(nodeDownEvents.at(-1)).toMatchObject({ node, cause: expect.stringContaining("ended by SIGKILL") });
+    expect(nodeDownEvents.at(-1)).toMatchObject({
+      node,
+      cause: expect.stringContaining("killed by SIGKILL"),
+    });
   });
 
   it("does not restart a node that was stopped on purpose", async () => {
@@ -169,7 +172,7 @@ describe("supervisor on a shared cluster", () => {
       },
     );
     expect(second.status).toBe(0);
-    expect(second.stdout).toContain(`has a supervisor already (pid ${pid})`);
+    expect(second.stdout).toContain(`already has a supervisor (pid ${pid})`);
     expect((await cluster.runtime.getSupervisorStatus()).pid).toBe(pid);
   });
 
@@ -261,12 +264,12 @@ describe("supervisor on a new cluster for each test", () => {
     );
     expect(findCrashLoopFinding(crashLooping)).toMatchObject({ severity: "error", node: "redis-slave-1" });
     expect(findCrashLoopFinding(crashLooping)?.message).toMatch(
-      /ended 3 times within 60 s.*; the supervisor tries again (in \d+s|now)/,
+      /exited 3 times within 60 s.*; the supervisor (will restart it in \d+s|is restarting it now)/,
     );
     expect(listHistoryLines()).toContain("crash-loop redis-slave-1"); // recorded before it appears in a snapshot
     const recovered = await cluster.waitForConvergence();
     expect(findCrashLoopFinding(recovered)?.message).toContain(
-      "redis-slave-1 runs again, and did not stay up before",
+      "redis-slave-1 is running again after a crash loop",
     );
     await restartNode(cluster.ctx, "redis-slave-1"); // a manual restart resets the crash count
     expect(findCrashLoopFinding(await cluster.waitForConvergence())).toBeUndefined();
@@ -355,7 +358,9 @@ describe("cluster started without a supervisor", () => {
     pool.close();
     expect(closedPorts).toHaveLength(1);
     const [{ host, port }] = cluster.topology.redis.nodes;
-    await expect(pool.get({ host, port, timeoutMs: 1_000 })).rejects.toThrow(/nobody asks any more/);
+    await expect(pool.get({ host, port, timeoutMs: 1_000 })).rejects.toThrow(
+      /the connection pool was closed/,
+    );
     await cluster.start("redis-slave-1");
   });
 
@@ -368,7 +373,7 @@ describe("cluster started without a supervisor", () => {
     // An unhandled rejection is always a bug in Vedette, so the test has to inject them: two different
     // errors, each many times.
     const injectedScript = `let n = 0; setInterval(() => process.listenerCount("unhandledRejection") > 0 &&
-      Promise.reject(new Error(n++ < 20 ? "first unheard" : "second unheard")), 5).unref()`;
+      Promise.reject(new Error(n++ < 20 ? "first rejection" : "second rejection")), 5).unref()`;
     const supervisor = spawn(
       process.execPath,
       [
@@ -382,12 +387,12 @@ describe("cluster started without a supervisor", () => {
     try {
       const log = `${cluster.runtime.paths.logs}/supervisor.log`;
       const listLoggedErrors = () =>
-        (existsSync(log) ? readFileSync(log, "utf8") : "").match(/(first|second) unheard/g);
+        (existsSync(log) ? readFileSync(log, "utf8") : "").match(/(first|second) rejection/g);
       const hasLoggedBothOrExited = async () =>
-        listLoggedErrors()?.includes("second unheard") === true || supervisor.exitCode !== null;
+        listLoggedErrors()?.includes("second rejection") === true || supervisor.exitCode !== null;
       expect(await pollUntil(hasLoggedBothOrExited, { timeoutMs: 20_000 })).toBe(true);
       expect(supervisor.exitCode).toBeNull();
-      expect(listLoggedErrors()).toEqual(["first unheard", "second unheard"]);
+      expect(listLoggedErrors()).toEqual(["first rejection", "second rejection"]);
     } finally {
       supervisor.kill("SIGTERM");
       await pollUntil(async () => supervisor.exitCode !== null, { timeoutMs: 10_000 });

@@ -61,7 +61,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
   /** Plants user data and secrets in every source that a support bundle collects. */
   async function plantSensitiveData(): Promise<void> {
     const master = listAllNodes(cluster.topology).find(({ id }) => id === "redis-master");
-    if (master === undefined) throw new Error("no redis-master");
+    if (master === undefined) throw new Error("the topology has no redis-master node");
     await cluster.call(master.id, "CONFIG", "SET", "slowlog-log-slower-than", "0");
     const app = await connect({
       ...getConnectTarget(master),
@@ -90,7 +90,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
     const quoted = `Query buffer during protocol error: 'SET ${KEY} ${VALUE}'`;
     appendFileSync(log, `${stamp} ${quoted}\n${KEY}\n`);
     for (const secret of listClusterSecrets(cluster))
-      appendFileSync(log, `${stamp} tried ${secret}, and went on\n`);
+      appendFileSync(log, `${stamp} tried ${secret}, and continued\n`);
   }
 
   it("contains all expected files and is readable only by its owner", () => {
@@ -178,7 +178,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
       expect(sensitive.filter((secret) => text.includes(secret)).length, name).toBe(0);
     // Verify that the secrets planted in the log were collected and redacted.
     const log = files.get("logs/redis-slave-1.log") ?? "";
-    expect(log.match(/tried \[redacted\], and went on/g)).toHaveLength(listClusterSecrets(cluster).length);
+    expect(log.match(/tried \[redacted\], and continued/g)).toHaveLength(listClusterSecrets(cluster).length);
     expect(bundle.redaction).toMatchObject({ shortSecrets: 0, unreadable: [] });
   });
 
@@ -200,7 +200,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
       unknown
     >[];
     expect(aclLog.map(({ username }) => username)).toEqual(
-      expect.arrayContaining([cluster.topology.security.application.name, "(no user of this server)"]),
+      expect.arrayContaining([cluster.topology.security.application.name, "(unknown user)"]),
     );
     expect(bundle.files.find(({ name }) => name === "logs/redis-slave-1.log")?.omitted).toMatch(
       /without 1 lines/,
@@ -210,7 +210,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
   it("refuses to overwrite an existing file", () => {
     const before = statSync(bundle.file);
     const again = runSupportBundle("--output", bundle.file);
-    expect([again.code, again.err]).toEqual([2, expect.stringContaining("something of that name")]);
+    expect([again.code, again.err]).toEqual([2, expect.stringContaining("the path already exists")]);
     expect(statSync(bundle.file).mtimeMs).toBe(before.mtimeMs);
   });
 
@@ -224,7 +224,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
       err += text;
       // The command waits for the frozen Sentinel, so it cannot finish before the signal arrives. Send only
       // one SIGINT: a second would make it exit immediately.
-      if (err.includes("looking at the cluster") && !before.includes("looking at the cluster"))
+      if (err.includes("collecting the cluster status") && !before.includes("collecting the cluster status"))
         child.kill("SIGINT");
     });
     const [code] = (await once(child, "exit")) as [number | null];
@@ -272,7 +272,9 @@ monitoring: { alertmanager: { webhook: "${WEBHOOK}" } }
         const parts = missing.map(({ path }) => path);
         expect(parts).toEqual(expect.arrayContaining(["nodes/redis-master", "nodes/redis-sentinel-1"]));
         const reason = missing.find(({ path }) => path === "logs/redis-master.log")?.reason;
-        expect(reason).toMatch(runtime === "docker" ? /no Docker engine/ : /there is no log/);
+        expect(reason).toMatch(
+          runtime === "docker" ? /cannot connect to the Docker engine/ : /no log file was found/,
+        );
         const files = unpackArchive(file, dir);
         const findings = JSON.parse(files.get("findings.json") ?? "{}") as { healthy: boolean };
         expect(findings.healthy).toBe(false);

@@ -145,7 +145,7 @@ describe("switchover", () => {
     const again = await runVedetteInProcess(cluster.dir, "switchover", "--yes");
     expect(again, again.err).toMatchObject({
       code: 0,
-      err: expect.stringContaining("the master was moved just now"),
+      err: expect.stringContaining("the master changed recently"),
     });
   });
 
@@ -195,22 +195,24 @@ describe("switchover", () => {
         (error: Error) => error.message,
       );
     const before = await getSwitchoverSettings();
-    expect(await getRefusalMessage("redis-master")).toContain("redis-master is the master already");
-    expect(await getRefusalMessage("redis-slave-9")).toContain("no node called redis-slave-9");
+    expect(await getRefusalMessage("redis-master")).toContain("redis-master is already the master");
+    expect(await getRefusalMessage("redis-slave-9")).toContain("no node named redis-slave-9");
     expect(await getRefusalMessage("redis-sentinel-1")).toContain("is a Sentinel");
-    expect(await getRefusalMessage(null, { master: "redis-slave-1", epoch: 0 })).toContain(
-      "by now; nothing was touched",
+    expect(await getRefusalMessage(null, { master: "redis-slave-1", epoch: 0 })).toMatch(
+      /the master changed from redis-slave-1 .*; nothing was changed/,
     );
     await cluster.kill("redis-slave-2");
     expect(await getRefusalMessage("redis-slave-2")).toContain("redis-slave-2 is down");
     await cluster.call("redis-slave-1", "CONFIG", "SET", "replica-priority", "0");
-    expect(await getRefusalMessage("redis-slave-1")).toContain("may not be promoted");
+    expect(await getRefusalMessage("redis-slave-1")).toContain("is not eligible for promotion");
     await cluster.call("redis-slave-1", "CONFIG", "SET", "replica-priority", "100");
     await cluster.start("redis-slave-2");
     await cluster.waitForConvergence();
     expect(await getSwitchoverSettings()).toEqual(before);
     await cluster.kill("redis-sentinel-1", "redis-sentinel-2");
-    expect(await getRefusalMessage("redis-slave-1")).toMatch(/no majority|Sentinels answer/);
+    expect(await getRefusalMessage("redis-slave-1")).toMatch(
+      /no master is reported by a majority|Sentinels are reachable/,
+    );
     expect(await cluster.runtime.store.read(SWITCHOVER_RECORD)).toBeNull();
   });
 });
@@ -271,11 +273,11 @@ describe("failed switchover", () => {
     const slowStore = { value: Object.create(store, { write: { value: write } }) };
     const ctx = { ...cluster.ctx, runtime: Object.create(cluster.runtime, { store: slowStore }) };
     await expect(switchover(ctx, { to: "redis-slave-1", reason: null }, neverAborted)).rejects.toThrow(
-      "too little is left",
+      "not enough time remains in the write pause",
     );
     expect(await cluster.waitForConvergence()).toMatchObject({ master: { node: "redis-master" }, epoch: 0 });
     expect((await store.read(SWITCHOVER_RECORD))?.state).toBe("undone");
-    expect(cluster.messages.join("\n")).not.toContain("refuses writes");
+    expect(cluster.messages.join("\n")).not.toContain("does not accept writes");
     await writer?.waitForWrite();
   });
 
@@ -296,7 +298,7 @@ describe("failed switchover", () => {
       { to: "redis-slave-1", reason: null },
       neverAborted,
     );
-    await expect(pending).rejects.toThrow("too little is left");
+    await expect(pending).rejects.toThrow("not enough time remains in the write pause");
     expect(await cluster.waitForConvergence()).toMatchObject({ master: { node: "redis-master" }, epoch: 0 });
   });
 
@@ -305,7 +307,7 @@ describe("failed switchover", () => {
     const before = await getSwitchoverSettings();
     const controller = new AbortController();
     const pending = switchover(cluster.ctx, { to: "redis-slave-1", reason: null }, controller.signal);
-    const rejected = expect(pending).rejects.toThrow(/enough; everything is as it was before/);
+    const rejected = expect(pending).rejects.toThrow(/enough; the switchover was rolled back/);
     await pollUntil(
       async () => ((await cluster.runtime.store.read(SWITCHOVER_RECORD))?.changed.length ?? 0) > 0,
       {

@@ -33,7 +33,7 @@ it("restarts only the outdated nodes on the installed version while clients writ
   const upToDate = await runVedetteInProcess(cluster.dir, "upgrade");
   expect(upToDate).toMatchObject({
     code: 0,
-    out: expect.stringContaining("all nodes run what is installed"),
+    out: expect.stringContaining("all nodes already run the installed version"),
   });
   expect(await runDoctor()).not.toContain("UPGRADE_DUE");
 
@@ -41,7 +41,7 @@ it("restarts only the outdated nodes on the installed version while clients writ
   const nextVersion = installFakeNextVersion(installed);
   process.env["PATH"] = `${installed}:${PATH}`;
   expect(await runDoctor()).toMatch(
-    new RegExp(`UPGRADE_DUE +Redis ${nextVersion} is installed, redis-master and 5 more`),
+    new RegExp(`UPGRADE_DUE +Redis ${nextVersion} is installed, but redis-master and 5 more`),
   );
   const planned = JSON.parse((await runVedetteInProcess(cluster.dir, "upgrade", "--dry-run", "--json")).out);
   expect(planned).toMatchObject({ to: { version: nextVersion }, switchoverFrom: "redis-master" });
@@ -77,7 +77,7 @@ it("does not restart a node that was down during planning and has since become m
   const stale = { ...plan, failing: [await cluster.getMaster()] };
   await expect(
     upgradeOperation.run(cluster.ctx, { isRollback: true }, stale, new AbortController().signal),
-  ).rejects.toThrow("it has become the master meanwhile");
+  ).rejects.toThrow("the node has become the master since");
 });
 
 it("rolls back and upgrades to binaries in another directory, and updates vedette.yaml each time", async () => {
@@ -86,13 +86,13 @@ it("rolls back and upgrades to binaries in another directory, and updates vedett
   const [newerVersion] = await getNodeVersions();
   expect(await runVedetteInProcess(cluster.dir, "upgrade", "--to", cluster.dir)).toMatchObject({
     code: 2,
-    err: expect.stringContaining("there is no redis-server"),
+    err: expect.stringContaining("redis-server was not found at this path"),
   });
   const rollback = await runVedetteInProcess(cluster.dir, "upgrade", "--rollback", "--yes");
   expect(rollback.code, rollback.err).toBe(0);
   // Older replicas must not replicate from a newer master, so the switchover happens early: after the three
   // Sentinels and one replica have restarted.
-  expect(rollback.err).toMatch(/\(4 of 6\)(?:(?!5 of 6)[^])*is master now/);
+  expect(rollback.err).toMatch(/\(4 of 6\)(?:(?!5 of 6)[^])*replaced \S+ as master/);
   expect(readFileSync(file, "utf8")).toBe(
     `${before}binaries: ${dirname(requireBinary("redis-server", { PATH }))}\n`,
   );
@@ -103,7 +103,7 @@ it("rolls back and upgrades to binaries in another directory, and updates vedett
   expect(await getNodeVersions()).not.toContain(newerVersion);
   // The rollback is idempotent, because an operator may rerun it without knowing whether it finished.
   const again = await runVedetteInProcess(cluster.dir, "upgrade", "--rollback", "--yes");
-  expect(again).toMatchObject({ code: 0, out: expect.stringContaining("all nodes run") });
+  expect(again).toMatchObject({ code: 0, out: expect.stringContaining("all nodes already run") });
   const installed = await runVedetteInProcess(
     cluster.dir,
     "upgrade",
@@ -138,7 +138,7 @@ it("stops at a node that fails to restart, keeps the others serving, and can be 
   const failed = await runVedetteInProcess(cluster.dir, "upgrade", "--to", broken, "--yes");
   expect(failed).toMatchObject({
     code: 1,
-    err: expect.stringMatching(`${replica}: it has ended again[^]*upgrade --rollback`),
+    err: expect.stringMatching(`${replica}: the process exited during startup[^]*upgrade --rollback`),
   });
   expect(await cluster.call(master, "SET", "serves", "1")).toBe("OK");
   const rollback = await runVedetteInProcess(cluster.dir, "upgrade", "--rollback", "--yes");
@@ -253,7 +253,7 @@ describe.each(CURRENT_SERVERS)("upgrade to $name", (server) => {
       const failed = await runVedetteInProcess(ownCluster.dir, "upgrade", "--to", broken, "--yes");
       expect(failed).toMatchObject({
         code: 1,
-        err: expect.stringContaining(`${failingReplica}: it has ended again`),
+        err: expect.stringContaining(`${failingReplica}: the process exited during startup`),
       });
       await ownCluster.call(upgradedReplica, "CONFIG", "REWRITE"); // writes the file in the new version's syntax
       await ownCluster.call(upgradedReplica, "BGREWRITEAOF").catch(() => {}); // a rewrite may already be in progress

@@ -66,7 +66,7 @@ it("warns of the load time before restarting a master that was slow to load its 
   const unconfirmed = await runVedetteInProcess(cluster.dir, "restart", "redis-master");
   expect(unconfirmed.code).toBe(2);
   expect(unconfirmed.err).toMatch(
-    /nobody can write until it is back, and redis-master took 1m 42s to read its data/i,
+    /clients cannot write until redis-master has restarted, and redis-master took 1m 42s to load its data/i,
   );
   expect(await getMasterPid()).toBe(before);
 
@@ -76,5 +76,5 @@ it("warns of the load time before restarting a master that was slow to load its 
   expect(await getMasterPid()).not.toBe(before);
   // The most recent start was fast, so the prompt no longer mentions the load time.
   const again = await runVedetteInProcess(cluster.dir, "restart", "redis-master");
-  expect(again).toMatchObject({ code: 2, err: expect.not.stringContaining("to read its data") });
+  expect(again).toMatchObject({ code: 2, err: expect.not.stringContaining("to load its data") });
 });

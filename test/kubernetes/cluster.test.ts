@@ -96,8 +96,8 @@ describe("cluster on Kubernetes", () => {
 
   it("stops the supervisor and all commands in its pod when it loses its Lease", async () => {
     const waiting = cluster.kubectl("exec", "cache-supervisor-0", "--", "sleep", "120").then(
-      () => "went on",
-      () => "ended",
+      () => "completed",
+      () => "killed",
     );
     const setLeaseHolder = (holderIdentity: string) =>
       cluster.kubectl(
@@ -112,10 +112,10 @@ describe("cluster on Kubernetes", () => {
     const supervisorLog = cluster.kubectl("logs", "--follow", "cache-supervisor-0", "-c", "supervisor");
     await cluster.vedette("ps");
     await setLeaseHolder("another pod");
-    expect(await waiting).toBe("ended");
+    expect(await waiting).toBe("killed");
     await setLeaseHolder("");
     await cluster.waitUntilHealthy();
-    expect(await supervisorLog).toContain("no longer this pod's");
+    expect(await supervisorLog).toContain("this pod no longer holds the Lease");
   });
 
   it("routes the master Service to the new master while the supervisor is down", async () => {
@@ -140,7 +140,7 @@ describe("cluster on Kubernetes", () => {
 
   it("exposes metrics to an existing Prometheus, also after a password rotation", async () => {
     const fetchMetrics = async (pod: string, port: number) => {
-      const script = `fetch("http://${await cluster.getPodIp(pod)}:${port}/metrics").then(async (said) => console.log(await said.text()))`;
+      const script = `fetch("http://${await cluster.getPodIp(pod)}:${port}/metrics").then(async (response) => console.log(await response.text()))`;
       return cluster.kubectl("exec", "daemonset/writer", "--", "node", "-e", script);
     };
     expect(await fetchMetrics("redis-1", 9121)).toMatch(/^redis_up 1$/m);
@@ -210,12 +210,15 @@ describe("cluster on Kubernetes", () => {
     cluster.configure("security: { auth: acl }\n");
     const refused = runVedetteSync(cluster.dir, "up");
     writeFileSync(cluster.file, before);
-    expect(refused).toMatchObject({ code: 1, err: expect.stringMatching(/with TLS[^]*vedette down/) });
+    expect(refused).toMatchObject({
+      code: 1,
+      err: expect.stringMatching(/TLS cannot be disabled[^]*vedette down/),
+    });
     expect(await cluster.vedette("certs", "show")).toContain("the Secret cache-tls");
   });
 
   it("creates and verifies a backup in the supervisor's pod", async () => {
-    expect(await cluster.vedette("backup")).toContain("good");
+    expect(await cluster.vedette("backup")).toContain("verified");
     expect(await cluster.vedette("backup", "list")).toContain("dump-");
   });
 

@@ -26,7 +26,7 @@ it("runs logs and doctor, and rejects commands that are unsupported on Kubernete
   expect(await cluster.vedette("logs", "redis-1")).toContain("MASTER <-> REPLICA sync");
   expect(JSON.parse(runVedetteSync(cluster.dir, "doctor", "--json").out)).toMatchObject({ cluster: "cache" });
   const drill = runVedetteSync(cluster.dir, "drill", "supervisor-loss", "--yes");
-  expect(drill.out + drill.err).toContain("would end with it");
+  expect(drill.out + drill.err).toContain("would also kill the drill");
   for (const commandLine of [
     "up --force-master redis-1",
     "down --force",
@@ -35,7 +35,7 @@ it("runs logs and doctor, and rejects commands that are unsupported on Kubernete
   ])
     expect(runVedetteSync(cluster.dir, ...commandLine.split(" ")), commandLine).toMatchObject({
       code: 2,
-      err: expect.stringContaining("on Kubernetes; nothing was touched"),
+      err: expect.stringContaining("is not supported on Kubernetes; nothing was changed"),
     });
 });
 
@@ -98,11 +98,11 @@ it("reads a password file and a dump from the workstation", async () => {
 });
 
 it("rebuilds a replica with reinit", async () => {
-  await runOnMaster("SET", "copied", "anew");
+  await runOnMaster("SET", "copied", "again");
   const replica = (await cluster.getMaster()) === "redis-1" ? "redis-2" : "redis-1";
   await cluster.vedette("reinit", replica, "--yes");
   await cluster.waitUntilHealthy();
-  expect(await cluster.vedette("connect", replica, "--", "GET", "copied")).toBe("anew");
+  expect(await cluster.vedette("connect", replica, "--", "GET", "copied")).toBe("again");
 });
 
 it("restarts a frozen supervisor", async () => {
@@ -118,11 +118,11 @@ it("restarts a frozen supervisor", async () => {
 
 it("refuses to restart while a node is stopped, and restarts the master without losing writes", async () => {
   const master = await cluster.getMaster();
-  expect(await cluster.vedette("restart", "--dry-run")).toContain(`before the turn of ${master}`);
+  expect(await cluster.vedette("restart", "--dry-run")).toContain(`before restarting the master ${master}`);
   const replica = master === "redis-1" ? "redis-2" : "redis-1";
   await cluster.vedette("stop", replica);
   const refused = runVedetteSync(cluster.dir, "restart", "--yes");
-  expect(refused).toMatchObject({ code: 1, err: expect.stringMatching(`${replica}.*nothing was touched`) });
+  expect(refused).toMatchObject({ code: 1, err: expect.stringMatching(`${replica}.*nothing was changed`) });
   await cluster.vedette("start", replica);
   await cluster.waitUntilHealthy();
   let stdout = "";
@@ -148,7 +148,7 @@ it("moves the master to a remaining node on scale-down, and the Sentinels forget
     const up = await runVedetteAsync(cluster.dir, "up");
     expect(up.code, (stderr = up.err)).toBe(0);
   });
-  expect([lost, stderr]).toEqual([0, expect.stringMatching(/makes redis-[01] master, which stays/)]);
+  expect([lost, stderr]).toEqual([0, expect.stringMatching(/switching over to redis-[01], which remains/)]);
   expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
   expect(await cluster.vedette("status")).not.toContain("redis-3");
 });

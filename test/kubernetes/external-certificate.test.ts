@@ -63,9 +63,9 @@ it("reloads a renewed certificate from an externally managed Secret without chan
 it("attributes earlier backups to another cluster after the Services are recreated, as in a copied namespace", async () => {
   await cluster.waitUntilHealthy();
   await cluster.vedette("backup");
-  expect(await cluster.vedette("backup", "list")).not.toContain("OF ANOTHER CLUSTER");
+  expect(await cluster.vedette("backup", "list")).not.toContain("OTHER CLUSTER");
   await cluster.vedette("down");
   await cluster.kubectl("delete", "services", "--all");
   await cluster.vedette("up");
-  expect(await cluster.vedette("backup", "list")).toContain("OF ANOTHER CLUSTER");
+  expect(await cluster.vedette("backup", "list")).toContain("OTHER CLUSTER");
 });

@@ -63,7 +63,7 @@ it("keeps the data when a release is reinstalled after a switchover, with or wit
       "--set",
       "replica.replicas=1",
     );
-    await expect(installWithFewerReplicas).rejects.toThrow("with 2 first");
+    await expect(installWithFewerReplicas).rejects.toThrow("with 2 replicas first");
     await cluster.helm("install", "cache", "./chart", ...HELM_ARGS, "--set", `auth.enabled=${auth}`);
     await cluster.waitUntilHealthy();
     expect(await cluster.vedette("connect-master", "--", "GET", "outlives")).toBe("its release");
@@ -74,7 +74,7 @@ it("supports the usual commands on a Helm release, but refuses up and down", asy
   await retryUntilResolved(() => cluster.vedette("switchover", "--yes"), 60_000);
   expect(runVedetteSync(dir, "up")).toMatchObject({
     code: 1,
-    err: expect.stringMatching(/release of Helm[^]*helm upgrade/),
+    err: expect.stringMatching(/managed by a Helm release[^]*helm upgrade/),
   });
   expect(runVedetteSync(dir, "down")).toMatchObject({
     code: 1,
@@ -135,7 +135,7 @@ async function adoptStandalonePod(): Promise<void> {
   );
   expect(adopted, adopted.err).toMatchObject({
     code: 0,
-    out: expect.stringContaining("1 key there, 1 here"),
+    out: expect.stringContaining("1 key on that server, 1 in the cluster"),
   });
 
   const pluginResult = spawnSync(

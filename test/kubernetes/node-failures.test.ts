@@ -38,7 +38,7 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", (
       "stop",
       async () => {
         const status = await runVedetteAsync(cluster.dir, "status", "--json");
-        expect(status.err).toContain("the machine with the supervisor does not answer");
+        expect(status.err).toContain("the Kubernetes node that runs the supervisor is not responding");
         const { node } = (JSON.parse(status.out) as { master: { node: string } }).master;
         expect(node).not.toBe(oldMaster);
         await retryUntilResolved(
@@ -46,7 +46,7 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", (
           30_000,
         );
         expect(await cluster.kubectl("logs", "deployment/cache-role-labeler")).toMatch(
-          /has told the others|told of the promotion itself/,
+          /propagated the failover to the other nodes|already announced the promotion/,
         );
       },
     );
@@ -129,7 +129,7 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", (
       await cluster.loseDisk("state", "supervisor-0");
       const readSupervisorLog = () => cluster.kubectl("logs", "cache-supervisor-0", "-c", "supervisor");
       await retryUntilResolved(async () =>
-        expect(await readSupervisorLog()).toMatch(/waits for the Lease[^]*supervisor started/),
+        expect(await readSupervisorLog()).toMatch(/waiting for the Lease[^]*supervisor started/),
       );
       expect(await readClusterId()).toBe(before);
     } finally {
@@ -137,7 +137,7 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", (
       await cluster.kubectl("uncordon", machine);
     }
     await cluster.waitUntilHealthy();
-    expect(await cluster.vedette("status")).not.toContain("drops any key");
+    expect(await cluster.vedette("status")).not.toContain("can evict any key");
     await retryUntilResolved(() => cluster.vedette("switchover", "--yes"), 60_000);
   });
 });

@@ -33,7 +33,7 @@ it.runIf(rounds > 0)(
     const getMax = (field: "gapMs" | "proxyGapMs" | "notServingMs") =>
       Math.max(...changes.map((each) => each[field]));
     log(
-      `${acknowledged} writes acknowledged and none lost; no write for ${getMax("gapMs")} ms, through the proxy ${getMax("proxyGapMs")} ms; not serving for ${getMax("notServingMs")} ms`,
+      `${acknowledged} writes acknowledged, none lost; longest write gap ${getMax("gapMs")} ms (${getMax("proxyGapMs")} ms through the proxy); not serving for up to ${getMax("notServingMs")} ms`,
     );
     expect(acknowledged).toBeGreaterThan(0);
   },

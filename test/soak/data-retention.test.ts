@@ -12,7 +12,7 @@ it.runIf(faults > 0)(
     const log = (line: string) => process.stdout.write(`${line}\n`);
     const result = await runDurabilitySoak({ seed, faults, log });
     log(
-      `${result.acknowledged} writes acknowledged; ${result.captured} dropped by failovers, and all of these kept; ${result.unpersisted} in no file yet when all nodes were killed`,
+      `${result.acknowledged} writes acknowledged; ${result.captured} lost in failovers, all of them saved for replay; ${result.unpersisted} not yet persisted when all nodes were killed`,
     );
     expect(result.acknowledged).toBeGreaterThan(0);
     expect(result.backups).toBeGreaterThan(0);

@@ -15,14 +15,14 @@ it.runIf(roundsPerFault > 0)(
       const sorted = result.failoverMs[fault].toSorted((a, b) => a - b);
       const median = sorted[Math.floor(sorted.length / 2)];
       log(
-        `${fault}: ${sorted.length} times, named after ${median} ms [${sorted[0]}-${sorted.at(-1)}] (median, least, most)`,
+        `${fault}: ${sorted.length} times, new master reported after ${median} ms [${sorted[0]}-${sorted.at(-1)}] (median, min, max)`,
       );
       expect(sorted).toHaveLength(roundsPerFault);
     }
-    log(`0 double failovers; given up before: ${result.aborted.join(", ") || "none"}`);
+    log(`0 double failovers; aborted failover attempts: ${result.aborted.join(", ") || "none"}`);
     log(JSON.stringify(result.causes, null, 1));
-    log(`spread after ${result.propagationMs.slice(0, 5).join(", ")} ms at most`);
-    log(`${result.confirmed} writes confirmed, none of them lost`);
+    log(`longest propagation times: ${result.propagationMs.slice(0, 5).join(", ")} ms`);
+    log(`${result.confirmed} writes confirmed, none lost`);
     expect(result.confirmed).toBeGreaterThan(0);
   },
 );

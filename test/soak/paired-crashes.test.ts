@@ -15,12 +15,12 @@ it.runIf(rounds > 0)(
     const log = (line: string) => process.stdout.write(`${line}\n`);
     const pairs = await runDoubleCrashSoak({ seed, rounds, log, yaml: process.env["SOAK_YAML"] ?? "" });
     const gaps = pairs.map(({ gapMs }) => gapMs).toSorted((a, b) => a - b);
-    log(`writes again after ${gaps[Math.floor(gaps.length / 2)]} ms [${gaps[0]}-${gaps.at(-1)}]`);
+    log(`writes resumed after ${gaps[Math.floor(gaps.length / 2)]} ms [${gaps[0]}-${gaps.at(-1)}]`);
     const slow = pairs.filter(({ gapMs }) => gapMs > 1_000);
     for (const [index, { timeline }] of slow.entries()) {
       const file = join(tmpdir(), `vedette-pair-${seed}-${index + 1}.txt`);
       writeFileSync(file, timeline);
-      log(`longer than 1 s: ${file}`);
+      log(`write gap longer than 1 s: ${file}`);
     }
     expect(pairs).toHaveLength(rounds);
   },

@@ -20,10 +20,10 @@ it.skipIf(isSpecificSoakSelected)(
     });
     const { acknowledged, confirmed, lostUnconfirmed, staleMaster, longestGapMs } = result;
     log(
-      `${result.faults.length} faults, ${acknowledged} writes acknowledged, ${confirmed} confirmed and none of them lost, ${lostUnconfirmed} unconfirmed lost`,
+      `${result.faults.length} faults, ${acknowledged} writes acknowledged, ${confirmed} confirmed (none lost), ${lostUnconfirmed} unconfirmed writes lost`,
     );
-    log(`${staleMaster.writes} writes by a second master, within ${staleMaster.ms} ms at most`);
-    log(`writes came back by themselves each time, after ${longestGapMs} ms at most`);
+    log(`${staleMaster.writes} writes accepted by a second master, within at most ${staleMaster.ms} ms`);
+    log(`writes resumed automatically after every fault; longest write gap ${longestGapMs} ms`);
     expect(result.faults.length).toBeGreaterThan(0);
     expect(result.confirmed).toBeGreaterThan(0);
   },

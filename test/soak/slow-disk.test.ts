@@ -34,7 +34,7 @@ it.skipIf(isSpecificSoakSelected)(
       for (const node of cluster.listDataNodeIds())
         expect(await cluster.call(node, "DBSIZE")).toBe(KEY_COUNT);
       expect(cluster.messages.join("\n")).toMatch(
-        /redis-slave-1 saves its data: \d+ kB[\s\S]*reads its data: \d+ %/,
+        /redis-slave-1 is saving its data: \d+ kB[\s\S]*is loading its data: \d+ %/,
       );
     } finally {
       await cluster.destroy();

@@ -26,10 +26,10 @@ const PROBE_COMMANDS: Record<
   AttackerPrivilege,
   { target: "redis" | "sentinel"; command: [string, ...string[]] }[]
 > = {
-  "see figures": [{ target: "redis", command: ["INFO", "server"] }],
+  "read metrics": [{ target: "redis", command: ["INFO", "server"] }],
   "use shop:*": [{ target: "redis", command: ["GETSET", "shop:1", "x"] }],
   "read all keys": [{ target: "redis", command: ["GET", "confidential"] }],
-  "move the master": [
+  "change the master": [
     { target: "redis", command: ["SLAVEOF", "127.0.0.1", "x"] },
     { target: "sentinel", command: ["SENTINEL", "RESET", "no-such-master"] },
   ],

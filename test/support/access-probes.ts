@@ -77,5 +77,5 @@ export async function queryMasterAddress(
 export async function waitForPortForwarding(node: ServerEndpoint, access = NO_CREDENTIALS): Promise<void> {
   const isReachable = async () => (await tryNodeCommand(node, access)) === "PONG";
   if (await pollUntil(isReachable, { timeoutMs: 20_000, intervalMs: 100 })) return;
-  throw new Error(`nobody leads on from ${node.port}: ${await tryNodeCommand(node, access)}`);
+  throw new Error(`port ${node.port} is not being forwarded: ${await tryNodeCommand(node, access)}`);
 }

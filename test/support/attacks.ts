@@ -20,32 +20,35 @@ export const ATTACKS: Record<
 > = {
   // Nodes without authentication listen only on 127.0.0.1, so connecting to another address simulates a
   // remote host.
-  "another machine": (cluster, mode) =>
+  "an attacker on another host": (cluster, mode) =>
     probeAccess(cluster, [createAnonymousLogin(cluster)], mode === "off" ? "127.0.0.2" : undefined),
-  "somebody who reads the network": async (cluster, mode) => {
+  "an attacker who can capture network traffic": async (cluster, mode) => {
     if (mode !== "off")
       return probeAccess(cluster, findLeakedLogins(cluster, await captureNodeTraffic(cluster)));
     const addresses = listAllNodes(cluster.topology).flatMap(({ bind }) => bind.map(parseBindEntry));
     expect(addresses.filter((address) => !isLoopback(address))).toEqual([]);
     return []; // loopback traffic never reaches the network
   },
-  "another user of a node's machine": (cluster) => {
+  "an attacker with a local account on a node's host": (cluster) => {
     chmodSync(cluster.dir, 0o755); // the usual mode of a project directory
     return probeAccess(cluster, [
       createAnonymousLogin(cluster),
       ...findLeakedLogins(cluster, readAsOtherUser(cluster.dir)),
     ]);
   },
-  "a local user at the console, without its password": attackConsoleAnonymously,
-  "a local user who replays an ended console session": replayConsoleCredentials,
-  "an application that was broken into": (cluster) =>
+  "a local attacker without the console password": attackConsoleAnonymously,
+  "a local attacker who replays a terminated console session": replayConsoleCredentials,
+  "an attacker with the application's credentials": (cluster) =>
     probeAccess(cluster, [cluster.ctx.getAccess("application")]),
-  "an exporter that was broken into": (cluster) => probeAccess(cluster, [cluster.ctx.getAccess("exporter")]),
-  "who may write to where backups are": (cluster) =>
+  "an attacker with an exporter's credentials": (cluster) =>
+    probeAccess(cluster, [cluster.ctx.getAccess("exporter")]),
+  "an attacker with write access to the backup store": (cluster) =>
     probeAccess(cluster, findLeakedLogins(cluster, attackBackupDirectory(cluster))),
-  "a client that forges a Sentinel before `adopt`": (_, mode) => attackWithForgedSentinel(mode),
-  "the adopted server, during the adoption": (_, mode) => attackAsAdoptedServer(mode, "during"),
-  "the adopted server, after the adoption": (_, mode) => attackAsAdoptedServer(mode, "after"),
-  "a local user without a certificate, on a stopped node's port": async (cluster) =>
+  "an attacker who impersonates a Sentinel before `adopt`": (_, mode) => attackWithForgedSentinel(mode),
+  "an attacker who controls the adopted server, during adoption": (_, mode) =>
+    attackAsAdoptedServer(mode, "during"),
+  "an attacker who controls the adopted server, after adoption": (_, mode) =>
+    attackAsAdoptedServer(mode, "after"),
+  "a local attacker without a certificate who listens on a stopped node's port": async (cluster) =>
     probeAccess(cluster, [createAnonymousLogin(cluster), ...(await hijackReplicaPort(cluster))]),
 };

@@ -19,7 +19,7 @@ export async function withBackgroundLoad<T>(
   pauseMs = 0,
 ): Promise<T> {
   const node = topology.redis.nodes.find((candidate) => candidate.id === id);
-  if (node === undefined) throw new Error(`no node ${id}`);
+  if (node === undefined) throw new Error(`unknown node ${id}`);
   const redis = await connect({ ...getConnectTarget(node), timeoutMs: 10_000 });
   const stop = new AbortController();
   const loop = (async () => {

@@ -48,7 +48,7 @@ export async function waitForHealthSuccess(cwd: string): Promise<void> {
     return code === 0;
   };
   if (await pollUntil(isHealthy, { timeoutMs: 30_000, intervalMs: 500 })) return;
-  throw new WaitTimeoutError(`not healthy:\n${lastOutput}`);
+  throw new WaitTimeoutError(`the cluster is not healthy:\n${lastOutput}`);
 }
 
 /** Runs the built CLI with additional environment variables, such as a PATH that contains stub binaries. */

@@ -70,7 +70,7 @@ import time
 print("role", replica.execute_command("ROLE")[0].decode(), flush=True)
 for at in itertools.count():
     try:
-        patiently(lambda: master.set(PREFIX + str(at), at))
+        with_retry(lambda: master.set(PREFIX + str(at), at))
         print("ok", at, flush=True)
     except Exception as error:
         print("no", at, repr(error), flush=True)

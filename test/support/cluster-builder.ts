@@ -171,14 +171,15 @@ class ClusterBuilder {
    */
   getAddress(id: string): Address {
     const found = this.redis.find(({ node }) => node.id === id);
-    if (!found) throw new Error(`no node ${id}`);
+    if (!found) throw new Error(`unknown node ${id}`);
     return { host: found.node.host, port: found.node.port };
   }
 
   get topology(): Topology {
     const [first, ...others] = this.redis.map(({ node }) => node);
     const [firstSentinel, ...otherSentinels] = this.sentinelEntries.map(({ node }) => node);
-    if (!first || !firstSentinel) throw new Error("a cluster has at least one node and one Sentinel");
+    if (!first || !firstSentinel)
+      throw new Error("a cluster must have at least one data node and one Sentinel");
     return {
       name: "mymaster",
       binaries: null,
@@ -317,7 +318,7 @@ class ClusterBuilder {
 
   private getInitialMaster(): Address & { node: string } {
     const found = this.redis.find(({ status }) => status.role === "master") ?? this.redis[0];
-    if (!found) throw new Error("no node");
+    if (!found) throw new Error("the cluster has no data nodes");
     return { node: found.node.id, host: found.node.host, port: found.node.port };
   }
 

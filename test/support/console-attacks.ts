@@ -30,7 +30,7 @@ export async function replayConsoleCredentials(cluster: LiveCluster): Promise<At
   const port = await reserveTestPorts(1);
   const stolen = await withConsole(cluster, port, async ({ url, link }) => {
     const cookies = [await logIn(cluster, url), await openLink(link)];
-    expect(await probeConsole(cluster, url, cookies)).toContain("move the master");
+    expect(await probeConsole(cluster, url, cookies)).toContain("change the master");
     return { cookies, link };
   });
   return withConsole(cluster, port, async ({ url }) => {
@@ -93,8 +93,8 @@ async function probeConsole(
       if (response.headers.get("content-type") === "text/event-stream") await response.body?.cancel();
       else text += await response.text();
       const isDenied = [302, 401].includes(response.status);
-      if (!isDenied && DATA_PATHS.includes(path)) gained.add("see figures");
-      if (!isDenied && path.startsWith("/job/")) gained.add("move the master");
+      if (!isDenied && DATA_PATHS.includes(path)) gained.add("read metrics");
+      if (!isDenied && path.startsWith("/job/")) gained.add("change the master");
     }
   for (const power of await probeAccess(cluster, [
     createAnonymousLogin(cluster),

@@ -36,7 +36,7 @@ export function defineDockerDrillTests(ids: readonly ScenarioId[]): void {
       const dockerEnv = setUpDockerEngine();
       const getCluster = useSharedCluster(async () => {
         const file = join(secretsDir, "password");
-        writeFileSync(file, "a-password-of-its-own", { mode: 0o600 });
+        writeFileSync(file, "a-user-supplied-password", { mode: 0o600 });
         await importRedisImage(dockerEnv.engine(), ENGINE_IMAGES.valkey, "valkey");
         return startDockerCluster(`security: { passwordFile: "${file}" }\n${DRILL_YAML}`, ", engine: valkey");
       });
@@ -70,9 +70,9 @@ export function defineDockerDrillTests(ids: readonly ScenarioId[]): void {
         const docker = dockerEnv.engine();
         for (const node of [...cluster.listDataNodeIds(), ...cluster.listSentinelIds()]) {
           const name = `${cluster.topology.name}-${node}`;
-          expect(await docker.docker("inspect", name)).not.toContain("a-password-of-its-own");
-          expect(await docker.docker("logs", name)).not.toContain("a-password-of-its-own");
-          expect(await docker.docker("top", name)).not.toContain("a-password-of-its-own");
+          expect(await docker.docker("inspect", name)).not.toContain("a-user-supplied-password");
+          expect(await docker.docker("logs", name)).not.toContain("a-user-supplied-password");
+          expect(await docker.docker("top", name)).not.toContain("a-user-supplied-password");
         }
       });
     },

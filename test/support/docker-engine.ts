@@ -18,11 +18,11 @@ const STOP_TIMEOUT_MS = 30_000;
 /** Returns the reason why a test Docker daemon cannot start on this host, or null if it can. */
 export function findDockerBlocker(): string | null {
   if (process.platform !== "linux" || process.getuid?.() !== 0)
-    return "an engine of its own needs Linux and root";
+    return "a dedicated Docker engine requires Linux and root";
   const missing = REQUIRED_BINARIES.filter((binary) => !isInstalled(binary));
   return missing.length === 0
     ? null
-    : `${missing.join(", ")} not found: apt-get install docker.io docker-compose`;
+    : `${missing.join(", ")} not found: run apt-get install docker.io docker-compose`;
 }
 
 function isInstalled(binary: string): boolean {
@@ -77,7 +77,7 @@ export class DockerEngine {
     if (await pollUntil(() => this.isResponding(), { timeoutMs: START_TIMEOUT_MS, intervalMs: 50 })) return;
     const logTail = readFileSync(join(this.dir, "log"), "utf8").split("\n").slice(-20).join("\n");
     await this.stop();
-    throw new WaitTimeoutError(`dockerd did not come up:\n${logTail}`);
+    throw new WaitTimeoutError(`dockerd did not start:\n${logTail}`);
   }
 
   get socket(): string {

@@ -35,7 +35,7 @@ function tryAcquireOrphan(dir: string): boolean {
     if (readProcessStartTime(Number(pid)) === start) return false;
     // Of the processes that see the same dead owner, only one can create this file. Later processes see the
     // new, live owner.
-    writeFileSync(join(dir, `heir-of-${pid}-${start}`), "", { flag: "wx" });
+    writeFileSync(join(dir, `adopted-from-${pid}-${start}`), "", { flag: "wx" });
   } catch {
     return false;
   }

@@ -33,7 +33,7 @@ export function setUpDockerEngine(): { engine: () => DockerEngine } {
   });
   return {
     engine: () => {
-      if (engine === null) throw new Error("no engine was started");
+      if (engine === null) throw new Error("the Docker engine was not started");
       return engine;
     },
   };
@@ -65,7 +65,7 @@ export function allocateTestSubnet(): string {
     allocatedOctets.add(thirdOctet);
     return `172.31.${thirdOctet}.0/24`;
   }
-  throw new Error("no free subnet below 172.31");
+  throw new Error("no free subnet in 172.31.0.0/16");
 }
 
 /**

@@ -96,7 +96,7 @@ export class DoctorHarness {
 
   /** Applies the finding's remedy, as `doctor --fix` would. Throws if the finding has none. */
   async applyRemedy({ fix }: Diagnosis): Promise<void> {
-    if (fix === null) throw new Error("there is nothing that mends it by itself");
+    if (fix === null) throw new Error("the finding has no automatic fix");
     await applyRemedies(this.cluster.ctx, [fix]);
   }
 

@@ -56,7 +56,7 @@ export async function runDoubleCrashSoak(options: {
       const result = await crashTwice(cluster, writer, secondCrashDelayMs, frozenSentinel);
       results.push(result);
       options.log(
-        `${round}/${options.rounds} second crash after ${secondCrashDelayMs} ms${frozenSentinel === null ? "" : `, without ${frozenSentinel}`}: writes again after ${result.gapMs} ms`,
+        `${round}/${options.rounds} second crash after ${secondCrashDelayMs} ms${frozenSentinel === null ? "" : `, with ${frozenSentinel} frozen`}: writes resumed after ${result.gapMs} ms`,
       );
     }
     await writer.stop();
@@ -98,7 +98,7 @@ async function crashTwice(
     if (frozenSentinel !== null) await cluster.runtime.injectFault(frozenSentinel, "hang");
     await cluster.runtime.injectFault(first, "kill");
     const second = await pollUntil(findSuccessor, { timeoutMs: RECOVERY_TIMEOUT_MS, intervalMs: 5 });
-    if (typeof second !== "string") throw new Error(`nobody took over from ${first}`);
+    if (typeof second !== "string") throw new Error(`no replica was promoted to replace ${first}`);
     await cluster.ctx.clock.sleep(secondCrashDelayMs);
     const snapshot = await cluster.observe();
     const secondCrashAt = performance.now();
@@ -110,10 +110,10 @@ async function crashTwice(
     const timeline = formatTimeline(snapshot, events, startedAt, cluster);
     await prober.stop();
     if (prober.findStaleMasters().length > 0)
-      throw new Error(`${prober.findStaleMasters().join()} took writes, too\n${timeline}`);
+      throw new Error(`${prober.findStaleMasters().join()} accepted writes as a stale master\n${timeline}`);
     const lost = await writer.findLostWrites();
     if (lost.length > 0)
-      throw new Error(`${lost.length} confirmed writes are lost, first ${lost[0]}\n${timeline}`);
+      throw new Error(`${lost.length} confirmed writes were lost, starting with ${lost[0]}\n${timeline}`);
     return { secondCrashDelayMs, frozenSentinel, gapMs, timeline };
   } finally {
     controller.abort();

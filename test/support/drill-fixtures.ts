@@ -52,8 +52,8 @@ export function createDrillRunFixture(overrides: Partial<DrillRun> = {}): DrillR
       },
       {
         id: "secondMaster",
-        description: "writes of a second master",
-        expected: "not judged: why",
+        description: "writes accepted by a second master",
+        expected: "not checked: why",
         measured: "3",
         ok: null,
       },

@@ -10,7 +10,7 @@ import type { LiveCluster } from "./live-cluster.ts";
 /** Returns the drill scenario with this ID, or throws if there is none. */
 export function requireDrillScenario(id: ScenarioId): DrillScenario {
   const scenario = findDrillScenario(id);
-  if (scenario === null) throw new Error(`no scenario ${id}`);
+  if (scenario === null) throw new Error(`unknown scenario ${id}`);
   return scenario;
 }
 
@@ -37,8 +37,10 @@ export async function runDrillScenario(
 export async function interruptDrillAtFault(cluster: LiveCluster, id: ScenarioId): Promise<void> {
   const controller = new AbortController();
   const request = { scenario: requireDrillScenario(id), run: 0, requiredReplicas: 0 };
-  const abort = () => controller.abort(new VedetteError("enough"));
-  await expect(runDrill(cluster.ctx, request, abort, controller.signal)).rejects.toThrow(/enough|not whole/);
+  const abort = () => controller.abort(new VedetteError("interrupted by the test"));
+  await expect(runDrill(cluster.ctx, request, abort, controller.signal)).rejects.toThrow(
+    /interrupted by the test|the cluster is not healthy/,
+  );
   await cluster.speedUpSentinels();
 }
 

@@ -100,6 +100,6 @@ function recordRun(result: DrillSoakResult, { scenario, writes }: DrillRun): voi
 }
 
 function describeRun({ before, after, writes, durationMs, promoted }: DrillRun): string {
-  const outcome = promoted.length === 0 ? "nobody promoted" : `${before.master} → ${after.master}`;
+  const outcome = promoted.length === 0 ? "no promotion" : `${before.master} → ${after.master}`;
   return `${outcome}, gap ${Math.round(writes.gapMs ?? 0)} ms, ${writes.lost} of ${writes.acknowledged} lost, ${durationMs} ms`;
 }

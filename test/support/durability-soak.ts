@@ -147,7 +147,7 @@ class DurabilitySoak {
     const dropped = await this.verifyWrites();
     await this.verifyBackups();
     const { faults, acknowledged } = this.result;
-    return `${faults.length}. ${fault.description}: ${acknowledged} writes acknowledged, ${this.expected.size} there, ${dropped} dropped and kept, fullest backup has ${this.largestBackup?.keys ?? 0} keys`;
+    return `${faults.length}. ${fault.description}: ${acknowledged} writes acknowledged, ${this.expected.size} present, ${dropped} lost and saved for replay, largest backup has ${this.largestBackup?.keys ?? 0} keys`;
   }
 
   private pickFault(master: NodeId): DurabilityFault {
@@ -158,7 +158,10 @@ class DurabilitySoak {
       { description: `hang ${master}`, inject: () => this.hang(master) },
       { description: `kill ${master} and all replicas`, inject: () => this.kill(cluster.listDataNodeIds()) },
       { description: "FLUSHALL", inject: () => this.flush() },
-      { description: "appendonly no, an edit, a restart", inject: () => this.restart(master) },
+      {
+        description: "disable appendonly, edit the configuration and restart",
+        inject: () => this.restart(master),
+      },
     ];
     return faults[Math.floor(random() * faults.length)] ?? faults[0];
   }
@@ -202,7 +205,7 @@ class DurabilitySoak {
         : text.replace("maxmemory: 2gb", `maxmemory: 2gb, ${hz}`),
     );
     const result = runVedetteSync(this.cluster.dir, "restart", "--all-at-once", "--yes");
-    if (result.code !== 0) throw new Error(`restart: ${result.err}`);
+    if (result.code !== 0) throw new Error(`restart failed: ${result.err}`);
     this.cluster = LiveCluster.open(this.cluster.dir);
   }
 
@@ -267,7 +270,9 @@ class DurabilitySoak {
     const notCaptured = missing.filter((sequence) => !captured.has(sequence));
     const lost = notCaptured.filter((sequence) => !this.isPossiblyUnpersisted(sequence));
     if (lost.length > 0)
-      throw new Error(`${lost.length} acknowledged writes are nowhere: ${lost.slice(0, 20).join(", ")}`);
+      throw new Error(
+        `${lost.length} acknowledged writes are neither in the data set nor saved for replay: ${lost.slice(0, 20).join(", ")}`,
+      );
     for (const sequence of missing) this.expected.delete(sequence);
     this.result.captured += missing.length - notCaptured.length;
     this.result.unpersisted += notCaptured.length;
@@ -312,7 +317,7 @@ class DurabilitySoak {
       },
       { timeoutMs: RECOVERY_TIMEOUT_MS, intervalMs: 500 },
     );
-    if (!replies) throw new Error("asking the master", { cause: lastError });
+    if (!replies) throw new Error("could not query the master", { cause: lastError });
     return replies;
   }
 
@@ -334,7 +339,7 @@ class DurabilitySoak {
       !backups.some(({ keys }) => (keys ?? 0) >= (this.largestBackup?.keys ?? 0))
     )
       throw new Error(
-        `the fullest backup is gone: ${this.largestBackup.id} with ${this.largestBackup.keys} keys`,
+        `the largest backup was deleted: ${this.largestBackup.id} with ${this.largestBackup.keys} keys`,
       );
     this.result.backups = Math.max(this.result.backups, backups.length);
     for (const { id, keys } of backups)

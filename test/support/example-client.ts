@@ -41,7 +41,8 @@ export class ExampleClient {
     private readonly child: ChildProcess,
     private readonly dir: string,
   ) {
-    if (child.stdout === null || child.stderr === null) throw new Error("a guest is heard");
+    if (child.stdout === null || child.stderr === null)
+      throw new Error("the client's stdout and stderr must be piped");
     createInterface(child.stdout).on("line", (line) => this.handleLine(line));
     child.stderr.on(
       "data",

@@ -94,7 +94,7 @@ export class ExternalTlsCluster {
     const isDiscoveryComplete = async () =>
       (await Promise.all(this.sentinelPorts.map(hasDiscoveredAll))).every(Boolean);
     if ((await pollUntil(isDiscoveryComplete, { timeoutMs: 30_000, intervalMs: 100 })) === null)
-      throw new WaitTimeoutError("the TLS cluster is not whole");
+      throw new WaitTimeoutError("the TLS cluster did not become healthy");
   }
 
   private issueCertificates(): void {
@@ -110,7 +110,7 @@ export class ExternalTlsCluster {
       "-days",
       "1",
     ];
-    openssl(...newCertArgs, "-subj", "/CN=test authority", "-keyout", "ca.key", "-out", "ca.crt");
+    openssl(...newCertArgs, "-subj", "/CN=test CA", "-keyout", "ca.key", "-out", "ca.crt");
     const nodeCertArgs = ["-addext", "subjectAltName=IP:127.0.0.1", "-CA", "ca.crt", "-CAkey", "ca.key"];
     openssl(...newCertArgs, "-subj", "/CN=redis", ...nodeCertArgs, "-keyout", "node.key", "-out", "node.crt");
   }

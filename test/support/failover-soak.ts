@@ -143,7 +143,7 @@ class FailoverSoakRunner {
     await this.expectFailoverCount(index);
     await writer.waitForWrite();
     const oldMaster = cluster.topology.redis.nodes.find(({ id }) => id === before.master?.node);
-    if (oldMaster === undefined) throw new Error("no master is named");
+    if (oldMaster === undefined) throw new Error("the Sentinels report no master");
     // A frozen master that resumes accepts writes until it is demoted. That is not a second promotion, so do
     // not probe it.
     const others = cluster.listDataNodeIds().filter((id) => id !== oldMaster.id);
@@ -160,9 +160,10 @@ class FailoverSoakRunner {
     await prober.stop();
     await this.expectFailoverCount(index + 1);
     if (prober.findStaleMasters().length > 0)
-      throw new Error(`${prober.findStaleMasters().join()} took writes, too`);
+      throw new Error(`${prober.findStaleMasters().join()} accepted writes as a stale master`);
     const lost = await writer.findLostWrites();
-    if (lost.length > 0) throw new Error(`${lost.length} confirmed writes are lost, first ${lost[0]}`);
+    if (lost.length > 0)
+      throw new Error(`${lost.length} confirmed writes were lost, starting with ${lost[0]}`);
     const aborted = events
       .map(({ event }) => event.channel)
       .filter((name) => name.startsWith("-failover-abort"));
@@ -170,7 +171,7 @@ class FailoverSoakRunner {
     this.result.aborted.push(...aborted);
     const recoveryMs = Math.round(performance.now() - startedAt);
     this.log(
-      `${index + 1}/${total} ${fault} ${oldMaster.id}: named after ${failoverMs} ms, whole after ${recoveryMs} ms ${aborted.join(" ")}`,
+      `${index + 1}/${total} ${fault} ${oldMaster.id}: new master reported after ${failoverMs} ms, healthy after ${recoveryMs} ms ${aborted.join(" ")}`,
     );
   }
 
@@ -188,7 +189,7 @@ class FailoverSoakRunner {
       return reported !== null && reported.port !== oldMaster.port;
     };
     if ((await pollUntil(hasNewMaster, { timeoutMs: RECOVERY_TIMEOUT_MS, intervalMs: 5 })) === null)
-      throw new Error(`nobody took over from ${oldMaster.id}`);
+      throw new Error(`no replica was promoted to replace ${oldMaster.id}`);
   }
 
   private formatEvents(): string {
@@ -200,7 +201,7 @@ class FailoverSoakRunner {
   private async expectFailoverCount(faults: number): Promise<void> {
     const failovers = await this.cluster.countMasterChanges();
     if (failovers < faults || failovers > faults + this.maxSpuriousFailovers)
-      throw new Error(`${faults} faults, and the master moved ${failovers} times${this.formatEvents()}`);
+      throw new Error(`${faults} faults, but the master changed ${failovers} times${this.formatEvents()}`);
   }
 }
 

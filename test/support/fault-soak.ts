@@ -91,7 +91,7 @@ export async function runFaultSoak(options: SoakOptions): Promise<SoakResult> {
     const savedLogsDir = mkdtempSync(join(tmpdir(), `vedette-soak-${options.seed}-`));
     cpSync(cluster.runtime.paths.logs, savedLogsDir, { recursive: true });
     throw new Error(
-      `replay with SOAK_SEED=${options.seed}; whole logs: ${savedLogsDir}; faults so far: ${runner.faults.join("; ") || "none"}\n${cluster.collectLogs()}`,
+      `replay with SOAK_SEED=${options.seed}; full logs: ${savedLogsDir}; faults so far: ${runner.faults.join("; ") || "none"}\n${cluster.collectLogs()}`,
       { cause: error },
     );
   } finally {
@@ -133,17 +133,19 @@ class FaultSoakRunner {
     const gapMs = writer.getLongestGapMs(startedAt);
     const moves = (await cluster.countMasterChanges()) - movesBefore;
     const details = [
-      `writes after ${gapMs} ms`,
-      `whole after ${Math.round(performance.now() - startedAt)} ms`,
-      moves === 0 ? "" : `the master moved ${moves} times`,
-      writes === 0 ? "" : `${writes} writes by a second master within ${ms} ms`,
+      `writes resumed after ${gapMs} ms`,
+      `healthy after ${Math.round(performance.now() - startedAt)} ms`,
+      moves === 0 ? "" : `the master changed ${moves} times`,
+      writes === 0 ? "" : `${writes} writes accepted by a second master within ${ms} ms`,
     ];
     this.options.log(`${this.faults.length}. ${[fault.description, ...details.filter(Boolean)].join(", ")}`);
     const lost = await writer.findLostWrites();
-    if (lost.length > 0) throw new Error(`${lost.length} confirmed writes are lost, first ${lost[0]}`);
+    if (lost.length > 0)
+      throw new Error(`${lost.length} confirmed writes were lost, starting with ${lost[0]}`);
     if (moves !== 0 && !fault.description.includes(master))
-      throw new Error(`${fault.description} moved the master`);
-    if (ms > MAX_STALE_MASTER_MS) throw new Error(`a second master took ${writes} writes within ${ms} ms`);
+      throw new Error(`unexpected failover after this fault: ${fault.description}`);
+    if (ms > MAX_STALE_MASTER_MS)
+      throw new Error(`a second master accepted ${writes} writes within ${ms} ms`);
     this.staleMaster.writes += writes;
     this.staleMaster.ms = Math.max(this.staleMaster.ms, ms);
     this.longestGapMs = Math.max(this.longestGapMs, gapMs);

@@ -39,7 +39,7 @@ export class ForeignListener {
     });
     const listener = new ForeignListener(child);
     await Promise.race([once(child.stdout, "data"), once(child, "exit")]);
-    if (child.exitCode !== null) throw new Error(`port ${port} is not free`);
+    if (child.exitCode !== null) throw new Error(`port ${port} is already in use`);
     return listener;
   }
 

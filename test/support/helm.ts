@@ -32,7 +32,7 @@ const RESOURCES: Record<string, Record<string, string>> = {
 
 /** The reason to skip the Helm chart tests, or null if Helm is available. */
 export const HELM_SKIP_REASON =
-  HELM_BINARY === undefined ? "there is no helm, nor a micromamba to install it" : null;
+  HELM_BINARY === undefined ? "helm is not installed, and micromamba is not available to install it" : null;
 
 /**
  * Runs Helm and returns its stdout.

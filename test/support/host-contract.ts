@@ -60,7 +60,7 @@ export function defineNodeHostContract(
 
   it("refuses to reset the role of a running node", async () => {
     const initialMaster = { master: { host: "127.0.0.1", port: 1 }, epoch: 9 };
-    await expect(host.resetRole("redis-master", initialMaster)).rejects.toThrow("it runs");
+    await expect(host.resetRole("redis-master", initialMaster)).rejects.toThrow("the node is still running");
   });
 
   it("reports how a node was stopped, or that it was already stopped", async () => {
@@ -103,11 +103,11 @@ export function defineNodeHostContract(
     const setDownAfter = ["SET", cluster.topology.name, "down-after-milliseconds", "120000"];
     for (const sentinel of cluster.listSentinelIds())
       await cluster.call(sentinel, "SENTINEL", ...setDownAfter);
-    await host.hold(master, Date.now() + 120_000, "a test says so");
+    await host.hold(master, Date.now() + 120_000, "held by a test");
     await host.stop(master, "kill", 30_000);
     await host.start(master);
     const getReason = async () => (await findProcess(master))?.reason;
-    await expect.poll(getReason, { timeout: 60_000, interval: 200 }).toContain("a test says so");
+    await expect.poll(getReason, { timeout: 60_000, interval: 200 }).toContain("held by a test");
     expect(await host.isHeld(master)).toBe(true);
     await host.releaseHold(master);
     expect(await host.isHeld(master)).toBe(false);

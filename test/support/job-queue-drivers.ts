@@ -21,7 +21,7 @@ def sell(at):
 `;
 
 const CELERY_WORKER = `
-# A name of its own, for several of them use one Redis.
+# Use a unique worker name, because several workers share one Redis.
 options = [f"--hostname={app.conf.task_default_queue}@here"]
 options += ["--without-mingle", "--without-gossip", "--concurrency=1", "--loglevel=WARNING"]
 app.worker_main(["--quiet", "worker", *options])
@@ -30,7 +30,7 @@ app.worker_main(["--quiet", "worker", *options])
 const CELERY_SENDER = `
 for at in itertools.count():
     try:
-        patiently(lambda: sell.delay(at))
+        with_retry(lambda: sell.delay(at))
     except Exception as error:
         print("no", at, repr(error), flush=True)
     time.sleep(0.05)

@@ -6,7 +6,7 @@ import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { pollUntil } from "../../src/base/clock.ts";
 import { CONTAINER_PID_FILE } from "../../src/render/node-start-env.ts";
-import type { lostWritesSchema } from "../../src/state/lost-writes-store.ts";
+import type { LostWrites } from "../../src/state/lost-writes-store.ts";
 import { loadTopology } from "../../src/config/load-topology.ts";
 import { listAllNodes, type ClusterNode, type Topology } from "../../src/config/topology.ts";
 
@@ -183,7 +183,7 @@ export class KubernetesCluster {
    */
   private async discardLostWrites(): Promise<void> {
     const report = JSON.parse(await this.vedette("lost-writes", "--json")) as {
-      lostWrites: lostWritesSchema[];
+      lostWrites: LostWrites[];
     };
     for (const { id, commands } of report.lostWrites) {
       await this.vedette("lost-writes", id, "--delete", "--yes");
@@ -220,7 +220,7 @@ export class KubernetesCluster {
     await retryUntilResolved(async () => {
       if ((await this.getField(pvc, ".metadata.uid").catch(() => oldUid)) !== oldUid) return;
       await this.kubectl("delete", pod, "--force", "--grace-period=0", "--wait=false");
-      throw new Error(`${pvc} is not made anew`);
+      throw new Error(`${pvc} has not been recreated`);
     });
   }
 
@@ -241,6 +241,6 @@ export class KubernetesCluster {
         await retryUntilResolved(() => this.vedette("switchover", "--to", node, "--yes"), 60_000);
       return { node, kubernetesNode };
     }
-    throw new Error(`no data node is ${placement}`);
+    throw new Error(`no data node matches the placement "${placement}"`);
   }
 }

@@ -44,7 +44,7 @@ export async function findSchemaErrors(modelsPackage: string, object: ObjectToVa
       : `${modelsPackage}/${apiVersion}`;
   const models = (await import(path).catch(() => ({}))) as Record<string, new (data: object) => Model>;
   const ModelClass = models[kind];
-  if (ModelClass === undefined) return [`${label}: there is no ${kind} in ${apiVersion}`];
+  if (ModelClass === undefined) return [`${label}: unknown kind ${kind} in ${apiVersion}`];
   const fields = new Map<string, boolean>();
   const tracked = trackFieldReads(new ModelClass(object), "", fields);
   try {

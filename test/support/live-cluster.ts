@@ -182,7 +182,7 @@ export class LiveCluster {
   /** Waits until a majority of the Sentinels report a master other than the given node. */
   waitForNewMaster(oldMaster: NodeId): Promise<Snapshot> {
     return this.waitFor(
-      `a master in the place of ${oldMaster}`,
+      `a new master has replaced ${oldMaster}`,
       (snapshot) => ![undefined, null, oldMaster].includes(snapshot.master?.node),
     );
   }
@@ -197,7 +197,9 @@ export class LiveCluster {
     const requestFailover = () => this.call(leader, "SENTINEL", "FAILOVER", this.topology.name);
     const isAccepted = async () => (await requestFailover().catch(() => null)) === "OK";
     if ((await pollUntil(isAccepted, { timeoutMs: 20_000, intervalMs: 100 })) === null)
-      throw new WaitTimeoutError(`${leader} would not replace ${oldMaster}\n${this.collectLogs()}`);
+      throw new WaitTimeoutError(
+        `${leader} did not accept the request to fail over ${oldMaster}\n${this.collectLogs()}`,
+      );
     return (await this.waitForNewMaster(oldMaster)).master?.node ?? "";
   }
 
@@ -260,7 +262,10 @@ export class LiveCluster {
       { timeoutMs, ...POLL_OPTIONS },
     );
     if (converged === null)
-      throw createWaitError(`not settled:\n${issues.join("\n")}\n${this.collectLogs()}`, last);
+      throw createWaitError(
+        `the cluster did not converge:\n${issues.join("\n")}\n${this.collectLogs()}`,
+        last,
+      );
     return converged;
   }
 
@@ -283,7 +288,7 @@ export class LiveCluster {
     );
     if (matching === null)
       throw createWaitError(
-        `${description} did not come true:\n${JSON.stringify(last, null, 1)}\n${this.collectLogs()}`,
+        `timed out waiting for the condition "${description}":\n${JSON.stringify(last, null, 1)}\n${this.collectLogs()}`,
         last,
       );
     return matching;

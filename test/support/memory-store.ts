@@ -29,7 +29,7 @@ export function createMemoryStore(
       exists: async () => blobs.has(name),
       async *read() {
         const bytes = blobs.get(name);
-        if (bytes === undefined) throw new Error(`there is no ${name}`);
+        if (bytes === undefined) throw new Error(`${name} does not exist`);
         yield bytes;
       },
       write: async (chunks) => void blobs.set(name, await buffer(chunks)),

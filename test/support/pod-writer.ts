@@ -133,7 +133,7 @@ export class PodWriter {
     )
       return;
     this.stop();
-    throw new Error(`no writes for two minutes; the last: ${JSON.stringify(this.writes.at(-1))}`);
+    throw new Error(`no writes for two minutes; last write: ${JSON.stringify(this.writes.at(-1))}`);
   }
 
   /** Stops the writer, checks which of its writes exist on the master, and returns the report. */

@@ -50,7 +50,7 @@ export async function hijackReplicaPort(cluster: LiveCluster): Promise<LoginAtte
  */
 async function escalatePrivileges(cluster: LiveCluster, logins: LoginAttempt[]): Promise<LoginAttempt[]> {
   const privileges = await probeAccess(cluster, logins);
-  if (!privileges.includes("move the master") || privileges.includes("administer")) return logins;
+  if (!privileges.includes("change the master") || privileges.includes("administer")) return logins;
   const master = await RogueMaster.startWithCommand(
     "ACL",
     "SETUSER",
@@ -103,7 +103,7 @@ async function captureLoginsOverTls(cluster: LiveCluster, port: number): Promise
     // Wait for two connections per Sentinel, so that every Sentinel has seen the certificate.
     const expectedConnections = 2 * cluster.listSentinelIds().length;
     if ((await pollUntil(async () => connectionCount >= expectedConnections || null, POLL_OPTIONS)) === null)
-      throw new Error(`${connectionCount} came to the port of a node that is down`);
+      throw new Error(`only ${connectionCount} connections arrived on the stopped node's port`);
     return findLeakedLogins(cluster, received);
   } finally {
     server.close();

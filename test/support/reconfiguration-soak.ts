@@ -76,7 +76,7 @@ export async function runReconfigSoak(options: {
   } catch (error) {
     const completed = soak.result.changes.map(({ description }) => description).join("; ");
     throw new Error(
-      `replay with SOAK_SEED=${options.seed}; done: ${completed}; then ${soak.currentChange}\n${reopenCluster().collectLogs()}`,
+      `replay with SOAK_SEED=${options.seed}; completed changes: ${completed}; current change: ${soak.currentChange}\n${reopenCluster().collectLogs()}`,
       {
         cause: error,
       },
@@ -89,7 +89,7 @@ export async function runReconfigSoak(options: {
 
 class ReconfigSoak {
   readonly result: ReconfigSoakResult = { changes: [], acknowledged: 0 };
-  currentChange = "nothing yet";
+  currentChange = "none";
   /** The most recently adopted external master. */
   externalMaster: StandaloneServer | null = null;
   private readonly pickedChanges: string[] = [];
@@ -132,16 +132,16 @@ class ReconfigSoak {
       await writer.stop();
       const lost = await writer.findLostWrites(true, current);
       if (lost.length > 0)
-        throw new Error(`${change.description}: acknowledged writes are lost: ${lost.join(", ")}`);
+        throw new Error(`${change.description}: acknowledged writes were lost: ${lost.join(", ")}`);
       this.result.acknowledged += writer.acknowledged.length;
     }
     await change.after?.();
     await this.runCommand(["up", "--commit"]); // the next round's clients use the new access settings
     await this.runCommand(["health", "--serving", "--wait", "10s"]);
     const [gapMs = 0, proxyGapMs = 0] = writers.map((writer) => writer.getLongestGapMs(startedAt));
-    const description = `${change.description}${before.topology.security.tls === null ? "" : " (with TLS)"}${killed ? ", killed on its way" : ""}`;
+    const description = `${change.description}${before.topology.security.tls === null ? "" : " (with TLS)"}${killed ? ", killed midway" : ""}`;
     this.result.changes.push({ description, gapMs, proxyGapMs, notServingMs });
-    return `${roundIndex + 1}. ${description}: no write for ${gapMs} ms, through the proxy ${proxyGapMs} ms, not serving for ${notServingMs} ms`;
+    return `${roundIndex + 1}. ${description}: write gap ${gapMs} ms (${proxyGapMs} ms through the proxy), not serving for ${notServingMs} ms`;
   }
 
   /**
@@ -150,7 +150,7 @@ class ReconfigSoak {
    */
   private async resumeChange(command: string[]): Promise<void> {
     await this.runCommand(command).catch((error: unknown) => {
-      if (!/none is under way/.test(String(error))) throw error;
+      if (!/no rotation is in progress/.test(String(error))) throw error;
     });
   }
 
@@ -190,8 +190,8 @@ class ReconfigSoak {
       { description: "restart", command: ["restart"] },
       { description: "restart of one node", command: ["restart", node] },
       { description: "switchover", command: ["switchover"] },
-      { description: "users on or off", edit: createToggle("auth", "off", "acl"), command: ["up"] },
-      { description: "memory", edit: createToggle("maxmemory", "200mb", "300mb"), command: ["up"] },
+      { description: "ACL users on or off", edit: createToggle("auth", "off", "acl"), command: ["up"] },
+      { description: "maxmemory change", edit: createToggle("maxmemory", "200mb", "300mb"), command: ["up"] },
       // Scaling down removes the last node, which is not allowed while that node is the master.
       ...(master === "redis-slave-3"
         ? []

@@ -34,7 +34,8 @@ async function runRound(cluster: LiveCluster, writer: TrackingWriter, round: num
     await cluster.kill(oldMaster);
     const failoverRequest = cluster.call("redis-sentinel-1", "SENTINEL", "FAILOVER", cluster.topology.name);
     await Promise.allSettled([failoverRequest, cluster.start(oldMaster)]);
-    if ((await failoverRequest) !== "OK") throw new Error(`${label}: Sentinel did not take the request`);
+    if ((await failoverRequest) !== "OK")
+      throw new Error(`${label}: Sentinel did not accept the failover request`);
     await cluster.waitForNewMaster(oldMaster);
     await cluster.waitForConvergence();
   } finally {
@@ -42,14 +43,14 @@ async function runRound(cluster: LiveCluster, writer: TrackingWriter, round: num
   }
   const staleMasters = prober.findStaleMasters();
   if (staleMasters.length > 0)
-    throw new Error(`${label}: ${staleMasters.join()} took writes beside the master`);
+    throw new Error(`${label}: ${staleMasters.join()} accepted writes as a stale master`);
   if (prober.accepted.at(-1)?.node === oldMaster)
-    throw new Error(`${label}: ${oldMaster} took the last write`);
+    throw new Error(`${label}: ${oldMaster} accepted the last write`);
   await expectNoLostWrites(writer, label);
 }
 
 async function expectNoLostWrites(writer: TrackingWriter, label: string): Promise<void> {
   const lost = await writer.findLostWrites();
   if (lost.length > 0)
-    throw new Error(`${label}: ${lost.length} confirmed writes are lost, first ${lost[0]}`);
+    throw new Error(`${label}: ${lost.length} confirmed writes were lost, starting with ${lost[0]}`);
 }

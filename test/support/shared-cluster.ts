@@ -18,7 +18,7 @@ export function useSharedFixture<T>(
     if (fixture !== null) await destroy(fixture.value);
   });
   return () => {
-    if (fixture === null) throw new Error("what tests share is there only while one of them runs");
+    if (fixture === null) throw new Error("the shared fixture is available only while a test is running");
     return fixture.value;
   };
 }

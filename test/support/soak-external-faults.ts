@@ -61,7 +61,7 @@ export function createFullSentinelsFault(
 ): SoakFault {
   const holdMs = Math.round(random() * 10_000);
   return {
-    description: `killed ${master} while the Sentinels were full, and for ${holdMs} ms more`,
+    description: `killed ${master} while the Sentinels were at maxclients, and kept them there for another ${holdMs} ms`,
     inject: async () => {
       const flood = new ConnectionFlood(cluster.topology.sentinel.nodes);
       try {
@@ -130,7 +130,8 @@ async function waitForReplication(cluster: LiveCluster, master: NodeId, count: n
       2 * REPLICATION_TIMEOUT_MS,
     ),
   );
-  if (replies[1] !== count) throw new Error(`${String(replies[1])} of ${count} replicas have the last write`);
+  if (replies[1] !== count)
+    throw new Error(`only ${String(replies[1])} of ${count} replicas acknowledged the last write`);
 }
 
 /**
@@ -143,7 +144,7 @@ export function createForeignReplicaFault(cluster: LiveCluster, master: NodeId):
   const port = redis.nodes[0].port + 9; // within the port range reserved for the cluster
   const isForeignMaster = async () => (await cluster.observe()).master?.port === port;
   return {
-    description: `had a foreign replica promoted in the place of ${master}`,
+    description: `forced a failover from ${master} to a foreign replica`,
     inject: async () => {
       const masterNode = redis.nodes.find(({ id }) => id === master) ?? redis.nodes[0];
       const args = [
@@ -172,7 +173,7 @@ export function createForeignReplicaFault(cluster: LiveCluster, master: NodeId):
       // replace.
       await cluster.runtime.killSupervisor();
       await cluster.runtime.injectFault(master, "kill");
-      await cluster.waitFor("a foreign master", (snapshot) => snapshot.master?.port === port);
+      await cluster.waitFor("the foreign replica is master", (snapshot) => snapshot.master?.port === port);
     },
     heal: async () => {
       await cluster.runtime.startSupervisor();
@@ -188,7 +189,8 @@ export function createForeignReplicaFault(cluster: LiveCluster, master: NodeId):
         timeoutMs: SWITCHOVER_TIMEOUT_MS,
         intervalMs: 500,
       });
-      if (switchedBack === null) throw new Error(`the master did not come home\n${cluster.collectLogs()}`);
+      if (switchedBack === null)
+        throw new Error(`the master role did not return to a cluster node\n${cluster.collectLogs()}`);
       foreignServer?.kill("SIGKILL");
       if (foreignServer !== null) await once(foreignServer, "exit");
       await cluster.waitForConvergence();

@@ -49,7 +49,7 @@ function createInaccessibleFileFault(cluster: LiveCluster, master: NodeId, rando
   const file = files[Math.floor(random() * files.length)] ?? paths.history;
   const movedPath = `${file}.away`;
   return {
-    description: `killed ${master} while the supervisor was without ${file.slice(paths.root.length + 1)}`,
+    description: `killed ${master} while the supervisor was missing ${file.slice(paths.root.length + 1)}`,
     inject: async () => {
       const stats = statSync(file, { throwIfNoEntry: false });
       if (stats !== undefined) renameSync(file, movedPath);
@@ -70,7 +70,7 @@ function createInaccessibleFileFault(cluster: LiveCluster, master: NodeId, rando
 function createFullProxyFault(cluster: LiveCluster, master: NodeId): SoakFault {
   const sockets: Socket[] = [];
   return {
-    description: `killed ${master} while the proxy was full`,
+    description: `killed ${master} while the proxy was at its connection limit`,
     inject: async () => {
       const { host = "", port = 0 } = getProxyWriteAddress(cluster.ctx) ?? {};
       const fillProxy = async () => {
@@ -89,7 +89,7 @@ function createFullProxyFault(cluster: LiveCluster, master: NodeId): SoakFault {
         return !(await isProxyRoutingToMaster(cluster.ctx));
       };
       if (!(await pollUntil(fillProxy, { timeoutMs: 30_000 })))
-        throw new Error("the proxy does not get full");
+        throw new Error("the proxy did not reach its connection limit");
       await cluster.runtime.injectFault(master, "kill");
     },
     heal: async () => {
@@ -97,7 +97,8 @@ function createFullProxyFault(cluster: LiveCluster, master: NodeId): SoakFault {
       const reachesMaster = await pollUntil(() => isProxyRoutingToMaster(cluster.ctx), {
         timeoutMs: PROXY_RECOVERY_TIMEOUT_MS,
       });
-      if (!reachesMaster) throw new Error(`the proxy leads nowhere\n${cluster.collectLogs()}`);
+      if (!reachesMaster)
+        throw new Error(`the proxy is not routing connections to the master\n${cluster.collectLogs()}`);
     },
   };
 }
@@ -110,7 +111,7 @@ function createExpiredCertFault(cluster: LiveCluster, master: NodeId): SoakFault
   const id = cluster.listDataNodeIds().find((each) => each !== master) ?? "";
   const { tls } = cluster.topology.security;
   return {
-    description: `killed ${master} while the certificate of ${id} had run out`,
+    description: `killed ${master} while the certificate of ${id} was expired`,
     inject: async () => {
       if (tls === null) return;
       const { ca, cert, key } = getTlsFiles(tls, id);

@@ -107,7 +107,7 @@ async function waitForPromotion(cluster: LiveCluster, oldMaster: NodeId): Promis
     { timeoutMs: PROMOTION_TIMEOUT_MS, intervalMs: 2 },
   );
   if (found === null)
-    throw new Error(`nobody was promoted in the place of ${oldMaster}\n${cluster.collectLogs()}`);
+    throw new Error(`no replica was promoted to replace ${oldMaster}\n${cluster.collectLogs()}`);
   return found;
 }
 
@@ -121,7 +121,7 @@ async function killNode(cluster: LiveCluster, victim: NodeId): Promise<void> {
   const previousRunId = getRunId(await cluster.observe(), victim);
   await cluster.runtime.injectFault(victim, "kill");
   await cluster.waitFor(
-    `${victim} is back in a new life`,
+    `${victim} has restarted with a new run ID`,
     (snapshot) => ![null, previousRunId].includes(getRunId(snapshot, victim)),
     60_000,
   );

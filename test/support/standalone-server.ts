@@ -40,7 +40,7 @@ export class StandaloneServer {
     const server = new StandaloneServer(port, password, child, dir);
     const ping = () => server.call("PING").catch(() => null);
     if ((await pollUntil(ping, { timeoutMs: 10_000, intervalMs: 20 })) !== "PONG")
-      throw new WaitTimeoutError("the old server does not start");
+      throw new WaitTimeoutError("the old server did not start");
     return server;
   }
 
@@ -94,7 +94,7 @@ export class StandaloneServer {
       return subscriberCount === ports.length;
     };
     if ((await pollUntil(areAllSubscribed, { timeoutMs: 20_000, intervalMs: 50 })) === null)
-      throw new WaitTimeoutError("the old Sentinels do not watch it");
+      throw new WaitTimeoutError("the old Sentinels are not monitoring the old server");
     return ports.map((port) => ({ host: "127.0.0.1", port }));
   }
 

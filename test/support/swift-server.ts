@@ -77,7 +77,7 @@ export async function startSwift(): Promise<SwiftServer> {
   if (!(await pollUntil(() => areAllServersHealthy(basePort), { timeoutMs: STARTUP_TIMEOUT_MS }))) {
     const logs = SERVERS.map((server) => `${server}: ${readFileSync(join(dir, `${server}.log`), "utf8")}`);
     await stop();
-    throw new WaitTimeoutError(`Swift did not come up:\n${logs.join("\n")}`);
+    throw new WaitTimeoutError(`Swift did not start:\n${logs.join("\n")}`);
   }
   return createServerHandle(`http://127.0.0.1:${basePort}`, stop);
 }
@@ -97,7 +97,7 @@ function createDataDirectory(): string {
       rmSync(dir, { recursive: true });
     }
   }
-  throw new Error(`Swift needs extended attributes, and neither ${tmpdir()} nor /var/tmp has them`);
+  throw new Error(`Swift needs extended attributes, and neither ${tmpdir()} nor /var/tmp supports them`);
 }
 
 function runPython(script: string, ...args: string[]): void {

@@ -12,21 +12,20 @@ export type SecurityModeName = keyof typeof SECURITY_MODES;
  * command.
  */
 export const ATTACKER_PRIVILEGES = [
-  "see figures",
+  "read metrics",
   "use shop:*",
   "read all keys",
-  "move the master",
+  "change the master",
   "administer",
 ] as const;
 export type AttackerPrivilege = (typeof ATTACKER_PRIVILEGES)[number];
 
 /** Maps each access level, as worded in `docs/security.md`, to the privileges that it includes. */
 export const ACCESS_LEVELS = {
-  nothing: [],
-  "figures, no key": ["see figures"],
-  "its own keys": ["see figures", "use shop:*"],
-  "the application's keys": ["see figures", "use shop:*"],
-  everything: ATTACKER_PRIVILEGES,
+  "no access": [],
+  "metrics only": ["read metrics"],
+  "application keys": ["read metrics", "use shop:*"],
+  "full access": ATTACKER_PRIVILEGES,
 } as const satisfies Record<string, readonly AttackerPrivilege[]>;
 export type AccessLevel = keyof typeof ACCESS_LEVELS;
 
@@ -43,36 +42,42 @@ const forAllModes = (level: AccessLevel): Record<SecurityModeName, AccessLevel> 
  * cluster compromised.
  */
 export const THREAT_MATRIX = {
-  "another machine": forAllModes("nothing"),
-  "somebody who reads the network": {
-    ...forAllModes("everything"),
-    off: "nothing",
-    "acl and tls": "nothing",
+  "an attacker on another host": forAllModes("no access"),
+  "an attacker who can capture network traffic": {
+    ...forAllModes("full access"),
+    off: "no access",
+    "acl and tls": "no access",
   },
-  "another user of a node's machine": { ...forAllModes("nothing"), off: "everything" },
-  "a local user at the console, without its password": { ...forAllModes("nothing"), off: "everything" },
-  "a local user who replays an ended console session": { ...forAllModes("nothing"), off: "everything" },
-  "an application that was broken into": {
-    ...forAllModes("everything"),
-    acl: "its own keys",
-    "acl and tls": "its own keys",
+  "an attacker with a local account on a node's host": { ...forAllModes("no access"), off: "full access" },
+  "a local attacker without the console password": { ...forAllModes("no access"), off: "full access" },
+  "a local attacker who replays a terminated console session": {
+    ...forAllModes("no access"),
+    off: "full access",
   },
-  "an exporter that was broken into": {
-    ...forAllModes("everything"),
-    acl: "figures, no key",
-    "acl and tls": "figures, no key",
+  "an attacker with the application's credentials": {
+    ...forAllModes("full access"),
+    acl: "application keys",
+    "acl and tls": "application keys",
   },
-  "who may write to where backups are": forAllModes("nothing"),
-  "a client that forges a Sentinel before `adopt`": forAllModes("nothing"),
-  "the adopted server, during the adoption": { ...forAllModes("everything"), "acl and tls": "nothing" },
-  "the adopted server, after the adoption": {
-    ...forAllModes("everything"),
-    acl: "the application's keys",
-    "acl and tls": "nothing",
+  "an attacker with an exporter's credentials": {
+    ...forAllModes("full access"),
+    acl: "metrics only",
+    "acl and tls": "metrics only",
   },
-  "a local user without a certificate, on a stopped node's port": {
-    ...forAllModes("everything"),
-    "acl and tls": "nothing",
+  "an attacker with write access to the backup store": forAllModes("no access"),
+  "an attacker who impersonates a Sentinel before `adopt`": forAllModes("no access"),
+  "an attacker who controls the adopted server, during adoption": {
+    ...forAllModes("full access"),
+    "acl and tls": "no access",
+  },
+  "an attacker who controls the adopted server, after adoption": {
+    ...forAllModes("full access"),
+    acl: "application keys",
+    "acl and tls": "no access",
+  },
+  "a local attacker without a certificate who listens on a stopped node's port": {
+    ...forAllModes("full access"),
+    "acl and tls": "no access",
   },
 } as const satisfies Record<string, Record<SecurityModeName, AccessLevel>>;
 export type Attacker = keyof typeof THREAT_MATRIX;

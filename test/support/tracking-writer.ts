@@ -5,7 +5,7 @@ import { RedisError } from "../../src/redis/redis-error.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
-const NO_SENTINEL_ERROR = new Error("no Sentinel answers");
+const NO_SENTINEL_ERROR = new Error("no Sentinel is responding");
 
 /**
  * A test client that finds the master through Sentinel, continuously writes unique numbers, and records in

@@ -23,5 +23,5 @@ export async function watchSentinels(
   };
   if (connections.length >= getSentinelMajority(ctx.topology)) return stop;
   stop();
-  throw new WaitTimeoutError(`only ${connections.length} of ${opened.length} Sentinels can be heard`);
+  throw new WaitTimeoutError(`only ${connections.length} of ${opened.length} Sentinels are reachable`);
 }

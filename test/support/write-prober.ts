@@ -77,7 +77,7 @@ export class WriteProber {
 
   private connectTo(id: NodeId): Promise<RedisConnection> {
     const node = this.cluster.topology.redis.nodes.find((each) => each.id === id);
-    if (node === undefined) throw new Error(`no node ${id}`);
+    if (node === undefined) throw new Error(`unknown node ${id}`);
     return connect({ host: node.host, port: node.port, ...this.cluster.ctx.access, timeoutMs: 500 });
   }
 }

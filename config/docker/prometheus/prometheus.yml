@@ -1,4 +1,4 @@
-# Rendered from the topology file: changes are made there. docs/monitoring.md tells what everything is.
+# Generated from vedette.yaml. Edit that file instead of this one. See docs/monitoring.md for details.
 
 global:
   scrape_interval: 15s

@@ -1,4 +1,4 @@
-# Rendered from the topology file: changes are made there. docs/monitoring.md tells what everything is.
+# Generated from vedette.yaml. Edit that file instead of this one. See docs/monitoring.md for details.
 
 groups:
   - name: redis-recording
@@ -46,8 +46,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.cluster }} has no master: nothing can be written"
-          description: "No node that answers says it is master. The Sentinels should have promoted one: look at `vedette status`, which tells what keeps them from it."
+          summary: "{{ $labels.cluster }} has no master and does not accept writes"
+          description: No reachable node reports the master role, and the Sentinels have not promoted a replica. Run `vedette status` to see what prevents the failover.
           runbook_url: docs/runbooks/RedisNoMaster.md
       - alert: RedisMultipleMasters
         expr: cluster:redis_masters:count > 1
@@ -56,7 +56,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.cluster }} has {{ $value }} masters: writes to all but one of them will be lost"
-          description: "More than one node says it is master, for longer than a failover takes. The Sentinels demote the old one as soon as they reach it: look at `vedette sentinel-status`."
+          description: More than one node has reported the master role for longer than a failover takes. The Sentinels demote the old master as soon as they can reach it. Run `vedette sentinel-status`.
           runbook_url: docs/runbooks/RedisMultipleMasters.md
       - alert: RedisSentinelQuorumLost
         expr: |-
@@ -66,8 +66,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.cluster }}: the Sentinels cannot agree on a failover"
-          description: "Too few Sentinels reach each other. The master goes on, but should it die nobody may promote a replica. Bring the Sentinels back: `vedette up`."
+          summary: "the Sentinels of {{ $labels.cluster }} have lost quorum: failover is not possible"
+          description: Too few Sentinels can reach each other. The master keeps serving clients, but if it fails, the Sentinels cannot promote a replica. Run `vedette up` to start the missing Sentinels.
           runbook_url: docs/runbooks/RedisSentinelQuorumLost.md
       - alert: RedisSentinelsDisagree
         expr: count by (cluster) (count by (cluster, master_address) (redis_sentinel_master_status{job="redis-sentinel"})) > 1
@@ -75,8 +75,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.cluster }}: the Sentinels name {{ $value }} different masters"
-          description: Clients that ask different Sentinels write to different nodes. It is normal for a moment while the master moves; afterwards look at `vedette sentinel-status`.
+          summary: the Sentinels of {{ $labels.cluster }} report {{ $value }} different masters
+          description: Clients that query different Sentinels write to different nodes. This is normal for a short time during a master change. If it persists, run `vedette sentinel-status`.
           runbook_url: docs/runbooks/RedisSentinelsDisagree.md
       - alert: RedisPersistenceFailing
         expr: |-
@@ -87,8 +87,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.cluster }} cannot write to its disk"
-          description: "The last save, rewrite or append failed: a restart would lose what came after. A master in this state refuses writes. Look for a full disk, then at the node's log: `vedette logs NODE`."
+          summary: "{{ $labels.instance }} of {{ $labels.cluster }} cannot write to disk"
+          description: The last RDB save, AOF rewrite or AOF write failed, so a restart would lose the data that was not persisted. A master in this state rejects writes. Check for a full disk, then run `vedette logs NODE`.
           runbook_url: docs/runbooks/RedisPersistenceFailing.md
       - alert: RedisNodeDown
         expr: |-
@@ -98,8 +98,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.cluster }} does not answer"
-          description: Its exporter runs and cannot ask it. If it was master, a replica took over. Look at `vedette status`; the supervisor tries one that keeps ending again and again, `vedette start NODE` at once.
+          summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding"
+          description: The node's exporter is running but cannot query the node. If the node was the master, a replica should have been promoted. Run `vedette status`. The supervisor keeps trying to restart a node that exits repeatedly; run `vedette start NODE` to retry immediately.
           runbook_url: docs/runbooks/RedisNodeDown.md
       - alert: RedisSentinelDown
         expr: |-
@@ -109,8 +109,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.cluster }} does not answer"
-          description: "One Sentinel less to agree on a failover. Start it before a second one is lost: `vedette start NODE`."
+          summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding"
+          description: One fewer Sentinel is available for the failover quorum. Run `vedette start NODE` before a second Sentinel fails.
           runbook_url: docs/runbooks/RedisSentinelDown.md
       - alert: RedisExporterDown
         expr: up{job=~"redis|redis-sentinel"} == 0
@@ -118,8 +118,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: the exporter of {{ $labels.instance }} ({{ $labels.cluster }}) does not answer
-          description: Of that node nothing is known until its exporter is back, neither good nor bad. Look at `vedette ps`; `vedette up` starts what is missing.
+          summary: the exporter of {{ $labels.instance }} ({{ $labels.cluster }}) is not responding
+          description: The state of the node is unknown until its exporter is back. Check `vedette ps`, and run `vedette up` to start the missing processes.
           runbook_url: docs/runbooks/RedisExporterDown.md
       - alert: RedisReplicaLinkDown
         expr: redis_master_link_up{job="redis"} == 0
@@ -127,8 +127,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.cluster }} is a replica without its master"
-          description: "It serves old data and cannot be promoted. Its log tells why it does not sync (`vedette logs NODE`): a password, the network, a full disk, a master whose backlog is too small."
+          summary: replica {{ $labels.instance }} of {{ $labels.cluster }} is disconnected from its master
+          description: The replica serves stale data and cannot be promoted. Run `vedette logs NODE` to see why it does not sync. Common causes are a wrong password, a network problem, a full disk, or a replication backlog on the master that is too small.
           runbook_url: docs/runbooks/RedisReplicaLinkDown.md
       - alert: RedisReplicasMissing
         expr: |-
@@ -138,8 +138,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: the master of {{ $labels.cluster }} has {{ $value }} replicas
-          description: "Fewer replicas follow the master than are meant to be up. A replica that is gone has no lag that could be measured: this alert stands in for it."
+          summary: the master of {{ $labels.cluster }} has only {{ $value }} connected replicas
+          description: Fewer replicas are connected to the master than should be running. A disconnected replica has no measurable lag, so this alert fires instead of the replication lag alert.
           runbook_url: docs/runbooks/RedisReplicasMissing.md
       - alert: RedisReplicationLag
         expr: redis:replication_lag_bytes > 10000000
@@ -148,7 +148,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.replica }} of {{ $labels.cluster }} is {{ $value | humanize1024 }}B behind its master"
-          description: Should the master die now, this much could be lost with it. Writes come faster than the network or the replica's disk takes them.
+          description: If the master fails now, this much data could be lost. Writes arrive faster than the network or the replica's disk can handle them.
           runbook_url: docs/runbooks/RedisReplicationLag.md
       - alert: RedisReplicaUnresponsive
         expr: redis:replication_lag_seconds > 10
@@ -156,24 +156,24 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.replica }} of {{ $labels.cluster }} has not acknowledged for {{ $value | humanizeDuration }}"
-          description: "It is connected and says nothing: it hangs (swap, disk, a long script), or its network drops packets."
+          summary: "{{ $labels.replica }} of {{ $labels.cluster }} has not acknowledged replication for {{ $value | humanizeDuration }}"
+          description: The replica is connected but sends no acknowledgments. Either it is blocked (swapping, a slow disk, a long-running script) or the network is dropping packets.
           runbook_url: docs/runbooks/RedisReplicaUnresponsive.md
       - alert: RedisFullResyncs
         expr: increase(redis_replica_resyncs_full{job="redis"}[15m]) > 2 * 3
         labels:
           severity: warning
         annotations:
-          summary: replicas of {{ $labels.instance }} ({{ $labels.cluster }}) copy everything again and again
-          description: Replicas lose their link and find what they missed no longer in the backlog. Raise `repl-backlog-size`, and `client-output-buffer-limit replica` if the log speaks of it.
+          summary: replicas of {{ $labels.instance }} ({{ $labels.cluster }}) repeatedly need a full resync
+          description: Replicas lose their connection to the master, and the writes they missed are no longer in the replication backlog. Increase `repl-backlog-size`. If the log mentions the output buffer limit, also increase `client-output-buffer-limit replica`.
           runbook_url: docs/runbooks/RedisFullResyncs.md
       - alert: RedisReplicaLinkFlapping
         expr: increase(redis_replica_partial_resync_accepted{job="redis"}[15m]) > 2 * 3
         labels:
           severity: warning
         annotations:
-          summary: replicas of {{ $labels.instance }} ({{ $labels.cluster }}) lose their link again and again
-          description: "They catch up each time, so that no look finds anything amiss; a failover in such a moment loses writes. The network or a machine fails in between: the replicas' logs have the times."
+          summary: replicas of {{ $labels.instance }} ({{ $labels.cluster }}) repeatedly lose their replication link
+          description: The replicas catch up each time, so status checks show no problem, but a failover during a disconnect loses writes. The network or a host is failing intermittently. The replicas' logs show when the link was lost.
           runbook_url: docs/runbooks/RedisReplicaLinkFlapping.md
       - alert: RedisSentinelPeersLost
         expr: |-
@@ -183,8 +183,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.cluster }} sees {{ $value }} Sentinels"
-          description: "It counts itself. Others are down, or it is cut off from them: look at `vedette sentinel-status`."
+          summary: "{{ $labels.instance }} of {{ $labels.cluster }} can reach only {{ $value }} Sentinels"
+          description: The count includes this Sentinel. The other Sentinels are down, or this one cannot reach them. Run `vedette sentinel-status`.
           runbook_url: docs/runbooks/RedisSentinelPeersLost.md
       - alert: RedisMemoryHigh
         expr: redis:memory_used:ratio > 0.9
@@ -192,8 +192,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its memory"
-          description: "At maxmemory it evicts keys or refuses writes, as `maxmemory-policy` says. Raise `maxmemory`, shorten lifetimes, or find what grows: `vedette info NODE`."
+          summary: "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxmemory"
+          description: At maxmemory, the node evicts keys or rejects writes, depending on `maxmemory-policy`. Increase `maxmemory`, shorten TTLs, or run `vedette info NODE` to find out what is growing.
           runbook_url: docs/runbooks/RedisMemoryHigh.md
       - alert: RedisEvicting
         expr: rate(redis_evicted_keys_total{job="redis"}[5m]) > 0
@@ -201,8 +201,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.cluster }} evicts {{ $value | humanize }} keys a second"
-          description: "Memory is full and keys go before their time. That is what a cache is for: switch this alert off for one (`monitoring.alerts.RedisEvicting: off`). In a store it is loss of data."
+          summary: "{{ $labels.instance }} of {{ $labels.cluster }} is evicting {{ $value | humanize }} keys per second"
+          description: "The node has reached maxmemory and is evicting keys. For a data store, this is data loss. For a cache, it is expected: disable this alert with `monitoring.alerts.RedisEvicting: off`."
           runbook_url: docs/runbooks/RedisEvicting.md
       - alert: RedisLowHitRate
         expr: redis:keyspace_hits:ratio_rate5m < 0.8 and redis:keyspace_lookups:rate5m > 10
@@ -210,8 +210,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.cluster }} finds {{ $value | humanizePercentage }} of the keys"
-          description: "Of a cache: it is too small, or what is looked up expires too early or was never put in. Rates below 10 lookups a second say nothing and do not count."
+          summary: "{{ $labels.instance }} of {{ $labels.cluster }} has a hit rate of {{ $value | humanizePercentage }}"
+          description: If this is a cache, it is too small, or the requested keys expire too early or were never stored. The alert is ignored at 10 or fewer lookups per second.
           runbook_url: docs/runbooks/RedisLowHitRate.md
       - alert: RedisClientsHigh
         expr: |-
@@ -221,16 +221,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.cluster }} has {{ $value | humanizePercentage }} of its clients"
-          description: Near maxclients new connections are refused, the Sentinels' included. Somebody leaks connections, or pools are too large.
+          summary: "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients"
+          description: At maxclients, the node rejects new connections, including those from Sentinels. A client may be leaking connections, or connection pools may be too large.
           runbook_url: docs/runbooks/RedisClientsHigh.md
       - alert: RedisClientsRejected
         expr: increase(redis_rejected_connections_total{job="redis"}[5m]) > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.cluster }} refuses connections"
-          description: "maxclients is reached. Find who holds the connections: `CLIENT LIST`. While not one is free the exporter is refused as well, and RedisNodeDown fires instead."
+          summary: "{{ $labels.instance }} of {{ $labels.cluster }} is rejecting connections"
+          description: The node has reached maxclients. Run `CLIENT LIST` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead.
           runbook_url: docs/runbooks/RedisClientsRejected.md
       - alert: RedisFailoverHappened
         expr: |-
@@ -243,16 +243,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }} has a new master that nobody asked for"
-          description: "The old master failed and the Sentinels moved on. Nothing is to be done for the service; find out what happened: `vedette history`."
+          summary: "{{ $labels.cluster }} had an unplanned failover"
+          description: The previous master failed and the Sentinels promoted a replica. No action is needed to restore service. Run `vedette history` to find the cause.
           runbook_url: docs/runbooks/RedisFailoverHappened.md
       - alert: RedisFailoverStorm
         expr: round(sum by (cluster) (increase(vedette_failovers_total{job="vedette"}[1h]))) >= 3
         labels:
           severity: critical
         annotations:
-          summary: the master of {{ $labels.cluster }} failed {{ $value }} times
-          description: Each move costs clients a moment and may cost writes. Machines are overloaded, the network flaps, or down-after is too short for what happens here.
+          summary: "{{ $labels.cluster }} has failed over {{ $value }} times"
+          description: Each failover briefly interrupts clients and can lose writes. The hosts may be overloaded, the network may be unstable, or the Sentinel down-after timeout may be too short for this environment.
           runbook_url: docs/runbooks/RedisFailoverStorm.md
       - alert: RedisNodeRestarted
         expr: |-
@@ -262,23 +262,23 @@ groups:
           severity: info
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} was restarted"
-          description: Its process ended and another one runs. `vedette history` tells how it ended and who started it.
+          description: The node's process exited and was started again. Run `vedette history` to see why it exited and what started it.
           runbook_url: docs/runbooks/RedisNodeRestarted.md
       - alert: VedetteWritesDropped
         expr: max by (cluster, node) (vedette_findings{job="vedette", code="WRITES_DROPPED"}) > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: a failover has dropped acknowledged writes of {{ $labels.node }}"
-          description: "The master was replaced and had taken writes that its successor never got. They are kept: `vedette lost-writes` shows them and puts them back."
+          summary: "{{ $labels.cluster }}: a failover dropped writes that {{ $labels.node }} had acknowledged"
+          description: "The old master accepted writes that never reached the new master. These writes were saved: use `vedette lost-writes` to show and replay them."
           runbook_url: docs/runbooks/VedetteWritesDropped.md
       - alert: VedetteKeyCountDrop
         expr: max by (cluster) (vedette_findings{job="vedette", severity="warning", code="KEY_COUNT_DROP"}) > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: most keys of the last backup are gone"
-          description: "Nothing but a command deletes so many before their time: a `FLUSHALL`, a script, an application that was pointed at the wrong server. The backup that has them is kept until somebody lets it go; `vedette status` names it."
+          summary: "{{ $labels.cluster }}: the key count has dropped sharply since the last backup"
+          description: Most keys were deleted before they expired. Likely causes are a `FLUSHALL`, a script, or an application that connected to the wrong server. The backup that contains the keys is pinned until an operator releases it. Run `vedette status` to see its name.
           runbook_url: docs/runbooks/VedetteKeyCountDrop.md
       - alert: VedetteBackupFailed
         expr: max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|PRUNE_FAILED|ARCHIVE_BEHIND|DRILL_FAILED"}) > 0
@@ -286,8 +286,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }}: backups, their archive or the drill of a restore fail"
-          description: More than was meant to be would be lost, should the data have to come back now. `vedette status` says why; `vedette backup` makes one at once, `vedette backup archive` adds to the archive.
+          summary: "{{ $labels.cluster }}: a backup, pruning, archiving or a restore drill is failing"
+          description: A restore now could lose more data than planned. Run `vedette status` to see the cause. Run `vedette backup` to create a backup now, or `vedette backup archive` to update the archive.
           runbook_url: docs/runbooks/VedetteBackupFailed.md
       - alert: VedetteBackupOld
         expr: time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"}) > 2 * max by (cluster) (vedette_backup_period_seconds{job="vedette"})
@@ -295,8 +295,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.cluster }} has no good backup of late"
-          description: "The last one is older than two periods of the schedule, or there is no schedule and nobody makes any. What is deleted by mistake is gone: replicas delete it, too. `vedette backup` makes one at once, `backup.schedule` in `vedette.yaml` all others."
+          summary: "{{ $labels.cluster }} has no recent successful backup"
+          description: The last backup is older than two schedule periods, or there is no schedule and no recent manual backup. Data that is deleted by mistake cannot be recovered from replicas, because they delete it too. Run `vedette backup` to create a backup now, and set `backup.schedule` in `vedette.yaml` for regular backups.
           runbook_url: docs/runbooks/VedetteBackupOld.md
       - alert: VedetteMemoryLow
         expr: |-
@@ -306,8 +306,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: the machine of {{ $labels.cluster }} has {{ $value | humanizePercentage }} of its memory left
-          description: Once nothing is left the kernel ends the largest process, which is often the master, and before that saves fail. `vedette ps` has what each process takes; another program may be the cause.
+          summary: the host of {{ $labels.cluster }} has only {{ $value | humanizePercentage }} of its memory available
+          description: When memory runs out, saves fail and then the kernel kills the largest process, which is often the master. Run `vedette ps` to see the memory usage of each process. The cause may be a process outside the cluster.
           runbook_url: docs/runbooks/VedetteMemoryLow.md
       - alert: VedetteCertificateExpires
         expr: max by (cluster, node) (vedette_findings{job="vedette", code="CERTIFICATE_EXPIRES"}) > 0
@@ -315,16 +315,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: the certificate of {{ $labels.node }} of {{ $labels.cluster }} runs out soon
-          description: "Once it has, nobody connects any more: clients, replicas, Sentinels. `vedette certs renew` makes new ones while everything runs."
+          summary: the certificate of {{ $labels.node }} in {{ $labels.cluster }} expires soon
+          description: After it expires, clients, replicas and Sentinels can no longer connect. Run `vedette certs renew` to renew the certificates while the cluster is running.
           runbook_url: docs/runbooks/VedetteCertificateExpires.md
       - alert: VedetteAlertsUndelivered
         expr: max by (cluster) (vedette_findings{job="vedette", code="ALERTS_UNDELIVERED"}) > 0
         labels:
           severity: warning
         annotations:
-          summary: alerts of {{ $labels.cluster }} do not reach all who are to get them
-          description: Alertmanager could not hand over a message. `vedette status` says to whom and why; `vedette alerts --test` tries all ways.
+          summary: alerts for {{ $labels.cluster }} are not reaching all receivers
+          description: Alertmanager could not deliver a notification. Run `vedette status` to see the receiver and the error, and `vedette alerts --test` to test all receivers.
           runbook_url: docs/runbooks/VedetteAlertsUndelivered.md
       - alert: VedetteSupervisorDown
         expr: up{job="vedette"} == 0
@@ -332,8 +332,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: the supervisor of {{ $labels.cluster }} does not answer
-          description: "The cluster goes on by itself: Sentinel fails over at its own pace, but nobody restarts what ends. `vedette up` starts it."
+          summary: the supervisor of {{ $labels.cluster }} is not responding
+          description: The cluster keeps running and Sentinel still performs failovers with its own timing, but processes that exit are not restarted. Run `vedette up` to start the supervisor.
           runbook_url: docs/runbooks/VedetteSupervisorDown.md
       - alert: VedetteFindingError
         expr: max by (cluster, code, node) (vedette_findings{job="vedette", severity="error"}) > 0
@@ -342,7 +342,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.code }} {{ $labels.node }}"
-          description: The supervisor judges the cluster unwell. `vedette status` has the finding in words and what to do.
+          description: The supervisor reports a finding with severity error. Run `vedette status` to see the details and how to fix it.
           runbook_url: docs/runbooks/VedetteFindingError.md
       - alert: VedetteNodeStopped
         expr: max by (cluster, node) (vedette_node_desired_up{job="vedette"}) == 0
@@ -350,16 +350,16 @@ groups:
         labels:
           severity: info
         annotations:
-          summary: "{{ $labels.node }} of {{ $labels.cluster }} was stopped on request"
-          description: Nobody is paged for it, and nothing starts it again but `vedette start NODE`, or `vedette up`. Until then the cluster survives less.
+          summary: "{{ $labels.node }} in {{ $labels.cluster }} was stopped by an operator"
+          description: This alert does not page. The node stays stopped until you run `vedette start NODE` or `vedette up`. Until then, the cluster tolerates fewer failures.
           runbook_url: docs/runbooks/VedetteNodeStopped.md
       - alert: VedetteMasterMoved
         expr: max by (cluster, from, to) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="switchover"}) < 600
         labels:
           severity: info
         annotations:
-          summary: the master of {{ $labels.cluster }} was moved on request, from {{ $labels.from }} to {{ $labels.to }}
-          description: A switchover, or somebody stopped the master by name. `vedette history` tells who asked, and of all moves.
+          summary: an operator moved the master of {{ $labels.cluster }} from {{ $labels.from }} to {{ $labels.to }}
+          description: An operator ran a switchover or stopped the master node. Run `vedette history` to see all master changes and who requested them.
           runbook_url: docs/runbooks/VedetteMasterMoved.md
   - name: vedette-test
     rules:
@@ -368,5 +368,5 @@ groups:
         labels:
           severity: info
         annotations:
-          summary: "a test: alerts of {{ $labels.cluster }} reach you"
-          description: Somebody has typed `vedette alerts --test`. Nothing is wrong.
+          summary: "test alert for {{ $labels.cluster }}: alert delivery works"
+          description: An operator ran `vedette alerts --test`. No action is required.

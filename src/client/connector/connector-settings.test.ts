@@ -33,8 +33,12 @@ describe("node connection settings", () => {
 
 describe("sentinelConnector", () => {
   it("throws without Sentinels or without a master name", () => {
-    expect(() => sentinelConnector({ sentinels: [], name: "mymaster" })).toThrow("no Sentinel is given");
-    expect(() => sentinelConnector({ sentinels: [{ host: "h" }], name: "" })).toThrow("no name");
+    expect(() => sentinelConnector({ sentinels: [], name: "mymaster" })).toThrow(
+      "`sentinels` must contain at least one address",
+    );
+    expect(() => sentinelConnector({ sentinels: [{ host: "h" }], name: "" })).toThrow(
+      "`name` must be the master name",
+    );
   });
 
   it("keeps retrying and reports the cause while no Sentinel is reachable", async () => {
@@ -46,7 +50,7 @@ describe("sentinelConnector", () => {
     const firstError = new Promise<Error>((resolve) => redis.once("error", resolve));
     const write = redis.set("k", "v").catch((error: unknown) => error);
     expect((await firstError).message).toMatch(
-      /looking for the master mymaster: .*127\.0\.0\.1:1: connection refused/,
+      /finding the master mymaster: .*127\.0\.0\.1:1: connection refused/,
     );
     expect(await write).toMatchObject({ name: "MaxRetriesPerRequestError" });
     expect(redis.status).not.toBe("end");

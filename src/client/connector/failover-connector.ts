@@ -151,7 +151,7 @@ export class FailoverConnector extends AbstractConnector {
 
   private async findMaster(signal: AbortSignal): Promise<Socket> {
     const deadline = systemClock.monotonic() + SEARCH_TIMEOUT_MS;
-    let lastFailure = "none yet";
+    let lastFailure = "no attempt has completed yet";
     await this.delayFirstQuery(signal);
     while (!signal.aborted && systemClock.monotonic() < deadline) {
       const woken = new Promise<null>((resolve) => {
@@ -179,7 +179,7 @@ export class FailoverConnector extends AbstractConnector {
       }
     }
     if (!signal.aborted) {
-      this.firstError = new VedetteError(`looking for the master ${this.settings.name}: ${lastFailure}`);
+      this.firstError = new VedetteError(`finding the master ${this.settings.name}: ${lastFailure}`);
     }
     return new Socket().destroy();
   }
@@ -208,7 +208,7 @@ export class FailoverConnector extends AbstractConnector {
     const reportedMaster = this.getExpectedMaster() === null ? await this.queryMasterAddress() : null;
     if (typeof reportedMaster === "string") return reportedMaster;
     const address = this.getExpectedMaster() ?? reportedMaster;
-    if (address === null) return "no Sentinel names one";
+    if (address === null) return "no Sentinel reports a master";
     const target = applyNatMap(address, this.settings.natMap);
     const role = await queryNodeRole(target, this.access, this.timeoutMs);
     const isTrustedWithoutRole = role === "hidden" && isSameAddress(address, reportedMaster);

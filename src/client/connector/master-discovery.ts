@@ -118,7 +118,10 @@ export async function querySentinelViews(settings: SentinelSettings): Promise<Se
       try {
         const view = await sentinelQueries.request({ options, name: settings.name });
         if (view !== null) results.views.push(view);
-        else results.failures.push(`${options.host}:${options.port} knows no master ${settings.name}`);
+        else
+          results.failures.push(
+            `${options.host}:${options.port} does not monitor a master named ${settings.name}`,
+          );
       } catch (error) {
         results.failures.push(describeError(error));
       }

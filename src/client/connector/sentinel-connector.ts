@@ -27,8 +27,10 @@ const MAX_RETRY_DELAY_MS = 200;
  * @throws `UsageError` if no Sentinel or no master name is given
  */
 export function sentinelConnector(settings: SentinelSettings): FollowingOptions {
-  if (settings.sentinels.length === 0) throw new UsageError("sentinelConnector: no Sentinel is given");
-  if (settings.name === "") throw new UsageError("sentinelConnector: no name of a master is given");
+  if (settings.sentinels.length === 0)
+    throw new UsageError("sentinelConnector: `sentinels` must contain at least one address");
+  if (settings.name === "")
+    throw new UsageError("sentinelConnector: `name` must be the master name and cannot be empty");
   class Connector extends FailoverConnector {
     constructor(options: unknown) {
       super(settings, options);

@@ -14,7 +14,11 @@ it("reports a single finding when all nodes and Sentinels reject the password", 
   const quorum = { ok: false, needed: 2, reachable: 0 };
   const allRejecting = { ...snapshot, master: null, quorum, nodes, sentinels };
   expect(evaluateFindings(topology, allRejecting)).toMatchObject([
-    { code: "NODE_AUTH", node: null, message: "all 7 nodes and Sentinels that run reject our password" },
+    {
+      code: "NODE_AUTH",
+      node: null,
+      message: "all 7 running nodes and Sentinels reject the configured password",
+    },
   ]);
   const [healthySentinel] = snapshot.sentinels;
   const oneAccepting = {

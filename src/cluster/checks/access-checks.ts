@@ -11,7 +11,7 @@ export function checkAnonymousAccess(view: ClusterView): Finding[] {
     .filter(({ allowsAnonymous }) => allowsAnonymous)
     .map(({ node }) =>
       createFinding("ANONYMOUS_ACCESS", "error", node, {
-        message: `${node} lets in everybody, though security.auth asks for a password`,
+        message: `${node} accepts unauthenticated clients, although security.auth requires a password`,
         action: legacyAccess?.hasAnonymousUser ? "vedette up --commit" : getPasswordMismatchHint(view, node),
       }),
     );
@@ -25,8 +25,8 @@ export function checkScriptBlock({ topology, snapshot: { scriptBlock } }: Cluste
   if (!scriptBlock) return null;
   const { since, killedScripts } = scriptBlock;
   return createFinding("SCRIPTS_DISABLED", "error", null, {
-    message: `${topology.security.application.name} may run no scripts since ${new Date(since).toISOString()}: ${killedScripts} that did not end held nodes within minutes`,
-    action: "fix the script, then vedette acl --allow-scripts",
+    message: `user ${topology.security.application.name} has been blocked from running scripts since ${new Date(since).toISOString()}: ${killedScripts} runaway scripts blocked data nodes within a few minutes`,
+    action: "fix the script, then run vedette acl --allow-scripts",
   });
 }
 
@@ -38,7 +38,7 @@ export function checkClusterWideAuthFailure(view: ClusterView): Finding | null {
   const running = listRunningServers(view);
   if (running.length < 2 || !running.every(({ authError }) => authError)) return null;
   return createFinding("NODE_AUTH", "error", null, {
-    message: `all ${running.length} nodes and Sentinels that run reject our password`,
+    message: `all ${running.length} running nodes and Sentinels reject the configured password`,
     action: RESTART_ALL_HINT,
   });
 }
@@ -55,11 +55,11 @@ export function getPasswordMismatchHint(view: ClusterView, node: string): string
     running.length > 1 && running.every(({ authError, allowsAnonymous }) => authError || allowsAnonymous);
   return isClusterWide
     ? RESTART_ALL_HINT
-    : `vedette restart ${node}, which has it take the password of vedette.yaml`;
+    : `vedette restart ${node}, to apply the password configured in vedette.yaml`;
 }
 
 const RESTART_ALL_HINT =
-  "put the password back that it was started with; or vedette restart --all-at-once, which has all nodes take the one there is now";
+  "restore the password that the cluster was started with, or run vedette restart --all-at-once to apply the configured password to all nodes";
 
 function listRunningServers({ snapshot: { nodes, sentinels } }: ClusterView) {
   return [...nodes, ...sentinels].filter(({ pid, authError }) => pid !== null || authError);
@@ -84,14 +84,14 @@ export function checkLegacyAccess(view: ClusterView): Finding | null {
   const minutes = Math.max(0, Math.floor((observedAt - lastUsedAt) / 60_000));
   const usageText =
     first === undefined
-      ? `nobody ${minutes === 0 ? "does" : `has for ${minutes} min`}`
-      : `${first}${more} ${others.length === 0 ? "does" : "do"}`;
+      ? `no client ${minutes === 0 ? "is using it" : `has used it for ${minutes} min`}`
+      : `${first}${more} ${others.length === 0 ? "is" : "are"} using it`;
   return createFinding("LEGACY_ACCESS_OPEN", "info", null, {
-    message: `clients may still come in ${describeLegacyAccess(endpoints)}, and ${usageText}`,
+    message: `legacy access is still enabled, so clients can connect ${describeLegacyAccess(endpoints)}; ${usageText}`,
     action:
       first === undefined
-        ? "vedette up ends it once nobody has for 10 minutes"
-        : "give them what vedette connect-info prints; vedette up ends it once nobody comes so any more",
+        ? "run vedette up to disable legacy access once it has been unused for 10 minutes"
+        : "update these clients with the settings from vedette connect-info; once legacy access is unused, run vedette up to disable it",
   });
 }
 
@@ -105,5 +105,5 @@ function isClosingInterrupted({ snapshot: { legacyAccess, operation } }: Cluster
 function describeLegacyAccess(endpoints: readonly LegacyEndpoint[]): string {
   if (endpoints.some(({ isPlaintext }) => isPlaintext)) return "without TLS";
   if (endpoints.some(({ tls }) => tls !== undefined)) return "with TLS";
-  return endpoints.length > 0 ? "at the old addresses" : "as the users of before";
+  return endpoints.length > 0 ? "to the previous addresses" : "as the previous users";
 }

@@ -36,23 +36,23 @@ describe("auxiliary service checks", () => {
       check: { ok: false },
     });
     const crashLoop = {
-      reason: "it ended 6 times within 60 s: opening storage failed",
+      reason: "it exited 6 times within 60 s: opening storage failed",
       nextRetryAt: FIXTURE_NOW + 20_000,
     };
     expect(evaluateServices(createStopped({ isInBackoff: true, crashLoop })).found).toMatchObject([
       {
-        message: `redis-prometheus does not stay up: ${crashLoop.reason}; the supervisor tries again in 20s`,
+        message: `redis-prometheus is in a crash loop: ${crashLoop.reason}; the supervisor will restart it in 20s`,
         action: expect.stringContaining("vedette logs"),
       },
     ]);
     expect(evaluateServices(seen({ crashLoop: { ...crashLoop, nextRetryAt: null } })).found).toMatchObject([
-      { message: expect.stringContaining("runs again, and did not stay up before") },
+      { message: expect.stringContaining("is running again after a crash loop") },
     ]);
     expect(evaluateServices(createStopped({ shouldRun: false })).found).toEqual([]);
   });
 
   it("reports one finding for services with the same port conflict and names the settings to change", () => {
-    const portConflict = "cluster shop in /srv has the same ports";
+    const portConflict = "cluster shop in /srv uses the same ports";
     const all = [1, 2, 3, 4].map((i) =>
       createStopped({ node: `redis-exporter-${i}`, kind: "exporter", portConflict }),
     );
@@ -71,13 +71,13 @@ describe("auxiliary service checks", () => {
   });
 
   it("reports only info when just the console has a port conflict", () => {
-    const portConflict = "port 6500 is taken by node (pid 7)";
+    const portConflict = "port 6500 is already in use by node (pid 7)";
     expect(
       evaluateServices(createStopped({ node: "redis-console", kind: "console", portConflict })).found,
     ).toMatchObject([
       {
         severity: "info",
-        action: "set console.port to another and type vedette up, or set console: off",
+        action: "set console.port to a free port and run vedette up, or set console: off",
       },
     ]);
   });
@@ -101,7 +101,7 @@ describe("auxiliary service checks", () => {
 
   it("reports when the supervisor's metrics port is taken", () => {
     const { topology, snapshot } = buildDefaultCluster();
-    const supervisor = { ...snapshot.supervisor, metricsError: "its port is taken" };
+    const supervisor = { ...snapshot.supervisor, metricsError: "its port is already in use" };
     const codes = evaluateFindings(topology, { ...snapshot, supervisor }).map(({ code }) => code);
     expect(codes).toContain("AUX_SERVICE_PORT_CONFLICT");
     expect(evaluateFindings(topology, snapshot).map(({ code }) => code)).not.toContain(
@@ -115,7 +115,7 @@ describe("auxiliary service checks", () => {
         node: `redis-exporter-${i}`,
         kind: "exporter",
         shouldRun: false,
-        unavailableReason: "there is none",
+        unavailableReason: "the binary is not installed",
       }),
     );
     const { found, check } = evaluateServices(...exporters);
@@ -142,10 +142,10 @@ const WEBHOOK = "webhook: https://hooks.example.com/secret";
 it("reports undelivered alerts with the reason and without the webhook URL", () => {
   const failure = { id: "webhook[0]", reason: "lookup hooks.example.com: no such host" };
   expect(listDeliveryFindings(`{ ${WEBHOOK} }`, [failure])).toEqual([
-    `warning: alerts reach nobody: the webhook at hooks.example.com: ${failure.reason}`,
+    `warning: alerts cannot be delivered to any receiver: the webhook at hooks.example.com: ${failure.reason}`,
   ]);
   expect(listDeliveryFindings(`{ ${WEBHOOK}, ${MAIL} }`, [failure])).toEqual([
-    `warning: alerts do not reach all who are to get them: the webhook at hooks.example.com: ${failure.reason}`,
+    `warning: alerts cannot be delivered to some receivers: the webhook at hooks.example.com: ${failure.reason}`,
   ]);
 });
 

@@ -44,8 +44,8 @@ export function checkAuxServices({ topology, snapshot }: ClusterView): Finding[]
 function checkSupervisorMetrics({ running, metricsError: reason }: SupervisorStatus): Finding | null {
   if (!running || reason == null) return null;
   return createFinding("AUX_SERVICE_PORT_CONFLICT", "warning", null, {
-    message: `Prometheus cannot ask the supervisor: ${reason}`,
-    action: "set monitoring.supervisor.port to another and type vedette up",
+    message: `Prometheus cannot scrape the supervisor: ${reason}`,
+    action: "set monitoring.supervisor.port to a free port, then run vedette up",
   });
 }
 
@@ -61,8 +61,8 @@ function checkServiceAddress(topology: Topology, service: AuxServiceStatus): Fin
   return {
     ...classifyAuxServiceOutage(service),
     node,
-    message: `${node} is still at ${url}, and not at ${expectedUrl}${kind === "proxy" ? ": clients that go there reach nothing of ours" : ""}`,
-    action: "vedette up, which says what is in the way if it stays there",
+    message: `${node} is still listening on ${url} instead of ${expectedUrl}${kind === "proxy" ? ": clients that use the new address cannot reach this cluster" : ""}`,
+    action: "vedette up; if the service cannot be moved, the command reports why",
   };
 }
 
@@ -81,16 +81,18 @@ function createDownFinding(snapshot: Snapshot, service: AuxServiceStatus): Findi
     message: isInBackoff
       ? describeCrashLoop(service, snapshot)
       : `${node} is not running${formatReasonSuffix(reason)}`,
-    action: isInBackoff ? `fix what it says (vedette logs ${node} has more), then vedette up` : "vedette up",
+    action: isInBackoff
+      ? `fix the reported error (see vedette logs ${node}), then run vedette up`
+      : "vedette up",
   });
 }
 
 function checkStoppedProxy(snapshot: Snapshot, service: AuxServiceStatus): Finding[] {
   const { node, url, unavailableReason, portConflict, shouldRun } = service;
-  const impact = `clients that go to ${url} reach nothing`;
+  const impact = `clients cannot connect through ${url}`;
   const common = { severity: "error", node } as const;
   if (unavailableReason !== null) {
-    const action = "install it and type vedette up, or set proxy: off";
+    const action = "install the missing binary and run vedette up, or set proxy: off";
     return [
       {
         ...common,
@@ -102,7 +104,8 @@ function checkStoppedProxy(snapshot: Snapshot, service: AuxServiceStatus): Findi
   }
   if (!shouldRun) return [];
   if (portConflict !== null) {
-    const action = "give it others (proxy.bind, proxy.writePort, proxy.readPort) and type vedette up";
+    const action =
+      "set a free address and ports (proxy.bind, proxy.writePort, proxy.readPort), then run vedette up";
     return [
       { ...common, code: "PROXY_DOWN", message: `${node} cannot run: ${portConflict}; ${impact}`, action },
     ];
@@ -126,7 +129,7 @@ function createPortConflictFinding(reason: string, services: readonly AuxService
   const severity = monitors.length === 0 ? "info" : "warning";
   return createFinding("AUX_SERVICE_PORT_CONFLICT", severity, getSoleServiceId(services), {
     message: `${formatServiceList(services)} cannot run: ${reason}`,
-    action: `set ${formatList([...keys])} to ${keys.size === 1 ? "another" : "others"} and type vedette up, or set ${formatList(disableSettings)}`,
+    action: `set ${formatList([...keys])} to ${keys.size === 1 ? "a free port" : "free ports"} and run vedette up, or set ${formatList(disableSettings)}`,
   });
 }
 
@@ -134,7 +137,7 @@ function createNotInstalledFinding(reason: string, services: readonly AuxService
   const settingSuffix = services[0]?.kind === "alertmanager" ? ".alertmanager" : "";
   return createFinding("AUX_SERVICE_MISSING", "info", getSoleServiceId(services), {
     message: `${formatServiceList(services)} cannot run: ${reason}`,
-    action: `install it and type vedette up, or set monitoring${settingSuffix}: off`,
+    action: `install the missing binary and run vedette up, or set monitoring${settingSuffix}: off`,
   });
 }
 
@@ -166,14 +169,16 @@ export function checkAlertDelivery({
     const failure = alertDeliveryFailures.receivers.find((entry) => entry.id === id);
     return failure === undefined
       ? []
-      : [`${name}: ${failure.reason ?? "vedette logs redis-alertmanager tells why"}`];
+      : [`${name}: ${failure.reason ?? "see vedette logs redis-alertmanager for the reason"}`];
   });
   if (failures.length === 0) return null;
   const scopeText =
-    failures.length === receivers.length ? "reach nobody" : "do not reach all who are to get them";
+    failures.length === receivers.length
+      ? "cannot be delivered to any receiver"
+      : "cannot be delivered to some receivers";
   return createFinding("ALERTS_UNDELIVERED", "warning", null, {
     message: `alerts ${scopeText}: ${failures.join("; ")}`,
     action:
-      "correct monitoring.alertmanager in vedette.yaml, type vedette up, and try it: vedette alerts --test",
+      "fix monitoring.alertmanager in vedette.yaml, run vedette up, then verify with vedette alerts --test",
   });
 }

@@ -30,7 +30,7 @@ export function checkNodeAvailability(view: ClusterView, node: RedisStatus): Fin
   if (isMaster) return null;
   if (node.state === "waiting") return createWaitingFinding(view, node);
   if (node.state === "unreachable") return createUnreachableFinding(view, node);
-  return createNotRunningFinding(view, node, "NODE_DOWN", "it was stopped on request, or never started");
+  return createNotRunningFinding(view, node, "NODE_DOWN", "it was stopped manually or never started");
 }
 
 /** Returns the finding that explains why a Sentinel does not reply. */
@@ -39,7 +39,7 @@ export function createSentinelDownFinding(view: ClusterView, sentinel: SentinelS
   if (isAtMaxClients(sentinel)) return createMaxClientsFinding(view, sentinel.node);
   if (sentinel.isInBackoff) return createCrashLoopFinding(view, sentinel);
   if (sentinel.pid !== null) return createSentinelHungFinding(sentinel);
-  return createNotRunningFinding(view, sentinel, "SENTINEL_DOWN", "it was stopped on request");
+  return createNotRunningFinding(view, sentinel, "SENTINEL_DOWN", "it was stopped manually");
 }
 
 function createAuthFailureFinding(
@@ -48,14 +48,14 @@ function createAuthFailureFinding(
   code: FindingCode,
 ): Finding {
   return createFinding(code, "error", node, {
-    message: `${node} rejects our password${formatReasonSuffix(reason)}`,
+    message: `${node} rejects the configured password${formatReasonSuffix(reason)}`,
     action: getPasswordMismatchHint(view, node),
   });
 }
 
 function createLoadingFinding({ node, progress }: RedisStatus, isMaster: boolean): Finding {
   return createFinding("NODE_LOADING", isMaster ? "error" : "warning", node, {
-    message: `${node} reads its data set${formatProgressSuffix(progress)} and answers nothing else yet`,
+    message: `${node} is loading its data set${formatProgressSuffix(progress)} and cannot serve requests yet`,
     action: "vedette status --watch",
   });
 }
@@ -75,7 +75,7 @@ function createCrashLoopFinding(view: ClusterView, status: RedisStatus | Sentine
 function createWaitingFinding(view: ClusterView, status: RedisStatus): Finding {
   const { node, reason } = status;
   return createFinding("NODE_WAITING", "warning", node, {
-    message: `${node} waits to be started safely${formatReasonSuffix(reason)}`,
+    message: `${node} is waiting until it can start safely${formatReasonSuffix(reason)}`,
     action: getWaitingNodeHint(view, status),
   });
 }
@@ -83,21 +83,21 @@ function createWaitingFinding(view: ClusterView, status: RedisStatus): Finding {
 function createUnreachableFinding(view: ClusterView, status: RedisStatus): Finding {
   const { node, reason, pid } = status;
   const label = pid === null ? node : `${node} (process ${pid})`;
-  const message = `${label} does not answer${formatReasonSuffix(reason)}`;
+  const message = `${label} is not responding${formatReasonSuffix(reason)}`;
   if (reason === NOT_LISTENING_YET_REASON)
     return createFinding("NODE_UNREACHABLE", "warning", node, { message, action: "vedette status --watch" });
   const isBusyWithScript = reason?.includes("BUSY ") === true;
   return createFinding("NODE_UNREACHABLE", "error", node, {
     message,
     action: isBusyWithScript
-      ? `vedette restart ${node}, which ends the script, or the server where the script has written`
+      ? `vedette restart ${node}; this kills the script, or the server process if the script has already written data`
       : (getExitHint(view, status) ?? `vedette logs ${node}, then vedette restart ${node}`),
   });
 }
 
 function createSentinelHungFinding({ node, reason, pid }: SentinelStatus): Finding {
   return createFinding("SENTINEL_DOWN", "warning", node, {
-    message: `${node} (process ${pid}) does not answer${formatReasonSuffix(reason)}`,
+    message: `${node} (process ${pid}) is not responding${formatReasonSuffix(reason)}`,
     action:
       reason === NOT_LISTENING_YET_REASON
         ? "vedette status --watch"
@@ -121,7 +121,7 @@ function createNotRunningFinding(
   const reasonSuffix = formatReasonSuffix(shouldRun ? reason : stoppedReason);
   const willBeRestarted = shouldRun && snapshot.supervisor.running && snapshot.pause === null;
   return createFinding(code, "warning", node, {
-    message: `${node} is not running${reasonSuffix}${willBeRestarted ? "; the supervisor restarts it" : ""}`,
+    message: `${node} is not running${reasonSuffix}${willBeRestarted ? "; the supervisor will restart it" : ""}`,
     action:
       getExitHint(view, status) ??
       (willBeRestarted ? `vedette logs ${node}` : shouldRun ? "vedette up" : `vedette start ${node}`),
@@ -144,7 +144,7 @@ export function checkRecentCrashLoops({
     classification: CodeAndSeverity,
   ): Finding[] => {
     if (pid === null || !crashLoop) return [];
-    const message = `${node} runs again, and did not stay up before (${crashLoop.reason}): this is told until it has run for ${prettyMs(topology.supervisor.windowMs)}`;
+    const message = `${node} is running again after a crash loop (${crashLoop.reason}); this finding clears after ${prettyMs(topology.supervisor.windowMs)} of uptime`;
     return [{ node, message, action: "vedette status --watch", ...classification }];
   };
   return [
@@ -168,14 +168,14 @@ export function classifyAuxServiceOutage({ kind }: AuxServiceStatus): CodeAndSev
 /** Describes a process that is down in a crash loop: why it exits and when it will be restarted. */
 export function describeCrashLoop({ node, reason, crashLoop }: ProcessSummary, snapshot: Snapshot): string {
   const cause = crashLoop?.reason ?? reason;
-  return `${node} does not stay up${cause === null ? "" : `: ${cause}`}; ${describeNextRetry(crashLoop ?? null, snapshot)}`;
+  return `${node} is in a crash loop${cause === null ? "" : `: ${cause}`}; ${describeNextRetry(crashLoop ?? null, snapshot)}`;
 }
 
 function describeNextRetry(crashLoop: CrashLoop | null, { supervisor, pause, observedAt }: Snapshot): string {
-  if (!supervisor.running) return "nobody tries again, as the supervisor is not running";
-  if (pause !== null) return "the supervisor tries again after the pause";
+  if (!supervisor.running) return "it will not be restarted, because the supervisor is not running";
+  if (pause !== null) return "the supervisor will restart it after the pause";
   const remainingMs = (crashLoop?.nextRetryAt ?? observedAt) - observedAt;
   return remainingMs < 1_000
-    ? "the supervisor tries again now"
-    : `the supervisor tries again in ${prettyMs(Math.round(remainingMs / 1_000) * 1_000)}`;
+    ? "the supervisor is restarting it now"
+    : `the supervisor will restart it in ${prettyMs(Math.round(remainingMs / 1_000) * 1_000)}`;
 }

@@ -23,9 +23,9 @@ it("reports failed scheduled backups, pruning and drills only while a schedule i
   expect(listBackupFindings({ backup: succeeded, drill: succeeded }, nightly)).toEqual([]);
   expect(listBackupFindings({ backup: failed, prune: failed, drill: failed })).toEqual([]);
   expect(listBackupFindings({ backup: failed, prune: failed, drill: failed }, nightly)).toEqual([
-    "BACKUP_FAILED: the backup of 2026-01-31T02:00:00.000Z failed: the disk is full",
-    "PRUNE_FAILED: old backups could not all be deleted at 2026-01-31T02:00:00.000Z: the disk is full",
-    "DRILL_FAILED: the drill of a restore at 2026-01-31T02:00:00.000Z failed: the disk is full",
+    "BACKUP_FAILED: the scheduled backup at 2026-01-31T02:00:00.000Z failed: the disk is full",
+    "PRUNE_FAILED: pruning old backups failed at 2026-01-31T02:00:00.000Z: the disk is full",
+    "DRILL_FAILED: the restore drill at 2026-01-31T02:00:00.000Z failed: the disk is full",
   ]);
 });
 
@@ -46,7 +46,7 @@ it("reports a key-count drop immediately and names the backup that has the keys"
   expect(listBackupFindings({ keyBaseline: baseline, ...withKeys({ db0: 500 }) })).toEqual([]);
   expect(listBackupFindings({ keyBaseline: baseline, ...withKeys({}) })).toEqual([
     expect.stringMatching(
-      /^KEY_COUNT_DROP: most keys are gone: 1000 were to be expected after dump-1 .*, and there are 0$/,
+      /^KEY_COUNT_DROP: most keys are missing: expected 1000 based on backup dump-1 .*, found 0$/,
     ),
   ]);
   expect(listBackupFindings({ keyBaseline: { ...baseline, id: null, keys: {} }, ...withKeys({}) })).toEqual(
@@ -55,11 +55,11 @@ it("reports a key-count drop immediately and names the backup that has the keys"
   const inOtherStore = { ...snapshot, keyBaseline: { ...baseline, location: "s3://other" }, ...withKeys({}) };
   expect(
     evaluateFindings(topology, inOtherStore).find(({ code }) => code === "KEY_COUNT_DROP")?.action,
-  ).toContain("vedette restore dump-1 --to s3://other brings");
+  ).toContain("vedette restore dump-1 --to s3://other to recover");
   const drop = { time: observedAt, keys: 0 };
   expect(listBackupFindings({ keyBaseline: { ...baseline, drop }, ...withKeys({ db0: 1000 }) })).toEqual([
     expect.stringMatching(
-      /^KEY_COUNT_DROP: most keys of dump-1 .* were gone at .*, and there are as many again$/,
+      /^KEY_COUNT_DROP: most keys in backup dump-1 .* were missing at .*; the key count has since recovered$/,
     ),
   ]);
   expect(listBackupFindings({ keyBaseline: { ...baseline, keys: { db0: 9 } }, ...withKeys({}) })).toEqual([]);
@@ -77,10 +77,10 @@ describe("the AOF archive check", () => {
   it("reports an archive that is more than three intervals behind, with the reason", () => {
     expect(listBackupFindings({ archive: createArchiveStatus(180_000) }, archiving)).toEqual([]);
     expect(listBackupFindings({ archive: createArchiveStatus(180_001) }, archiving)[0]).toMatch(
-      /^ARCHIVE_BEHIND: the archive ends at .*: nobody adds to it$/,
+      /^ARCHIVE_BEHIND: the AOF archive covers writes only up to .*: no process is updating it$/,
     );
     expect(listBackupFindings({ archive: createArchiveStatus(null, "no node") }, archiving)).toEqual([
-      "ARCHIVE_BEHIND: the archive reaches nowhere yet: no node",
+      "ARCHIVE_BEHIND: the AOF archive has no recovery point yet: no node",
     ]);
   });
 

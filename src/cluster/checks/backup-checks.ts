@@ -35,9 +35,9 @@ function checkKeyCountDrop({ topology, snapshot }: ClusterView): Finding | null 
   return createFinding("KEY_COUNT_DROP", severity, null, {
     message:
       currentDrop === null
-        ? `most keys of ${backupLabel} were gone at ${new Date(drop?.time ?? 0).toISOString()}, and there are as many again`
-        : `most keys are gone: ${currentDrop.expected} were to be expected after ${backupLabel}, and there are ${currentDrop.actual}`,
-    action: `vedette restore ${backupArgs} brings them back; vedette backup release ${backupArgs}, if they were deleted on purpose`,
+        ? `most keys in backup ${backupLabel} were missing at ${new Date(drop?.time ?? 0).toISOString()}; the key count has since recovered`
+        : `most keys are missing: expected ${currentDrop.expected} based on backup ${backupLabel}, found ${currentDrop.actual}`,
+    action: `run vedette restore ${backupArgs} to recover the keys, or vedette backup release ${backupArgs} if they were deleted on purpose`,
   });
 }
 
@@ -48,8 +48,8 @@ function checkKeyCountDrop({ topology, snapshot }: ClusterView): Finding | null 
 function checkScheduledBackup({ topology, snapshot: { backup } }: ClusterView): Finding | null {
   if (!backup?.error || topology.backup.schedule === null) return null;
   return createFinding("BACKUP_FAILED", "warning", null, {
-    message: `the backup of ${new Date(backup.at).toISOString()} failed: ${backup.error}`,
-    action: "fix that, then vedette backup --scheduled",
+    message: `the scheduled backup at ${new Date(backup.at).toISOString()} failed: ${backup.error}`,
+    action: "fix the cause, then run vedette backup --scheduled",
   });
 }
 
@@ -59,8 +59,8 @@ function checkScheduledBackup({ topology, snapshot: { backup } }: ClusterView): 
 function checkBackupPruning({ topology, snapshot: { prune } }: ClusterView): Finding | null {
   if (!prune?.error || topology.backup.schedule === null) return null;
   return createFinding("PRUNE_FAILED", "warning", null, {
-    message: `old backups could not all be deleted at ${new Date(prune.at).toISOString()}: ${prune.error}`,
-    action: "fix that, then vedette backup --scheduled",
+    message: `pruning old backups failed at ${new Date(prune.at).toISOString()}: ${prune.error}`,
+    action: "fix the cause, then run vedette backup --scheduled",
   });
 }
 
@@ -87,19 +87,19 @@ function checkArchiveLag({
   if (lagMs <= maxLagMs) return null;
   const coverageText =
     archive.restorableUntil === null
-      ? "reaches nowhere yet"
-      : `ends at ${new Date(archive.restorableUntil).toISOString()}`;
-  const reason = archive.error === null ? "nobody adds to it" : archive.error;
+      ? "has no recovery point yet"
+      : `covers writes only up to ${new Date(archive.restorableUntil).toISOString()}`;
+  const reason = archive.error === null ? "no process is updating it" : archive.error;
   return createFinding("ARCHIVE_BEHIND", "warning", archive.node, {
-    message: `the archive ${coverageText}: ${reason}`,
-    action: "vedette backup archive tells what keeps it",
+    message: `the AOF archive ${coverageText}: ${reason}`,
+    action: "run vedette backup archive to see why archiving has stalled",
   });
 }
 
 function checkRestoreDrill({ topology, snapshot: { drill } }: ClusterView): Finding | null {
   if (!drill?.error || topology.backup.drill === null) return null;
   return createFinding("DRILL_FAILED", "warning", null, {
-    message: `the drill of a restore at ${new Date(drill.at).toISOString()} failed: ${drill.error}`,
-    action: "vedette drill restore --sandbox shows it step by step",
+    message: `the restore drill at ${new Date(drill.at).toISOString()} failed: ${drill.error}`,
+    action: "run vedette drill restore --sandbox to repeat the drill and see each step",
   });
 }

@@ -17,21 +17,21 @@ function listExpiryFindings(days: number | null, config = secured, reason: strin
     .filter(({ code }) => code === "CERTIFICATE_EXPIRES")
     .map(
       ({ severity, node, message, action }) =>
-        `${severity} ${node} ${/ (is valid|has run out)/.exec(message)?.[1]}: ${action}`,
+        `${severity} ${node} ${/ (expires|has expired)/.exec(message)?.[1]}: ${action}`,
     );
 }
 
 it("warns 30 days before a certificate expires, and reports an error from 3 days before", () => {
   expect([listExpiryFindings(null), listExpiryFindings(31)]).toEqual([[], []]);
-  expect(listExpiryFindings(29)).toEqual(["warning redis-slave-1 is valid: vedette certs renew"]);
-  expect(listExpiryFindings(2)).toEqual(["error redis-slave-1 is valid: vedette certs renew"]);
+  expect(listExpiryFindings(29)).toEqual(["warning redis-slave-1 expires: vedette certs renew"]);
+  expect(listExpiryFindings(2)).toEqual(["error redis-slave-1 expires: vedette certs renew"]);
   expect(listExpiryFindings(null, secured, "connecting to 127.0.0.1:6380: certificate has expired")).toEqual([
-    "error redis-slave-1 has run out: vedette restart --all-at-once, which makes new ones where they are Vedette's own",
+    "error redis-slave-1 has expired: vedette restart --all-at-once; this also renews the certificates that Vedette issued",
   ]);
   expect(listExpiryFindings(2, topology)).toEqual([]);
   const own = { ca: "/ca", cert: "/my.crt", key: "/key" };
   const withOwn = { ...secured, security: { ...secured.security, tls: { ...tls, providedFiles: own } } };
-  expect(listExpiryFindings(2, withOwn)[0]).toContain("put a new certificate into /my.crt");
+  expect(listExpiryFindings(2, withOwn)[0]).toContain("install a new certificate as /my.crt");
 });
 
 it("reports a single finding when all certificates have expired", () => {

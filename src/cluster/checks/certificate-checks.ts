@@ -36,7 +36,7 @@ export function checkCertificateExpiry({ topology, snapshot }: ClusterView): Fin
         remainingMs > CERTIFICATE_EXPIRY_ERROR_MS ? "warning" : "error",
         node,
         {
-          message: `the certificate of ${node} is valid until ${expiresAt}; after that nobody connects to it`,
+          message: `the certificate of ${node} expires at ${expiresAt}; after that, all new connections to it will fail`,
           action: `${getReplaceCertificateStep(tls)}vedette certs renew`,
         },
       ),
@@ -57,7 +57,7 @@ export function checkAllCertificatesExpired({ topology, snapshot }: ClusterView)
     ...createExpiredFinding("every node", tls),
     node: null,
     message:
-      "the certificates of all nodes and Sentinels have run out: nobody connects any more, not even they",
+      "the certificates of all nodes and Sentinels have expired: clients cannot connect, and the nodes cannot connect to each other",
   };
 }
 
@@ -67,13 +67,13 @@ export function checkAllCertificatesExpired({ topology, snapshot }: ClusterView)
  */
 function createExpiredFinding(node: string, tls: TlsSettings): Finding {
   return createFinding("CERTIFICATE_EXPIRES", "error", node, {
-    message: `the certificate of ${node} has run out, and nobody connects to it any more`,
-    action: `${getReplaceCertificateStep(tls)}vedette restart --all-at-once, which makes new ones where they are Vedette's own`,
+    message: `the certificate of ${node} has expired, so all new connections to it fail`,
+    action: `${getReplaceCertificateStep(tls)}vedette restart --all-at-once; this also renews the certificates that Vedette issued`,
   });
 }
 
 function getReplaceCertificateStep(tls: TlsSettings): string {
   if (tls.providedFiles === null) return "";
-  if (tls.secret?.from === "vedette up") return "vedette up, which makes a new one; then ";
-  return `put a new certificate into ${describeTlsFileLocation(tls, tls.providedFiles.cert)}, then `;
+  if (tls.secret?.from === "vedette up") return "vedette up, to issue a new certificate; then ";
+  return `install a new certificate as ${describeTlsFileLocation(tls, tls.providedFiles.cert)}, then `;
 }

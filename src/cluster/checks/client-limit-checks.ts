@@ -13,7 +13,7 @@ export function checkClientCounts({ topology, snapshot }: ClusterView): Finding[
   return [...snapshot.nodes, ...snapshot.sentinels].flatMap(({ node, clients, maxClients }) => {
     if (clients === null || maxClients === null || clients <= maxClients * CLIENT_WARNING_FRACTION) return [];
     return createFinding("CLIENT_LIMIT_NEAR", "warning", node, {
-      message: `${node} has ${clients} clients and turns away all above ${maxClients} (maxclients)`,
+      message: `${node} has ${clients} clients, close to its limit of ${maxClients} (maxclients)`,
       action: getMaxClientsHint(topology, node),
     });
   });
@@ -27,7 +27,7 @@ export function createMaxClientsFinding({ topology }: ClusterView, id: string): 
   const node = findNode(topology, id);
   const maxClients = node === null ? undefined : getDirectiveValue(node, "maxclients");
   return createFinding("CLIENT_LIMIT_REACHED", "error", id, {
-    message: `${id} turns new clients away, as it has as many as it may${maxClients === undefined ? "" : ` (maxclients ${maxClients})`}`,
+    message: `${id} rejects new connections because it has reached its client limit${maxClients === undefined ? "" : ` (maxclients ${maxClients})`}`,
     action: getMaxClientsHint(topology, id),
   });
 }
@@ -36,5 +36,5 @@ function getMaxClientsHint(topology: Topology, id: NodeId): string {
   const kind = findNode(topology, id)?.kind ?? "redis";
   // A Sentinel reads `maxclients` only at startup.
   const applyCommand = kind === "redis" ? "vedette up" : `vedette restart ${id}`;
-  return `end clients that nobody needs; to let more in, raise ${kind}.config.maxclients in vedette.yaml, then ${applyCommand}`;
+  return `close unneeded client connections, or raise ${kind}.config.maxclients in vedette.yaml and run ${applyCommand}`;
 }

@@ -51,8 +51,8 @@ function checkReplicaSource(
 ): Finding | null {
   if (master === null || node.replicaOf === null || isSameNode(topology, node.replicaOf, master)) return null;
   return createFinding("REPLICA_WRONG_MASTER", "warning", node.node, {
-    message: `${node.node} follows ${formatNodeOrAddress(topology, node.replicaOf)}, expected ${formatNodeOrAddress(topology, master)}`,
-    action: `wait for the Sentinels to redirect it (vedette status --watch), else vedette restart ${node.node}`,
+    message: `${node.node} replicates from ${formatNodeOrAddress(topology, node.replicaOf)}, expected ${formatNodeOrAddress(topology, master)}`,
+    action: `wait for the Sentinels to reconfigure it (vedette status --watch); if they do not, run vedette restart ${node.node}`,
   });
 }
 
@@ -64,14 +64,14 @@ function createLinkDownFinding(
     (uptimeSeconds ?? 0) < LINK_STARTUP_GRACE_SECONDS ? "vedette status --watch" : `vedette logs ${node}`;
   const durationText = lagSeconds === null ? "" : ` for ${lagSeconds} s`;
   return createFinding("REPLICA_LINK_DOWN", "warning", node, {
-    message: `${node} has had no link to ${master?.node ?? "its master"}${durationText}${formatReasonSuffix(logErrors.link)}`,
+    message: `${node} has been disconnected from ${master?.node ?? "its master"}${durationText}${formatReasonSuffix(logErrors.link)}`,
     action: getLinkDownHint(node, master?.node ?? "its master", logErrors.link) ?? defaultAction,
   });
 }
 
 function createSyncingFinding({ node }: RedisStatus): Finding {
   return createFinding("REPLICA_SYNCING", "warning", node, {
-    message: `${node} copies the data set from its master and cannot be promoted yet`,
+    message: `${node} is performing a full resync and cannot be promoted yet`,
     action: "vedette status --watch",
   });
 }
@@ -81,7 +81,7 @@ function checkReplicaLag({ node, lagBytes, lagSeconds }: RedisStatus): Finding |
   const seconds = lagSeconds ?? 0;
   if (bytes <= LAG_LIMIT.bytes && seconds <= LAG_LIMIT.seconds) return null;
   return createFinding("REPLICA_LAGS", "warning", node, {
-    message: `${node} is ${prettyBytes(bytes)} behind and last heard from the master ${seconds} s ago (limits: ${prettyBytes(LAG_LIMIT.bytes)}, ${LAG_LIMIT.seconds} s)`,
+    message: `${node} is ${prettyBytes(bytes)} behind and last received data from the master ${seconds} s ago (limits: ${prettyBytes(LAG_LIMIT.bytes)}, ${LAG_LIMIT.seconds} s)`,
     action: `vedette logs ${node}`,
   });
 }
@@ -94,7 +94,7 @@ function checkReplicaPriority(view: ClusterView, node: RedisStatus): Finding | n
   const priority = findRedisNodeConfig(view, node.node)?.priority ?? 0;
   if (node.priority !== 0 || priority === 0) return null;
   return createFinding("REPLICA_NOT_PROMOTABLE", "warning", node.node, {
-    message: `${node.node} has synced but its replica-priority is still 0, expected ${priority}: no failover would choose it`,
+    message: `${node.node} has synced but its replica-priority is still 0, expected ${priority}, so it cannot be promoted`,
     action: "vedette up",
   });
 }
@@ -115,8 +115,8 @@ function checkTrackingTable(status: RedisStatus): Finding | null {
   const isMaster = role === "master";
   const refusesWrites = isMaster && isOutOfMemory(status, status.evictionPolicy);
   return createFinding("TRACKING_TABLE_LARGE", refusesWrites ? "error" : "warning", node, {
-    message: `${node} uses ${formatBytes(memoryBytes)} of ${formatBytes(maxMemoryBytes)} maxmemory${refusesWrites ? " and refuses writes (OOM)" : ""}: it has ${keyCount} keys, but CLIENT TRACKING stores ${trackedKeys} key names, which cannot be evicted`,
-    action: `stop the client that uses CLIENT TRACKING, then ${isMaster ? "vedette switchover and " : ""}vedette restart ${node}`,
+    message: `${node} uses ${formatBytes(memoryBytes)} of ${formatBytes(maxMemoryBytes)} maxmemory${refusesWrites ? " and rejects writes (OOM)" : ""}: it has ${keyCount} keys, but CLIENT TRACKING stores ${trackedKeys} key names, which cannot be evicted`,
+    action: `stop the client that uses CLIENT TRACKING, then run ${isMaster ? "vedette switchover and " : ""}vedette restart ${node}`,
   });
 }
 
@@ -156,8 +156,8 @@ function checkMemoryUsage(view: ClusterView, status: RedisStatus): Finding | nul
       : "";
   const severity = refusesWrites ? "error" : evictsKeys ? "info" : "warning";
   return createFinding("MEMORY_HIGH", severity, node, {
-    message: `${node} uses ${used}: ${evictsKeys ? "it evicts keys to stay below" : refusesWrites ? "it refuses writes (OOM)" : "at the limit it may refuse writes"}${tracking}`,
-    action: `raise maxmemory in vedette.yaml, then vedette up${aclLog}`,
+    message: `${node} uses ${used}: ${evictsKeys ? "it evicts keys to stay below the limit" : refusesWrites ? "it rejects writes (OOM)" : "it may reject writes when it reaches the limit"}${tracking}`,
+    action: `raise maxmemory in vedette.yaml, then run vedette up${aclLog}`,
   });
 }
 
@@ -173,9 +173,10 @@ export function getConfiguredEvictionPolicy(view: ClusterView, node: string): st
 function checkLastSave({ node, persistence, logErrors }: RedisStatus): Finding | null {
   if (persistence === null || persistence.lastSaveOk) return null;
   return createFinding("SAVE_FAILING", "error", node, {
-    message: `the last snapshot (RDB) of ${node} failed, and it may refuse writes until one succeeds${formatReasonSuffix(logErrors.save)}`,
+    message: `the last snapshot (RDB) of ${node} failed, and the node may reject writes until a snapshot succeeds${formatReasonSuffix(logErrors.save)}`,
     action:
-      getDiskWriteHint(node, logErrors.save) ?? `check free disk space and memory, then vedette logs ${node}`,
+      getDiskWriteHint(node, logErrors.save) ??
+      `check free disk space and memory, then run vedette logs ${node}`,
   });
 }
 
@@ -191,7 +192,7 @@ function checkAofEnabled(view: ClusterView, { node, role, link, persistence }: R
   if (!isAofConfigured || persistence === null || persistence.aofEnabled) return null;
   if (role !== "master" && link !== "up") return null;
   return createFinding("AOF_OFF", "error", node, {
-    message: `${node} writes no append-only file any more (appendonly is no, expected yes): after a crash it would start with what the file had when it was switched off`,
+    message: `AOF is disabled on ${node} (appendonly is no, expected yes): after a crash, it would load the outdated AOF and lose all writes since AOF was disabled`,
     action: "vedette doctor --fix",
   });
 }
@@ -204,8 +205,9 @@ function checkAofWrites({ node, persistence, logErrors }: RedisStatus): Finding 
     message: `${
       persistence.lastAofWriteOk
         ? `the last rewrite of ${node}'s append-only file failed, and the file keeps growing`
-        : `${node} cannot write its append-only file, and refuses writes`
+        : `${node} cannot write its append-only file and rejects writes`
     }${formatReasonSuffix(logErrors.aofWrite)}`,
-    action: getDiskWriteHint(node, logErrors.aofWrite) ?? `check free disk space, then vedette logs ${node}`,
+    action:
+      getDiskWriteHint(node, logErrors.aofWrite) ?? `check free disk space, then run vedette logs ${node}`,
   });
 }

@@ -28,7 +28,7 @@ function checkSupervisorRunning({ snapshot }: ClusterView): Finding | null {
   if (snapshot.supervisor.running) return null;
   return createFinding("SUPERVISOR_DOWN", "warning", null, {
     message:
-      "Vedette's supervisor is not running: nobody restarts a node that dies, and failover takes Sentinel's own pace",
+      "the supervisor is not running: crashed nodes are not restarted, and failover waits for Sentinel's down-after timeout",
     action: "vedette up",
   });
 }
@@ -40,8 +40,8 @@ function checkSupervisorRunning({ snapshot }: ClusterView): Finding | null {
 function checkFailoverPause({ snapshot: { pause, observedAt } }: ClusterView): Finding | null {
   if (pause === null) return null;
   return createFinding("PAUSED", "info", null, {
-    message: `${describePause(pause, observedAt)}; until then nobody is promoted and nothing is restarted`,
-    action: "vedette resume, as soon as you are done",
+    message: `${describePause(pause, observedAt)}; automatic failover and restarts are disabled during the pause`,
+    action: "vedette resume, when the maintenance is complete",
   });
 }
 
@@ -59,7 +59,7 @@ function checkMixedVersions({ snapshot }: ClusterView): Finding | null {
   const groups = [...byVersion].map(([version, nodes]) => `${version} on ${formatList(nodes)}`);
   return createFinding("VERSION_MIX", "warning", null, {
     message: `the nodes run different versions: ${groups.join("; ")}`,
-    action: "vedette upgrade has each run the version that is installed, replicas first",
+    action: "run vedette upgrade to move all nodes to the installed version, replicas first",
   });
 }
 
@@ -67,8 +67,8 @@ function checkSingleHost({ topology, snapshot: { hostByNode } }: ClusterView): F
   const [first, ...others] = topology.redis.nodes.map(({ id, host }) => hostByNode?.get(id) ?? host);
   if (others.length === 0 || others.some((host) => host !== first)) return null;
   return createFinding("ONE_HOST", "info", null, {
-    message: `all nodes are on ${first}: the cluster survives the death of processes, not of the machine`,
-    action: "for more, put replicas and Sentinels on other machines",
+    message: `all nodes are on ${first}: the cluster survives process failures, but not a host failure`,
+    action: "to survive a host failure, run replicas and Sentinels on other hosts",
   });
 }
 
@@ -85,13 +85,13 @@ function checkSentinelPlacement({ topology, snapshot: { hostByNode } }: ClusterV
   if (sharedHost === undefined) return null;
   const colocated = nodes.filter(({ id }) => hostByNode?.get(id) === sharedHost).map(({ id }) => id);
   return createFinding("SENTINELS_COLOCATED", "info", null, {
-    message: `${formatList(colocated)} are on ${sharedHost}: when that machine dies, no majority is left, and nobody takes over`,
-    action: `once there is another machine: ${getRelocationHint(colocated.at(-1))}`,
+    message: `${formatList(colocated)} are on ${sharedHost}: if that host fails, the Sentinels lose their majority and cannot fail over`,
+    action: `when another host is available, run ${getRelocationHint(colocated.at(-1))}`,
   });
 }
 
 const getRelocationHint = (node = "") =>
-  `vedette restart ${node}, after deleting its PersistentVolumeClaim where that disk is the machine's own`;
+  `vedette restart ${node} (if its volume is local to the host, delete its PersistentVolumeClaim first)`;
 
 /**
  * Reports a host that runs so many data nodes that its loss or isolation would stop or lose writes.
@@ -108,11 +108,11 @@ function checkDataNodePlacement({ topology, snapshot: { hostByNode } }: ClusterV
     const remaining = nodes.length - colocatedCount;
     if (colocatedCount < 2 || remaining === 0) return null;
     if (remaining - 1 < needed)
-      return "when that machine dies, too few replicas are left, and all writes are refused";
+      return "if that host fails, too few replicas remain, and the master rejects all writes";
     // A master that can reach most of its replicas does not consider itself isolated (`check_isolation` in
     // assets/pod.sh).
     return (colocatedCount - 1) * 2 > nodes.length - 1
-      ? "when that machine is cut off, a master there goes on taking writes that the failover throws away"
+      ? "if that host is isolated by a network partition, a master on it keeps accepting writes that the failover then discards"
       : null;
   };
   const sharedHost = [...new Set(hostByNode?.values())].find(
@@ -121,7 +121,7 @@ function checkDataNodePlacement({ topology, snapshot: { hostByNode } }: ClusterV
   if (sharedHost === undefined) return null;
   return createFinding("NODES_COLOCATED", "info", null, {
     message: `${formatList(listNodesOn(sharedHost))} are on ${sharedHost}: ${describeImpact(listNodesOn(sharedHost).length)}`,
-    action: `have no more data nodes than machines (redis.replicas); or, once there is another one: ${getRelocationHint(listNodesOn(sharedHost).at(-1))}`,
+    action: `lower redis.replicas to at most one data node per host; or, when another host is available, run ${getRelocationHint(listNodesOn(sharedHost).at(-1))}`,
   });
 }
 
@@ -129,16 +129,16 @@ function checkSentinelCount({ topology }: ClusterView): Finding | null {
   const count = topology.sentinel.nodes.length;
   if (count >= 3) return null;
   return createFinding("FEW_SENTINELS", "info", null, {
-    message: `with ${count} Sentinel${count > 1 ? "s" : ""} the loss of one ends failover: three are the least that survive it`,
-    action: "set sentinel.count to 3 in vedette.yaml, then vedette up",
+    message: `with only ${count} Sentinel${count > 1 ? "s" : ""}, losing one makes failover impossible; at least 3 are needed to tolerate a failure`,
+    action: "set sentinel.count to 3 in vedette.yaml, then run vedette up",
   });
 }
 
 function checkReplicaCount({ topology }: ClusterView): Finding | null {
   if (topology.redis.nodes.length > 1) return null;
   return createFinding("NO_REPLICAS", "info", null, {
-    message: "there is no replica: when the master dies nobody can take over",
-    action: "set redis.replicas in vedette.yaml, then vedette up",
+    message: "the cluster has no replicas, so no failover is possible if the master fails",
+    action: "set redis.replicas in vedette.yaml, then run vedette up",
   });
 }
 
@@ -150,8 +150,9 @@ function checkAllKeysEviction(view: ClusterView): Finding | null {
   if (first === undefined) return null;
   const evicted = view.master?.evictedKeys ?? 0;
   return createFinding("EVICTION_ENABLED", "info", null, {
-    message: `maxmemory-policy ${getConfiguredEvictionPolicy(view, first.id)} drops any key without an error when memory is full (${evicted} so far)`,
-    action: "right for a cache; for data you must keep set profile: store in vedette.yaml",
+    message: `maxmemory-policy ${getConfiguredEvictionPolicy(view, first.id)} can evict any key without an error when memory is full (${evicted} evicted so far)`,
+    action:
+      "no action is needed for a cache; if the data must not be lost, set profile: store in vedette.yaml",
   });
 }
 
@@ -159,7 +160,8 @@ function checkPersistenceEnabled({ topology }: ClusterView): Finding | null {
   const nonPersistent = topology.redis.nodes.filter(isPersistenceDisabled).map((node) => node.id);
   if (nonPersistent.length === 0) return null;
   return createFinding("PERSISTENCE_OFF", "info", null, {
-    message: `${formatList(nonPersistent)} keep${nonPersistent.length > 1 ? "" : "s"} nothing on disk: data lives only as long as the processes do`,
-    action: "right for a cache; else set appendonly yes in vedette.yaml, then vedette up",
+    message: `${formatList(nonPersistent)} ${nonPersistent.length > 1 ? "have" : "has"} persistence disabled: the data is lost when the processes exit`,
+    action:
+      "no action is needed for a cache; otherwise set appendonly yes in vedette.yaml, then run vedette up",
   });
 }

@@ -17,8 +17,8 @@ const getRefusalReason = ({ topology, snapshot }: ClusterBuilder, operation: "te
   )?.reason;
 
 it.each([
-  [1, "warning", "the next failover would promote it first", /not yours/],
-  [100, "warning", "a failover may promote it", /not yours/],
+  [1, "warning", "the next failover would promote it first", /not a node of this cluster(:|, but)/],
+  [100, "warning", "a failover may promote it", /not a node of this cluster(:|, but)/],
   [0, "info", "it is never promoted", undefined],
 ] as const)(
   "reports an unmanaged replica with priority %i and refuses a failover if it is promotable",
@@ -27,7 +27,9 @@ it.each([
     const found = evaluateFindings(builder.topology, builder.snapshot).filter(
       ({ code }) => code === "FOREIGN_REPLICA",
     );
-    expect(found).toMatchObject([{ severity, message: expect.stringContaining(`10.0.0.9:6379 copies`) }]);
+    expect(found).toMatchObject([
+      { severity, message: expect.stringContaining(`10.0.0.9:6379 replicates from`) },
+    ]);
     expect(found[0]?.message).toContain(consequence);
     for (const operation of ["testFailover", "switchover"] as const)
       if (reason === undefined) expect(getRefusalReason(builder, operation)).toBeUndefined();
@@ -39,7 +41,7 @@ it("refuses a failover even if the unmanaged replica reports its link as down", 
   const builder = buildDefaultCluster().foreignReplica({ linkUp: false });
   for (const operation of ["testFailover", "switchover"] as const)
     expect(getRefusalReason(builder, operation)).toMatch(
-      /10.0.0.9:6379 is not yours, and the Sentinels may promote it/,
+      /10.0.0.9:6379 is not a node of this cluster the Sentinels may promote it/,
     );
   expect(canReplaceMaster(builder.topology, builder.snapshot, "redis-master")).toBe(false);
 });
@@ -75,7 +77,7 @@ it("treats a replication client without a port as harmless", () => {
   expect(listCodes(builder).join()).not.toContain("SENTINEL_STALE_ENTRY");
   expect(getRefusalReason(builder, "testFailover")).toBeUndefined();
   expect(findStaleSentinelEntries(builder.topology, builder.snapshot)[0]?.entries).toEqual([
-    "a copy without a port at 10.0.0.9",
+    "a replication client at 10.0.0.9 (no listening port)",
   ]);
 });
 
@@ -129,6 +131,6 @@ it("allows a switchover from an unmanaged master to a managed replica", () => {
     }),
   ).toBeNull();
   expect(checkPreconditions(topology, snapshot, { operation: "testFailover" })?.reason).toContain(
-    "no node of this cluster",
+    "which is not a node of this cluster",
   );
 });

@@ -22,17 +22,17 @@ export function checkForeignListeners(view: ClusterView): Finding[] {
   if (first === undefined) return [];
   const isMistakenForReplica = view.masterUp && displaced.some((each) => isListedAsReplica(view, each));
   const consequence = isMistakenForReplica
-    ? "; the Sentinels take it for a replica, and will have it give its data up for the master's"
-    : ", which is not this cluster's: no command touches it";
+    ? "; the Sentinels mistake it for a replica and will overwrite its data with the master's"
+    : ", which is not part of this cluster; Vedette commands do not change it";
   const mayHavePasswords = canHaveLeakedPasswords(view.topology, displaced);
   const hint = isMistakenForReplica
-    ? "stop it, or move it to another port, at once"
+    ? "stop that process or move it to another port immediately"
     : getForeignListenerHint(first.foreignListener);
   return [
     createFinding("FOREIGN_LISTENER", "error", another === undefined ? first.node : null, {
-      message: `${describeForeignListeners(displaced)}${consequence}${mayHavePasswords ? "; Sentinels and replicas tell it their passwords" : ""}`,
+      message: `${describeForeignListeners(displaced)}${consequence}${mayHavePasswords ? "; Sentinels and replicas send their passwords to it" : ""}`,
       action: mayHavePasswords
-        ? "have it stopped, at once; then vedette up, and vedette rotate password; with security.tls: on nobody would tell it any"
+        ? "stop that process immediately, then run vedette up and vedette rotate password; set security.tls: on to prevent such password leaks"
         : hint,
     }),
   ];
@@ -90,8 +90,8 @@ export function checkForeignSentinels({
   const foreignSentinels = dedupeAddresses(topology, all).filter((address) => !isAdopted(address));
   return foreignSentinels.map(({ host, port }) =>
     createFinding("FOREIGN_SENTINEL", "warning", null, {
-      message: `the Sentinel ${host}:${port} watches the master and is not yours: it votes, and may fail over by its own settings`,
-      action: `stop it, or type redis-cli -h ${host} -p ${port} SENTINEL REMOVE ${topology.name}; then vedette sentinel reset`,
+      message: `the Sentinel ${host}:${port} monitors the master but is not part of this cluster: it votes in elections and may start a failover based on its own settings`,
+      action: `stop it, or run redis-cli -h ${host} -p ${port} SENTINEL REMOVE ${topology.name}; then run vedette sentinel reset`,
     }),
   );
 }
@@ -119,8 +119,9 @@ function checkReplicationTools(sentinels: readonly SentinelStatus[]): Finding | 
   const hosts = new Set(sentinels.flatMap(listReplicationToolHosts));
   if (hosts.size === 0) return null;
   return createFinding("FOREIGN_REPLICA", "info", null, {
-    message: `a program at ${formatList([...hosts])} copies the master, or did: it has no port, and is never promoted`,
-    action: "none is needed; vedette sentinel reset has the Sentinels forget it once it has gone",
+    message: `a tool on ${formatList([...hosts])} replicates or has replicated from the master; it announces no port and is never promoted`,
+    action:
+      "no action is needed; after the tool has disconnected, run vedette sentinel reset to remove its entry",
   });
 }
 
@@ -137,8 +138,8 @@ function createForeignReplicaFinding(
       ? "the next failover would promote it first"
       : "a failover may promote it";
   return createFinding("FOREIGN_REPLICA", isUnpromotable ? "info" : "warning", null, {
-    message: `${address} copies the master and is not yours: ${consequence}`,
-    action: `vedette up, if it was a node of this cluster; else ${isUnpromotable ? "stop it if nobody needs it" : getPreventPromotionHint(topology, { host, port })}`,
+    message: `${address} replicates from the master but is not a node of this cluster: ${consequence}`,
+    action: `vedette up, if it was a node of this cluster; otherwise ${isUnpromotable ? "stop it if it is not needed" : getPreventPromotionHint(topology, { host, port })}`,
   });
 }
 
@@ -146,8 +147,8 @@ function createForeignReplicaFinding(
 export function getPreventPromotionHint({ security }: Topology, { host, port }: Address): string {
   // Changing its priority would require authenticating to the unmanaged server.
   if (security.auth !== "off")
-    return "stop it, and vedette rotate password unless you know who gave it one; a node of this cluster belongs into vedette.yaml";
-  return `stop it, or type redis-cli -h ${host} -p ${port} CONFIG SET replica-priority 0; a node of this cluster belongs into vedette.yaml`;
+    return "stop it, and run vedette rotate password unless you know how it got the password; if it should be part of this cluster, add it to vedette.yaml";
+  return `stop it, or run redis-cli -h ${host} -p ${port} CONFIG SET replica-priority 0; if it should be part of this cluster, add it to vedette.yaml`;
 }
 
 /**

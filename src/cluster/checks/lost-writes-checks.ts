@@ -10,7 +10,7 @@ export function formatLostWriteAmount({
   bytes,
 }: Pick<LostWritesStatus, "commands" | "unrecoverable" | "bytes">): string {
   if (commands !== null) return `${formatWriteCount(commands)} (${prettyBytes(bytes)})`;
-  return unrecoverable > 0 ? `at least ${formatWriteCount(unrecoverable)}` : "perhaps writes";
+  return unrecoverable > 0 ? `at least ${formatWriteCount(unrecoverable)}` : "an unknown number of writes";
 }
 
 function formatWriteCount(count: number): string {
@@ -18,15 +18,15 @@ function formatWriteCount(count: number): string {
 }
 
 /**
- * Describes a loss of writes, for example `redis-slave-1 took over without 1 write (80 B) of redis-master`.
+ * Describes a loss of writes, for example `the failover to redis-slave-1 lost 1 write (80 B) from redis-master`.
  */
 export function describeLostWrites(
   lost: Pick<LostWritesStatus, "node" | "to" | "commands" | "unrecoverable" | "bytes">,
 ): string {
   const { node, to, commands, unrecoverable } = lost;
   return commands === null && unrecoverable === 0
-    ? `${to} took over from ${node}, which may have had writes that it alone had`
-    : `${to} took over without ${formatLostWriteAmount(lost)} of ${node}`;
+    ? `the failover to ${to} may have lost unreplicated writes from ${node}`
+    : `the failover to ${to} lost ${formatLostWriteAmount(lost)} from ${node}`;
 }
 
 /**
@@ -46,12 +46,12 @@ function createLostWritesFinding(lost: LostWritesStatus): Finding {
   const { id, node, commands, unrecoverable, cause, advice } = lost;
   const isRecoverable = commands !== null;
   const recoveryText =
-    isRecoverable || unrecoverable > 0 ? `, which are ${isRecoverable ? "kept" : "gone"}` : "";
+    isRecoverable || unrecoverable > 0 ? ` (${isRecoverable ? "saved for replay" : "not recoverable"})` : "";
   return createFinding("WRITES_DROPPED", "warning", node, {
     message: `${describeLostWrites(lost)}${recoveryText}: ${cause}`,
     action: isRecoverable
-      ? `vedette lost-writes ${id} shows them, with --apply puts them back, with --delete deletes them; ${advice}`
-      : `vedette lost-writes ${id} --delete ends this message: nothing of them can be put back; ${advice}`,
+      ? `run vedette lost-writes ${id} to show the writes, and add --apply to replay them or --delete to delete them; ${advice}`
+      : `the writes cannot be replayed; run vedette lost-writes ${id} --delete to clear this finding; ${advice}`,
   });
 }
 
@@ -61,7 +61,7 @@ function createLostWritesFinding(lost: LostWritesStatus): Finding {
  */
 export function createUnreadableRecordFinding({ id, node, reason }: UnreadableLostWrites): Finding {
   return createFinding("WRITES_DROPPED", "warning", node, {
-    message: `a failover has dropped writes of ${node}, which cannot be shown or put back: ${reason}`,
-    action: `make that file readable; if it is damaged, vedette lost-writes ${id} --export FILE saves them, --delete deletes them`,
+    message: `a failover lost writes from ${node}, and they cannot be shown or replayed: ${reason}`,
+    action: `make that file readable; if it is corrupt, run vedette lost-writes ${id} with --export FILE to save the writes or --delete to delete them`,
   });
 }

@@ -41,11 +41,11 @@ function checkMasterMajority({
     return null;
   const reports = reachableSentinels.map(
     ({ node, master }) =>
-      `${node} names ${master === null ? "nobody" : formatNodeOrAddress(topology, master)}`,
+      `${node} reports ${master === null ? "no master" : formatNodeOrAddress(topology, master)}`,
   );
   if (reachableSentinels.every(({ master }) => master === null)) return null;
   return createFinding("NO_MASTER", "error", null, {
-    message: `no majority of the Sentinels names one master: ${formatList(reports)}`,
+    message: `no master is reported by a majority of the Sentinels: ${formatList(reports)}`,
     action: "vedette sentinel-status",
   });
 }
@@ -56,10 +56,10 @@ function checkUnmanagedMaster(view: ClusterView): Finding | null {
   // Fall back to any linked replica: one that the Sentinels have not polled yet becomes eligible shortly.
   const candidate = selectFailoverCandidate(view) ?? listLinkedReplicas(view)[0]?.node ?? null;
   return createFinding("MASTER_UNKNOWN", "error", null, {
-    message: `the Sentinels name ${master.host}:${master.port} as master, which is no node of this cluster`,
+    message: `the Sentinels report ${master.host}:${master.port} as master, which is not a node of this cluster`,
     action:
       candidate === null
-        ? "vedette down, then vedette up --force-master NODE, with the node whose data you want to keep"
+        ? "vedette down, then vedette up --force-master NODE, where NODE is the node whose data you want to keep"
         : view.topology.security.auth === "off"
           ? `vedette switchover --to ${candidate}`
           : getForcedFailoverCommand(view),
@@ -78,8 +78,8 @@ function checkAdoption({ topology, snapshot, reachableSentinels }: ClusterView):
   if (master !== null && isExternalMaster(snapshot, master))
     return createAdoptionFinding(
       "info",
-      `the master is ${server}, which ${topology.name} copies to take its place`,
-      "vedette switchover makes a node of the cluster master; vedette adopt --rollback leaves that server as it was",
+      `the master is the adopted server ${server}; ${topology.name} replicates from it in order to replace it`,
+      "run vedette switchover to promote a node of this cluster, or vedette adopt --rollback to return that server to its original state",
     );
   // A failover resets what each Sentinel knows about replicas. An entry without a run ID has not been polled
   // since.
@@ -100,13 +100,13 @@ function checkAdoption({ topology, snapshot, reachableSentinels }: ClusterView):
   if (!isReplicating && !isCounted)
     return createAdoptionFinding(
       "warning",
-      `${server}, whose place ${topology.name} has taken, does not copy the master: what clients write there is lost`,
-      "stop it, then vedette adopt --commit",
+      `the adopted server ${server} was replaced by ${topology.name} and does not replicate from the master: any writes that clients send to it are lost`,
+      "stop that server, then run vedette adopt --commit",
     );
   return createAdoptionFinding(
     "info",
-    `${server}, whose place ${topology.name} has taken, copies the master: the way back`,
-    "once no client is there any more: stop it, then vedette adopt --commit; vedette adopt --rollback makes it master again",
+    `the adopted server ${server} was replaced by ${topology.name} and replicates from the master, so a rollback is still possible`,
+    "when no client uses that server, stop it and run vedette adopt --commit; to make it master again, run vedette adopt --rollback",
   );
 }
 
@@ -126,12 +126,12 @@ function checkMasterDown(view: ClusterView): Finding | null {
   const isInProgress = isFailingOver && others.length > 0;
   const willFailOver = pause === null && blocker === null;
   const forecast = isInProgress
-    ? "a failover is under way"
+    ? "a failover is in progress"
     : willFailOver
-      ? `the Sentinels promote a replica once it has been silent for ${downAfterText}`
+      ? `the Sentinels will promote a replica after the master has been unreachable for ${downAfterText}`
       : pause === null
-        ? `no failover can happen: ${blocker}`
-        : `nobody is promoted: ${describePause(pause, snapshot.observedAt)}`;
+        ? `no failover is possible: ${blocker}`
+        : `no replica will be promoted: ${describePause(pause, snapshot.observedAt)}`;
   return createFinding("MASTER_DOWN", "error", master.node, {
     message: `the master ${master.node} ${describeDownState(master)}; ${forecast}`,
     action:
@@ -156,9 +156,9 @@ function getMasterRecoveryHint(view: ClusterView, status: RedisStatus): string {
 function describeDownState({ state, reason }: RedisStatus): string {
   const stateText =
     state === "waiting"
-      ? "waits to be started"
+      ? "is waiting to start"
       : state === "unreachable"
-        ? "does not answer"
+        ? "is not responding"
         : "is not running";
   return reason === null ? stateText : `${stateText} (${reason})`;
 }
@@ -172,7 +172,7 @@ function checkMasterRole({ master, topology, isFailingOver }: ClusterView): Find
   const sourceName =
     master.replicaOf === null ? "another node" : formatNodeOrAddress(topology, master.replicaOf);
   return createFinding("MASTER_IS_REPLICA", "error", master.node, {
-    message: `the Sentinels name ${master.node} as master but it is a replica of ${sourceName}`,
+    message: `the Sentinels report ${master.node} as master, but it is a replica of ${sourceName}`,
     action: `vedette restart ${master.node}`,
   });
 }
@@ -201,10 +201,10 @@ function createTwoMastersFinding(
   const names = formatList(writable.map((other) => other.node));
   const consequence =
     master === null || master.node === node.node
-      ? "only one of them keeps its writes"
-      : `${master.node} is the named one, so ${node.node} will be demoted and loses what it takes now`;
+      ? "the writes to all but one of them will be lost"
+      : `the Sentinels report ${master.node} as master, so ${node.node} will be demoted and lose the writes that it accepts now`;
   return createFinding("TWO_MASTERS", "error", node.node, {
-    message: `${names} both take writes as master: ${consequence}`,
+    message: `${names} each accept writes as master (split brain): ${consequence}`,
     action:
       master === null || master.node === node.node
         ? "vedette sentinel-status"
@@ -213,9 +213,10 @@ function createTwoMastersFinding(
 }
 
 function createStaleMasterFinding({ snapshot, topology }: ClusterView, node: RedisStatus): Finding {
-  const reportedMaster = snapshot.master === null ? "nobody" : formatNodeOrAddress(topology, snapshot.master);
+  const reportedMaster =
+    snapshot.master === null ? "no master" : formatNodeOrAddress(topology, snapshot.master);
   return createFinding("STALE_MASTER", "error", node.node, {
-    message: `${node.node} takes writes as master but the Sentinels name ${reportedMaster}: its writes will be lost`,
+    message: `${node.node} accepts writes as master, but the Sentinels report ${reportedMaster}; writes to ${node.node} will be lost`,
     action: `vedette restart ${node.node}`,
   });
 }
@@ -225,8 +226,8 @@ function checkFencedMasters({ snapshot, master }: ClusterView): Finding[] {
     .filter((node) => node.fenced)
     .map((node) =>
       createFinding("MASTER_FENCED", node.node === master?.node ? "error" : "warning", node.node, {
-        message: `${node.node} started as master and refuses writes until the Sentinels have confirmed it twice`,
-        action: `vedette status --watch; if it stays, vedette logs ${node.node}`,
+        message: `${node.node} started as master and does not accept writes until the Sentinels have confirmed it twice`,
+        action: `vedette status --watch; if this persists, run vedette logs ${node.node}`,
       }),
     );
 }
@@ -244,7 +245,7 @@ function checkMinReplicas(view: ClusterView): Finding | null {
   // The value was raised manually above the configured one, which `vedette up` would not correct.
   const isManuallyRaised = toWrite > (findRedisNodeConfig(view, master.node)?.minReplicas.toWrite ?? toWrite);
   return createFinding("TOO_FEW_REPLICAS", "error", master.node, {
-    message: `${master.node} refuses writes: ${good} replicas acknowledge them, min-replicas-to-write asks for ${toWrite}`,
+    message: `${master.node} does not accept writes: min-replicas-to-write requires ${toWrite} healthy replicas, but it has ${good}`,
     action:
       hung === undefined
         ? isManuallyRaised
@@ -260,7 +261,7 @@ function checkFailoverInProgress({ isFailingOver, reachableSentinels }: ClusterV
     .filter(({ flags }) => flags.includes("failover_in_progress"))
     .map(({ node }) => node);
   return createFinding("FAILOVER_IN_PROGRESS", "warning", null, {
-    message: `a failover is under way, led by ${formatList(leaders)}`,
+    message: `a failover is in progress, led by ${formatList(leaders)}`,
     action: "vedette status --watch",
   });
 }

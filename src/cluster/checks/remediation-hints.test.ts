@@ -23,24 +23,24 @@ function getActions(exitError: string, runtime: "local" | "docker" = "local", ap
 
 describe("intact data that the server cannot load", () => {
   it.each([
-    ["Can't handle RDB format version 12", "install the newer Redis again that has written its data"],
-    ["Unknown command 'HPEXPIREAT' reading the append only file a.incr.aof", "that knows HPEXPIREAT"],
+    ["Can't handle RDB format version 12", "reinstall the newer Redis version that wrote the data"],
+    ["Unknown command 'HPEXPIREAT' reading the append only file a.incr.aof", "that supports HPEXPIREAT"],
     [
       "The RDB file contains AUX module data I can't load: no matching module 'ft_index0'",
-      "module that has ft_index0",
+      "module that provides ft_index0",
     ],
     [
       "Internal error in RDB reading offset 0, function at rdb.c:2628 -> The RDB file contains module data I can't load: no matching module type 'ReJSON-RL'",
-      "load the module that has ReJSON-RL again",
+      "load the module that provides ReJSON-RL",
     ],
     [
       "FATAL: Data file was created with a Redis server configured to handle more than 16 databases. Exiting",
-      "set redis.config.databases to as many as there were",
+      "set redis.config.databases back to its previous value",
     ],
   ])("never suggests replacing the data after: %s", (logError, expected) => {
     for (const action of [...getActions(logError), ...getActions(logError, "local", false)]) {
       expect(action).toContain(expected);
-      expect(action).toMatch(/then vedette up: the data is well$/);
+      expect(action).toMatch(/then run vedette up; the data is intact$/);
       expect(action).not.toMatch(/reinit|restore|redis-check|copy|empty/);
     }
   });
@@ -62,7 +62,7 @@ describe("corrupt data", () => {
 
   it("suggests keeping a copy before repairing or restoring the only node", () => {
     expect(getActions(CORRUPT_AOF)[1]).toMatch(
-      /^cp -a (\S+\/appendonlydir) \1\.damaged && redis-check-aof --fix \1\/appendonly\.aof\.manifest,.* then vedette start redis-master$/,
+      /^cp -a (\S+\/appendonlydir) \1\.damaged && redis-check-aof --fix \1\/appendonly\.aof\.manifest,.* then run vedette start redis-master$/,
     );
     expect(getActions(CORRUPT_AOF, "docker")[1]).toMatch(
       /^docker run .* sh -c 'cp -a (\S+) \1\.damaged && redis-check-aof --fix /,
@@ -71,9 +71,9 @@ describe("corrupt data", () => {
       "as Valkey 9.1 does, pass it the last file that the manifest lists",
     );
     expect(getActions(CORRUPT_BASE)[1]).toMatch(
-      /^vedette restore latest, which keeps the damaged data aside/,
+      /^run vedette restore latest, which keeps a copy of the corrupt data/,
     );
-    expect(getActions(CORRUPT_AOF, "local", false)[1]).toMatch(/^vedette restore latest/);
+    expect(getActions(CORRUPT_AOF, "local", false)[1]).toMatch(/^run vedette restore latest/);
   });
 });
 
@@ -87,35 +87,35 @@ function getAction(builder: ClusterBuilder, code = "NODE_WAITING"): string | und
 
 it("does not suggest a plain start for a master that waits in safe start", () => {
   const held = createClusterBuilder()
-    .master("redis-master", createWaitingStatus("it is held back from starting as master"))
+    .master("redis-master", createWaitingStatus("a restart hold prevents it from starting as master"))
     .down("redis-slave-1")
     .sentinels(3);
-  expect(getAction(held, "MASTER_DOWN")).toMatch(/^vedette sentinel-status; if waiting does not end, /);
+  expect(getAction(held, "MASTER_DOWN")).toMatch(/^vedette sentinel-status; if the node keeps waiting, /);
 });
 
 it("suggests restoring the quorum instead of forcing a master when Sentinels are down", () => {
   const withOneSentinel = () =>
     createClusterBuilder()
-      .master("redis-master", createWaitingStatus("only 1 of 3 Sentinels answer, and 2 must name the master"))
+      .master(
+        "redis-master",
+        createWaitingStatus("only 1 of 3 Sentinels are responding; 2 are required to identify the master"),
+      )
       .replica("redis-slave-1")
       .sentinels(1)
       .reportedMaster(null);
   expect(getAction(withOneSentinel().sentinels(2, { up: false, pid: null }))).toMatch(
-    /^vedette up: it goes on by itself/,
+    /^vedette up; the node continues starting automatically/,
   );
   expect(getAction(withOneSentinel().sentinels(2, { up: false }))).toMatch(
-    /^vedette restart redis-sentinel-2, then vedette restart redis-sentinel-3: /,
+    /^vedette restart redis-sentinel-2, then vedette restart redis-sentinel-3; /,
   );
 });
 
 it("does not suggest forcing an empty node to be master", () => {
   const empty = createClusterBuilder()
-    .master(
-      "redis-master",
-      createWaitingStatus("its data directory is empty while redis-slave-1 holds 10 keys"),
-    )
+    .master("redis-master", createWaitingStatus("its data directory is empty but redis-slave-1 has 10 keys"))
     .replica("redis-slave-1", { priority: 0 })
     .sentinels(3);
   expect(getAction(empty, "MASTER_DOWN")).not.toContain("redis-master --force-master");
-  expect(getAction(empty, "MASTER_DOWN")).toContain("with the node that has the data");
+  expect(getAction(empty, "MASTER_DOWN")).toContain("where NODE is the node that has the data");
 });

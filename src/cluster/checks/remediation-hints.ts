@@ -24,13 +24,13 @@ export function getExitHint(
     case "corrupt data":
       return getCorruptDataHint(view, node, logErrors.exit ?? "");
     case "port in use":
-      return `stop whoever listens at port ${port}, then vedette up`;
+      return `stop the process that listens on port ${port}, then run vedette up`;
     case "full disk":
-      return `free disk space, then vedette start ${node}`;
+      return `free up disk space, then run vedette start ${node}`;
     case "permission denied":
-      return `let the user that runs ${node} have access to it, then vedette start ${node}`;
+      return `give the user that runs ${node} access to the affected path, then run vedette start ${node}`;
     case "wrong configuration":
-      return `fix what vedette validate names, or the line in ${describeServerConfPath(view, node)} itself, then vedette start ${node}`;
+      return `fix the errors that vedette validate reports, or the invalid line in ${describeServerConfPath(view, node)}, then run vedette start ${node}`;
     default:
       return null;
   }
@@ -42,7 +42,7 @@ export function getExitHint(
  */
 export function getLinkDownHint(node: string, master: string, logError: string | undefined): string | null {
   if (classifyFailure(logError) === "wrong password")
-    return `vedette restart ${node}, which has it log in with the password of vedette.yaml`;
+    return `vedette restart ${node}, so that it authenticates with the password configured in vedette.yaml`;
   // A master that cannot write to disk returns this error to all clients, including its replicas.
   const isMasterError = /\b(?:from master|MASTER aborted|MISCONF)\b/.test(logError ?? "");
   const affectedNode = isMasterError ? master : node;
@@ -59,13 +59,13 @@ export function getLinkDownHint(node: string, master: string, logError: string |
  */
 function getConnectivityHint(node: string, master: string, logError: string): string | null {
   if (/DENIED|protected mode/i.test(logError))
-    return "security: on in vedette.yaml, then vedette restart --all-at-once: without a password a node lets in its own machine alone";
+    return "set security: on in vedette.yaml, then run vedette restart --all-at-once; without a password, a node accepts only local connections (protected mode)";
   if (/\bSSL\b|certificate/i.test(logError))
-    return "vedette certs show; vedette certs renew where one has run out or is not trusted";
+    return "run vedette certs show; if a certificate is expired or untrusted, run vedette certs renew";
   if (
     /refused|time(?:d |)out|no route|unreachable|host is down|reset by peer|assign requested/i.test(logError)
   )
-    return `see what keeps ${node} from ${master} (a firewall, a route, a wrong address): vedette addresses`;
+    return `run vedette addresses, and check why ${node} cannot reach ${master} (firewall, routing or a wrong address)`;
   return null;
 }
 
@@ -74,12 +74,12 @@ function getConnectivityHint(node: string, master: string, logError: string): st
  * recognized.
  */
 export function getDiskWriteHint(node: string, logError: string | undefined): string | null {
-  const retryStep = `then vedette connect ${node} -- BGSAVE`; // otherwise Redis retries only at the next `save` point
+  const retryStep = `then run vedette connect ${node} -- BGSAVE`; // otherwise Redis retries only at the next `save` point
   switch (classifyFailure(logError)) {
     case "full disk":
-      return `free disk space where ${node} keeps its data, ${retryStep}`;
+      return `free up space on the data disk of ${node}, ${retryStep}`;
     case "permission denied":
-      return `let the user that runs ${node} write there, ${retryStep}`;
+      return `give the user that runs ${node} write access to its data directory, ${retryStep}`;
     default:
       return null;
   }
@@ -90,18 +90,20 @@ export function getDiskWriteHint(node: string, logError: string | undefined): st
  * data.
  */
 function getIncompatibleDataHint({ topology }: ClusterView, logError: string): string {
-  const restartStep = "then vedette up: the data is well";
+  const restartStep = "then run vedette up; the data is intact";
   const [, module] = /(?:module|module type) '([^']+)'/.exec(logError) ?? [];
   if (classifyFailure(logError) === "missing module")
-    return `load the module that has ${module ?? "its data"} again (loadmodule under redis.config), ${restartStep}`;
+    return `load the module that provides ${module ?? "the stored data types"} (loadmodule under redis.config), ${restartStep}`;
   if (classifyFailure(logError) === "too few databases")
-    return `set redis.config.databases to as many as there were, ${restartStep}`;
+    return `set redis.config.databases back to its previous value, ${restartStep}`;
   const [, command] = /^Unknown command '([^']*)'/.exec(logError) ?? [];
   const upgradeStep =
-    topology.runtime === "local" ? "install the newer Redis again" : "set images.redis to the newer Redis";
+    topology.runtime === "local"
+      ? "reinstall the newer Redis version"
+      : "set images.redis to the newer Redis version";
   return command === undefined
-    ? `${upgradeStep} that has written its data, ${restartStep}`
-    : `${upgradeStep}, or load the module, that knows ${command}, ${restartStep}`;
+    ? `${upgradeStep} that wrote the data, ${restartStep}`
+    : `${upgradeStep} that supports ${command}, or load the module that provides it, ${restartStep}`;
 }
 
 /**
@@ -114,9 +116,9 @@ function getCorruptDataHint(view: ClusterView, id: string, logError: string): st
   const reinit = `vedette reinit ${id}`;
   const isOnlyNode = topology.redis.nodes.length === 1;
   if (!isOnlyNode && master?.node !== id)
-    return masterUp ? reinit : `once there is a master again: ${reinit}`;
+    return masterUp ? reinit : `when a master is available again, run ${reinit}`;
   if (!isOnlyNode && canReplaceMaster(topology, snapshot, id))
-    return `vedette status --watch; once another node is master: ${reinit}`;
+    return `vedette status --watch; when another node is master, run ${reinit}`;
   return getFileRepairHint(view, node, logError);
 }
 
@@ -130,14 +132,14 @@ function getFileRepairHint({ topology }: ClusterView, node: RedisNode, logError:
   const dataDir = topology.runtime === "local" ? node.dataDir : CONTAINER_DATA_DIR;
   // A pod whose server cannot start has no container in which to run the repair.
   if (topology.runtime === "kubernetes" || !node.appendOnly || /\bRDB\b|base/.test(logError))
-    return `vedette restore latest, which keeps the damaged data aside; without a backup copy ${dataDir} before you try to fix it`;
+    return `run vedette restore latest, which keeps a copy of the corrupt data; if there is no backup, copy ${dataDir} before you attempt a repair`;
   const dir = `${dataDir}/${getDirectiveValue(node, "appenddirname") ?? "appendonlydir"}`;
   const manifest = `${dir}/${getDirectiveValue(node, "appendfilename") ?? "appendonly.aof"}.manifest`;
   // Try the manifest first, because older checkers mistake an incremental file with a key such as "file:1"
   // for a manifest.
   const fallback =
     "if it rejects the base file, as Valkey 9.1 does, pass it the last file that the manifest lists instead";
-  return `${buildAofRepairCommand(topology, node, dir, manifest)}, which cuts off what cannot be read (${fallback}), then vedette start ${node.id}`;
+  return `${buildAofRepairCommand(topology, node, dir, manifest)}, which truncates the AOF at the first unreadable command (${fallback}), then run vedette start ${node.id}`;
 }
 
 function buildAofRepairCommand(topology: Topology, node: RedisNode, dir: string, manifest: string): string {
@@ -156,7 +158,7 @@ function describeServerConfPath({ topology }: ClusterView, id: string): string {
   const kind = topology.sentinel.nodes.some((node) => node.id === id) ? "sentinel" : "redis";
   return topology.runtime === "local"
     ? `${topology.stateDir}/${kind}/${id}/${kind}.conf`
-    : `${CONTAINER_NODE_DIR}/${kind}.conf of its container`;
+    : `${CONTAINER_NODE_DIR}/${kind}.conf in its container`;
 }
 
 /** Formats a reason as a message suffix (`: reason`), or returns an empty string if there is none. */
@@ -187,13 +189,13 @@ function isHung(sentinel: SentinelStatus): boolean {
 export function getWaitingNodeHint(view: ClusterView, { node, reason }: RedisStatus): string {
   const { quorum } = view.snapshot;
   if (quorum.reachable < quorum.needed)
-    return `${getQuorumHint(view)}: it goes on by itself once the Sentinels answer`;
+    return `${getQuorumHint(view)}; the node continues starting automatically when the Sentinels respond`;
   // Forcing a master while one is up would create a second master. A failover gives the Sentinels an epoch
   // that every node trusts.
-  if (view.masterUp) return "vedette sentinel-status; if waiting does not end: vedette switchover";
+  if (view.masterUp) return "vedette sentinel-status; if the node keeps waiting, run vedette switchover";
   // An empty node that became master would erase the data on all other nodes.
   const forceHint = /data directory is empty/.test(reason ?? "")
-    ? "vedette up --force-master NODE, with the node that has the data"
-    : `if ${node} holds the data that you want: vedette start ${node} --force-master`;
-  return `vedette sentinel-status; if waiting does not end, ${forceHint}`;
+    ? "run vedette up --force-master NODE, where NODE is the node that has the data"
+    : `run vedette start ${node} --force-master, but only if ${node} has the data that you want to keep`;
+  return `vedette sentinel-status; if the node keeps waiting, ${forceHint}`;
 }

@@ -23,7 +23,7 @@ function checkSentinelQuorum(view: ClusterView): Finding[] {
   const { snapshot, reachableSentinels } = view;
   const { needed, reachable: count } = snapshot.quorum;
   if (count < needed) {
-    const message = `${count} of ${snapshot.sentinels.length} Sentinels answer, ${needed} must agree: nobody can name a master or fail over${describeLastMasterDown(view)}`;
+    const message = `${count} of ${snapshot.sentinels.length} Sentinels are reachable, but ${needed} are required to confirm a master or fail over${describeLastMasterDown(view)}`;
     return [createFinding("NO_QUORUM", "error", null, { message, action: getQuorumHint(view) })];
   }
   return reachableSentinels
@@ -45,7 +45,7 @@ function describeLastMasterDown({ snapshot, reachableSentinels }: ClusterView): 
   const status = snapshot.nodes.find(({ node }) => node === lastMaster);
   return status === undefined || status.state === "up"
     ? ""
-    : `; ${status.node}, the last master, does not answer, so that nobody takes writes`;
+    : `; the last known master, ${status.node}, is not responding, so no node accepts writes`;
 }
 
 /**
@@ -68,11 +68,11 @@ function checkSentinelAgreement({
   if (dissenting.length === 0) return null;
   const reports = dissenting.map(
     (sentinel) =>
-      `${sentinel.node} names ${formatNodeOrAddress(topology, sentinel.master ?? master)} at epoch ${sentinel.epoch ?? "unknown"}`,
+      `${sentinel.node} reports ${formatNodeOrAddress(topology, sentinel.master ?? master)} at epoch ${sentinel.epoch ?? "unknown"}`,
   );
   return createFinding("SENTINELS_DISAGREE", "warning", null, {
-    message: `the majority names ${formatNodeOrAddress(topology, master)} and the highest epoch is ${epoch ?? "unknown"}, but ${formatList(reports)}`,
-    action: `right after a failover wait some seconds: vedette status --watch; if it stays, vedette connect ${dissenting[0]?.node} -- SENTINEL REMOVE ${topology.name}, then vedette restart ${dissenting[0]?.node}`,
+    message: `most Sentinels report ${formatNodeOrAddress(topology, master)} as master and the highest epoch is ${epoch ?? "unknown"}, but ${formatList(reports)}`,
+    action: `after a failover, wait a few seconds (vedette status --watch); if this persists, run vedette connect ${dissenting[0]?.node} -- SENTINEL REMOVE ${topology.name}, then vedette restart ${dissenting[0]?.node}`,
   });
 }
 
@@ -94,7 +94,7 @@ function checkReachableSentinel(view: ClusterView, sentinel: SentinelStatus): (F
 
 function createNotMonitoringFinding({ topology }: ClusterView, { node }: SentinelStatus): Finding {
   return createFinding("SENTINEL_NOT_MONITORING", "error", node, {
-    message: `${node} answers but does not watch a master called ${topology.name}`,
+    message: `${node} is running but does not monitor a master named ${topology.name}`,
     action: `vedette restart ${node}`,
   });
 }
@@ -102,8 +102,8 @@ function createNotMonitoringFinding({ topology }: ClusterView, { node }: Sentine
 function checkTilt({ topology }: ClusterView, { node, tilt: isInTilt }: SentinelStatus): Finding | null {
   if (!isInTilt) return null;
   return createFinding("SENTINEL_TILT", "warning", node, {
-    message: `${node} is in TILT: its clock jumped or it was paused, and for ${topology.sentinel.periods.tilt / 1000} s it acts on nothing`,
-    action: "vedette status --watch; if it returns, look for a paused or overloaded machine",
+    message: `${node} is in TILT mode because its clock jumped or its process stalled; it takes no action for ${topology.sentinel.periods.tilt / 1000} s`,
+    action: "vedette status --watch; if this recurs, check whether the host is overloaded or being suspended",
   });
 }
 
@@ -122,8 +122,8 @@ function checkFalseDownFlags(view: ClusterView, sentinel: SentinelStatus): Findi
   });
   if (flaggedDown.length === 0) return null;
   return createFinding("SENTINEL_SEES_DOWN", "warning", sentinel.node, {
-    message: `${sentinel.node} holds ${formatList(flaggedDown.map((node) => node.node))} for down, though it answers us`,
-    action: `vedette logs ${sentinel.node}; if it stays so: vedette restart ${sentinel.node}`,
+    message: `${sentinel.node} considers ${formatList(flaggedDown.map((node) => node.node))} down, but Vedette's own health check succeeds`,
+    action: `vedette logs ${sentinel.node}; if this persists, run vedette restart ${sentinel.node}`,
   });
 }
 
@@ -142,7 +142,7 @@ function checkReplicaDiscovery(
   );
   if (missing.length === 0) return null;
   return createFinding("SENTINEL_MISSES_REPLICA", "warning", sentinel.node, {
-    message: `${sentinel.node} does not know ${formatList(missing.map((node) => node.node))} yet: it asks the master every ${topology.sentinel.periods.info / 1000} s`,
+    message: `${sentinel.node} has not discovered ${formatList(missing.map((node) => node.node))} yet: it polls the master every ${topology.sentinel.periods.info / 1000} s`,
     action: "vedette status --watch",
   });
 }
@@ -157,14 +157,14 @@ function checkPeerDiscovery(
   );
   if (unreached.length > 0)
     return createFinding("SENTINEL_MISSES_PEER", "warning", node, {
-      message: `${node} does not reach ${formatList(unreached.map((other) => other.node))}, though Vedette does: a failover may have two leaders`,
-      action: `vedette status --watch; if it stays, vedette logs ${node}`,
+      message: `${node} cannot reach ${formatList(unreached.map((other) => other.node))}, although Vedette can: a failover may have two leaders`,
+      action: `vedette status --watch; if this persists, run vedette logs ${node}`,
     });
   const expected = reachableSentinels.length - 1;
   if (otherSentinels === null || otherSentinels >= expected) return null;
   return createFinding("SENTINEL_MISSES_PEER", "warning", node, {
-    message: `${node} knows ${otherSentinels} other Sentinels, expected ${expected}`,
-    action: `vedette status --watch; if it stays, vedette logs ${node}`,
+    message: `${node} has discovered ${otherSentinels} other Sentinels, expected ${expected}`,
+    action: `vedette status --watch; if this persists, run vedette logs ${node}`,
   });
 }
 
@@ -176,7 +176,7 @@ function checkQuorumSetting({ topology }: ClusterView, { node, quorum }: Sentine
   const expected = topology.sentinel.quorum;
   if (quorum == null || quorum === expected) return null;
   return createFinding("SENTINEL_QUORUM", "warning", node, {
-    message: `${node} begins a failover once ${quorum} Sentinels take the master for down, expected ${expected}`,
+    message: `${node} uses a quorum of ${quorum} to declare the master down, expected ${expected}`,
     action: "vedette doctor --fix",
   });
 }
@@ -193,7 +193,7 @@ function checkStaleEntries({ topology, snapshot }: ClusterView, sentinel: Sentin
   const stale = listStaleSentinelEntries(topology, snapshot.sentinels.length, { ...sentinel, replicas });
   if (stale.length === 0) return null;
   return createFinding("SENTINEL_STALE_ENTRY", "warning", sentinel.node, {
-    message: `${sentinel.node} remembers ${formatList(stale)}, which vedette.yaml does not have`,
+    message: `${sentinel.node} has stale entries that are not in vedette.yaml: ${formatList(stale)}`,
     action: "vedette sentinel reset",
   });
 }

@@ -28,8 +28,8 @@ export function checkSentinelTiming({ topology, snapshot, reachableSentinels }: 
 function checkTimingSupported(desired: Topology["sentinel"], { node, periods, downAfterMs }: SentinelStatus) {
   if (periods !== null || downAfterMs === null || desired.downAfterMs >= desired.startDownAfterMs)
     return null;
-  const message = `${node} has no SENTINEL DEBUG, so its ping period stays 1s and its down-after ${prettyMs(downAfterMs)}, expected ${prettyMs(desired.downAfterMs)}`;
-  const action = "use Redis 7.0 or newer, or `failover.detection: standard`";
+  const message = `${node} does not support SENTINEL DEBUG, so its ping period stays at 1s and its down-after at ${prettyMs(downAfterMs)}, expected ${prettyMs(desired.downAfterMs)}`;
+  const action = "use Redis 7.0 or newer, or set `failover.detection: standard`";
   return createFinding("SENTINEL_TIMING", "warning", node, { message, action });
 }
 
@@ -109,9 +109,9 @@ export function checkSentinelClocks({ reachableSentinels, snapshot }: ClusterVie
     const amountText = jumpMs === 0 ? "" : ` by ${prettyMs(jumpMs, { unitCount: 2 })}`;
     const willBeRestarted = snapshot.supervisor.running && snapshot.pause === null;
     return createFinding("SENTINEL_CLOCK_SET_BACK", "error", sentinel.node, {
-      message: `the clock of ${sentinel.node} was set back${amountText}: for as long it asks nobody, and would not replace a master that hangs`,
+      message: `the clock of ${sentinel.node} was set back${amountText}: until the clock catches up, this Sentinel sends no PINGs and cannot detect a hung master`,
       action: willBeRestarted
-        ? `vedette status --watch: the supervisor restarts it`
+        ? `vedette status --watch; the supervisor will restart this Sentinel`
         : `vedette restart ${sentinel.node}`,
     });
   });

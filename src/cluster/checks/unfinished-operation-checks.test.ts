@@ -17,7 +17,7 @@ it("reports a restore and refuses a reinit until the restore is committed", () =
   expect(evaluateSnapshot({ restore: null }).reinit).toBeNull();
   expect(evaluateSnapshot({ restore: { source: "dump-1", isComplete: true } })).toMatchObject({
     codes: ["RESTORE_NOT_COMMITTED", "ONE_HOST"],
-    reinit: { reason: "the data from before the restore of dump-1 is kept" },
+    reinit: { reason: "the data from before the restore of dump-1 is still kept on disk" },
   });
 });
 
@@ -26,7 +26,7 @@ it("reports an interrupted restore as the only finding", () => {
   const nodes = snapshot.nodes.map((node) => ({ ...node, state: "down" as const, pid: null }));
   const modified = { ...snapshot, nodes, restore: { source: "dump-1", isComplete: false } };
   expect(evaluateFindings(topology, modified)).toMatchObject([
-    { code: "RESTORE_UNFINISHED", severity: "error", message: "the restore of dump-1 was cut short" },
+    { code: "RESTORE_UNFINISHED", severity: "error", message: "the restore of dump-1 was interrupted" },
   ]);
   const operation = {
     name: "restore dump-1",
@@ -51,8 +51,9 @@ it("reports an unfinished password rotation only while no rotation is running", 
   expect(listRotationFindings({ rotation })).toMatchObject([
     {
       severity: "info",
-      message: "the old and the new password of application are both valid since 2026-01-31T00:00:00.000Z",
-      action: "give your clients the new one, then vedette rotate --commit",
+      message:
+        "the old and new passwords of application are both valid (rotation started at 2026-01-31T00:00:00.000Z)",
+      action: "update your clients to the new password, then run vedette rotate --commit",
     },
   ]);
   expect(listRotationFindings({ rotation: { users: ["backup"], since: null } })).toMatchObject([

@@ -12,15 +12,16 @@ export function checkUnfinishedRestore({ snapshot: { restore, operation } }: Clu
   const { source, isComplete } = restore;
   if (isComplete)
     return createFinding("RESTORE_NOT_COMMITTED", "info", null, {
-      message: `the data from before the restore of ${source} is kept`,
-      action: "vedette restore --commit deletes it, vedette restore --rollback brings it back",
+      message: `the data from before the restore of ${source} is still kept on disk`,
+      action:
+        "run vedette restore --commit to delete the old data, or vedette restore --rollback to return to it",
     });
   const isRunning = operation?.kind === "restore";
   return createFinding("RESTORE_UNFINISHED", "error", null, {
-    message: isRunning ? `${source} is being restored` : `the restore of ${source} was cut short`,
+    message: isRunning ? `${source} is being restored` : `the restore of ${source} was interrupted`,
     action: isRunning
-      ? "wait until it has ended: vedette status --watch"
-      : "vedette restore --resume goes on with it, vedette restore --rollback brings the old data back",
+      ? "wait for the restore to finish; run vedette status --watch to follow the progress"
+      : "run vedette restore --resume to continue, or vedette restore --rollback to return to the old data",
   });
 }
 
@@ -30,11 +31,12 @@ export function checkUnfinishedRestore({ snapshot: { restore, operation } }: Clu
  */
 export function checkUnfinishedRotation({ snapshot: { rotation, operation } }: ClusterView): Finding | null {
   if (!rotation || operation?.kind === "rotate") return null;
-  const since = rotation.since === null ? "" : ` since ${new Date(rotation.since).toISOString()}`;
+  const since =
+    rotation.since === null ? "" : ` (rotation started at ${new Date(rotation.since).toISOString()})`;
   return createFinding("ROTATION_UNFINISHED", "info", null, {
-    message: `the old and the new password of ${formatList(rotation.users) || "some users"} are both valid${since}`,
+    message: `the old and new passwords of ${formatList(rotation.users) || "some users"} are both valid${since}`,
     action: rotation.users.includes("application")
-      ? "give your clients the new one, then vedette rotate --commit"
+      ? "update your clients to the new password, then run vedette rotate --commit"
       : "vedette rotate --commit",
   });
 }

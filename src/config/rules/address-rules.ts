@@ -17,7 +17,7 @@ export function checkPortRange(topology: Topology, { problems, getSourceKey }: R
     if (outOfRange === undefined) continue;
     problems.error(
       getSourceKey(getNodeSettingKey(outOfRange, "port")),
-      `leaves no port for ${outOfRange.id}: ports end at 65535`,
+      `assigns ${outOfRange.id} a port above the maximum of 65535`,
       {
         found: outOfRange.port,
       },
@@ -47,10 +47,10 @@ export function checkPortConflicts(topology: Topology, { problems, getSourceKey 
     const conflicting = culprit === node ? other : node;
     problems.error(
       getSourceKey(getNodeSettingKey(culprit, "port")),
-      `${culprit.id} and ${conflicting.id} have the same port`,
+      `${culprit.id} and ${conflicting.id} use the same port`,
       {
         found: node.port,
-        hint: "give one of them another port",
+        hint: "change the port of one of them",
       },
     );
   });
@@ -78,9 +78,9 @@ export function checkSocketConflicts(topology: Topology, { problems }: RuleConte
       const other = nodeByValue.get(value);
       nodeByValue.set(value, node);
       if (other === undefined) continue;
-      problems.error(directive.origin.key, `is the same for ${other.id} and ${node.id}`, {
+      problems.error(directive.origin.key, `has the same value for ${other.id} and ${node.id}`, {
         found: value,
-        hint: "set it under redis.nodes.NODE.config, differently for each",
+        hint: "set a different value for each node under redis.nodes.NODE.config",
       });
       break;
     }
@@ -100,9 +100,9 @@ export function checkExposedNodesRequireAuth(
     const exposed = node.bind.find((address) => !isLoopback(parseBindEntry(address)));
     const key = getSourceKey(getNodeSettingKey(node, "bind"));
     if (exposed === undefined) continue;
-    oncePerKey.error(key, "can be reached from other machines without a password", {
+    oncePerKey.error(key, "exposes the nodes to other hosts without authentication", {
       found: exposed,
-      hint: "set security: on, or bind 127.0.0.1",
+      hint: "set security: on, or bind to 127.0.0.1",
     });
   }
 }
@@ -125,9 +125,9 @@ export function checkWildcardAddresses(
   for (const node of listAllNodes(topology)) {
     if (!isWildcardAddress(node.host) || problems.hasError(getNodeSettingKey(node, "announce"))) continue;
     const key = getSourceKey(getNodeSettingKey(node, node.announceOrigin ? "announce" : "bind"));
-    oncePerKey.error(key, "does not tell which address peers and clients should use", {
+    oncePerKey.error(key, "is a wildcard address, which other nodes and clients cannot connect to", {
       found: node.host,
-      hint: "set announce to an address of this machine",
+      hint: "set announce to an address of this host",
     });
   }
 }
@@ -145,12 +145,12 @@ export function checkAnnouncedAddresses(topology: Topology, { oncePerKey, getSou
     const key = getSourceKey(getNodeSettingKey(node, "announce"));
     const onlyLoopback = node.bind.every((address) => isLoopback(parseBindEntry(address)));
     if (onlyLoopback && !isLoopback(node.host)) {
-      oncePerKey.error(key, `${node.id} announces an address on which it does not listen`, {
+      oncePerKey.error(key, `${node.id} announces an address that it does not listen on`, {
         found: node.host,
-        hint: "add it to bind",
+        hint: "add the address to bind",
       });
     } else if (isLoopback(node.host) && hasNonLoopbackNode) {
-      const text = `${node.id} is known by ${node.host}, which other machines take for themselves`;
+      const text = `${node.id} announces the loopback address ${node.host}, which other hosts cannot use to reach it`;
       oncePerKey.info(key, text, { hint: "announce an address that every client can reach" });
     }
   }

@@ -33,7 +33,7 @@ function listListeners(topology: Topology): Listener[] {
     ...proxyAndConsole,
     ...monitoringListeners,
     {
-      service: "Vedette's supervisor",
+      service: "the supervisor",
       port: monitoring.supervisorPort,
       key: "monitoring.supervisor.port",
     },
@@ -51,11 +51,11 @@ export function checkAuxServicePorts(topology: Topology, { problems, oncePerKey 
     const other = usedPorts.get(port);
     usedPorts.set(port, service);
     if (port > 65_535) {
-      oncePerKey.error(key, `leaves no port for ${service}: ports end at 65535`, { found: port });
+      oncePerKey.error(key, `assigns ${service} a port above the maximum of 65535`, { found: port });
     } else if (other !== undefined) {
-      oncePerKey.error(key, `${service} and ${other} have the same port`, {
+      oncePerKey.error(key, `${service} and ${other} use the same port`, {
         found: port,
-        hint: "give one of them another port, or switch one off",
+        hint: "change one of the ports, or disable the service",
       });
     }
   }
@@ -78,9 +78,9 @@ export function checkPrometheusDurations({ monitoring }: Topology, { problems }:
   if (prometheus === null) return;
   const { scrapeMs, retentionMs } = prometheus;
   if (scrapeMs > SCRAPE_INTERVAL_RANGE_MS.max || scrapeMs < SCRAPE_INTERVAL_RANGE_MS.min)
-    problems.error("monitoring.prometheus.scrapeInterval", "must be from 250ms to 1m", {
+    problems.error("monitoring.prometheus.scrapeInterval", "must be between 250ms and 1m", {
       found: formatDuration(scrapeMs),
-      hint: "the rules look at spans of five minutes",
+      hint: "the alert rules evaluate 5-minute windows",
     });
   if (retentionMs > MAX_RETENTION_MS)
     problems.error("monitoring.prometheus.retention", "must be at most 3650d", {
@@ -98,8 +98,8 @@ export function checkAlertmanagerHasReceiver({ monitoring }: Topology, { problem
     )
   )
     return;
-  problems.error("monitoring.alertmanager", "has nobody to tell", {
-    hint: "give it a webhook, an email or a slack, or leave it out",
+  problems.error("monitoring.alertmanager", "has no receiver", {
+    hint: "configure webhook, email or slack, or remove the section",
   });
 }
 
@@ -112,7 +112,7 @@ export function checkPrometheusDependents(
   for (const part of ["alertmanager", "grafana"] as const) {
     const key = `monitoring.${part}`;
     if (monitoring[part] === null || !problems.positions.keys.has(key)) continue;
-    problems.error(key, "needs Prometheus, which is off", { hint: "set monitoring.prometheus: on" });
+    problems.error(key, "requires Prometheus, which is disabled", { hint: "set monitoring.prometheus: on" });
   }
 }
 
@@ -127,9 +127,9 @@ export function checkAlertThresholds({ monitoring }: Topology, { problems }: Rul
     const { threshold, isRatio }: AlertDefault = ALERT_DEFAULTS[name];
     const configured = monitoring?.alerts[name]?.threshold ?? 0;
     if (threshold === null)
-      problems.error(key, "has no meaning: this alert compares nothing", { hint: "leave it out" });
+      problems.error(key, "is not supported: this alert has no threshold", { hint: "remove it" });
     else if (isRatio === true && configured > 1)
-      problems.error(key, "must be a share from 0 to 1", { found: configured, hint: "80 % is 0.8" });
+      problems.error(key, "must be a ratio between 0 and 1", { found: configured, hint: "for 80%, use 0.8" });
   }
 }
 
@@ -141,9 +141,9 @@ export const checkExposedProxyRequiresAuth: ValidationRule = ({ proxy, security 
   if (proxy === null || security.auth !== "off" || problems.hasError("security")) return;
   const exposed = proxy.bind.find((address) => !isLoopback(parseBindEntry(address)));
   if (exposed === undefined) return;
-  problems.error("proxy.bind", "lets other machines in without a password", {
+  problems.error("proxy.bind", "exposes the proxy to other hosts without authentication", {
     found: exposed,
-    hint: "set security: on, or bind 127.0.0.1",
+    hint: "set security: on, or bind to 127.0.0.1",
   });
 };
 
@@ -153,7 +153,7 @@ export const checkExposedProxyRequiresAuth: ValidationRule = ({ proxy, security 
  */
 export const checkProxyCheckInterval: ValidationRule = ({ proxy }, { problems }) => {
   if (proxy === null || (proxy.checkIntervalMs >= 50 && proxy.checkIntervalMs <= 10_000)) return;
-  problems.error("proxy.checkInterval", "must be from 50ms to 10s", { found: formatDuration(proxy.checkIntervalMs) });
+  problems.error("proxy.checkInterval", "must be between 50ms and 10s", { found: formatDuration(proxy.checkIntervalMs) });
 };
 
 /**
@@ -171,8 +171,8 @@ export const checkExposedConsoleRequiresTls: ValidationRule = (
     problems.hasError("security")
   )
     return;
-  problems.error("console.bind", "would have passwords read on their way", {
+  problems.error("console.bind", "requires TLS on a non-loopback address, because passwords would be sent in plaintext", {
     found: consoleSettings.bind,
-    hint: "set security: on, or bind 127.0.0.1 and come by ssh -L",
+    hint: "set security: on, or bind to 127.0.0.1 and use an SSH tunnel (ssh -L)",
   });
 };

@@ -1,6 +1,7 @@
 import path from "node:path";
 import type { RedisNode, Topology } from "../topology.ts";
 import { getNodeSettingKey, type RuleContext } from "./validation-rule.ts";
+import { pluralize } from "../../base/units.ts";
 
 /**
  * Reports an error if `min-replicas-to-write` exceeds the number of replicas, so that no write could be
@@ -15,7 +16,7 @@ export function checkMinReplicasAttainable(topology: Topology, { problems, onceP
     const origin = node.directives.find(({ name }) => name === "min-replicas-to-write")?.origin;
     const key =
       origin?.from === "file" ? origin.key : origin?.from === "durability" ? "durability" : "profile";
-    const text = `asks for ${node.minReplicas.toWrite} connected replicas before a write, and there are ${replicas}`;
+    const text = `requires ${pluralize(node.minReplicas.toWrite, "connected replica")} to accept writes, but redis.replicas is ${replicas}`;
     oncePerKey.error(key, text, {
       hint: "no write would ever be accepted; add replicas or lower min-replicas-to-write",
     });
@@ -40,9 +41,9 @@ export function checkRenamedCommandsMatch(topology: Topology, { problems }: Rule
   const [, , nodeId = ""] = perNodeRename.origin.key.split(".");
   problems.error(
     perNodeRename.origin.key,
-    `renames commands on ${nodeId} alone, which would lose the others' writes`,
+    `renames commands only on ${nodeId}, so replicated writes that use those commands would be lost`,
     {
-      hint: "set it in redis.config, for all nodes",
+      hint: "set it in redis.config, so that it applies to all nodes",
     },
   );
 }
@@ -54,8 +55,8 @@ export function checkRenamedCommandsMatch(topology: Topology, { problems }: Rule
 export function checkDirectoryOverlap(topology: Topology, { problems, getSourceKey }: RuleContext): void {
   const { stateDir, backup, baseDir } = topology;
   if (isWithin(backup.dir, stateDir)) {
-    const hint = "clean deletes that directory; keep backups outside of it";
-    problems.error("backup.dir", "lies inside the cluster's state directory", { found: backup.dir, hint });
+    const hint = "`vedette clean` deletes that directory, so store backups outside it";
+    problems.error("backup.dir", "is inside the cluster's state directory", { found: backup.dir, hint });
   }
   const nodeByDataDir = new Map<string, string>();
   for (const node of topology.redis.nodes) {
@@ -63,11 +64,11 @@ export function checkDirectoryOverlap(topology: Topology, { problems, getSourceK
     const other = nodeByDataDir.get(node.dataDir);
     nodeByDataDir.set(node.dataDir, node.id);
     if (other !== undefined) {
-      const hint = "two servers writing the same files destroy them";
-      problems.error(key, `is the directory of both ${other} and ${node.id}`, { found: node.dataDir, hint });
+      const hint = "use a separate directory for each node, or they will corrupt each other's files";
+      problems.error(key, `is the data directory of both ${other} and ${node.id}`, { found: node.dataDir, hint });
     } else if (isWithin(baseDir, node.dataDir) || isWithin(stateDir, node.dataDir)) {
-      const hint = "clean deletes data directories; give the data one of its own";
-      problems.error(key, "holds more than the node's data", { found: node.dataDir, hint });
+      const hint = "use a dedicated directory, because `vedette clean` deletes data directories";
+      problems.error(key, "contains the configuration directory or the state directory", { found: node.dataDir, hint });
     }
   }
 }
@@ -90,8 +91,8 @@ export function checkPersistenceEnabled(topology: Topology, { problems }: RuleCo
   const [first] = nonPersistent;
   if (first === undefined) return;
   const affected = nonPersistent.length === topology.redis.nodes.length ? "every node" : first.id;
-  const text = `with neither an append-only file nor snapshots ${affected} comes back empty after a crash`;
-  problems.info("redis.config", text, { hint: "it must then wait for another master before it starts" });
+  const text = `AOF and RDB persistence are both disabled, so ${affected} restarts empty after a crash`;
+  problems.info("redis.config", text, { hint: "an empty node cannot start until another node is master" });
 }
 
 /** Gives advice if a production cluster evicts keys only because that is the default policy. */
@@ -101,8 +102,8 @@ export function checkProductionEvictionPolicy(topology: Topology, { problems }: 
   const policy = directive?.args[0] ?? "";
   if (policy === "noeviction" || directive?.origin.from === "file" || directive?.origin.from === "profile")
     return;
-  problems.info("production", `at maxmemory ${policy} evicts keys that nobody asked to lose`, {
-    hint: "choose profile: store (refuse writes) or profile: cache (evict)",
+  problems.info("production", `the default maxmemory-policy ${policy} evicts keys when memory is full`, {
+    hint: "set profile: store (reject writes) or profile: cache (evict keys)",
   });
 }
 
@@ -117,8 +118,8 @@ export function checkPointInTimePrerequisites(topology: Topology, { problems }: 
   const { pointInTime, archiveIntervalMs } = topology.backup;
   if (!pointInTime) return;
   if (archiveIntervalMs < MIN_ARCHIVE_INTERVAL_MS)
-    problems.error("backup.archiveInterval", "is less than a second", {
-      hint: "each time is a process, and a file in the archive; 1m is a good one",
+    problems.error("backup.archiveInterval", "must be at least 1s", {
+      hint: "each run starts a process and adds a file to the archive; 1m is recommended",
     });
   const { nodes } = topology.redis;
   const findNodeWith = (name: string, value: string) =>
@@ -132,15 +133,15 @@ export function checkPointInTimePrerequisites(topology: Topology, { problems }: 
   );
   reportConflict(
     findNodeWith("aof-timestamp-enabled", "no"),
-    "the time in append-only files",
+    "AOF timestamps",
     "aof-timestamp-enabled: no",
   );
-  reportConflict(findNodeWith("aof-use-rdb-preamble", "no"), "bases in RDB form", "aof-use-rdb-preamble: no");
+  reportConflict(findNodeWith("aof-use-rdb-preamble", "no"), "AOF base files in RDB format", "aof-use-rdb-preamble: no");
 
   function reportConflict(node: RedisNode | undefined, requirement: string, setting: string): void {
     if (node === undefined) return;
-    problems.error("backup.pointInTime", `needs ${requirement}, and ${node.id} has ${setting}`, {
-      hint: `remove ${setting}, or go without a point in time`,
+    problems.error("backup.pointInTime", `requires ${requirement}, but ${node.id} has ${setting}`, {
+      hint: `remove ${setting}, or set backup.pointInTime: false`,
     });
   }
 }
@@ -152,7 +153,7 @@ export function checkPointInTimePrerequisites(topology: Topology, { problems }: 
 export function checkDualChannelReplication(topology: Topology, { oncePerKey }: RuleContext): void {
   for (const { name, args, origin } of topology.redis.nodes.flatMap(({ directives }) => directives)) {
     if (name !== "dual-channel-replication-enabled" || args[0] !== "yes" || origin.from !== "file") continue;
-    oncePerKey.info(origin.key, "makes every full sync fail on Valkey 9.1 while any hash field has a TTL", {
+    oncePerKey.info(origin.key, "makes every full resync fail on Valkey 9.1 while any hash field has a TTL", {
       hint: "remove it if the application uses HEXPIRE or HSETEX",
     });
   }

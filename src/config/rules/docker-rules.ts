@@ -20,12 +20,12 @@ export function checkContainerMemoryLimit(topology: Topology, { problems }: Rule
   const maxMemory = getMaxMemory(constrained);
   const description = maxMemory === 0 ? "no maxmemory" : `maxmemory ${formatSize(maxMemory)}`;
   const recommended = getDefaultMemoryLimit(maxMemory);
-  problems.error("resources.memory", `leaves too little room for ${constrained.id}, which has ${description}`, {
+  problems.error("resources.memory", `is too low for ${constrained.id}, which has ${description}`, {
     found: formatSize(memoryBytes),
     hint:
       recommended === null
         ? "set redis.config.maxmemory"
-        : `${formatSize(recommended)} is safe while it saves`,
+        : `use ${formatSize(recommended)} to allow for copy-on-write during saves`,
   });
 }
 
@@ -41,9 +41,9 @@ const MIN_MEMORY_LIMIT_RATIO = 1.25;
  */
 export function checkDockerClusterName({ runtime, name }: Topology, { problems }: RuleContext): void {
   if (runtime !== "docker" || /^[a-zA-Z0-9]/.test(name)) return;
-  problems.error("name", "must begin with a letter or digit where nodes run in containers", {
+  problems.error("name", "must start with a letter or digit with runtime: docker", {
     found: name,
-    hint: "containers are called after it",
+    hint: "container names are derived from it",
   });
 }
 
@@ -54,8 +54,8 @@ export function checkNoDataDirInDocker(topology: Topology, { problems }: RuleCon
   if (topology.runtime !== "docker") return;
   const keys = ["redis.dataDir", ...topology.redis.nodes.map((node) => getNodeSettingKey(node, "dataDir"))];
   for (const key of keys.filter((each) => problems.positions.keys.has(each))) {
-    problems.error(key, "has no meaning in containers: their data is in Docker's volumes", {
-      hint: "leave it out, or choose runtime: local",
+    problems.error(key, "is not supported with runtime: docker, which stores data in Docker volumes", {
+      hint: "remove it, or set runtime: local",
     });
   }
 }
@@ -69,9 +69,9 @@ export function checkDockerProtectedMode(topology: Topology, { oncePerKey }: Rul
   for (const { directives } of listAllNodes(topology)) {
     const { args, origin } = directives.findLast(({ name }) => name === "protected-mode") ?? {};
     if (args?.[0] !== "yes" || origin?.from !== "file") continue;
-    oncePerKey.error(origin.key, "keeps the nodes from each other, in containers and without a password", {
+    oncePerKey.error(origin.key, "blocks connections between the containers, because authentication is disabled", {
       found: "yes",
-      hint: "leave it out, or set security: on",
+      hint: "remove it, or set security: on",
     });
   }
 }
@@ -93,8 +93,8 @@ export function checkContainerFilePaths(topology: Topology, { oncePerKey }: Rule
   if (topology.runtime !== "docker") return;
   for (const { name, args, key } of listConfiguredDirectives(topology)) {
     if (!FILE_DIRECTIVES.has(name === "sentinel" ? (args[0] ?? "") : name)) continue;
-    oncePerKey.info(key, "names a file that the container must have, not this machine", {
-      hint: "give an image that has it in images.redis",
+    oncePerKey.info(key, "refers to a path inside the container, not on this host", {
+      hint: "set images.redis to an image that contains the file",
     });
   }
 }

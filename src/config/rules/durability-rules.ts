@@ -20,11 +20,11 @@ export function checkMinReplicasForDurability(
     if (key === null) continue;
     const reason =
       weakDirective === "min-replicas-max-lag"
-        ? "0 switches min-replicas-to-write off"
-        : `it needs ${needed}`;
-    oncePerKey.error(key, `takes back what durability: ${topology.durability} promises: ${reason}`, {
+        ? "0 disables min-replicas-to-write"
+        : `the value must be at least ${needed}`;
+    oncePerKey.error(key, `breaks the guarantee of durability: ${topology.durability} (${reason})`, {
       found: weakDirective === "min-replicas-max-lag" ? maxLag : toWrite,
-      hint: "leave it out, or choose another durability",
+      hint: "remove it, or choose another durability level",
     });
   }
 }
@@ -41,8 +41,8 @@ export function checkConfirmedEqualPriorities(topology: Topology, { problems }: 
   const different = others.find((node) => node.priority !== first.priority);
   if (different === undefined) return;
   const key = findDirectiveKey(different, "replica-priority") ?? findDirectiveKey(first, "replica-priority");
-  problems.error(key ?? "durability", "durability: confirmed needs the same replica-priority on every node", {
-    hint: "Sentinel looks at priorities before it looks at who has more data",
+  problems.error(key ?? "durability", "durability: confirmed requires the same replica-priority on every node", {
+    hint: "Sentinel compares priorities before replication offsets, so it could promote a replica that lacks confirmed writes",
   });
 }
 
@@ -52,7 +52,7 @@ export function checkConfirmedEqualPriorities(topology: Topology, { problems }: 
  */
 export function checkDurabilityReplicaCount(topology: Topology, { problems }: RuleContext): void {
   if (topology.durability === "async" || topology.redis.nodes.length !== 2) return;
-  problems.info("durability", "with one replica no write is accepted while any node is down", {
-    hint: "two replicas survive the loss of one node",
+  problems.info("durability", "with only one replica, writes are rejected while either node is down", {
+    hint: "use two replicas to tolerate the loss of one node",
   });
 }

@@ -11,7 +11,7 @@ export function checkQuorumAttainable(topology: Topology, { problems }: RuleCont
   if (quorum <= nodes.length) return;
   problems.error("sentinel.quorum", `is larger than the number of Sentinels (${nodes.length})`, {
     found: quorum,
-    hint: `no failover could ever start; ${getSentinelMajority(topology)} is a majority`,
+    hint: `no failover could ever start; set it to ${getSentinelMajority(topology)} (a majority)`,
   });
 }
 
@@ -25,21 +25,21 @@ export function checkSentinelCountAndQuorum(topology: Topology, { problems }: Ru
   const count = nodes.length;
   const needed = getSentinelMajority(topology);
   if (count < 3) {
-    const text = `with ${count === 1 ? "one Sentinel" : "two Sentinels"} the loss of one ends automatic failover`;
-    problems.info("sentinel.count", text, { hint: "three survive the loss of one" });
+    const text = `with ${count === 1 ? "one Sentinel" : "two Sentinels"}, automatic failover is impossible if one fails`;
+    problems.info("sentinel.count", text, { hint: "use three Sentinels to tolerate the loss of one" });
     return;
   }
   if (count % 2 === 0) {
-    const text = `${count} Sentinels survive the loss of no more of them than ${count - 1} do`;
-    problems.info("sentinel.count", text, { hint: "an odd number is cheaper" });
+    const text = `${count} Sentinels tolerate no more failures than ${count - 1} Sentinels`;
+    problems.info("sentinel.count", text, { hint: "use an odd number" });
   }
   if (quorum < needed) {
-    const text = `${quorum} of ${count} Sentinels may call the master down, but a failover needs ${needed} votes`;
-    problems.info("sentinel.quorum", text, { hint: `a partitioned few can then start elections in vain` });
+    const text = `${quorum} of ${count} Sentinels can mark the master as down, but a failover needs ${needed} votes`;
+    problems.info("sentinel.quorum", text, { hint: `a partitioned minority can start elections that it cannot win` });
   }
   if (quorum > needed) {
-    const text = `fewer than ${quorum} reachable Sentinels never call the master down, though ${needed} could elect`;
-    problems.info("sentinel.quorum", text, { hint: `${needed} is a majority` });
+    const text = `a failover needs ${quorum} reachable Sentinels to mark the master as down, although ${needed} are enough to elect a leader`;
+    problems.info("sentinel.quorum", text, { hint: `consider ${needed} (a majority)` });
   }
 }
 
@@ -52,15 +52,15 @@ export function checkPromotableReplicas(topology: Topology, { problems }: RuleCo
   const [, ...replicas] = topology.redis.nodes;
   const [first] = replicas;
   if (first === undefined) {
-    problems.info("redis.replicas", "without a replica nothing can take over from the master");
+    problems.info("redis.replicas", "failover is impossible without a replica");
     return;
   }
   if (replicas.every((node) => node.priority === 0)) {
     const key =
       findDirectiveKey(first, first.hidden ? "replica-announced" : "replica-priority") ?? "redis.config";
     const setting = first.hidden ? "replica-announced: no" : "replica-priority 0";
-    problems.error(key, `${setting} on every replica means that none may ever be promoted`, {
-      hint: "leave at least one replica out",
+    problems.error(key, `${setting} is set on every replica, so no replica can be promoted`, {
+      hint: "remove it from at least one replica",
     });
     return;
   }
@@ -69,8 +69,8 @@ export function checkPromotableReplicas(topology: Topology, { problems }: RuleCo
   );
   if (priorities.size > 1) {
     const text =
-      "replicas have different priorities: Sentinel looks at them before it looks at who has more data";
-    problems.info("redis.nodes", text, { hint: "equal priorities promote the replica that lost least" });
+      "replicas have different priorities, and Sentinel compares priorities before replication offsets";
+    problems.info("redis.nodes", text, { hint: "use equal priorities to promote the most up-to-date replica" });
   }
 }
 
@@ -89,17 +89,17 @@ const IDLE_CLIENT_BYTES = 64 * 1024;
 export function checkClientLimits(topology: Topology, { oncePerKey }: RuleContext): void {
   const minimum = 2 * topology.sentinel.nodes.length + topology.redis.nodes.length + VEDETTE_CONNECTIONS;
   const limits: [name: string, tooLow: (value: string) => boolean, hint: string][] = [
-    ["maxclients", (value) => Number(value) < minimum, "Redis' own default is 10000"],
+    ["maxclients", (value) => Number(value) < minimum, "the Redis default is 10000"],
     [
       "maxmemory-clients",
       (value) => isBelow(value, minimum * IDLE_CLIENT_BYTES),
-      "a percentage follows maxmemory",
+      "use a percentage of maxmemory, such as 25%",
     ],
   ];
   for (const { name, args, key } of listConfiguredDirectives(topology)) {
     const limit = limits.find(([limited]) => limited === name);
     if (limit === undefined || !limit[1](args[0] ?? "")) continue;
-    oncePerKey.error(key, `${name} leaves no room for clients: the cluster itself has up to ${minimum}`, {
+    oncePerKey.error(key, `${name} is too low to allow clients: the cluster itself uses up to ${minimum} connections per node`, {
       found: args[0],
       hint: limit[2],
     });
@@ -122,7 +122,7 @@ export function checkMinDownAfter(topology: Topology, { problems }: RuleContext)
   if (downAfterMs >= minimum) return;
   problems.error("sentinel.downAfter", `must be at least ${formatDuration(minimum)}`, {
     found: formatDuration(downAfterMs),
-    hint: "a shorter one fails over a healthy new master again: it must be Sentinel's ping period (sentinel.periods.ping) and 200ms more",
+    hint: "the minimum is sentinel.periods.ping plus 200ms; with less, Sentinel can mark a healthy new master as down and fail over again",
   });
 }
 
@@ -140,7 +140,7 @@ export function checkMinPingPeriod(topology: Topology, { problems }: RuleContext
   if (5 * ping >= minimum) return;
   problems.error("sentinel.periods.ping", `must be at least ${formatDuration(Math.ceil(minimum / 5))}`, {
     found: formatDuration(ping),
-    hint: "five ping periods must cover the INFO period (at most 1s) and 400ms, else no replica is good enough to be promoted",
+    hint: "five ping periods must cover the INFO period (at most 1s) plus 400ms, or Sentinel finds no replica eligible for promotion",
   });
 }
 
@@ -152,8 +152,8 @@ export function checkFailoverTimeoutLength(topology: Topology, { problems }: Rul
   const { failoverTimeoutMs } = topology.sentinel;
   if (failoverTimeoutMs <= 60_000) return;
   const retryDelay = formatDuration(2 * failoverTimeoutMs);
-  problems.info("sentinel.failoverTimeout", `after a failed attempt nobody tries again for ${retryDelay}`, {
+  problems.info("sentinel.failoverTimeout", `a failed failover is not retried for ${retryDelay}`, {
     found: formatDuration(failoverTimeoutMs),
-    hint: "10s is the default for that reason",
+    hint: "consider the default of 10s",
   });
 }

@@ -7,9 +7,9 @@ import { getNodeSettingKey, type RuleContext } from "./validation-rule.ts";
 
 export function checkKubernetesClusterName({ runtime, name }: Topology, { problems }: RuleContext): void {
   if (runtime !== "kubernetes" || isValidKubernetesPrefix(name)) return;
-  problems.error("name", "must be at most 41 lower-case letters, digits and dashes on Kubernetes", {
+  problems.error("name", "must be at most 41 lowercase letters, digits and dashes on Kubernetes", {
     found: name,
-    hint: "pods and services are called after it",
+    hint: "pod and Service names are derived from it",
   });
 }
 
@@ -18,17 +18,17 @@ export function checkKubernetesClusterName({ runtime, name }: Topology, { proble
  * Kubernetes.
  */
 const HOST_ONLY_KEYS: Record<string, string> = {
-  stateDir: "Vedette's own files are on a disk of its own there",
-  "backup.dir": "backups are on Vedette's own disk there",
-  "backup.identityFile": "name it when it is needed: vedette restore --identity FILE",
-  binaries: "the image has them: images.redis",
-  bind: "each node has an address of its own there",
-  announce: "each node has an address of its own there",
-  "redis.dataDir": "each node has a disk of its own there",
-  "security.certificates": "name a Secret that has them: kubernetes.tlsSecret",
-  "security.passwordFile": "passwords are made, and are in a Secret",
-  "security.passwordEnv": "passwords are made, and are in a Secret",
-  "security.passwordCommand": "passwords are made, and are in a Secret",
+  stateDir: "the state is stored on the supervisor's volume",
+  "backup.dir": "backups are stored on the supervisor's volume",
+  "backup.identityFile": "pass the key when you need it, with `vedette restore --identity FILE`",
+  binaries: "the binaries come from images.redis",
+  bind: "Kubernetes assigns each node its own address",
+  announce: "Kubernetes assigns each node its own address",
+  "redis.dataDir": "each node has its own volume",
+  "security.certificates": "put the certificates in a Secret and set kubernetes.tlsSecret",
+  "security.passwordFile": "passwords are generated and stored in a Secret",
+  "security.passwordEnv": "passwords are generated and stored in a Secret",
+  "security.passwordCommand": "passwords are generated and stored in a Secret",
 };
 
 /** Reports an error for each key that refers to the host and so has no meaning on Kubernetes. */
@@ -36,12 +36,12 @@ export function checkHostOnlyKeys(topology: Topology, { problems }: RuleContext)
   if (topology.runtime !== "kubernetes") return;
   const perNodeKeys = listAllNodes(topology).flatMap((node) =>
     ["bind", "announce", "dataDir"].map(
-      (setting) => [getNodeSettingKey(node, setting), "it follows from its pod"] as const,
+      (setting) => [getNodeSettingKey(node, setting), "the node's pod determines this value"] as const,
     ),
   );
   for (const [key, alternative] of [...Object.entries(HOST_ONLY_KEYS), ...perNodeKeys])
     if (problems.positions.keys.has(key))
-      problems.error(key, "has no meaning on Kubernetes", { hint: `leave it out: ${alternative}` });
+      problems.error(key, "does not apply on Kubernetes", { hint: `remove it: ${alternative}` });
 }
 
 /** Reports an error for each feature that is not supported on Kubernetes, instead of ignoring it. */
@@ -51,26 +51,26 @@ export function checkKubernetesFeatureSupport(
 ): void {
   if (runtime !== "kubernetes") return;
   const reportUnsupported = (key: string, hint: string) =>
-    problems.error(key, "is not possible on Kubernetes yet", { hint });
+    problems.error(key, "is not supported on Kubernetes yet", { hint });
   if (security.tls === null && kubernetes.tlsSecret !== null)
-    problems.error("kubernetes.tlsSecret", "is about TLS, which is off", { hint: "set security: on" });
+    problems.error("kubernetes.tlsSecret", "requires TLS, which is disabled", { hint: "set security: on" });
   if (security.tls?.clients === "required")
     reportUnsupported(
       "security.clientCertificates",
-      "leave it out: applications would need the nodes' own key",
+      "remove it: applications would need the nodes' private key",
     );
   for (const part of ["prometheus", "grafana", "alertmanager"] as const)
     if (monitoring?.[part] != null)
       reportUnsupported(
         `monitoring.${part}`,
-        "leave it out: `monitoring: on` makes what those need that you have there",
+        "remove it: `monitoring: on` creates the objects that your existing monitoring stack needs",
       );
   if (proxy !== null)
-    problems.error("proxy", "has no meaning on Kubernetes", {
-      hint: "leave it out: clients that cannot ask Sentinels go to the Service NAME-master",
+    problems.error("proxy", "does not apply on Kubernetes", {
+      hint: "remove it: clients without Sentinel support can connect to the Service NAME-master",
     });
   if (consoleSettings !== null)
-    reportUnsupported("console", "leave it out: `vedette console` shows it on your machine");
+    reportUnsupported("console", "remove it: run `vedette console` to serve the console locally");
 }
 
 /**
@@ -87,8 +87,8 @@ export function checkKubernetesDownAfter(
   { problems, getSourceKey }: RuleContext,
 ): void {
   if (runtime !== "kubernetes" || sentinel.downAfterMs >= PARTITION_DETECTION_MS) return;
-  const text = `a master whose machine is cut off goes on for up to ${formatDuration(PARTITION_DETECTION_MS)}, and the others have a new one before: what it took is in vedette lost-writes`;
+  const text = `a master on a partitioned Kubernetes node accepts writes for up to ${formatDuration(PARTITION_DETECTION_MS)}, and a failover can complete sooner; those writes are dropped and saved for \`vedette lost-writes\``;
   problems.info(getSourceKey("sentinel.downAfter"), text, {
-    hint: `${formatDuration(PARTITION_DETECTION_MS)} or more leaves it the time to stop`,
+    hint: `use ${formatDuration(PARTITION_DETECTION_MS)} or more, so that the old master stops first`,
   });
 }

@@ -9,7 +9,7 @@ export const checkManagedTlsDirectives: ValidationRule = (topology, { oncePerKey
   if (topology.security.tls === null) return;
   for (const { name, key } of listConfiguredDirectives(topology)) {
     if (!MANAGED_TLS_DIRECTIVES.has(name)) continue;
-    oncePerKey.error(key, "is set by security.tls", {
+    oncePerKey.error(key, "is managed by security.tls", {
       hint: "remove it, or set security.tls: off and configure TLS yourself",
     });
   }
@@ -37,9 +37,9 @@ export const checkHelloChannelAccess: ValidationRule = ({ security }, { problems
     matchesGlob(pattern, "__sentinel__:hello"),
   );
   if (matchingPattern === undefined) return;
-  problems.info(getSourceKey("security.application.channels"), "lets the application move the master", {
+  problems.info(getSourceKey("security.application.channels"), "allows the application to change which node is master", {
     found: matchingPattern,
-    hint: "a message in __sentinel__:hello is believed by every Sentinel: leave that channel out",
+    hint: "exclude the channel __sentinel__:hello, because Sentinels trust every message published there",
   });
 };
 
@@ -69,10 +69,10 @@ export const checkScriptDebugAccess: ValidationRule = ({ security }, { problems,
     return;
   problems.info(
     getSourceKey("security.application.commands"),
-    "lets the application stop every node for good",
+    "allows the application to block any node indefinitely with SCRIPT DEBUG",
     {
       found: security.application.commands.join(" "),
-      hint: `SCRIPT DEBUG does it: begin with ${DEFAULT_COMMANDS_RULE}, which is all that applications need, or add -script|debug`,
+      hint: `start the list with ${DEFAULT_COMMANDS_RULE}, which covers the commands that applications need, or add -script|debug`,
     },
   );
 };
@@ -97,9 +97,9 @@ export const checkModuleCommandAccess: ValidationRule = ({ security, redis }, { 
     .flatMap(({ directives }) => directives)
     .find(({ name }) => name === "loadmodule");
   if (loaded?.origin.from !== "file") return;
-  problems.info(loaded.origin.key, "adds commands that the application may not send yet", {
+  problems.info(loaded.origin.key, "adds module commands that the application's ACL user is not allowed to run", {
     found: loaded.args[0],
-    hint: `name those that it needs: security.application.commands: ["${DEFAULT_COMMANDS_RULE}", "+json.set", "+json.get"]`,
+    hint: `allow the required commands, for example security.application.commands: ["${DEFAULT_COMMANDS_RULE}", "+json.set", "+json.get"]`,
   });
 };
 
@@ -114,9 +114,9 @@ export const checkManagedAclUsers: ValidationRule = (topology, { oncePerKey }) =
   for (const { name, args, key } of listConfiguredDirectives(topology)) {
     const isConflict = name === "aclfile" || (name === "user" && managedUsers.has(args[0] ?? ""));
     if (!isConflict) continue;
-    oncePerKey.error(key, "is Vedette's own with security.auth: acl", {
+    oncePerKey.error(key, "conflicts with the ACL users that Vedette manages with security.auth: acl", {
       found: args[0] ?? name,
-      hint: "give the user another name; security.application says what the application may do",
+      hint: "use another user name and no aclfile; set the application's permissions in security.application",
     });
   }
 };

@@ -32,7 +32,7 @@ export type BackupRetention = typeof DEFAULT_BACKUP_RETENTION;
 
 function cronKey(description: string, example: string) {
   const createSchema = () => stringSchema(`a cron expression such as "${example}"`, isCronExpression);
-  return optionalKey(createSchema, "never", `${description}: a cron expression`);
+  return optionalKey(createSchema, "never", `${description}, as a cron expression`);
 }
 
 /**
@@ -53,7 +53,7 @@ function isTimeZone(name: string): boolean {
 
 const createRecipientsSchema = () =>
   z.array(
-    stringSchema("an age recipient, which begins with age1", /^age1[0-9a-z]+$/),
+    stringSchema("an age public key that starts with age1", /^age1[0-9a-z]+$/),
     mustError("be a list of age recipients"),
   );
 
@@ -61,24 +61,24 @@ const s3Section = defineSection(
   {
     url: requiredKey(
       () => stringSchema("s3://bucket or s3://bucket/folder", (url) => parseS3Url(url) !== null),
-      "s3://bucket or s3://bucket/folder, in place of backup.dir",
+      "The backup location, as s3://bucket or s3://bucket/folder; replaces backup.dir",
     ),
     endpoint: nullableKey(
-      () => stringSchema("a link that begins with http", /^https?:\/\/\S+$/),
-      "Of a server other than Amazon's",
-      (endpoint) => endpoint ?? "Amazon's",
+      () => stringSchema("an http:// or https:// URL", /^https?:\/\/\S+$/),
+      "The URL of an S3-compatible server other than Amazon S3",
+      (endpoint) => endpoint ?? "Amazon S3",
     ),
     region: nullableKey(
       () => z.string(mustError("be a region such as eu-central-1")),
-      "eu-central-1",
-      (region) => region ?? "as the environment says",
+      "The bucket's region, such as eu-central-1",
+      (region) => region ?? "from the environment",
     ),
     pathStyle: nullableKey(
       booleanSchema,
-      "endpoint/bucket instead of bucket.endpoint; true with an endpoint",
+      "Use path-style URLs (endpoint/bucket instead of bucket.endpoint); default: true if endpoint is set",
     ),
   },
-  "A bucket for backups; credentials come from the environment or an AWS profile",
+  "An S3 bucket for backups; credentials are read from the environment or an AWS profile",
 );
 
 const s3Key: ConfigKey<S3Settings | null> = {
@@ -96,17 +96,17 @@ const s3Key: ConfigKey<S3Settings | null> = {
 export type BackupSettings = ResolvedValues<typeof BACKUP_KEYS>;
 
 const BACKUP_KEYS = {
-  dir: directoryKey("backups", "Where backups go"),
+  dir: directoryKey("backups", "The directory in which backups are stored"),
   /** An S3 bucket to use instead of `backup.dir`. */
   s3: s3Key,
   compression: enumKey(BACKUP_COMPRESSIONS, "gzip"),
   recipients: plainKey<string[]>(
     createRecipientsSchema,
     [],
-    "age recipients for whom backups are encrypted; none",
+    "The age public keys for which backups are encrypted; default: no encryption",
     (given) => given.join(", ") || "none",
   ),
-  identityFile: fileKey("age identities, to open encrypted backups"),
+  identityFile: fileKey("A file with the age private keys that decrypt backups"),
   keep: defineSection(
     {
       hourly: integerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.hourly),
@@ -114,23 +114,23 @@ const BACKUP_KEYS = {
       weekly: integerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.weekly),
       monthly: integerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.monthly),
     },
-    "The newest backup of each of the last so many hours, days, weeks and months",
+    "Retention policy: keep the newest backup of each of the last N hours, days, weeks and months",
   ),
-  schedule: cronKey("When the supervisor makes a backup", "0 2 * * *"),
-  drill: cronKey("When the supervisor drills a restore in a sandbox", "0 3 1 * *"),
+  schedule: cronKey("When the supervisor creates a backup", "0 2 * * *"),
+  drill: cronKey("When the supervisor tests a restore in a sandbox", "0 3 1 * *"),
   timeZone: optionalKey(
     () => stringSchema("a time zone such as Europe/Berlin", isTimeZone),
-    "this machine's",
-    "Of the schedule",
+    "the host's time zone",
+    "The time zone of the schedules",
   ),
-  jitterMs: durationKey("jitter", "1m", "Up to so much later than the schedule says"),
-  pointInTime: booleanKey(false, "Archive append-only files as they grow, for vedette restore --to-time"),
-  archiveIntervalMs: durationKey("archiveInterval", "1m", "How often: no more than that is lost with all machines"),
-  archiveRetentionMs: durationKey("archiveRetention", "7d", "How far back the archive reaches"),
+  jitterMs: durationKey("jitter", "1m", "The maximum delay added to a scheduled run"),
+  pointInTime: booleanKey(false, "Archive append-only files continuously for point-in-time recovery (vedette restore --to-time)"),
+  archiveIntervalMs: durationKey("archiveInterval", "1m", "How often new writes are archived, which limits the data loss if all hosts fail"),
+  archiveRetentionMs: durationKey("archiveRetention", "7d", "How long archived writes are kept"),
 };
 
 /** The `backup` section of `vedette.yaml`, which configures how backups are created and retained. */
-export const BACKUP_SECTION = defineSection(BACKUP_KEYS, "How backups are made and kept");
+export const BACKUP_SECTION = defineSection(BACKUP_KEYS, "Backups and their retention");
 
 /**
  * Returns the Redis directives that point-in-time recovery needs. AOF timestamps determine how far to replay

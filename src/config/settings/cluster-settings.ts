@@ -30,7 +30,7 @@ export const RUNTIME_KINDS = ["local", "docker", "kubernetes"] as const;
 
 const clusterNameSchema = () =>
   stringSchema(
-    "letters, digits, dot, dash or underscore (at most 63), not starting with dot or dash",
+    "at most 63 letters, digits, dots, dashes or underscores, not starting with a dot or dash",
     CLUSTER_NAME_PATTERN,
   );
 
@@ -38,25 +38,25 @@ function profilesSchema() {
   const profileSchema = enumSchema(WORKLOAD_PROFILES);
   return z.union(
     [profileSchema, z.array(profileSchema)],
-    mustError(`be one or a list of ${WORKLOAD_PROFILES.join(", ")}`),
+    mustError(`be one of ${WORKLOAD_PROFILES.join(", ")}, or a list of them`),
   );
 }
 
 /** The top-level keys of the configuration file, except `redis` and `sentinel`. */
 const KEYS = {
-  name: plainKey(clusterNameSchema, "mymaster", "The cluster's and the master's name"),
+  name: plainKey(clusterNameSchema, "mymaster", "The cluster name, which is also the Sentinel master name"),
   naming: enumKey(
     NAMING_SCHEMES,
     "roles",
-    "Data nodes are called redis-master and redis-slave-1, or redis-1 and redis-2 (numbered)",
+    "How data nodes are named: redis-master and redis-slave-1 (roles), or redis-1 and redis-2 (numbered)",
   ),
   runtime: plainKey<(typeof RUNTIME_KINDS)[number]>(
     () => enumSchema(RUNTIME_KINDS),
     "local",
-    "Where nodes run: as processes of this machine (local), in its containers (docker), or on many machines (kubernetes)",
+    "Where the nodes run: as processes on this host (local), in containers on this host (docker), or as pods (kubernetes)",
   ),
   binaries: fileKey(
-    "Directory of the redis-server and redis-cli that nodes run; else they are looked for on PATH",
+    "The directory that contains redis-server and redis-cli; by default they are looked up on PATH",
     "on PATH",
   ),
   /** These four sections have no effect with runtimes that do not use them. */
@@ -64,63 +64,63 @@ const KEYS = {
   resources: RESOURCES_SECTION,
   docker: DOCKER_SECTION,
   kubernetes: KUBERNETES_KEY,
-  production: plainKey(booleanSchema, false, "Drills then ask for the cluster's name"),
+  production: plainKey(booleanSchema, false, "Require the cluster name to be typed to confirm a drill"),
   failover: defineSection(
     {
       /** The profile that supplies the `sentinel` settings that the file does not set. */
-      detection: enumKey(FAILOVER_PROFILES, "standard", "How soon Sentinel finds a silent master"),
+      detection: enumKey(FAILOVER_PROFILES, "standard", "How quickly Sentinel detects an unreachable master"),
       /**
        * Whether to request a Sentinel failover as soon as the runtime reports that the master's process has
        * exited.
        */
-      onCrash: onOffKey("on", "Ask Sentinel for a failover as soon as the master's process has ended"),
+      onCrash: onOffKey("on", "Request a Sentinel failover as soon as the master process exits"),
       /**
        * Whether to propagate a Sentinel's failover decision to the other Sentinels instead of waiting for its
        * next poll.
        */
-      propagate: onOffKey("on", "Tell the other Sentinels of it at once"),
+      propagate: onOffKey("on", "Send a Sentinel's failover decision to the other Sentinels immediately"),
     },
     "Failure detection and failover",
     mustError("be a mapping such as { detection: fast, onCrash: on, propagate: on }"),
   ),
-  durability: enumKey(DURABILITY_LEVELS, "async", "The failures that an acknowledged write survives"),
-  stateDir: directoryKey(".vedette", "Vedette's own files"),
+  durability: enumKey(DURABILITY_LEVELS, "async", "How well acknowledged writes are protected against failures"),
+  stateDir: directoryKey(".vedette", "The directory for data, logs and generated configuration files"),
   backup: BACKUP_SECTION,
-  profile: nullableKey(profilesSchema, "Tuning for a kind of use"),
-  size: nullableKey(() => enumSchema(NODE_SIZES), "Memory of each node"),
-  bind: addressListKey("127.0.0.1", "Addresses every node listens on"),
-  announce: nullableKey(hostSchema, "The address peers, Sentinels and clients use"),
+  profile: nullableKey(profilesSchema, "Redis tuning for a workload"),
+  size: nullableKey(() => enumSchema(NODE_SIZES), "A preset for the maxmemory of each node"),
+  bind: addressListKey("127.0.0.1", "The addresses that every node listens on"),
+  announce: nullableKey(hostSchema, "The address that other nodes, Sentinels and clients use to reach the nodes"),
   security: SECURITY_KEY,
   supervisor: defineSection({
     restarts: integerKey(
       0,
       1000,
       5,
-      "Restarts within the window before a node is told as one that keeps ending",
+      "The number of restarts within the window after which a node is reported as crash-looping",
     ),
-    windowMs: durationKey("window", "60s", "The window of restarts"),
+    windowMs: durationKey("window", "60s", "The time window in which restarts are counted"),
     restrictApplication: onOffKey(
       "off",
-      "Let the supervisor block, disconnect or take scripts from an application that overloads the cluster",
+      "Allow the supervisor to block, disconnect or disable scripting for an application that overloads the cluster",
     ),
   }),
   logs: defineSection({
-    maxBytes: sizeKey("maxSize", "10mb", "A log is rotated at this size"),
-    keep: integerKey(0, 1000, 5, "Rotated logs kept of each node"),
+    maxBytes: sizeKey("maxSize", "10mb", "The size at which a log file is rotated"),
+    keep: integerKey(0, 1000, 5, "The number of rotated log files to keep per node"),
   }),
   lostWrites: defineSection(
     {
-      maxBytes: sizeKey("maxSize", "1gb", "Of all that is kept"),
-      keepMs: durationKey("keep", "30d", "For how long"),
+      maxBytes: sizeKey("maxSize", "1gb", "The maximum total size of the saved writes"),
+      keepMs: durationKey("keep", "30d", "How long the saved writes are kept"),
     },
-    "Writes that a failover dropped, which are kept for `vedette lost-writes`",
+    "Retention of writes that were lost in a failover and saved for `vedette lost-writes`",
   ),
   slo: defineSection(
     {
-      writeGapMs: durationKey("writeGap", "10s", "Longest time without an acknowledged write"),
-      lostWrites: integerKey(0, 1_000_000, 0, "Acknowledged writes that may be gone"),
+      writeGapMs: durationKey("writeGap", "10s", "The longest allowed time without an acknowledged write"),
+      lostWrites: integerKey(0, 1_000_000, 0, "The number of acknowledged writes that may be lost"),
     },
-    "The limits that a drill is judged against",
+    "The limits that a drill must meet to pass",
   ),
   proxy: PROXY_KEY,
   console: CONSOLE_KEY,

@@ -7,15 +7,15 @@ const KEYS = {
   bind: keyWithDefault(
     hostSchema,
     "127.0.0.1",
-    "The address on which it listens; others than loopback need TLS",
+    "The address that the console listens on (a non-loopback address requires TLS)",
   ),
-  port: portKey(6500, "Its port"),
+  port: portKey(6500, "The port that the console listens on"),
 };
 
 export type ConsoleSettings = ResolvedValues<typeof KEYS>;
 
 export const CONSOLE_KEY = withEnabledRow(
-  switchableSection(defineSection(KEYS), "on", "A page for the browser that shows how the cluster is; on"),
+  switchableSection(defineSection(KEYS), "on", "The web console, which shows the cluster status; default: on"),
 );
 
 /** The process name of the web console. */

@@ -13,9 +13,9 @@ const IMAGE_FROM_ENGINE = "";
 function imageKey(fallback: string, service: string): ConfigKey<string> {
   const pattern = /^[a-z0-9][a-z0-9._/:-]*:[A-Za-z0-9_][\w.-]{0,127}(?:@sha256:[0-9a-f]{64})?$/;
   return plainKey(
-    () => stringSchema(`the name of an image with its tag, such as ${ENGINE_IMAGES.redis}`, pattern),
+    () => stringSchema(`an image name with a tag, such as ${ENGINE_IMAGES.redis}`, pattern),
     fallback,
-    `Of ${service}`,
+    `The image for ${service}`,
   );
 }
 
@@ -48,7 +48,7 @@ export function withDefaultRedisImage(
 }
 
 function cpuCountSchema() {
-  const message = mustError("be a number of cores such as 0.5 or 2");
+  const message = mustError("be a number of CPU cores, such as 0.5 or 2");
   return z.number(message).min(0.01, message).max(1024, message);
 }
 
@@ -58,12 +58,12 @@ const RESOURCE_KEYS = {
     name: "memory",
     ...defineKey(
       sizeSchema,
-      "Limit of each Redis container; twice maxmemory and 128mb",
+      "The memory limit of each Redis container; default: twice maxmemory plus 128mb",
       (raw, path, values) => (raw === undefined ? null : values.resolveSize(path, raw, 0)),
-      (bytes) => (bytes === null ? "by maxmemory" : formatSize(bytes)),
+      (bytes) => (bytes === null ? "derived from maxmemory" : formatSize(bytes)),
     ),
   },
-  cpus: optionalKey(cpuCountSchema, "all", "Cores of each Redis container"),
+  cpus: optionalKey(cpuCountSchema, "all", "The CPU limit of each Redis container, in cores"),
 };
 
 /** The resource limits of each Redis container on Docker and Kubernetes. */

@@ -1,6 +1,6 @@
 import * as z from "zod";
 import { enumKey, plainKey } from "../config-keys.ts";
-import { defineSection, type ResolvedValues } from "./config-sections.ts";
+import { defineSection } from "./config-sections.ts";
 import { isValidClusterSubnet, normalizeSubnet } from "../docker-subnet.ts";
 
 /** The server implementations that an image can contain. The engine determines the names of the binaries. */
@@ -11,8 +11,8 @@ function subnetSchema() {
   const message = {
     error: ({ input }: { input?: unknown }) => {
       const aligned = typeof input === "string" ? normalizeSubnet(input) : null;
-      if (aligned !== null) return `must begin where the network begins: ${aligned}`;
-      return "must be a private network from /16 to /24, such as 172.28.0.0/24";
+      if (aligned !== null) return `must be a network address with no host bits set: use ${aligned}`;
+      return "must be a private IPv4 subnet from /16 to /24, such as 172.28.0.0/24";
     },
   };
   return z.string(message).refine(isValidClusterSubnet, message);
@@ -20,17 +20,15 @@ function subnetSchema() {
 
 const KEYS = {
   /** `bridge` gives each node a fixed address in a dedicated network. `host` uses the host's network. */
-  network: enumKey(["bridge", "host"], "bridge", "A network of their own, or the machine's (Linux only)"),
+  network: enumKey(["bridge", "host"], "bridge", "A dedicated Docker network (bridge), or the host's network (host, Linux only)"),
   subnet: plainKey(
     subnetSchema,
     "172.28.0.0/24",
-    "Of the nodes' own network; 172.28.0.0/24. A wider one, such as /20, has room for more containers",
+    "The subnet of the bridge network (a larger one, such as /20, allows more containers); default: 172.28.0.0/24",
   ),
-  engine: enumKey(ENGINES, "redis", "Whose server the image has"),
+  engine: enumKey(ENGINES, "redis", "The server that the image contains"),
 };
 
-/** The settings for running a cluster's nodes in Docker containers. */
-export type DockerSettings = ResolvedValues<typeof KEYS>;
 
 export const DOCKER_SECTION = defineSection(KEYS);
 

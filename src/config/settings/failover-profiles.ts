@@ -2,7 +2,6 @@ import type { SentinelSettings } from "./node-settings.ts";
 
 /** Presets of Sentinel timing that determine how quickly an unresponsive master is detected. */
 export const FAILOVER_PROFILES = ["standard", "fast"] as const;
-export type FailoverProfile = (typeof FAILOVER_PROFILES)[number];
 
 /**
  * Sentinel's internal timers, in ms. They are set with `SENTINEL DEBUG` and are not persisted in

@@ -53,7 +53,7 @@ it("reports all inapplicable and unsupported settings together", () => {
   );
   expect(errors).toHaveLength(4);
   expect(errors.join("\n")).toMatch(
-    /name: .*lower-case[^]*bind: has no meaning[^]*security\.certificates: has no meaning[^]*proxy: has no meaning/,
+    /name: .*lowercase[^]*bind: does not apply[^]*security\.certificates: does not apply[^]*proxy: does not apply/,
   );
 });
 
@@ -62,8 +62,8 @@ it("warns if a failover can complete before a partitioned master stops accepting
     parseTopology(`${KUBERNETES}${text}\n`, "/srv/vedette.yaml", "vedette.yaml").advice.map(
       ({ message }) => message,
     );
-  expect(listAdvice("failover: { detection: fast }").join()).toMatch(/cut off goes on for up to 5s/);
-  expect(listAdvice("").join()).not.toMatch(/cut off/);
+  expect(listAdvice("failover: { detection: fast }").join()).toMatch(/partitioned Kubernetes node accepts writes for up to 5s/);
+  expect(listAdvice("").join()).not.toMatch(/partitioned/);
 });
 
 it("accepts custom labels and scheduling fields, but rejects reserved labels and other pod fields", () => {
@@ -72,6 +72,6 @@ it("accepts custom labels and scheduling fields, but rejects reserved labels and
   );
   expect(kubernetes).toMatchObject({ labels: { team: "shop" }, pods: { priorityClassName: "high" } });
   const getErrorText = (text: string) => listErrors(`${KUBERNETES}kubernetes: ${text}\n`).join("\n");
-  expect(getErrorText("{ pods: { containers: [] } }")).toMatch(/containers: is not a key/);
-  expect(getErrorText("{ labels: { vedette.io/role: master } }")).toMatch(/labels: .*that Vedette sets/);
+  expect(getErrorText("{ pods: { containers: [] } }")).toMatch(/containers: is not a known key/);
+  expect(getErrorText("{ labels: { vedette.io/role: master } }")).toMatch(/labels: .*that Vedette uses in pod selectors/);
 });

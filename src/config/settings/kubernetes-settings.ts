@@ -13,11 +13,11 @@ const QUANTITY = /^[1-9]\d*(?:\.\d+)?[KMGT]i?$/;
 
 const imageSchema = () =>
   stringSchema(
-    `the name of an image with its tag, such as ${NODE_IMAGE}`,
+    `an image name with a tag, such as ${NODE_IMAGE}`,
     /^[^\s:]+(?::\d+\/[^\s:]+)?:[\w.-]+$/,
   );
 
-const quantitySchema = () => stringSchema("a size as Kubernetes has it, such as 8Gi", QUANTITY);
+const quantitySchema = () => stringSchema("a Kubernetes quantity, such as 8Gi", QUANTITY);
 
 const secretNameSchema = () => stringSchema("the name of a Secret", OBJECT_NAME);
 
@@ -31,12 +31,12 @@ export const RESERVED_POD_LABELS =
   /^(?:app\.kubernetes\.io\/(?:name|instance|component|managed-by)|vedette\.io\/.*)$/;
 
 function labelsSchema() {
-  const message = mustError("be a mapping of labels to texts");
+  const message = mustError("be a mapping of label names to strings");
   const hasNoReservedLabel = (labels: object) =>
     !Object.keys(labels).some((name) => RESERVED_POD_LABELS.test(name));
   return z
     .record(z.string(), z.string(message), message)
-    .refine(hasNoReservedLabel, mustError("have no label that Vedette sets: it finds pods by them"));
+    .refine(hasNoReservedLabel, mustError("not contain labels that Vedette uses in pod selectors"));
 }
 
 /**
@@ -48,7 +48,7 @@ function resourcesSchema() {
     z.record(z.string(), z.union([z.string(), z.number()]), MAPPING_ERROR).optional();
   return z.strictObject(
     { requests: amountsSchema(), limits: amountsSchema() },
-    mustError("have requests and limits"),
+    mustError("be a mapping with requests and limits"),
   );
 }
 
@@ -71,51 +71,51 @@ const formatJson = (value: unknown) => (value === null ? "none" : JSON.stringify
 
 const KEYS = {
   context: optionalKey(
-    () => stringSchema("the name of a context of kubectl", /^\S{1,253}$/),
-    "kubectl's current one",
-    "Of kubectl: which Kubernetes",
+    () => stringSchema("the name of a kubectl context", /^\S{1,253}$/),
+    "the current context",
+    "The kubectl context to use",
   ),
   namespace: optionalKey(
-    dnsLabelSchema("a name of lower-case letters, digits and dashes"),
-    "the context's",
-    "Where",
+    dnsLabelSchema("a name that consists of lowercase letters, digits and dashes"),
+    "the context's namespace",
+    "The namespace to deploy to",
   ),
   storageClass: optionalKey(
     () => stringSchema("the name of a StorageClass", OBJECT_NAME),
-    "Kubernetes' default",
-    "Of each node's disk",
+    "the default StorageClass",
+    "The StorageClass of all volumes",
   ),
-  storage: keyWithDefault(quantitySchema, "8Gi", "Size of each data node's disk"),
+  storage: keyWithDefault(quantitySchema, "8Gi", "The volume size of each data node"),
   supervisorStorage: keyWithDefault(
     quantitySchema,
     "8Gi",
-    "Size of Vedette's own disk, on which backups are made and kept",
+    "The volume size of the supervisor pod, where backups are created and stored",
   ),
-  image: keyWithDefault(imageSchema, NODE_IMAGE, "Of Node.js, with which Vedette runs there"),
+  image: keyWithDefault(imageSchema, NODE_IMAGE, "The Node.js image that runs Vedette"),
   vedetteImage: optionalKey(
     imageSchema,
-    "its program comes with the cluster's objects",
-    "An image with Vedette in it, made with its Dockerfile, in place of that",
+    "none (Vedette is deployed with the Kubernetes objects)",
+    "An image that contains Vedette, built from its Dockerfile, to use instead of kubernetes.image",
   ),
-  usersSecret: optionalKey(secretNameSchema, "one that is made", "A Secret of yours with the passwords"),
+  usersSecret: optionalKey(secretNameSchema, "generated", "An existing Secret with the passwords"),
   tlsSecret: optionalKey(
     secretNameSchema,
-    "one that is made",
-    "A Secret of yours with ca.crt, tls.crt and tls.key, as cert-manager makes it",
+    "generated",
+    "An existing Secret with ca.crt, tls.crt and tls.key, as created by cert-manager",
   ),
   environmentSecret: optionalKey(
     secretNameSchema,
     "none",
-    "A Secret with variables for Vedette's own pod, such as a bucket's credentials",
+    "A Secret with environment variables for the supervisor pod, such as S3 credentials",
   ),
   resources: nullableKey(
     resourcesSchema,
-    "Requests and limits of each data node, as Kubernetes has them; by maxmemory",
-    (value) => (value === null ? "by maxmemory" : formatJson(value)),
+    "The Kubernetes requests and limits of each data node; default: derived from maxmemory",
+    (value) => (value === null ? "derived from maxmemory" : formatJson(value)),
   ),
-  labels: plainKey<Record<string, string>>(labelsSchema, {}, "Added to those of all objects", formatJson),
-  networkPolicy: onOffKey("off", 'Only pods with the label NAME-client: "true" reach the nodes'),
-  pods: nullableKey(podSchedulingSchema, "Added to the spec of all pods, as Kubernetes has it", formatJson),
+  labels: plainKey<Record<string, string>>(labelsSchema, {}, "Additional labels for all objects", formatJson),
+  networkPolicy: onOffKey("off", 'Allow only pods with the label NAME-client: "true" to connect to the nodes'),
+  pods: nullableKey(podSchedulingSchema, "Additional fields for the spec of all pods", formatJson),
 };
 
 /** The settings for running a cluster on Kubernetes. The top-level `images` and `resources` also apply. */
@@ -123,7 +123,7 @@ export type KubernetesSettings = ResolvedValues<typeof KEYS>;
 
 export const KUBERNETES_KEY: ConfigKey<KubernetesSettings> = defineSection(
   KEYS,
-  "Where and how with runtime: kubernetes",
+  "Settings for runtime: kubernetes",
 );
 
 /**

@@ -27,27 +27,27 @@ import * as shapes from "../value-schemas.ts";
 export const DEFAULT_SCRAPE_INTERVAL_MS = 15_000;
 
 const prometheusSection = defineSection({
-  port: portKey(9092, "Prometheus' port"),
+  port: portKey(9092, "The Prometheus port"),
   /** The scrape interval, which is also the rule evaluation interval. */
-  scrapeMs: durationKey("scrapeInterval", formatDuration(DEFAULT_SCRAPE_INTERVAL_MS), "Between two scrapes"),
-  retentionMs: durationKey("retention", "15d", "How long figures are kept"),
-  maxBytes: sizeKey("maxSize", "1gb", "How much disk they may take"),
+  scrapeMs: durationKey("scrapeInterval", formatDuration(DEFAULT_SCRAPE_INTERVAL_MS), "The interval between scrapes"),
+  retentionMs: durationKey("retention", "15d", "How long metrics are kept"),
+  maxBytes: sizeKey("maxSize", "1gb", "The maximum disk space for metrics"),
 });
 
 const GRAFANA_KEYS = {
-  port: portKey(3001, "Grafana's port"),
-  passwordFile: fileKey("Holds the administrator's password; one is generated", "generated"),
+  port: portKey(3001, "The Grafana port"),
+  passwordFile: fileKey("A file with the Grafana admin password; by default a password is generated", "generated"),
 };
 export type GrafanaSettings = ResolvedValues<typeof GRAFANA_KEYS>;
 
-const emailSchema = () => stringSchema("an e-mail address", /^\S+@\S+$/);
+const emailSchema = () => stringSchema("an email address", /^\S+@\S+$/);
 const smarthostSchema = () =>
-  stringSchema("a host with its port, host:port", /^[^\s:]\S*:\d+$/).refine(
+  stringSchema("an address in the form host:port", /^[^\s:]\S*:\d+$/).refine(
     (host) => Number(host.split(":").at(-1)) <= 65_535,
-    mustError("have a port up to 65535"),
+    mustError("have a port no higher than 65535"),
   );
 const httpUrlSchema = () => {
-  const description = "a link that begins with http";
+  const description = "an http:// or https:// URL";
   return stringSchema(description, /^https?:\/\/\S+$/).refine(
     (url) => URL.canParse(url),
     mustError(`be ${description}`),
@@ -55,27 +55,27 @@ const httpUrlSchema = () => {
 };
 
 const ALERTMANAGER_KEYS = {
-  port: portKey(9093, "Alertmanager's port"),
-  webhook: nullableKey(httpUrlSchema, "Where alerts are posted as JSON"),
-  webhookFile: fileKey("Holds such a link, where it is a secret"),
+  port: portKey(9093, "The Alertmanager port"),
+  webhook: nullableKey(httpUrlSchema, "The URL to which alerts are posted as JSON"),
+  webhookFile: fileKey("A file with the webhook URL, for a URL that contains a secret"),
   email: optionalSection(
     defineSection({
       to: requiredKey(emailSchema, "The recipient of alerts"),
       from: requiredKey(emailSchema, "The sender of alerts"),
-      smarthost: requiredKey(smarthostSchema, "The mail server, host:port"),
-      username: nullableKey(() => stringSchema("a name", /^.+$/), "For the mail server"),
-      passwordFile: fileKey("Holds the mail server's password"),
+      smarthost: requiredKey(smarthostSchema, "The SMTP server, as host:port"),
+      username: nullableKey(() => stringSchema("a user name", /^.+$/), "The SMTP user name"),
+      passwordFile: fileKey("A file with the SMTP password"),
     }),
   ),
   slack: optionalSection(
     defineSection({
       channel: requiredKey(
         () => stringSchema("a channel such as #redis", /^[#@]\S+$/),
-        "Where alerts are posted",
+        "The Slack channel to which alerts are posted",
       ),
       urlFile: requiredKey(
         () => shapes.pathSchema("a file"),
-        "Holds the link of Slack's incoming webhook",
+        "A file with the Slack incoming webhook URL",
         (raw, path, values) => values.resolvePath(path, raw, ""),
       ),
     }),
@@ -105,13 +105,13 @@ function describeWebhook({ webhook, webhookFile }: AlertmanagerSettings): string
 
 function alertKey({ forMs, threshold }: AlertDefault) {
   const thresholdKey = defineKey<number, number | null>(
-    () => z.number(mustError("be a number")).positive(mustError("be more than 0")),
-    "The threshold that its value is compared with",
+    () => z.number(mustError("be a number")).positive(mustError("be greater than 0")),
+    "The threshold at which the alert fires",
     (raw, path, values) => (threshold === null ? null : values.resolve(path, raw, threshold)),
   );
   const forKey = defineKey<string, number>(
     shapes.durationSchema,
-    "How long its condition must hold",
+    "How long the condition must hold before the alert fires",
     (raw, path, values) =>
       raw === "0s" ? values.resolve(path, 0, forMs) : values.resolveDuration(path, raw, forMs),
     formatDuration,
@@ -142,27 +142,27 @@ function timeScaleSchema() {
 }
 
 const KEYS = {
-  exporterPort: portSectionKey("exporters", 9121, "The first exporter's; the others take the next ones"),
+  exporterPort: portSectionKey("exporters", 9121, "The port of the first exporter (the others use the following ports)"),
   prometheus: switchableSection(prometheusSection, "on"),
   grafana: switchableSection(defineSection(GRAFANA_KEYS), "on"),
   alertmanager: alertmanagerKey,
-  supervisorPort: portSectionKey("supervisor", 9120, "Where the supervisor tells its figures"),
+  supervisorPort: portSectionKey("supervisor", 9120, "The port of the supervisor's metrics endpoint"),
   alerts: defineSection(
     Object.fromEntries(ALERT_NAMES.map((name) => [name, alertKey(ALERT_DEFAULTS[name])])) as Record<
       AlertName,
       ReturnType<typeof alertKey>
     >,
-    "Settings of single alerts",
+    "Overrides for individual alerts",
   ),
   timeScale: keyWithDefault(
     timeScaleSchema,
     1,
-    "Multiplies every span of time in the rules and between scrapes, to try alerts out",
+    "Multiplies the scrape interval and every duration in the rules, for testing alerts",
   ),
   runbooks: keyWithDefault(
-    () => stringSchema("a link or a path without spaces", /^\S+$/),
+    () => stringSchema("a URL or a path without spaces", /^\S+$/),
     "docs/runbooks",
-    "Where the pages are that alerts link to, before /AlertName.md",
+    "The base URL or path of the runbooks (each alert links to AlertName.md under it)",
   ),
 };
 
@@ -170,7 +170,7 @@ const KEYS = {
 export type MonitoringSettings = ResolvedValues<typeof KEYS>;
 
 export const MONITORING_KEY = withEnabledRow(
-  switchableSection(defineSection(KEYS), "on", "Monitoring of the cluster; on"),
+  switchableSection(defineSection(KEYS), "on", "The monitoring services; default: on"),
 );
 
 /** Returns the absolute paths of the files that hold Alertmanager's credentials. */
@@ -207,6 +207,6 @@ export function listAlertChannels({
     ...(email === null ? [] : [{ id: "email[0]", kind: "email", name: email.to } as const]),
     ...(slack === null
       ? []
-      : [{ id: "slack[0]", kind: "slack", name: `${slack.channel} in Slack` } as const]),
+      : [{ id: "slack[0]", kind: "slack", name: `the Slack channel ${slack.channel}` } as const]),
   ];
 }

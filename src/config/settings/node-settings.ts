@@ -7,7 +7,7 @@ import { MAPPING_ERROR, mustError } from "../value-schemas.ts";
 /** Returns the schema of a `config` mapping from directive names to values. */
 
 function directivesSchema(id: string, fileName: string) {
-  const message = mustError("be a text, a number, true or false, or a list of them");
+  const message = mustError("be a string, a number, true or false, or a list of them");
   const scalar = z.union([z.string(), z.number(), z.boolean()], message);
   const value = z.union(
     [scalar, z.array(scalar, message).min(1, mustError("not be an empty list"))],
@@ -17,7 +17,7 @@ function directivesSchema(id: string, fileName: string) {
     .record(z.string(), value, mustError("be a mapping of directives to values"))
     .meta({
       id,
-      description: `Any ${fileName} directive. A list gives a directive several times where Redis allows it.`,
+      description: `Any ${fileName} directive. Use a list to repeat a directive where Redis allows it.`,
     })
     .nullable();
 }
@@ -31,29 +31,29 @@ function createNodeShape(config: typeof redisConfigSchema) {
     bind: shapes.bindAddressesSchema().describe("Addresses this node listens on").optional(),
     announce: shapes
       .hostSchema()
-      .describe("The address peers, Sentinels and clients use for this node")
+      .describe("The address that other nodes, Sentinels and clients use to reach this node")
       .optional(),
     config: config.optional(),
   };
 }
 
 function redisNodesSchema() {
-  const dataDir = shapes.pathSchema("a directory").describe("Where RDB and AOF live").optional();
+  const dataDir = shapes.pathSchema("a directory").describe("The directory for this node's RDB and AOF files").optional();
   const node = z.strictObject({ ...createNodeShape(redisConfigSchema), dataDir }, MAPPING_ERROR);
-  return z.record(z.string(), node.nullable(), MAPPING_ERROR).describe("Settings of one node").nullable();
+  return z.record(z.string(), node.nullable(), MAPPING_ERROR).describe("Overrides for individual data nodes").nullable();
 }
 
 function sentinelNodesSchema() {
   const node = z.strictObject(createNodeShape(sentinelConfigSchema), MAPPING_ERROR);
-  return z.record(z.string(), node.nullable(), MAPPING_ERROR).describe("Settings of one Sentinel").nullable();
+  return z.record(z.string(), node.nullable(), MAPPING_ERROR).describe("Overrides for individual Sentinels").nullable();
 }
 
 const REDIS_KEYS = {
-  replicas: integerKey(0, 99, 3, "Number of replicas beside the initial master"),
-  port: portKey(6379, "The initial master's port; replicas take the next ones"),
+  replicas: integerKey(0, 99, 3, "The number of replicas, not counting the master"),
+  port: portKey(6379, "The port of the initial master (the replicas use the following ports)"),
   dataDir: defineKey(
     () => shapes.pathSchema("a directory"),
-    "Each node's data is kept in dataDir/NODE",
+    "The base directory for data; each node uses dataDir/NODE",
     (raw, path, values) => values.resolveOptionalPath(path, raw),
   ),
   config: nullableKey(() => redisConfigSchema),
@@ -61,27 +61,27 @@ const REDIS_KEYS = {
 };
 
 const SENTINEL_KEYS = {
-  count: integerKey(1, 99, 3, "Number of Sentinels"),
-  port: portKey(26_379, "The first Sentinel's port; the others take the next ones"),
+  count: integerKey(1, 99, 3, "The number of Sentinels"),
+  port: portKey(26_379, "The port of the first Sentinel (the others use the following ports)"),
   quorum: nullableKey(
     () => shapes.integerSchema(1, 99),
-    "Sentinels that must find the master down; a majority",
+    "The number of Sentinels that must agree that the master is down; default: a majority",
   ),
   /** The down-after that is effective while the cluster runs, in ms. */
-  downAfterMs: durationKey("downAfter", "5s", "Silence after which a Sentinel takes a node for down"),
-  failoverTimeoutMs: durationKey("failoverTimeout", "10s", "Limit of each failover phase"),
-  parallelSyncs: integerKey(1, 99, 1, "Replicas that follow a new master at the same time"),
+  downAfterMs: durationKey("downAfter", "5s", "How long a node must be unreachable before a Sentinel considers it down"),
+  failoverTimeoutMs: durationKey("failoverTimeout", "10s", "The timeout of each failover phase"),
+  parallelSyncs: integerKey(1, 99, 1, "The number of replicas that are reconfigured for a new master at the same time"),
   // The defaults are Sentinel's built-in values (sentinel.c, lines 81-103).
   periods: defineSection(
     {
       ping: durationKey("ping", "1s", "Sentinel's PING period"),
       info: durationKey("info", "10s", "Sentinel's INFO period"),
-      ask: durationKey("ask", "1s", "Sentinel's question to its peers period"),
-      publish: durationKey("publish", "2s", "Sentinel's hello period"),
+      ask: durationKey("ask", "1s", "How often a Sentinel asks the other Sentinels whether the master is down"),
+      publish: durationKey("publish", "2s", "How often a Sentinel publishes its hello message"),
       /** How long a Sentinel takes no action after its clock jumps, in ms. */
       tilt: durationKey("tilt", "30s", "Sentinel's TILT period"),
     },
-    "Sentinel's own timers, set through SENTINEL DEBUG",
+    "Sentinel's internal timers, set with SENTINEL DEBUG",
   ),
   config: nullableKey(() => sentinelConfigSchema),
   nodes: nullableKey(sentinelNodesSchema),

@@ -20,7 +20,7 @@ export function enableAnnounceIfNeeded(topology: Topology): void {
     hosts.length > 1
       ? "nodes have different addresses"
       : hosts.some((host) => host.startsWith("127.") && host !== "127.0.0.1")
-        ? "the kernel gives 127.0.0.1 for it"
+        ? "outgoing connections would have the source address 127.0.0.1"
         : null;
   if (reason !== null) for (const node of nodes) node.announceOrigin ??= { from: "derived", reason };
 }
@@ -31,7 +31,7 @@ export function enableAnnounceIfNeeded(topology: Topology): void {
  */
 export function enableSentinelHostnames(topology: Topology): void {
   if (listAllNodes(topology).every((node) => isIpAddress(node.host))) return;
-  const origin: SettingOrigin = { from: "derived", reason: "an address is a host name" };
+  const origin: SettingOrigin = { from: "derived", reason: "a node address is a host name" };
   for (const sentinel of topology.sentinel.nodes) {
     for (const name of ["resolve-hostnames", "announce-hostnames"]) {
       if (sentinel.directives.some(({ args }) => args[0] === name)) continue;

@@ -62,15 +62,15 @@ describe("proxy settings", () => {
   });
 
   it.each([
-    ["proxy: { writePort: 6379 }", "proxy.writePort: redis-proxy and redis-master have the same port"],
+    ["proxy: { writePort: 6379 }", "proxy.writePort: redis-proxy and redis-master use the same port"],
     [
       "proxy: { writePort: 7000, readPort: 7000 }",
-      "proxy.readPort: redis-proxy and redis-proxy have the same port",
+      "proxy.readPort: redis-proxy and redis-proxy use the same port",
     ],
-    ["proxy: { statsPort: 9092 }", "have the same port"],
-    ["proxy: { readPort: 26379 }\nmonitoring: off", "have the same port"],
-    ["proxy: { bind: 0.0.0.0 }", "proxy.bind: lets other machines in without a password"],
-    ["proxy: { checkInterval: 1ms }", "must be from 50ms to 10s"],
+    ["proxy: { statsPort: 9092 }", "use the same port"],
+    ["proxy: { readPort: 26379 }\nmonitoring: off", "use the same port"],
+    ["proxy: { bind: 0.0.0.0 }", "proxy.bind: exposes the proxy to other hosts without authentication"],
+    ["proxy: { checkInterval: 1ms }", "must be between 50ms and 10s"],
     ["proxy: { readPort: on }", "must be a port or off"],
     ["proxy: { port: 1 }", "proxy.port"],
     ["proxy: yes", "must be on, off or a mapping"],

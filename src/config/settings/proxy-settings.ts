@@ -10,13 +10,13 @@ const LOOPBACK = "127.0.0.1";
 export const PROXY_CLIENT_NAME = "vedette-proxy";
 
 const KEYS = {
-  bind: addressListKey(LOOPBACK, "Addresses on which it takes clients"),
-  writePort: portKey(6400, "Leads to the master, or nowhere"),
+  bind: addressListKey(LOOPBACK, "The addresses that the proxy listens on"),
+  writePort: portKey(6400, "The port that forwards to the current master"),
   /** The port that forwards to replicas; null if it is off. */
-  readPort: portOrOffKey(6401, "Leads to replicas that follow their master"),
+  readPort: portOrOffKey(6401, "The port that forwards to replicas that are connected to the master"),
   /** The port of HAProxy's statistics page; null if it is off. */
-  statsPort: portOrOffKey("off", "HAProxy's own page, on 127.0.0.1"),
-  checkIntervalMs: durationKey("checkInterval", "500ms", "Between two checks of a node or a Sentinel"),
+  statsPort: portOrOffKey("off", "The port of the HAProxy statistics page, on 127.0.0.1"),
+  checkIntervalMs: durationKey("checkInterval", "500ms", "The interval between health checks of each node and Sentinel"),
 };
 
 export type ProxySettings = ResolvedValues<typeof KEYS>;
@@ -25,7 +25,7 @@ export const PROXY_KEY = withEnabledRow(
   switchableSection(
     defineSection(KEYS),
     "off",
-    "One address that always takes writes, for clients that do not ask Sentinels; off",
+    "A proxy that gives clients without Sentinel support a fixed address for the master; default: off",
   ),
 );
 

@@ -25,7 +25,7 @@ const SHORTHANDS = {
 
 function stringListKey(description: string, pattern: RegExp, fallback: string[]): ConfigKey<string[]> {
   return plainKey(
-    () => z.array(stringSchema(description, pattern), mustError(`be a list: ${description}`)),
+    () => z.array(stringSchema(description, pattern), mustError(`be a list in which each item is ${description}`)),
     fallback,
     undefined,
     (items) => items.join(" "),
@@ -43,18 +43,18 @@ const APPLICATION_USER_NAME =
 const applicationSection = defineSection(
   {
     name: keyWithDefault(
-      () => stringSchema("letters, digits, - or _, and no name of Vedette's own", APPLICATION_USER_NAME),
+      () => stringSchema("a name that consists of letters, digits, - or _ and is not reserved by Vedette", APPLICATION_USER_NAME),
       DEFAULT_APPLICATION_ACL.name,
       "The application's user name",
     ),
-    keys: stringListKey("a pattern of keys without spaces", /^[^\s"'\\]+$/, DEFAULT_APPLICATION_ACL.keys),
+    keys: stringListKey("a key pattern without spaces", /^[^\s"'\\]+$/, DEFAULT_APPLICATION_ACL.keys),
     channels: stringListKey(
-      "a pattern of channels without spaces",
+      "a channel pattern without spaces",
       /^[^\s"'\\]+$/,
       DEFAULT_APPLICATION_ACL.channels,
     ),
     commands: stringListKey(
-      "a rule such as +@default, +sort or -script|load",
+      "an ACL rule such as +@default, +sort or -script|load",
       /^[+-]@?[a-z][a-z0-9_|.-]*$/i,
       DEFAULT_APPLICATION_ACL.commands,
     ),
@@ -69,28 +69,28 @@ const applicationSection = defineSection(
 const KEYS = {
   auth: nullableKey(
     () => enumSchema(AUTH_MODES),
-    "Whether clients, replicas and Sentinels must say who they are; off",
+    "How clients, replicas and Sentinels authenticate; default: off",
   ),
-  passwordFile: fileKey("Holds the password of all nodes and Sentinels, with acl the application's"),
+  passwordFile: fileKey("A file with the shared password, or the application's password with auth: acl"),
   passwordEnv: nullableKey(
     () => stringSchema("the name of an environment variable", /^[A-Za-z_]\w*$/),
-    "The variable that holds it",
+    "The environment variable that contains the password",
   ),
-  passwordCommand: nullableKey(commandSchema, "Prints it, such as: pass show redis"),
+  passwordCommand: nullableKey(commandSchema, "A command that prints the password, such as: pass show redis"),
   application: optionalSection(applicationSection),
-  tls: nullableKey(onOffSchema, "Everything speaks TLS, and nothing else; off"),
+  tls: nullableKey(onOffSchema, "Use TLS for all connections and disable plaintext; default: off"),
   clientCertificates: nullableKey(
     () => enumSchema(CLIENT_CERT_MODES),
-    "Whether clients show a certificate, too; optional, and off with your own",
+    "Whether clients must present a certificate; default: optional, or off with your own certificates",
   ),
   certificates: optionalSection(
     defineSection(
       {
-        ca: fileKey("The authority that all certificates are checked against"),
+        ca: fileKey("The CA certificate used to verify all certificates"),
         cert: fileKey("The certificate of every node and Sentinel"),
-        key: fileKey("Its key"),
+        key: fileKey("The certificate's private key"),
       },
-      "Your own, in place of those that are made",
+      "Your own certificates, to use instead of generated ones",
     ),
   ),
 };
@@ -101,7 +101,7 @@ type SecurityInput = ResolvedValues<typeof KEYS>;
 const switchableSecurity = switchableSection(
   securitySection,
   "off",
-  "Authentication and encryption; on is users and TLS; off; docs/security.md",
+  "Authentication and encryption (on enables ACL users and TLS; see docs/security.md); default: off",
 );
 
 /** The `security` key. The paths of generated secrets that it returns are relative to the state directory. */
@@ -124,11 +124,11 @@ function readSecurity(raw: unknown, _path: string, values: ValueResolver): Secur
     (sourceKey) => settings[sourceKey] !== null,
   );
   if (first !== undefined && second !== undefined)
-    problems.error(`security.${second}`, `is a second place for the password, beside ${first}`, {
-      hint: "keep one of them",
+    problems.error(`security.${second}`, `conflicts with ${first}: only one password source is allowed`, {
+      hint: "remove one of them",
     });
   if (first !== undefined && settings.auth === "off")
-    problems.error("security.auth", `is off, and security.${first} names a password`, {
+    problems.error("security.auth", `is off, but security.${first} sets a password`, {
       hint: `remove ${first}, or set auth: password`,
     });
   const defaultAuth = shorthand?.auth ?? (first === undefined ? "off" : "password");
@@ -136,7 +136,7 @@ function readSecurity(raw: unknown, _path: string, values: ValueResolver): Secur
   const tls =
     settings.tls ?? values.resolve<"on" | "off">("security.tls", undefined, shorthand?.tls ?? "off", origin);
   if (settings.application !== null && auth !== "acl")
-    problems.error("security.application", `says what a user may do, and auth is ${auth}`, {
+    problems.error("security.application", `requires auth: acl, but auth is ${auth}`, {
       hint: "set auth: acl, or remove it",
     });
   const rules = settings.application ?? DEFAULT_APPLICATION_ACL;
@@ -179,7 +179,7 @@ function resolveTlsSettings(
     };
   for (const key of ["clientCertificates", "certificates"] as const)
     if (settings[key] !== null)
-      problems.error(`security.${key}`, "is about TLS, which is off", { hint: "set tls: on, or remove it" });
+      problems.error(`security.${key}`, "requires TLS, which is disabled", { hint: "set tls: on, or remove it" });
   return null;
 }
 
@@ -197,8 +197,8 @@ function resolveClientCertMode(
 ): ClientCertMode {
   if (providedFiles === null) return configured ?? "optional";
   if (configured === "optional")
-    problems.info("security.clientCertificates", "is as off with certificates of your own", {
-      hint: "nodes would refuse one another's if they were issued for servers alone; required is possible with others",
+    problems.info("security.clientCertificates", "optional is treated as off when you provide your own certificates", {
+      hint: "nodes would reject each other's certificates if they are valid only for server authentication; if yours also allow client authentication, you can set required",
     });
   return configured === "required" ? configured : "off";
 }
@@ -211,8 +211,8 @@ function resolveProvidedFiles(
   const { ca, cert, key } = certificates;
   if (ca !== null && cert !== null && key !== null) return { ca, cert, key };
   const missing = (["ca", "cert", "key"] as const).filter((part) => certificates[part] === null);
-  problems.error("security.certificates", `has no ${missing.join(" and no ")}`, {
-    hint: "name ca, cert and key; without certificates they are made",
+  problems.error("security.certificates", `is missing ${missing.join(" and ")}`, {
+    hint: "set ca, cert and key, or remove certificates to use generated ones",
   });
   return null;
 }

@@ -29,30 +29,30 @@ const INVALID_CONFIGS = [
   [
     "application rules without ACL authentication",
     "security: { application: { keys: [a] } }",
-    "and auth is off",
+    "but auth is off",
   ],
-  ["certificates without TLS", "security: { clientCertificates: required }", "about TLS, which is off"],
+  ["certificates without TLS", "security: { clientCertificates: required }", "requires TLS, which is disabled"],
   [
     "incomplete certificate files",
     "security: { tls: on, certificates: { ca: ca.crt } }",
-    "has no cert and no key",
+    "is missing cert and key",
   ],
   [
     "a second tls-port",
     "security: { tls: on }\nredis: { config: { tls-port: 7000 } }",
-    "is set by security.tls",
+    "is managed by security.tls",
   ],
   [
     "a user directive for a managed user",
     "security: { auth: acl }\nredis: { config: { user: backup on } }",
-    "is Vedette's own",
+    "conflicts with the ACL users that Vedette manages",
   ],
-  ["an ACL file", "security: { auth: acl }\nredis: { config: { aclfile: users.acl } }", "is Vedette's own"],
-  ["disabling the default user", "redis: { config: { user: default off } }", "changes the user default"],
+  ["an ACL file", "security: { auth: acl }\nredis: { config: { aclfile: users.acl } }", "conflicts with the ACL users that Vedette manages"],
+  ["disabling the default user", "redis: { config: { user: default off } }", "must not change the default user"],
   [
     "a public bind address without authentication",
     "bind: 0.0.0.0\nannounce: 10.0.0.5\nsecurity: { tls: on }",
-    "without a password",
+    "without authentication",
   ],
 ] as const;
 

@@ -66,7 +66,7 @@ export function getTlsFiles({ providedFiles, dir }: TlsSettings, identity: strin
  * Describes where the user must replace a provided TLS file: its path, or its entry in a Kubernetes Secret.
  */
 export function describeTlsFileLocation({ secret }: TlsSettings, file: string): string {
-  return secret === undefined ? file : `${basename(file)} of the Secret ${secret.name}`;
+  return secret === undefined ? file : `${basename(file)} in the Secret ${secret.name}`;
 }
 
 /**

@@ -49,7 +49,7 @@ async function repairAndStart(ctx: Context, id: NodeId): Promise<{ pid: number; 
   for (const part of await findCorruptAuxServiceFiles(ctx.runtime, id)) {
     const movedTo = await auxServices.setAside(id, part);
     if (movedTo === null) continue;
-    const cause = `could not read ${part} of its data, which is now in ${movedTo}`;
+    const cause = `could not read ${part} in its data directory; the data was moved to ${movedTo}`;
     ctx.report(`${id} ${cause}`);
     await appendHistory(ctx, { kind: "config", node: id, cause, by: "vedette" });
   }
@@ -67,7 +67,7 @@ export function createRepairingAuxServiceHost(ctx: Context): Pick<AuxServiceHost
 export async function reloadAuxService(ctx: Context, id: NodeId): Promise<void> {
   await runOrReport(ctx, `could not reload ${id}`, async () => {
     await ctx.runtime.auxServices.reload(id);
-    ctx.report(`${id} reads its changed configuration`);
+    ctx.report(`${id} reloaded its configuration`);
   });
 }
 
@@ -144,9 +144,9 @@ function reportNotReady(
   ctx: Context,
   { node, url, pid, shouldRun, unavailableReason, portConflict }: AuxServiceStatus,
 ): void {
-  if (pid !== null) ctx.report(`${node} does not answer at ${url} yet: vedette logs ${node}`);
+  if (pid !== null) ctx.report(`${node} is not responding at ${url} yet; run \`vedette logs ${node}\``);
   else if (shouldRun && unavailableReason === null && portConflict === null)
-    ctx.report(`${node} has ended: vedette logs ${node}`);
+    ctx.report(`${node} exited; run \`vedette logs ${node}\``);
 }
 
 /** The timeout of one readiness request. */

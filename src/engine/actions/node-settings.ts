@@ -30,8 +30,8 @@ export async function setNodeConfig(
     if (refused.size < settings.length) await persistNodeConfig(redis, node);
   });
   const applied = settings.map(([name]) => name).filter((name) => !refused.has(name));
-  if (applied.length > 0) ctx.report(`${id}: ${applied.join(", ")} set`);
-  for (const [name, reason] of refused) ctx.report(`${id}: ${name} not set: ${reason}`);
+  if (applied.length > 0) ctx.report(`${id}: set ${applied.join(", ")}`);
+  for (const [name, reason] of refused) ctx.report(`${id}: could not set ${name}: ${reason}`);
 }
 
 /**
@@ -46,7 +46,7 @@ export async function setSentinelOption(
 ): Promise<void> {
   const target = option.startsWith("announce-") ? ["CONFIG", "SET"] : ["SET", ctx.topology.name];
   await queryNode(ctx, id, "SENTINEL", ...target, option, value);
-  ctx.report(`${id}: ${option} is ${value}`);
+  ctx.report(`${id}: set ${option} to ${value}`);
 }
 
 /**
@@ -62,7 +62,7 @@ export async function setNodeUsers(ctx: Context, id: NodeId): Promise<void> {
       await redis.call("ACL", "SETUSER", ctx.topology.security.application.name, DENY_SCRIPTING_RULE);
     await persistNodeConfig(redis, node);
   });
-  ctx.report(`${id}: its users are as vedette.yaml says`);
+  ctx.report(`${id}: applied the ACL users from vedette.yaml`);
 }
 
 /**
@@ -89,7 +89,7 @@ export async function reloadNodeCertificate(ctx: Context, id: NodeId): Promise<v
     const [, file] = (await redis.call("CONFIG", "GET", "tls-cert-file")) as string[];
     await redis.call("CONFIG", "SET", "tls-cert-file", file ?? "");
   });
-  ctx.report(`${id} shows its new certificate`);
+  ctx.report(`${id} loaded its new certificate`);
 }
 
 /** Writes a node's running configuration to its file, so that it survives a restart. */

@@ -51,7 +51,7 @@ async function restorePauseSettings(ctx: Context, record: PauseRecord, by: strin
   const interimDownAfterMs = mayWaitForFailover ? getResumeDownAfterMs(ctx.topology, snapshot) : null;
   if (interimDownAfterMs !== null) {
     await setDownAfter(ctx, interimDownAfterMs);
-    return ["the master died in the pause: waiting until the Sentinels have replaced it"];
+    return ["the master failed during the failover pause; waiting for the Sentinels to promote a replica"];
   }
   // A Sentinel that is not running receives its down-after time when it starts.
   const alive = ctx.topology.sentinel.nodes.filter(({ id }) =>
@@ -61,8 +61,11 @@ async function restorePauseSettings(ctx: Context, record: PauseRecord, by: strin
     setSentinelTiming(ctx, node, ctx.topology.sentinel),
   );
   if (failures.length > 0)
-    return failures.map(({ node, problem }) => `${node} keeps its down-after of the pause: ${problem}`);
-  const cause = record.endedEarly === true ? "ended on request" : "its time was over";
+    return failures.map(
+      ({ node, problem }) =>
+        `could not restore down-after-milliseconds on ${node} after the pause: ${problem}`,
+    );
+  const cause = record.endedEarly === true ? "ended on request" : "the pause expired";
   await appendHistory(ctx, { kind: "resume", cause, by });
   // Delete the record last: callers wait for its deletion and then expect the history entry.
   await ctx.runtime.store.write(PAUSE_RECORD, null);
@@ -87,7 +90,7 @@ export async function startPauseTimer(ctx: Context): Promise<void> {
     await ctx.runtime.startPauseTimer();
   } catch (error) {
     ctx.report(
-      `the pause has no timer of its own (${describeError(error)}): the supervisor or the next command ends it`,
+      `could not start the pause timer (${describeError(error)}); the supervisor or the next command will end the pause when it expires`,
     );
   }
 }
@@ -101,8 +104,11 @@ export async function raiseDownAfter(ctx: Context, ms: number): Promise<void> {
   const processes = await ctx.runtime.inspect();
   for (const { node, problem } of failures) {
     const alive = processes.some((each) => each.node === node && each.pid !== null);
-    if (alive) throw new VedetteError(`pausing: ${node} was not told: ${problem}`);
-    ctx.report(`${node} is not running; it is told when it starts`);
+    if (alive)
+      throw new VedetteError(
+        `pausing failover: could not raise down-after-milliseconds on ${node}: ${problem}`,
+      );
+    ctx.report(`${node} is not running; the pause will be applied when it starts`);
   }
 }
 
@@ -153,5 +159,7 @@ async function setDownAfterOnSentinel(redis: RedisConnection, masterName: string
   await redis.call("SENTINEL", "SET", masterName, "down-after-milliseconds", ms);
   const actual = await readDownAfter();
   if (actual === ms) return;
-  throw new VedetteError(`it was told down-after-milliseconds ${ms} and has ${actual ?? "none"}`);
+  throw new VedetteError(
+    `down-after-milliseconds was set to ${ms}, but the Sentinel reports ${actual ?? "no value"}`,
+  );
 }

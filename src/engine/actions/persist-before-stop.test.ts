@@ -76,7 +76,7 @@ it("re-enables a disabled AOF before the stop, and throws if the rewrite fails",
   expect(await getSentCommands(off)).toEqual(["CONFIG SET appendonly yes", "CONFIG SET save "]);
   const rewriteFailed = { ...COMPLETE_AOF, aof_last_bgrewrite_status: "err" };
   await expect(getSentCommands(off, { after: rewriteFailed })).rejects.toThrow(
-    /redis-master, without which .* old data/,
+    /redis-master so that it does not restart with stale data/,
   );
 });
 

@@ -31,7 +31,7 @@ export async function persistBeforeStop(ctx: Context, id: NodeId): Promise<void>
     if (info.loading === true) return; // it has not accepted any writes yet
     if (loadsAof) await prepareAofForShutdown(ctx, redis, id, info);
     else if (!(await hasSavePoints(redis)))
-      await withProgressReports(ctx, id, `${id} saves its data`, saveNow(ctx, redis, id));
+      await withProgressReports(ctx, id, `${id} is saving its data`, saveNow(ctx, redis, id));
   });
 }
 
@@ -54,7 +54,7 @@ async function prepareAofForShutdown(
 }
 
 async function reenableAof(ctx: Context, redis: RedisConnection, id: NodeId): Promise<void> {
-  ctx.report(`${id}: its append-only file was switched off; it is written anew before the node ends`);
+  ctx.report(`${id}: AOF was disabled at runtime; rewriting the append-only file before the node stops`);
   await redis.call("CONFIG", "SET", "appendonly", "yes");
   // The rewrite starts immediately, or after a running save has finished (`startAppendOnly` in aof.c).
   let info = await queryPersistenceInfo(redis);
@@ -70,12 +70,10 @@ async function reenableAof(ctx: Context, redis: RedisConnection, id: NodeId): Pr
   });
   if (finished !== null && info.lastAofRewriteOk) return;
   const reason =
-    finished === null
-      ? `for ${AOF_REWRITE_STALL_TIMEOUT_MS / 1000} s nothing has moved`
-      : "Redis could not write it";
+    finished === null ? `no progress for ${AOF_REWRITE_STALL_TIMEOUT_MS / 1000} s` : "the AOF rewrite failed";
   throw new VedetteError(
-    `writing the append-only file of ${id}, without which it would start with old data: ${reason}`,
-    { next: `check free disk space, then vedette logs ${id}; it still runs` },
+    `rewriting the append-only file of ${id} so that it does not restart with stale data: ${reason}`,
+    { next: `check free disk space and run \`vedette logs ${id}\`; the node is still running` },
   );
 }
 
@@ -90,8 +88,8 @@ async function saveNow(ctx: Context, redis: RedisConnection, id: NodeId): Promis
   const progress = async () => (await ctx.runtime.getProgress(id))?.done;
   const options = { timeoutMs: SAVE_STALL_TIMEOUT_MS, intervalMs: 10, clock: ctx.clock, progress };
   if ((await pollUntil(async () => isFinished, options)) === null) {
-    const message = `saving the data of ${id}: for ${SAVE_STALL_TIMEOUT_MS / 1000} s nothing has moved`;
-    throw new VedetteError(message, { next: `vedette logs ${id}` });
+    const message = `saving the data of ${id}: no progress for ${SAVE_STALL_TIMEOUT_MS / 1000} s`;
+    throw new VedetteError(message, { next: `run \`vedette logs ${id}\`` });
   }
   await saved;
 }

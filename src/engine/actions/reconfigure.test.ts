@@ -13,13 +13,13 @@ it("reports a change in one line, regardless of the number of nodes", () => {
   expect(
     formatConfigChangeResults([
       ...createResults(["a", "b", "c"], memory),
-      ...createResults(["a"], databases, "read at a start only"),
-      ...createResults(["a", "b"], { ...databases, to: ["databases 64"] }, "read at a start only"),
+      ...createResults(["a"], databases, "read only at startup"),
+      ...createResults(["a", "b"], { ...databases, to: ["databases 64"] }, "read only at startup"),
     ]),
   ).toEqual([
     "maxmemory 256mb → 300mb on 3 nodes, no interruption",
-    "databases 32 on a waits for a restart (read at a start only): vedette restart a",
-    "databases 64 on 2 nodes waits for a restart (read at a start only): vedette restart",
+    "databases 32 on a requires a restart (read only at startup); run `vedette restart a`",
+    "databases 64 on 2 nodes requires a restart (read only at startup); run `vedette restart`",
   ]);
 });
 
@@ -37,6 +37,6 @@ it("shows neither the old nor the new value of a secret", () => {
     "requirepass changed on a, no interruption",
   ]);
   expect(formatConfigChangeResults(createResults(["a"], { ...change, to: [] }))).toEqual([
-    "requirepass gone on a, no interruption",
+    "requirepass removed on a, no interruption",
   ]);
 });

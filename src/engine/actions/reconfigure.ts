@@ -80,10 +80,10 @@ async function applyChangeLive(
 ): Promise<string | null> {
   if (change.name.startsWith("user ")) return applyUserChange(redis, change);
   const lines = [...listBufferLimitResets(change), ...change.to];
-  if (lines.length === 0) return "Redis cannot take a setting back while it runs";
+  if (lines.length === 0) return "Redis cannot unset a setting at runtime";
   const value = joinDirectiveValues(change.name, lines);
   const option = SENTINEL_SET_OPTIONS.get(change.name);
-  if (kind === "sentinel" && option === undefined) return "Sentinel reads it at its start only";
+  if (kind === "sentinel" && option === undefined) return "Sentinel reads this setting only at startup";
   try {
     if (option === undefined) await redis.call("CONFIG", "SET", change.name, value);
     // A pause overrides `down-after-milliseconds`; the new value takes effect when the pause ends.
@@ -93,7 +93,9 @@ async function applyChangeLive(
   } catch (error) {
     const message = describeError(error);
     // Redis 7 reports the setting as immutable, Redis 6.2 as unsupported.
-    return /immutable|Unsupported CONFIG/.test(message) ? "Redis reads it at its start only" : message;
+    return /immutable|Unsupported CONFIG/.test(message)
+      ? "Redis reads this setting only at startup"
+      : message;
   }
 }
 
@@ -140,7 +142,7 @@ export function formatConfigChangeResults(results: readonly ConfigChangeResult[]
     const summary = `${key.split("\n")[0]} on ${others.length === 0 ? first : `${nodes.length} nodes`}`;
     if (restartReason === null) return `${summary}, no interruption`;
     const restart = others.length === 0 ? `vedette restart ${first}` : "vedette restart";
-    return `${summary} waits for a restart (${restartReason}): ${restart}`;
+    return `${summary} requires a restart (${restartReason}); run \`${restart}\``;
   });
 }
 
@@ -148,7 +150,7 @@ export function formatConfigChangeResults(results: readonly ConfigChangeResult[]
 function formatChange(change: ConfChange): string {
   const { name, from, to } = change;
   if (name.split(" ").some((word) => isSensitiveDirective(word)))
-    return `${name} ${to.length === 0 ? "gone" : "changed"}`;
+    return `${name} ${to.length === 0 ? "removed" : "changed"}`;
   // In a Sentinel directive, the last argument is the value; the master name precedes it.
   const formatValue = (lines: readonly string[]) =>
     name.startsWith("sentinel ") ? (lines.at(-1)?.split(" ").at(-1) ?? "") : joinDirectiveValues(name, lines);

@@ -14,9 +14,12 @@ export async function resetSentinel(ctx: Context, id: NodeId): Promise<void> {
     operation: "reset",
   });
   if (refusal !== null) {
-    throw new VedetteError(`resetting ${id}: ${refusal.reason}; it was not reset, those before it were`, {
-      next: refusal.next,
-    });
+    throw new VedetteError(
+      `resetting ${id}: ${refusal.reason}; this Sentinel was not reset, but any earlier ones were`,
+      {
+        next: refusal.next,
+      },
+    );
   }
   await withNode(ctx, id, async (redis) => {
     await redis.call("SENTINEL", "RESET", ctx.topology.name);
@@ -24,5 +27,5 @@ export async function resetSentinel(ctx: Context, id: NodeId): Promise<void> {
     // next start could load the stale entries again.
     await redis.call("SENTINEL", "FLUSHCONFIG");
   });
-  ctx.report(`${id} was reset and looks around anew`);
+  ctx.report(`${id} was reset and is rediscovering the replicas and Sentinels`);
 }

@@ -48,7 +48,7 @@ it("reports the summary instead of the individual conditions", () => {
   const clock = { now: () => now, monotonic: () => now, sleep: async () => {} };
   const reporter = new WaitReporter({ clock, report: (line) => lines.push(line) }, new ProgressTracker());
   for (; now < 4_000; now += 500)
-    reporter.update(["a may not be promoted yet", "b is late"], [], "2 replicas to sync");
+    reporter.update(["a is not eligible for promotion yet", "b is lagging"], [], "2 replicas to sync");
   expect(lines).toEqual(["waiting for 2 replicas to sync"]);
 });
 
@@ -58,7 +58,7 @@ it("periodically reports the progress of the slowest node", () => {
     done: i * 20,
   }));
   expect(getReportedLines(observations)).toEqual([
-    "2 s waiting: a copies its master's data: 6 % of 1 kB, 40 B/s, about 24s left",
-    "12 s waiting: a copies its master's data: 46 % of 1 kB, 40 B/s, about 14s left",
+    "2 s waiting: a is receiving a full resync: 6 % of 1 kB, 40 B/s, about 24s left",
+    "12 s waiting: a is receiving a full resync: 46 % of 1 kB, 40 B/s, about 14s left",
   ]);
 });

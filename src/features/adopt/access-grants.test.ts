@@ -7,7 +7,7 @@ import { planAccessGrant, buildGrantCommands, buildRevokeCommands } from "./acce
 const hash = (password: string) => formatPasswordHashRule(password).slice(1);
 const clusterUsers = ACL_USERS.map((name) => ({
   name: "user",
-  args: [name, "on", formatPasswordHashRule(`ours of ${name}`), "+@all"],
+  args: [name, "on", formatPasswordHashRule(`cluster password of ${name}`), "+@all"],
 }));
 
 /** Creates a fake connection to a server whose ACL users have the given passwords. */
@@ -28,15 +28,17 @@ it("creates all users on a server that has none of them, and deletes them on rev
     "operator",
     "reset",
     "on",
-    formatPasswordHashRule("ours of operator"),
+    formatPasswordHashRule("cluster password of operator"),
     "+@all",
   ]);
   expect(buildRevokeCommands(clusterUsers, grant)).toEqual([["ACL", "DELUSER", ...ACL_USERS]]);
 });
 
 it("adds a temporary second password to the existing users of another Vedette cluster", async () => {
-  const existingPasswords = Object.fromEntries(ACL_USERS.map((name) => [name, `theirs of ${name}`]));
-  const server = createFakeServer({ ...existingPasswords, application: "ours of application" });
+  const existingPasswords = Object.fromEntries(
+    ACL_USERS.map((name) => [name, `existing password of ${name}`]),
+  );
+  const server = createFakeServer({ ...existingPasswords, application: "cluster password of application" });
   const grant = await planAccessGrant(server, "old", clusterUsers);
   // A user that already has the same password is not changed.
   expect(grant).toEqual({ users: [], shared: ACL_USERS.filter((name) => name !== "application") });
@@ -44,18 +46,18 @@ it("adds a temporary second password to the existing users of another Vedette cl
     "ACL",
     "SETUSER",
     "backup",
-    formatPasswordHashRule("ours of backup"),
+    formatPasswordHashRule("cluster password of backup"),
   ]);
   expect(buildRevokeCommands(clusterUsers, grant)).toContainEqual([
     "ACL",
     "SETUSER",
     "backup",
-    `!${hash("ours of backup")}`,
+    `!${hash("cluster password of backup")}`,
   ]);
 });
 
 it("refuses a server on which an unrelated user has the name of a cluster user", async () => {
   await expect(planAccessGrant(createFakeServer({ backup: "x" }), "old", clusterUsers)).rejects.toThrow(
-    "old has a user named backup already",
+    "old already has an ACL user named backup",
   );
 });

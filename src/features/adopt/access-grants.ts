@@ -41,9 +41,12 @@ export async function planAccessGrant(
     existing.includes(name),
   );
   if (taken.length > 0 && !isVedetteCluster)
-    throw new VedetteError(`${server} has a user named ${taken[0]} already, as this cluster has`, {
-      next: "name the cluster's otherwise (security.application.name), or delete the one there",
-    });
+    throw new VedetteError(
+      `${server} already has an ACL user named ${taken[0]}, which conflicts with a user of this cluster`,
+      {
+        next: "rename the cluster's user (security.application.name), or delete the user on that server",
+      },
+    );
   const shared: string[] = [];
   for (const line of users.filter((user) => taken.includes(getUserName(user)))) {
     const existingHashes = await queryPasswordHashes(redis, getUserName(line));

@@ -32,7 +32,7 @@ export async function runAdoptCommand(invocation: Invocation): Promise<number> {
   ];
   const [action, extraAction] = actions;
   if (action === undefined || extraAction !== undefined)
-    throw new UsageError("adopt takes a server (HOST:PORT), or --rollback, or --commit");
+    throw new UsageError("adopt requires exactly one of HOST:PORT, --rollback or --commit");
   // Read the password from the environment, as redis-cli does, because every user on the host can read a
   // process's arguments.
   const password = process.env["REDISCLI_AUTH"] || null;
@@ -76,7 +76,7 @@ function renderAdoptPlan(
   const sizeLine =
     keys === null
       ? ""
-      : `${server} holds ${formatKeyCount(keys)}${bytes === null ? "" : ` in ${prettyBytes(bytes)}`}\n`;
+      : `${server} has ${formatKeyCount(keys)}${bytes === null ? "" : ` (${prettyBytes(bytes)})`}\n`;
   return (
     sizeLine + renderPlanSteps(action === "copy" ? `adopt ${server}` : `adopt --${action}`, steps, colors)
   );
@@ -86,14 +86,15 @@ function renderAdoptResult(
   { server, master, keys, seconds, problems }: AdoptResult,
   action: AdoptAction,
 ): string {
-  if (action === "commit") return `${server} is forgotten`;
+  if (action === "commit") return `the adoption is committed; ${server} was removed from the cluster`;
   if (master !== server && problems.length > 0) return `${server} is detached from the cluster`;
-  if (master !== server) return `${server} is as it was, and ${master ?? "nobody"} is master here`;
+  if (master !== server)
+    return `${server} was restored to its original state; the master of this cluster is ${master ?? "unknown"}`;
   return [
-    `${server} is the master, and all nodes copy it, after ${seconds.toFixed(1)} s${keys === null ? "" : `: ${formatKeyCount(keys.external)} there, ${keys.cluster} here`}`,
+    `${server} is the master and all nodes replicate from it (took ${seconds.toFixed(1)} s)${keys === null ? "" : `: ${formatKeyCount(keys.external)} on that server, ${keys.cluster} in the cluster`}`,
     "",
-    "  vedette connect-info    what clients are to be told: the Sentinels lead them there, and follow the master when it moves",
-    "  vedette switchover      makes a node of the cluster master; writes wait for less than a second",
-    "  vedette adopt --rollback    leaves that server as it was",
+    "  vedette connect-info        show the client settings; clients then find the current master through the Sentinels",
+    "  vedette switchover          promote a cluster node to master; writes pause for less than a second",
+    "  vedette adopt --rollback    detach that server and restore its original state",
   ].join("\n");
 }

@@ -160,8 +160,8 @@ async function proposeCopy(ctx: Context, request: AdoptRequest): Promise<Proposa
   const keys = sumKeyCounts(inspection.keys);
   const { name, security } = ctx.topology;
   const credentialsNotice =
-    security.auth === "off" ? "" : " It is told the users and passwords of this cluster.";
-  const text = `Copy ${formatHostPort(server)} (${formatKeyCount(keys)}) into ${name}, and have the Sentinels lead there?${credentialsNotice}`;
+    security.auth === "off" ? "" : " The server will receive the users and passwords of this cluster.";
+  const text = `Replicate ${formatHostPort(server)} (${formatKeyCount(keys)}) into ${name} and point the Sentinels at it as master?${credentialsNotice}`;
   const steps = await getRepointMasterSteps(ctx, snapshot, server);
   const { preflight } = inspection;
   return {
@@ -192,10 +192,16 @@ async function assertAdoptable(
     const old = formatHostPort(recorded);
     const [state, next] =
       getMasterName(snapshot) === old
-        ? ["is the master, and all nodes copy it", "vedette switchover makes a node of the cluster master"]
+        ? [
+            "is already the master, and all nodes replicate from it",
+            "run `vedette switchover` to promote a cluster node to master",
+          ]
         : recorded.isSynced
-          ? ["has been adopted, and may be the way back", "once it is stopped: vedette adopt --commit"]
-          : ["is being adopted", "vedette adopt --rollback is the way back"];
+          ? [
+              "was adopted and is still kept for rollback",
+              "stop that server, then run `vedette adopt --commit`",
+            ]
+          : ["is already being adopted", "run `vedette adopt --rollback` to cancel that adoption"];
     throw createRefusalError(`${activity}: ${old} ${state}`, next);
   }
   // An interrupted adoption leaves the cluster degraded and with keys, so it cannot pass the usual
@@ -207,8 +213,8 @@ async function assertAdoptable(
   // Ending the adoption rewrites all users, which would lock out clients that still use the previous ones.
   if (listLegacyUsers(await ctx.runtime.store.read(LEGACY_ACCESS_RECORD), "redis").length > 0)
     throw createRefusalError(
-      `${activity}: a migration of authentication is in progress`,
-      "vedette up --commit, then retry",
+      `${activity}: an access migration that changes authentication is in progress`,
+      "run `vedette up --commit`, then retry",
     );
   const namedPeers = {
     sentinels: [...request.peers.sentinels, ...(recorded?.sentinels ?? [])],
@@ -308,11 +314,11 @@ async function inspectAdoptionSource(
     return await inspect().finally(() => redis.close());
   } catch (cause) {
     const isAuthError = cause instanceof RedisError && cause.kind === "auth";
-    throw new VedetteError(`${activity}: ${describeError(cause)}; nothing was touched`, {
+    throw new VedetteError(`${activity}: ${describeError(cause)}; nothing was changed`, {
       cause,
       next: isAuthError
-        ? "put its password into REDISCLI_AUTH, and the name of an administrator into --user"
-        : "see that it runs, and listens where this machine reaches it",
+        ? "set REDISCLI_AUTH to the server's password, and pass the name of an admin user with --user"
+        : "check that the server is running and reachable from this host",
     });
   }
 }
@@ -374,7 +380,7 @@ async function startAdoption(ctx: Context, request: AdoptRequest, lease: Lease):
     if (error instanceof InitialSyncError) throw await rollBackFailedSync(ctx, lease, request.login, error);
     throw new VedetteError(describeError(error), {
       cause: error,
-      next: "type it again, and it goes on; vedette adopt --rollback leaves that server as it was",
+      next: "run the same command again to resume, or run `vedette adopt --rollback` to restore the server's original state",
     });
   }
   return { keys: await countAdoptionKeys(ctx, externalMaster), problems: [], warnings: [] };
@@ -410,7 +416,7 @@ async function rollBackFailedSync(
   } catch (error) {
     return new VedetteError(`${cause.message}; the rollback failed`, {
       cause: error,
-      next: "the nodes may still request full resyncs: run vedette adopt --rollback, or vedette down",
+      next: "run `vedette adopt --rollback` or `vedette down`, because the nodes may still request full resyncs",
     });
   }
 }
@@ -423,13 +429,13 @@ async function assertNodesCanAuthenticate(ctx: Context, externalMaster: External
   } catch (cause) {
     const { name, security } = ctx.topology;
     throw new VedetteError(
-      `adopting ${formatHostPort(externalMaster)}: it does not let the nodes of ${name} in`,
+      `adopting ${formatHostPort(externalMaster)}: the nodes of ${name} cannot authenticate to the server`,
       {
         cause,
         next:
           security.auth === "off"
-            ? "it has a password, and the cluster has none: security.auth: acl in vedette.yaml"
-            : "with security.auth: password both need the same one (passwordFile); with acl it may keep its own",
+            ? "set security.auth: acl in vedette.yaml, because the server requires a password and the cluster has none"
+            : "with security.auth: password, use the server's password for the cluster (passwordFile); with security.auth: acl, the server can keep its own",
       },
     );
   }

@@ -33,6 +33,8 @@ it("does not read a missing error counter as zero", () => {
 
 it("compares the key counts of every database on either side", () => {
   expect(findKeyCountMismatch({ db0: 1 }, { db0: 1 })).toBeNull();
-  expect(findKeyCountMismatch({ db0: 1, db3: 2 }, { db0: 1 })).toContain("db3 is 0 and the master's is 2");
+  expect(findKeyCountMismatch({ db0: 1, db3: 2 }, { db0: 1 })).toContain(
+    "db3 is 0 on the old server but 2 on the master",
+  );
   expect(findKeyCountMismatch({}, { db1: 1 })).toContain("db1");
 });

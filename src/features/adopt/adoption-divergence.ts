@@ -11,15 +11,16 @@ export function findRejectedWrites(
   current: ErrorCounters | null,
 ): string | null {
   const describeUnknown = (reason: string) =>
-    `${reason}, so it is unknown whether it has applied every replicated write`;
+    `${reason}, so it is unknown whether the old server has applied every replicated write`;
   if (baseline === null || current === null || baseline.markerCalls === 0)
-    return describeUnknown("its replication error counters are not available");
-  if (current.runId !== baseline.runId) return describeUnknown("it has restarted since it was the master");
+    return describeUnknown("the replication error counters are not available");
+  if (current.runId !== baseline.runId)
+    return describeUnknown("a restart has reset the replication error counters");
   if (current.markerCalls < baseline.markerCalls || current.rejected < baseline.rejected)
-    return describeUnknown("its statistics were reset (CONFIG RESETSTAT)");
+    return describeUnknown("CONFIG RESETSTAT has reset the replication error counters");
   const count = current.rejected - baseline.rejected;
   if (count === 0) return null;
-  return `it has rejected ${count} replicated ${count === 1 ? "command" : "commands"} (see its log), so a rollback would lose writes`;
+  return `the old server has rejected ${count} replicated ${count === 1 ? "command" : "commands"} (see its log), so a rollback would lose writes`;
 }
 
 /**
@@ -32,5 +33,5 @@ export function findKeyCountMismatch(
 ): string | null {
   const database = Object.keys({ ...master, ...old }).find((name) => master[name] !== old[name]);
   if (database === undefined) return null;
-  return `its key count in ${database} is ${old[database] ?? 0} and the master's is ${master[database] ?? 0} at the same replication offset`;
+  return `the key count in ${database} is ${old[database] ?? 0} on the old server but ${master[database] ?? 0} on the master, at the same replication offset`;
 }

@@ -32,7 +32,7 @@ export function parseAddressList(option: string, text: string | undefined): Addr
     const address = toAddress(host, port);
     if (address !== null) return address;
     throw new UsageError(`reading ${option}: "${entry}" is not HOST:PORT`, {
-      next: `for example ${option} 10.0.0.6:26379,10.0.0.7:26379`,
+      next: `use a comma-separated list, for example ${option} 10.0.0.6:26379,10.0.0.7:26379`,
     });
   });
 }
@@ -61,7 +61,7 @@ export function hasAddress(list: readonly Address[], address: Address): boolean 
 /**
  * Refuses an adoption that would send a password to an address that the operator has not named.
  *
- * Vedette logs in to the old Sentinels and replicas, and the cluster's Sentinels log in to every peer and replica that they discover.
+ * Vedette authenticates to the old Sentinels and replicas, and the cluster's Sentinels authenticate to every peer and replica that they discover.
  * The advice has a placeholder instead of the addresses, so that a forged one is not confirmed by copy and paste.
  *
  * @param reported the addresses that the server and its Sentinels report, without the cluster's own nodes
@@ -80,7 +80,7 @@ export function checkPeersNamed(reported: AdoptionPeers, named: AdoptionPeers): 
   );
   const options = unnamed.map(({ kind }) => `--${kind} HOST:PORT,...`);
   return {
-    reason: `it has ${lists.join(" and ")} that you have not named. They would receive passwords, and any client of the server can forge such an address`,
+    reason: `the server has ${lists.join(" and ")} that you have not listed. These addresses would receive passwords, and any client of the server can forge such an address`,
     next: `check that each address is yours, then add ${options.join(" ")} (--yes does not confirm them). Otherwise disconnect the client that announces it, and run SENTINEL RESET on the old Sentinels, if there are any`,
   };
 }
@@ -93,8 +93,8 @@ export function checkSentinelsAnnounced(
   const missing = named.filter((candidate) => !hasAddress(announced, candidate));
   if (missing.length === 0) return null;
   return {
-    reason: `no Sentinel announces itself there as ${formatAddressList(missing)}`,
-    next: "name only running Sentinels in --sentinels, by the address that each announces",
+    reason: `no Sentinel announces itself on the server as ${formatAddressList(missing)}`,
+    next: "list only running Sentinels in --sentinels, each with the address that it announces",
   };
 }
 

@@ -39,12 +39,12 @@ it.each<[string, Partial<ExternalMasterStatus>, string]>([
 it("refuses a node of the cluster, a server that cannot reach the nodes, and a cluster that holds keys", () => {
   const getRefusalReason = (server: typeof SERVER, observed = snapshot, isResumed = false) =>
     checkAdoptionPreconditions(topology, observed, server, STATUS, isResumed)?.reason ?? null;
-  expect(getRefusalReason(topology.redis.nodes[0])).toContain("is a node of");
+  expect(getRefusalReason(topology.redis.nodes[0])).toContain("is already a node of");
   expect(getRefusalReason({ host: "10.0.0.5", port: 6379 })).toContain("loopback");
   const populated = createClusterBuilder()
     .master("redis-master", { keys: { db0: 7 } })
     .sentinels(3).snapshot;
-  expect(getRefusalReason(SERVER, populated)).toContain("holds 7 keys");
+  expect(getRefusalReason(SERVER, populated)).toContain("has 7 keys");
   // When the adoption is resumed, the keys came from the external master.
   expect(getRefusalReason(SERVER, populated, true)).toBeNull();
 });

@@ -40,48 +40,51 @@ export function checkAdoptionPreconditions(
   const master = snapshot.nodes.find(({ node }) => node === snapshot.master?.node);
   const keyCount = sumKeyCounts(master?.keys ?? {});
   if (findNodeByAddress(topology, server.host, server.port) !== null)
-    return { reason: `it is a node of ${name}`, next: "vedette switchover makes another node master" };
+    return {
+      reason: `the server is already a node of ${name}`,
+      next: "run `vedette switchover` to promote another node to master",
+    };
   if (keyCount > 0 && !isResumed)
     return {
-      reason: `${name} holds ${formatKeyCount(keyCount)}, which would have to go`,
-      next: `vedette backup, then vedette flush-all; or a cluster of its own`,
+      reason: `${name} has ${formatKeyCount(keyCount)}, which the adoption would delete`,
+      next: "run `vedette backup` and then `vedette flush-all`, or adopt the server into a new cluster",
     };
   if (status.replicaOf !== null)
     return {
-      reason: `it copies ${formatHostPort(status.replicaOf)}`,
-      next: `vedette adopt ${formatHostPort(status.replicaOf)}`,
+      reason: `the server is a replica of ${formatHostPort(status.replicaOf)}`,
+      next: `adopt its master instead: run \`vedette adopt ${formatHostPort(status.replicaOf)}\``,
     };
   if (status.isCluster)
     return {
-      reason: "it is a node of Redis Cluster, which needs no Sentinel",
-      next: "vedette restore takes its dump.rdb",
+      reason: "the server is a Redis Cluster node, and Redis Cluster does not use Sentinel",
+      next: "load its dump.rdb with `vedette restore` instead",
     };
   if (status.monitoredAs !== null && status.monitoredAs !== name)
     return {
-      reason: `Sentinels watch it as ${status.monitoredAs}, by which clients ask for it, and this cluster is ${name}`,
-      next: `vedette clean, then name: ${status.monitoredAs} in vedette.yaml, vedette up, and this again`,
+      reason: `its Sentinels and clients use the master name ${status.monitoredAs}, but this cluster is named ${name}`,
+      next: `run \`vedette clean\`, set name: ${status.monitoredAs} in vedette.yaml, run \`vedette up\`, then retry`,
     };
   // The old Sentinels could form a majority without the cluster's Sentinels, and they may be unable to reach
   // the nodes.
   if (status.sentinelCount > sentinel.nodes.length)
     return {
-      reason: `${status.sentinelCount} Sentinels watch it, and would outvote the ${sentinel.nodes.length} of ${name}`,
-      next: `sentinel.count: ${status.sentinelCount} in vedette.yaml, vedette up, and this again`,
+      reason: `${status.sentinelCount} Sentinels monitor the server and would outvote the ${sentinel.nodes.length} Sentinels of ${name}`,
+      next: `set sentinel.count: ${status.sentinelCount} in vedette.yaml, run \`vedette up\`, then retry`,
     };
   if (security.tls !== null)
     return {
-      reason: "the nodes speak TLS alone, and it could not copy them",
-      next: "switch security.tls on afterwards",
+      reason: "the nodes accept only TLS connections, so the server could not replicate from them",
+      next: "disable security.tls for the adoption and enable it afterward",
     };
   if (usesBridgeNetwork(topology) && isLoopback(server.host))
     return {
-      reason: "the nodes are in containers, and do not reach what listens on this machine's loopback address",
-      next: "have it listen on the machine's own address, too, and adopt it by that",
+      reason: "the nodes run in containers and cannot reach the loopback address of this host",
+      next: "bind the server to the host's network address as well, and adopt it with that address",
     };
   if (isLoopback(topology.redis.nodes[0].host) && !isLoopback(server.host))
     return {
-      reason: "the nodes are on the loopback address, where it could not reach them",
-      next: "put the machine's address into vedette.yaml (bind, announce), vedette up, and this again",
+      reason: "the nodes listen on the loopback address, so the server cannot reach them",
+      next: "set bind and announce to the host's network address in vedette.yaml, run `vedette up`, then retry",
     };
   return null;
 }

@@ -20,11 +20,11 @@ it("keeps the old server's record if the Sentinel reset is refused, so that the 
   };
   const store = createMemoryStore();
   await store.write(EXTERNAL_MASTER_RECORD, externalMaster);
-  const lease = () => Promise.reject(new Error("another command is at work"));
+  const lease = () => Promise.reject(new Error("another command is in progress"));
   const ctx = {
     topology: buildDefaultCluster().topology,
     runtime: { store, acquireLease: lease },
   } as unknown as Context;
-  await expect(commitAdoption(ctx, NO_CREDENTIALS)).rejects.toThrow("another command is at work");
+  await expect(commitAdoption(ctx, NO_CREDENTIALS)).rejects.toThrow("another command is in progress");
   expect(await store.read(EXTERNAL_MASTER_RECORD)).toEqual(externalMaster);
 });

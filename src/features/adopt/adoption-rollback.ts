@@ -66,8 +66,8 @@ export async function proposeAdoptionRollback(ctx: Context): Promise<Proposal<Ad
   const { externalMaster, snapshot, detaches } = await determineRollbackStage(ctx);
   const server = formatHostPort(externalMaster);
   const text = detaches
-    ? `Leave ${server} as it was? ${ctx.topology.name} goes on alone with what it has copied.`
-    : `Make ${server} master again? Writes wait for some seconds.`;
+    ? `Detach ${server} and restore its original state? ${ctx.topology.name} continues independently with the data that it has replicated.`
+    : `Make ${server} master again? Writes are paused for a few seconds.`;
   const steps = await getRepointMasterSteps(
     ctx,
     snapshot,
@@ -94,8 +94,8 @@ export async function rollBackAdoption(
   const { externalMaster, snapshot, detaches } = await determineRollbackStage(ctx);
   if (detaches !== (confirmedDetach ?? detaches))
     throw createRefusalError(
-      `going back to ${formatHostPort(externalMaster)}: it has become ${detaches ? "the master" : "a replica"} meanwhile`,
-      "vedette adopt --rollback again tells what a step back is now",
+      `rolling back to ${formatHostPort(externalMaster)}: the server became ${detaches ? "the master" : "a replica"} after the plan was confirmed`,
+      "run `vedette adopt --rollback` again to review the new plan",
     );
   const login = await resolveLogin(ctx, providedLogin);
   if (!detaches) {
@@ -136,7 +136,7 @@ export async function rollBackAdoption(
   const warnings = await beginRevocation(ctx);
   if (externalMaster.sentinels.length > 0 && ctx.secrets.passwords !== null)
     warnings.push(
-      "the old Sentinels now use the login that was given to adopt, because Sentinel does not reveal its auth-pass: if they had another one, restore it with SENTINEL SET",
+      "the old Sentinels now use the credentials that were passed to `vedette adopt`, because Sentinel does not reveal its auth-pass; if they used a different password before, restore it with SENTINEL SET",
     );
   await deleteExternalMasterRecords(ctx);
   return { keys: null, problems, warnings };
@@ -186,7 +186,7 @@ async function determineRollbackStage(
   ctx: Context,
 ): Promise<{ externalMaster: ExternalMaster; snapshot: Snapshot; detaches: boolean }> {
   const externalMaster = await requireExternalMaster(ctx);
-  const activity = `going back to ${formatHostPort(externalMaster)}`;
+  const activity = `rolling back to ${formatHostPort(externalMaster)}`;
   const redis = await connectUnlessDetached(ctx, externalMaster);
   const role = await redis?.call("ROLE").finally(() => redis.close());
   const leaves = redis === null || (Array.isArray(role) && String(role[0]) === "master");
@@ -194,8 +194,8 @@ async function determineRollbackStage(
   const masterNode = snapshot.master?.node ?? null;
   if (leaves && externalMaster.isSynced && masterNode !== null && externalMaster.isRollingBack !== true)
     throw createRefusalError(
-      `${activity}: ${masterNode} has taken over, and that server is a master of its own since, so that each may have writes that the other lacks`,
-      "stop that server, then vedette adopt --commit; vedette restore loads its dump.rdb into another cluster",
+      `${activity}: ${masterNode} is the cluster's master, but the old server has become an independent master, so each may have writes that the other lacks`,
+      "stop the old server, then run `vedette adopt --commit`; to recover its writes, load its dump.rdb into another cluster with `vedette restore`",
     );
   if (leaves) {
     await assertManagedCluster(ctx, activity);
@@ -306,9 +306,9 @@ async function assertSameData(
     }))
   )
     throw new VedetteError(
-      `${formatHostPort(externalMaster)} lacks writes that ${node.id} has taken; everything is as it was`,
+      `${formatHostPort(externalMaster)} has not replicated all writes from ${node.id}; nothing was changed`,
       {
-        next: `see why it does not copy ${node.host}:${node.port}: redis-cli -h ${externalMaster.host} -p ${externalMaster.port} INFO replication`,
+        next: `check its replication from ${node.host}:${node.port}: redis-cli -h ${externalMaster.host} -p ${externalMaster.port} INFO replication`,
       },
     );
   const info = await queryInfo(redis, "everything");
@@ -329,7 +329,7 @@ async function hasReachedOffset(redis: RedisConnection, offset: number): Promise
 export async function proposeAdoptionCommit(ctx: Context): Promise<Proposal<AdoptPlan>> {
   const externalMaster = await requireExternalMaster(ctx);
   await assertOldServerStopped(ctx, externalMaster);
-  await assertNoRotation(ctx, `forgetting ${formatHostPort(externalMaster)}`);
+  await assertNoRotation(ctx, `committing the adoption of ${formatHostPort(externalMaster)}`);
   const question = createImpactPrompt(await previewUserReset(ctx), "Finish the adoption?");
   return { plan: { server: formatHostPort(externalMaster), keys: null, bytes: null, steps: [] }, question };
 }
@@ -344,7 +344,7 @@ export async function commitAdoption(
 ): Promise<AdoptionOutcome> {
   const externalMaster = await requireExternalMaster(ctx);
   await assertOldServerStopped(ctx, externalMaster);
-  await assertNoRotation(ctx, `forgetting ${formatHostPort(externalMaster)}`);
+  await assertNoRotation(ctx, `committing the adoption of ${formatHostPort(externalMaster)}`);
   await retireOldSentinels(ctx, externalMaster, await resolveLogin(ctx, providedLogin));
   // A reset may be refused, so the record is deleted only afterwards and the command can be repeated.
   // Reset each Sentinel as soon as the previous one has rediscovered its peers: until then, entries for
@@ -368,12 +368,12 @@ async function assertOldServerStopped(ctx: Context, externalMaster: ExternalMast
   const { master } = await observeCluster(ctx);
   if (master !== null && isExternalMaster({ externalMaster }, master))
     throw createRefusalError(
-      `forgetting ${formatHostPort(externalMaster)}: it is the master`,
-      "vedette switchover has a node of the cluster take over first",
+      `committing the adoption of ${formatHostPort(externalMaster)}: the old server is still the master`,
+      "run `vedette switchover` first to promote a cluster node",
     );
   throw createRefusalError(
-    `forgetting ${formatHostPort(externalMaster)}: it runs`,
-    "stop it once no client is there any more, then type this again",
+    `committing the adoption of ${formatHostPort(externalMaster)}: the old server is still running`,
+    "stop the old server when no clients use it, then retry",
   );
 }
 
@@ -393,5 +393,8 @@ async function resolveLogin(
 async function requireExternalMaster({ runtime, topology }: Context): Promise<ExternalMaster> {
   const externalMaster = await runtime.store.read(EXTERNAL_MASTER_RECORD);
   if (externalMaster !== null) return externalMaster;
-  throw createRefusalError(`no server is being adopted into ${topology.name}`, "vedette adopt HOST:PORT");
+  throw createRefusalError(
+    `no server is being adopted into ${topology.name}`,
+    "run `vedette adopt HOST:PORT` to start an adoption",
+  );
 }

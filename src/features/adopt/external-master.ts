@@ -37,12 +37,14 @@ export type ExternalCredentials = Pick<ConnectionCredentials, "username" | "pass
 export async function resolveServerAddress(text: string): Promise<Address> {
   const [, name = "", port = ""] = /^\[?([^\]]+)\]?:(\d+)$/.exec(text) ?? [];
   if (name === "" || Number(port) < 1 || Number(port) > 65_535)
-    throw new VedetteError(`adopting ${text}: that is no HOST:PORT`, { next: "vedette adopt 10.0.0.5:6379" });
+    throw new VedetteError(`adopting ${text}: the address must be HOST:PORT`, {
+      next: "run, for example, `vedette adopt 10.0.0.5:6379`",
+    });
   if (isIpAddress(name)) return { host: name, port: Number(port) };
   try {
     return { host: (await lookup(name, { family: 4 })).address, port: Number(port) };
   } catch (cause) {
-    throw new VedetteError(`adopting ${text}: nobody knows the name ${name}`, { cause });
+    throw new VedetteError(`adopting ${text}: cannot resolve the host name ${name}`, { cause });
   }
 }
 

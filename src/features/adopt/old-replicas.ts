@@ -67,7 +67,8 @@ async function restoreReplica(
   priority: number | null,
 ): Promise<void> {
   const { role, masterHost, masterPort } = getReplicationInfo(await queryInfo(redis, "replication"));
-  if (role !== "replica") throw new Error("it is a master now, and REPLICAOF would discard its writes");
+  if (role !== "replica")
+    throw new Error("the replica has become a master, and REPLICAOF would discard its writes");
   if (!(await isAddressOf(server, masterHost, masterPort)))
     await redis.call("REPLICAOF", server.host, server.port);
   if (priority !== null) await redis.call("CONFIG", "SET", "replica-priority", priority);

@@ -70,7 +70,7 @@ export async function listMonitoredReplicas(
     if (!(await isAddressOf(server, view.master?.host ?? null, view.master?.port ?? null)))
       throw createRefusalError(
         `adopting ${formatHostPort(server)}: the Sentinel ${formatHostPort(sentinel)} monitors ${view.master === null ? "no master" : formatHostPort(view.master)} as ${topology.name}`,
-        "adopt the master by the address that its Sentinels report",
+        "adopt the master with the address that its Sentinels report",
       );
     replicas.push(...view.replicas);
   }
@@ -110,7 +110,7 @@ export async function waitForOldMaster(
       intervalMs: 200,
       clock: ctx.clock,
     });
-    return isRestored === true ? null : "it names another master";
+    return isRestored === true ? null : "it reports a different master";
   };
   const problems = externalMaster.sentinels.map(async (sentinel) => {
     const reason = await withOldSentinel(sentinel, login, check).catch(describeError);
@@ -199,7 +199,7 @@ export async function restoreOldSentinelAuth(
     }).catch((error: unknown) => {
       if (isAuthFailure(error)) throw error; // The Sentinel is running and would consider its master down.
       problems.push(
-        `the Sentinel ${formatHostPort(sentinel)} still has the cluster's login (${describeError(error)}): set auth-user and auth-pass with SENTINEL SET ${name} there`,
+        `the Sentinel ${formatHostPort(sentinel)} still has the cluster's credentials (${describeError(error)}): set auth-user and auth-pass with SENTINEL SET ${name} there`,
       );
     });
   return problems;
@@ -260,7 +260,7 @@ export async function retireOldSentinels(
       });
     }).catch((error: unknown) =>
       report(
-        `${formatHostPort(sentinel)} may still watch the master, and decide beside our Sentinels (SENTINEL REMOVE ${name} there ends it): ${describeError(error)}`,
+        `the old Sentinel ${formatHostPort(sentinel)} may still monitor the master and take part in failovers (run SENTINEL REMOVE ${name} on it): ${describeError(error)}`,
       ),
     );
 }
@@ -278,9 +278,9 @@ async function withOldSentinel<T>(
     const redis = await connectToExternalServer(sentinel, login);
     return await use(redis).finally(() => redis.close());
   } catch (cause) {
-    throw new VedetteError(`telling the Sentinel ${formatHostPort(sentinel)}: ${describeError(cause)}`, {
+    throw new VedetteError(`contacting the Sentinel ${formatHostPort(sentinel)}: ${describeError(cause)}`, {
       cause,
-      next: "it needs the password in REDISCLI_AUTH, too",
+      next: "check that the Sentinel is reachable and also accepts the password in REDISCLI_AUTH",
     });
   }
 }

@@ -46,7 +46,7 @@ export async function assertNoRotation({ runtime }: Context, action: string): Pr
   if ((await runtime.store.read(ROTATION_RECORD)) !== null)
     throw createRefusalError(
       `${action}: a password rotation is in progress`,
-      "vedette rotate --commit, then retry",
+      "run `vedette rotate --commit`, then retry",
     );
 }
 
@@ -81,7 +81,7 @@ export async function beginRevocation(ctx: Context): Promise<string[]> {
     const command = `vedette rotate password --user ${application.name}`;
     return [
       ...warnings,
-      `if clients have logged in to the old server as ${application.name}, run ${command}`,
+      `if clients have authenticated to the old server as ${application.name}, run ${command}`,
     ];
   }
   if (auth === "off") return warnings;
@@ -213,7 +213,7 @@ async function resetUsers(ctx: Context): Promise<string[]> {
     } catch (cause) {
       throw new VedetteError(`rewriting the users of ${node.id} after the adoption`, {
         cause,
-        next: "vedette up, then retry; vedette doctor lists users that differ from vedette.yaml",
+        next: "run `vedette up`, then retry; `vedette doctor` lists the users that differ from vedette.yaml",
       });
     }
   }
@@ -238,6 +238,6 @@ async function findForeignAddresses(ctx: Context): Promise<string[]> {
     .filter(({ host, port }) => port > 0 && findNodeByAddress(ctx.topology, host, port) === null);
   return [...new Set(foreign.map(formatHostPort))].map(
     (address) =>
-      `the Sentinels still log in to ${address}, which is not part of the cluster: stop it, then run vedette sentinel reset --all and vedette rotate password`,
+      `the Sentinels still authenticate to ${address}, which is not part of the cluster: stop it, then run vedette sentinel reset --all and vedette rotate password`,
   );
 }

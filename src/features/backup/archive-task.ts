@@ -11,7 +11,7 @@ import { BackgroundTask } from "../../engine/background-task.ts";
  */
 export class ArchiveTask {
   private readonly archiveJob = new BackgroundTask((reason) =>
-    this.log(`could not add to the archive: ${reason}`),
+    this.log(`could not update the AOF archive: ${reason}`),
   );
   /** When the last run started, in ms since the Unix epoch. */
   private lastStartedAt = 0;
@@ -36,7 +36,7 @@ export class ArchiveTask {
     const logFile = `${this.runtime.paths.logs}/archive.log`;
     const failure = await runDetachedCliCommand(this.topology, logFile, "backup", "archive");
     if (failure !== this.lastFailure)
-      this.log(failure === null ? "the archive grows again" : `the archive: ${failure}`);
+      this.log(failure === null ? "AOF archiving has resumed" : `AOF archiving failed: ${failure}`);
     this.lastFailure = failure;
   }
 

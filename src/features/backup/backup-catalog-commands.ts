@@ -31,6 +31,7 @@ import {
   renderForeignBackupsSection,
   renderForeignBackupsTable,
 } from "./render-backups.ts";
+import { pluralize } from "../../base/units.ts";
 
 /**
  * Implements `vedette backup list`: lists this cluster's backups and archive, and those of other clusters in
@@ -75,8 +76,11 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
         renderForeignBackupsSection(foreignBackups, now),
     );
     if (hiddenBackups.length > 0)
-      io.log("hidden: behind a delete marker; vedette restore ID works until the bucket expires the version");
-    if (orphanedFiles.length > 0) io.log(`also there, and part of no backup: ${orphanedFiles.join(", ")}`);
+      io.log(
+        "hidden: the backup is behind an S3 delete marker; `vedette restore ID` works until the bucket expires that version",
+      );
+    if (orphanedFiles.length > 0)
+      io.log(`files that do not belong to any backup: ${orphanedFiles.join(", ")}`);
   }
   return 0;
 }
@@ -109,11 +113,12 @@ export async function runBackupPruneCommand(invocation: Invocation): Promise<num
   if (options.apply === true)
     return runOperationInCli(invocation, ctx, pruneBackupsOperation, request, {
       result: ({ deleted, hidden }) =>
-        `deleted ${deleted.length} backups${renderHiddenBackupsNotice(hidden)}`,
+        `deleted ${pluralize(deleted.length, "backup")}${renderHiddenBackupsNotice(hidden)}`,
       afterResult: assertBackupsDeleted,
     });
   if (options.json === true) printJson(io, toRetentionJson(decisions, false));
-  if (listPrunableBackups(decisions).length > 0) io.log("nothing was deleted; --apply does it");
+  if (listPrunableBackups(decisions).length > 0)
+    io.log("nothing was deleted; add --apply to delete the prunable backups");
   return 0;
 }
 
@@ -143,7 +148,7 @@ export async function runBackupReleaseCommand(invocation: Invocation): Promise<n
   const request = { store, owner, ids };
   return runOperationInCli(invocation, ctx, releaseBackupsOperation, request, {
     result: ({ released }) =>
-      `${released.join(", ")}: kept no longer than others; vedette backup prune shows what may go`,
+      `released ${released.join(", ")}: the normal retention policy now applies; run \`vedette backup prune\` to see what it would delete`,
   });
 }
 
@@ -156,6 +161,6 @@ export async function runBackupImportCommand(invocation: Invocation): Promise<nu
   return runOperationInCli(invocation, ctx, importBackupsOperation, request, {
     plan: ({ group }) => renderForeignBackupsTable([group], ctx.clock.now()),
     result: ({ group }) =>
-      `${ctx.topology.name} has imported what ${group.name} has left: vedette backup list`,
+      `imported the backups of ${group.name} into ${ctx.topology.name}; run \`vedette backup list\` to see them`,
   });
 }

@@ -27,9 +27,9 @@ async function requestScheduledBackup({ io, options }: Invocation): Promise<numb
   );
   if (conflicting.length > 0)
     throw new UsageError(
-      `having the supervisor back up: ${conflicting.join(" and ")} does not go with --scheduled`,
+      `triggering the scheduled backup: ${conflicting.join(" and ")} cannot be combined with --scheduled`,
       {
-        next: "the supervisor makes it as the next one by schedule; leave that out",
+        next: "remove the conflicting options; the supervisor uses the same settings as for every scheduled backup",
       },
     );
   const ctx = openContext(io, options);
@@ -38,7 +38,10 @@ async function requestScheduledBackup({ io, options }: Invocation): Promise<numb
     createInterruptSignal(io, `backing up ${ctx.topology.name}`),
   );
   if (options.json) printJson(io, { schema: 1, at: result.at, error: result.error });
-  else io.out("the scheduled backup is made, and old ones are gone: vedette backup list");
+  else
+    io.out(
+      "the scheduled backup was created and old backups were pruned; run `vedette backup list` to see the result",
+    );
   return 0;
 }
 
@@ -76,8 +79,8 @@ export async function runBackupCommand(invocation: Invocation): Promise<number> 
 /** Implements `vedette backup verify`. Returns 1 if any backup fails verification or is unreadable. */
 export async function runBackupVerifyCommand({ io, args, options }: Invocation): Promise<number> {
   if (args.length === 0 && options.all !== true)
-    throw new UsageError("verifying backups: which?", {
-      next: "name some (vedette backup list), latest, or --all",
+    throw new UsageError("verifying backups: no backup was specified", {
+      next: "pass backup IDs (see `vedette backup list`), `latest` or --all",
     });
   const { ctx, store, owner } = await openLowPriorityBackupContext(io, options);
   const { topology } = ctx;

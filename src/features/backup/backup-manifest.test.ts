@@ -12,14 +12,14 @@ describe("backup manifest", () => {
     const written = createManifestFixture("dump-1");
     expect(parseBackupManifest(JSON.stringify(written))).toEqual(written);
     for (const text of ["", "{}", "null", "[]", JSON.stringify({ ...written, schema: 1 })])
-      expect(() => parseBackupManifest(text)).toThrow("its manifest is damaged");
+      expect(() => parseBackupManifest(text)).toThrow("the manifest is corrupted");
   });
 
   it("rejects a manifest that names another backup's file or has invalid values", () => {
     const createParseCall = (change: object) => () =>
       parseBackupManifest(JSON.stringify({ ...createManifestFixture("dump-1"), ...change }));
     for (const file of ["dump-2.rdb", "dump-1.rdb/../x", "dump-1.rdb.json", "dump-1-2.rdb", "../dump-1.rdb"])
-      expect(createParseCall({ file })).toThrow("names a file that is not its own");
+      expect(createParseCall({ file })).toThrow("refers to a file that does not belong to this backup");
     for (const change of [
       { bytes: -1 },
       { databases: 1e9 },
@@ -27,7 +27,7 @@ describe("backup manifest", () => {
       { id: "dump-1\n" },
       { cluster: "a; reboot" },
     ])
-      expect(createParseCall(change)).toThrow("damaged");
+      expect(createParseCall(change)).toThrow("corrupted");
     expect(createParseCall({ time: "Fri, 02 Jan 2026 03:04:05 GMT" })()).toEqual(
       createManifestFixture("dump-1"),
     );

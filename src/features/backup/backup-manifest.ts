@@ -103,7 +103,7 @@ const manifestFieldsSchema = z.object({
   /** The time of the snapshot (ISO 8601, UTC). */
   time: z
     .string()
-    .refine((text) => !Number.isNaN(Date.parse(text)), "its manifest is damaged: it has no time")
+    .refine((text) => !Number.isNaN(Date.parse(text)), "the manifest is corrupted: its timestamp is invalid")
     // Normalize the format, because backups are sorted by this string.
     .transform((text) => new Date(text).toISOString()),
   /** The size of the stored file, after compression and encryption. */
@@ -143,7 +143,7 @@ const manifestFieldsSchema = z.object({
 const backupManifestSchema = manifestFieldsSchema.refine(
   ({ id, file }) =>
     file.startsWith(`${id}.rdb`) && /^(?:\.gz)?(?:\.age)?$/.test(file.slice(`${id}.rdb`.length)),
-  "its manifest names a file that is not its own",
+  "the manifest refers to a file that does not belong to this backup",
 );
 export type BackupManifest = z.infer<typeof backupManifestSchema>;
 
@@ -167,11 +167,13 @@ export function parseVersionedManifest<T>(
   const json = tryParseJson(text); // null if the file is truncated or corrupt
   const version: unknown = typeof json === "object" && json !== null ? Reflect.get(json, "schema") : null;
   if (typeof version === "number" && version > supportedVersion)
-    throw new Error(`it is of a newer Vedette (form ${version}, and this one reads ${supportedVersion})`);
+    throw new Error(
+      `the manifest was written by a newer Vedette version (schema ${version}; this version supports ${supportedVersion})`,
+    );
   const { data, error } = validator.safeParse(json);
   if (error === undefined) return data;
   const [first] = error.issues;
-  throw new Error(first?.code === "custom" ? first.message : "its manifest is damaged");
+  throw new Error(first?.code === "custom" ? first.message : "the manifest is corrupted");
 }
 
 /** Serializes a backup manifest as indented JSON. */
@@ -193,9 +195,12 @@ const MAX_ID_ATTEMPTS = 100;
  */
 export function formatTimestampedId(kind: string, time: number, attempt: number): string {
   if (attempt > MAX_ID_ATTEMPTS)
-    throw new VedetteError(`naming a backup: ${MAX_ID_ATTEMPTS} names of that second are taken`, {
-      next: "see who else writes where the backups are",
-    });
+    throw new VedetteError(
+      `generating a backup ID: all ${MAX_ID_ATTEMPTS} IDs for this second are already in use`,
+      {
+        next: "check who else writes to the backup store",
+      },
+    );
   const date = new Date(time);
   const padTwoDigits = (value: number) => String(value).padStart(2, "0");
   const day = `${date.getFullYear()}${padTwoDigits(date.getMonth() + 1)}${padTwoDigits(date.getDate())}`;

@@ -38,7 +38,7 @@ describe("backup source selection", () => {
     expect(chooseBackupSource(fixture.snapshot)).toMatchObject({
       node: "redis-master",
       role: "master",
-      reason: "the master, since no replica has a link to it",
+      reason: "the master, because no replica is connected",
     });
   });
 
@@ -50,7 +50,7 @@ describe("backup source selection", () => {
       .sentinels(3);
     expect(getRequestedBackupSource(fixture.snapshot, "redis-master")).toMatchObject({
       role: "master",
-      reason: "asked for",
+      reason: "requested with --from",
     });
     expect(getRequestedBackupSource(fixture.snapshot, "redis-slave-1")).toMatchObject({
       role: "replica",

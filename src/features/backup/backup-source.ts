@@ -22,10 +22,10 @@ export function chooseBackupSource(snapshot: Snapshot): BackupSource | null {
   );
   const [best] = connected.toSorted((a, b) => getLag(a) - getLag(b));
   if (best !== undefined)
-    return toBackupSource(best, "replica", `the most caught-up replica (${describeLag(best.lagBytes)})`);
+    return toBackupSource(best, "replica", `the replica with the least lag (${describeLag(best.lagBytes)})`);
   const master = snapshot.nodes.find((node) => node.node === snapshot.master?.node && node.role === "master");
   if (master?.state !== "up") return null;
-  return toBackupSource(master, "master", "the master, since no replica has a link to it");
+  return toBackupSource(master, "master", "the master, because no replica is connected");
 }
 
 /**
@@ -36,7 +36,7 @@ export function getRequestedBackupSource(snapshot: Snapshot, id: NodeId): Backup
   const node = snapshot.nodes.find((each) => each.node === id);
   if (node?.state !== "up" || node.role === null) return null;
   if (node.role === "replica" && node.link !== "up") return null;
-  return toBackupSource(node, node.role, "asked for");
+  return toBackupSource(node, node.role, "requested with --from");
 }
 
 function toBackupSource(node: RedisStatus, role: "master" | "replica", reason: string): BackupSource {
@@ -44,5 +44,5 @@ function toBackupSource(node: RedisStatus, role: "master" | "replica", reason: s
 }
 
 function describeLag(bytes: number | null): string {
-  return bytes === null ? "how far it is behind is unknown" : `${bytes} bytes behind`;
+  return bytes === null ? "lag unknown" : `${bytes} bytes behind`;
 }

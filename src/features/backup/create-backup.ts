@@ -49,7 +49,7 @@ export async function createBackup(
   const snapshot = request.holdsLease === true ? withoutOwnOperation(observed) : observed;
   assertOperationAllowed(ctx, snapshot, { operation: "backup" }, action);
   const { node, source } = resolveSourceNode(ctx, snapshot, request.from, action);
-  ctx.report(`taken from ${source.node}: ${source.reason}`);
+  ctx.report(`backing up from ${source.node}: ${source.reason}`);
   return withTaskLock(ctx, "backup", async () => {
     const origin = await getClusterOrigin(ctx);
     await request.store.prepare(formatOriginName({ cluster: ctx.topology.name, origin }));
@@ -71,8 +71,11 @@ function resolveSourceNode(ctx: Context, snapshot: ClusterSnapshot, from: NodeId
   const source = from === null ? chooseBackupSource(snapshot) : getRequestedBackupSource(snapshot, from);
   const node = source === null ? null : requireNode(ctx.topology, source.node);
   if (source !== null && node?.kind === "redis") return { node, source };
-  const reason = from === null ? "there is no node to take it from" : `${from} has no whole data set now`;
-  throw new VedetteError(`${action}: ${reason}`, { next: "vedette status" });
+  const reason =
+    from === null
+      ? "no master or connected replica is available"
+      : `${from} is not up or not in sync, so it cannot provide a complete data set`;
+  throw new VedetteError(`${action}: ${reason}`, { next: "run `vedette status`" });
 }
 
 async function takeVerifiedBackup(
@@ -143,15 +146,15 @@ function buildManifest(
 
 function createSnapshotMismatchError(action: string, node: RedisNode): VedetteError {
   return new VedetteError(
-    `${action}: each time ${node.id} had another state in its file than the one it told`,
+    `${action}: in every attempt, the RDB file of ${node.id} did not match the state that the node reported when the save started`,
     {
-      next: `look at its \`save\` settings (does it save all the time?), or take it from another node with --from`,
+      next: "check whether the node's `save` settings cause constant saves, or back up another node with --from",
     },
   );
 }
 
 function createUnverifiedBackupError({ id }: BackupManifest, { message, next }: VedetteError): VedetteError {
-  return new VedetteError(`${message}; it is kept as ${id}, not verified`, { next });
+  return new VedetteError(`${message}; the backup was kept as ${id}, but is not verified`, { next });
 }
 
 async function appendBackupHistory(
@@ -160,7 +163,7 @@ async function appendBackupHistory(
   store: BackupStore,
 ): Promise<void> {
   const { id, bytes, source, epoch, durationsMs, verified, expected } = manifest;
-  const status = verified === null ? "not verified" : verified.ok ? "verified" : "NOT GOOD";
+  const status = verified === null ? "not verified" : verified.ok ? "verified" : "verification failed";
   await appendHistory(ctx, {
     kind: "backup",
     node: source.node,

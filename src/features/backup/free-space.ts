@@ -49,15 +49,15 @@ export async function assertLocalFreeSpace(dir: string, bytes: number, action: s
   const usableBytes = await getUsableLocalBytes(dir);
   if (bytes <= usableBytes) return;
   throw new VedetteError(
-    `${action}: unpacked it has ${prettyBytes(bytes)}, and ${dir} has room for ${prettyBytes(usableBytes)}`,
-    { next: "make room there, or do it on another machine" },
+    `${action}: the unpacked data needs ${prettyBytes(bytes)}, but only ${prettyBytes(usableBytes)} is available in ${dir}`,
+    { next: "free up disk space there, or run the command on another host" },
   );
 }
 
 function assertFreeSpace(action: string, location: string, free: number | null, needed: number): void {
   if (free === null || free >= needed + RESERVED_BYTES) return;
   throw new VedetteError(
-    `${action}: ${location} has ${prettyBytes(free)} free, and the backup may take ${prettyBytes(needed)} and is to leave ${prettyBytes(RESERVED_BYTES)}`,
-    { next: "make room (vedette backup prune), or back up to another place with --to" },
+    `${action}: ${location} has ${prettyBytes(free)} free, but the backup needs up to ${prettyBytes(needed)} plus a reserve of ${prettyBytes(RESERVED_BYTES)}`,
+    { next: "free up disk space (`vedette backup prune`), or back up to another location with --to" },
   );
 }

@@ -46,6 +46,10 @@ it("records a key count drop once, after two consecutive observations outside an
   for (let i = 0; i < 3; i += 1) task.onObservation({ ...empty, keyBaseline: dropRecord ?? null });
   expect(records).toHaveLength(1);
   expect(await store.readHistory()).toMatchObject([
-    { kind: "flush", by: "supervisor", cause: expect.stringContaining("0 keys are left of the 1000") },
+    {
+      kind: "flush",
+      by: "supervisor",
+      cause: expect.stringContaining("the key count dropped to 0; 1000 keys were expected"),
+    },
   ]);
 });

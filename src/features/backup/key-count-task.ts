@@ -31,7 +31,7 @@ export class KeyCountTask {
     const isConfirmed = this.suspectedDrop === keyBaseline.time;
     this.suspectedDrop = keyBaseline.time;
     if (!isConfirmed) return;
-    const cause = `${drop.actual} keys are left of the ${drop.expected} that were to be expected after ${keyBaseline.id}`;
+    const cause = `the key count dropped to ${drop.actual}; ${drop.expected} keys were expected based on backup ${keyBaseline.id}`;
     const { store } = this.runtime;
     const nodeField = master?.node == null ? {} : { node: master.node };
     store
@@ -40,6 +40,6 @@ export class KeyCountTask {
         store.appendEvent({ time: observedAt, kind: "flush", ...nodeField, cause, by: "supervisor" }),
       )
       .then(() => this.log(cause))
-      .catch((error: unknown) => this.log(`could not note that ${cause}: ${describeError(error)}`));
+      .catch((error: unknown) => this.log(`could not record that ${cause}: ${describeError(error)}`));
   }
 }

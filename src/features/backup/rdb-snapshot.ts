@@ -112,7 +112,9 @@ async function readSaveSettings(
 async function chooseSamples(ctx: Context, redis: RedisConnection): Promise<Map<number, string[]>> {
   const [evalReply] = await redis.callPipelined([["EVAL", "return 1", "0"]]);
   if (evalReply instanceof Error) {
-    ctx.report(`no values are compared, only keys are counted: ${evalReply.message}`);
+    ctx.report(
+      `verification will compare only key counts, not values, because EVAL failed: ${evalReply.message}`,
+    );
     return new Map();
   }
   const keyspace = getKeyspaceInfo(await queryInfo(redis, "keyspace"));
@@ -150,12 +152,12 @@ async function tryStartSave(
   if (!Array.isArray(results)) {
     // `EXEC` reports that a queued command failed, but not which one.
     const cause = queued.find((reply) => reply instanceof Error) ?? results;
-    throw new VedetteError(`${action}: asking what it holds`, { cause });
+    throw new VedetteError(`${action}: reading key counts and sample keys from the node`, { cause });
   }
   const [text, time, ...replies] = results as unknown[];
   if (started instanceof Error) {
     if (/in progress|child process is active|another/i.test(started.message)) return null;
-    throw new VedetteError(`${action}: asking for a save`, { cause: started });
+    throw new VedetteError(`${action}: sending BGSAVE`, { cause: started });
   }
   const now = parseTimeReply(time);
   const samples = queries.flatMap(({ sample }, i): SampledKey[] => {
@@ -220,8 +222,8 @@ async function waitForSave(
     );
     if (saveInProgress === false) {
       if (lastSaveOk === true) return;
-      throw new VedetteError(`${action}: ${node.id} could not save`, {
-        next: `vedette logs ${node.id} tells why: usually its disk is full`,
+      throw new VedetteError(`${action}: BGSAVE failed on ${node.id}`, {
+        next: `run \`vedette logs ${node.id}\` to find the cause, which is usually a full disk`,
       });
     }
     // Redis before 7.0 does not report the progress of a save.

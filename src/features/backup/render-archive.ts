@@ -12,8 +12,8 @@ import { formatBytes } from "../../base/units.ts";
  */
 export function renderArchiveResult({ chain, node, from, until, addedBytes, bytes }: ArchiveResult): string {
   return [
-    `${chain} of ${node}: ${formatBytes(addedBytes)} more, ${formatBytes(bytes)} in all`,
-    `vedette restore --to-time TIME reaches from ${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
+    `archive ${chain} from ${node}: ${formatBytes(addedBytes)} added, ${formatBytes(bytes)} in total`,
+    `\`vedette restore --to-time TIME\` can restore any time from ${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
   ].join("\n");
 }
 
@@ -27,5 +27,9 @@ export function renderArchiveRanges(chains: readonly ArchiveChain[], location = 
     ({ from, until }) => `  ${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
   );
   const bytes = chains.reduce((sum, chain) => sum + getChainBytes(chain), 0);
-  return ["", `restore --to-time reaches (${formatBytes(bytes)} ${location}):`, ...ranges].join("\n");
+  return [
+    "",
+    `time ranges available to restore --to-time (${formatBytes(bytes)} ${location}):`,
+    ...ranges,
+  ].join("\n");
 }

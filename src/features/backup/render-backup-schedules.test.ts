@@ -13,6 +13,6 @@ it("escapes special characters in paths and uses the configured schedule", () =>
   );
   const withCustomSchedule = { ...topology, backup: { ...topology.backup, schedule: "30 4 * * 0" } };
   expect(renderBackupSchedules(withCustomSchedule, "n", "v")).toMatch(
-    /\n30 4 \* \* 0 cd [^]*# Each night, not "30 4 \* \* 0"/,
+    /\n30 4 \* \* 0 cd [^]*# Runs nightly\. backup\.schedule \("30 4 \* \* 0"\) was not converted/,
   );
 });

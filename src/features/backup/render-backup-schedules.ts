@@ -17,26 +17,26 @@ export function renderBackupSchedules(topology: Topology, nodePath: string, cliP
   const prune = toShellCommand("backup", "prune", "--apply", "--yes");
   const nightly = `cd ${quoteForShell(baseDir)} && ${toShellCommand("backup")} && ${prune}`;
   return [
-    "# For crontab -e. In cron a percent sign is the end of a command, unless it is escaped.",
+    "# For crontab -e. Percent signs must be escaped, because cron treats them as the end of the command.",
     `${backup.schedule ?? NIGHTLY_CRON} ${nightly.replaceAll("%", "\\%")}`,
     "",
     `# For systemd: /etc/systemd/system/vedette-${name}-backup.service`,
     "[Unit]",
-    `Description=Backup of the cluster ${name} (vedette)`,
+    `Description=Vedette backup of cluster ${name}`,
     "[Service]",
     "Type=oneshot",
     `WorkingDirectory=${baseDir.replaceAll("%", "%%")}`,
     `ExecStart=${toUnitCommand("backup")}`,
     `ExecStart=${toUnitCommand("backup", "prune", "--apply", "--yes")}`,
     "",
-    `# /etc/systemd/system/vedette-${name}-backup.timer; then: systemctl enable --now vedette-${name}-backup.timer`,
+    `# /etc/systemd/system/vedette-${name}-backup.timer; then run: systemctl enable --now vedette-${name}-backup.timer`,
     "[Unit]",
-    `Description=Backups of the cluster ${name} (vedette)`,
+    `Description=Scheduled Vedette backups of cluster ${name}`,
     "[Timer]",
     ...((backup.schedule ?? NIGHTLY_CRON) === NIGHTLY_CRON
       ? []
       : [
-          `# Each night, not "${backup.schedule}" of backup.schedule: systemd writes times in another way (man systemd.time).`,
+          `# Runs nightly. backup.schedule ("${backup.schedule}") was not converted to systemd syntax; see man systemd.time.`,
         ]),
     "OnCalendar=*-*-* 02:00:00",
     "Persistent=true",

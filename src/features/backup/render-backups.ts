@@ -34,11 +34,11 @@ export function renderBackupResult(manifest: BackupManifest, location: string, c
 
 /** Describes a backup's verification result in one sentence. */
 function formatVerification(verified: BackupVerification | null, colors: Colors): string {
-  if (verified === null) return colors.yellow("not verified yet: vedette backup verify");
-  if (!verified.ok) return colors.red(`NOT GOOD: ${verified.problems.join("; ")}`);
-  const digest = verified.digest === null ? "" : ", and a full digest is stored";
+  if (verified === null) return colors.yellow("not verified yet; run `vedette backup verify`");
+  if (!verified.ok) return colors.red(`VERIFICATION FAILED: ${verified.problems.join("; ")}`);
+  const digest = verified.digest === null ? "" : ", full digest stored";
   return colors.green(
-    `good: loaded in ${prettyMs(verified.ms)}, with as many keys as its source; ${verified.samples} compared${digest}`,
+    `verified: loaded in ${prettyMs(verified.ms)}, key count matches the source, ${verified.samples} sampled keys compared${digest}`,
   );
 }
 
@@ -62,7 +62,8 @@ export function renderBackupTable(
   unreadable: readonly UnreadableManifest[] = [],
   hidden: ReadonlySet<string> = new Set(),
 ): string {
-  if (backups.length + unreadable.length === 0) return `no backups in ${location}: vedette backup makes one`;
+  if (backups.length + unreadable.length === 0)
+    return `no backups in ${location}; run \`vedette backup\` to create one`;
   const rows = backups.map((backup) => [
     ...buildBackupCells(backup, now),
     formatBackupState(backup, colors) + (hidden.has(backup.id) ? `, ${colors.yellow("hidden")}` : ""),
@@ -80,14 +81,10 @@ function buildUnreadableRows(
   colors: Colors,
 ): string[][] {
   const emptyCells = Array.from({ length: width - 2 }, () => "-");
-  return unreadable.map(({ id, reason }) => [
-    id,
-    ...emptyCells,
-    `${colors.red("cannot be read")}: ${reason}`,
-  ]);
+  return unreadable.map(({ id, reason }) => [id, ...emptyCells, `${colors.red("unreadable")}: ${reason}`]);
 }
 
-const COLUMNS = ["ID", alignRight("AGE"), alignRight("SIZE"), alignRight("KEYS"), "FROM"];
+const COLUMNS = ["ID", alignRight("AGE"), alignRight("SIZE"), alignRight("KEYS"), "SOURCE"];
 
 function buildBackupCells({ id, time, bytes, expected, source }: BackupManifest, now: number): string[] {
   return [
@@ -105,11 +102,11 @@ function formatBackupState(backup: BackupManifest, colors: Colors): string {
     verified === null
       ? colors.yellow("not verified")
       : verified.ok
-        ? colors.green("good")
-        : colors.red("NOT GOOD");
+        ? colors.green("verified")
+        : colors.red("VERIFICATION FAILED");
   const flags = [
     ...(encryption === null ? [] : ["encrypted"]),
-    ...(isPinnedByKeyDrop(backup) ? [`before a fall to ${keyDrop?.keys ?? 0} keys`] : []),
+    ...(isPinnedByKeyDrop(backup) ? [`pinned (key count later dropped to ${keyDrop?.keys ?? 0})`] : []),
   ];
   return [status, ...flags].join(", ");
 }
@@ -124,11 +121,11 @@ export function renderBackupManifest(
   const { id, file, time, bytes, rdb, expected, source, durationsMs, sha256 } = manifest;
   const keys = Object.entries(expected.keys).map(
     ([db, count]) =>
-      `${db}: ${count}${(expected.expires[db] ?? 0) > 0 ? ` (${expected.expires[db]} with a lifetime)` : ""}`,
+      `${db}: ${count}${(expected.expires[db] ?? 0) > 0 ? ` (${expected.expires[db]} with a TTL)` : ""}`,
   );
   const rows: [string, string][] = [
     ["file", `${location}/${file}`],
-    ["made", `${time} (${formatAge(now - Date.parse(time))} ago) in ${prettyMs(durationsMs.total)}`],
+    ["created", `${time} (${formatAge(now - Date.parse(time))} ago) in ${prettyMs(durationsMs.total)}`],
     [
       "size",
       `${formatBytes(bytes)}, ${formatBytes(rdb.bytes)} unpacked, ${manifest.compression}${manifest.encryption === null ? "" : ", encrypted with age"}`,
@@ -137,9 +134,9 @@ export function renderBackupManifest(
       "source",
       `${source.node} (${source.role}), Redis ${manifest.redisVersion ?? "unknown"}, epoch ${manifest.epoch ?? "-"}`,
     ],
-    ["offset", `${expected.offset ?? "unknown"} of history ${expected.replId ?? "unknown"}`],
+    ["offset", `${expected.offset ?? "unknown"}, replication ID ${expected.replId ?? "unknown"}`],
     ["keys", keys.join(", ") || "none"],
-    ["memory", `${formatBytes(manifest.memoryBytes)} in use at the source`],
+    ["memory", `${formatBytes(manifest.memoryBytes)} used on the source node`],
     ["sha256", sha256],
     ["state", formatVerification(manifest.verified, colors)],
   ];
@@ -157,9 +154,9 @@ export function renderRetentionTable(
   if (decisions.length + unreadable.length === 0) return `no backups in ${location}`;
   const rows = decisions.map(({ backup, keepReasons }) => [
     ...buildBackupCells(backup, now).slice(0, 3),
-    keepReasons.length === 0 ? colors.red("may go") : keepReasons.join(", "),
+    keepReasons.length === 0 ? colors.red("none (prunable)") : keepReasons.join(", "),
   ]);
-  const columns = [...COLUMNS.slice(0, 3), "STAYS AS"];
+  const columns = [...COLUMNS.slice(0, 3), "REASON TO KEEP"];
   return renderTable(columns, [...rows, ...buildUnreadableRows(unreadable, columns.length, colors)]).join(
     "\n",
   );
@@ -191,7 +188,7 @@ export function renderForeignBackupsSection(
     "",
     "",
     renderForeignBackupsTable(foreignBackups, now),
-    "Nothing of that is deleted from here. `vedette restore ID` takes one; `vedette backup import NAME` makes all of NAME this cluster's own.",
+    "This cluster never prunes these backups. Run `vedette restore ID` to restore one, or `vedette backup import NAME` to take ownership of all backups of NAME.",
   ].join("\n");
 }
 
@@ -205,8 +202,8 @@ export function renderForeignBackupsTable(
     String(count),
     formatBytes(bytes),
     `${newest.id} (${formatAge(now - newest.time)})`,
-    origin === null ? "made before backups said whose they are" : `${origin.directory} on ${origin.host}`,
+    origin === null ? "unknown (created by an older version)" : `${origin.directory} on ${origin.host}`,
   ]);
-  const columns = ["OF ANOTHER CLUSTER", alignRight("COUNT"), alignRight("SIZE"), "NEWEST", "MADE IN"];
+  const columns = ["OTHER CLUSTER", alignRight("COUNT"), alignRight("SIZE"), "NEWEST", "ORIGIN"];
   return renderTable(columns, rows).join("\n");
 }

@@ -22,7 +22,7 @@ async function runDueBackup(failing: string): Promise<{ records: Map<string, unk
   const commands: string[] = [];
   const run = async (_topology: unknown, _log: string, ...command: string[]) => {
     commands.push(command.join(" "));
-    return command.includes(failing) ? "it is locked" : null;
+    return command.includes(failing) ? "the store is locked" : null;
   };
   const backup = { ...topology.backup, schedule: "0 2 * * *", jitterMs: 0 };
   const lines: string[] = [];
@@ -44,12 +44,12 @@ it("records a backup as successful even if pruning fails", async () => {
   const { records, commands } = await runDueBackup("prune");
   expect(commands).toEqual(["backup", "backup prune --apply --yes"]);
   expect(records.get("run/backup")).toMatchObject({ running: false, error: null });
-  expect(records.get("run/prune")).toMatchObject({ running: false, error: "it is locked" });
+  expect(records.get("run/prune")).toMatchObject({ running: false, error: "the store is locked" });
 });
 
 it("does not prune after a failed backup", async () => {
   const { records, commands } = await runDueBackup("backup");
   expect(commands).toEqual(["backup"]);
-  expect(records.get("run/backup")).toMatchObject({ error: "it is locked" });
+  expect(records.get("run/backup")).toMatchObject({ error: "the store is locked" });
   expect(records.has("run/prune")).toBe(false);
 });

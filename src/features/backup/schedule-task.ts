@@ -56,7 +56,9 @@ export class ScheduleTask {
       if (this.busy.has(job.kind)) continue;
       this.busy.add(job.kind);
       this.runIfDue(job, observedAt)
-        .catch((error: unknown) => this.log(`the ${job.kind} by schedule: ${describeError(error)}`))
+        .catch((error: unknown) =>
+          this.log(`could not run the scheduled ${job.kind}: ${describeError(error)}`),
+        )
         .finally(() => this.busy.delete(job.kind));
     }
   }
@@ -69,7 +71,7 @@ export class ScheduleTask {
     const started = planScheduledRun(schedule, previous, now);
     if (started === null) return;
     await runtime.store.write(getScheduledRunRecord(kind), started);
-    this.log(`the ${kind} of ${new Date(started.lastDueAt).toISOString()} begins`);
+    this.log(`starting the scheduled ${kind} (due at ${new Date(started.lastDueAt).toISOString()})`);
     const failure = await this.run(kind, started);
     // Pruning has its own result; a failure does not count against the backup.
     if (failure === null && kind === "backup") await this.run("prune", started);
@@ -84,7 +86,9 @@ export class ScheduleTask {
       ...JOB_COMMANDS[kind],
     );
     await runtime.store.write(getScheduledRunRecord(kind), { ...started, running: false, error: failure });
-    this.log(failure === null ? `the ${kind} is done` : `the ${kind} failed: ${failure}`);
+    this.log(
+      failure === null ? `the scheduled ${kind} finished` : `the scheduled ${kind} failed: ${failure}`,
+    );
     return failure;
   }
 }

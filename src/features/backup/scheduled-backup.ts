@@ -35,14 +35,14 @@ export async function triggerScheduledBackup(
   signal: AbortSignal,
 ): Promise<ScheduledTaskStatus> {
   const { clock, runtime, topology } = ctx;
-  const action = `having the supervisor back up ${topology.name}`;
+  const action = `running the scheduled backup of ${topology.name}`;
   const { schedule, jitterMs } = topology.backup;
   if (schedule === null)
     throw new UsageError(`${action}: backup.schedule is not set`, {
-      next: "vedette backup makes one; docs/backups.md has the schedules",
+      next: "run `vedette backup` for a single backup, or see docs/backups.md to configure a schedule",
     });
   if (!(await runtime.getSupervisorStatus()).running)
-    throw new VedetteError(`${action}: it does not run`, { next: "vedette up" });
+    throw new VedetteError(`${action}: the supervisor is not running`, { next: "run `vedette up`" });
   const record = getScheduledRunRecord("backup");
   const before = await pollUntil(() => runtime.store.read(record), {
     timeoutMs: SCHEDULE_RECORD_TIMEOUT_MS,
@@ -51,7 +51,9 @@ export async function triggerScheduledBackup(
   });
   signal.throwIfAborted();
   if (before === null)
-    throw new VedetteError(`${action}: it does not know of the schedule yet`, { next: "vedette up" });
+    throw new VedetteError(`${action}: the supervisor has not loaded the schedule yet`, {
+      next: "run `vedette up`",
+    });
   const requestedAt = before.running ? before.at : clock.now();
   if (!before.running) await runtime.store.write(record, { ...before, lastDueAt: 0, attempts: 0 });
   const readStartedRun = async () => {
@@ -61,13 +63,15 @@ export async function triggerScheduledBackup(
   const options = { intervalMs: POLL_INTERVAL_MS, clock, signal };
   if ((await pollUntil(readStartedRun, { ...options, timeoutMs: START_TIMEOUT_MS + jitterMs })) === null) {
     signal.throwIfAborted();
-    throw new VedetteError(`${action}: it did not begin`, { next: "vedette logs supervisor" });
+    throw new VedetteError(`${action}: the supervisor did not start the backup`, {
+      next: "run `vedette logs supervisor`",
+    });
   }
-  ctx.report("the supervisor makes it; should you leave, it goes on");
+  ctx.report("the supervisor started the backup; it continues if you interrupt this command");
   const readFinishedRun = async () => {
     if (!(await runtime.getSupervisorStatus()).running)
-      throw new VedetteError(`${action}: it has ended, and the backup goes on without it`, {
-        next: "vedette up, then vedette backup list",
+      throw new VedetteError(`${action}: the supervisor exited; the backup continues in the background`, {
+        next: "run `vedette up`, then `vedette backup list`",
       });
     const [backup, prune] = [
       await readStartedRun(),
@@ -80,7 +84,7 @@ export async function triggerScheduledBackup(
   const result = await pollIndefinitely(options, readFinishedRun);
   if (result.error !== null)
     throw new VedetteError(`${action}: ${result.error}`, {
-      next: "fix that; vedette up gives the supervisor what your shell has now",
+      next: "fix the cause, then run `vedette up` to pass your shell's current environment to the supervisor",
     });
   return result;
 }

@@ -68,7 +68,7 @@ async function verifyStored(
   const updated: BackupManifest = { ...manifest, verified };
   signal.throwIfAborted();
   await store.replace(`${manifest.id}.json`, serializeManifest(updated));
-  ctx.report(`${action}: ${verified.ok ? "good" : verified.problems.join("; ")}`);
+  ctx.report(`${action}: ${verified.ok ? "verified" : verified.problems.join("; ")}`);
   return updated;
 }
 

@@ -13,8 +13,8 @@ import type { CliOptions } from "../../terminal/options.ts";
  * no prompt.
  */
 const SECURITY_CHOICES = {
-  off: "anybody on this machine, without a password (security: off)",
-  on: "clients with a password, over TLS; all that it needs is made (security: on)",
+  off: "anyone on this host, without a password (security: off)",
+  on: "clients with a password, over TLS; passwords and certificates are generated (security: on)",
 } as const;
 
 /** Implements `vedette init`: writes a commented configuration file with every default value. */
@@ -23,13 +23,13 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
   const file = resolve(displayPath);
   const directory = dirname(file);
   if (!existsSync(directory)) {
-    throw new VedetteError(`writing ${displayPath}: there is no directory ${directory}`, {
-      next: `type \`mkdir -p ${directory}\``,
+    throw new VedetteError(`writing ${displayPath}: directory ${directory} does not exist`, {
+      next: `run \`mkdir -p ${directory}\``,
     });
   }
   const createExistsError = () =>
-    new UsageError(`writing ${displayPath}: it is there already, and was not touched`, {
-      next: "replace it with --force, or write elsewhere with --out FILE",
+    new UsageError(`writing ${displayPath}: the file already exists; nothing was changed`, {
+      next: "overwrite it with --force, or choose a different path with --out FILE",
     });
   if (!options.force && existsSync(file)) throw createExistsError(); // fail before prompting
   const security = await resolveSecurityChoice(io, options);
@@ -42,10 +42,10 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
   else if (!createFileIfAbsent(file, text)) throw createExistsError();
   const flag = displayPath === "vedette.yaml" ? "" : ` -f ${displayPath}`;
   io.out(
-    `wrote ${displayPath}: every key with its default${security === "on" ? ", but security: on" : ""}. Edit it, then: vedette validate${flag} && vedette up${flag}`,
+    `wrote ${displayPath} with the default value of every key${security === "on" ? ", except security: on" : ""}. Edit it, then run: vedette validate${flag} && vedette up${flag}`,
   );
   if (security === "on")
-    io.out(`Connection details for your application, with code to paste: vedette connect-info${flag}`);
+    io.out(`For your application's connection settings and example code, run: vedette connect-info${flag}`);
   return 0;
 }
 
@@ -56,12 +56,15 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
 async function resolveSecurityChoice(io: Io, { security, yes }: CliOptions): Promise<"on" | "off" | null> {
   if (security === "on" || security === "off") return security;
   if (security !== undefined)
-    throw new UsageError(`reading --security ${security}: it is on or off`, {
-      next: "other settings of security go into the file: docs/security.md",
+    throw new UsageError(`reading --security ${security}: the value must be on or off`, {
+      next: "configure other security settings in vedette.yaml; see docs/security.md",
     });
   if (!io.interactive || yes) return "off";
   const { promptChoice } = await import("../../terminal/prompts.ts");
-  const answer = await promptChoice("Who may use this Redis?", Object.values(SECURITY_CHOICES));
+  const answer = await promptChoice(
+    "Who should have access to this Redis cluster?",
+    Object.values(SECURITY_CHOICES),
+  );
   if (answer === null) return null;
   return answer === SECURITY_CHOICES.on ? "on" : "off";
 }

@@ -51,7 +51,7 @@ async function validateConfig(
 function printValidConfig(io: Io, { topology, advice }: ResolvedTopology): void {
   const { redis, sentinel, file } = topology;
   const replicas = redis.nodes.length - 1;
-  const source = file === null ? "no vedette.yaml here, so the built-in defaults" : basename(file);
+  const source = file === null ? "built-in defaults (no vedette.yaml found)" : basename(file);
   const counts = `1 master, ${replicas} ${replicas === 1 ? "replica" : "replicas"}, ${sentinel.nodes.length} Sentinels, quorum ${sentinel.quorum}`;
   io.out(`${io.colors.green("ok")}  ${source}: cluster ${topology.name}, ${counts}`);
   for (const problem of advice) io.out(`${io.colors.dim("info")}  ${formatConfigProblem(problem)}`);
@@ -105,7 +105,7 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
         ...problems,
         { ...locateKey("binaries"), level: "error", message: error.message, hint: error.next },
       ];
-    const message = `no server has tried this configuration: ${describeError(error)}`;
+    const message = `the configuration was not tested on a real server: ${describeError(error)}`;
     return [...problems, { ...locateKey(null), level: "info", message, hint: error.next }];
   }
   return [...problems, ...(await runConfigDryRun({ topology, secrets }, sandbox))];

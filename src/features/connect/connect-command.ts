@@ -46,16 +46,18 @@ function parseNodeRequest(
     .map(({ id }) => id)
     .join(", ");
   if (node !== undefined && role !== undefined) {
-    throw new UsageError(`connecting to ${node} with --role ${role}: name a node or a role, not both`);
+    throw new UsageError(
+      `connecting to ${node} with --role ${role}: specify either a node or a role, not both`,
+    );
   }
   if (node !== undefined) return { node: requireNode(topology, node).id };
   if (role === undefined) {
-    throw new UsageError("connecting: to which node?", {
-      next: `name one of ${names}; or --role master, --role replica`,
+    throw new UsageError("connecting: no node was specified", {
+      next: `specify a node (${names}), or use --role master or --role replica`,
     });
   }
   if (role === "master" || role === "replica") return { role };
-  throw new UsageError(`reading --role ${role}: it takes master or replica`, {
-    next: `or name a node: ${names}`,
+  throw new UsageError(`reading --role ${role}: the value must be master or replica`, {
+    next: `or specify a node: ${names}`,
   });
 }

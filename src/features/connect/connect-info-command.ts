@@ -23,7 +23,7 @@ export async function runConnectInfoCommand({ io, options }: Invocation): Promis
 function requireClientGuide(name: string) {
   const client = CLIENT_SNIPPETS.find((each) => each.name === name);
   if (client !== undefined) return client;
-  throw new UsageError(`reading --client ${name}: there is no such client`, {
-    next: `it takes ${CLIENT_SNIPPETS.map((each) => each.name).join(", ")}`,
+  throw new UsageError(`reading --client ${name}: unknown client`, {
+    next: `use one of: ${CLIENT_SNIPPETS.map((each) => each.name).join(", ")}`,
   });
 }

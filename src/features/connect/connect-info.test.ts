@@ -14,7 +14,7 @@ const [master, replica] = topology.redis.nodes.map(({ id, host, port, connectAdd
   port,
   connectAddress,
 }));
-if (master === undefined || replica === undefined) throw new Error("two nodes");
+if (master === undefined || replica === undefined) throw new Error("expected two nodes");
 
 const createAddressStatus = (
   { id, host, port }: typeof master,

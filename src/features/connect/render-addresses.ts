@@ -15,54 +15,56 @@ export function renderAddresses(topology: Topology, addressList: AddressReport, 
   const sentinelRows = addressList.sentinels.map(({ node, address, error }) => [
     node,
     `${address.host}:${address.port}`,
-    error === null ? colors.green("answers") : colors.red(error),
+    error === null ? colors.green("reachable") : colors.red(error),
   ]);
   const reachableSentinels = addressList.sentinels.filter(({ error }) => error === null).length;
   const rows = addressList.addresses.map((entry) => [
     `${entry.host}:${entry.port}`,
-    entry.node ?? colors.red("no node of this cluster"),
+    entry.node ?? colors.red("not in this cluster"),
     entry.role,
     // A Sentinel does not report its own address.
     `${entry.advertisedBy.length} of ${entry.role === "sentinel" ? reachableSentinels - 1 : reachableSentinels}`,
     formatReachability(entry, colors),
   ]);
   return [
-    ...renderTable(["SENTINEL", "ASKED AT", "FROM HERE"], sentinelRows),
+    ...renderTable(["SENTINEL", "ADDRESS", "FROM THIS HOST"], sentinelRows),
     "",
-    ...renderTable(["TOLD ADDRESS", "NODE", "AS", "TOLD BY", "FROM HERE"], rows),
+    ...renderTable(["ANNOUNCED ADDRESS", "NODE", "ROLE", "ANNOUNCED BY", "FROM THIS HOST"], rows),
     "",
     ...renderAddressAdvice(topology, addressList),
   ].join("\n");
 }
 
 function formatReachability({ pingMs, error, fallbackAddress }: AddressStatus, colors: Colors): string {
-  if (pingMs !== null) return colors.green(`answers in ${pingMs.toFixed(1)} ms`);
+  if (pingMs !== null) return colors.green(`reachable (${pingMs.toFixed(1)} ms)`);
   if (fallbackAddress !== null)
-    return colors.yellow(`only as ${fallbackAddress.host}:${fallbackAddress.port}`);
-  return colors.red(error ?? "no answer");
+    return colors.yellow(`reachable only at ${fallbackAddress.host}:${fallbackAddress.port}`);
+  return colors.red(error ?? "unreachable");
 }
 
 function renderAddressAdvice(topology: Topology, addressList: AddressReport): string[] {
   if (addressList.addresses.length === 0)
-    return ["No Sentinel tells an address, so no client finds the master: `vedette status` tells why."];
+    return [
+      "No Sentinel announces an address, so clients cannot find the master. Run `vedette status` to see why.",
+    ];
   const natMap = getRequiredNatMap(topology, addressList);
   if (
     addressList.addresses.some(({ pingMs, fallbackAddress }) => pingMs === null && fallbackAddress === null)
   ) {
     return [
-      "Some addresses cannot be reached from here, so a client here cannot follow a failover there.",
-      "`vedette status` tells which nodes are down; docs/docker.md tells which address to announce.",
+      "Some addresses are unreachable from this host, so clients here cannot reconnect after a failover to those nodes.",
+      "Run `vedette status` to see which nodes are down. See docs/docker.md for which address to announce.",
     ];
   }
-  if (natMap === null) return ["A client on this machine reaches every address that the Sentinels tell it."];
+  if (natMap === null) return ["Clients on this host can reach every address that the Sentinels announce."];
   const sentinels = addressList.sentinels.map(({ address }) => address);
   return [
-    "Docker keeps the nodes' network to itself here, so a client on this machine must translate. For ioredis:",
+    "The nodes' Docker network is not reachable from this host, so clients here need a NAT map. For ioredis:",
     "",
     ...`new Redis(${inspect({ name: topology.name, sentinels, natMap }, INSPECT_OPTIONS)})`
       .split("\n")
       .map((line) => `  ${line}`),
     "",
-    "node-redis takes the same map as nodeAddressMap. A client in the nodes' own network needs none.",
+    "For node-redis, pass the same map as nodeAddressMap. Clients in the nodes' network do not need a map.",
   ];
 }

@@ -29,7 +29,7 @@ describe("vedette connect-info output", () => {
 
   it("omits the master's address when it is unknown", () => {
     const unknown = { ...info, cluster: { ...info.cluster, master: null } };
-    expect(renderConnectInfo(unknown, NO_COLORS)).toContain("master now          not known");
+    expect(renderConnectInfo(unknown, NO_COLORS)).toContain("current master      unknown");
     expect(CLIENT_SNIPPETS.find(({ name }) => name === "url")?.render(unknown.cluster)).not.toContain(
       "REDIS_URL=",
     );
@@ -42,7 +42,7 @@ describe("vedette connect-info output", () => {
     ]);
     expect(
       getConnectInfoWarnings({ ...info, reachableSentinels: 2, unreachable: ["172.28.0.11:6380"] }),
-    ).toEqual(["2 of 3 Sentinels answer", expect.stringContaining("172.28.0.11:6380")]);
+    ).toEqual(["2 of 3 Sentinels are responding", expect.stringContaining("172.28.0.11:6380")]);
   });
 
   it("returns the JSON fields documented in docs/json-output.md, for one client or all", () => {
@@ -51,7 +51,7 @@ describe("vedette connect-info output", () => {
     const [section = ""] = after.split("\n## ");
     const documented = [...section.matchAll(/^\| `([^`]+)`/gm)].map(([, name]) => name);
     const [first] = CLIENT_SNIPPETS;
-    if (first === undefined) throw new Error("there are clients");
+    if (first === undefined) throw new Error("expected at least one client snippet");
     const singleClientJson = toConnectInfoJson(info, first);
     const clients = singleClientJson.clients.flatMap((client) =>
       Object.keys(client).map((key) => `clients[].${key}`),

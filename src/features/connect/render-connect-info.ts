@@ -15,27 +15,30 @@ export function renderConnectInfo({ cluster, proxy }: ConnectInfo, colors: Color
   const caCommand = formatCaFetchCommand(tls);
   const rows = [
     ["sentinels", sentinels.map(formatHostPort).join(", ")],
-    ["name of the master", name],
-    ["master now", master === null ? "not known" : `${formatHostPort(master)} (it moves: ask a Sentinel)`],
+    ["master name", name],
+    [
+      "current master",
+      master === null ? "unknown" : `${formatHostPort(master)} (changes on failover; query a Sentinel)`,
+    ],
     ...nat.map(({ advertised: announced, reachable }) => [
-      "told address",
-      `${formatHostPort(announced)} is ${formatHostPort(reachable)} from here`,
+      "announced address",
+      `${formatHostPort(announced)} is reachable from this host at ${formatHostPort(reachable)}`,
     ]),
     ...(auth === null
       ? [["authentication", "off"]]
       : [
-          ["user", auth.username ?? "none: a password alone"],
+          ["user", auth.username ?? "none (password only)"],
           ["password", `$${auth.variable}, from ${auth.source}`],
         ]),
-    ["TLS", tls === null ? "off" : `on, the authority is ${tls.ca}`],
+    ["TLS", tls === null ? "off" : `on, CA certificate: ${tls.ca}`],
     ...(caCommand === null ? [] : [["", caCommand]]),
     ...(tls?.client == null ? [] : [["certificate", `${tls.client.cert}, ${tls.client.key}`]]),
     ...(proxy === null
       ? []
       : [
           [
-            "without Sentinels",
-            `${formatHostPort(proxy.write)} is always the master${proxy.read === null ? "" : `, ${formatHostPort(proxy.read)} a replica`}`,
+            "proxy",
+            `${formatHostPort(proxy.write)} always routes to the master${proxy.read === null ? "" : `, ${formatHostPort(proxy.read)} to a replica`} (for clients without Sentinel support)`,
           ],
         ]),
   ];
@@ -43,14 +46,18 @@ export function renderConnectInfo({ cluster, proxy }: ConnectInfo, colors: Color
     ...rows.map(([label = "", value = ""]) => `${label.padEnd(20)}${value}`),
     "",
     ...renderTable(
-      ["CLIENT", "FOR"],
+      ["CLIENT", "DESCRIPTION"],
       CLIENT_SNIPPETS.map((client) => [colors.cyan(client.name), client.description]),
     ),
     "",
-    "vedette connect-info --client ioredis    code to paste; docs/clients.md tells how each behaves",
+    "vedette connect-info --client ioredis    print example code; see docs/clients.md for each client's behavior",
     ...(exportCommand === null
       ? []
-      : ["", "The code reads the password where you type this before it:", `  ${exportCommand}`]),
+      : [
+          "",
+          "The example code reads the password from the environment. Run this first:",
+          `  ${exportCommand}`,
+        ]),
   ].join("\n");
 }
 
@@ -62,12 +69,12 @@ export function getConnectInfoWarnings({ reachableSentinels, unreachable, cluste
   const total = cluster.sentinels.length;
   if (reachableSentinels === 0)
     return [
-      `no Sentinel of ${cluster.name} answers: addresses are as vedette.yaml has them; \`vedette up\` starts it`,
+      `no Sentinel of ${cluster.name} is responding, so these addresses come from vedette.yaml; run \`vedette up\` to start the cluster`,
     ];
   return [
-    ...(reachableSentinels < total ? [`${reachableSentinels} of ${total} Sentinels answer`] : []),
+    ...(reachableSentinels < total ? [`${reachableSentinels} of ${total} Sentinels are responding`] : []),
     ...(unreachable.length === 0
       ? []
-      : [`not reached from here: ${unreachable.join(", ")}; \`vedette addresses\` tells more`]),
+      : [`unreachable from this host: ${unreachable.join(", ")}; run \`vedette addresses\` for details`]),
   ];
 }

@@ -92,7 +92,7 @@ export class AlertWatcher {
     const lastedMs = WINDOWED_ALERTS.has(this.alert) ? Infinity : healedAt - firstFaultAt;
     const remainingMs = firstFaultAt + needsMs + getMarginMs(topology.monitoring) - clock.monotonic();
     if (this.firedAt === null && this.unavailableReason === null && remainingMs > 0)
-      report(`waiting for the alert ${this.alert}: ${Math.ceil(remainingMs / 1000)} s at most`);
+      report(`waiting for alert ${this.alert} (up to ${Math.ceil(remainingMs / 1000)} s)`);
     await this.pollUntilFired(Math.max(0, remainingMs), signal);
     signal.throwIfAborted();
     const name = this.alert;
@@ -103,9 +103,9 @@ export class AlertWatcher {
   }
 
   private findInconclusiveReason(lastedMs: number, needsMs: number): string | null {
-    if (this.preexisting.size > 0) return "it was active already when the drill began";
+    if (this.preexisting.size > 0) return "the alert was already active when the drill started";
     if (lastedMs >= needsMs + getMarginMs(this.ctx.topology.monitoring)) return null;
-    return `the fault lasted ${formatSeconds(lastedMs)}, and the alert needs ${formatSeconds(needsMs)} and some scrapes`;
+    return `the fault lasted ${formatSeconds(lastedMs)}, but the alert needs ${formatSeconds(needsMs)} plus a few scrape intervals to fire`;
   }
 
   private async pollUntilFired(timeoutMs: number, signal: AbortSignal): Promise<void> {
@@ -127,7 +127,7 @@ export class AlertWatcher {
       )
         return false;
       this.firedAt = this.ctx.clock.monotonic();
-      this.onFire(`the alert ${this.alert} fires`);
+      this.onFire(`alert ${this.alert} fired`);
       return true;
     } catch (error) {
       this.unavailableReason = describeError(error);
@@ -153,8 +153,9 @@ function getAlertInstanceKey({ labels, activeAt }: ActiveAlert): string {
 }
 
 function findUncheckableReason(alert: AlertName, monitoring: MonitoringSettings | null): string | null {
-  if (monitoring === null || monitoring.prometheus === null) return "no Prometheus watches this cluster";
-  return monitoring.alerts[alert] === null ? "it is switched off in vedette.yaml" : null;
+  if (monitoring === null || monitoring.prometheus === null)
+    return "Prometheus is not enabled for this cluster";
+  return monitoring.alerts[alert] === null ? "the alert is disabled in vedette.yaml" : null;
 }
 
 /** Returns how long a fault must last for the alert to fire with the configured intervals, in ms. */

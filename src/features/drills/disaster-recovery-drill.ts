@@ -36,7 +36,7 @@ export class DisasterRecoveryDrill {
     const request = { store: this.createStore(), from: null, full: false, holdsLease: true };
     const manifest = await createBackup(ctx, request, this.operation.signal);
     if (!hasPassedVerification(manifest))
-      throw new VedetteError(`backing up ${ctx.topology.name}: ${manifest.id} is not good`);
+      throw new VedetteError(`backing up ${ctx.topology.name}: backup ${manifest.id} failed verification`);
     this.backupId = manifest.id;
     return before;
   }
@@ -49,13 +49,13 @@ export class DisasterRecoveryDrill {
       await runtime.data.setAside(id, clock.now());
       await runtime.data.deleteAside(id);
     }
-    this.recordEvent("fault", "every process is killed, and the data of every node deleted");
+    this.recordEvent("fault", "all processes killed, and the data of all nodes deleted");
   }
 
   async restore(): Promise<void> {
     const { ctx, backupId } = this;
     const { signal, lease } = this.operation;
-    if (backupId === null) throw new VedetteError("restoring: nothing was backed up");
+    if (backupId === null) throw new VedetteError("restoring: no backup was created");
     const action = `restoring ${backupId}`;
     await withWorkDir(ctx.topology, "backup", async (dir) => {
       const source = await prepareRestoreSource({
@@ -75,7 +75,7 @@ export class DisasterRecoveryDrill {
       const { record } = await planRestore(ctx, source, { node: null, parallel: null, keepExpired: false });
       const { problems, durationMs } = await executeRestore(ctx, lease, { record, source, signal });
       if (problems.length > 0) throw new VedetteError(`${action}: ${problems.join("; ")}`);
-      this.recordEvent("heal", `the data is back from the backup, after ${durationMs} ms`);
+      this.recordEvent("heal", `data restored from the backup in ${durationMs} ms`);
     });
     await deletePreRestoreData(ctx);
   }

@@ -38,11 +38,11 @@ export function hasPassedDrillChecks(checks: readonly DrillCheck[]): boolean {
 function checkRecovered({ completed, writes, after }: DrillEvidence): DrillCheck {
   const ok = completed && writes.gapMs !== null && after.master !== null;
   const reason = completed
-    ? "no write was acknowledged any more"
-    : "the event that the scenario waits for did not happen";
+    ? "no write was acknowledged after the fault"
+    : "timed out waiting for the event that the scenario expects";
   return {
     id: "recovered",
-    description: "the cluster takes writes again",
+    description: "the cluster accepts writes again",
     expected: "yes",
     measured: ok ? "yes" : `no: ${reason}`,
     ok,
@@ -61,7 +61,7 @@ function checkPromotions(
   } as const;
   if (promotions === null) return { ...check, expected: "at most 1", ok: names.length <= 1 };
   if (promotions === "healed") {
-    const expected = "none before the Sentinels are back, then at most 1";
+    const expected = "none before the Sentinels have restarted, then at most 1";
     return { ...check, expected, ok: promotedDuringFault.length === 0 && names.length <= 1 };
   }
   return { ...check, expected: promotions === 0 ? "none" : "exactly 1", ok: names.length === promotions };
@@ -72,8 +72,8 @@ function checkWriteGap(slo: Topology["slo"], mode: MetricCheckMode, { writes }: 
   return {
     id: "writeGap",
     description: "longest time without an acknowledged write",
-    expected: mode.check ? `at most ${formatSeconds(slo.writeGapMs)}` : `not judged: ${mode.reason}`,
-    measured: gapMs === null ? "no write came through" : formatSeconds(gapMs),
+    expected: mode.check ? `at most ${formatSeconds(slo.writeGapMs)}` : `not checked: ${mode.reason}`,
+    measured: gapMs === null ? "no write succeeded after the fault" : formatSeconds(gapMs),
     ok: mode.check ? gapMs !== null && gapMs <= slo.writeGapMs : null,
   };
 }
@@ -89,24 +89,25 @@ function checkLostWrites(
     return {
       ...check,
       expected: formatLimit(slo.lostWrites),
-      measured: "they could not be read back",
+      measured: "the writes could not be read back",
       ok: false,
     };
   const measured = `${lost} of ${acknowledged}`;
   // Writes that a majority has confirmed must survive every scenario.
-  if (confirmedBy > 0) return { ...check, expected: "none: all were confirmed", measured, ok: lost === 0 };
+  if (confirmedBy > 0)
+    return { ...check, expected: "none, because replicas confirmed every write", measured, ok: lost === 0 };
   const mode = expects.lostWrites;
   if (typeof mode.check === "string") {
     const counted = mode.check === "replicated" ? lostReplicated : lostOnDisk;
-    const qualifier = mode.check === "replicated" ? "the replicas had had time to get" : `were ${mode.check}`;
+    const qualifier = mode.check === "replicated" ? "had time to replicate" : `were ${mode.check}`;
     return {
       ...check,
-      expected: `${formatLimit(slo.lostWrites)} of those that ${qualifier}`,
-      measured: `${counted} (${measured} of all)`,
+      expected: `${formatLimit(slo.lostWrites)} of the writes that ${qualifier}`,
+      measured: `${counted} (${measured} overall)`,
       ok: counted <= slo.lostWrites,
     };
   }
-  if (!mode.check) return { ...check, expected: `not judged: ${mode.reason}`, measured, ok: null };
+  if (!mode.check) return { ...check, expected: `not checked: ${mode.reason}`, measured, ok: null };
   return { ...check, expected: formatLimit(slo.lostWrites), measured, ok: lost <= slo.lostWrites };
 }
 
@@ -117,14 +118,14 @@ function checkSplitBrain(
   const { writes, nodes, ms } = splitBrain;
   const check = {
     id: "secondMaster",
-    description: "writes taken by a second master",
+    description: "writes accepted by a second master",
     measured: writes === 0 ? "none" : `${writes} within ${ms} ms (${nodes.join(", ")})`,
   } as const;
   if (mode.check === "returning") {
     const { withinMs } = mode;
-    return { ...check, expected: `none later than ${withinMs} ms after its first`, ok: ms <= withinMs };
+    return { ...check, expected: `none later than ${withinMs} ms after its first write`, ok: ms <= withinMs };
   }
-  if (!mode.check) return { ...check, expected: `not judged: ${mode.reason}`, ok: null };
+  if (!mode.check) return { ...check, expected: `not checked: ${mode.reason}`, ok: null };
   return { ...check, expected: "none", ok: writes === 0 };
 }
 
@@ -142,7 +143,7 @@ function checkReplicasMatch({ nodes, after, writes }: DrillEvidence): DrillCheck
 function checkClusterHealthy({ missing }: DrillEvidence): DrillCheck {
   return {
     id: "healthy",
-    description: "the cluster is whole again",
+    description: "the cluster is healthy again",
     expected: "yes",
     measured: missing.length === 0 ? "yes" : missing.join("; "),
     ok: missing.length === 0,
@@ -157,9 +158,9 @@ function checkAlertFired({ alert: status }: DrillEvidence): DrillCheck[] {
   if (status === null) return [];
   const check = { id: "alert", description: `alert ${status.name}` } as const;
   if (status.state === "unknown")
-    return [{ ...check, expected: `not judged: ${status.reason}`, measured: "not known", ok: null }];
+    return [{ ...check, expected: `not checked: ${status.reason}`, measured: "unknown", ok: null }];
   const fired = status.state === "fired";
-  const measured = fired ? `fired after ${formatSeconds(status.afterMs)}` : "stayed silent";
+  const measured = fired ? `fired after ${formatSeconds(status.afterMs)}` : "did not fire";
   return [{ ...check, expected: "fires", measured, ok: fired }];
 }
 

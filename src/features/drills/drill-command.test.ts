@@ -33,15 +33,17 @@ describe("vedette drill", () => {
   it("requires typing the cluster name on a production cluster, even with --yes", async () => {
     expect(await runDrillCli("production: true\n", "kill", "--yes")).toBe(2);
     expect(stderr).toMatch(
-      /mymaster is marked as production, and drill kill makes it fail; --sandbox practises on a/,
+      /mymaster is marked as production, and running drill kill will inject real failures\. Use --sandbox to run on a/,
     );
-    expect(stderr).toMatch(/--yes does not do here: type the command at a terminal; nothing was touched/);
+    expect(stderr).toMatch(
+      /run the command in an interactive terminal, because --yes is not accepted for this action; nothing was changed/,
+    );
     expect(existsSync(join(dir, ".vedette"))).toBe(false);
   });
 
   it("requires confirmation on other clusters, and fails without a terminal or --yes", async () => {
     expect(await runDrillCli("", "all")).toBe(2);
-    expect(stderr).toMatch(/there is no terminal to ask at/);
+    expect(stderr).toMatch(/cannot ask for confirmation without a terminal/);
   });
 
   it("lists the available drills as text and as JSON", async () => {
@@ -54,8 +56,8 @@ describe("vedette drill", () => {
   });
 
   it.each([
-    [[], /Which drill\? One of .*\bkill, /],
-    [["killl"], /There is no drill killl\. One of .*\bkill, /],
+    [[], /no drill was specified; choose one of .*\bkill, /],
+    [["killl"], /unknown drill killl; choose one of .*\bkill, /],
     [["kill", "--runs", "0"], /reading --runs 0/],
     [["kill", "--runs", "2.5"], /reading --runs 2.5/],
   ])("rejects the invalid arguments %j", async (args, text) => {

@@ -45,12 +45,12 @@ export async function runDrillCommand(invocation: Invocation): Promise<number> {
   // Keep progress enabled: it goes to stderr and does not interfere with JSON on stdout.
   const ctx = openContext(io, { ...options, json: false });
   if (request.through === "proxy") requireProxy(ctx.topology);
-  const createSignal = () => createInterruptSignal(io, `practising on ${ctx.topology.name}`);
+  const createSignal = () => createInterruptSignal(io, `running drills on ${ctx.topology.name}`);
   if (options.sandbox !== true)
     return runDrills(invocation, ctx, { ...request, sandboxEnvironment: null }, { createSignal });
   const signal = createSignal();
   const smallDisk = scenarios.some((scenario) => scenario.requirements.includes("small-disk"));
-  io.log(`starting a throw-away copy of ${ctx.topology.name}`);
+  io.log(`starting a temporary sandbox copy of ${ctx.topology.name}`);
   const sandbox = await startDrillSandbox(ctx.topology, { smallDisk }, ctx.report);
   try {
     signal.throwIfAborted();
@@ -150,27 +150,30 @@ function parseScenarios(name: string | undefined): readonly DrillScenario[] {
   if (name === "all") return DRILL_SCENARIOS;
   const scenario = name === undefined ? null : findDrillScenario(name);
   if (scenario !== null) return [scenario];
-  const choices = `One of ${DRILL_SCENARIOS.map(({ id }) => id).join(", ")}, or all`;
-  throw new UsageError(`${name === undefined ? "Which drill?" : `There is no drill ${name}.`} ${choices}`, {
-    next: "vedette drill --list tells what each does",
-  });
+  const choices = `choose one of ${DRILL_SCENARIOS.map(({ id }) => id).join(", ")}, or all`;
+  throw new UsageError(
+    `${name === undefined ? "no drill was specified" : `unknown drill ${name}`}; ${choices}`,
+    {
+      next: "run `vedette drill --list` for a description of each drill",
+    },
+  );
 }
 
 function parseThroughOption(text: string | undefined): DrillClientRouting {
   if (text === undefined || text === "sentinels") return "sentinels";
   if (text === "proxy") return "proxy";
-  throw new UsageError(`reading --through ${text}: it is sentinels or proxy`);
+  throw new UsageError(`reading --through ${text}: the value must be sentinels or proxy`);
 }
 
 function requireProxy({ name, proxy }: Topology): void {
   if (proxy !== null) return;
-  throw new UsageError(`practising through the proxy: cluster ${name} has none`, {
-    next: "set proxy: on in vedette.yaml, and type vedette up",
+  throw new UsageError(`running drills through the proxy: the proxy is not enabled for cluster ${name}`, {
+    next: "set proxy: on in vedette.yaml, then run `vedette up`",
   });
 }
 
 function parseRunCount(text: string | undefined): number {
   const runs = Number(text ?? 1);
   if (Number.isInteger(runs) && runs >= 1 && runs <= 1_000) return runs;
-  throw new UsageError(`reading --runs ${text ?? ""}: it is a whole number from 1 to 1000`);
+  throw new UsageError(`reading --runs ${text ?? ""}: the value must be an integer from 1 to 1000`);
 }

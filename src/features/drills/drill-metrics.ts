@@ -199,21 +199,33 @@ const defineMetric = <Id extends string>(
 
 /** The metrics that are reported for every drill run. */
 export const DRILL_METRICS = [
-  defineMetric("writeGapMs", "no write was acknowledged for", (run) => run.writes.gapMs),
-  defineMetric("detectedMs", "a Sentinel held the master for down after", (run) => run.timings.detectedMs),
+  defineMetric("writeGapMs", "longest write gap", (run) => run.writes.gapMs),
+  defineMetric("detectedMs", "time until a Sentinel marked the master down", (run) => run.timings.detectedMs),
   defineMetric(
     "promotedMs",
-    "the leading Sentinel saw the new master after",
+    "time until the leader Sentinel saw the promotion",
     (run) => run.timings.promotedMs,
   ),
-  defineMetric("switchedMs", "a majority sent clients to it after", (run) => run.timings.switchedMs),
-  defineMetric("firstWriteMs", "it acknowledged the first write after", (run) => run.timings.firstWriteMs),
-  defineMetric("reconfiguredMs", "all other replicas followed it after", (run) => run.timings.reconfiguredMs),
-  defineMetric("rejoinedMs", "the cluster was whole again after", (run) => run.timings.rejoinedMs),
+  defineMetric(
+    "switchedMs",
+    "time until a Sentinel majority reported the new master",
+    (run) => run.timings.switchedMs,
+  ),
+  defineMetric(
+    "firstWriteMs",
+    "time until the new master acknowledged a write",
+    (run) => run.timings.firstWriteMs,
+  ),
+  defineMetric(
+    "reconfiguredMs",
+    "time until all other replicas were reconfigured",
+    (run) => run.timings.reconfiguredMs,
+  ),
+  defineMetric("rejoinedMs", "time until the cluster was healthy again", (run) => run.timings.rejoinedMs),
   defineMetric("lost", "acknowledged writes lost", (run) => run.writes.lost),
   defineMetric("duplicated", "writes applied twice by a retry", (run) => run.writes.duplicated),
-  defineMetric("secondMasterWrites", "writes taken by a second master", (run) => run.secondMaster.writes),
-  defineMetric("maxStaleMs", "a replica was behind by at most", (run) => run.reads.maxStaleMs),
+  defineMetric("secondMasterWrites", "writes accepted by a second master", (run) => run.secondMaster.writes),
+  defineMetric("maxStaleMs", "maximum replica lag", (run) => run.reads.maxStaleMs),
 ];
 
 export type DrillMetricId = (typeof DRILL_METRICS)[number]["id"];

@@ -162,32 +162,33 @@ const REQUIREMENT_CHECKS = {
   candidate: ({ redis }) =>
     redis.nodes.filter((node) => node.priority > 0).length > 1
       ? null
-      : "no other node may be promoted: there is none, or all have replica-priority 0",
+      : "no replica can be promoted: the cluster has no replica, or all have replica-priority 0",
   replica: ({ redis }) => (redis.nodes.length > 1 ? null : "the cluster has no replica"),
   "spare-sentinel": (topology) =>
     topology.sentinel.nodes.length > getRequiredVotes(topology)
       ? null
       : `all ${topology.sentinel.nodes.length} Sentinels are needed for a failover`,
   "quorum-to-lose": (topology) =>
-    topology.sentinel.nodes.length > 1 ? null : "with one Sentinel there is no majority to lose",
+    topology.sentinel.nodes.length > 1 ? null : "requires more than one Sentinel",
   network: (topology) =>
     usesBridgeNetwork(topology)
       ? null
-      : `only with runtime docker and a network of its own: ${topology.runtime === "kubernetes" ? "no pod is taken out of the network" : "processes of this machine have none to unplug"}`,
+      : `requires runtime docker with a dedicated network: ${topology.runtime === "kubernetes" ? "Vedette does not disconnect pods from the network" : "processes that share the host's network cannot be disconnected"}`,
   "append-only": ({ redis }) =>
     redis.nodes.every((node) => node.appendOnly)
       ? null
-      : "a node keeps no append-only file: what it holds ends with its process, as vedette.yaml says",
+      : "AOF is disabled for a node in vedette.yaml, so that node would lose its data when it is killed",
   supervisor: ({ runtime }, environment) => {
-    if (runtime === "kubernetes") return "the drill runs in the supervisor's pod, and would end with it";
-    return environment.hasSupervisor ? null : "no supervisor runs that could be killed";
+    if (runtime === "kubernetes")
+      return "the drill runs in the supervisor's pod, so killing the supervisor would also kill the drill";
+    return environment.hasSupervisor ? null : "the supervisor is not running";
   },
   "small-disk": (_, environment) =>
     environment.hasSmallDisk
       ? null
-      : "only in a --sandbox, as root on Linux: it needs a small file system of its own to fill",
+      : "requires --sandbox and root on Linux, because the drill fills a small dedicated file system",
   disposable: (_, environment) =>
-    environment.isDisposable ? null : "only in a --sandbox: it deletes the data of every node",
+    environment.isDisposable ? null : "requires --sandbox, because the drill deletes the data of every node",
 } satisfies Record<string, (topology: Topology, environment: DrillEnvironment) => string | null>;
 
 /** Returns the number of Sentinels that must be reachable for a failover. */

@@ -61,12 +61,12 @@ describe("drill scenarios", () => {
   it.each<[ScenarioId, RegExp, () => string | null]>([
     [
       "kill",
-      /no other node may be promoted/,
+      /no replica can be promoted/,
       () => getSkipReason("kill", createClusterBuilder().master("a").sentinels(3).topology),
     ],
     [
       "replica-loss",
-      /no replica/,
+      /the cluster has no replica$/,
       () => getSkipReason("replica-loss", createClusterBuilder().master("a").sentinels(3).topology),
     ],
     [
@@ -77,13 +77,13 @@ describe("drill scenarios", () => {
     ],
     [
       "quorum-loss",
-      /with one Sentinel there is no majority/,
+      /requires more than one Sentinel/,
       () =>
         getSkipReason("quorum-loss", createClusterBuilder().master("a").replica("b").sentinels(1).topology),
     ],
     [
       "full-restart",
-      /no append-only file/,
+      /AOF is disabled/,
       () =>
         getSkipReason(
           "full-restart",
@@ -92,7 +92,7 @@ describe("drill scenarios", () => {
     ],
     [
       "supervisor-loss",
-      /no supervisor/,
+      /the supervisor is not running/,
       () => getSkipReason("supervisor-loss", undefined, { ...FULL_ENVIRONMENT, hasSupervisor: false }),
     ],
     [

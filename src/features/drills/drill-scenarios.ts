@@ -24,7 +24,7 @@ const ONE_FAILOVER: DrillExpectations = { ...ONE_MASTER_CHANGE, lostWrites: { ch
 const NO_FAILOVER: DrillExpectations = { ...ONE_MASTER_CHANGE, promotions: 0 };
 
 const EXPECTED_WRITE_OUTAGE = createReportOnlyMode(
-  "nobody can take writes until the fault is over: refusing them is right",
+  "there is no master until the fault is reverted, so writes are expected to fail",
 );
 /** A node that resumes as master finds a queued demotion command, so it may accept writes only briefly. */
 const RESUMED_MASTER = { check: "returning", withinMs: 10 } as const;
@@ -40,7 +40,7 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
     id: "replica-loss",
     title: "A replica is killed",
     description:
-      "Writes go on as if nothing had happened, nobody is promoted, and the replica comes back in sync.",
+      "Writes continue without interruption, no node is promoted, and the replica resyncs after it restarts.",
     requirements: ["replica"],
     steps: [
       { do: "kill", target: "replica" },
@@ -52,9 +52,9 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
   },
   {
     id: "slow-replica",
-    title: "A replica stops answering for a while",
+    title: "A replica stops responding temporarily",
     description:
-      "A frozen replica holds neither the master nor its clients up, and catches up by itself once it goes on.",
+      "A frozen replica does not block the master or its clients, and catches up automatically when it resumes.",
     requirements: ["replica"],
     steps: [
       { do: "hang", target: "replica" },
@@ -69,7 +69,7 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
     id: "hang-short",
     title: "The master freezes for less than down-after",
     description:
-      "A hiccup (swap, a slow disk, a long script) moves nothing: the master goes on where it was.",
+      "A brief stall (swapping, a slow disk, a long script) does not cause a failover: the master resumes in its role.",
     requirements: [],
     steps: [
       { do: "hang", target: "master" },
@@ -83,8 +83,8 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
   },
   {
     id: "switchover",
-    title: "The master is moved on purpose",
-    description: "A planned move holds writes back for a moment and loses none.",
+    title: "Planned switchover to a replica",
+    description: "A switchover pauses writes briefly and does not lose any.",
     requirements: ["candidate"],
     steps: [{ do: "switchover" }, { do: "await-other-master" }],
     expects: ONE_MASTER_CHANGE,
@@ -94,7 +94,7 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
   {
     id: "kill",
     title: "The master's process is killed",
-    description: "The commonest failure: a crash, the OOM killer, kill -9. One replica takes over.",
+    description: "The most common failure: a crash, the OOM killer or kill -9. One replica is promoted.",
     requirements: ["candidate"],
     steps: createMasterFailureSteps("kill"),
     expects: ONE_FAILOVER,
@@ -103,8 +103,8 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
   },
   {
     id: "stop",
-    title: "The master's process is stopped politely",
-    description: "Somebody ends the process behind Vedette's back (SIGTERM), without a switchover first.",
+    title: "The master's process is stopped gracefully",
+    description: "The master receives SIGTERM from outside Vedette, without a prior switchover.",
     requirements: ["candidate"],
     steps: createMasterFailureSteps("stop"),
     expects: ONE_FAILOVER,
@@ -115,7 +115,7 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
     id: "hang",
     title: "The master freezes for longer than down-after",
     description:
-      "Silence is ambiguous, so it takes down-after until the Sentinels agree. The frozen master wakes up later and must step down before it takes a write.",
+      "An unresponsive master may only be slow, so the Sentinels wait for down-after before they fail over. When the frozen master resumes, it must become a replica before it accepts a write.",
     requirements: ["candidate"],
     steps: createMasterFailureSteps("hang"),
     expects: { ...ONE_FAILOVER, secondMaster: RESUMED_MASTER },
@@ -124,8 +124,8 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
   },
   {
     id: "old-master-return",
-    title: "The old master comes back under load",
-    description: "A node that was master is started again after it was replaced: it must never take a write.",
+    title: "The old master restarts under load",
+    description: "The old master is restarted after a failover. It must not accept any writes.",
     requirements: ["candidate"],
     steps: [
       { do: "kill", target: "master" },
@@ -139,27 +139,27 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
   },
   {
     id: "partition",
-    title: "The master is cut off, and clients still reach it",
+    title: "The master is partitioned, but clients can still reach it",
     description:
-      "The hardest case: the Sentinels promote a replica while the old master goes on taking writes that nobody will have.",
+      "The hardest case: the Sentinels promote a replica while the old master keeps accepting writes, which are then lost.",
     requirements: ["candidate"],
     steps: [{ do: "isolate-master" }, { do: "await-other-master" }],
     expects: {
       ...ONE_FAILOVER,
       lostWrites: createReportOnlyMode(
-        "writes that a cut-off master acknowledges reach no replica: asynchronous replication cannot save them",
+        "writes that an isolated master acknowledges never reach a replica, and asynchronous replication cannot prevent their loss",
       ),
-      secondMaster: createReportOnlyMode("it cannot know that it was replaced"),
+      secondMaster: createReportOnlyMode("an isolated master cannot know that it was replaced"),
     },
     alert: "RedisFailoverHappened",
     caveat:
-      "The partition is logical: the master's password is changed and its replicas and Sentinels are disconnected, so that they are locked out while its clients go on. No network was touched.",
+      "The partition is simulated: the master's password is changed and its replicas and Sentinels are disconnected, so they cannot reconnect while its clients keep working. The network is not changed.",
   },
   {
     id: "unplugged",
-    title: "The master's network is unplugged",
+    title: "The master is disconnected from the network",
     description:
-      "Its host is gone for everybody, clients included: silence, until the Sentinels agree. Plugged in again it must step down.",
+      "The master is unreachable for all nodes and clients, and writes fail until the Sentinels fail over. When it is reconnected, it must become a replica.",
     requirements: ["candidate", "network"],
     steps: [{ do: "unplug" }, { do: "await-other-master" }],
     expects: { ...ONE_FAILOVER, secondMaster: RECONNECTED_MASTER },
@@ -168,8 +168,9 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
   },
   {
     id: "sentinel-loss",
-    title: "A Sentinel is lost, then the master",
-    description: "With one Sentinel gone the others still reach a majority and move the master.",
+    title: "A Sentinel is killed, then the master",
+    description:
+      "With one Sentinel down, the remaining Sentinels still form a majority and complete the failover.",
     requirements: ["candidate", "spare-sentinel"],
     steps: [
       { do: "kill", target: "sentinel" },
@@ -183,9 +184,9 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
   },
   {
     id: "quorum-loss",
-    title: "The majority of the Sentinels is lost, then the master",
+    title: "The Sentinel majority is lost, then the master",
     description:
-      "Without a majority nobody may be promoted. Writes are refused until the Sentinels are back.",
+      "Without a Sentinel majority, no replica may be promoted. Writes fail until the Sentinels are running again.",
     requirements: ["quorum-to-lose"],
     steps: [
       { do: "kill", target: "quorum" },
@@ -205,7 +206,8 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
   {
     id: "supervisor-loss",
     title: "The supervisor is killed, then the master",
-    description: "Vedette's own process is expendable: without it Sentinel does the same at its own pace.",
+    description:
+      "Failover does not depend on the supervisor: without it, the Sentinels fail over after down-after.",
     requirements: ["candidate", "supervisor"],
     steps: [{ do: "kill-supervisor" }, { do: "kill", target: "master" }, { do: "await-other-master" }],
     expects: ONE_FAILOVER,
@@ -216,24 +218,24 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
     id: "full-restart",
     title: "Every process is killed at once",
     description:
-      "A power cut for all processes: everything comes back, the right node is master, the data is there.",
+      "Simulates a power failure for all processes: every node restarts with its data, and the correct node becomes master.",
     requirements: ["append-only"],
     steps: [{ do: "kill", target: "everything" }],
     expects: {
       promotions: null,
-      writeGap: createReportOnlyMode("everything is down at once, and comes back with its data"),
+      writeGap: createReportOnlyMode("all nodes are down until they have restarted and loaded their data"),
       lostWrites: { check: "on disk" },
       secondMaster: CHECKED,
     },
     alert: "RedisNodeRestarted",
     caveat:
-      "All processes are killed; the machine itself goes on, so what the servers had handed to the operating system is kept.",
+      "All processes are killed, but the host keeps running, so data that the servers had written to the page cache is not lost.",
   },
   {
     id: "disk-full",
     title: "The master's disk is full",
     description:
-      "A master that cannot write to its disk refuses writes rather than losing them, and answers PING with an error: Sentinel takes it for down, and a replica takes over.",
+      "A master that cannot write to its disk rejects writes instead of losing them, and replies to PING with an error. The Sentinels mark it as down and promote a replica.",
     requirements: ["candidate", "append-only", "small-disk"],
     steps: [{ do: "fill-disk" }, { do: "await-other-master" }],
     expects: { ...ONE_FAILOVER, secondMaster: RESUMED_MASTER },
@@ -242,9 +244,9 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
   },
   {
     id: "restore",
-    title: "Everything is lost, and comes back from a backup",
+    title: "All data is lost and restored from a backup",
     description:
-      "A backup that was never restored is a hope. Every data directory is deleted, and the clock runs until clients write again.",
+      "Tests that a backup can be restored. Every data directory is deleted, and the drill measures the time until clients can write again.",
     requirements: ["disposable"],
     steps: [
       { do: "back-up" },
@@ -254,13 +256,13 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
     ],
     expects: {
       promotions: null,
-      writeGap: createReportOnlyMode("everything is down until the data is back"),
+      writeGap: createReportOnlyMode("all nodes are down until the restore completes"),
       lostWrites: { check: "backed up" },
       secondMaster: CHECKED,
     },
     alert: "RedisNoMaster",
     caveat:
-      "Writes made after the backup are lost, as in any disaster: so much is the time between two backups worth.",
+      "Writes made after the backup are lost, as in a real disaster. The backup interval determines how much data you can lose.",
   },
 ];
 

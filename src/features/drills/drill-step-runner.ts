@@ -196,12 +196,12 @@ export class DrillStepRunner {
     const { ctx } = this;
     try {
       await this.faults.heal(this.getNewMaster() === null);
-      ctx.report("every fault is taken back; waiting until there is a master that takes writes");
+      ctx.report("all faults were reverted; waiting for a master that accepts writes");
       await this.waitUntilWritable();
     } catch (failure) {
       throw new VedetteError(`${describeError(error)}; then ${describeError(failure)}`, {
         cause: failure,
-        next: "vedette up, then vedette status",
+        next: "run `vedette up`, then `vedette status`",
       });
     }
   }
@@ -215,7 +215,7 @@ export class DrillStepRunner {
       (observer.workload.lastAcknowledged()?.at ?? 0) > healedAt;
     const recovered = await pollUntil(isWritable, { timeoutMs, intervalMs: 100, clock: ctx.clock });
     if (recovered !== null) return this.faults.releaseRestartHold();
-    ctx.report(`no master takes writes after ${timeoutMs / 1000} s: type \`vedette status\``);
+    ctx.report(`no master accepts writes after ${timeoutMs / 1000} s; run \`vedette status\``);
   }
 
   /**
@@ -241,7 +241,7 @@ export class DrillStepRunner {
     }
     if (missing.length > 0) return missing;
     this.timings.rejoinedMs = this.getMsSinceFault();
-    observer.recordEvent({ node: null, kind: "heal", text: "the cluster is whole again", channel: null });
+    observer.recordEvent({ node: null, kind: "heal", text: "the cluster is healthy again", channel: null });
     const targetWriteCount =
       observer.workload.acknowledged + COOL_DOWN_WRITES * observer.workload.writerCount;
     await this.wait(async () => observer.workload.acknowledged >= targetWriteCount, COOL_DOWN_TIMEOUT_MS);
@@ -291,7 +291,7 @@ export async function requireHealthyCluster(
   const missing = listConvergenceIssues(ctx.topology, snapshot);
   if (missing.length === 0) return snapshot;
   const list = missing.map((line) => `  ${line}`).join("\n");
-  throw new VedetteError(`${action}: the cluster is not whole; nothing was touched\n${list}`, {
-    next: "vedette up, then vedette health",
+  throw new VedetteError(`${action}: the cluster is not healthy; nothing was changed\n${list}`, {
+    next: "run `vedette up`, then `vedette health`",
   });
 }

@@ -103,10 +103,10 @@ function buildConfirmation(
   const subject = scenarios.length === 1 ? `drill ${scenarios[0]?.id ?? ""}` : `${scenarios.length} drills`;
   return production
     ? {
-        text: `${name} is marked as production, and ${subject} makes it fail; --sandbox practises on a throw-away copy.`,
+        text: `${name} is marked as production, and running ${subject} will inject real failures. Use --sandbox to run on a temporary copy instead.`,
         answer: "name-interactive",
       }
-    : { text: `Run ${subject} on ${name}? Its clients will notice.`, answer: "yes" };
+    : { text: `Run ${subject} on ${name}? Clients will be affected.`, answer: "yes" };
 }
 
 /**
@@ -148,7 +148,7 @@ export async function runDrillSuite(
   listener: DrillSuiteListener,
   signal: AbortSignal,
 ): Promise<DrillSuite> {
-  await assertManagedCluster(ctx, `practising on ${ctx.topology.name}`);
+  await assertManagedCluster(ctx, `running drills on ${ctx.topology.name}`);
   const startedAt = ctx.clock.now();
   const scenarios: ScenarioResult[] = [];
   let unhealthyReason: string | null = null;
@@ -205,10 +205,10 @@ async function runScenario(
 
 async function findUnhealthyReason(ctx: Context, { id }: DrillScenario): Promise<string | null> {
   try {
-    await requireHealthyCluster(ctx, `after ${id}`, RECOVERY_TIMEOUT_MS);
+    await requireHealthyCluster(ctx, `waiting for recovery after drill ${id}`, RECOVERY_TIMEOUT_MS);
     return null;
   } catch (error) {
-    return `not run, for the cluster is not whole ${describeError(error)}`;
+    return `not run: ${describeError(error)}`;
   }
 }
 

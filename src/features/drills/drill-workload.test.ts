@@ -36,7 +36,7 @@ it("completes the warm-up when the master is slower than the default write timeo
   const workload = await startWorkload({ reply: ":1", slowMs: 400 });
   await workload.warmUp(2, "a drill");
   expect(workload.acknowledged).toBeGreaterThanOrEqual(2);
-  expect(workload.caveat).toMatch(/waited up to \d+ ms for one, not 250/);
+  expect(workload.caveat).toMatch(/timeout was raised from 250 ms to \d+ ms/);
 });
 
 it("stops increasing the timeout after warm-up, which would inflate the write gap", async () => {
@@ -52,9 +52,9 @@ it("stops increasing the timeout after warm-up, which would inflate the write ga
 
 it("reports the error that prevented a client from writing", async () => {
   const fastClock = { ...systemClock, monotonic: () => 10 * systemClock.monotonic() };
-  const workload = await startWorkload({ reply: "-NOPERM no way", slowMs: 0 }, fastClock);
+  const workload = await startWorkload({ reply: "-NOPERM permission denied", slowMs: 0 }, fastClock);
   await pollUntil(async () => workload.listFailedWrites().length > 0, { timeoutMs: 15_000 });
   await expect(workload.warmUp(2, "a drill")).rejects.toThrow(
-    /no write acknowledged .*NOPERM.*nothing was touched/,
+    /no write from a test client was acknowledged .*NOPERM.*nothing was changed/,
   );
 });

@@ -119,10 +119,10 @@ export class DrillWorkload {
       ({ acknowledged }) => acknowledged.length === getFewestWrites() && getFewestWrites() < writesPerClient,
     );
     if (stuck === undefined) return;
-    const reason = stuck.connection.lastError ?? stuck.failed.at(-1)?.reason ?? "no answer";
+    const reason = stuck.connection.lastError ?? stuck.failed.at(-1)?.reason ?? "no response";
     throw createRefusalError(
-      `${action}: a client has had no write acknowledged for ${WARM_UP_STALL_TIMEOUT_MS / 1000} s (${reason})`,
-      "vedette doctor",
+      `${action}: no write from a test client was acknowledged for ${WARM_UP_STALL_TIMEOUT_MS / 1000} s (${reason})`,
+      "run `vedette doctor`",
     );
   }
 
@@ -133,7 +133,7 @@ export class DrillWorkload {
   get caveat(): string | null {
     const ms = Math.max(...this.writers.map(({ connection }) => connection.timeoutMs));
     if (ms === DRILL_WRITE_TIMEOUT_MS) return null;
-    return `Answers were slow before the fault, so clients waited up to ${ms} ms for one, not ${DRILL_WRITE_TIMEOUT_MS}: the write gap may be longer by that.`;
+    return `Replies were slow before the fault, so the client timeout was raised from ${DRILL_WRITE_TIMEOUT_MS} ms to ${ms} ms. The write gap may be longer by the difference.`;
   }
 
   lastAcknowledged(): RecordedWrite | null {
@@ -163,9 +163,9 @@ export class DrillWorkload {
     return this.writers.flatMap((writer) => writer.failed);
   }
 
-  collectReads(): { collectReads: StalenessSample[]; unanswered: number } {
+  collectReads(): { reads: StalenessSample[]; unanswered: number } {
     return {
-      collectReads: this.readers.flatMap((reader) => reader.reads),
+      reads: this.readers.flatMap((reader) => reader.reads),
       unanswered: this.readers.reduce((sum, reader) => sum + reader.unanswered, 0),
     };
   }
@@ -191,7 +191,7 @@ export class DrillWorkload {
 
   /** Deletes the clients' keys. Keys that cannot be deleted now expire through their TTL. */
   async deleteKeys(): Promise<void> {
-    let reason = "no master is named";
+    let reason = "the Sentinels report no master";
     const keys = [...this.writers.map((writer) => writer.key), this.roleKey];
     const unlink = async () => {
       try {
@@ -205,9 +205,7 @@ export class DrillWorkload {
       }
     };
     if (await pollUntil(unlink, { timeoutMs: CLEANUP_TIMEOUT_MS, clock: this.ctx.clock })) return;
-    this.ctx.report(
-      `keys that were written to practise could not be deleted and go within 15 minutes: ${reason}`,
-    );
+    this.ctx.report(`the test keys could not be deleted and will expire within 15 minutes: ${reason}`);
   }
 }
 

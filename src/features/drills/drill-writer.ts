@@ -89,7 +89,8 @@ export class DrillWriter {
     for (let start = 0; start < writes.length; start += VERIFY_BATCH_SIZE) {
       const batch = writes.slice(start, start + VERIFY_BATCH_SIZE);
       const values = await redis.call("HMGET", this.key, ...batch.map(({ number }) => String(number)));
-      if (!Array.isArray(values)) throw new VedetteError("reading writes back: HMGET gave no list");
+      if (!Array.isArray(values))
+        throw new VedetteError("reading writes back: the reply to HMGET is not a list");
       batch.forEach((write, index) => {
         const times = Number(values[index] ?? 0);
         if (times === 0) result.missing.push(write);

@@ -118,7 +118,7 @@ async function assertMemoryForWorkload(
   { before, action }: DrillSpec,
 ): Promise<void> {
   const unhealthy = listUnhealthyNodes(before);
-  const next = "raise maxmemory, or delete keys, first";
+  const next = "raise maxmemory or delete keys, then try again";
   for (const node of ctx.topology.redis.nodes.filter(({ id }) => !unhealthy.includes(id)))
     await withNode(ctx, node, (redis) => assertMemoryHeadroom(redis, clients * CLIENT_BYTES, action, next));
 }

@@ -76,7 +76,7 @@ export class FaultInjector {
     // supervisor, and the restart hold covers any other way of starting it. The hold expires if this process
     // is killed.
     if (stopsProcess && step.target === "master")
-      await this.setRestartHold(this.limitMs, "it was made to fail, to practise");
+      await this.setRestartHold(this.limitMs, "it was stopped for a drill");
     if (step.do === "switchover") await this.waitUntilSwitchoverAllowed();
   }
 
@@ -99,15 +99,15 @@ export class FaultInjector {
         for (const node of this.getTargetNodes(step.target)) await this.start(node, false);
         return;
       case "isolate-master":
-        this.recordEvent("fault", this.master.id, "cut off from replicas and Sentinels");
+        this.recordEvent("fault", this.master.id, "isolated from replicas and Sentinels");
         return this.partition.inject();
       case "unplug":
         this.isUnplugged = true;
         await this.ctx.runtime.injectFault(this.master.id, "disconnect");
-        this.recordEvent("fault", this.master.id, "taken out of the network");
+        this.recordEvent("fault", this.master.id, "disconnected from the network");
         return;
       case "fill-disk":
-        this.recordEvent("fault", this.master.id, "its disk is filled");
+        this.recordEvent("fault", this.master.id, "disk filled");
         return this.disk.fill();
       case "switchover":
         return this.switchOver();
@@ -118,7 +118,7 @@ export class FaultInjector {
       case "kill-supervisor":
         this.isSupervisorKilled = true;
         await this.ctx.runtime.killSupervisor();
-        this.recordEvent("fault", null, "the supervisor is killed (SIGKILL)");
+        this.recordEvent("fault", null, "supervisor killed (SIGKILL)");
     }
   }
 
@@ -137,19 +137,19 @@ export class FaultInjector {
         failures.push(`${action}: ${describeError(error)}`);
       }
     };
-    await attempt("making room on the disk", () => this.freeDiskSpace());
+    await attempt("freeing disk space", () => this.freeDiskSpace());
     // Start the Sentinels first, because no node may start as master without them.
     for (const node of this.listStoppedNodes("sentinel"))
       await attempt(`starting ${node.id}`, () => this.start(node, false));
-    for (const id of this.frozenNodes) await attempt(`letting ${id} go on`, () => this.thaw(id));
-    await attempt(`plugging ${this.master.id} in again`, () => this.reconnectNetwork());
-    await attempt(`letting others reach ${this.master.id} again`, async () => this.rejoin());
+    for (const id of this.frozenNodes) await attempt(`resuming ${id}`, () => this.thaw(id));
+    await attempt(`reconnecting ${this.master.id} to the network`, () => this.reconnectNetwork());
+    await attempt(`removing the partition of ${this.master.id}`, async () => this.rejoin());
     for (const node of this.listStoppedNodes("redis"))
       await attempt(`starting ${node.id}`, () => this.start(node, isUndecided));
     if (this.isSupervisorKilled) await attempt("starting the supervisor", () => this.startSupervisor());
     if (failures.length === 0) return;
-    throw new VedetteError(`taking faults back:\n${failures.map((failure) => `  ${failure}`).join("\n")}`, {
-      next: "vedette up, then vedette status",
+    throw new VedetteError(`reverting faults:\n${failures.map((failure) => `  ${failure}`).join("\n")}`, {
+      next: "run `vedette up`, then `vedette status`",
     });
   }
 
@@ -166,7 +166,7 @@ export class FaultInjector {
     const nodes = this.getTargetNodes(target);
     for (const node of nodes) this.stoppedNodes.add(node.id);
     await Promise.all(nodes.map((node) => this.ctx.runtime.injectFault(node.id, method)));
-    const text = method === "kill" ? "killed (SIGKILL)" : "stopped politely (SIGTERM)";
+    const text = method === "kill" ? "killed (SIGKILL)" : "stopped gracefully (SIGTERM)";
     for (const node of nodes) this.recordEvent("fault", node.id, text);
   }
 
@@ -183,11 +183,11 @@ export class FaultInjector {
   }
 
   private async switchOver(): Promise<void> {
-    this.recordEvent("fault", this.master.id, "is to hand over to the best replica");
+    this.recordEvent("fault", this.master.id, "switching over to the best replica");
     const { lease, signal } = this.operation;
-    const request = { to: null, reason: "practised", by: "vedette drill switchover" };
+    const request = { to: null, reason: "drill", by: "vedette drill switchover" };
     const { promoted, pausedMs } = await switchoverWithLease(this.ctx, request, lease, signal);
-    this.recordEvent("heal", promoted, `is master; writes were held back for ${Math.round(pausedMs)} ms`);
+    this.recordEvent("heal", promoted, `is now master; writes were paused for ${Math.round(pausedMs)} ms`);
   }
 
   private async start(node: ClusterNode, isUndecided: boolean): Promise<void> {
@@ -195,7 +195,7 @@ export class FaultInjector {
       if (isUndecided)
         await this.setRestartHold(
           this.ctx.topology.sentinel.downAfterMs + 5_000,
-          "the Sentinels decide first",
+          "the Sentinels may still be deciding on a failover",
         );
       else await this.releaseRestartHold();
     }
@@ -212,7 +212,7 @@ export class FaultInjector {
   private async resumeProcess(node: ClusterNode): Promise<void> {
     await this.ctx.runtime.injectFault(node.id, "continue");
     this.frozenNodes.delete(node.id);
-    this.recordEvent("heal", node.id, "goes on (SIGCONT)");
+    this.recordEvent("heal", node.id, "resumed (SIGCONT)");
   }
 
   private async thaw(id: NodeId): Promise<void> {
@@ -220,12 +220,12 @@ export class FaultInjector {
     if (id !== this.master.id || node.kind !== "redis") return this.resumeProcess(node);
     await resumeFrozenMaster(this.ctx, node);
     this.frozenNodes.delete(id);
-    this.recordEvent("heal", id, "goes on (SIGCONT), and is told who is master");
+    this.recordEvent("heal", id, "resumed (SIGCONT) and informed of the current master");
   }
 
   private async freeDiskSpace(): Promise<void> {
     if (!(await this.disk.clear())) return;
-    this.recordEvent("heal", this.master.id, "its disk has room again");
+    this.recordEvent("heal", this.master.id, "disk space freed");
     if (await this.hasOldMasterExited()) await this.start(this.master, false);
     else await demoteIfReplaced(this.ctx, this.master);
   }
@@ -256,7 +256,7 @@ export class FaultInjector {
   private async rejoin(): Promise<void> {
     if (!this.partition.active) return;
     await this.partition.revert();
-    this.recordEvent("heal", this.master.id, "within reach again");
+    this.recordEvent("heal", this.master.id, "reachable again");
     await demoteIfReplaced(this.ctx, this.master);
   }
 
@@ -264,14 +264,14 @@ export class FaultInjector {
     if (!this.isUnplugged) return;
     await this.ctx.runtime.injectFault(this.master.id, "reconnect");
     this.isUnplugged = false;
-    this.recordEvent("heal", this.master.id, "in the network again");
+    this.recordEvent("heal", this.master.id, "reconnected to the network");
     await demoteIfReplaced(this.ctx, this.master);
   }
 
   private async startSupervisor(): Promise<void> {
     await this.ctx.runtime.startSupervisor();
     this.isSupervisorKilled = false;
-    this.recordEvent("heal", null, "the supervisor is started");
+    this.recordEvent("heal", null, "supervisor started");
   }
 
   private getTargetNodes(target: DrillTarget): ClusterNode[] {

@@ -39,7 +39,7 @@ export function renderDrillTitle(
 export function renderDrillRun(run: DrillRun, colors: Colors): string {
   return [
     "",
-    ...renderTable(["WHAT", alignRight("MEASURED")], listDrillMetricRows(run)),
+    ...renderTable(["METRIC", alignRight("MEASURED")], listDrillMetricRows(run)),
     "",
     ...renderChecks(run.checks, colors),
     ...(run.caveat === null
@@ -71,18 +71,18 @@ function renderChecks(results: readonly DrillCheck[], colors: Colors): string[] 
 
 function renderRunStatistics({ id, summary, runs }: ScenarioResult, colors: Colors): string[] {
   const rows = listMetricRangeRows(summary).map((row) => [row.name, ...row.values, String(row.runs)]);
-  const columns = ["WHAT", alignRight("MEDIAN"), alignRight("LEAST"), alignRight("MOST"), alignRight("RUNS")];
+  const columns = ["METRIC", alignRight("MEDIAN"), alignRight("MIN"), alignRight("MAX"), alignRight("RUNS")];
   return ["", colors.bold(`${id}, ${runs.length} runs`), ...renderTable(columns, rows)];
 }
 
 function renderOverview({ scenarios }: DrillSuite, colors: Colors): string[] {
   const columns = [
     "SCENARIO",
-    "VERDICT",
-    alignRight("GAP"),
+    "RESULT",
+    alignRight("WRITE GAP"),
     alignRight("LOST"),
     "PROMOTED",
-    alignRight("WHOLE AFTER"),
+    alignRight("HEALTHY AFTER"),
   ];
   const rows = scenarios.map((scenario) => [
     scenario.id,
@@ -113,14 +113,14 @@ function formatSuiteResult({ scenarios, ok, cluster, slo }: DrillSuite, colors: 
 }
 
 const ROLE_DESCRIPTIONS: Record<ObservedRole, string> = {
-  master: "is master and takes writes",
-  "rejecting-writes": "is master and refuses writes",
+  master: "is master and accepts writes",
+  "rejecting-writes": "is master but does not accept writes",
   replica: "is a replica in sync",
-  "link-down": "is a replica without its master",
-  watching: "watches",
-  loading: "reads its data",
-  locked: "lets nobody in",
-  unreachable: "does not answer",
+  "link-down": "is a replica with its replication link down",
+  watching: "is monitoring",
+  loading: "is loading its data",
+  locked: "rejects authentication",
+  unreachable: "is not responding",
   down: "is down",
 };
 

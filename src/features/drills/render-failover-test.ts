@@ -5,9 +5,9 @@ import type { Colors } from "../../terminal/colors.ts";
 import { renderTable, alignRight } from "../../terminal/table.ts";
 
 const FAULT_DESCRIPTIONS: Record<ProcessFault, string> = {
-  kill: "kill its process (SIGKILL), as a crash does",
-  stop: "stop it politely (SIGTERM), as people do",
-  hang: "freeze its process (SIGSTOP), as overload does",
+  kill: "kill its process (SIGKILL) to simulate a crash",
+  stop: "stop it gracefully (SIGTERM) to simulate a manual shutdown",
+  hang: "freeze its process (SIGSTOP) to simulate an overload",
 };
 
 /**
@@ -22,15 +22,15 @@ export function renderFailoverTestPlan(
   colors: Colors,
 ): string {
   const timing = expected.fast
-    ? "at once, since its process ends: the supervisor asks Sentinel"
-    : `after about ${expected.downAfterMs / 1000} s of silence; writes fail until then`;
-  const recoveryStep = fault === "hang" ? "let it go on" : "start it again";
+    ? "immediately: the supervisor detects the exit and requests a failover"
+    : `after about ${expected.downAfterMs / 1000} s; writes fail until then`;
+  const recoveryStep = fault === "hang" ? "resume the old master" : "restart the old master";
   return [
-    colors.bold("test-failover would"),
-    `   1. write small keys through the Sentinels (vedette:test:failover:*), deleted afterwards`,
-    `   2. take the master, ${master}, and ${FAULT_DESCRIPTIONS[fault]}`,
-    `   3. watch the Sentinels name another master, ${timing}`,
-    `   4. ${recoveryStep}: it comes back as a replica of the new master`,
+    colors.bold("test-failover will:"),
+    `   1. write small test keys (vedette:test:failover:*) via Sentinel, and delete them afterward`,
+    `   2. target the master, ${master}, and ${FAULT_DESCRIPTIONS[fault]}`,
+    `   3. wait for the Sentinels to promote a replica, ${timing}`,
+    `   4. ${recoveryStep}, which rejoins as a replica of the new master`,
     "",
   ].join("\n");
 }
@@ -42,21 +42,21 @@ export function renderFailoverTestPlan(
 export function renderFailoverTestResult(test: FailoverTestResult, colors: Colors): string {
   const { timings: milestones } = test;
   const steps: [string, number | null][] = [
-    ["detected: a Sentinel holds it for down", milestones.detectedMs],
-    ["agreed: enough Sentinels do", milestones.agreedMs],
-    ["elected: one leads the failover", milestones.electedMs],
-    ["promoted: the leader sees the new master", milestones.promotedMs],
-    ["switched: a majority sends clients to it", milestones.switchedMs],
-    ["written: a client's first acknowledged write", milestones.firstWriteMs],
-    ["reconfigured: all other replicas follow it", milestones.reconfiguredMs],
-    ["back: the old master is in sync as a replica", milestones.rejoinedMs],
+    ["detected: a Sentinel marked the master down", milestones.detectedMs],
+    ["agreed: a quorum marked the master down", milestones.agreedMs],
+    ["elected: a Sentinel became the failover leader", milestones.electedMs],
+    ["promoted: the leader saw the new master", milestones.promotedMs],
+    ["switched: a majority reported the new master", milestones.switchedMs],
+    ["written: the new master acknowledged a write", milestones.firstWriteMs],
+    ["reconfigured: all other replicas replicate from it", milestones.reconfiguredMs],
+    ["rejoined: the old master is in sync as a replica", milestones.rejoinedMs],
   ];
   // Omit the steps that a successful failover skipped, such as Sentinel's own failure detection.
   const shownSteps = steps.filter(([, ms]) => ms !== null || test.after === null);
   const rows = shownSteps.map(([label, ms]) => [label, formatSeconds(ms)]);
   return [
     "",
-    ...renderTable(["WHAT", alignRight("AFTER")], rows),
+    ...renderTable(["STEP", alignRight("AFTER")], rows),
     "",
     ...renderOutcome(test, colors),
     "",
@@ -67,16 +67,16 @@ function renderOutcome(test: FailoverTestResult, colors: Colors): string[] {
   const { writes, before, after: newMaster, missing } = test;
   const masterChange =
     newMaster === null
-      ? colors.red(`${before} is still the master: the Sentinels moved nothing`)
+      ? colors.red(`${before} is still the master: the Sentinels did not fail over`)
       : `master ${before} → ${colors.bold(newMaster)}, epoch ${test.epochBefore ?? "-"} → ${test.epochAfter ?? "-"}`;
   const gap = writes.gapMs === null ? [] : [`no write was acknowledged for ${formatSeconds(writes.gapMs)}`];
-  const warnings = missing.map((line) => colors.yellow(`not back to where it was: ${line}`));
+  const warnings = missing.map((line) => colors.yellow(`not fully recovered: ${line}`));
   return [masterChange, ...gap, formatWriteLoss(writes, colors), ...warnings];
 }
 
 function formatWriteLoss({ acknowledged, lost }: FailoverTestResult["writes"], colors: Colors): string {
   if (lost === null)
-    return colors.yellow(`${acknowledged} writes were acknowledged; they could not be read back`);
+    return colors.yellow(`${acknowledged} writes were acknowledged, but they could not be read back`);
   const text = `${lost} of ${acknowledged} acknowledged writes were lost`;
   return lost === 0 ? colors.green(text) : colors.red(text);
 }

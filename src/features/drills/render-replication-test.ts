@@ -12,25 +12,27 @@ export function renderReplicationTestResult(test: ReplicationTestResult, colors:
     [test.master, "write acknowledged", formatMs(test.writeMs)],
     [
       test.master,
-      `${wait.acknowledged} of ${wait.requested} replicas confirmed it (WAIT)`,
+      `${wait.acknowledged} of ${wait.requested} replicas confirmed the write (WAIT)`,
       formatMs(wait.ms),
     ],
     ...test.replicas.map((read) =>
-      read.ok ? [read.node, "read it", formatMs(read.ms)] : [read.node, colors.red("did not get it"), "-"],
+      read.ok
+        ? [read.node, "write received", formatMs(read.ms)]
+        : [read.node, colors.red("write not received"), "-"],
     ),
   ];
   const reached = test.replicas.filter((read) => read.ok).length;
-  const summary = `${reached} of ${test.replicas.length} replicas have what ${test.master} was told`;
+  const summary = `${reached} of ${test.replicas.length} replicas received the write from ${test.master}`;
   return [
-    ...renderTable(["NODE", "WHAT", alignRight("AFTER")], rows),
+    ...renderTable(["NODE", "RESULT", alignRight("AFTER")], rows),
     "",
     ...test.replicas.flatMap(({ node, reason }) =>
       reason === null ? [] : wrapText(`${node}: ${reason}`, TERMINAL_WIDTH),
     ),
     test.ok ? colors.green(summary) : colors.red(summary),
     test.deleted
-      ? "the test key is deleted"
-      : colors.yellow(`the test key ${test.key} may still be there: it goes within a minute`),
+      ? "the test key was deleted"
+      : colors.yellow(`the test key ${test.key} may still exist; it expires within a minute`),
     "",
   ].join("\n");
 }

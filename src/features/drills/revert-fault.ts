@@ -28,9 +28,9 @@ export async function restartAfterExit(ctx: Context, node: ClusterNode): Promise
   const options = { timeoutMs: EXIT_TIMEOUT_MS, intervalMs: 20, clock: ctx.clock, progress };
   if ((await pollUntil(hasExited, options)) === null) {
     throw new VedetteError(
-      `bringing ${node.id} back: its process has not ended after ${EXIT_TIMEOUT_MS / 1000} s`,
+      `restarting ${node.id} after the fault: the process did not exit within ${EXIT_TIMEOUT_MS / 1000} s`,
       {
-        next: `vedette stop ${node.id} --force, then vedette start ${node.id}`,
+        next: `run \`vedette stop ${node.id} --force\`, then \`vedette start ${node.id}\``,
       },
     );
   }
@@ -80,7 +80,7 @@ export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Prom
     );
   } catch (error) {
     ctx.report(
-      `${oldMaster.id} could not be told that ${currentMaster.node} is master now; Sentinel will do it: ${describeError(error)}`,
+      `could not demote ${oldMaster.id} to a replica of the new master ${currentMaster.node}, so Sentinel will demote it: ${describeError(error)}`,
     );
   }
 }

@@ -107,7 +107,10 @@ export async function runDrill(
 
 function assertNotPaused({ pause, observedAt }: Snapshot, action: string): void {
   if (pause === null) return;
-  throw createRefusalError(`${action}: ${describePause(pause, observedAt)}`, "vedette resume");
+  throw createRefusalError(
+    `${action}: ${describePause(pause, observedAt)}`,
+    "run `vedette resume` to end the pause",
+  );
 }
 
 async function assertProxyReachesMaster(ctx: Context, action: string): Promise<void> {
@@ -115,8 +118,8 @@ async function assertProxyReachesMaster(ctx: Context, action: string): Promise<v
   if (await pollUntil(reachesMaster, { timeoutMs: PROXY_TIMEOUT_MS, intervalMs: 100, clock: ctx.clock }))
     return;
   throw createRefusalError(
-    `${action}: the proxy does not lead to the master`,
-    "vedette ps, then vedette logs redis-proxy",
+    `${action}: the proxy is not routing connections to the master`,
+    "run `vedette ps` and `vedette logs redis-proxy` to check the proxy",
   );
 }
 
@@ -209,8 +212,8 @@ async function auditNodes(
  * staleness.
  */
 function computeReadMetrics({ workload }: DrillObserver, lost: ReadonlySet<string>): DrillReadMetrics {
-  const { collectReads, unanswered } = workload.collectReads();
-  const counted = collectReads.filter(({ key, number }) => !lost.has(`${key} ${number}`));
+  const { reads, unanswered } = workload.collectReads();
+  const counted = reads.filter(({ key, number }) => !lost.has(`${key} ${number}`));
   return {
     reads: counted.length,
     stale: counted.filter((read) => read.staleMs > 0).length,
@@ -290,7 +293,7 @@ export async function checkDroppedClientWrites(
     await collectLostWrites(ctx, action);
     // Collection skips a node that it could not observe, and a node whose divergence point is not yet known.
     return oldMaster !== null && (await hasUncollectedWrites(ctx, oldMaster))
-      ? `the files of ${oldMaster} are not read yet`
+      ? `the files of ${oldMaster} have not been scanned for lost writes yet`
       : null;
   };
   const pendingReason = await pollLastValue(
@@ -302,21 +305,24 @@ export async function checkDroppedClientWrites(
     .filter(({ at }) => at >= since)
     .map(({ id, node, ...lost }) =>
       createDroppedCheck(
-        `${formatLostWriteAmount(lost)} of ${node}`,
-        `vedette lost-writes ${id} shows them, and --apply puts them back`,
+        `${formatLostWriteAmount(lost)} on ${node}`,
+        `run \`vedette lost-writes ${id}\` to list them, and add --apply to replay them`,
       ),
     );
   if (pendingReason === null || oldMaster === null) return checks;
   return [
     ...checks,
-    createDroppedCheck(`not known: ${pendingReason}`, "vedette lost-writes tells once they are read"),
+    createDroppedCheck(
+      `unknown: ${pendingReason}`,
+      "run `vedette lost-writes` later to check for lost writes",
+    ),
   ];
 }
 
 function createDroppedCheck(measured: string, expected: string): DrillCheck {
   return {
     id: "dropped",
-    description: "writes of others that the failover dropped",
+    description: "writes from other clients lost in the failover",
     expected,
     measured,
     ok: null,

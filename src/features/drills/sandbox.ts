@@ -34,7 +34,8 @@ export async function startDrillSandbox(
   options: { smallDisk: boolean },
   report: (line: string) => void,
 ): Promise<DrillSandbox> {
-  if (topology.runtime !== "local") report("the copy runs as processes of this machine, not in containers");
+  if (topology.runtime !== "local")
+    report("the sandbox cluster runs as local processes on this host, not in containers");
   const dir = mkdtempSync(join(tmpdir(), "vedette-sandbox-"));
   let ports: PortBlock | null = null;
   let tempCluster: TemporaryCluster | null = null;
@@ -65,7 +66,7 @@ function canMonitor({ monitoring }: Topology, report: (line: string) => void): b
   for (const kind of ["exporter", "prometheus"] as const) {
     const binary = findAuxServiceBinary(kind, process.env);
     if (!("missing" in binary)) continue;
-    report(`alerts are not practised: ${binary.missing}`);
+    report(`alerts will not be tested: ${binary.missing}`);
     return false;
   }
   return true;

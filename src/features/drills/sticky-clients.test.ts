@@ -33,5 +33,7 @@ it("keeps all clients at the normal interval while writes are accepted", async (
 });
 
 it("keeps one client at the normal interval while writes are rejected, so that split brain is not missed", async () => {
-  expect(await measurePausesAfter(new Error("READONLY it is a replica"))).toEqual([5, 50, 50]);
+  expect(
+    await measurePausesAfter(new Error("READONLY You can't write against a read only replica.")),
+  ).toEqual([5, 50, 50]);
 });

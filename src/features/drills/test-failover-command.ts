@@ -26,12 +26,12 @@ export async function runTestFailoverCommand(invocation: Invocation): Promise<nu
   return runOperationInCli(invocation, ctx, operation, request, {
     plan: ({ master, fast }, colors) => renderFailoverTestPlan(master, fault, { downAfterMs, fast }, colors),
     result: renderFailoverTestResult,
-    createSignal: () => createInterruptSignal(io, `testing the failover of ${topology.name}`),
+    createSignal: () => createInterruptSignal(io, `testing failover on ${topology.name}`),
     hasFailed: ({ ok }) => !ok,
   });
 }
 
 function parseFaultOption(text: string): ProcessFault {
   if (text === "kill" || text === "stop" || text === "hang") return text;
-  throw new UsageError(`reading --fault ${text}: it is one of kill, stop and hang`);
+  throw new UsageError(`reading --fault ${text}: expected kill, stop or hang`);
 }

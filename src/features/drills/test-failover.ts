@@ -55,7 +55,7 @@ export interface FailoverTestResult {
 export async function prepareFailoverTest(
   ctx: Context,
 ): Promise<{ master: NodeId; voters: Map<string, NodeId> }> {
-  const action = `testing the failover of ${ctx.topology.name}`;
+  const action = `testing failover on ${ctx.topology.name}`;
   const snapshot = await observeCluster(ctx);
   assertOperationAllowed(ctx, snapshot, { operation: "testFailover" }, action);
   return {
@@ -88,8 +88,8 @@ export function createFailoverTestOperation(
       return {
         plan: { master, voters: Object.fromEntries(voters), fast },
         question: production
-          ? { text: `${name} is marked as production.`, answer: "name" }
-          : { text: `Make the master of ${name} fail?`, answer: "yes" },
+          ? { text: `${name} is marked as a production cluster.`, answer: "name" }
+          : { text: `Inject a failure into the master of ${name}?`, answer: "yes" },
       };
     },
     run: (ctx, { fault }, plan, signal) =>
@@ -110,7 +110,7 @@ export async function testFailover(
   onEvent: (event: DrillEvent) => void,
   signal: AbortSignal,
 ): Promise<FailoverTestResult> {
-  const action = `testing the failover of ${ctx.topology.name}`;
+  const action = `testing failover on ${ctx.topology.name}`;
   const forwardEvent = (event: DrillEvent) => {
     if (event.kind === "sentinel") onEvent(event);
     // After an interruption, report how the master is being restored.
@@ -127,7 +127,7 @@ export async function testFailover(
       const master = requireSnapshotMaster(ctx, before, action);
       if (master.id !== expectedMaster) {
         throw new VedetteError(
-          `${action}: the master was ${expectedMaster} and is now ${master.id}; nothing was touched`,
+          `${action}: the master changed from ${expectedMaster} to ${master.id}; nothing was changed`,
         );
       }
       const observerOptions = {

@@ -48,14 +48,19 @@ const KEY_BYTES = 1_024;
 
 /** Writes one key on the master that the Sentinels report, reads it on every replica, and deletes it. */
 export async function testReplication(ctx: Context): Promise<ReplicationTestResult> {
-  const activity = `testing the replication of ${ctx.topology.name}`;
+  const activity = `testing replication on ${ctx.topology.name}`;
   const snapshot = await observeCluster(ctx);
   assertOperationAllowed(ctx, snapshot, { operation: "testReplication" }, activity);
   const master = requireSnapshotMaster(ctx, snapshot, activity);
   const linkedCount = snapshot.nodes.filter((node) => node.role === "replica" && node.link === "up").length;
   const replicas = ctx.topology.redis.nodes.filter((node) => node.id !== master.id);
   return withNode(ctx, master, async (redis) => {
-    await assertMemoryHeadroom(redis, KEY_BYTES, activity, "raise maxmemory, or delete keys, first");
+    await assertMemoryHeadroom(
+      redis,
+      KEY_BYTES,
+      activity,
+      "increase maxmemory or delete some keys, then retry",
+    );
     return runReplicationTest(ctx, redis, { master, replicas, linkedCount });
   });
 }
@@ -149,7 +154,7 @@ async function readBack(
       node,
       ok: false,
       ms: null,
-      reason: `the value was not there after ${REPLICATION_TIMEOUT_MS / 1000} s`,
+      reason: `the test value was not replicated within ${REPLICATION_TIMEOUT_MS / 1000} s`,
     };
   } catch (failure) {
     return { node, ok: false, ms: null, reason: describeError(failure) };

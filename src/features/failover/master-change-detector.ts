@@ -57,7 +57,7 @@ export class MasterChangeDetector {
       change.promoted === to && (epoch === null || epoch <= change.epoch);
     const owner = await this.getChangeOwner(from, isSameChange, operation !== null);
     if (owner === "open") this.pendingFrom = from;
-    if (owner !== "nobody's") return null;
+    if (owner !== "unrelated") return null;
     if (this.recorded === null || !isSameChange(this.recorded)) return { from, to };
     this.recorded = null;
     return null;
@@ -73,12 +73,12 @@ export class MasterChangeDetector {
     from: NodeId,
     isSameChange: (change: RecordedChange) => boolean,
     isOperationRunning: boolean,
-  ): Promise<"switchover's" | "open" | "nobody's"> {
+  ): Promise<"switchover" | "open" | "unrelated"> {
     const record = await this.store.read(SWITCHOVER_RECORD);
-    if (record?.from !== from) return "nobody's";
-    if (record.moved !== null) return isSameChange(record.moved) ? "switchover's" : "nobody's";
+    if (record?.from !== from) return "unrelated";
+    if (record.moved !== null) return isSameChange(record.moved) ? "switchover" : "unrelated";
     return isOperationRunning && record.state === "running" && record.requestedSentinel !== null
       ? "open"
-      : "nobody's";
+      : "unrelated";
   }
 }

@@ -33,7 +33,7 @@ describe("stale Sentinel entries", () => {
     expect(findStaleSentinelEntries(fixture.topology, fixture.snapshot)).toEqual([
       {
         node: "redis-sentinel-1",
-        entries: ["the replica 127.0.0.1:6390", "the Sentinel 10.0.0.9:26379", "1 Sentinel too many"],
+        entries: ["the replica 127.0.0.1:6390", "the Sentinel 10.0.0.9:26379", "1 extra Sentinel"],
       },
       { node: "redis-sentinel-2", entries: [] },
     ]);

@@ -34,9 +34,9 @@ export function findStaleSentinelEntries(topology: Topology, snapshot: Snapshot)
     // A Sentinel that no longer monitors this master may keep running, and its peers would remember it for as
     // long as it does.
     ...listForeignSentinels(topology, status).map(
-      ({ host, port }) => `the Sentinel ${host}:${port}, which is alive`,
+      ({ host, port }) => `the Sentinel ${host}:${port} (still running)`,
     ),
-    ...listReplicationToolHosts(status).map((host) => `a copy without a port at ${host}`),
+    ...listReplicationToolHosts(status).map((host) => `a replication client at ${host} (no listening port)`),
   ];
   return snapshot.sentinels
     .filter((status) => status.up)

@@ -86,9 +86,12 @@ async function assertResetAllowed(ctx: Context): Promise<void> {
   const activity = `resetting the Sentinels of ${ctx.topology.name}`;
   const droppedNodes = await ctx.runtime.listOrphanedNodes();
   if (droppedNodes.length > 0) {
-    throw new VedetteError(`${activity}: ${droppedNodes.join(", ")} still run and would be found again`, {
-      next: "vedette up, which stops what vedette.yaml no longer names",
-    });
+    throw new VedetteError(
+      `${activity}: the Sentinels would rediscover removed nodes that are still running (${droppedNodes.join(", ")})`,
+      {
+        next: "run `vedette up` to stop the nodes that are no longer in vedette.yaml",
+      },
+    );
   }
   assertOperationAllowed(
     ctx,

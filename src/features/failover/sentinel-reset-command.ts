@@ -17,7 +17,7 @@ export async function runSentinelResetCommand(invocation: Invocation): Promise<n
         : renderStaleEntries(stale, colors) + renderPlanSteps("sentinel reset", steps, colors),
     result: ({ reset, remaining }, colors) =>
       reset.length > 0 && remaining.length === 0
-        ? "no stale entries are left"
+        ? "all stale entries were removed"
         : renderStaleEntries(remaining, colors),
     hasFailed: ({ reset, remaining }) => reset.length > 0 && remaining.length > 0,
   });
@@ -27,6 +27,8 @@ export async function runSentinelResetCommand(invocation: Invocation): Promise<n
 function renderStaleEntries(stale: readonly StaleSentinelEntries[], colors: Colors): string {
   const affected = stale.filter(({ entries }) => entries.length > 0);
   if (affected.length === 0) return "no Sentinel has stale entries\n";
-  const lines = affected.map(({ node, entries }) => `${node} remembers ${colors.yellow(entries.join(", "))}`);
+  const lines = affected.map(
+    ({ node, entries }) => `${node} has stale entries: ${colors.yellow(entries.join(", "))}`,
+  );
   return `${lines.join("\n")}\n`;
 }

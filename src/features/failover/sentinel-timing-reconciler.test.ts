@@ -12,9 +12,9 @@ const findSetBackNode = (build: (built: ReturnType<typeof createClusterBuilder>)
 it("selects one Sentinel whose clock was set back, unless another is down or the cluster is paused", () => {
   expect(findSetBackNode((it) => it.sentinels(3))).toBeNull();
   expect(findSetBackNode((it) => it.sentinels(1).sentinels(2, CLOCK_SET_BACK))).toBe("redis-sentinel-2");
-  expect(findSetBackNode((it) => it.sentinels(2).sentinel("asks nobody", { lastPingReplyMs: 60_000 }))).toBe(
-    "asks nobody",
-  );
+  expect(
+    findSetBackNode((it) => it.sentinels(2).sentinel("sends no PINGs", { lastPingReplyMs: 60_000 })),
+  ).toBe("sends no PINGs");
   expect(
     findSetBackNode((it) =>
       it.sentinels(2).sentinel("asked", { lastPingReplyMs: 60_000, pendingPingMs: 59_000 }),
@@ -22,7 +22,7 @@ it("selects one Sentinel whose clock was set back, unless another is down or the
   ).toBeNull();
   const peers = [{ host: "10.0.0.2", port: 26379, up: true, ...CLOCK_SET_BACK }];
   expect(
-    findSetBackNode((it) => it.sentinels(2).sentinel("named another master since", { peers })),
+    findSetBackNode((it) => it.sentinels(2).sentinel("has since switched masters", { peers })),
   ).not.toBeNull();
   expect(
     findSetBackNode((it) => it.sentinels(1, CLOCK_SET_BACK).sentinels(1).sentinelDown("redis-sentinel-3")),

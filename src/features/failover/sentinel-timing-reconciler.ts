@@ -67,7 +67,7 @@ export class SentinelTimingReconciler {
     const lease = await runtime.acquireLease(`restart of ${node}`, "repair").catch(() => null);
     if (lease === null) return; // an operation has just started; retry in the next pass
     try {
-      this.ctx.report(`${node}: its clock was set back; restarts it`);
+      this.ctx.report(`${node}: restarting this Sentinel because its system clock was set back`);
       await runtime.stop(node, "graceful", STOP_TIMEOUT_MS);
       await runtime.start(node);
     } finally {
@@ -82,7 +82,7 @@ export class SentinelTimingReconciler {
       for (const step of steps) this.ctx.report(`${node.id}: ${describeTimingStep(step)}`);
     } catch (error) {
       if (!this.failing.has(node.id))
-        this.ctx.report(`${node.id}: could not be timed: ${describeError(error)}`);
+        this.ctx.report(`${node.id}: could not apply the Sentinel timing settings: ${describeError(error)}`);
       this.failing.add(node.id);
     }
   }
@@ -102,7 +102,7 @@ export async function reconcilePause(ctx: Context): Promise<PauseStatus | null> 
   try {
     await withLease(ctx, "resume", "change", () => endExpiredPause(ctx, "supervisor"));
   } catch (error) {
-    ctx.report(`could not end the pause yet: ${describeError(error)}`);
+    ctx.report(`could not end the expired failover pause yet: ${describeError(error)}`);
   }
   return null;
 }

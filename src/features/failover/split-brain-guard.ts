@@ -150,7 +150,9 @@ export class SplitBrainGuard {
       }
       const command = newMaster && (await demotion?.demote(newMaster));
       if (this.sentEpochs.get(id) !== epoch)
-        this.ctx.report(`${id}: is told that ${master} was named in its place (config epoch ${epoch})`);
+        this.ctx.report(
+          `${id}: demoting it to a replica because ${master} replaced it as master (config epoch ${epoch})`,
+        );
       this.sentEpochs.set(id, epoch);
       await command?.applied;
       return null;

@@ -28,8 +28,8 @@ export function selectLogs(topology: Topology, requested: readonly NodeId[]): No
   const names = listLogNames(topology);
   const unknown = requested.find((name) => !names.includes(name));
   if (unknown !== undefined) {
-    throw new VedetteError(`looking for the log of ${unknown}: cluster ${topology.name} has no such node`, {
-      next: `there are logs of ${names.join(", ")}`,
+    throw new VedetteError(`reading the log of ${unknown}: cluster ${topology.name} has no such node`, {
+      next: `choose one of: ${names.join(", ")}`,
     });
   }
   return requested.length === 0 ? names : [...new Set(requested)];

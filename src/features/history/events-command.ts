@@ -26,10 +26,10 @@ export async function runEventsCommand({ io, options }: Invocation): Promise<num
   const past = await stream.readRecent(count, (event) => isRelevant(event) && event.time >= since);
   past.forEach(printEvent);
   if (signal !== null) {
-    if (!options.json) io.log("events are shown as they happen; Ctrl-C ends");
+    if (!options.json) io.log("waiting for new events; press Ctrl-C to stop");
     await stream.follow(signal, (event) => {
       if (isRelevant(event)) printEvent(event);
     });
-  } else if (past.length === 0 && !options.json) io.log("nothing has happened");
+  } else if (past.length === 0 && !options.json) io.log("no events found");
   return 0;
 }

@@ -106,7 +106,7 @@ const createFailoverEvent = (time: string, overrides: Partial<HistoryEvent> = {}
   from: "redis-master",
   to: "redis-slave-1",
   epoch: 1,
-  cause: "the Sentinels moved the master",
+  cause: "the Sentinels promoted a new master",
   by: "supervisor",
   ...overrides,
 });
@@ -121,7 +121,7 @@ describe("failover recorded only in Sentinel and node logs", () => {
       to: "redis-slave-1",
       epoch: 1,
       initiator: "sentinel",
-      cause: "the Sentinels heard nothing of redis-master (3 agreed, 2 had to)",
+      cause: "redis-master was unreachable (3 Sentinels agreed, quorum 2)",
       leader: "redis-sentinel-3",
       attempts: 1,
       durationsMs: {
@@ -147,7 +147,7 @@ describe("failover recorded only in Sentinel and node logs", () => {
       ["redis-slave-3", 428, null],
     ]);
     expect(promotion).toMatchObject({ rule: null, behindBytes: null });
-    expect(promotion.reason).toContain("priorities not known");
+    expect(promotion.reason).toContain("priorities unknown");
   });
 
   it("reports a failover that the leader has not finished yet", () => {
@@ -156,7 +156,7 @@ describe("failover recorded only in Sentinel and node logs", () => {
     );
     const result = expectSingle(reconstruct([], { ...crashLogs, sentinels: running }));
     expect(result).toMatchObject({ epoch: 1, to: "redis-slave-1", leader: "redis-sentinel-3" });
-    expect(result.durationsMs.switched, "one Sentinel is no majority").toBeNull();
+    expect(result.durationsMs.switched, "one Sentinel is not a majority").toBeNull();
   });
 
   it("reports no reconfiguration time if a replica never synced with the new master", () => {
@@ -213,7 +213,7 @@ describe("failover recorded by several sources", () => {
       from: "redis-master",
       time: toTimestamp("12:33:32.076"),
       initiator: "sentinel",
-      cause: "the Sentinels heard nothing of redis-master (3 agreed, 2 had to)",
+      cause: "redis-master was unreachable (3 Sentinels agreed, quorum 2)",
       sources: ["supervisor", "redis-sentinel-3", "redis-sentinel-1", "redis-sentinel-2", "redis-slave-1"],
     });
   });
@@ -271,7 +271,7 @@ describe("failover recorded by several sources", () => {
       writeGapMs: 277.8,
       promotion: {
         rule: "offset",
-        reason: "equal priorities; most advanced offset (120 bytes ahead of redis-slave-2)",
+        reason: "equal priorities; highest replication offset (120 bytes ahead of redis-slave-2)",
         behindBytes: 20,
       },
       sources: ["supervisor", "vedette test-failover"],
@@ -283,7 +283,7 @@ describe("failover recorded by several sources", () => {
     expect(result).toMatchObject({
       initiator: "sentinel",
       cause:
-        "the Sentinels heard nothing of redis-master (3 agreed, 2 had to); test-failover (kill): 0 of 204 acknowledged writes lost",
+        "redis-master was unreachable (3 Sentinels agreed, quorum 2); test-failover (kill): 0 of 204 acknowledged writes lost",
       time: toTimestamp("12:33:32.070"),
     });
     expect(result.durationsMs).toMatchObject({ promoted: 1931, firstWrite: 271.5 });

@@ -124,10 +124,13 @@ export function describeFailoverDetails(failover: FailoverRecord): [string, stri
   const { promotion, writeGapMs } = failover;
   const lagBytes = promotion.behindBytes;
   const details: [string, string | null][] = [
-    ["why", describeCauseAndInitiator(failover)],
-    ["chosen", promotion.reason],
-    ["behind", lagBytes === null ? null : `about ${lagBytes} bytes, by the last look at the old master`],
-    ["no writes", writeGapMs === null ? null : `for ${writeGapMs} ms`],
+    ["cause", describeCauseAndInitiator(failover)],
+    ["selection", promotion.reason],
+    [
+      "lag",
+      lagBytes === null ? null : `about ${lagBytes} bytes behind the last observed offset of the old master`,
+    ],
+    ["write gap", writeGapMs === null ? null : `${writeGapMs} ms`],
   ];
   return details.flatMap(([label, text]) => (text === null || text === "" ? [] : [[label, text]]));
 }
@@ -137,17 +140,17 @@ function describeCauseAndInitiator({ cause, initiator, attempts, leader }: Failo
     initiator === null || initiator === "sentinel"
       ? ""
       : initiator === "unknown"
-        ? "; nobody of ours asked for it"
-        : `; asked by ${initiator}`;
+        ? "; requested from outside Vedette"
+        : `; requested by ${initiator}`;
   const leaderText = leader === null ? "" : `; led by ${leader}`;
-  return `${cause}${initiatorText}${leaderText}${attempts !== null && attempts > 1 ? `, at attempt ${attempts}` : ""}`;
+  return `${cause}${initiatorText}${leaderText}${attempts !== null && attempts > 1 ? `, on attempt ${attempts}` : ""}`;
 }
 
 const ORIGIN_LABELS = {
-  fault: (from: string) => `${from} fails`,
-  detected: (from: string) => `a Sentinel holds ${from} for down`,
-  requested: () => "a Sentinel is asked for a failover",
-  noticed: () => "a new master is noticed",
+  fault: (from: string) => `${from} failed`,
+  detected: (from: string) => `a Sentinel marked ${from} as down`,
+  requested: () => "a Sentinel failover was requested",
+  noticed: () => "a new master was detected",
 };
 
 /** Returns the steps of a failover in chronological order, each with its time in ms since the start. */
@@ -155,15 +158,15 @@ export function buildFailoverTimeline(failover: FailoverRecord): { ms: number; t
   const { timeOrigin, durationsMs } = failover;
   const [from, to] = [failover.from ?? "the old master", failover.to ?? "the new master"];
   const labels: Record<keyof FailoverTimes, string> = {
-    detected: "it is detected",
-    agreed: "a quorum of the Sentinels agrees",
-    requested: "a Sentinel is asked for a failover",
-    elected: "a Sentinel is elected to lead",
-    promoted: `${to} is master`,
-    switched: "a majority of the Sentinels names it",
-    firstWrite: "the first write is acknowledged",
-    reconfigured: "all other replicas follow it",
-    rejoined: `${from} is back as a replica`,
+    detected: "the failure was detected",
+    agreed: "a quorum of Sentinels agreed that the master was down",
+    requested: "a Sentinel failover was requested",
+    elected: "a Sentinel was elected failover leader",
+    promoted: `${to} was promoted to master`,
+    switched: "a majority of the Sentinels reported the new master",
+    firstWrite: "the first write was acknowledged",
+    reconfigured: "all other replicas were replicating from the new master",
+    rejoined: `${from} rejoined as a replica`,
   };
   const milestones = (Object.keys(labels) as (keyof FailoverTimes)[])
     .filter((name) => name !== timeOrigin)

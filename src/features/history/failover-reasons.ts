@@ -15,7 +15,7 @@ export interface PromotionExplanation {
 }
 
 /** The cause that the supervisor records for a failover when it has no further information. */
-export const DEFAULT_FAILOVER_CAUSE = "the Sentinels moved the master";
+export const DEFAULT_FAILOVER_CAUSE = "the Sentinels promoted a new master";
 
 /**
  * Determines who initiated a failover.
@@ -56,8 +56,8 @@ export function describeFailoverCause(
   );
   if (events.some(isFailoverRequest)) return [...new Set(recordedCauses)].join("; ");
   const quorumVotes = sentinelLogs.find((each) => each.isLeader)?.quorumVotes ?? null;
-  const votes = quorumVotes === null ? "" : ` (${quorumVotes.replace("/", " agreed, ")} had to)`;
-  const unreachable = `the Sentinels heard nothing of ${from ?? "the master"}${votes}`;
+  const votes = quorumVotes === null ? "" : ` (${quorumVotes.replace("/", " Sentinels agreed, quorum ")})`;
+  const unreachable = `${from ?? "the master"} was unreachable${votes}`;
   const sentinelCauses =
     initiator === "sentinel" ? [unreachable] : initiator === null ? [] : ["SENTINEL FAILOVER was sent"];
   return [...sentinelCauses, ...recordedCauses].join("; ") || DEFAULT_FAILOVER_CAUSE;

@@ -32,7 +32,7 @@ export async function runHistoryCommand(invocation: Invocation): Promise<number>
   const unreadable = failovers.length === 0 ? await findUnparsableSentinelLogs(ctx) : [];
   if (unreadable.length > 0)
     io.log(
-      `failovers may be missing: the logs of ${formatList(unreadable)} are in a form that cannot be read`,
+      `some failovers may not be listed: the logs of ${formatList(unreadable)} are in an unrecognized format`,
     );
   const relevant = options.json ? events : filterNotableEvents(ctx.topology, events);
   const others = options.failovers ? [] : relevant.filter((event) => !isMasterChange(event));

@@ -98,7 +98,7 @@ function formatFailoverRow({
   const { promoted, firstWrite, reconfigured } = durationsMs;
   const times: [string, number | null][] = [
     firstWrite === null ? ["new master after", promoted] : ["writable after", firstWrite],
-    ["all linked after", reconfigured],
+    ["replicas reconnected after", reconfigured],
   ];
   const timeTexts = times.flatMap(([label, ms]) => (ms === null ? [] : [`${label} ${Math.round(ms)} ms`]));
   const by = initiator?.startsWith("vedette") === true ? `by ${initiator}` : "";
@@ -117,7 +117,7 @@ function formatEventRow({ kind, node, from, to, epoch, cause, durationsMs, by }:
     nodes: from !== undefined && to !== undefined ? `${from ?? "?"} → ${to ?? "?"}` : (node ?? ""),
     epoch: epoch === undefined || epoch === null ? "" : String(epoch),
     details: joinNonEmpty([
-      kind === "node-up" ? "runs again" : (cause?.split("\n")[0] ?? ""),
+      kind === "node-up" ? "running again" : (cause?.split("\n")[0] ?? ""),
       times.join(", "),
       by === "supervisor" ? "" : `by ${by}`,
     ]),

@@ -24,9 +24,9 @@ export function parseHistoryRange(
   const count = parseLineCount(lines);
   const sinceMs = parseSince(since, now);
   const problems = [
-    ...(count === null ? [`--lines ${lines}: it is a number above 0, or all`] : []),
+    ...(count === null ? [`--lines ${lines}: expected a positive integer or "all"`] : []),
     ...(sinceMs === null
-      ? [`--since ${since}: it is a duration (90m, 2d) or a time (2026-11-23T09:30)`]
+      ? [`--since ${since}: expected a duration (90m, 2d) or a timestamp (2026-11-23T09:30)`]
       : []),
   ];
   if (count !== null && sinceMs !== null) return { count, since: sinceMs };

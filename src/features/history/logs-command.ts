@@ -23,8 +23,7 @@ export async function runLogsCommand({ io, args, options }: Invocation): Promise
   const lines = await tailMergedLogs(readers, count);
   printLines(lines);
   if (interrupted !== null) await followLogs(ctx, readers, interrupted, printLines);
-  else if (lines.length === 0 && count > 0)
-    io.log(`nothing has been logged yet in ${ctx.topology.stateDir}/log`);
+  else if (lines.length === 0 && count > 0) io.log(`no log entries found in ${ctx.topology.stateDir}/log`);
   return 0;
 }
 
@@ -32,5 +31,5 @@ function parseLineCount(text: string | undefined): number {
   if (text === undefined) return DEFAULT_LINES;
   if (text === "all") return Number.MAX_SAFE_INTEGER;
   if (/^\d{1,9}$/.test(text)) return Number(text);
-  throw new UsageError(`reading --lines ${text}: it takes a number of lines, or \`all\``);
+  throw new UsageError(`reading --lines ${text}: expected a number of lines or \`all\``);
 }

@@ -19,7 +19,7 @@ describe("explanation of the replica selection", () => {
       "selects the lowest priority value first",
       [createCandidate("redis-slave-1", { priority: 50, offset: 1 }), createCandidate("redis-slave-2")],
       "priority",
-      "lowest priority, 50 (redis-slave-2 has 100)",
+      "lowest replica-priority: 50 (redis-slave-2 has 100)",
     ],
     [
       "breaks a priority tie by offset and compares with the runner-up",
@@ -29,7 +29,7 @@ describe("explanation of the replica selection", () => {
         createCandidate("redis-slave-3", { offset: 4_880 }),
       ],
       "offset",
-      "equal priorities; most advanced offset (120 bytes ahead of redis-slave-3)",
+      "equal priorities; highest replication offset (120 bytes ahead of redis-slave-3)",
     ],
     [
       "breaks an offset tie by run ID",
@@ -38,19 +38,19 @@ describe("explanation of the replica selection", () => {
         createCandidate("redis-slave-2", { runId: "bbbbbbbbbbbb" }),
       ],
       "run-id",
-      "equal priorities and offsets; lowest run id (AAAAAAAA before bbbbbbbb of redis-slave-2)",
+      "equal priorities and offsets; lowest run ID (AAAAAAAA sorts before bbbbbbbb of redis-slave-2)",
     ],
     [
       "reports the only candidate",
       [createCandidate("redis-slave-1")],
       "only-one",
-      "the only replica that could be promoted",
+      "the only replica eligible for promotion",
     ],
     [
       "reports the only candidate if all others have priority 0",
       [createCandidate("redis-slave-1", { offset: 1 }), createCandidate("redis-slave-2", { priority: 0 })],
       "only-one",
-      "the only replica that could be promoted (priority 0: redis-slave-2)",
+      "the only replica eligible for promotion (priority 0: redis-slave-2)",
     ],
     [
       "reports no rule if another candidate ranked higher",
@@ -60,7 +60,7 @@ describe("explanation of the replica selection", () => {
         createCandidate("redis-slave-3"),
       ],
       null,
-      "not explained by what was last seen: then redis-slave-2 came first; offsets may have moved since",
+      "unknown: at the last observation, redis-slave-2 ranked higher; the offsets may have changed afterward",
     ],
     [
       "reports no rule if only the offsets from the logs are known",
@@ -69,7 +69,7 @@ describe("explanation of the replica selection", () => {
         createCandidate("redis-slave-2", { priority: null, runId: null, offset: 4_000 }),
       ],
       null,
-      "priorities not known; most advanced offset (1000 bytes ahead of redis-slave-2)",
+      "priorities unknown; highest replication offset (1000 bytes ahead of redis-slave-2)",
     ],
     [
       "reports no rule if run IDs are known but priorities are not",
@@ -78,13 +78,13 @@ describe("explanation of the replica selection", () => {
         createCandidate("redis-slave-2", { priority: null }),
       ],
       null,
-      "priorities not known; equal offsets; lowest run id (1f00 before 2f00 of redis-slave-2)",
+      "priorities unknown; equal offsets; lowest run ID (1f00 sorts before 2f00 of redis-slave-2)",
     ],
     [
       "reports no rule if an offset is unknown",
       [createCandidate("redis-slave-1"), createCandidate("redis-slave-2", { offset: null })],
       null,
-      "equal priorities; offsets not known",
+      "equal priorities; offsets unknown",
     ],
   ];
   it.each(cases)("%s", (_, candidates, rule, reason) => {

@@ -73,14 +73,14 @@ export function explainPromotionChoice(
     .map((each) => each.node);
   return {
     rule: null,
-    reason: `not explained by what was last seen: then ${better.join(" and ")} came first; offsets may have moved since`,
+    reason: `unknown: at the last observation, ${better.join(" and ")} ranked higher; the offsets may have changed afterward`,
   };
 }
 
 function explainOnlyCandidate(candidates: readonly HistoryCandidate[], chosen: NodeId): PromotionChoice {
   const ineligible = candidates.filter((each) => each.node !== chosen).map((each) => each.node);
   const others = ineligible.length === 0 ? "" : ` (priority 0: ${ineligible.join(", ")})`;
-  return { rule: "only-one", reason: `the only replica that could be promoted${others}` };
+  return { rule: "only-one", reason: `the only replica eligible for promotion${others}` };
 }
 
 /** Orders candidates like `compareSlavesForPromotion` (sentinel.c). An unknown value counts as a tie. */
@@ -108,21 +108,24 @@ function findDecidingRule(
   runnerUp: HistoryCandidate,
 ): [PromotionRule | null, string] {
   if (compareNullable(chosen.priority, runnerUp.priority) !== 0)
-    return ["priority", `lowest priority, ${chosen.priority} (${runnerUp.node} has ${runnerUp.priority})`];
+    return [
+      "priority",
+      `lowest replica-priority: ${chosen.priority} (${runnerUp.node} has ${runnerUp.priority})`,
+    ];
   const arePrioritiesKnown = chosen.priority !== null && runnerUp.priority !== null;
-  const priorityText = arePrioritiesKnown ? "equal priorities" : "priorities not known";
-  if (chosen.offset === null || runnerUp.offset === null) return [null, `${priorityText}; offsets not known`];
+  const priorityText = arePrioritiesKnown ? "equal priorities" : "priorities unknown";
+  if (chosen.offset === null || runnerUp.offset === null) return [null, `${priorityText}; offsets unknown`];
   const aheadBytes = chosen.offset - runnerUp.offset;
   if (aheadBytes !== 0)
     return [
       arePrioritiesKnown ? "offset" : null,
-      `${priorityText}; most advanced offset (${aheadBytes} bytes ahead of ${runnerUp.node})`,
+      `${priorityText}; highest replication offset (${aheadBytes} bytes ahead of ${runnerUp.node})`,
     ];
   if (chosen.runId === null || runnerUp.runId === null)
-    return [null, `${priorityText}; equal offsets; run ids not known`];
-  const ids = `${chosen.runId.slice(0, 8)} before ${runnerUp.runId.slice(0, 8)} of ${runnerUp.node}`;
+    return [null, `${priorityText}; equal offsets; run IDs unknown`];
+  const ids = `${chosen.runId.slice(0, 8)} sorts before ${runnerUp.runId.slice(0, 8)} of ${runnerUp.node}`;
   return [
     arePrioritiesKnown ? "run-id" : null,
-    `${arePrioritiesKnown ? "equal priorities and offsets" : `${priorityText}; equal offsets`}; lowest run id (${ids})`,
+    `${arePrioritiesKnown ? "equal priorities and offsets" : `${priorityText}; equal offsets`}; lowest run ID (${ids})`,
   ];
 }

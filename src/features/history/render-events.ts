@@ -27,7 +27,7 @@ export function createEventFormatter(
         ? renderSentinelEvent(names, event.event, colors)
         : event.kind === "history"
           ? escapeControlChars(describeHistoryEvent(event.event))
-          : colors.yellow(event.kind === "lost" ? `does not answer: ${event.reason}` : "answers again");
+          : colors.yellow(event.kind === "lost" ? `unreachable: ${event.reason}` : "reachable again");
     const source = event.kind === "history" ? event.event.by : event.sentinel;
     return `${colors.dim(formatPreciseTimestamp(time))}  ${formatNode(source)}  ${description}`;
   };
@@ -55,11 +55,11 @@ function describeHistoryEvent({ kind, node, from, to, epoch, cause }: HistoryEve
   const causeSuffix = cause === undefined ? "" : `: ${cause.split("\n")[0] ?? ""}`;
   switch (kind) {
     case "node-down":
-      return `${node ?? "?"} has ended${causeSuffix}`;
+      return `${node ?? "?"} exited${causeSuffix}`;
     case "node-up":
       return `${node ?? "?"} started${cause === undefined ? "" : ` (${cause})`}`;
     case "crash-loop":
-      return `${node ?? "?"} does not stay up, and is tried less and less often${causeSuffix}`;
+      return `${node ?? "?"} is in a crash loop and is restarted with increasing delays${causeSuffix}`;
     case "failover":
     case "switchover": {
       const epochSuffix = epoch === undefined || epoch === null ? "" : ` at epoch ${epoch}`;
@@ -107,9 +107,9 @@ export function describeSentinelEvent(names: EventNameLookup, event: SentinelEve
   const getNodeName = (address: Address) => formatNodeOrAddress(names.topology, address);
   switch (event.kind) {
     case "switch-master":
-      return `sends clients to ${getNodeName(event.to)} (was ${getNodeName(event.from)})`;
+      return `now reports ${getNodeName(event.to)} as master (was ${getNodeName(event.from)})`;
     case "epoch":
-      return `is at epoch ${event.epoch}`;
+      return `advanced to epoch ${event.epoch}`;
     case "other":
       return describeVoteOrTilt(names, event);
     case "instance": {
@@ -121,37 +121,37 @@ export function describeSentinelEvent(names: EventNameLookup, event: SentinelEve
 }
 
 const INSTANCE_EVENT_TEXTS: Record<string, (node: string) => string> = {
-  "+sdown": (node) => `hears nothing of ${node}: subjectively down`,
-  "-sdown": (node) => `hears ${node} again`,
-  "+odown": (node) => `enough Sentinels agree that ${node} is down: objectively down`,
-  "-odown": (node) => `${node} is not objectively down any more`,
-  "+try-failover": (node) => `wants to fail ${node} over and asks for votes`,
-  "+elected-leader": () => "is elected to lead the failover",
-  "+failover-state-select-slave": () => "chooses a replica",
-  "+selected-slave": (node) => `has chosen ${node}`,
-  "+failover-state-send-slaveof-noone": (node) => `tells ${node} to be master`,
-  "+failover-state-wait-promotion": (node) => `waits for ${node} to be master`,
-  "+promoted-slave": (node) => `sees that ${node} is master now`,
-  "+failover-state-reconf-slaves": () => "points the other replicas to the new master",
-  "+slave-reconf-sent": (node) => `has told ${node} whom to follow`,
-  "+slave-reconf-inprog": (node) => `sees ${node} follow the new master`,
-  "+slave-reconf-done": (node) => `sees ${node} in sync`,
-  "+failover-end": () => "has finished the failover",
-  "+failover-end-for-timeout": () => "has ended the failover at its timeout",
-  "-failover-abort-not-elected": () => "gives up: it was not elected",
-  "-failover-abort-no-good-slave": () => "gives up: it finds no replica fit to be promoted",
-  "+config-update-from": (node) => `learns the new configuration from ${node}`,
-  "+convert-to-slave": (node) => `makes ${node} a replica`,
-  "+slave": (node) => `knows ${node} as a replica`,
-  "+sentinel": (node) => `knows the Sentinel ${node}`,
-  "+monitor": (node) => `watches the master ${node}`,
-  "+reset-master": (node) => `has forgotten all it knew of ${node} and its replicas`,
-  "+failover-detected": (node) => `notices a failover of ${node} that no Sentinel led`,
-  "+fix-slave-config": (node) => `points ${node} to the master that it should follow`,
-  "+set": (node) => `was given another setting for ${node}`,
+  "+sdown": (node) => `marked ${node} as subjectively down: not responding`,
+  "-sdown": (node) => `${node} is responding again`,
+  "+odown": (node) => `marked ${node} as objectively down: a quorum of Sentinels agrees`,
+  "-odown": (node) => `${node} is no longer objectively down`,
+  "+try-failover": (node) => `attempting a failover of ${node} and requesting votes`,
+  "+elected-leader": () => "was elected failover leader",
+  "+failover-state-select-slave": () => "selecting a replica to promote",
+  "+selected-slave": (node) => `selected ${node} for promotion`,
+  "+failover-state-send-slaveof-noone": (node) => `sending REPLICAOF NO ONE to ${node}`,
+  "+failover-state-wait-promotion": (node) => `waiting for ${node} to become master`,
+  "+promoted-slave": (node) => `confirmed that ${node} is now master`,
+  "+failover-state-reconf-slaves": () => "reconfiguring the other replicas to use the new master",
+  "+slave-reconf-sent": (node) => `sent REPLICAOF with the new master to ${node}`,
+  "+slave-reconf-inprog": (node) => `${node} is syncing with the new master`,
+  "+slave-reconf-done": (node) => `${node} is in sync with the new master`,
+  "+failover-end": () => "completed the failover",
+  "+failover-end-for-timeout": () => "ended the failover because failover-timeout expired",
+  "-failover-abort-not-elected": () => "aborted the failover: not elected leader",
+  "-failover-abort-no-good-slave": () => "aborted the failover: no replica is eligible for promotion",
+  "+config-update-from": (node) => `received the new configuration from ${node}`,
+  "+convert-to-slave": (node) => `converted ${node} to a replica`,
+  "+slave": (node) => `discovered replica ${node}`,
+  "+sentinel": (node) => `discovered Sentinel ${node}`,
+  "+monitor": (node) => `started monitoring master ${node}`,
+  "+reset-master": (node) => `reset its state for ${node} and its replicas`,
+  "+failover-detected": (node) => `detected a failover of ${node} that was not led by a Sentinel`,
+  "+fix-slave-config": (node) => `reconfigured ${node} to replicate from the correct master`,
+  "+set": (node) => `changed a monitoring setting for ${node}`,
   "+reboot": (node) => `${node} was restarted`,
-  "-role-change": (node) => `sees ${node} in another role than it knew`,
-  "+role-change": (node) => `sees ${node} in the role it knew`,
+  "-role-change": (node) => `${node} now reports an unexpected role`,
+  "+role-change": (node) => `${node} now reports the expected role`,
 };
 
 /**
@@ -159,8 +159,9 @@ const INSTANCE_EVENT_TEXTS: Record<string, (node: string) => string> = {
  */
 function describeVoteOrTilt({ voters }: EventNameLookup, { channel, raw }: SentinelEvent): string | null {
   const [id = "", epoch] = raw.split(" ");
-  if (channel === "+tilt") return "is in TILT (its clock jumped, or it was frozen) and acts on nothing";
-  if (channel === "-tilt") return "is out of TILT";
+  if (channel === "+tilt")
+    return "entered TILT mode (its clock jumped or it was suspended) and takes no action";
+  if (channel === "-tilt") return "exited TILT mode";
   if (channel !== "+vote-for-leader") return null;
-  return `votes for ${voters.get(id) ?? id} at epoch ${epoch ?? "?"}`;
+  return `voted for ${voters.get(id) ?? id} as leader at epoch ${epoch ?? "?"}`;
 }

@@ -18,7 +18,7 @@ const EVENTS: HistoryEvent[] = [
     time: START_TIME + 60_000,
     kind: "node-down",
     node: "redis-master",
-    cause: "ended by SIGKILL",
+    cause: "killed by SIGKILL",
     by: "supervisor",
   },
   { time: START_TIME + 61_000, kind: "node-up", node: "redis-master", cause: "pid 4711", by: "supervisor" },
@@ -26,7 +26,7 @@ const EVENTS: HistoryEvent[] = [
     time: START_TIME + 90_000,
     kind: "crash-loop",
     node: "redis-slave-3",
-    cause: "it ended 6 times within 60 s",
+    cause: "it exited 6 times within 60 s",
     by: "supervisor",
   },
 ];
@@ -57,7 +57,7 @@ const TEST_FAILOVER: FailoverRecord = {
   writeGapMs: 277.8,
   promotion: {
     rule: "offset",
-    reason: "equal priorities; most advanced offset (120 bytes ahead of redis-slave-3)",
+    reason: "equal priorities; highest replication offset (120 bytes ahead of redis-slave-3)",
     behindBytes: 20,
     candidates: [
       { node: "redis-slave-1", priority: 100, offset: 500, runId: "1f3a", linked: true, lagBytes: 20 },
@@ -75,7 +75,7 @@ const OBSERVED_FAILOVER: FailoverRecord = {
   to: "redis-slave-2",
   epoch: 2,
   initiator: null,
-  cause: "the Sentinels moved the master",
+  cause: "the Sentinels promoted a new master",
   leader: null,
   attempts: null,
   durationsMs: {
@@ -135,8 +135,8 @@ it("omits first starts and exporter restarts, but keeps exporters that keep cras
 });
 
 it("prints a message when the history is empty", () => {
-  expect(renderHistoryTable([], NO_COLORS)).toBe("nothing has happened yet\n");
-  expect(renderFailoverHistory([], NO_COLORS)).toBe("the master has never been moved\n");
+  expect(renderHistoryTable([], NO_COLORS)).toBe("no history entries found\n");
+  expect(renderFailoverHistory([], NO_COLORS)).toBe("no failovers or switchovers found\n");
 });
 
 it("shows the known details and the timeline of each failover", async () => {
@@ -188,7 +188,7 @@ const STREAM: ClusterEvent[] = [
       from: "redis-master",
       to: "redis-slave-1",
       epoch: 1,
-      cause: "the Sentinels moved the master",
+      cause: "the Sentinels promoted a new master",
       by: "supervisor",
     },
   },

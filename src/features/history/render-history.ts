@@ -6,8 +6,8 @@ import { escapeControlChars, formatPreciseTimestamp } from "../../terminal/text-
 
 /** Renders `vedette history` as a table with one row per entry, oldest first. */
 export function renderHistoryTable(entries: readonly HistoryEntry[], colors: Colors): string {
-  if (entries.length === 0) return "nothing has happened yet\n";
-  const columns = ["WHEN", "WHAT", "WHERE", "EPOCH", "WHY"];
+  if (entries.length === 0) return "no history entries found\n";
+  const columns = ["TIME", "EVENT", "NODE", "EPOCH", "DETAILS"];
   const rows = entries.map((entry) => {
     const { kind, nodes, epoch, details: reason } = formatHistoryRow(entry);
     const label = "failover" in entry ? colors.bold(kind) : kind === "crash-loop" ? colors.red(kind) : kind;
@@ -21,7 +21,7 @@ export function renderHistoryTable(entries: readonly HistoryEntry[], colors: Col
  * unknown.
  */
 export function renderFailoverHistory(failovers: readonly FailoverRecord[], colors: Colors): string {
-  if (failovers.length === 0) return "the master has never been moved\n";
+  if (failovers.length === 0) return "no failovers or switchovers found\n";
   return `${failovers.map((failover) => renderFailoverBlock(failover, colors)).join("\n\n")}\n`;
 }
 
@@ -33,7 +33,7 @@ function renderFailoverBlock(failover: FailoverRecord, colors: Colors): string {
     ...buildFailoverTimeline(failover).map(
       ({ ms, text }) => `  ${`${Math.round(ms)}`.padStart(8)} ms  ${text}`,
     ),
-    ...renderDetail("told by", failover.sources.join(", ")),
+    ...renderDetail("sources", failover.sources.join(", ")),
   ];
   return [
     `${formatPreciseTimestamp(time)}  ${heading}${epoch === null ? "" : `, epoch ${epoch}`}`,

@@ -24,7 +24,7 @@ export async function runReportCommand({ io, args, options }: Invocation): Promi
   const month = args[0] ?? formatMonth(Date.now());
   const range = parseMonthSpan(month);
   if (range === null)
-    throw new UsageError(`reading ${month}: a month is written 2026-12, and none means this one`);
+    throw new UsageError(`reading ${month}: expected a month such as 2026-12 (default: the current month)`);
   const ctx = openLenientContext(io, options);
   const [snapshot, history] = [await observeCluster(ctx), await ctx.runtime.store.readHistory()];
   const failovers = await readFailovers(ctx, history, range.fromMs);
@@ -38,16 +38,16 @@ export async function runReportCommand({ io, args, options }: Invocation): Promi
 /** Renders the monthly report as text. */
 function renderMonthSummary(month: MonthlyReport): string {
   const { cluster, availability, gaps, failovers, drills, backups, lostWrites, coveredSpan } = month;
-  if (availability === null) return `nothing is known of ${cluster} in ${month.month}`;
+  if (availability === null) return `no data is available for ${cluster} in ${month.month}`;
   const unplanned = failovers.filter(({ kind }) => kind === "failover").length;
   return [
     `${cluster} in ${month.month}, from ${formatDateAndMinute(coveredSpan.fromMs)} to ${formatDateAndMinute(coveredSpan.toMs)}`,
     "",
     `available    ${formatAvailability(availability)}`,
     `writes       ${describeWriteGaps(gaps)}`,
-    `moves        ${unplanned} failovers, ${failovers.length - unplanned} planned`,
-    `dropped      ${lostWrites === 0 ? "no writes" : `writes, ${lostWrites} times: vedette lost-writes`}`,
+    `failovers    ${unplanned} unplanned, ${failovers.length - unplanned} planned (switchovers)`,
+    `lost writes  ${lostWrites === 0 ? "none" : `in ${lostWrites} incident(s); run \`vedette lost-writes\``}`,
     `drills       ${drills.filter(({ ok }) => ok).length} of ${drills.length} passed`,
-    `backups      ${backups.verified} of ${backups.created} loaded and found whole`,
+    `backups      ${backups.verified} of ${backups.created} verified`,
   ].join("\n");
 }

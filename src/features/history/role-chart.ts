@@ -25,16 +25,16 @@ type BarState = ObservedRole | "gap" | "event";
 
 const STATE_LABELS: Record<BarState, string> = {
   master: "master",
-  "rejecting-writes": "master, refuses writes",
+  "rejecting-writes": "master, rejecting writes",
   replica: "replica",
-  "link-down": "replica without its master",
-  watching: "Sentinel watching",
-  loading: "reading its data",
-  locked: "locked",
-  unreachable: "no answer",
+  "link-down": "replica, link down",
+  watching: "Sentinel monitoring",
+  loading: "loading data",
+  locked: "authentication failed",
+  unreachable: "unreachable",
   down: "down",
-  gap: "no writes",
-  event: "something was done",
+  gap: "write outage",
+  event: "operation",
 };
 
 export interface RoleSeries {

@@ -15,7 +15,7 @@ const createEvent = (
   ...overrides,
 });
 const writesStoppedAt = (time: number) =>
-  createEvent(time, "writes-stopped", { cause: "its memory is full" });
+  createEvent(time, "writes-stopped", { cause: "it has reached maxmemory" });
 const writesResumedAt = (time: number) => createEvent(time, "writes-resumed");
 const toRanges = (gaps: readonly { fromMs: number; toMs: number }[]) =>
   gaps.map(({ fromMs, toMs }) => [fromMs, toMs]);
@@ -59,7 +59,7 @@ it("merges an observed outage with the failover that ended it and reports other 
   const computeGaps = (history: HistoryEvent[]) =>
     computeWriteGaps(roles, [failover], [], findObservedOutages(history, null));
   expect(computeGaps(outageEvents)).toEqual([
-    { fromMs: 5 * MINUTE_MS, toMs: 6 * MINUTE_MS, reason: "its memory is full" },
+    { fromMs: 5 * MINUTE_MS, toMs: 6 * MINUTE_MS, reason: "it has reached maxmemory" },
     { fromMs: 10 * MINUTE_MS, toMs: 10 * MINUTE_MS + 6_500, reason: "failover from a to b" },
   ]);
   // The new master also rejected writes at first.

@@ -148,11 +148,11 @@ function findMasterEndingAt(roles: ReadonlyMap<NodeId, readonly StatePeriod[]>, 
 /** Summarizes write gaps in one sentence. */
 export function describeWriteGaps(gaps: readonly WriteGap[]): string {
   const worst = findLongestGap(gaps);
-  if (worst === null) return "Clients could always write.";
+  if (worst === null) return "No write outages were recorded.";
   const { reason } = worst;
   if (gaps.length === 1) return `Clients could not write for ${formatSpanDuration(worst)}: ${reason}.`;
   const total = formatSpanDuration({ fromMs: 0, toMs: sumSpanDurations(gaps) });
-  return `Clients could not write for ${total} in all, ${gaps.length} times; for ${formatSpanDuration(worst)} at most: ${reason}.`;
+  return `Clients could not write for a total of ${total} in ${gaps.length} outages. The longest lasted ${formatSpanDuration(worst)}: ${reason}.`;
 }
 
 /** Returns the longest write gap, or null if there is none. */

@@ -36,8 +36,8 @@ it.each<[string, CliOptions]>([
 });
 
 it("rejects a missing input file or an unwritable output file before the command runs", () => {
-  expect(() => rewriteForPod("restore dump.rdb", {}, "dump.rdb")).toThrow("no such file here");
+  expect(() => rewriteForPod("restore dump.rdb", {}, "dump.rdb")).toThrow("no such file on this host");
   expect(() => rewriteForPod("drill kill", { report: join(dir, "no/a.html") })).toThrow("no/a.html");
-  expect(() => rewriteForPod("drill kill", { report: dir })).toThrow("it is there already");
-  expect(() => rewriteForPod("lost-writes", { export: key })).toThrow("it is there already");
+  expect(() => rewriteForPod("drill kill", { report: dir })).toThrow("the path already exists");
+  expect(() => rewriteForPod("lost-writes", { export: key })).toThrow("the path already exists");
 });

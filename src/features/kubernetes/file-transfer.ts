@@ -142,20 +142,22 @@ function planFileTransfer(file: FileArgument, dirThere: string): FileTransfer {
   };
   if (isInputFile(file)) {
     if (exists) return transfer;
-    throw new UsageError(`reading ${path}: there is no such file here`, {
-      next: "name one of this machine, or one of the pod by its whole path; vedette backup list has the backups",
+    throw new UsageError(`reading ${path}: no such file on this host`, {
+      next: "specify a local file, or the absolute path of a file in the supervisor's pod; run `vedette backup list` to list the backups",
     });
   }
   const isDir = path.endsWith("/") || (exists && statSync(path).isDirectory());
   const choosesName = use === "new-output" && flag === "--output" && isDir;
   if (!choosesName && (isDir || (use === "new-output" && exists)))
-    throw new UsageError(`writing ${path}: it is there already`, { next: "choose another name" });
+    throw new UsageError(`writing ${path}: the path already exists`, {
+      next: "choose a different file name",
+    });
   try {
     accessSync(choosesName || exists ? absolutePath : transfer.localDir, constants.W_OK);
   } catch (cause) {
     throw new UsageError(`writing ${path}`, {
       cause,
-      next: "name a file in a directory of yours that exists",
+      next: "specify a file in an existing directory that you can write to",
     });
   }
   return choosesName ? { ...transfer, name: null, localDir: absolutePath } : transfer;
@@ -192,7 +194,10 @@ class PodFileCopier {
   }
 
   async createDirectories(dirs: readonly string[]): Promise<void> {
-    await this.kubectl.run("making room for files", this.buildExecArgs('mkdir -p "$@"', ...dirs));
+    await this.kubectl.run(
+      "creating transfer directories in the supervisor's pod",
+      this.buildExecArgs('mkdir -p "$@"', ...dirs),
+    );
   }
 
   /** Uploads a file. For a directory, uploads only its AOF files. */
@@ -207,7 +212,7 @@ class PodFileCopier {
   }
 
   private async uploadFile(localPath: string, podPath: string): Promise<void> {
-    const activity = `sending ${localPath} to the supervisor's pod`;
+    const activity = `uploading ${localPath} to the supervisor's pod`;
     this.invocation.io.log(`  ${activity} ...`);
     const content = createReadStream(localPath);
     const arrived = await this.kubectl.run(
@@ -222,7 +227,7 @@ class PodFileCopier {
   async download(transfer: FileTransfer): Promise<void> {
     const list = 'cd "$1" && for file in * .[!.]*; do [ ! -f "$file" ] || stat -c "%s %n" -- "$file"; done';
     const listing = await this.kubectl.run(
-      "looking for what was written",
+      "listing the output files in the supervisor's pod",
       this.buildExecArgs(list, transfer.podDir),
     );
     // Accept only the expected file name, so that a compromised pod cannot choose what is written locally, as
@@ -241,8 +246,12 @@ class PodFileCopier {
     const [localPath, podPath] = [join(localDir, name), `${podDir}/${name}`];
     const file = createWriteStream(localPath, use === "new-output" ? { flags: "wx", mode: 0o600 } : {});
     try {
-      await this.kubectl.runToStream(`fetching ${localPath}`, this.buildExecArgs('cat "$1"', podPath), file);
-      assertFullyTransferred(`fetching ${localPath}`, file.bytesWritten, bytes);
+      await this.kubectl.runToStream(
+        `downloading ${localPath}`,
+        this.buildExecArgs('cat "$1"', podPath),
+        file,
+      );
+      assertFullyTransferred(`downloading ${localPath}`, file.bytesWritten, bytes);
     } catch (cause) {
       if (use === "new-output" && file.bytesWritten > 0) await rm(localPath, { force: true });
       const copyCommand = [
@@ -252,12 +261,12 @@ class PodFileCopier {
         `${getSupervisorPodName(topology)}:${podPath}`,
         name,
       ].join(" ");
-      throw new VedetteError(`${name} is written, but has not come here`, {
+      throw new VedetteError(`${name} was written in the supervisor's pod, but could not be downloaded`, {
         cause,
-        next: `it stays for a day: ${copyCommand}`,
+        next: `run \`${copyCommand}\` to download it; the file is kept in the pod for one day`,
       });
     }
-    if (io.terminal) io.log(`it is here now: ${localPath}`);
+    if (io.terminal) io.log(`downloaded to ${localPath}`);
   }
 
   /**
@@ -266,9 +275,9 @@ class PodFileCopier {
    */
   async remove(...dirs: string[]): Promise<void> {
     await this.kubectl
-      .run("clearing files away", this.buildExecArgs('rm -rf "$@"', ...dirs))
+      .run("deleting temporary files in the supervisor's pod", this.buildExecArgs('rm -rf "$@"', ...dirs))
       .catch((error: unknown) => {
-        this.invocation.io.log(`${describeError(error)}; the supervisor does it after a day`);
+        this.invocation.io.log(`${describeError(error)}; the supervisor will delete them after one day`);
       });
   }
 
@@ -285,7 +294,7 @@ class PodFileCopier {
 
 function assertFullyTransferred(activity: string, arrived: number, sent: number): void {
   if (arrived !== sent)
-    throw new VedetteError(`${activity}: ${arrived} of ${sent} bytes have arrived`, {
-      next: "type it again",
+    throw new VedetteError(`${activity}: incomplete transfer (${arrived} of ${sent} bytes)`, {
+      next: "run the command again",
     });
 }

@@ -45,11 +45,11 @@ export async function startOnKubernetes(
     await moveMasterToRetainedNode(topology, report);
     // Remove surplus pods before the rolling update that every change causes. Otherwise the master could
     // switch over to a pod that is about to be removed.
-    report("ends the pods that are too many");
+    report("removing surplus pods");
     await removeSurplusPods(topology, pods);
   }
   await deployToKubernetes(topology, report, () => startStoppedNodes(topology, report));
-  report("waits until all nodes take part");
+  report("waiting for all nodes to join the cluster");
   await succeedsInSupervisorPod(topology, "health", "--serving", "--wait", STARTUP_TIMEOUT);
   // makes the Sentinels forget nodes that were removed from the topology
   await succeedsInSupervisorPod(topology, "sentinel", "reset", "--yes");
@@ -61,10 +61,10 @@ export async function startOnKubernetes(
  * rollout would wait for it.
  */
 async function startStoppedNodes(topology: Topology, report: (line: string) => void): Promise<void> {
-  const output = await runInSupervisorPod(topology, "looking for stopped nodes", "ps", "--json");
+  const output = await runInSupervisorPod(topology, "checking for stopped nodes", "ps", "--json");
   const { processes } = JSON.parse(output) as { processes: { node: NodeId; shouldRun: boolean }[] };
   for (const { node } of processes.filter(({ shouldRun }) => !shouldRun)) {
-    report(`starts ${node}`);
+    report(`starting ${node}`);
     await runInSupervisorPod(topology, `starting ${node}`, "start", node);
   }
 }
@@ -85,10 +85,10 @@ async function prepareImageUpgrade(
   if (images !== null) checkImageChange(topology, images, topology.images.redis);
   if (images?.isRolledOut !== true || images.current === topology.images.redis) return;
   const [{ id }] = topology.redis.nodes;
-  const action = `making ${id} master before the upgrade`;
+  const action = `switching over to ${id} before the upgrade`;
   const role = await runInSupervisorPod(topology, action, "connect", id, "--", "ROLE");
   if (!role.startsWith("master")) {
-    report(`makes ${id} master, whose pod is the last to be replaced`);
+    report(`switching over to ${id}, because its pod is replaced last`);
     await runInSupervisorPod(topology, action, "switchover", "--to", id, "--yes");
   }
   if (!isRollback) await recordRollbackImage(topology, images.current);
@@ -132,13 +132,13 @@ function checkImageChange(
  */
 async function moveMasterToRetainedNode(topology: Topology, report: (line: string) => void): Promise<void> {
   const { nodes } = topology.redis;
-  const action = "moving the master to a node that stays";
+  const action = "switching over to a node that remains after the scale-down";
   const roles = await Promise.all(
     nodes.map(({ id }) => runInSupervisorPod(topology, action, "connect", id, "--", "ROLE").catch(() => "")),
   );
   if (roles.some((role) => role.startsWith("master"))) return;
   const { id } = nodes.find((_, index) => /\bconnected\b/.test(roles[index] ?? "")) ?? nodes[0];
-  report(`makes ${id} master, which stays`);
+  report(`switching over to ${id}, which remains after the scale-down`);
   await runInSupervisorPod(topology, action, "switchover", "--to", id, "--yes");
 }
 
@@ -155,7 +155,7 @@ interface PodUpgrade {
   preflight: PreflightReport | null;
 }
 
-const PODS_NOT_READY_RISK = "not all pods are ready, so that the master may not be the last";
+const PODS_NOT_READY_RISK = "some pods are not ready, so the master's pod may not be replaced last";
 
 /**
  * Upgrades the pods: writes the new image to the configuration file, and then deploys it as `vedette up`
@@ -173,24 +173,26 @@ export const upgradePodsOperation: Operation<
     prepareServerChange(topology, to); // throws if the image name is invalid
     const preflight = checkImageChange(topology, images, to);
     const changeRisks = [
-      "an older feature version may not read what a newer one has written, so that the way back may be a backup (vedette backup)",
+      "an older major or minor version may be unable to load data written by a newer one, so a rollback may require a backup (`vedette backup`)",
       ...(images.isRolledOut ? [] : [PODS_NOT_READY_RISK]),
     ];
     const costs = from === to ? [] : changeRisks;
-    const question = createImpactPrompt(
-      costs,
-      `Have all pods run ${to} in place of ${from}, one after the other?`,
-    );
+    const question = createImpactPrompt(costs, `Update all pods from ${from} to ${to}, one at a time?`);
     return { plan: { images: { from, to }, costs, preflight }, question };
   },
   run: async (ctx, { rollback }, { images, costs, preflight }) => {
     const { current, isRolledOut } = await requireRunningImages(ctx.topology);
     const createRefusal = (reason: string) =>
-      createRefusalError(`upgrading ${ctx.topology.name}: ${reason}`, "vedette status, then type it again");
+      createRefusalError(
+        `upgrading ${ctx.topology.name}: ${reason}`,
+        "run `vedette status`, then retry the command",
+      );
     if (current !== images.from)
-      throw createRefusal(`its pods have ${current} by now, and no longer ${images.from}`);
+      throw createRefusal(
+        `the image of the pods changed from ${images.from} to ${current} after the upgrade was planned`,
+      );
     if (current !== images.to && !isRolledOut && !costs.includes(PODS_NOT_READY_RISK))
-      throw createRefusal(`by now ${PODS_NOT_READY_RISK}`);
+      throw createRefusal(`the cluster changed after the upgrade was planned: ${PODS_NOT_READY_RISK}`);
     const { topology, write } = prepareServerChange(ctx.topology, images.to);
     if (images.to !== ctx.topology.images.redis) write();
     return { images, preflight, healthy: await startOnKubernetes({ ...ctx, topology }, rollback) };
@@ -200,7 +202,9 @@ export const upgradePodsOperation: Operation<
 async function requireRunningImages(topology: Topology): Promise<DeployedImages> {
   const images = await getDeployedImages(topology);
   if (images !== null) return images;
-  throw new VedetteError(`upgrading ${topology.name}: nothing runs`, { next: "vedette up starts it" });
+  throw new VedetteError(`upgrading ${topology.name}: the cluster is not running`, {
+    next: "run `vedette up` to start the cluster",
+  });
 }
 
 function resolveTargetImage(
@@ -211,7 +215,7 @@ function resolveTargetImage(
   if (to !== null) return resolveUpgradeImage(topology, to);
   if (!rollback) return topology.images.redis;
   if (previous !== null) return previous;
-  throw new VedetteError(`going back with ${topology.name}: no upgrade is written down`, {
-    next: "name the old image: vedette upgrade --to IMAGE",
+  throw new VedetteError(`rolling back ${topology.name}: no previous upgrade is recorded`, {
+    next: "run `vedette upgrade --to IMAGE` with the previous image",
   });
 }

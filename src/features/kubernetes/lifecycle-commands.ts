@@ -18,17 +18,17 @@ export async function runKubernetesUpCommand(invocation: RemoteInvocation): Prom
   if (typeof options.forceMaster === "string")
     throw createNotOnKubernetesError(
       "up --force-master",
-      `once its pods are there: vedette start ${options.forceMaster} --force-master`,
+      `once the pods exist, run \`vedette start ${options.forceMaster} --force-master\``,
     );
   if (options.supervisor === false)
     throw createNotOnKubernetesError(
       "up --no-supervisor",
-      "leave it out: all commands run in the supervisor's pod",
+      "omit --no-supervisor: all commands run in the supervisor's pod",
     );
   if (options.dryRun === true) {
     const changes = await previewDeployChanges(topology);
     if (options.json === true) printJson(io, { schema: 1, cluster: topology.name, changes });
-    else io.out(changes.join("\n") || "Kubernetes has all as vedette.yaml says");
+    else io.out(changes.join("\n") || "no changes: the Kubernetes objects match vedette.yaml");
     return 0;
   }
   const isHealthy = await startOnKubernetes(createRemoteContext(invocation));
@@ -55,7 +55,7 @@ export function runKubernetesUpgradeCommand(invocation: RemoteInvocation): Promi
           ...(preflight === null ? [] : [formatPreflight(preflight)]),
           ...(images.from === images.to ? [] : [`${images.from} → ${images.to}`]),
         ].join("\n"),
-      result: ({ images, healthy }) => `all pods run ${images.to}${formatHealthWarning(healthy)}`,
+      result: ({ images, healthy }) => `all pods are running ${images.to}${formatHealthWarning(healthy)}`,
       hasFailed: ({ healthy }) => !healthy,
     },
   );
@@ -65,7 +65,7 @@ export function runKubernetesUpgradeCommand(invocation: RemoteInvocation): Promi
 /** Implements `vedette restart` on Kubernetes: restarts one pod, or all pods in turn. */
 export function runKubernetesRestartCommand(invocation: RemoteInvocation): Promise<number> {
   if (invocation.options.allAtOnce === true)
-    throw createNotOnKubernetesError("restart --all-at-once", "vedette down, then vedette up");
+    throw createNotOnKubernetesError("restart --all-at-once", "run `vedette down`, then `vedette up`");
   return runOperationInCli(
     invocation,
     createRemoteContext(invocation),
@@ -86,12 +86,12 @@ export function runKubernetesDownCommand(invocation: RemoteInvocation): Promise<
   if (invocation.options.force === true)
     throw createNotOnKubernetesError(
       "down --force",
-      "leave it out: Kubernetes kills what does not end in time",
+      "omit --force: Kubernetes kills pods that do not exit within their grace period",
     );
   return runOperationInCli(invocation, createRemoteContext(invocation), stopPodsOperation, null, {
-    plan: () => "the pods of the supervisor, the Sentinels and the data nodes end; their disks stay",
+    plan: () => "stop the supervisor, Sentinel and data node pods, and keep their volumes",
     result: ({ retainedData }) =>
-      `${invocation.topology.name} is down; ${retainedData}. Start it again: vedette up`,
+      `${invocation.topology.name} is down; ${retainedData}. To start it again, run \`vedette up\``,
   });
 }
 
@@ -101,8 +101,8 @@ export function runKubernetesCleanCommand(invocation: RemoteInvocation): Promise
   return runOperationInCli(invocation, createRemoteContext(invocation), deleteObjectsOperation, null, {
     result: ({ deleted }) =>
       deleted.length === 0
-        ? `Kubernetes has nothing of ${name} there: nothing to delete`
-        : `${name} is gone. A new one: vedette up`,
+        ? `no Kubernetes objects found for ${name}: nothing to delete`
+        : `${name} was deleted. To create a new cluster, run \`vedette up\``,
   });
 }
 
@@ -111,5 +111,5 @@ function createRemoteContext({ io, topology }: RemoteInvocation): KubectlContext
 }
 
 function formatHealthWarning(healthy: boolean): string {
-  return healthy ? "" : ", and the cluster is not well: vedette status";
+  return healthy ? "" : ", but the cluster is unhealthy; run `vedette status`";
 }

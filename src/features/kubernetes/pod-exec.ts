@@ -16,7 +16,7 @@ export interface RemoteInvocation extends Invocation {
  * ignored.
  */
 export function createNotOnKubernetesError(commandText: string, next: string): UsageError {
-  return new UsageError(`there is no \`vedette ${commandText}\` on Kubernetes; nothing was touched`, {
+  return new UsageError(`\`vedette ${commandText}\` is not supported on Kubernetes; nothing was changed`, {
     next,
   });
 }
@@ -42,16 +42,21 @@ export async function runInSupervisorPod(
     const onStderr = (line: string) => io.log(rewriteLine?.(line) ?? line);
     const onStdout =
       rewriteLine && terminal.length === 0 ? (line: string) => io.out(rewriteLine(line)) : undefined;
-    return new Kubectl(topology.kubernetes).runAttached("asking Vedette's pod", args, onStderr, onStdout);
+    return new Kubectl(topology.kubernetes).runAttached(
+      "running the command in a Vedette pod",
+      args,
+      onStderr,
+      onStdout,
+    );
   };
   const code = await execInPod();
   if (code !== null) return code;
-  const unreachableMessage = "the machine with the supervisor does not answer";
+  const unreachableMessage = "the Kubernetes node that runs the supervisor is not responding";
   // these would not notice that the supervisor is back
   const isLongRunning = argv.some((word) => /^(?:-[Fw]$|--(?:wait|watch|follow)\b)/.test(word));
   if (isLongRunning || !STATELESS_COMMANDS.has(argv[0] ?? ""))
     throw new VedetteError(unreachableMessage, { next: HOST_UNREACHABLE_HINT });
-  io.log(`${unreachableMessage}; seen from another one:`);
+  io.log(`${unreachableMessage}; running the command in the role labeler's pod instead:`);
   const roleLabelerPod = {
     name: `deployment/${getKubernetesObjectName(topology.name, ROLE_LABELER_COMPONENT)}`,
     container: ROLE_LABELER_COMPONENT,

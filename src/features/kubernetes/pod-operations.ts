@@ -36,7 +36,7 @@ export const restartPodsOperation: Operation<
     const { plan } = await proposeRestart(topology, node);
     assertImpactsConfirmed(`restarting ${node ?? topology.name}`, plan.costs, costs);
     const restarted = await replacePods(topology, node, report);
-    const action = "asking how the cluster is after the restart";
+    const action = "checking cluster health after the restart";
     const { code } = await tryRunInSupervisorPod(
       topology,
       action,
@@ -46,7 +46,7 @@ export const restartPodsOperation: Operation<
     );
     // Ignore the exit code: `sentinel-status` also fails if a master is known but the quorum is lost.
     const { stdout, stderr } = await tryRunInSupervisorPod(topology, action, "sentinel-status", "--json");
-    if (stdout === "") throw new VedetteError(`${action}: ${stderr}`, { next: "vedette status" });
+    if (stdout === "") throw new VedetteError(`${action}: ${stderr}`, { next: "run `vedette status`" });
     const master = (JSON.parse(stdout) as Pick<Snapshot, "master">).master?.node ?? null;
     return { restarted, master, seconds: secondsSince(startedAt), healthy: code === 0 };
   },
@@ -78,7 +78,11 @@ export const stopPodsOperation: Operation<
   run: async ({ topology }) => {
     const startedAt = performance.now();
     await scaleClusterToZero(topology);
-    return { state: "down", seconds: secondsSince(startedAt), retainedData: "its data is on its disks" };
+    return {
+      state: "down",
+      seconds: secondsSince(startedAt),
+      retainedData: "the data is kept on its persistent volumes",
+    };
   },
 };
 
@@ -94,7 +98,7 @@ export const deleteObjectsOperation: Operation<
 > = {
   propose: async ({ topology: { kubernetes } }) => {
     const namespaceText = kubernetes.namespace === null ? "" : ` in namespace ${kubernetes.namespace}`;
-    const text = `This deletes all that Kubernetes has of the cluster${namespaceText}: pods, passwords, and the disks with its data and backups.`;
+    const text = `This deletes all Kubernetes objects of the cluster${namespaceText}: pods, passwords, and the volumes with its data and backups.`;
     return { plan: {}, question: { text, answer: "name" } };
   },
   run: async ({ topology }) => ({ deleted: await deleteClusterObjects(topology) }),

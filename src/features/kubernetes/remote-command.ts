@@ -45,7 +45,7 @@ export async function runKubernetesCommand(
       if (invocation.options.into !== undefined)
         throw createNotOnKubernetesError(
           "restore --into",
-          "fetch the backup, and name its file to the other cluster's restore",
+          "download the backup, then pass the file to `vedette restore` for the other cluster",
         );
       return runInPodWithFiles(invocation, podArgs);
   }
@@ -60,7 +60,7 @@ async function serveConsoleViaPortForward({ io, topology, options }: RemoteInvoc
   if (port === "0")
     throw createNotOnKubernetesError(
       "console --port 0",
-      "name a port: it is the same here and in the supervisor's pod",
+      "specify a fixed port: the same port is used on this host and in the supervisor's pod",
     );
   const kubectl = new Kubectl(topology.kubernetes);
   const activity = `serving the console of ${topology.name}`;
@@ -140,7 +140,7 @@ async function adoptInPod(invocation: RemoteInvocation, argv: readonly string[])
     SAVE_PASSWORD_SCRIPT,
   ];
   await new Kubectl(topology.kubernetes).run(
-    "telling the supervisor's pod the old server's password",
+    "sending the external master's password to the supervisor's pod",
     writePasswordArgs,
     password,
   );

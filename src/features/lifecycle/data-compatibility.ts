@@ -72,7 +72,7 @@ async function probeRdbSupport(
     const results = new Map<string, boolean | null>();
     for (const format of formats) results.set(format, await canReadRdbFormat(ctx, dir, format));
     const refuses = new Set(formats.filter((format) => results.get(format) === false));
-    const { version } = await detectInstalledServer(ctx, "looking at the data");
+    const { version } = await detectInstalledServer(ctx, "checking the data format");
     return {
       reader: { version, unsupportedFormats: refuses },
       isConclusive: ![...results.values()].includes(null),

@@ -13,7 +13,7 @@ export async function runDownCommand(invocation: Invocation): Promise<number> {
   return runOperationInCli(invocation, ctx, downOperation, request, {
     plan: ({ steps }, colors) => renderPlanSteps("down", steps, colors),
     result: ({ seconds, retainedData }) =>
-      `${ctx.topology.name} is down after ${seconds.toFixed(1)} s; ${retainedData}. Start it again: vedette up`,
+      `${ctx.topology.name} stopped in ${seconds.toFixed(1)} s; ${retainedData}. To start it again, run \`vedette up\``,
   });
 }
 
@@ -29,7 +29,7 @@ export async function runCleanCommand(invocation: Invocation): Promise<number> {
       steps.length === 0 ? "" : renderPlanSteps("clean", steps, colors) + backupNotice,
     result: ({ deleted }) =>
       deleted.length === 0
-        ? `${name} has no state and no data here: nothing to delete`
-        : `${name} is gone. A new one: vedette up`,
+        ? `no state or data found for ${name}: nothing to delete`
+        : `${name} was deleted. To create a new cluster, run \`vedette up\``,
   });
 }

@@ -13,7 +13,7 @@ export async function runFlushAllCommand(invocation: Invocation): Promise<number
     plan: (plan, colors) => renderFlushPlan(name, plan, colors),
     result: (flush, colors) =>
       Object.keys(flush.deleted).length === 0
-        ? `${name} holds no keys: nothing to delete`
+        ? `${name} has no keys: nothing to delete`
         : renderFlushResult(flush, colors),
     hasFailed: ({ replicas }) => !replicas.every(({ empty }) => empty),
   });

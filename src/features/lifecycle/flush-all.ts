@@ -51,7 +51,7 @@ export const flushOperation: Operation<null, FlushPreview, FlushResult> = {
     const isEmpty = Object.keys(plan.keys).length === 0;
     return {
       plan,
-      question: isEmpty ? null : { text: "This deletes all keys, on every node.", answer: "name" },
+      question: isEmpty ? null : { text: "This deletes all keys on every node.", answer: "name" },
     };
   },
   run: async (ctx, _, { master, keys }) => {
@@ -71,7 +71,7 @@ export async function flushAll(ctx: Context, expectedMaster: NodeId): Promise<Fl
     const { master, keys } = checkAndPreviewFlush(ctx, before);
     if (master !== expectedMaster) {
       throw new VedetteError(
-        `flushing ${ctx.topology.name}: the master was ${expectedMaster} and is now ${master}; nothing was deleted`,
+        `flushing ${ctx.topology.name}: the master changed from ${expectedMaster} to ${master}; nothing was deleted`,
       );
     }
     await runSteps(ctx, "flush-all", lease, planFlush(master, keys));

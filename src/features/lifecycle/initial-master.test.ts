@@ -160,13 +160,13 @@ describe("initial master when all Sentinels have lost their state", () => {
   it("refuses a node that was a replica according to its own record", () => {
     const input = createRecords([{ replicaOf: SLAVE_2 ?? null }, {}, {}, {}], lost);
     expect(getRefusalReason(input)).toBe(
-      "most nodes followed redis-master, but by its own record it is no master",
+      "most nodes replicated from redis-master, but its own record shows that it was not a master",
     );
   });
 
   it("refuses an empty node if another node has data", () => {
     expect(getRefusalReason(createRecords([{ hasData: false }], lost))).toMatch(
-      /its data directory is empty while others hold data/,
+      /its data directory is empty while other nodes have data/,
     );
     const all = Array.from({ length: 4 }, () => ({ hasData: false }));
     expect(getRefusalReason(createRecords(all, lost))).toBeNull();
@@ -178,13 +178,13 @@ describe("initial master when all Sentinels have lost their state", () => {
       [{ epoch: 1 }, { epoch: 1 }, { epoch: 1 }, { replicaOf: null, epoch: 2 }],
       lost,
     );
-    expect(getRefusalReason(input)).toMatch(/redis-slave-3 has lived through a later failover/);
+    expect(getRefusalReason(input)).toMatch(/redis-slave-3 recorded a later failover/);
   });
 
   it("refuses if the supervisor recorded a different master, unless that record is older", () => {
     const createPositions = (epoch: number) => ({ at: 1, epoch, master: "redis-slave-3", nodes: {} });
     expect(getRefusalReason(createRecords(afterFailover, lost, createPositions(1)))).toMatch(
-      /last note says that redis-slave-3 was master/,
+      /supervisor last recorded redis-slave-3 as master/,
     );
     expect(getRefusalReason(createRecords(afterFailover, lost, createPositions(0)))).toBeNull();
   });
@@ -210,13 +210,13 @@ describe("initial master when all Sentinels have lost their state", () => {
     );
     const result = chooseInitialMaster(topology, input, null);
     expect(isInitialMasterRefusal(result) && result.evidence).toEqual([
-      "redis-sentinel-1: has no state",
-      "redis-sentinel-2: has no state",
-      "redis-sentinel-3: has no state",
-      "redis-master: followed redis-slave-1 (config epoch 1 or later), has data",
+      "redis-sentinel-1: has no saved state",
+      "redis-sentinel-2: has no saved state",
+      "redis-sentinel-3: has no saved state",
+      "redis-master: replicated from redis-slave-1 (config epoch 1 or later), has data",
       "redis-slave-1: was master (config epoch 1 or later), has data, last seen as master at offset 77 with 5 keys",
       "redis-slave-2: has no record, has no data",
-      "redis-slave-3: followed h:1 (config epoch 0 or later), has data",
+      "redis-slave-3: replicated from h:1 (config epoch 0 or later), has data",
     ]);
   });
 });
@@ -245,7 +245,7 @@ describe("initial master with a damaged start record", () => {
     ["most", [NO_STATE, NO_STATE]],
   ])("refuses when %s Sentinels have lost their state", (_, sentinels) => {
     expect(chooseInitialMaster(topology, createRecords(damaged, sentinels), null)).toMatchObject({
-      reason: expect.stringContaining("the start record of redis-slave-1 is damaged"),
+      reason: expect.stringContaining("the start record of redis-slave-1 is corrupt"),
     });
   });
 });

@@ -117,7 +117,7 @@ function chooseFromNodeRecords(
   const refuse = (reason: string) => ({ reason, evidence: describeRecords(topology, records) });
   const damaged = records.redis.find((each) => each.epoch === null);
   if (damaged !== undefined) {
-    return refuse(`the Sentinels have lost their state, and the start record of ${damaged.node} is damaged`);
+    return refuse(`the Sentinels have lost their state, and the start record of ${damaged.node} is corrupt`);
   }
   if (best === undefined || best[1] < needed) {
     return refuse("the Sentinels have lost their state, and the nodes' records do not agree on a master");
@@ -125,9 +125,11 @@ function chooseFromNodeRecords(
   const [chosen] = best;
   const record = records.redis.find((each) => each.node === chosen);
   if (record?.replicaOf !== null)
-    return refuse(`most nodes followed ${chosen}, but by its own record it is no master`);
+    return refuse(`most nodes replicated from ${chosen}, but its own record shows that it was not a master`);
   if (!record.hasData && records.redis.some((each) => each.hasData)) {
-    return refuse(`most nodes followed ${chosen}, but its data directory is empty while others hold data`);
+    return refuse(
+      `most nodes replicated from ${chosen}, but its data directory is empty while other nodes have data`,
+    );
   }
   const chosenEpoch = record.epoch ?? 0;
   const newerRecord = records.redis.find(
@@ -135,7 +137,7 @@ function chooseFromNodeRecords(
   );
   if (newerRecord !== undefined) {
     return refuse(
-      `most nodes followed ${chosen}, but ${newerRecord.node} has lived through a later failover and did not`,
+      `most nodes replicated from ${chosen}, but ${newerRecord.node} recorded a later failover and did not replicate from it`,
     );
   }
   const supervisorMaster = records.positions?.master ?? null;
@@ -145,7 +147,7 @@ function chooseFromNodeRecords(
     (records.positions?.epoch ?? 0) >= chosenEpoch
   ) {
     return refuse(
-      `most nodes followed ${chosen}, but the supervisor's last note says that ${supervisorMaster} was master`,
+      `most nodes replicated from ${chosen}, but the supervisor last recorded ${supervisorMaster} as master`,
     );
   }
   return { master: getNodeAddress(topology, chosen), epoch };
@@ -173,14 +175,14 @@ export function findHighestEpoch(records: NodeRecords): number {
 function describeRecords(topology: Topology, records: NodeRecords): string[] {
   const sentinels = records.sentinels.map((sentinel) =>
     sentinel.hasConfig && sentinel.master !== null
-      ? `${sentinel.node}: names ${formatNodeOrAddress(topology, sentinel.master)} at config epoch ${sentinel.epoch}`
-      : `${sentinel.node}: has no state`,
+      ? `${sentinel.node}: recorded ${formatNodeOrAddress(topology, sentinel.master)} as master at config epoch ${sentinel.epoch}`
+      : `${sentinel.node}: has no saved state`,
   );
   const nodes = records.redis.map((record) => {
     const role =
       record.replicaOf === null
         ? "was master"
-        : `followed ${formatNodeOrAddress(topology, record.replicaOf)}`;
+        : `replicated from ${formatNodeOrAddress(topology, record.replicaOf)}`;
     const data = record.hasData ? "has data" : "has no data";
     const lastPosition = records.positions?.nodes[record.node];
     const position =

@@ -28,7 +28,9 @@ describe("systemd unit installation", () => {
     const file = write("/srv/a/vedette.yaml", "/old/node");
     expect(write("/srv/a/vedette.yaml", "/new/node")).toBe(file);
     expect(readFileSync(file, "utf8")).toContain('ExecStart="/new/node"');
-    expect(() => write("/srv/b/vedette.yaml", "/new/node")).toThrow(/belongs to another cluster's file/);
+    expect(() => write("/srv/b/vedette.yaml", "/new/node")).toThrow(
+      /belongs to a different configuration file/,
+    );
     expect(readFileSync(file, "utf8")).toContain("/srv/a/vedette.yaml");
   });
 

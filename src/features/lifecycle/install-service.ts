@@ -47,9 +47,12 @@ export function writeServiceUnit(
   const file = join(directory, unit);
   const existing = readTextIfExists(file);
   if (existing !== null && existing.split("\n", 1)[0] !== formatUnitOwnerComment(topology)) {
-    throw new UsageError(`writing ${file}: it is there, and belongs to another cluster's file`, {
-      next: "give this cluster another `name`, or remove that unit first",
-    });
+    throw new UsageError(
+      `writing ${file}: the unit already exists and belongs to a different configuration file`,
+      {
+        next: "change `name` in vedette.yaml, or remove the existing unit first",
+      },
+    );
   }
   writePublicFileAtomic(file, text);
   return file;
@@ -63,7 +66,7 @@ export async function enableService(location: UnitLocation, unit: string): Promi
     } catch (cause) {
       throw new VedetteError(`running ${[binary, ...args].join(" ")}: ${describeExecError(cause)}`, {
         cause,
-        next: `the unit is written to ${join(location.directory, unit)}; run the command again once it can work`,
+        next: `fix the problem and run the command again; the unit file was already written to ${join(location.directory, unit)}`,
       });
     }
   }

@@ -17,7 +17,7 @@ it("checks a forced master start under the lease, after supervisor repairs that 
       return createFakeLease();
     },
     inspect: async () => {
-      throw new Error(leased ? "looked under the lease" : "looked before");
+      throw new Error(leased ? "observed under the lease" : "observed before the lease");
     },
     getValidationSandbox: async () => ({
       view: topology,
@@ -32,5 +32,5 @@ it("checks a forced master start under the lease, after supervisor repairs that 
     describeAddressDrift: async () => null,
   };
   const ctx = createContext(topology, runtime as Runtime, NO_SECRETS);
-  await expect(startNode(ctx, "redis-slave-1", true)).rejects.toThrow("looked under the lease");
+  await expect(startNode(ctx, "redis-slave-1", true)).rejects.toThrow("observed under the lease");
 });

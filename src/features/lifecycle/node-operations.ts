@@ -53,7 +53,7 @@ type NodeRequest = { node: NodeId; force: boolean };
 /** Starts one node. With `force`, it starts as master regardless of the Sentinels. */
 export const startOperation: Operation<NodeRequest, object, { node: NodeId; state: "started" }> = {
   propose: async (_, { node, force }) => {
-    const text = `Start ${node} as master, whatever the Sentinels say? The others will copy it; what they hold now is kept aside. Two masters may take writes until the Sentinels settle it.`;
+    const text = `Start ${node} as master, regardless of which master the Sentinels report? The other nodes will resync from it, and a copy of their current data is kept. Two masters may accept writes until the Sentinels resolve the conflict.`;
     return { plan: {}, question: force ? { text, answer: "yes" } : null };
   },
   run: async (ctx, { node, force }) => {
@@ -74,7 +74,7 @@ export const stopOperation: Operation<
     const text =
       snapshot.master?.node === node
         ? `${node} is the master: ${describeMasterStopImpact(ctx.topology, snapshot, node)}. Stop it?`
-        : `${node} answers as master, though no majority of the Sentinels names it: clients may write there. Stop it?`;
+        : `${node} has the master role, although no majority of the Sentinels reports it as master. Clients may be writing to it. Stop it?`;
     return { plan: { isMaster }, question: isMaster ? { text, answer: "yes" } : null };
   },
   run: async (ctx, { node, force }, { isMaster }) => {
@@ -94,8 +94,8 @@ export async function stopNode(ctx: Context, id: NodeId, force: boolean, mayBeMa
     assertManagedForStop(ctx, snapshot, id);
     if (!mayBeMaster && isActingMaster(snapshot, id))
       throw createRefusalError(
-        `stopping ${id}: it has become the master meanwhile`,
-        `vedette stop ${id} again tells what that costs`,
+        `stopping ${id}: the node has become the master since the command started`,
+        `run \`vedette stop ${id}\` again to see the impact of stopping the master`,
       );
     const steps = await planNodeStop(ctx, snapshot, id, force);
     await runSteps(ctx, `stop ${id}`, lease, steps);
@@ -127,9 +127,9 @@ export async function restartNode(ctx: Context, id: NodeId, mayBeMaster = true):
     const snapshot = await observeBeforeStop(ctx);
     if (!mayBeMaster && snapshot.master?.node === id)
       throw new NodeBecameMasterError(
-        `restarting ${id}: it has become the master meanwhile; nothing was touched`,
+        `restarting ${id}: the node has become the master since the restart was planned; nothing was changed`,
         {
-          next: "type it again: another node takes over first",
+          next: "run the command again; it will switch over to another node first",
         },
       );
     await runSteps(ctx, `restart ${id}`, lease, [

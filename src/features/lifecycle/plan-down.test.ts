@@ -111,14 +111,14 @@ describe("description of the data retained after a shutdown", () => {
       true,
       false,
       ["3600", "1"],
-      "kept is what the last save has, and later writes are gone",
+      "the last RDB snapshot is kept, and later writes were lost",
     ],
     [
       "loses all data after a kill without persistence",
       true,
       false,
       [""],
-      "nothing was on disk, and all keys are gone",
+      "all keys were lost because persistence is disabled",
     ],
   ])("%s", (_, force, appendOnly, save, expected) => {
     expect(describeResult(force, appendOnly, save)).toBe(expected);

@@ -60,8 +60,8 @@ export function describeRetainedData(topology: Topology, steps: readonly Step[])
   // Data written to the append-only file survives a killed process, in the kernel's page cache.
   if (killed.length === 0 || killed.some(({ appendOnly }) => appendOnly)) return "all data is kept";
   return killed.every(isPersistenceDisabled)
-    ? "nothing was on disk, and all keys are gone"
-    : "kept is what the last save has, and later writes are gone";
+    ? "all keys were lost because persistence is disabled"
+    : "the last RDB snapshot is kept, and later writes were lost";
 }
 
 /**
@@ -79,7 +79,7 @@ export function assertDataFilesExist(
   const hasFiles = records.redis.some(({ hasData }) => hasData);
   if (!hasKeys || hasFiles || !redis.nodes.every(({ appendOnly }) => appendOnly)) return;
   throw createRefusalError(
-    `stopping cluster ${name}: the files of every node are gone, and its data is in memory alone`,
-    "vedette doctor says how each node gets its files again; vedette down --force stops it without its data",
+    `stopping cluster ${name}: the data files are missing on every node, so the data exists only in memory`,
+    "run `vedette doctor` to see how to recreate the files on each node, or `vedette down --force` to stop the cluster and lose its data",
   );
 }

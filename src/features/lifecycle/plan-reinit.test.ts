@@ -32,7 +32,10 @@ describe("replica reinit", () => {
       .replica("redis-slave-1")
       .sentinels(3);
     expect(listReplicaDowntimeRisks(singleReplica.topology, singleReplica.snapshot, "redis-slave-1")).toEqual(
-      [expect.stringContaining("nobody takes over"), expect.stringContaining("refuses writes")],
+      [
+        expect.stringContaining("a failover is not possible"),
+        expect.stringContaining("will not accept writes"),
+      ],
     );
     const disconnected = createClusterBuilder()
       .master("m", {}, { minReplicas: 1 })
@@ -55,7 +58,7 @@ describe("replica reinit", () => {
     });
     expect(checkReinitDiskSpace(snapshot, createDiskSpace(200, 0), true)).toBeNull();
     expect(checkReinitDiskSpace(snapshot, createDiskSpace(199, 100), true)).toBe(
-      "a fresh copy may need 200 B and 199 B are free",
+      "a full resync may need 200 B of disk space, but only 199 B is free",
     );
     expect(checkReinitDiskSpace(snapshot, createDiskSpace(100, 100), false)).toBeNull();
   });

@@ -46,7 +46,7 @@ export function checkReinitDiskSpace(
   const needed = 2 * (snapshot.nodes.find(({ node }) => node === snapshot.master?.node)?.memoryBytes ?? 0);
   const free = disk.freeBytes + (keepOldData ? 0 : disk.bytes);
   if (free >= needed) return null;
-  return `a fresh copy may need ${prettyBytes(needed)} and ${prettyBytes(free)} are free`;
+  return `a full resync may need ${prettyBytes(needed)} of disk space, but only ${prettyBytes(free)} is free`;
 }
 
 /** Lists the risks to the cluster while a replica is out of service, one message each. */
@@ -59,13 +59,15 @@ export function listReplicaDowntimeRisks(topology: Topology, snapshot: Snapshot,
   const costs =
     promotable.length > 0
       ? []
-      : ["no other replica could be promoted: if the master dies meanwhile, nobody takes over"];
+      : [
+          "no other replica is eligible for promotion, so a failover is not possible while the replica is down",
+        ];
   const master = snapshot.nodes.find((each) => each.node === snapshot.master?.node);
   const needed = topology.redis.nodes.find((each) => each.id === master?.node)?.minReplicas.toWrite ?? 0;
   const remainingReplicas = (master?.connectedReplicas ?? 0) - 1;
   if (master && remainingReplicas < needed)
     costs.push(
-      `${master.node} refuses writes meanwhile: ${remainingReplicas} replicas are left, min-replicas-to-write asks for ${needed}`,
+      `${master.node} will not accept writes while the replica is down: ${remainingReplicas} replicas remain, and min-replicas-to-write is ${needed}`,
     );
   return costs;
 }

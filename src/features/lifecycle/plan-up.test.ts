@@ -260,8 +260,8 @@ describe("auxiliary services", () => {
   const auxServices = [
     createAuxService("redis-exporter-master", { state: "running", pid: 5 }),
     createAuxService("redis-prometheus", {}),
-    createAuxService("redis-grafana", { unavailableReason: "there is none" }),
-    createAuxService("redis-alertmanager", { portConflict: "somebody has its port" }),
+    createAuxService("redis-grafana", { unavailableReason: "the binary was not found" }),
+    createAuxService("redis-alertmanager", { portConflict: "its port is already in use" }),
   ];
 
   it("starts available services, applies changes, and waits for them only after the cluster settles", () => {

@@ -154,7 +154,7 @@ function requireInitialMaster(topology: Topology, inputs: UpPlanInputs): Initial
   throw new VedetteError(
     `choosing the master of ${topology.name}: ${chosen.reason}\n${chosen.evidence.map((line) => `  ${line}`).join("\n")}`,
     {
-      next: "decide which node has the data that you want to keep, and type `vedette up --force-master NODE`; the other nodes will copy it, and what they hold now is kept beside their data",
+      next: "run `vedette up --force-master NODE` with the node whose data you want to keep; the other nodes will resync from it, and a copy of their current data is kept next to their data files",
     },
   );
 }
@@ -179,8 +179,8 @@ function requireMasterInTopology(
     `starting cluster ${topology.name}: its master is ${host}:${port}, which is not in vedette.yaml`,
     {
       next: isAnyRunning
-        ? "`vedette switchover --to NODE` has one of its nodes take over"
-        : "if that node was taken out of vedette.yaml, put it back; or choose another master with `vedette up --force-master NODE`",
+        ? "run `vedette switchover --to NODE` to promote a node that is in vedette.yaml"
+        : "if that node was removed from vedette.yaml, add it again; or choose another master with `vedette up --force-master NODE`",
     },
   );
 }

@@ -15,18 +15,18 @@ export async function runReinitCommand(invocation: Invocation): Promise<number> 
   return runOperationInCli(invocation, openContext(io, options), reinitOperation, request, {
     plan: (plan, colors) =>
       renderReinitImpact(node, plan, colors) + renderPlanSteps(`reinit ${node}`, plan.steps, colors),
-    result: ({ seconds }) => `${node} has a fresh copy of its master's data after ${seconds.toFixed(1)} s`,
+    result: ({ seconds }) => `${node} completed a full resync from the master in ${seconds.toFixed(1)} s`,
   });
 }
 
 /** Renders the data that a reinit deletes and its impact on the cluster while it runs. */
 function renderReinitImpact(node: NodeId, { diskSpace, costs }: ReinitPlan, colors: Colors): string {
   const leftovers = diskSpace.asideLocations
-    .map((path) => `, and ${path}, left by an earlier attempt`)
+    .map((path) => ` and ${path} (left by an earlier attempt)`)
     .join("");
   const lines = [
-    `This deletes the data of ${colors.bold(node)}, ${prettyBytes(diskSpace.bytes)}${leftovers}.`,
-    ...costs.map((cost) => colors.yellow(`Meanwhile ${cost}.`)),
+    `This deletes the data of ${colors.bold(node)} (${prettyBytes(diskSpace.bytes)})${leftovers}.`,
+    ...costs.map((cost) => colors.yellow(`Warning: ${cost}.`)),
   ];
   return `${lines.join("\n")}\n`;
 }

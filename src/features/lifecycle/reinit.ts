@@ -80,8 +80,8 @@ async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Sna
   const shortage = checkReinitDiskSpace(snapshot, diskSpace, request.keepOldData);
   if (shortage !== null) {
     const next = request.keepOldData
-      ? "make room; or copy its old data elsewhere, and have it deleted first: --no-keep"
-      : "make room on the disk of its data directory";
+      ? "free up disk space, or copy the node's old data elsewhere and pass --no-keep to delete it before the resync"
+      : "free up space on the disk that holds the node's data directory";
     throw createRefusalError(`${activity}: ${shortage}`, next);
   }
   const costs = listReplicaDowntimeRisks(ctx.topology, snapshot, request.node);
@@ -98,10 +98,10 @@ async function addOldDataLocation(ctx: Context, node: NodeId, error: unknown): P
   if (asideLocations.length === 0) return error;
   const next = error instanceof VedetteError && error.next !== null ? `${error.next}; then ` : "";
   return new VedetteError(
-    `${describeError(error)}; its old data is kept in ${asideLocations.join(" and ")}`,
+    `${describeError(error)}; the node's old data is kept in ${asideLocations.join(" and ")}`,
     {
       cause: error,
-      next: `${next}vedette reinit ${node} again, which deletes it once the node is in sync`,
+      next: `${next}run \`vedette reinit ${node}\` again, which deletes the old data once the node is in sync`,
     },
   );
 }

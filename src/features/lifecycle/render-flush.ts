@@ -1,6 +1,7 @@
 import type { FlushResult, FlushPreview } from "./flush-all.ts";
 import { renderTable, alignRight } from "../../terminal/table.ts";
 import type { Colors } from "../../terminal/colors.ts";
+import { pluralize } from "../../base/units.ts";
 
 /** Renders the number of keys in each database that `vedette flush-all` would delete. */
 export function renderFlushPlan(cluster: string, { master, keys }: FlushPreview, colors: Colors): string {
@@ -25,10 +26,12 @@ export function renderFlushResult(
   const total = Object.values(deleted).reduce((sum, count) => sum + count, 0);
   const pendingReplicas = replicas.filter((replica) => !replica.empty).map((replica) => replica.node);
   const lines = [
-    `${total.toLocaleString("en-US")} keys of ${cluster} deleted through ${master}, after ${ms} ms`,
+    `deleted ${total.toLocaleString("en-US")} keys from ${cluster} (master ${master}) in ${ms} ms`,
   ];
   if (pendingReplicas.length > 0)
-    lines.push(colors.red(`not yet deleted on ${pendingReplicas.join(", ")}: vedette status`));
-  else if (replicas.length > 0) lines.push(`${replicas.length} replicas have followed`);
+    lines.push(
+      colors.red(`the keys are not yet deleted on ${pendingReplicas.join(", ")}; run \`vedette status\``),
+    );
+  else if (replicas.length > 0) lines.push(`${pluralize(replicas.length, "replica")} applied the flush`);
   return [...lines, ""].join("\n");
 }

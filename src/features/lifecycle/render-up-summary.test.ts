@@ -21,6 +21,6 @@ it("shows one line if the cluster was already running", () => {
     "mymaster is up after 1.5 s\n",
   );
   expect(renderSummary([{ do: "start-supervisor" }])).toBe(
-    "mymaster is up after 1.5 s: no node had to be started or changed\n",
+    "mymaster is up after 1.5 s: no nodes needed to be started or changed\n",
   );
 });

@@ -23,7 +23,7 @@ export function renderUpSummary(
   const { steps, ms, colors, via } = options;
   const headline = `${colors.bold(topology.name)} is up after ${(ms / 1000).toFixed(1)} s`;
   if (!needsFullSummary(topology, steps))
-    return `${headline}${steps.some(isChangeStep) ? "" : ": no node had to be started or changed"}\n`;
+    return `${headline}${steps.some(isChangeStep) ? "" : ": no nodes needed to be started or changed"}\n`;
   const formatSuggestion = (command: string, description: string) =>
     `  ${`${via} ${command}`.padEnd(24)}  ${description}`;
   const master = snapshot.nodes.find((server) => server.node === snapshot.master?.node);
@@ -44,13 +44,13 @@ export function renderUpSummary(
     ...snapshot.sentinels.map((server) => `  ${colors.cyan("sentinel")}    ${formatAddress(server)}`),
     "",
     ...(serviceUrls.length > 0 ? [...serviceUrls, ""] : []),
-    `  state in ${topology.stateDir}`,
+    `  state directory: ${topology.stateDir}`,
     ...renderAccessSettings(topology),
     "",
-    formatSuggestion("status", "how it is doing, now"),
-    formatSuggestion("console", "the same in the browser, live"),
-    formatSuggestion("connect-master", "redis-cli on whoever is master"),
-    formatSuggestion("test-failover", "kill the master and watch"),
+    formatSuggestion("status", "show the cluster status"),
+    formatSuggestion("console", "open the live web console"),
+    formatSuggestion("connect-master", "open redis-cli on the current master"),
+    formatSuggestion("test-failover", "kill the master and watch the failover"),
     "",
   ].join("\n");
 }
@@ -74,11 +74,17 @@ function isChangeStep({ do: kind }: Step): boolean {
 /** Describes the credentials and TLS files that clients need in order to connect. */
 function renderAccessSettings({ security: { auth, password, application, tls } }: Topology): string[] {
   const credentials =
-    auth === "acl" ? `clients are ${application.name}, with the password` : "clients need the password";
-  const sourcePrefix = password?.from === "command" ? "that this prints:" : "in";
+    auth === "acl"
+      ? `clients authenticate as ${application.name} with the password`
+      : "clients authenticate with the password";
+  const sourcePrefix = password?.from === "command" ? "printed by this command:" : "in";
   return [
     ...(auth === "off" ? [] : [`  ${credentials} ${sourcePrefix} ${describeSecretSource(password)}`]),
-    ...(tls === null ? [] : [`  clients speak TLS, and trust ${getTlsFiles(tls, "client").ca}`]),
-    ...(tls?.clients === "required" ? [`  and show ${getTlsFiles(tls, "client").cert} with its .key`] : []),
+    ...(tls === null
+      ? []
+      : [`  clients must use TLS and trust the CA certificate ${getTlsFiles(tls, "client").ca}`]),
+    ...(tls?.clients === "required"
+      ? [`  clients must present the certificate ${getTlsFiles(tls, "client").cert} (with its .key file)`]
+      : []),
   ];
 }

@@ -30,37 +30,36 @@ export async function runRestartCommand(invocation: Invocation): Promise<number>
  */
 export function parseRestartRequest({ args, options }: Invocation): RestartRequest {
   if (args.length > 0 && options.allAtOnce === true)
-    throw new UsageError("--all-at-once restarts every node", {
-      next: `leave it out to restart ${args[0]} alone`,
+    throw new UsageError("--all-at-once restarts every node and cannot be combined with a node name", {
+      next: `omit --all-at-once to restart only ${args[0]}`,
     });
   const waitMs = parseWaitOption(options);
   if (args.length === 0 && waitMs !== null)
-    throw new UsageError("--wait is for the restart of one node", {
-      next: "name it, or leave --wait out: each node is waited for as long as it comes further",
+    throw new UsageError("--wait applies only when restarting a single node", {
+      next: "specify a node, or omit --wait to wait for each node as long as its sync makes progress",
     });
   return { node: args[0] ?? null, allAtOnce: options.allAtOnce === true, waitMs };
 }
 
 /** Describes a restart plan in one line, including any switchover that it needs. */
 export function renderRestartPlan({ strategy, order, switchoverFrom }: RestartPlan): string {
-  if (strategy === "start") return "nothing runs: starts the cluster";
-  if (strategy === "all-at-once") return `stops all ${order.length} nodes, then starts them`;
-  const summary =
-    order.length === 1 ? `restarts ${order[0]}` : `restarts ${order.join(", ")}, one after the other`;
+  if (strategy === "start") return "start the cluster, which is not running";
+  if (strategy === "all-at-once") return `stop all ${order.length} nodes, then start them`;
+  const summary = order.length === 1 ? `restart ${order[0]}` : `restart ${order.join(", ")}, one at a time`;
   return switchoverFrom === null
     ? summary
-    : `${summary}; before the turn of ${switchoverFrom} another node takes over as master`;
+    : `${summary}; switch over to another node before restarting the master ${switchoverFrom}`;
 }
 
 function describeInterruptHandling({ strategy }: RestartPlan): string {
   return strategy === "rolling"
-    ? "waits for the node under way, and restarts no other"
-    : "goes on to the end, for half a cluster serves nobody";
+    ? "waiting for the current node to finish restarting; no other nodes will be restarted"
+    : "completing the operation, because a partially started cluster cannot serve clients";
 }
 
 /** Describes a completed restart in one line: the nodes, the duration and the current master. */
 export function renderRestartResult({ restarted, master, seconds }: RestartResult): string {
   const [only, ...others] = restarted;
-  const summary = others.length === 0 ? `${only} is back` : `all ${restarted.length} nodes are back`;
-  return `${summary} after ${seconds.toFixed(1)} s; ${master ?? "nobody"} is master`;
+  const summary = others.length === 0 ? `${only} restarted` : `all ${restarted.length} nodes restarted`;
+  return `${summary} in ${seconds.toFixed(1)} s; ${master ?? "no node"} is master`;
 }

@@ -9,7 +9,7 @@ function getWarning(lastMs: number, overrides: Partial<RedisStatus> = {}, delay 
     .sentinels(1);
   const [node] = fixture.topology.redis.nodes;
   const [status] = fixture.snapshot.nodes;
-  return status === undefined ? "nobody seen" : describeSlowStart(node, status, lastMs);
+  return status === undefined ? "no node status" : describeSlowStart(node, status, lastMs);
 }
 
 it("gives no warning for a start that takes less than five seconds", () => {
@@ -17,8 +17,8 @@ it("gives no warning for a start that takes less than five seconds", () => {
 });
 
 it("reports the last load time, or a lower bound if the data has grown since", () => {
-  expect(getWarning(102_345)).toBe("a took 1m 42s to read its data at its last start");
-  expect(getWarning(10, { memoryBytes: 5e9 })).toBe("a needs 10s or more to read its data (10 keys, 5 GB)");
+  expect(getWarning(102_345)).toBe("a took 1m 42s to load its data at its last start");
+  expect(getWarning(10, { memoryBytes: 5e9 })).toBe("a needs at least 10s to load its data (10 keys, 5 GB)");
   const many = { memoryBytes: 1e6, keys: { db0: 40_000, db3: 5_000 } };
-  expect(getWarning(10, many, "2000")).toBe("a needs 1m 30s or more to read its data (45000 keys, 1 MB)");
+  expect(getWarning(10, many, "2000")).toBe("a needs at least 1m 30s to load its data (45000 keys, 1 MB)");
 });

@@ -21,14 +21,14 @@ export async function getEvictionWarning(ctx: Context): Promise<string | null> {
   if (master === undefined) {
     const isAnyRunning = nodes.some(({ pid }) => pid !== null);
     return isAnyRunning
-      ? "no node answers as master: whether its keys fit the new maxmemory is not known, and Redis deletes those that do not"
+      ? "no master is responding, so it is unknown whether the data fits in the new maxmemory; Redis will evict keys that do not fit"
       : null;
   }
   const node = ctx.topology.redis.nodes.find(({ id }) => id === master.node);
   const bytes = node === undefined ? 0 : estimateEvictedBytes(node, master);
   if (bytes === 0) return null;
   const evictedSize = formatBytes(bytes);
-  return `with the new maxmemory ${master.node} deletes ${evictedSize} of keys at once, and its replicas do, too`;
+  return `with the new maxmemory, ${master.node} will immediately evict ${evictedSize} of keys, which also deletes them on its replicas`;
 }
 
 async function hasPendingMemoryChange({ runtime, topology }: Context): Promise<boolean> {
@@ -51,7 +51,7 @@ const LOG_TAIL_LINES = 20_000;
 const DB_LOADED_PATTERN = /DB loaded from (?:disk|append only file): ([\d.]+) seconds/;
 
 /**
- * Returns a warning if the node will be slow to start, such as `redis-master took 1m 42s to read its data at
+ * Returns a warning if the node will be slow to start, such as `redis-master took 1m 42s to load its data at
  * its last start`. Returns null otherwise.
  */
 export async function getSlowStartWarning(
@@ -87,6 +87,6 @@ export function describeSlowStart(
   if (Math.max(lastLoadMs, minLoadMs) < SLOW_START_THRESHOLD_MS) return null;
   const format = (ms: number) => prettyMs(ms, { unitCount: 2, secondsDecimalDigits: 0 });
   if (lastLoadMs >= minLoadMs)
-    return `${node.id} took ${format(lastLoadMs)} to read its data at its last start`;
-  return `${node.id} needs ${format(minLoadMs)} or more to read its data (${count} keys, ${prettyBytes(bytes)})`;
+    return `${node.id} took ${format(lastLoadMs)} to load its data at its last start`;
+  return `${node.id} needs at least ${format(minLoadMs)} to load its data (${count} keys, ${prettyBytes(bytes)})`;
 }

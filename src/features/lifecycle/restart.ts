@@ -40,7 +40,8 @@ export interface RestartResult {
   seconds: number;
 }
 
-const ALL_AT_ONCE_HINT = "vedette restart --all-at-once, for which nobody reads or writes for some seconds";
+const ALL_AT_ONCE_HINT =
+  "run `vedette restart --all-at-once`, which interrupts reads and writes for several seconds";
 
 /**
  * Restarts the cluster or one node without interrupting clients. Each node is restarted once the previous one
@@ -76,18 +77,20 @@ async function proposeClusterRestart(ctx: Context, request: RestartRequest): Pro
     if (master !== null && master.node === null)
       throw createRefusalError(
         `${activity}: its master is ${master.host}:${master.port}, which is not in vedette.yaml`,
-        "put that node back, or have another one take over first: vedette switchover --to NODE",
+        "add that node to vedette.yaml again, or first promote another node with `vedette switchover --to NODE`",
       );
     const slowStartWarning =
       master?.node == null ? null : await getSlowStartWarning(ctx, running, master.node);
-    const costs = ["nobody reads or writes for some seconds", slowStartWarning, evictionWarning].filter(
-      (cost) => cost !== null,
-    );
+    const costs = [
+      "clients cannot read or write for several seconds",
+      slowStartWarning,
+      evictionWarning,
+    ].filter((cost) => cost !== null);
     const question = createImpactPrompt(costs, `Restart all nodes of ${topology.name} at once?`);
     return { plan: { strategy: "all-at-once", ...planDefaults, costs }, question };
   }
   const plan = await prepareRollingRestart(ctx, await assertReadyForRollingRestart(ctx, activity), everyNode);
-  return { plan, question: createImpactPrompt(plan.costs, "Restart one node after the other?") };
+  return { plan, question: createImpactPrompt(plan.costs, "Restart the nodes one at a time?") };
 }
 
 /**
@@ -127,11 +130,13 @@ export async function assertReadyForRollingRestart(ctx: Context, activity: strin
   });
   if (missing.length > 0) {
     const remediation =
-      topology.redis.nodes.length === 1 ? ALL_AT_ONCE_HINT : (getRefusal(snapshot)?.next ?? "vedette up");
+      topology.redis.nodes.length === 1
+        ? ALL_AT_ONCE_HINT
+        : (getRefusal(snapshot)?.next ?? "run `vedette up`");
     const next = remediation.includes("--all-at-once")
       ? remediation
       : `${remediation}; or ${ALL_AT_ONCE_HINT}`;
-    throw createRefusalError(`${activity} node by node: ${missing[0]}`, next);
+    throw createRefusalError(`${activity} one node at a time: ${missing[0]}`, next);
   }
   await assertAccessSettingsUnchanged(
     ctx,
@@ -184,19 +189,19 @@ async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<Re
   if (refusal === null) return { plan: { ...plan, switchoverFrom: id }, question };
   const slowStartWarning = await getSlowStartWarning(ctx, snapshot, id);
   const costs = [
-    `the master is ${id}, and nobody can take over from it now: ${refusal.reason}`,
-    `nobody can write until it is back${slowStartWarning === null ? "" : `, and ${slowStartWarning}`}`,
+    `${id} is the master, and a switchover is not currently possible: ${refusal.reason}`,
+    `clients cannot write until ${id} has restarted${slowStartWarning === null ? "" : `, and ${slowStartWarning}`}`,
     ...plan.costs,
   ];
   return {
     plan: { ...plan, asMaster: true, costs },
-    question: createImpactPrompt(costs, `Restart ${id} all the same?`),
+    question: createImpactPrompt(costs, `Restart ${id} anyway?`),
   };
 }
 
 async function restartAll(ctx: Context, { strategy }: RestartPlan, signal: AbortSignal): Promise<NodeId[]> {
   const all = listAllNodes(ctx.topology).map(({ id }) => id);
-  const advice = "vedette status; once the cluster is whole, type it again";
+  const advice = "run `vedette status`, and retry the command once the cluster is healthy";
   if (strategy === "rolling")
     return performRollingRestart(ctx, `restarting ${ctx.topology.name}`, all, signal, {
       switchoverTiming: "last",
@@ -236,7 +241,9 @@ async function restartOne(
   signal.throwIfAborted();
   if (missing.length === 0) return [id];
   if (!hasNoMaster(snapshot))
-    throw new VedetteError(`restarting ${id}: it runs again, but ${missing[0]}`, { next: "vedette status" });
-  ctx.report(`${id} runs; there is no master that it could follow`);
+    throw new VedetteError(`restarting ${id}: the node is running again, but ${missing[0]}`, {
+      next: "run `vedette status`",
+    });
+  ctx.report(`${id} is running, but there is no master to replicate from`);
   return [id];
 }

@@ -106,7 +106,7 @@ export async function switchOverBeforeRestart(
   to: NodeId | null = null,
 ): Promise<void> {
   await waitForAofRewrites(ctx, signal);
-  const request = { to, reason: `${from} is to be restarted`, by: "vedette restart" };
+  const request = { to, reason: `planned restart of ${from}`, by: "vedette restart" };
   const runSwitchover = () => switchover(ctx, request, signal);
   // The switchover can still be refused after the precheck passed, because a Sentinel distrusts a replica
   // while it is reconnecting to it.
@@ -130,7 +130,7 @@ export async function switchOverBeforeRestart(
     signal,
   };
   const { promoted } = (await pollUntil(attempt, pollOptions)) ?? (await runSwitchover());
-  ctx.report(`${promoted} is master now, in the place of ${from}`);
+  ctx.report(`${promoted} replaced ${from} as master`);
 }
 
 /**
@@ -157,11 +157,11 @@ async function waitForAofRewrites(ctx: Context, signal: AbortSignal): Promise<bo
   for (const node of ctx.topology.redis.nodes) {
     if (!(await isRewriting(node))) continue;
     waited = true;
-    ctx.report(`waiting: ${node.id} writes its append-only file anew`);
+    ctx.report(`waiting for ${node.id} to finish its AOF rewrite`);
     const timeoutMs = Math.max(0, expiresAt - ctx.clock.monotonic());
     const pollOptions = { timeoutMs, intervalMs: 100, clock: ctx.clock, signal };
     if ((await pollUntil(async () => !(await isRewriting(node)), pollOptions)) === null && !signal.aborted)
-      ctx.report(`${node.id} is still at it; going on, though a hand-over may take longer for that`);
+      ctx.report(`${node.id} is still rewriting its AOF; continuing, but a switchover may take longer`);
   }
   signal.throwIfAborted();
   return waited;

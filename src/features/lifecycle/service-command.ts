@@ -41,7 +41,7 @@ export async function runServiceInstallCommand({ io, options }: Invocation): Pro
   });
   if (options.out !== undefined) {
     io.out(
-      `wrote ${writeServiceUnit(topology, { directory: resolve(options.out), user }, unit, text)}; systemd was not told`,
+      `wrote ${writeServiceUnit(topology, { directory: resolve(options.out), user }, unit, text)}; the unit was not enabled in systemd`,
     );
     return 0;
   }
@@ -53,8 +53,8 @@ export async function runServiceInstallCommand({ io, options }: Invocation): Pro
   }
   const file = writeServiceUnit(topology, location, unit, text);
   await enableService(location, unit);
-  io.out(`wrote ${file} and enabled it: the cluster comes back after a reboot`);
-  io.out(`Nothing was started. ${formatStartHint(location, unit)}`);
+  io.out(`wrote ${file} and enabled it: the cluster will start at boot`);
+  io.out(`No process was started. ${formatStartHint(location, unit)}`);
   return 0;
 }
 
@@ -90,8 +90,8 @@ function listRequiredBinaries(topology: Topology, clusterOwner: number | undefin
 
 /** Returns why a systemd unit cannot be installed on this host, or null if it can. */
 function findInstallBlocker(user: boolean): string | null {
-  if (!hasSystemd()) return "this machine does not run systemd";
-  return user || isRoot() ? null : "that needs root";
+  if (!hasSystemd()) return "this host does not run systemd";
+  return user || isRoot() ? null : "installing a system unit requires root";
 }
 
 /** Prints the unit to stdout, so that it can be redirected, and the installation instructions to stderr. */
@@ -104,8 +104,8 @@ function printUnit(io: Io, location: UnitLocation, unit: string, text: string, b
   const printCommand = [...ownCommand.filter((word) => word !== "--print"), "--print"].join(" ");
   io.log(
     blocker === null
-      ? "Nothing was installed. To install it:"
-      : `Nothing was installed: ${blocker}. To do it:`,
+      ? "The unit was not installed. To install it, run:"
+      : `The unit was not installed: ${blocker}. To install it manually, run:`,
   );
   if (location.user) io.log(`  mkdir -p ${shellQuoteIfNeeded(location.directory)}`);
   io.log(
@@ -117,8 +117,10 @@ function printUnit(io: Io, location: UnitLocation, unit: string, text: string, b
 
 function formatStartHint({ user }: UnitLocation, unit: string): string {
   const start = user ? `systemctl --user start ${unit}` : `${isRoot() ? "" : "sudo "}systemctl start ${unit}`;
-  const linger = user ? " To have it at boot and not at your first login: loginctl enable-linger" : "";
-  return `\`${start}\` starts the cluster. Processes that already run stay outside the unit, and a shutdown does not stop them in order: \`vedette doctor\` reports them and shows how to move them.${linger}`;
+  const linger = user
+    ? " To start the unit at boot instead of at your first login, run `loginctl enable-linger`."
+    : "";
+  return `Run \`${start}\` to start the cluster. Processes that are already running stay outside the unit and are not stopped in order when the host shuts down; \`vedette doctor\` lists them and shows how to move them into the unit.${linger}`;
 }
 
 function isRoot(): boolean {
@@ -136,8 +138,11 @@ function getServiceUser({ stateDir }: Topology, clusterOwner: number | undefined
   try {
     return execFileSync("id", ["-un", String(owner)], { encoding: "utf8" }).trim();
   } catch (cause) {
-    throw new UsageError(`writing the systemd unit: nobody has the uid ${owner}, which owns this cluster`, {
-      cause,
-    });
+    throw new UsageError(
+      `writing the systemd unit: no user account exists for UID ${owner}, which owns this cluster`,
+      {
+        cause,
+      },
+    );
   }
 }

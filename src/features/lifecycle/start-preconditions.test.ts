@@ -26,23 +26,23 @@ function getRefusal(
 
 it("names the server that wrote unloadable data and suggests reinstalling it", () => {
   const message = getRefusal({ rdbHeader: "REDIS0012", serverVersion: "7.4.1" });
-  expect(message).toContain("a format that the server (7.0.15) cannot load; nothing was touched");
-  expect(message).toContain("redis-master: it has the format REDIS0012, by Redis 7.4.1");
-  expect(message).toContain("install Redis 7.4.1 again, then vedette up: the data is well");
-  expect(getRefusal({ rdbHeader: "VALKEY080", serverVersion: "9.0.0" })).toContain(
-    "install Valkey 9.0.0 again",
+  expect(message).toContain(
+    "the installed server (7.0.15) cannot load the format of the existing data; nothing was changed",
   );
-  expect(getRefusal({ rdbHeader: "REDIS0012" })).toContain("install the newer one again");
+  expect(message).toContain("redis-master: its data has the RDB format REDIS0012, written by Redis 7.4.1");
+  expect(message).toContain("reinstall Redis 7.4.1, then run `vedette up`; the data is intact");
+  expect(getRefusal({ rdbHeader: "VALKEY080", serverVersion: "9.0.0" })).toContain("reinstall Valkey 9.0.0");
+  expect(getRefusal({ rdbHeader: "REDIS0012" })).toContain("reinstall the newer version");
   const inDocker = { ...topology, runtime: "docker" as const };
   expect(getRefusal({ rdbHeader: "REDIS0012", serverVersion: "7.4.1" }, INSTALLED, inDocker)).toContain(
-    "set images.redis to",
+    "set images.redis back to",
   );
 });
 
 it("refuses a multi-part AOF for a Redis older than 7, which would start empty", () => {
   const old = { version: "6.2.14", unsupportedFormats: new Set<string>() };
   expect(getRefusal({}, old)).toContain(
-    "its append-only file is in parts, as Redis 7 writes it, by Redis 7.0.15",
+    "its append-only file uses the multi-part format of Redis 7, written by Redis 7.0.15",
   );
   expect(getRefusal({ isMultiPartAof: false }, old)).toBeNull();
 });

@@ -26,7 +26,7 @@ export function assertDataWillBeLoaded(
   const [first] = affected;
   if (first?.orphanedData == null) return;
   throw new UsageError(
-    `starting cluster ${topology.name}: it would not read the data that it has written\n${affected.map(formatNodeLine).join("\n")}`,
+    `starting cluster ${topology.name}: with the current settings, these nodes would not load their existing data\n${affected.map(formatNodeLine).join("\n")}`,
     { next: suggestFix(first.orphanedData) },
   );
 }
@@ -37,10 +37,10 @@ function formatNodeLine({ node, orphanedData }: RedisRecord): string {
 
 function describeUnreadData({ setting, oldValue, newValue, move }: OrphanedData): string {
   if (setting === "rename-command")
-    return `its append-only file has ${oldValue}, which it would not know any more`;
+    return `its append-only file contains the command ${oldValue}, which the server would no longer recognize`;
   if (move === null) return `${setting} was ${oldValue} and is now ${newValue}`;
-  const conflictText = move.targetHasData ? ", where older data is" : "";
-  return `its data is in ${move.from}, and it would look in ${move.to}${conflictText}`;
+  const conflictText = move.targetHasData ? ", which contains older data" : "";
+  return `its data is in ${move.from}, but it would load data from ${move.to}${conflictText}`;
 }
 
 function suggestFix({ setting, oldValue, newValue, move }: OrphanedData): string {
@@ -48,15 +48,15 @@ function suggestFix({ setting, oldValue, newValue, move }: OrphanedData): string
     case "dir":
     case "appenddirname":
     case "dbfilename":
-      return `${move?.targetHasData === true ? "set the older data aside, " : ""}stop the cluster if it runs, and move each of these to its new place (mkdir -p, then mv); or put the setting back`;
+      return `${move?.targetHasData === true ? "move the older data elsewhere, " : ""}stop the cluster if it is running, and move each node's data to its new path (mkdir -p, then mv); or revert the setting`;
     case "appendonly":
-      return `put appendonly: ${oldValue} back and start; on the running cluster \`vedette up\` switches to ${newValue} without a loss`;
+      return `revert to appendonly: ${oldValue} and start the cluster; then set it to ${newValue} and run \`vedette up\`, which switches a running cluster without data loss`;
     case "appendfilename":
-      return `put appendfilename: ${oldValue} back: Redis keeps a list of its files under that name`;
+      return `revert to appendfilename: ${oldValue}, because Redis stores its AOF manifest under that name`;
     case "rename-command":
-      return `leave ${oldValue} its name until the append-only files are written anew: on the running cluster, \`vedette connect NODE -- BGREWRITEAOF\` for every node`;
+      return `keep the command name ${oldValue} until the append-only files are rewritten: with the cluster running, run \`vedette connect NODE -- BGREWRITEAOF\` for every node`;
     case "databases":
-      return `put databases: ${oldValue} back: keys of a database that is no more would go into another one`;
+      return `revert to databases: ${oldValue}, or the keys of a removed database would be loaded into a different database`;
   }
 }
 
@@ -85,18 +85,18 @@ export function assertDataFormatSupported(
     format !== null && isUnsupportedDataFormat(server, format) ? [{ node, format }] : [],
   );
   if (unsupported.length === 0) return;
-  const installedVersion = server.version ?? "the one that is installed";
+  const installedVersion = server.version ?? "unknown version";
   const lines = unsupported.map(({ node, format }) => `  ${node}: ${describeDataFormat(server, format)}`);
   const requiredServer = unsupported
     .map(({ format }) => describeWritingServer(server, format))
     .find((each) => each !== null);
   const reinstallHint =
     runtime === "docker"
-      ? `set images.redis to ${requiredServer ?? "the newer one"} again`
-      : `install ${requiredServer ?? "the newer one"} again`;
+      ? `set images.redis back to ${requiredServer ?? "the newer version"}`
+      : `reinstall ${requiredServer ?? "the newer version"}`;
   throw new VedetteError(
-    `starting cluster ${name}: its data has a format that the server (${installedVersion}) cannot load; nothing was touched\n${lines.join("\n")}`,
-    { next: `${reinstallHint}, then vedette up: the data is well` },
+    `starting cluster ${name}: the installed server (${installedVersion}) cannot load the format of the existing data; nothing was changed\n${lines.join("\n")}`,
+    { next: `${reinstallHint}, then run \`vedette up\`; the data is intact` },
   );
 }
 
@@ -116,9 +116,9 @@ function describeDataFormat(server: ServerFormatSupport, format: DataFormat): st
   const writtenBy = describeWritingServer(server, format);
   const description =
     format.rdbHeader !== null && server.unsupportedFormats.has(format.rdbHeader)
-      ? `it has the format ${format.rdbHeader}`
-      : "its append-only file is in parts, as Redis 7 writes it";
-  return writtenBy === null ? description : `${description}, by ${writtenBy}`;
+      ? `its data has the RDB format ${format.rdbHeader}`
+      : "its append-only file uses the multi-part format of Redis 7";
+  return writtenBy === null ? description : `${description}, written by ${writtenBy}`;
 }
 
 /**

@@ -9,8 +9,8 @@ export async function runStartCommand(invocation: Invocation): Promise<number> {
   const [node = ""] = args;
   const request = { node, force: options.forceMaster === true };
   return runOperationInCli(invocation, await openContextForStart(io, options), startOperation, request, {
-    ...(options.dryRun === true && { plan: () => `starts ${node}` }),
-    result: () => `${node} is starting. See how it comes up: vedette status`,
+    ...(options.dryRun === true && { plan: () => `start ${node}` }),
+    result: () => `${node} is starting. To check its progress, run \`vedette status\``,
   });
 }
 
@@ -21,8 +21,9 @@ export async function runStopCommand(invocation: Invocation): Promise<number> {
   const request = { node, force: options.force === true };
   return runOperationInCli(invocation, openLenientContext(io, options), stopOperation, request, {
     ...(options.dryRun === true && {
-      plan: () => `stops ${node}, and nobody brings it back until it is started again`,
+      plan: () => `stop ${node} and keep it stopped until it is started manually`,
     }),
-    result: () => `${node} is stopped and stays so. Start it again: vedette start ${node}`,
+    result: () =>
+      `${node} is stopped and will not be restarted automatically. To start it, run \`vedette start ${node}\``,
   });
 }

@@ -26,7 +26,7 @@ export async function runUpCommand(invocation: Invocation): Promise<number> {
   const request = { force, supervisor: options.supervisor !== false, commit, isRecovery };
   if (!options.dryRun && request.supervisor && usesExpiringS3Credentials(ctx.topology, process.env))
     io.log(
-      "the credentials with AWS_SESSION_TOKEN end within hours, and then each scheduled backup fails: give `vedette up` lasting ones, such as those of a user for backups alone, or the machine's role",
+      "the temporary AWS credentials (AWS_SESSION_TOKEN) expire within hours, after which every scheduled backup will fail; run `vedette up` with long-lived credentials, such as those of a dedicated backup user, or use the host's IAM role",
     );
   return runOperationInCli(invocation, ctx, upOperation, request, {
     plan: ({ steps }, colors) => renderPlanSteps("up", steps, colors),

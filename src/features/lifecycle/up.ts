@@ -70,7 +70,7 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
   const pendingOnRunning = new Map(running.map((node) => [node, pending.get(node) ?? []]));
   // During a password rotation, every node accepts both passwords.
   if (running.length > 0 && (await runtime.store.read(ROTATION_RECORD)) === null)
-    await assertAccessSettingsMatch(ctx, `bringing cluster ${topology.name} up`, pendingOnRunning);
+    await assertAccessSettingsMatch(ctx, `starting cluster ${topology.name}`, pendingOnRunning);
   const stopped = processes.filter((each) => each.state === "stopped").map((each) => each.node);
   // check first, because another cluster's records say nothing about this cluster's master
   await assertNoResourceConflicts(ctx, stopped);
@@ -81,7 +81,7 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
     processes,
     auxServices,
     auxServiceChanges: auxServiceChanges.filter(({ id, blockedReason }) => {
-      if (blockedReason !== undefined) ctx.report(`${id} goes on as it was: ${blockedReason}`);
+      if (blockedReason !== undefined) ctx.report(`${id} keeps its previous configuration: ${blockedReason}`);
       return blockedReason === undefined;
     }),
     records,
@@ -146,7 +146,7 @@ export async function bringClusterUp(ctx: Context, options: UpOptions): Promise<
   } catch (error) {
     const log = recovery?.trigger() ?? null;
     if (log !== null)
-      ctx.report(`another \`vedette up\` goes on from here by itself, and writes into ${log}`);
+      ctx.report(`a background \`vedette up\` will resume from here automatically and log to ${log}`);
     throw error;
   } finally {
     recovery?.trigger();
@@ -219,7 +219,7 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
 
 function createUpPrompt(force: NodeId | null, evictionWarning: string | null): ConfirmationPrompt | null {
   const costs = evictionWarning === null ? [] : [evictionWarning];
-  if (force === null) return createImpactPrompt(costs, "Go on?");
-  const text = `Start with ${force} as master? The other nodes will copy its data; what they hold now is kept aside, and nobody reads it any more.`;
+  if (force === null) return createImpactPrompt(costs, "Continue?");
+  const text = `Start the cluster with ${force} as master? The other nodes will resync from it. A copy of their current data is kept, but is no longer served.`;
   return createImpactPrompt(costs, text) ?? { text, answer: "yes" };
 }

@@ -13,7 +13,7 @@ import {
   readLostWrites,
   getSavedStreamBlob,
   type KeyDigests,
-  type lostWritesSchema,
+  type LostWrites,
   type DivergencePoint,
 } from "../../state/lost-writes-store.ts";
 import { getPinnedFilesDir } from "../../runtimes/node-data.ts";
@@ -76,7 +76,7 @@ export async function hasUncollectedWrites({ runtime }: Context, node: NodeId): 
   return (await runtime.data.list(node, getPinnedFilesDir(LOST_WRITES_TASK))).length > 0;
 }
 
-async function recordInHistory(ctx: Context, lost: lostWritesSchema, by: string): Promise<void> {
+async function recordInHistory(ctx: Context, lost: LostWrites, by: string): Promise<void> {
   const { node, epoch } = lost;
   const cause = `${describeLostWrites(lost)}: ${lost.cause}`;
   await appendHistory(ctx, { kind: "lost-writes", node, epoch, cause, by });
@@ -86,11 +86,11 @@ async function storeLostWrites(
   ctx: Context,
   snapshot: Snapshot,
   tail: UnreplicatedTail,
-): Promise<lostWritesSchema | null> {
+): Promise<LostWrites | null> {
   const { node, divergence } = tail;
   const { increments, position } = await locateUnreplicatedWrites(ctx, tail);
   const unrecoverable = tail.files.length === 0 && position === null ? divergence.minLostChanges : 0;
-  const entry: lostWritesSchema = {
+  const entry: LostWrites = {
     schema: 1,
     // The ID derives from the failover, so a retry after an interruption overwrites the same entry.
     id: `${new Date(divergence.at).toISOString().slice(0, 19).replaceAll(/[-:]/g, "").replace("T", "-")}-${node.id}`,
@@ -106,12 +106,12 @@ async function storeLostWrites(
     bytes: 0,
     incompleteReason:
       unrecoverable === 0
-        ? "nobody can tell any more where they begin"
-        : `${node.id} had them in memory alone: it has no append-only file`,
+        ? "the position of the first lost write can no longer be determined"
+        : `the writes existed only in memory, because ${node.id} has no append-only file`,
     ...(await diagnoseMasterReplacement(ctx, node, divergence)),
   };
   if (position !== null) {
-    let saved: Partial<lostWritesSchema> | null = null;
+    let saved: Partial<LostWrites> | null = null;
     try {
       saved = await copyLostCommands(ctx, snapshot, entry, divergence, position, increments);
     } finally {
@@ -172,11 +172,11 @@ async function readAofLayout(
 async function copyLostCommands(
   ctx: Context,
   snapshot: Snapshot,
-  entry: lostWritesSchema,
+  entry: LostWrites,
   divergence: DivergencePoint,
   position: DivergencePosition,
   increments: readonly AofIncrement[],
-): Promise<Partial<lostWritesSchema> | null> {
+): Promise<Partial<LostWrites> | null> {
   const { topology, runtime } = ctx;
   const successor = topology.redis.nodes.find(({ id }) => id === snapshot.master?.node);
   const table =
@@ -237,7 +237,7 @@ async function copyLostCommands(
     commands: commandCount,
     uncertainCount: Math.min(commandCount, position.uncertainCommands ?? 0),
     bytes: scan.completeBytes,
-    incompleteReason: bytes > maxBytes ? `there were more than lostWrites.maxSize allows` : null,
+    incompleteReason: bytes > maxBytes ? `the writes exceeded lostWrites.maxSize` : null,
     ...(scan.firstTime !== null && { from: scan.firstTime * 1000 }),
     ...(scan.lastTime !== null && { until: scan.lastTime * 1000 }),
   };
@@ -270,7 +270,7 @@ async function readSuccessorKeyStates(
       keys.map((key) => [key, written === null || written.has(key) ? null : (states.get(key) ?? null)]),
     );
   } catch (error) {
-    ctx.report(`which keys were written to since the failover is not known: ${describeError(error)}`);
+    ctx.report(`could not determine which keys were modified since the failover: ${describeError(error)}`);
     return Object.fromEntries(keys.map((key) => [key, null]));
   }
 }

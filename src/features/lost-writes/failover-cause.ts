@@ -1,6 +1,6 @@
 import { getPersistenceInfo, parseInfo, getServerInfo } from "../../redis/info.ts";
 import { parseLatencyLatest, parseSlowlog } from "../../redis/diagnostic-replies.ts";
-import type { lostWritesSchema, DivergencePoint } from "../../state/lost-writes-store.ts";
+import type { LostWrites, DivergencePoint } from "../../state/lost-writes-store.ts";
 import type { RedisNode, Topology } from "../../config/topology.ts";
 import { formatSeconds, formatDuration } from "../../base/units.ts";
 import { withNode, type Context } from "../../engine/context.ts";
@@ -16,7 +16,7 @@ export const LOST_WRITES_QUERY_TIMEOUT_MS = 10_000;
  */
 const MIN_STALL_MS = 500;
 
-type ReplacementDiagnosis = Pick<lostWritesSchema, "cause" | "advice">;
+type ReplacementDiagnosis = Pick<LostWrites, "cause" | "advice">;
 
 /**
  * Determines why a master was replaced, from its uptime, slow log and latency events after it has rejoined.
@@ -37,7 +37,7 @@ export async function diagnoseMasterReplacement(
   const server = parseInfo(typeof info === "string" ? info : "");
   const startedAt = ctx.clock.now() - (getServerInfo(server).uptimeSeconds ?? 0) * 1000;
   const advice = buildAdvice(ctx.topology);
-  if (startedAt > since) return { cause: "its process ended", advice: advice.crash };
+  if (startedAt > since) return { cause: "the master's process exited", advice: advice.crash };
   // Allow one second of tolerance: slow log timestamps are in whole seconds.
   const [longest] = parseSlowlog(slowlog)
     .filter(({ time, durationMicros }) => time >= since - 1000 && durationMicros / 1000 >= MIN_STALL_MS)
@@ -46,7 +46,7 @@ export async function diagnoseMasterReplacement(
     // Omit the arguments, because this text goes into the history and into notifications.
     const name = longest.command[0]?.toUpperCase() ?? "command";
     return {
-      cause: `${name} held it up for ${formatSeconds(longest.durationMicros / 1000)}`,
+      cause: `${name} blocked the master for ${formatSeconds(longest.durationMicros / 1000)}`,
       advice: advice.stall,
     };
   }
@@ -54,16 +54,20 @@ export async function diagnoseMasterReplacement(
     .filter(({ time, ms }) => time >= since - 1000 && ms >= MIN_STALL_MS)
     .toSorted((a, b) => b.ms - a.ms);
   if (event !== undefined)
-    return { cause: `${event.event} held it up for ${formatSeconds(event.ms)}`, advice: advice.stall };
-  const disk = getPersistenceInfo(server).lastAofWriteOk === false ? ", and its disk refused writes" : "";
-  return { cause: `it answered the Sentinels no more${disk}`, advice: advice.stall };
+    return {
+      cause: `${event.event} blocked the master for ${formatSeconds(event.ms)}`,
+      advice: advice.stall,
+    };
+  const disk =
+    getPersistenceInfo(server).lastAofWriteOk === false ? ", and its AOF writes to disk failed" : "";
+  return { cause: `the master stopped responding to the Sentinels${disk}`, advice: advice.stall };
 }
 
 function buildAdvice({ durability, sentinel }: Topology): { crash: string; stall: string } {
   const durabilityAdvice =
     durability === "confirmed"
-      ? "clients that wait for a replica were told that these did not reach one"
-      : "durability: confirmed lets clients know of such writes";
-  const downAfterAdvice = `a sentinel.downAfter above ${formatDuration(sentinel.downAfterMs)} would have waited for it`;
+      ? "clients that wait for replica acknowledgment were notified that these writes were not replicated"
+      : "set `durability: confirmed` so that clients can detect unreplicated writes";
+  const downAfterAdvice = `setting sentinel.downAfter above ${formatDuration(sentinel.downAfterMs)} would have given the master more time to recover`;
   return { crash: durabilityAdvice, stall: `${durabilityAdvice}; ${downAfterAdvice}` };
 }

@@ -25,7 +25,7 @@ import {
   readCommandTable,
   type CommandTable,
 } from "../../redis/command-table.ts";
-import { scanLostWrites, type lostWritesSchema, type LostWritesScan } from "../../state/lost-writes-store.ts";
+import { scanLostWrites, type LostWrites, type LostWritesScan } from "../../state/lost-writes-store.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson, type Io } from "../../terminal/io.ts";
@@ -44,7 +44,7 @@ const MAX_SHOWN_ARG_BYTES = 200;
 export async function runLostWritesCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
   if ([options.apply, options.delete, options.export].filter(Boolean).length > 1)
-    throw new UsageError("--apply, --delete and --export are one at a time");
+    throw new UsageError("only one of --apply, --delete and --export can be used at a time");
   const ctx = options.apply ? openContext(io, options) : openLenientContext(io, options);
   const [id] = args;
   const isComplete = await tryCollectLostWrites(io, ctx);
@@ -63,7 +63,7 @@ export async function runLostWritesCommand(invocation: Invocation): Promise<numb
 async function runSelectedAction(
   invocation: Invocation,
   ctx: Context,
-  entries: lostWritesSchema[],
+  entries: LostWrites[],
   skipped: Unread[],
 ): Promise<number> {
   const { io, args, options } = invocation;
@@ -72,12 +72,12 @@ async function runSelectedAction(
     return runOperationInCli(invocation, ctx, replayLostWritesOperation, request, {
       plan: ({ previews }) => renderReapplyReport(previews, false),
       result: ({ results }) =>
-        countReplayedWrites(results) === 0 ? "nothing was put back" : renderReapplyReport(results, true),
+        countReplayedWrites(results) === 0 ? "no writes were replayed" : renderReapplyReport(results, true),
     });
   if (options.delete)
     return runOperationInCli(invocation, ctx, deleteLostWritesOperation, request, {
       result: ({ deleted, count }) =>
-        deleted.length === 0 ? "nothing was deleted" : `${count} kept writes are deleted`,
+        deleted.length === 0 ? "nothing was deleted" : `deleted ${count} saved writes`,
     });
   if (options.export !== undefined) return exportLostWrites(io, ctx, entries, resolve(options.export));
   const commandTable = entries.length === 0 ? null : await fetchCommandTable(ctx).catch(() => null);
@@ -112,7 +112,7 @@ async function handleUnreadableEntry(
     ctx,
     deleteLostWritesOperation,
     { entries },
-    { result: () => `${unreadable.id} is deleted` },
+    { result: () => `${unreadable.id} was deleted` },
   );
 }
 
@@ -125,7 +125,9 @@ async function tryCollectLostWrites(io: Io, ctx: Context): Promise<boolean> {
     await collectLostWrites(ctx, "vedette lost-writes");
     return true;
   } catch (error) {
-    io.log(`there may be more lost writes: ${describeError(error)}`);
+    io.log(
+      `could not collect the latest lost writes, so the list may be incomplete: ${describeError(error)}`,
+    );
     return false;
   }
 }
@@ -140,8 +142,8 @@ async function selectLostWrites({ runtime }: Context, id: string | undefined): P
   const isSelected = (entry: { id: string }) => id === undefined || entry.id === id;
   if (id === undefined || ids.includes(id))
     return { entries: entries.filter(isSelected), unreadable: unreadable.filter(isSelected) };
-  throw new UsageError(`looking for the lost writes ${id}: there are none of that name`, {
-    next: ids.length === 0 ? "none are kept" : `there are ${ids.join(", ")}`,
+  throw new UsageError(`looking up lost writes ${id}: no entry has that ID`, {
+    next: ids.length === 0 ? "no lost writes are currently saved" : `choose one of: ${ids.join(", ")}`,
   });
 }
 
@@ -159,7 +161,7 @@ async function fetchCommandTable(ctx: Context): Promise<CommandTable> {
     "checking the commands in the lost writes: no data node returned its command table",
     {
       cause,
-      next: "vedette up",
+      next: "run `vedette up` to start the cluster",
     },
   );
 }
@@ -170,7 +172,7 @@ async function fetchCommandTable(ctx: Context): Promise<CommandTable> {
  */
 async function readEntryForDisplay(
   { runtime }: Context,
-  entry: lostWritesSchema,
+  entry: LostWrites,
   table: CommandTable | null,
   limit: number,
 ): Promise<LostWritesListing> {
@@ -195,14 +197,15 @@ async function readEntryForDisplay(
 async function exportLostWrites(
   io: Io,
   ctx: Context,
-  entries: Pick<lostWritesSchema, "id" | "commands">[],
+  entries: Pick<LostWrites, "id" | "commands">[],
   file: string,
 ): Promise<number> {
   const exportable = entries.filter(({ commands }) => commands !== null);
-  if (exportable.length === 0)
-    throw new UsageError(`writing ${file}: there are no lost writes to be written`);
+  if (exportable.length === 0) throw new UsageError(`writing ${file}: there are no lost writes to export`);
   if (existsSync(file))
-    throw new UsageError(`writing ${file}: it is there already`, { next: "choose another name" });
+    throw new UsageError(`writing ${file}: the file already exists`, {
+      next: "choose a different file name",
+    });
   for (const entry of exportable) await assertLostWritesStored(ctx.runtime.store, entry);
   const table = await fetchCommandTable(ctx);
   const omitted = new Set<string>();
@@ -215,10 +218,12 @@ async function exportLostWrites(
       );
   }
   await pipeline(encodeEntries, createWriteStream(file, { mode: 0o600, flags: "wx" }));
-  io.out(`${file} has them as Redis reads them: redis-cli --pipe < ${file} does all of them again`);
+  io.out(
+    `exported the lost writes to ${file} in RESP format; to replay all of them, run \`redis-cli --pipe < ${file}\``,
+  );
   if (omitted.size === 0) return 0;
   io.log(
-    `omitted commands that are not data writes, and their transactions: ${formatCommandNames([...omitted])}; vedette lost-writes --values shows them`,
+    `omitted commands that are not data writes, and their transactions: ${formatCommandNames([...omitted])}; run \`vedette lost-writes --values\` to see them`,
   );
   return 1;
 }

@@ -39,7 +39,7 @@ export class LostWritesRecorder {
   /** True while an old master has not yet been observed as a replica. */
   private awaitingRejoin = true;
   private readonly errors = new ErrorDeduplicator((reason) =>
-    this.ctx.report(`keeping the writes that a failover dropped: ${reason}`),
+    this.ctx.report(`saving the writes lost in a failover: ${reason}`),
   );
   private readonly divergenceTask = new BackgroundTask((reason) => this.errors.reportOnce(reason));
   private readonly rejoinTask = new BackgroundTask((reason) => {

@@ -34,7 +34,7 @@ export class LostWritesTask {
   private waitingSince: number | null = null;
   private nextAttemptAt = 0;
   private readonly failureLog = new ErrorDeduplicator((reason) =>
-    this.log(`could not keep the writes that a failover dropped: ${reason}`),
+    this.log(`could not save the writes lost in a failover: ${reason}`),
   );
 
   constructor(

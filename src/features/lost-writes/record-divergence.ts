@@ -80,7 +80,7 @@ export async function recordDivergence(
     replId: checkpointLog.replId,
   };
   const outcome = await classify(baseFields);
-  let reason = "nobody has its last writes";
+  let reason = "no readable replication backlog contains the last shared writes";
   const sharedEnding =
     outcome !== "may-have-lost"
       ? UNKNOWN_ENDING
@@ -102,7 +102,9 @@ export async function recordDivergence(
   if (outcome === "lossless" || sharedEnding !== UNKNOWN_ENDING) return true;
   if (outcome === "undecided") return false;
   if (isDivergenceSearchPending(divergence, ctx.clock.now())) return false;
-  ctx.report(`where ${master.node} left ${checkpointLog.master} is not known to the byte: ${reason}`);
+  ctx.report(
+    `could not determine the exact point at which ${master.node} diverged from ${checkpointLog.master}: ${reason}`,
+  );
   return true;
 }
 
@@ -206,7 +208,7 @@ export async function scanBacklog(
 ): Promise<void> {
   if (range.from < firstOffset)
     throw new VedetteError(
-      `reading the writes of ${node} from offset ${range.from}: it has them from ${firstOffset}`,
+      `reading the replication backlog of ${node} from offset ${range.from}: the backlog starts at offset ${firstOffset}`,
     );
   for await (const chunk of readBacklog(ctx, node, range, BACKLOG_READ_TIMEOUT_MS)) scan.push(chunk);
 }

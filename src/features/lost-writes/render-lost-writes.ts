@@ -1,10 +1,11 @@
 import { describeLostWrites } from "../../cluster/checks/lost-writes-checks.ts";
 import type { ReplayResult } from "./replay-lost-writes.ts";
-import type { lostWritesSchema } from "../../state/lost-writes-store.ts";
+import type { LostWrites } from "../../state/lost-writes-store.ts";
 import { renderTable } from "../../terminal/table.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { parseKeyId } from "./key-states.ts";
 import type { LostWritesListing } from "./stored-commands.ts";
+import { pluralize } from "../../base/units.ts";
 
 /** The maximum width of a table cell, in characters. Wider cells make the other columns hard to read. */
 const MAX_CELL_WIDTH = 60;
@@ -20,7 +21,7 @@ export function renderLostWrites(
   showValues: boolean,
   colors: Colors,
 ): string {
-  if (entries.length === 0) return "no failover has dropped a write that is not put back or deleted";
+  if (entries.length === 0) return "no lost writes to replay or delete";
   const blocks = entries.map(({ entry, commands }) => {
     const rows = commands.map(({ time, db, command, keys, argv: args }) => [
       formatLocalTime(time),
@@ -33,27 +34,29 @@ export function renderLostWrites(
     return [
       colors.bold(entry.id),
       `  ${formatLostWritesSummary(entry)}`,
-      `  why: ${entry.cause}`,
-      `  what helps: ${entry.advice}`,
+      `  cause: ${entry.cause}`,
+      `  advice: ${entry.advice}`,
       ...(entry.uncertainCount > 0
-        ? [`  ${entry.to} may have got the first ${entry.uncertainCount} of them all the same`]
+        ? [`  ${entry.to} may already have received the first ${entry.uncertainCount} of these writes`]
         : []),
-      ...(entry.incompleteReason === null ? [] : [`  not all are kept: ${entry.incompleteReason}`]),
+      ...(entry.incompleteReason === null ? [] : [`  not all writes were saved: ${entry.incompleteReason}`]),
       ...(rows.length === 0 ? [] : renderTable(columns, rows).map((line) => `  ${line}`)),
-      ...(hiddenCount > 0 ? [`  and ${hiddenCount} more: vedette lost-writes ${entry.id}`] : []),
+      ...(hiddenCount > 0
+        ? [`  and ${hiddenCount} more; run \`vedette lost-writes ${entry.id}\` to list them`]
+        : []),
     ].join("\n");
   });
   const next =
-    "vedette lost-writes --apply puts back what nobody has written to since; --delete deletes them";
+    "run `vedette lost-writes --apply` to replay the writes whose keys are unchanged since the failover,\nor `vedette lost-writes --delete` to delete the saved writes";
   return `${blocks.join("\n\n")}\n\n${next}`;
 }
 
-function formatLostWritesSummary(lost: lostWritesSchema): string {
+function formatLostWritesSummary(lost: LostWrites): string {
   const { from, until } = lost;
   const when =
     from === until
       ? `at ${formatLocalTime(until)}`
-      : `from between ${formatLocalTime(from)} and ${formatLocalTime(until)}`;
+      : `between ${formatLocalTime(from)} and ${formatLocalTime(until)}`;
   return `${describeLostWrites(lost)}, ${when}`;
 }
 
@@ -62,15 +65,19 @@ function formatLostWritesSummary(lost: lostWritesSchema): string {
  * skips.
  */
 export function renderReapplyReport(
-  reports: readonly (readonly [lostWritesSchema, ReplayResult])[],
+  reports: readonly (readonly [LostWrites, ReplayResult])[],
   done: boolean,
 ): string {
-  if (reports.length === 0) return "there are no lost writes";
+  if (reports.length === 0) return "no lost writes to replay";
   const lines = reports.flatMap(([{ id }, { replayed, skipped, changedKeys, unsupported }]) => [
-    `${id}: ${replayed} writes ${done ? "are back" : "can be put back"}${skipped > 0 ? `, ${skipped} stay kept` : ""}`,
-    ...(changedKeys.length > 0 ? [`  written to since, or perhaps: ${formatKeyList(changedKeys)}`] : []),
+    `${id}: ${pluralize(replayed, "write")} ${done ? "replayed" : "can be replayed"}${skipped > 0 ? `, ${skipped} skipped (still saved)` : ""}`,
+    ...(changedKeys.length > 0
+      ? [`  keys that were or may have been modified since the failover: ${formatKeyList(changedKeys)}`]
+      : []),
     ...(unsupported.length > 0
-      ? [`  never applied, nor the rest of their transaction: ${formatCommandNames(unsupported)}`]
+      ? [
+          `  commands that are never replayed (their entire transaction is skipped): ${formatCommandNames(unsupported)}`,
+        ]
       : []),
   ]);
   return lines.join("\n");

@@ -7,7 +7,7 @@ import {
   deleteLostWritesEntry,
   readKeyDigests,
   type KeyDigests,
-  type lostWritesSchema,
+  type LostWrites,
 } from "../../state/lost-writes-store.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { withLease, withNode, appendHistory, type Context } from "../../engine/context.ts";
@@ -26,6 +26,7 @@ import {
   groupIntoReplayUnits,
   type ReplayUnit,
 } from "./stored-commands.ts";
+import { pluralize } from "../../base/units.ts";
 
 /**
  * Limits on one replay batch, which blocks the server while it runs: the number of writes or transactions,
@@ -37,7 +38,7 @@ const MAX_BATCH_BYTES = 64 * 1024 * 1024;
 const MAX_DIGESTS_PER_TRANSACTION = 100;
 const REPLAY_TIMEOUT_MS = 120_000;
 
-const REPLAY_ACTION = "putting lost writes back";
+const REPLAY_ACTION = "replaying lost writes";
 
 export interface ReplayResult {
   /** Number of writes that were replayed, or would be in a preview. */
@@ -50,7 +51,7 @@ export interface ReplayResult {
   unsupported: string[];
 }
 
-type EntryReplayResult = readonly [lostWritesSchema, ReplayResult];
+type EntryReplayResult = readonly [LostWrites, ReplayResult];
 interface ReplayPlan {
   master: NodeId;
   previews: EntryReplayResult[];
@@ -58,14 +59,14 @@ interface ReplayPlan {
 
 /** Replays the lost writes of the given entries on the current master. */
 export const replayLostWritesOperation: Operation<
-  { entries: readonly lostWritesSchema[] },
+  { entries: readonly LostWrites[] },
   ReplayPlan,
   { results: readonly EntryReplayResult[] }
 > = {
   propose: async (ctx, { entries }) => {
     const { id: master } = await requireMaster(ctx, REPLAY_ACTION);
     const previews = await processInOrder(entries, async (entry) => previewReplay(ctx, master, entry));
-    const text = `Put ${countReplayedWrites(previews)} writes back, through ${master}?`;
+    const text = `Replay ${countReplayedWrites(previews)} lost writes on ${master}?`;
     return {
       plan: { master, previews },
       question: countReplayedWrites(previews) === 0 ? null : { text, answer: "yes" },
@@ -75,7 +76,7 @@ export const replayLostWritesOperation: Operation<
     if (countReplayedWrites(previews) === 0) return { results: previews };
     return withLease(ctx, "lost-writes", "change", async () => {
       const results = await processInOrder(entries, async (entry) => replayEntry(ctx, master, entry));
-      const cause = `${countReplayedWrites(results)} lost writes were put back`;
+      const cause = `${countReplayedWrites(results)} lost writes were replayed`;
       await appendHistory(ctx, { kind: "lost-writes", node: master, cause, by: "vedette lost-writes" });
       return { results };
     });
@@ -100,8 +101,8 @@ export function countReplayedWrites(results: readonly EntryReplayResult[]): numb
  * earlier one.
  */
 async function processInOrder(
-  entries: readonly lostWritesSchema[],
-  work: (entry: lostWritesSchema) => Promise<ReplayResult>,
+  entries: readonly LostWrites[],
+  work: (entry: LostWrites) => Promise<ReplayResult>,
 ): Promise<EntryReplayResult[]> {
   const results: EntryReplayResult[] = [];
   for (const entry of entries) results.push([entry, await work(entry)]);
@@ -110,14 +111,14 @@ async function processInOrder(
 
 /** Permanently deletes the stored lost writes of the given entries. */
 export const deleteLostWritesOperation: Operation<
-  { entries: readonly Pick<lostWritesSchema, "id" | "commands">[] },
+  { entries: readonly Pick<LostWrites, "id" | "commands">[] },
   { count: number },
   { deleted: string[]; count: number }
 > = {
   propose: async (_, { entries }) => {
     const count = entries.reduce((sum, { commands }) => sum + (commands ?? 0), 0);
-    const subject = count === 0 ? "all that is kept" : `the ${count} kept writes`;
-    const text = `Delete ${subject} of ${entries.length} failovers for good?`;
+    const subject = count === 0 ? "the lost-write records" : `the ${count} saved writes`;
+    const text = `Permanently delete ${subject} from ${pluralize(entries.length, "failover")}?`;
     return { plan: { count }, question: entries.length === 0 ? null : { text, answer: "yes" } };
   },
   run: async ({ runtime }, { entries }, { count }) => {
@@ -127,7 +128,7 @@ export const deleteLostWritesOperation: Operation<
 };
 
 /** Returns what `replayEntry` would do, without writing anything. */
-async function previewReplay(ctx: Context, master: NodeId, entry: lostWritesSchema): Promise<ReplayResult> {
+async function previewReplay(ctx: Context, master: NodeId, entry: LostWrites): Promise<ReplayResult> {
   return withNode(ctx, master, async (redis) => {
     const recordedStates = await readKeyDigests(ctx.runtime.store, entry);
     const currentStates = await fetchKeyStates(redis, Object.keys(recordedStates));
@@ -148,7 +149,7 @@ async function previewReplay(ctx: Context, master: NodeId, entry: lostWritesSche
  * If the replay is interrupted, the next run sees the keys that were already replayed as modified and skips
  * them.
  */
-async function replayEntry(ctx: Context, master: NodeId, entry: lostWritesSchema): Promise<ReplayResult> {
+async function replayEntry(ctx: Context, master: NodeId, entry: LostWrites): Promise<ReplayResult> {
   const { store } = ctx.runtime;
   return withNode(ctx, master, async (redis) => {
     const writer = new GuardedReplayWriter(redis, await readKeyDigests(store, entry));
@@ -174,7 +175,7 @@ interface ReplayHandlers {
 
 async function replayOrSkipUnits(
   { runtime, topology }: Context,
-  entry: lostWritesSchema,
+  entry: LostWrites,
   redis: RedisConnection,
   { isChanged, applyBatch, consumeSkipped }: ReplayHandlers,
 ): Promise<ReplayResult> {
@@ -292,7 +293,10 @@ class GuardedReplayWriter {
     const stateReplies: unknown[] = Array.isArray(execReply) ? execReply.splice(commands.length) : [];
     const failed = Array.isArray(execReply) ? execReply.find((each) => each instanceof Error) : execReply;
     if (failed !== undefined)
-      throw new VedetteError(REPLAY_ACTION, { cause: failed, next: "vedette lost-writes" });
+      throw new VedetteError(REPLAY_ACTION, {
+        cause: failed,
+        next: "run `vedette lost-writes` to list the saved writes",
+      });
     for (const key of written) this.states.set(key, null);
     for (const [i, key] of keysToRead.entries())
       this.states.set(key, parseKeyStateReply(stateReplies[2 * i + 1]));

@@ -25,7 +25,9 @@ export async function saveUnreplicatedBacklog(ctx: Context, node: RedisNode): Pr
     (await readDivergencePoints(runtime.store)).findLast(({ from }) => from === node.id);
   const divergence = await pollUntil(findDivergence, { timeoutMs: BACKLOG_SAVE_TIMEOUT_MS, clock });
   if (divergence === null)
-    throw new VedetteError(`reading the last writes of ${node.id}: nobody noted where its successor left it`);
+    throw new VedetteError(
+      `reading the last writes of ${node.id}: the point at which the new master diverged from it was not recorded`,
+    );
   const info = await fetchReplicationInfo(ctx, node.id);
   const replId = getReplicationInfo(info).replId ?? "";
   const range = {
@@ -37,8 +39,8 @@ export async function saveUnreplicatedBacklog(ctx: Context, node: RedisNode): Pr
   const missingBytes = getReplicationNumber(info, "repl_backlog_first_byte_offset") - range.from;
   if (missingBytes > 0)
     throw new VedetteError(
-      `reading the last writes of ${node.id}: its backlog begins ${missingBytes} bytes after the first of them`,
-      { next: "a larger repl-backlog-size keeps more" },
+      `reading the last writes of ${node.id}: its replication backlog starts ${missingBytes} bytes after the first lost write`,
+      { next: "increase repl-backlog-size so that the backlog holds more writes" },
     );
   const commands = readBacklogWithinLimits(
     ctx,

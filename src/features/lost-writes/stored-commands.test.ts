@@ -42,13 +42,13 @@ it("throws at an inline command after yielding the preceding commands", async ()
   );
   const commands = readStoredCommands(store, entry, 10);
   expect((await commands.next()).value.argv.map(String)).toEqual(["DEL", "a"]);
-  await expect(commands.next()).rejects.toThrow("damaged after byte 20");
+  await expect(commands.next()).rejects.toThrow("corrupt after byte 20");
 });
 
 it("throws if the writes were deleted after they were listed", async () => {
   const commands = readStoredCommands(createMemoryStore(), { id: "20260101-000000-a", commands: 1 }, 10);
   await expect(commands.next()).rejects.toMatchObject({
-    message: expect.stringContaining("not kept any more"),
+    message: expect.stringContaining("the saved writes no longer exist"),
     next: expect.stringContaining("vedette lost-writes 20260101-000000-a --delete"),
   });
 });

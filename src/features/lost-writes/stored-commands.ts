@@ -5,7 +5,7 @@ import {
   getLostCommandsBlob,
   deleteLostWritesEntry,
   saveLostWrites,
-  type lostWritesSchema,
+  type LostWrites,
 } from "../../state/lost-writes-store.ts";
 import { AofScanner, getCommandName } from "../../redis/aof-format.ts";
 import { isDataCommand } from "./record-divergence.ts";
@@ -27,11 +27,11 @@ export interface StoredCommand {
 /** Throws if the commands of a lost-writes entry are no longer in the store. */
 export async function assertLostWritesStored(
   store: ClusterStore,
-  { id }: Pick<lostWritesSchema, "id">,
+  { id }: Pick<LostWrites, "id">,
 ): Promise<void> {
   if (await getLostCommandsBlob(store, { id }).exists()) return;
-  throw new VedetteError(`reading the lost writes ${id}: they are not kept any more`, {
-    next: `if vedette status still tells of them: vedette lost-writes ${id} --delete`,
+  throw new VedetteError(`reading the lost writes ${id}: the saved writes no longer exist`, {
+    next: `if \`vedette status\` still reports them, run \`vedette lost-writes ${id} --delete\``,
   });
 }
 
@@ -42,7 +42,7 @@ export async function assertLostWritesStored(
  */
 export async function* readStoredCommands(
   store: ClusterStore,
-  entry: Pick<lostWritesSchema, "id" | "commands">,
+  entry: Pick<LostWrites, "id" | "commands">,
   maxArgBytes: number,
 ): AsyncGenerator<StoredCommand> {
   if (entry.commands === null) return;
@@ -62,9 +62,9 @@ export async function* readStoredCommands(
     parsed = [];
     if (scan.parseError !== null)
       throw new VedetteError(
-        `reading the lost writes ${entry.id}: the file is damaged after byte ${scan.completeBytes}`,
+        `reading the lost writes ${entry.id}: the file is corrupt after byte ${scan.completeBytes}`,
         {
-          next: `vedette lost-writes ${entry.id} --export FILE saves the writes before the damage; --delete deletes them all`,
+          next: `run \`vedette lost-writes ${entry.id} --export FILE\` to export the writes before that byte, or use --delete to delete all of them`,
         },
       );
   }
@@ -144,7 +144,7 @@ export function encodeReplayUnit({ commands }: ReplayUnit): Buffer {
  */
 export async function replaceStoredCommands(
   store: ClusterStore,
-  entry: lostWritesSchema,
+  entry: LostWrites,
   units: AsyncIterable<ReplayUnit>,
 ): Promise<void> {
   const remaining = { ...entry, commands: 0, bytes: 0 };
@@ -162,7 +162,7 @@ export async function replaceStoredCommands(
 
 /** The lost-writes entry of one failover, with the commands selected for display. */
 export interface LostWritesListing {
-  entry: lostWritesSchema;
+  entry: LostWrites;
   commands: { time: number | null; db: number; command: string; keys: string[]; argv: string[] }[];
 }
 

@@ -38,7 +38,7 @@ export class AlertDeliveryTask {
    */
   private failingKinds: Set<AlertChannelKind> | null = null;
   private readonly failureLog = new ErrorDeduplicator((reason) =>
-    this.log(`alerts are not delivered: ${reason}`),
+    this.log(`alert delivery is failing: ${reason}`),
   );
 
   constructor(

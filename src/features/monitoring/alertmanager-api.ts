@@ -41,7 +41,7 @@ export class AlertmanagerApi {
   }
 
   private async request(path: string): Promise<string> {
-    const action = `asking Alertmanager at ${this.url}`;
+    const action = `querying Alertmanager at ${this.url}`;
     try {
       const credentials = Buffer.from(`${ALERTMANAGER_USER}:${this.password}`).toString("base64");
       const response = await fetch(`${this.url}${path}`, {
@@ -50,11 +50,11 @@ export class AlertmanagerApi {
       });
       const body = await readBoundedText(Readable.from(response.body ?? []), MAX_RESPONSE_BYTES);
       if (response.ok) return body;
-      throw new VedetteError(`it answers ${response.status} ${body.trim().slice(0, 200)}`);
+      throw new VedetteError(`the server returned HTTP ${response.status} ${body.trim().slice(0, 200)}`);
     } catch (cause) {
       throw new VedetteError(`${action}: ${describeError(cause)}`, {
         cause,
-        next: "vedette up, then vedette ps",
+        next: "run `vedette up`, then check with `vedette ps` that Alertmanager is running",
       });
     }
   }

@@ -15,7 +15,7 @@ export async function runAlertsCommand({ io, options }: Invocation): Promise<num
   const ctx = openLenientContext(io, options);
   if (options.test) {
     const { name, stateDir } = ctx.topology;
-    const signal = createInterruptSignal(io, `sending a test alert of ${name}`);
+    const signal = createInterruptSignal(io, `sending a test alert for ${name}`);
     const deliveries = await sendTestAlert(ctx, () => getAlertmanagerPassword(stateDir), signal);
     if (options.json) printJson(io, toDeliveriesJson(name, deliveries));
     else io.out(renderAlertDeliveries(deliveries, io.colors));

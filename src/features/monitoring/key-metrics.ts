@@ -51,9 +51,11 @@ export async function collectKeyMetrics(ctx: Context): Promise<KeyMetrics> {
       const metrics = await queryPrometheusMetrics(ctx, await requirePrometheus(ctx));
       // Before its second scrape, Prometheus knows the roles but has no rates.
       if (metrics.totals.commandsPerSecond !== null) return metrics;
-      ctx.report("Prometheus has no rates of this cluster yet: these figures are from the nodes");
+      ctx.report(
+        "Prometheus has no rate data for this cluster yet; reading the metrics directly from the nodes",
+      );
     } catch (error) {
-      ctx.report(`${describeError(error)}; these figures are from the nodes`);
+      ctx.report(`${describeError(error)}; reading the metrics directly from the nodes`);
     }
   }
   return buildMetricsFromNodes(await measureRates(ctx));

@@ -25,7 +25,7 @@ const PANELS = OVERVIEW_DASHBOARD.rows.flatMap(({ panels }) => panels);
 
 function requirePanel(title: string): PanelDefinition {
   const panel = PANELS.find((each) => each.title === title);
-  if (panel === undefined) throw new Error(`the dashboard has no panel ${title}`);
+  if (panel === undefined) throw new Error(`the dashboard has no panel titled "${title}"`);
   return panel;
 }
 
@@ -109,9 +109,9 @@ type ValueExtractor = (
  */
 const EXTRACTORS_BY_TITLE: Record<string, ValueExtractor> = {
   "Connected clients": ({ status }) => ({ "": status.clients }),
-  "Commands of clients, per node": ({ rates }) => ({ "": rates?.commands ?? null }),
+  "Client commands per node": ({ rates }) => ({ "": rates?.commands ?? null }),
   Memory: ({ status }) => ({ "": status.memoryBytes }),
-  "Memory of maxmemory": ({ status: { memoryBytes, maxMemoryBytes } }) =>
+  "Memory usage (% of maxmemory)": ({ status: { memoryBytes, maxMemoryBytes } }) =>
     maxMemoryBytes ? { "": (memoryBytes ?? NaN) / maxMemoryBytes } : {},
   "Keys per database": ({ status }, isMaster) => (isMaster ? (status.keys ?? {}) : {}),
   "Network in": ({ rates }) => ({ "": rates?.input ?? null }),

@@ -65,7 +65,7 @@ export class MetricsServer {
   private listen(host: string): void {
     const handleRequest: HttpHandler = async (request, response) => {
       if (request.method !== "GET" || request.url !== "/metrics") {
-        response.writeHead(404, { "content-type": "text/plain" }).end("only GET /metrics\n");
+        response.writeHead(404, { "content-type": "text/plain" }).end("only GET /metrics is supported\n");
         return;
       }
       await this.render().then(
@@ -83,7 +83,7 @@ export class MetricsServer {
     server.once("error", (error) => {
       this.servers.delete(host);
       const owner = getErrorCode(error) === "EADDRINUSE" ? this.describePortOwner(this.options.port) : null;
-      this.recordListenError(host, owner === null ? describeError(error) : `${owner} has that port`);
+      this.recordListenError(host, owner === null ? describeError(error) : `the port is in use by ${owner}`);
     });
     server.once("listening", () => this.listenErrors.delete(host));
     this.servers.set(host, server);
@@ -93,7 +93,7 @@ export class MetricsServer {
 
   /** Records a listen error and reports it only once across retries. */
   private recordListenError(host: string, reason: string): void {
-    const message = `figures are not served at ${host}:${this.options.port}: ${reason}`;
+    const message = `cannot serve metrics on ${host}:${this.options.port}: ${reason}`;
     this.listenErrors.set(host, message);
     if (!this.reported.has(message)) this.report(message);
     this.reported.add(message);

@@ -19,7 +19,7 @@ it("keeps running and logs one error if metrics collection keeps failing", async
     false,
     (line) => messages.push(line),
   );
-  if (task === null) throw new Error("it is watched");
+  if (task === null) throw new Error("expected monitoring to be enabled");
   const observeOnce = () => setImmediate(task.onObservation(buildDefaultCluster().snapshot));
   try {
     await observeOnce();
@@ -27,7 +27,7 @@ it("keeps running and logs one error if metrics collection keeps failing", async
     history.readNew = () => Promise.reject(new Error("input/output error"));
     await observeOnce();
     await observeOnce();
-    expect(messages).toEqual(["could not take its own figures: input/output error"]);
+    expect(messages).toEqual(["could not update the supervisor metrics: input/output error"]);
   } finally {
     task.close();
   }

@@ -73,7 +73,9 @@ export async function startMetricsTask(
   const inBucket = s3 !== null;
   const backupIntervalMs = inBucket ? BUCKET_CHECK_INTERVAL_MS : BACKUP_CHECK_INTERVAL_MS;
   let backupCheckedAt = -Infinity;
-  const failureLog = new ErrorDeduplicator((reason) => report(`could not take its own figures: ${reason}`));
+  const failureLog = new ErrorDeduplicator((reason) =>
+    report(`could not update the supervisor metrics: ${reason}`),
+  );
   let serverError: string | null | undefined;
   const updateMetrics = async (snapshot: Snapshot) => {
     metrics.recordSnapshot(snapshot, evaluateFindings(topology, snapshot));
@@ -91,7 +93,7 @@ export async function startMetricsTask(
       : findNewestLocalBackup(topology, await listBackupOrigins(topology, store), snapshot.observedAt);
     newest
       .then((backup) => metrics.recordBackup(backup))
-      .catch((error: unknown) => report(`could not read the list of backups: ${describeError(error)}`));
+      .catch((error: unknown) => report(`could not list the backups: ${describeError(error)}`));
   };
   return {
     onObservation(snapshot) {

@@ -59,18 +59,18 @@ it("returns NaN for the steps of a range query that have no value", async () => 
 });
 
 it.each<[string, number, string, string]>([
-  ["is not Prometheus", 200, "<html>", "the server that answers there is not Prometheus"],
+  ["is not Prometheus", 200, "<html>", "the server at this address is not Prometheus"],
   [
     "returns unexpected data",
     200,
     '{"status":"success","data":{}}',
-    "the server that answers there is not Prometheus",
+    "the server at this address is not Prometheus",
   ],
-  ["is starting", 503, "Service Unavailable", "it is still starting"],
+  ["is starting", 503, "Service Unavailable", "Prometheus is still starting"],
   ["rejects the query", 400, '{"status":"error","error":"parse error","data":null}', "parse error"],
 ])("throws a descriptive error if the server %s", async (_, status, body, expectedMessage) => {
   const api = await startFakePrometheus(status, body);
   const error = await api.query("x").catch((cause: unknown) => cause);
   expect(error).toBeInstanceOf(VedetteError);
-  expect(String(error)).toContain(`asking Prometheus at ${api.url}: ${expectedMessage}`);
+  expect(String(error)).toContain(`querying Prometheus at ${api.url}: ${expectedMessage}`);
 });

@@ -104,7 +104,7 @@ export class PrometheusApi {
   }
 
   private async request<T>(path: string, schema: z.ZodType<T>): Promise<T> {
-    const action = `asking Prometheus at ${this.url}`;
+    const action = `querying Prometheus at ${this.url}`;
     let page: { status: number; body: string };
     try {
       // Avoid `fetch`: the console polls continuously, and `fetch` would add 6 MB to its memory use.
@@ -115,19 +115,19 @@ export class PrometheusApi {
     } catch (cause) {
       throw new VedetteError(action, {
         cause,
-        next: "vedette ps tells whether it runs, vedette up starts it",
+        next: "run `vedette ps` to check whether Prometheus is running, and `vedette up` to start it",
       });
     }
     if (page.status === 503)
-      throw new VedetteError(`${action}: it is still starting`, { next: "try again in a moment" });
+      throw new VedetteError(`${action}: Prometheus is still starting`, { next: "try again in a moment" });
     const envelope = responseSchema.safeParse(tryParseJson(page.body));
     const createNotPrometheusError = () =>
-      new VedetteError(`${action}: the server that answers there is not Prometheus`, {
-        next: "vedette logs redis-prometheus tells whether it could listen there",
+      new VedetteError(`${action}: the server at this address is not Prometheus`, {
+        next: "run `vedette logs redis-prometheus` to check whether Prometheus could listen on this port",
       });
     if (!envelope.success) throw createNotPrometheusError();
     if (envelope.data.status !== "success")
-      throw new VedetteError(`${action}: ${envelope.data.error ?? "it refused"}`);
+      throw new VedetteError(`${action}: ${envelope.data.error ?? "the request was rejected"}`);
     const data = schema.safeParse(envelope.data.data);
     if (!data.success) throw createNotPrometheusError();
     return data.data;
@@ -158,20 +158,22 @@ export async function requireMonitoringServiceUrl(
   kind: "prometheus" | "alertmanager",
 ): Promise<string> {
   const name = kind === "prometheus" ? "Prometheus" : "Alertmanager";
-  const action = `asking the ${name} of ${topology.name}`;
+  const action = `querying ${name} for cluster ${topology.name}`;
   const service = listAuxServices(topology).find((each) => each.kind === kind);
   if (service === undefined) {
     const settingKey = topology.monitoring === null ? "monitoring" : `monitoring.${kind}`;
-    throw new VedetteError(`${action}: it has none`, {
-      next: `${settingKey} is off in vedette.yaml: switch it on and type vedette up`,
+    throw new VedetteError(`${action}: ${name} is not enabled`, {
+      next: `enable ${settingKey} in vedette.yaml, then run \`vedette up\``,
     });
   }
   const status = (await runtime.auxServices.inspect()).find(({ node }) => node === service.id);
   if (status?.pid != null) return getMonitoringUrl(service);
   const reason = status?.unavailableReason ?? status?.portConflict ?? status?.reason ?? null;
-  throw new VedetteError(`${action}: it does not run${reason === null ? "" : `: ${reason}`}`, {
+  throw new VedetteError(`${action}: ${name} is not running${reason === null ? "" : `: ${reason}`}`, {
     next:
-      status?.portConflict == null ? "vedette up" : "vedette status has the keys that give it another port",
+      status?.portConflict == null
+        ? "run `vedette up`"
+        : "run `vedette status` to see which configuration keys change the port",
   });
 }
 

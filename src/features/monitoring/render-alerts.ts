@@ -8,7 +8,7 @@ const INDENT = " ".repeat(10);
 
 /** Renders `vedette alerts`: pending alerts, and firing alerts with their description and runbook link. */
 export function renderAlerts(alerts: readonly ActiveAlert[], now: number, colors: Colors): string {
-  if (alerts.length === 0) return colors.green("no alert fires");
+  if (alerts.length === 0) return colors.green("no alerts are firing");
   return alerts.flatMap((alert) => renderAlertLines(alert, now, colors)).join("\n");
 }
 
@@ -17,7 +17,8 @@ function renderAlertLines(alert: ActiveAlert, now: number, colors: Colors): stri
   const duration = formatAge(now - activeAt);
   // Most pending alerts never fire: every cluster start and every master change leaves the cluster briefly
   // without a master.
-  if (state === "pending") return [colors.dim(`pending   ${name}  fires if this lasts (${duration} so far)`)];
+  if (state === "pending")
+    return [colors.dim(`pending   ${name}  will fire if the condition persists (pending for ${duration})`)];
   return [
     `${formatSeverity(alert, colors)}  ${colors.bold(name)}  ${annotations["summary"] ?? ""} (for ${duration})`,
     ...wrapText(annotations["description"] ?? "", TERMINAL_WIDTH - INDENT.length).map(
@@ -44,8 +45,8 @@ export function renderAlertDeliveries(deliveries: readonly ChannelDelivery[], co
       : `${colors.red("not delivered")}  ${name}: ${reason ?? TIMEOUT_REASON}`,
   );
   const [firstFailure] = deliveries.filter(({ state }) => state !== "delivered");
-  const next = "correct monitoring.alertmanager in vedette.yaml, type vedette up, and try again";
+  const next = "fix monitoring.alertmanager in vedette.yaml, run `vedette up`, and try again";
   return [...lines, ...(firstFailure === undefined ? [] : [next])].join("\n");
 }
 
-const TIMEOUT_REASON = "no answer in time; vedette logs redis-alertmanager may tell more";
+const TIMEOUT_REASON = "timed out; run `vedette logs redis-alertmanager` for details";

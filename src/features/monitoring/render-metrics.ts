@@ -34,14 +34,14 @@ export function renderKeyMetrics(metrics: KeyMetrics, colors: Colors): string {
 
 /** Renders `vedette metrics --prefixes`: the estimated key count and memory use for each key prefix. */
 export function renderKeyPrefixes({ node, sampled, prefixes }: KeyPrefixReport, colors: Colors): string {
-  const columns = ["KEYS LIKE", alignRight("ABOUT"), alignRight("MEMORY")];
+  const columns = ["PREFIX", alignRight("EST. KEYS"), alignRight("MEMORY")];
   const rows = prefixes.map(({ prefix, keys, bytes }) => [
     prefix === null ? "others" : `${escapeControlChars(prefix)}*`,
     String(keys),
     formatBytes(bytes),
   ]);
-  const footer = colors.dim(`From ${sampled} keys of ${node}.`);
-  return [...(rows.length === 0 ? ["there are no keys"] : renderTable(columns, rows)), "", footer].join("\n");
+  const footer = colors.dim(`Estimated from a sample of ${sampled} keys on ${node}.`);
+  return [...(rows.length === 0 ? ["no keys found"] : renderTable(columns, rows)), "", footer].join("\n");
 }
 
 function renderSummary({ totals }: KeyMetrics, colors: Colors): string[] {
@@ -50,17 +50,17 @@ function renderSummary({ totals }: KeyMetrics, colors: Colors): string[] {
   return [
     `commands/s  ${formatRate(totals.commandsPerSecond)}`,
     `hit rate    ${formatPercent(totals.hitRatio)}`,
-    `master      ${highlightFailure(masters === 1, masters === 1 ? "up" : `${masters} of them`)}`,
-    `replicas    ${replicas ?? "-"} linked`,
-    `Sentinels   ${highlightFailure(quorum, quorum ? "can agree on a failover" : "cannot agree on a failover")}`,
+    `master      ${highlightFailure(masters === 1, masters === 1 ? "up" : `${masters} found, expected 1`)}`,
+    `replicas    ${replicas ?? "-"} connected`,
+    `Sentinels   ${highlightFailure(quorum, quorum ? "quorum available" : "no quorum, failover is not possible")}`,
   ];
 }
 
 function describeMetricsSource({ source, windowSeconds }: KeyMetrics): string {
   const window = `rates over ${Math.round(windowSeconds)} s`;
   return source === "prometheus"
-    ? `From Prometheus; ${window}. Commands are those of clients: none counts twice.`
-    : `Straight from the nodes; ${window}. A replica's commands include those that its master sends on.`;
+    ? `Source: Prometheus; ${window}. Command rates exclude replicated commands.`
+    : `Source: the nodes; ${window}. A replica's command rate includes replicated commands.`;
 }
 
 function formatMemory({ memoryBytes, maxMemoryBytes }: NodeKeyMetrics): string {

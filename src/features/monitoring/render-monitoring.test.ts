@@ -22,7 +22,7 @@ function createAlert(
   const { topology } = parseTopology("", "/x/vedette.yaml", "the defaults");
   if (topology.monitoring === null) throw new Error("monitoring is on by default");
   const rule = buildAlertRules(topology, topology.monitoring).find((each) => each.alert === name);
-  if (rule === undefined) throw new Error(`there is no ${name}`);
+  if (rule === undefined) throw new Error(`no alert rule named ${name}`);
   const summary = rule.summary
     .replace("{{ $labels.cluster }}", topology.name)
     .replace("{{ $labels.instance }}", node);
@@ -71,14 +71,14 @@ describe("vedette alerts", () => {
       ).split("\n"),
     ).toEqual([
       "delivered      webhook[0]",
-      "not delivered  email[0]: no answer in time; vedette logs redis-alertmanager may tell more",
+      "not delivered  email[0]: timed out; run `vedette logs redis-alertmanager` for details",
       "not delivered  email[0]: refused",
-      "correct monitoring.alertmanager in vedette.yaml, type vedette up, and try again",
+      "fix monitoring.alertmanager in vedette.yaml, run `vedette up`, and try again",
     ]);
   });
 
   it("prints a message when no alert is firing", () => {
-    expect(renderAlerts([], NOW, NO_COLORS)).toBe("no alert fires");
+    expect(renderAlerts([], NOW, NO_COLORS)).toBe("no alerts are firing");
   });
 });
 
@@ -117,8 +117,8 @@ describe("vedette metrics", () => {
     const output = sanitizeOutput(
       renderKeyMetrics({ ...metrics, source: "nodes", totals }, createColors(true)),
     );
-    expect(output).toContain("\u001B[31m2 of them\u001B[39m");
-    expect(output).toContain("\u001B[31mcannot agree on a failover\u001B[39m");
-    expect(output).toContain("Straight from the nodes");
+    expect(output).toContain("\u001B[31m2 found, expected 1\u001B[39m");
+    expect(output).toContain("\u001B[31mno quorum, failover is not possible\u001B[39m");
+    expect(output).toContain("Source: the nodes");
   });
 });

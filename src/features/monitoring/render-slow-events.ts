@@ -45,18 +45,18 @@ export function createSlowEventFormatter(
         return formatLine(
           now,
           colors.yellow("missed "),
-          `${event.count} entries: they come faster than slowlog-max-len keeps them`,
+          `${event.count} entries: the slow log overflowed before they were read (see slowlog-max-len)`,
         );
       case "lost":
-        return formatLine(now, colors.red("lost   "), event.reason);
+        return formatLine(now, colors.red("offline"), event.reason);
       case "reconnected":
         return formatLine(
           now,
-          colors.green("back   "),
-          event.restarted ? "the server was restarted" : "connected again",
+          colors.green("online "),
+          event.restarted ? "the server was restarted" : "reconnected",
         );
       case "thresholds":
-        return formatLine(now, "notes  ", describeThresholds(event.slowlogMicros, event.latencyMs));
+        return formatLine(now, "logging", describeThresholds(event.slowlogMicros, event.latencyMs));
     }
   };
 }
@@ -65,11 +65,11 @@ function describeThresholds(slowlogMicros: number | null, latencyMs: number | nu
   const slow =
     slowlogMicros === null || slowlogMicros < 0
       ? "no commands (slowlog-log-slower-than is off)"
-      : `commands from ${formatMicros(slowlogMicros)} on (slowlog-log-slower-than ${slowlogMicros})`;
+      : `commands that take ${formatMicros(slowlogMicros)} or more (slowlog-log-slower-than ${slowlogMicros})`;
   const latency =
     latencyMs === null || latencyMs === 0
       ? "no latency events (latency-monitor-threshold is 0)"
-      : `latency events from ${formatMicros(latencyMs * 1000)} on (latency-monitor-threshold ${latencyMs})`;
+      : `latency events of ${formatMicros(latencyMs * 1000)} or more (latency-monitor-threshold ${latencyMs})`;
   return `${slow}, ${latency}`;
 }
 

@@ -36,7 +36,7 @@ export async function sendTestAlert(
   signal: AbortSignal,
 ): Promise<ChannelDelivery[]> {
   const { topology, runtime, clock, report } = ctx;
-  const action = `sending a test alert of ${topology.name}`;
+  const action = `sending a test alert for ${topology.name}`;
   const settings = topology.monitoring?.alertmanager ?? null;
   const alertmanager = new AlertmanagerApi(
     await requireMonitoringServiceUrl(ctx, "alertmanager"),
@@ -44,24 +44,27 @@ export async function sendTestAlert(
   );
   const channels = settings === null ? [] : listAlertChannels(settings);
   if (channels.length === 0)
-    throw new VedetteError(`${action}: nobody is to get alerts`, {
-      next: "name somebody under monitoring.alertmanager in vedette.yaml, then vedette up",
+    throw new VedetteError(`${action}: no alert receivers are configured`, {
+      next: "add a receiver under monitoring.alertmanager in vedette.yaml, then run `vedette up`",
     });
   if ((await runtime.auxServices.getPendingChanges()).some(({ id }) => id === ALERTMANAGER_ID))
-    throw new VedetteError(`${action}: Alertmanager does not know yet what vedette.yaml says of it`, {
-      next: "vedette up",
+    throw new VedetteError(`${action}: the Alertmanager changes in vedette.yaml have not been applied yet`, {
+      next: "run `vedette up` to apply them",
     });
   const prometheus = await requirePrometheus(ctx);
   if (!(await runtime.getSupervisorStatus()).running)
-    throw new VedetteError(`${action}: there is no supervisor, whose figures alerts are made of`, {
-      next: "vedette up",
-    });
+    throw new VedetteError(
+      `${action}: the supervisor is not running, and the test alert depends on its metrics`,
+      {
+        next: "run `vedette up` to start the supervisor",
+      },
+    );
   const log = new LogReader(ALERTMANAGER_ID, () => runtime.listLogFiles(ALERTMANAGER_ID));
   await log.tail(0);
   const id = randomUUID();
   const timeoutMs = 2 * getScrapeIntervalMs(requireMonitoring(topology)) + DELIVERY_ALLOWANCE_MS;
   report(
-    `sends a test alert to ${channels.map(({ name }) => name).join(", ")}: ${timeoutMs / 1000} s at most`,
+    `sending a test alert to ${channels.map(({ name }) => name).join(", ")} (timeout: ${timeoutMs / 1000} s)`,
   );
   let before = await alertmanager.fetchCounters();
   let hasArrived = false;
@@ -96,10 +99,10 @@ async function createUndeliveredError(
     ({ name, labels }) => name === TEST_ALERT_NAME && labels["id"] === id,
   );
   return isFiring
-    ? new VedetteError(`${action}: it fires, and Prometheus could not tell Alertmanager`, {
-        next: "vedette logs redis-prometheus says why",
+    ? new VedetteError(`${action}: the alert is firing, but Prometheus could not send it to Alertmanager`, {
+        next: "run `vedette logs redis-prometheus` to find the cause",
       })
-    : new VedetteError(`${action}: Prometheus did not have it fire in time`, {
-        next: "vedette status tells whether it can ask the supervisor; vedette up renews its rules",
+    : new VedetteError(`${action}: the alert did not fire in Prometheus before the timeout`, {
+        next: "run `vedette status` to check that Prometheus can scrape the supervisor, and `vedette up` to update the alert rules",
       });
 }

@@ -36,7 +36,7 @@ export async function runSlowlogCommand({ io, args, options }: Invocation): Prom
   const printEvent = (event: SlowlogEvent) => io.out(format(event, ctx.clock.now()));
   if (options.raw) return streamRawCommands(io, ctx, nodes, options.json === true, printEvent);
   const signal = createStopSignal();
-  if (!options.json) io.log("new entries of the slow log and latency events; Ctrl-C ends");
+  if (!options.json) io.log("watching for new slow log entries and latency events; press Ctrl-C to stop");
   await Promise.all(nodes.map(async (node) => watchSlowCommands(ctx, node, signal, printEvent)));
   return 0;
 }
@@ -51,11 +51,13 @@ async function streamRawCommands(
 ): Promise<number> {
   const [node, extraNode] = nodes;
   if (node === undefined || extraNode !== undefined) {
-    throw new UsageError("monitoring every command: of which node?", {
-      next: `name one, since it slows the node down: vedette slowlog --raw ${nodes.at(-1)?.id ?? "NODE"}`,
+    throw new UsageError("monitoring all commands: --raw requires a node name", {
+      next: `specify one node, because MONITOR slows it down: \`vedette slowlog --raw ${nodes.at(-1)?.id ?? "NODE"}\``,
     });
   }
-  io.log(`every command of ${node.id}: MONITOR can halve its throughput while this runs; Ctrl-C ends`);
+  io.log(
+    `monitoring all commands on ${node.id}; MONITOR can halve the node's throughput; press Ctrl-C to stop`,
+  );
   const onLine = (text: string) => {
     const command = asJson ? parseMonitorLine(text) : null;
     io.out(command === null ? text : formatMonitoredCommandJson(node.id, command));
@@ -86,8 +88,8 @@ function selectNodes(topology: Topology, name: string | undefined): readonly Red
   if (name === undefined) return topology.redis.nodes;
   const node = requireNode(topology, name);
   if (node.kind === "redis") return [node];
-  throw new UsageError(`monitoring ${name}: a Sentinel keeps no slow log`, {
-    next: `its log shows what it does: vedette logs --follow ${name}`,
+  throw new UsageError(`monitoring ${name}: Sentinels do not have a slow log`, {
+    next: `run \`vedette logs --follow ${name}\` to see the Sentinel's activity`,
   });
 }
 

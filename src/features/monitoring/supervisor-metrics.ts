@@ -23,82 +23,94 @@ export class SupervisorMetrics {
    */
   private countedEpoch: number | null = null;
 
-  private readonly buildInfo = this.gauge("build_info", "Always 1: which Vedette, and where nodes run", [
-    "version",
-    "runtime",
-  ]);
-  private readonly findings = this.gauge("findings", "Findings as vedette status has them", [
-    "code",
-    "severity",
-    "node",
-  ]);
-  private readonly master = this.gauge("master", "1 for the node that a majority of the Sentinels names", [
-    "node",
-  ]);
+  private readonly buildInfo = this.gauge(
+    "build_info",
+    "Always 1, labeled with the Vedette version and the runtime",
+    ["version", "runtime"],
+  );
+  private readonly findings = this.gauge(
+    "findings",
+    "Number of current findings, as reported by vedette status",
+    ["code", "severity", "node"],
+  );
+  private readonly master = this.gauge(
+    "master",
+    "1 for the node that a majority of the Sentinels report as master",
+    ["node"],
+  );
   private readonly nodeDesired = this.gauge(
     "node_desired_up",
-    "1 for a node that is meant to be up, 0 for one that was stopped on request",
+    "1 if the node should be running, 0 if it was stopped on request",
     ["node", "kind"],
   );
-  private readonly maxClients = this.gauge("max_clients", "Connections that a data node takes", ["node"]);
-  private readonly lastSlowId = this.gauge("slowlog_last_id", "Number of the last entry of the slow log", [
-    "node",
-  ]);
-  private readonly epoch = this.gauge("config_epoch", "The highest config epoch that a Sentinel reports");
+  private readonly maxClients = this.gauge(
+    "max_clients",
+    "Maximum number of client connections that a data node accepts",
+    ["node"],
+  );
+  private readonly lastSlowId = this.gauge(
+    "slowlog_last_id",
+    "ID of the latest slow log entry, or -1 if the log is empty",
+    ["node"],
+  );
+  private readonly epoch = this.gauge("config_epoch", "Highest config epoch reported by any Sentinel");
   private readonly quorumNeeded = this.gauge(
     "quorum_needed_sentinels",
-    "Sentinels that must agree on a failover",
+    "Number of Sentinels required for a failover",
   );
   private readonly quorumReachable = this.gauge(
     "quorum_reachable_sentinels",
-    "Sentinels that answer the supervisor",
+    "Number of Sentinels that the supervisor can reach",
   );
-  private readonly paused = this.gauge("paused", "1 while failover is held by a person");
+  private readonly paused = this.gauge("paused", "1 while automatic failover is paused by an operator");
   private readonly testAlert = this.gauge(
     "test_alert",
-    "1 while vedette alerts --test tries whom alerts reach",
+    "1 while vedette alerts --test is testing alert delivery",
     ["id"],
   );
   private readonly memoryAvailable = this.gauge(
     "host_memory_available_bytes",
-    "Memory that processes of the supervisor's machine can still take",
+    "Available memory on the supervisor's host",
   );
-  private readonly memoryTotal = this.gauge("host_memory_total_bytes", "Memory of the supervisor's machine");
+  private readonly memoryTotal = this.gauge(
+    "host_memory_total_bytes",
+    "Total memory of the supervisor's host",
+  );
   private readonly lastObservationTime = this.gauge(
     "last_observation_timestamp_seconds",
-    "When the whole cluster was last looked at",
+    "Time of the supervisor's last observation of the cluster",
   );
   private readonly roleChanges = this.counter(
     "role_changes_total",
-    "Changes of a node's role that were seen",
+    "Number of observed role changes of a node",
     ["node", "role"],
   );
-  private readonly failovers = this.counter("failovers_total", "Moves of the master that nobody planned");
+  private readonly failovers = this.counter("failovers_total", "Number of unplanned master changes");
   private readonly switchovers = this.counter(
     "switchovers_total",
-    "Moves of the master that somebody asked for",
+    "Number of master changes requested by an operator",
   );
   private readonly restarts = this.counter(
     "node_restarts_total",
-    "Processes that ended and were started again",
+    "Number of times a node came back up after being down",
     ["node"],
   );
   private readonly failoverDuration = new Histogram({
     name: "vedette_failover_duration_seconds",
-    help: "Since the fault was seen or a Sentinel was asked, by the phase that was reached",
+    help: "Time from failure detection or the failover request until each failover phase",
     labelNames: ["phase"],
     buckets: FAILOVER_BUCKETS,
     registers: [this.registry],
   });
   private readonly switchoverPause = new Histogram({
     name: "vedette_switchover_pause_seconds",
-    help: "How long a switchover held writes back",
+    help: "Duration of the write pause during a switchover",
     buckets: PAUSE_BUCKETS,
     registers: [this.registry],
   });
   private readonly lastMasterChangeTime = this.gauge(
     "last_master_change_timestamp_seconds",
-    "When the master last moved",
+    "Time of the last master change",
     ["from", "to", "kind"],
   );
   /** Created only if the cluster uses TLS. */
@@ -153,7 +165,7 @@ export class SupervisorMetrics {
       bytes: this.gauge("backup_size_bytes", "Size of the newest backup"),
       time: this.gauge(
         "backup_last_success_timestamp_seconds",
-        "When the newest backup was begun that could be read to its end",
+        "Start time of the newest backup that can be read completely",
       ),
     };
     this.backup.bytes.set(newest.bytes);
@@ -172,7 +184,7 @@ export class SupervisorMetrics {
     if (ms === null) return;
     this.backupPeriod ??= this.gauge(
       "backup_period_seconds",
-      "The longest time between two scheduled backups",
+      "Longest interval between two scheduled backups",
     );
     this.backupPeriod.set(ms / 1000);
   }
@@ -198,7 +210,7 @@ export class SupervisorMetrics {
       if (certificateExpiresAt === null) continue;
       this.certificateExpiry ??= this.gauge(
         "certificate_expiry_timestamp_seconds",
-        "Until when the certificate is valid that the node showed",
+        "Expiry time of the certificate that the node serves",
         ["node"],
       );
       this.certificateExpiry.set({ node }, certificateExpiresAt / 1000);

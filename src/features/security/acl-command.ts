@@ -20,11 +20,11 @@ export async function runAclCommand(invocation: Invocation): Promise<number> {
   if (options.allowScripts === true)
     return runOperationInCli(invocation, ctx, allowScriptsOperation, null, {
       result: ({ changed }) =>
-        `${application.name} may run ${changed ? "scripts again" : "what vedette.yaml says already"}`,
+        `${application.name} ${changed ? "can run scripts again" : "already has the permissions configured in vedette.yaml"}`,
     });
   const addressDrift = await ctx.runtime.describeAddressDrift();
   if (addressDrift !== null)
-    throw new VedetteError(`asking who may do what at ${ctx.topology.name}: ${addressDrift}`, {
+    throw new VedetteError(`reading the ACL permissions of ${ctx.topology.name}: ${addressDrift}`, {
       next: getDriftAdvice(addressDrift),
     });
   const users = await buildAclUserReports(ctx);
@@ -34,27 +34,27 @@ export async function runAclCommand(invocation: Invocation): Promise<number> {
 }
 
 const USER_DESCRIPTIONS: Record<AclUser, string> = {
-  operator: "Vedette itself: commands and its supervisor",
+  operator: "the Vedette CLI and the supervisor",
   application: "your application",
-  replication: "replicas, at their master",
-  sentinel: "Sentinels, at nodes and at each other",
+  replication: "replicas, to connect to the master",
+  sentinel: "Sentinels, to connect to data nodes and other Sentinels",
   exporter: "the exporters",
-  backup: "vedette backup, and redis-cli --rdb",
+  backup: "backups, also with redis-cli --rdb",
 };
 
 /** Renders the ACL users, their permission matrix and their rules. */
 function renderUsers(users: readonly AclUserReport[], colors: Colors): string {
   const userTable = renderTable(
-    ["USER", "WHO"],
+    ["USER", "USED BY"],
     users.map(({ user, name }) => [colors.bold(name), USER_DESCRIPTIONS[user]]),
   );
   const rules = users.flatMap(({ name, rules, sentinelRules }) => [
     `user ${name} ${rules.join(" ")}`,
-    ...(sentinelRules === null ? [] : [`  at Sentinels: ${sentinelRules.join(" ")}`]),
+    ...(sentinelRules === null ? [] : [`  on Sentinels: ${sentinelRules.join(" ")}`]),
   ]);
   return [
     ...userTable,
-    "Nobody comes in without a name: the user default is off.",
+    "The default user is disabled: clients must authenticate with a user name.",
     "",
     ...renderPermissionMatrix(users),
     "",
@@ -72,8 +72,9 @@ function wrapWithIndent(line: string): string[] {
 
 function renderPermissionMatrix(users: readonly AclUserReport[]): string[] {
   const [first] = users;
-  if (first?.permissions == null) return ["Permissions are shown only when a node of Redis 7 is up."];
-  const columns = ["MAY", ...users.map(({ name }) => name)];
+  if (first?.permissions == null)
+    return ["Permissions can be shown only if a data node with Redis 7 or later is running."];
+  const columns = ["COMMAND", ...users.map(({ name }) => name)];
   const rows = first.permissions.map(({ command }, index) => [
     command,
     ...users.map(({ permissions }) => (permissions?.[index]?.allowed === true ? "yes" : "-")),

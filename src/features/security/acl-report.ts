@@ -62,9 +62,12 @@ export const PERMISSION_PROBES: readonly (readonly [string, ...string[]])[] = [
 export async function buildAclUserReports(ctx: Context): Promise<AclUserReport[]> {
   const { name, security } = ctx.topology;
   if (security.auth !== "acl")
-    throw new UsageError(`showing the users of ${name}: it has none, security.auth is ${security.auth}`, {
-      next: "set security: on in vedette.yaml",
-    });
+    throw new UsageError(
+      `listing the ACL users of ${name}: ACL users are not enabled (security.auth is ${security.auth})`,
+      {
+        next: "set `security: on` in vedette.yaml",
+      },
+    );
   const permissionsByUser = await probePermissions(ctx);
   return ACL_USERS.map((user) => ({
     user,
@@ -113,7 +116,7 @@ export const allowScriptsOperation: Operation<null, object, { changed: boolean }
 
 /** Re-enables scripts on the running nodes. Returns false if they were already allowed. */
 async function allowScripts(ctx: Context): Promise<boolean> {
-  await assertManagedCluster(ctx, `giving the application of ${ctx.topology.name} its scripts back`);
+  await assertManagedCluster(ctx, `re-enabling scripts for the application user of ${ctx.topology.name}`);
   const operation = "acl --allow-scripts";
   return withLease(ctx, operation, "change", async (lease) => {
     if ((await ctx.runtime.store.read(SCRIPTS_DISABLED_RECORD)) === null) return false;

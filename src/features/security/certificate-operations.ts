@@ -42,9 +42,9 @@ async function prepareRenewalSteps(ctx: Context): Promise<Step[]> {
   // With a node down, the cluster could not be confirmed as settled after each Sentinel restart.
   if (unreachable.length > 0)
     throw new VedetteError(
-      `${action}: ${unreachable.join(", ")} ${unreachable.length === 1 ? "does" : "do"} not answer`,
+      `${action}: ${unreachable.join(", ")} ${unreachable.length === 1 ? "is" : "are"} not responding`,
       {
-        next: "vedette up brings them back, and makes new ones where they have run out; then renew the others",
+        next: "run `vedette up` to start the nodes and replace expired certificates, then run `vedette certs renew` again",
       },
     );
   const { auxServices } = ctx.runtime;
@@ -73,7 +73,7 @@ export const renewCertificatesOperation: Operation<null, { steps: Step[] }, { st
 function requireTls({ runtime, topology }: Context, action: string): CertificateStatus[] {
   const certificates = runtime.readCertificates();
   if (certificates !== null) return certificates;
-  throw new UsageError(`${action}: cluster ${topology.name} speaks no TLS`, {
-    next: "set security: on in vedette.yaml",
+  throw new UsageError(`${action}: cluster ${topology.name} does not use TLS`, {
+    next: "set `security: on` in vedette.yaml",
   });
 }

@@ -53,8 +53,8 @@ export class CertificateRenewalTask {
     this.nextAttemptAt = snapshot.observedAt + CHECK_INTERVAL_MS;
     const message =
       tls.providedFiles === null
-        ? "certificates end soon: makes new ones"
-        : "has the nodes read the new certificate";
+        ? "renewing the certificates because they expire soon"
+        : "reloading the new certificate on the nodes";
     void this.renewal.run(() => this.renew(message));
   }
 

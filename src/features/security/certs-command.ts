@@ -44,14 +44,14 @@ export async function runCertsRenewCommand(invocation: Invocation): Promise<numb
   return runOperationInCli(invocation, ctx, renewCertificatesOperation, null, {
     plan: ({ steps }, colors) => renderPlanSteps("certs renew", steps, colors),
     result: () =>
-      `every node shows ${describeServedCertificate(ctx.topology)}. See until when: vedette certs show`,
+      `all nodes now serve ${describeServedCertificate(ctx.topology)}; run \`vedette certs show\` to see the expiry dates`,
   });
 }
 
 function describeServedCertificate({ security: { tls } }: Topology): string {
   return tls?.providedFiles == null
-    ? "its new certificate"
-    : `what is in ${describeTlsFileLocation(tls, tls.providedFiles.cert)} now`;
+    ? "their new certificates"
+    : `the certificate in ${describeTlsFileLocation(tls, tls.providedFiles.cert)}`;
 }
 
 /**
@@ -75,12 +75,16 @@ function renderCertificates(
       hosts.join(" "),
     ];
   });
-  const columns = ["WHOSE", "VALID UNTIL", alignRight("LEFT"), "IN FORCE", { title: "FOR", optional: true }];
+  const columns = ["OWNER", "VALID UNTIL", alignRight("LEFT"), "IN USE", { title: "HOSTS", optional: true }];
   const [ca] = reports;
   const footer =
     ca === undefined
       ? []
-      : ["", `clients trust ${tls === null ? ca.file : describeTlsFileLocation(tls, ca.file)}`, ""];
+      : [
+          "",
+          `CA certificate for clients: ${tls === null ? ca.file : describeTlsFileLocation(tls, ca.file)}`,
+          "",
+        ];
   return [...renderTable(columns, rows), ...footer].join("\n");
 }
 
@@ -92,5 +96,5 @@ function formatServedState(fileExpiry: number, servedExpiry: number | null): str
   if (servedExpiry === null) return "-";
   return Math.abs(fileExpiry - servedExpiry) < 1_000
     ? "yes"
-    : `another one, until ${new Date(servedExpiry).toISOString().slice(0, 10)}`;
+    : `no, served one expires ${new Date(servedExpiry).toISOString().slice(0, 10)}`;
 }

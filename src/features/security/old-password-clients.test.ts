@@ -63,7 +63,7 @@ it("returns only the user's recent authentication failures from ACL LOG", () => 
     createLogEntry({ "age-seconds": "9.1" }),
     createLogEntry({ "client-info": "?" }),
   ];
-  expect(parseAuthFailures(reply, "app", 3)).toEqual(["10.0.0.9:7", "somebody"]);
+  expect(parseAuthFailures(reply, "app", 3)).toEqual(["10.0.0.9:7", "an unknown client"]);
   for (const malformed of [null, "x", [null], [["reason"]]])
     expect(parseAuthFailures(malformed, "app", 3)).toEqual([]);
 });

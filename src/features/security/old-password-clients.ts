@@ -89,13 +89,13 @@ export function parseAuthFailures(reply: unknown, user: string, seconds: number)
   return reply.map(parseKeyValueReply).flatMap((fields): string[] => {
     const isAuthFailure = fields.get("reason") === "auth" && fields.get("username") === user;
     if (!isAuthFailure || Number(fields.get("age-seconds")) > seconds) return [];
-    return [parseClientInfo(fields.get("client-info") ?? "")["addr"] ?? "somebody"];
+    return [parseClientInfo(fields.get("client-info") ?? "")["addr"] ?? "an unknown client"];
   });
 }
 
 /**
  * Returns the clients that can authenticate only because legacy access is still enabled, each as
- * `HOST (NAME) at NODE`.
+ * `HOST (NAME) on NODE`.
  */
 export async function listLegacyUserClients(ctx: Context): Promise<string[]> {
   const legacyAccess = await ctx.runtime.store.read(LEGACY_ACCESS_RECORD);
@@ -119,6 +119,6 @@ export async function listLegacyUserClients(ctx: Context): Promise<string[]> {
   );
   return connectionsByNode.flat().map(({ node, address, name }) => {
     const host = address.replace(/:\d+$/, "");
-    return `${host}${name === "" ? "" : ` (${name})`} at ${node}`;
+    return `${host}${name === "" ? "" : ` (${name})`} on ${node}`;
   });
 }

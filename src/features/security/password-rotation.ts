@@ -70,9 +70,12 @@ export const commitRotationOperation: Operation<RotationOptions, RotationRecord,
   propose: async ({ runtime, topology }) => {
     const record = await runtime.store.read(ROTATION_RECORD);
     if (record !== null) return { plan: record, question: null };
-    throw new VedetteError(`looking for a rotation of passwords of ${topology.name}: none is under way`, {
-      next: "vedette rotate password begins one",
-    });
+    throw new VedetteError(
+      `completing the password rotation of ${topology.name}: no rotation is in progress`,
+      {
+        next: "run `vedette rotate password` to start one",
+      },
+    );
   },
   run: async (_, options, record) => {
     // Clients can only have received the new application password once it is in use. If the rotation has not
@@ -88,19 +91,24 @@ export const commitRotationOperation: Operation<RotationOptions, RotationRecord,
  */
 function resolveUsersToRotate({ topology }: Context, userNames: readonly string[]): AclUser[] {
   const { auth, application } = topology.security;
-  const action = `rotating passwords of ${topology.name}`;
-  if (auth === "off") throw new UsageError(`${action}: it has none`, { next: "set security: on" });
+  const action = `rotating the passwords of ${topology.name}`;
+  if (auth === "off")
+    throw new UsageError(`${action}: authentication is disabled`, {
+      next: "set `security: on` in vedette.yaml",
+    });
   if (auth === "password") {
     if (userNames.length === 0) return ["application"];
-    throw new UsageError(`${action}: with security.auth: password there is one for all; leave --user out`);
+    throw new UsageError(
+      `${action}: with \`security.auth: password\`, all clients share one password; omit --user`,
+    );
   }
   if (userNames.length === 0) return [...INTERNAL_USERS];
   return userNames.map((name) => {
     if (name === application.name) return "application";
     const user = INTERNAL_USERS.find((each) => each === name);
     if (user !== undefined) return user;
-    throw new UsageError(`${action}: there is no user ${name}`, {
-      next: `the users are ${[application.name, ...INTERNAL_USERS].join(", ")}`,
+    throw new UsageError(`${action}: unknown user ${name}`, {
+      next: `specify one of these users: ${[application.name, ...INTERNAL_USERS].join(", ")}`,
     });
   });
 }
@@ -111,13 +119,16 @@ function resolveUsersToRotate({ topology }: Context, userNames: readonly string[
  */
 async function planRotationStart(ctx: Context, users: readonly AclUser[]): Promise<Step[]> {
   const { topology, runtime } = ctx;
-  const action = `rotating passwords of ${topology.name}`;
+  const action = `rotating the passwords of ${topology.name}`;
   const record = await runtime.store.read(ROTATION_RECORD);
   // During an unfinished rotation, some nodes may accept only the new passwords.
   if (record !== null)
-    throw new VedetteError(`${action}: a rotation of passwords (${record.users.join(", ")}) is under way`, {
-      next: "vedette rotate --commit brings it to its end",
-    });
+    throw new VedetteError(
+      `${action}: a password rotation (${record.users.join(", ")}) is already in progress`,
+      {
+        next: "run `vedette rotate --commit` to complete it",
+      },
+    );
   await requireAllNodesReachable(ctx, action);
   return [
     ...planAcceptNewPasswords(topology, users),
@@ -132,9 +143,12 @@ async function rotatePasswords(
   { passwordFile, reloadContext }: PasswordRotationRequest,
 ): Promise<RotationState> {
   if (passwordFile !== null && (users.length > 1 || users[0] !== "application"))
-    throw new UsageError(`rotating passwords of ${ctx.topology.name}: only the application's can be given`, {
-      next: `add --user ${ctx.topology.security.application.name}, or leave --from out`,
-    });
+    throw new UsageError(
+      `rotating the passwords of ${ctx.topology.name}: --from can set only the application user's password`,
+      {
+        next: `add --user ${ctx.topology.security.application.name}, or omit --from`,
+      },
+    );
   const record = await recordRotationStart(ctx, { users }, passwordFile);
   return continueRotation(record, { reloadContext, force: false }, users.includes("application"));
 }
@@ -174,15 +188,18 @@ async function continueRotation(
   waitForClients: boolean,
 ): Promise<RotationState> {
   const ctx = options.reloadContext();
-  const action = `rotating passwords of ${ctx.topology.name}`;
+  const action = `rotating the passwords of ${ctx.topology.name}`;
   return withLease(ctx, OPERATION_NAME, "rotate", async (lease) => {
     await requireAllNodesReachable(ctx, action);
     const record = await activateNewPasswords(initialRecord, options.reloadContext, lease).catch(
       (cause: unknown) => {
-        throw new VedetteError(`${action}: it was cut short, and both are valid`, {
-          cause,
-          next: "vedette rotate --commit goes on with it, once vedette status shows every node up",
-        });
+        throw new VedetteError(
+          `${action}: the rotation was interrupted, and both the old and the new passwords are valid`,
+          {
+            cause,
+            next: "wait until `vedette status` shows all nodes up, then run `vedette rotate --commit` to resume",
+          },
+        );
       },
     );
     if (waitForClients) return "waiting-for-clients";
@@ -252,20 +269,20 @@ async function requireAllNodesReachable(ctx: Context, action: string): Promise<v
     .map(({ node }) => node);
   if (rejectingNodes.length > 0)
     throw new VedetteError(
-      `${action}: ${formatList(rejectingNodes)} reject${rejectingNodes.length === 1 ? "s" : ""} our password`,
+      `${action}: ${formatList(rejectingNodes)} reject${rejectingNodes.length === 1 ? "s" : ""} Vedette's password`,
       {
         next:
           rejectingNodes.length === 1
-            ? `vedette restart ${rejectingNodes[0]}`
-            : "vedette restart --all-at-once has all nodes take the one there is",
+            ? `run \`vedette restart ${rejectingNodes[0]}\``
+            : "run `vedette restart --all-at-once` so that all nodes load the current password",
       },
     );
   const unreachable = listUnavailableNodes(snapshot);
   if (unreachable.length === 0) return;
   throw new VedetteError(
-    `${action}: ${formatList(unreachable)} ${unreachable.length === 1 ? "does" : "do"} not answer`,
+    `${action}: ${formatList(unreachable)} ${unreachable.length === 1 ? "is" : "are"} not responding`,
     {
-      next: "vedette up; every node and Sentinel must learn the new passwords before any of them uses them",
+      next: "run `vedette up` first; all data nodes and Sentinels must accept the new passwords before any node uses them",
     },
   );
 }
@@ -292,15 +309,15 @@ async function requireNoOldConnections(ctx: Context, { users, since }: RotationR
   const oldConnections = await findOldConnections(ctx, "application", since ?? 0);
   if (oldConnections.length === 0) return;
   throw new VedetteError(
-    `taking the old password away: ${oldConnections.length} ${oldConnections.length === 1 ? "connection is" : "connections are"} older than the new one\n${oldConnections.map(formatConnection).join("\n")}`,
+    `removing the old password: ${oldConnections.length} ${oldConnections.length === 1 ? "connection was" : "connections were"} opened before the password changed\n${oldConnections.map(formatConnection).join("\n")}`,
     {
-      next: "give these clients the new password and have them connect anew, then vedette rotate --commit; with --force it goes at once, and whoever comes with it is turned away",
+      next: "reconnect these clients with the new password, then run `vedette rotate --commit`; or add --force to remove the old password now, which rejects clients that still authenticate with it",
     },
   );
 }
 
 function formatConnection({ node, address, name, ageSeconds }: OldConnection): string {
-  return `  ${address}${name === "" ? "" : ` (${name})`} at ${node}, for ${ageSeconds} s`;
+  return `  ${address}${name === "" ? "" : ` (${name})`} connected to ${node} for ${ageSeconds} s`;
 }
 
 /**
@@ -314,7 +331,7 @@ async function restoreOldPasswordIfUsed(
   lease: Lease,
 ): Promise<void> {
   if (!users.includes("application")) return;
-  ctx.report(`looking for ${AUTH_FAILURE_WATCH_MS / 1000} s whether somebody misses the old password`);
+  ctx.report(`watching ${AUTH_FAILURE_WATCH_MS / 1000} s for clients that still use the old password`);
   const pollRejectedClients = async () => {
     const rejected = await findRejectedClients(
       ctx,
@@ -332,8 +349,8 @@ async function restoreOldPasswordIfUsed(
   const createAcceptStep = ({ id }: ClusterNode): Step => ({ do: "accept-passwords", node: id, users });
   await runRotationSteps(ctx, lease, listAllNodes(ctx.topology).map(createAcceptStep));
   throw new VedetteError(
-    `taking the old password away: ${rejected.join(", ")} still came with it; it is valid again`,
-    { next: "give those clients the new one, then vedette rotate --commit" },
+    `removing the old password: ${rejected.join(", ")} failed to authenticate, so the old password was restored`,
+    { next: "configure these clients with the new password, then run `vedette rotate --commit`" },
   );
 }
 

@@ -26,7 +26,7 @@ import { formatPreflight, parseAcceptedRisks, reportPreflightRefusal } from "./p
 export async function runUpgradeCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const ctx = await openContextForStart(io, options);
-  const interruptMessage = "waits for the node under way, and restarts no other";
+  const interruptMessage = "waiting for the current node to finish; no other node will be restarted";
   const presenter = {
     plan: renderUpgradePlan,
     result: renderUpgradeResult,
@@ -62,7 +62,7 @@ export async function runUpgradeCommand(invocation: Invocation): Promise<number>
 /** Throws a `UsageError` if both `--to` and `--rollback` are given. */
 export function assertSingleUpgradeTarget({ to, rollback }: CliOptions): void {
   if (to !== undefined && rollback === true)
-    throw new UsageError("upgrade takes --to or --rollback, and not both");
+    throw new UsageError("--to and --rollback cannot be used together");
 }
 
 /**
@@ -77,8 +77,8 @@ async function resolveUpgradeTarget(ctx: Context, { to }: CliOptions): Promise<s
       : nullIfOnPath(resolveBinaryDirectory(to));
   const previous = await runtime.store.read(PREVIOUS_BINARY_RECORD);
   if (previous === null)
-    throw new VedetteError(`going back with ${topology.name}: no upgrade is written down`, {
-      next: "install the old package, or put the old image back, then vedette upgrade",
+    throw new VedetteError(`rolling back ${topology.name}: no previous upgrade is recorded`, {
+      next: "install the previous package or configure the previous image, then run `vedette upgrade`",
     });
   return nullIfOnPath(previous.by);
 }
@@ -97,23 +97,24 @@ function resolveBinaryDirectory(to: string): string {
     assertTrustedBinaries(directory);
     return directory;
   }
-  throw new UsageError(`upgrading to ${to}: there is no redis-server`, {
-    next: `${VERSION_TAG_PATTERN.test(to) ? "install that version, then vedette upgrade; or " : ""}name the directory that has it, such as /opt/redis-8/bin; what is installed needs no --to`,
+  throw new UsageError(`upgrading to ${to}: redis-server was not found at this path`, {
+    next: `${VERSION_TAG_PATTERN.test(to) ? "install that version, then run `vedette upgrade`; or " : ""}pass the directory that contains redis-server, such as /opt/redis-8/bin; omit --to to use the installed version`,
   });
 }
 
 function renderUpgradePlan({ from, to, failing, switchoverFrom, preflight }: UpgradePlan): string {
   const lines = [
     ...(preflight === null ? [] : [formatPreflight(preflight)]),
-    ...failing.map((node) => `${node}  does not run → ${to.version}`),
+    ...failing.map((node) => `${node}  not running → ${to.version}`),
     ...from.map((build) => `${build.node}  ${formatBuildName(build, to)} → ${formatBuildName(to, build)}`),
   ];
   if (switchoverFrom !== null)
-    lines.push(`before the turn of ${switchoverFrom} another node takes over as master`);
+    lines.push(`the master role switches to another node before ${switchoverFrom} is restarted`);
   return lines.join("\n");
 }
 
 function renderUpgradeResult({ restarted, to, master, seconds }: UpgradeResult): string {
-  if (restarted.length === 0) return `all nodes run what is installed: ${to.product} ${to.version}`;
-  return `${restarted.length} nodes run ${to.product} ${to.version} now, after ${seconds.toFixed(1)} s; ${master ?? "nobody"} is master`;
+  if (restarted.length === 0)
+    return `all nodes already run the installed version: ${to.product} ${to.version}`;
+  return `${restarted.length} nodes now run ${to.product} ${to.version} (took ${seconds.toFixed(1)} s); ${master ?? "no node"} is master`;
 }

@@ -83,7 +83,8 @@ export const upgradeOperation: Operation<UpgradeRequest, UpgradePlan, UpgradeRes
       await reinitReplica(ctx, { node, keepOldData: true });
     }
     const switchoverTiming = master !== undefined && isOlderRelease(to, master) ? "first" : "last";
-    const advice = "vedette status; then type it again to go on, or vedette upgrade --rollback";
+    const advice =
+      "check `vedette status`, then repeat the command to resume, or run `vedette upgrade --rollback`";
     const restartRemaining = () =>
       performRollingRestart(ctx, describeActivity(ctx.topology), pending, signal, {
         switchoverTiming,
@@ -121,8 +122,8 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
   const snapshot = await observeCluster(ctx);
   const statuses = [...snapshot.nodes, ...snapshot.sentinels];
   if (statuses.every(({ pid }) => pid === null))
-    throw new VedetteError(`${describeActivity(topology)}: nothing runs`, {
-      next: `vedette up starts it with ${to.product} ${to.version}`,
+    throw new VedetteError(`${describeActivity(topology)}: no node is running`, {
+      next: `run \`vedette up\` to start the cluster with ${to.product} ${to.version}`,
     });
   const emptyProposal = {
     plan: {
@@ -142,8 +143,8 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
   const externalMaster = await ctx.runtime.store.read(EXTERNAL_MASTER_RECORD);
   if (externalMaster !== null)
     throw createRefusalError(
-      `${describeActivity(topology)}: ${externalMaster.host}:${externalMaster.port} is being adopted, and might not read what ${to.version} writes`,
-      "vedette adopt --commit once it is needed no more, or vedette adopt --rollback",
+      `${describeActivity(topology)}: ${externalMaster.host}:${externalMaster.port} is being adopted, and might not be able to read data written by ${to.version}`,
+      "run `vedette adopt --commit` once the old server is no longer needed, or run `vedette adopt --rollback`",
     );
   // Without a serving master, `assertReadyForRollingRestart` either reports the reason or finds a master that
   // did not reply at first.
@@ -151,7 +152,10 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
     findReachableMaster(snapshot) ??
     findReachableMaster(await assertReadyForRollingRestart(ctx, describeActivity(topology)));
   if (master === undefined)
-    throw createRefusalError(`${describeActivity(topology)}: no node is master`, "vedette status");
+    throw createRefusalError(
+      `${describeActivity(topology)}: no node is master`,
+      "run `vedette status` to find the cause",
+    );
   const preflight = await preflightUpgrade(ctx, master.node, to, accept);
   assertPreflightPassed(describeActivity(topology), preflight);
   const failing = findFailingNodes(snapshot);
@@ -167,10 +171,10 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
   const pending = from.map(({ node }) => node).filter((node) => !restartFirst.includes(node));
   const { order, switchoverFrom, costs: restartCosts } = await prepareRollingRestart(ctx, current, pending);
   const rebuildCosts = rebuilt.map(
-    (node) => `${to.version} cannot read the data of ${node}, which copies the master's anew`,
+    (node) => `${node} needs a full resync from the master, because ${to.version} cannot read its data`,
   );
   const costs = [...restartCosts, ...rebuildCosts, ...(await listWarnings(ctx, preflight))];
-  const question = createImpactPrompt(costs, `Have them run ${to.version}, one after the other?`);
+  const question = createImpactPrompt(costs, `Restart the nodes one at a time with ${to.version}?`);
   return {
     plan: {
       to,
@@ -229,7 +233,7 @@ async function listWarnings(ctx: Context, preflight: PreflightReport): Promise<s
   const last = "error" in backups ? null : backups.newestVerified;
   const backup =
     last === null
-      ? "there is no verified backup (vedette backup makes one)"
-      : `the last verified backup is of ${new Date(last.time).toISOString().slice(0, 16)}Z`;
-  return [...warnings, `a backup is the only certain rollback, and ${backup}`];
+      ? "there is no verified backup (run `vedette backup` to create one)"
+      : `the last verified backup is from ${new Date(last.time).toISOString().slice(0, 16)}Z`;
+  return [...warnings, `a backup is the only guaranteed way to roll back, and ${backup}`];
 }

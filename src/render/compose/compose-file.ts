@@ -225,25 +225,26 @@ function renameAnchors(doc: Document, keys: readonly string[]): void {
 }
 
 const SUPERVISOR_COMMENT =
-  " Not needed, and not started but by `docker compose --profile supervisor up -d`: watches, records, and keeps settings as\n" +
-  " they should be. It has no socket of Docker's, so a failover takes as long as without it.";
+  " Optional; started only by `docker compose --profile supervisor up -d`. Monitors the cluster, records its\n" +
+  " history and corrects configuration drift. It has no access to the Docker socket, so it does not speed up failovers.";
 
 const SECTION_COMMENTS: Record<string, string> = {
   "x-node":
-    " What all containers have in common. node-start.sh asks the Sentinels who is master before it starts a Redis: a node\n" +
-    " that was down while the others failed over comes back as a replica, whoever starts it.",
-  "x-redis": " What it needs to know for that.",
+    " Settings shared by all node containers. node-start.sh queries the Sentinels for the current master before it\n" +
+    " starts Redis, so a node that was down during a failover rejoins as a replica, no matter how it is started.",
+  "x-redis": " Environment variables that node-start.sh needs to find the master.",
   networks:
-    " Each container has an address of its own, and listens there on the port that is published: what Sentinel tells is\n" +
-    " the same inside and on this machine. Names would not do: Docker forgets the name of a container that is stopped.",
-  volumes: " Data and working copies of the configuration, which Redis and Sentinel rewrite.",
+    " Each container has a fixed IP address and listens on its published port, so the addresses that Sentinel reports\n" +
+    " work both in the containers and on this host. Host names are not used: Docker does not resolve the name of a\n" +
+    " stopped container.",
+  volumes: " Data, and the working copies of the configuration files that Redis and Sentinel rewrite.",
 };
 
 function addComments(doc: Document, topology: Topology): void {
   doc.commentBefore =
-    ` The Redis cluster ${topology.name} in containers: \`vedette up --runtime docker\`, or \`docker compose up -d\` alone.\n` +
-    " Rendered from the topology file by `vedette render --runtime docker`, as is config/docker/: changes are made there.\n" +
-    " docs/docker.md has the whole story.";
+    ` Runs the Redis cluster ${topology.name} in containers. Start it with \`vedette up --runtime docker\` or plain \`docker compose up -d\`.\n` +
+    " This file and config/docker/ are generated from vedette.yaml by `vedette render --runtime docker`.\n" +
+    " Edit vedette.yaml instead of these files. See docs/docker.md for details.";
   if (!isMap(doc.contents)) return;
   for (const [index, { key }] of doc.contents.items.entries()) {
     if (!isScalar(key)) continue;

@@ -99,7 +99,7 @@ export function renderChartFiles(topology: Topology): Map<string, string> {
 
 const CHART_DASHBOARDS_DIR = "dashboards";
 
-const TEMPLATE_HEADER = `{{- /* Made from src/render/kubernetes by its tests: npx vitest run --project unit chart -u. */}}
+const TEMPLATE_HEADER = `{{- /* Generated from src/render/kubernetes. To regenerate, run: npx vitest run --project unit chart -u. */}}
 {{- $v := include "vedette.values" . | fromJson }}
 `;
 

@@ -83,7 +83,7 @@ test("renders no Secret, so the manifest can be stored in Git", () => {
 test("serializes each object as a separate YAML document", () => {
   const objects = buildObjects();
   const documents = parseAllDocuments(formatManifest(objects));
-  if (!Array.isArray(documents)) throw new Error("it is empty");
+  if (!Array.isArray(documents)) throw new Error("the manifest is empty");
   expect(documents.map((each) => each.toJS() as unknown)).toEqual(JSON.parse(JSON.stringify(objects)));
 });
 

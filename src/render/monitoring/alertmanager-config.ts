@@ -125,7 +125,7 @@ export function renderAlertmanagerConfig(
       createReceiver(TEST_RECEIVER, { send_resolved: false }),
     ],
   });
-  doc.commentBefore = " Rendered from the topology file: changes are made there.";
+  doc.commentBefore = " Generated from vedette.yaml. Edit that file instead of this one.";
   return doc.toString({ lineWidth: 0 });
 }
 

@@ -14,7 +14,7 @@ export interface GrafanaLayout {
 
 /** Renders `grafana.ini`, with telemetry, update checks and sign-up disabled. Access requires a password. */
 export function renderGrafanaIni(layout: GrafanaLayout): string {
-  return `; Rendered from the topology file: changes are made there.
+  return `; Generated from vedette.yaml. Edit that file instead of this one.
 [server]
 http_addr = ${layout.host}
 http_port = ${layout.port}

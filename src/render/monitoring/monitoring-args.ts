@@ -78,7 +78,7 @@ export function buildExporterArgs(
  * @throws if the service is not an exporter
  */
 export function getExporterTarget({ target }: AuxService): ClusterNode {
-  if (target === null) throw new Error("an exporter asks a node");
+  if (target === null) throw new Error("the service has no target node, so it is not an exporter");
   return target;
 }
 

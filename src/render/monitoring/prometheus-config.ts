@@ -26,7 +26,7 @@ export const LOCAL_PROMETHEUS_TARGETS: PrometheusTargets = {
 };
 
 const HEADER =
-  " Rendered from the topology file: changes are made there. docs/monitoring.md tells what everything is.";
+  " Generated from vedette.yaml. Edit that file instead of this one. See docs/monitoring.md for details.";
 
 /**
  * Renders `prometheus.yml`, with scrape jobs for the Redis nodes, the Sentinels and the supervisor. The
@@ -111,8 +111,8 @@ export function renderPrometheusRules(topology: Topology, monitoring: Monitoring
             expr: 'vedette_test_alert{job="vedette"} == 1',
             labels: { severity: "info" },
             annotations: {
-              summary: "a test: alerts of {{ $labels.cluster }} reach you",
-              description: "Somebody has typed `vedette alerts --test`. Nothing is wrong.",
+              summary: "test alert for {{ $labels.cluster }}: alert delivery works",
+              description: "An operator ran `vedette alerts --test`. No action is required.",
             },
           },
         ],

@@ -34,54 +34,54 @@ export function buildRecordingRules(monitoring: MonitoringSettings): RecordingRu
       expr:
         'max by (cluster, instance) (redis_instance_info{job="redis", role="master"})\n' +
         'or max by (cluster, instance) (redis_instance_info{job="redis", role="slave"}) * 0',
-      help: "1 for a node that says it is master, 0 for one that says it is a replica; none for one that does not answer.",
+      help: "1 if the node reports the master role, 0 if it reports the replica role. Absent if the node is unreachable.",
     },
     {
       record: "cluster:redis_masters:count",
       expr: "sum by (cluster) (redis:is_master)",
-      help: "Nodes that say they are master. 1 is right; 2 for one scrape while the master moves.",
+      help: "Number of nodes that report the master role. Normally 1; can be 2 for one scrape during a master change.",
     },
     {
       record: "cluster:redis_replicas:desired",
       expr: `${buildDesiredCountExpr("redis")} - 1`,
-      help: "Replicas that are meant to be up: without those that were stopped on request, as long as the supervisor tells of them.",
+      help: "Number of replicas that should be running. Excludes replicas that were stopped on request, if the supervisor's metrics are available.",
     },
     {
       record: "cluster:redis_sentinels:desired",
       expr: buildDesiredCountExpr("sentinel"),
-      help: "Sentinels that are meant to be up, in the same way.",
+      help: "Number of Sentinels that should be running. Excludes Sentinels that were stopped on request, if the supervisor's metrics are available.",
     },
     {
       record: "redis:replication_lag_bytes",
       expr:
         'clamp_min(redis_master_repl_offset{job="redis"} - on (cluster, instance) group_right ()\n' +
         '  redis_connected_slave_offset_bytes{job="redis"}, 0)',
-      help: "Bytes that a replica (label `replica`) is behind its master (label `instance`), of one and the same scrape of the master. A replica whose link is down has no series.",
+      help: "Bytes by which a replica (label `replica`) lags behind its master (label `instance`). Both offsets come from the same scrape of the master. Absent if the replica's link is down.",
     },
     {
       record: "redis:replication_lag_seconds",
       expr: 'redis_connected_slave_lag_seconds{job="redis"}',
-      help: "Seconds since a replica last told the master how far it is; it does so every second.",
+      help: "Seconds since a replica last acknowledged its replication offset to the master. A healthy replica does so every second.",
     },
     {
       record: "redis:memory_used:ratio",
       expr: 'redis_memory_used_bytes{job="redis"} / (redis_memory_max_bytes{job="redis"} > 0)',
-      help: "Memory of maxmemory, 0 to 1; none without a maxmemory.",
+      help: "Used memory as a fraction of maxmemory, from 0 to 1. Absent if maxmemory is not set.",
     },
     {
       record: "redis:keyspace_lookups:rate5m",
       expr: `${hits} + ${misses}`,
-      help: "Keys looked up per second by reading commands.",
+      help: "Key lookups per second by read commands.",
     },
     {
       record: "redis:keyspace_hits:ratio_rate5m",
       expr: `${hits} / (redis:keyspace_lookups:rate5m > 0)`,
-      help: "Lookups that found their key, 0 to 1; none while nothing is looked up.",
+      help: "Fraction of key lookups that found the key, from 0 to 1. Absent while there are no lookups.",
     },
     {
       record: "cluster:redis_keyspace_hits:ratio_rate5m",
       expr: `sum by (cluster) (${hits}) / (sum by (cluster) (redis:keyspace_lookups:rate5m) > 0)`,
-      help: "The same over all nodes of a cluster.",
+      help: "Fraction of key lookups that found the key, across all nodes of a cluster.",
     },
     {
       record: "redis:client_commands:rate1m",
@@ -89,12 +89,12 @@ export function buildRecordingRules(monitoring: MonitoringSettings): RecordingRu
         `(rate(redis_commands_processed_total{job="redis"}[${window(60)}]) and on (cluster, instance) redis:is_master == 1)\n` +
         `or (sum by (cluster, instance, job) (rate(redis_commands_total{job="redis", cmd!~"${buildReplicatedCommandsRegex()}"}[${window(60)}]))\n` +
         "  and on (cluster, instance) redis:is_master == 0)",
-      help: "Commands per second that clients sent to a node. Of a replica those that came over the replication link are left out.",
+      help: "Commands per second that clients sent to a node. On a replica, replicated commands are excluded.",
     },
     {
       record: "cluster:redis_client_commands:rate1m",
       expr: "sum by (cluster) (redis:client_commands:rate1m)",
-      help: "The same over all nodes: each write counts once.",
+      help: "Client commands per second across all nodes of a cluster. Each write is counted once.",
     },
   ];
 }

@@ -18,15 +18,15 @@ const STOPPED_NODES_EXPR =
 export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTemplate> = {
   RedisNoMaster: {
     expr: () => '(max by (cluster) (up{job="redis"}) * 0) unless on (cluster) (redis:is_master == 1)',
-    summary: "{{ $labels.cluster }} has no master: nothing can be written",
+    summary: "{{ $labels.cluster }} has no master and does not accept writes",
     description:
-      "No node that answers says it is master. The Sentinels should have promoted one: look at `vedette status`, which tells what keeps them from it.",
+      "No reachable node reports the master role, and the Sentinels have not promoted a replica. Run `vedette status` to see what prevents the failover.",
   },
   RedisMultipleMasters: {
     expr: () => "cluster:redis_masters:count > 1",
     summary: "{{ $labels.cluster }} has {{ $value }} masters: writes to all but one of them will be lost",
     description:
-      "More than one node says it is master, for longer than a failover takes. The Sentinels demote the old one as soon as they reach it: look at `vedette sentinel-status`.",
+      "More than one node has reported the master role for longer than a failover takes. The Sentinels demote the old master as soon as they can reach it. Run `vedette sentinel-status`.",
   },
   RedisSentinelQuorumLost: {
     // Use the best result, because one partitioned Sentinel reports NOQUORUM while the others are healthy.
@@ -34,128 +34,130 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
     expr: ({ majority: majorityCount }) =>
       'max by (cluster) (redis_sentinel_master_ckquorum_status{job="redis-sentinel"}) == 0\n' +
       `or sum by (cluster) (redis_up{job="redis-sentinel"}) < ${majorityCount}`,
-    summary: "{{ $labels.cluster }}: the Sentinels cannot agree on a failover",
+    summary: "the Sentinels of {{ $labels.cluster }} have lost quorum: failover is not possible",
     description:
-      "Too few Sentinels reach each other. The master goes on, but should it die nobody may promote a replica. Bring the Sentinels back: `vedette up`.",
+      "Too few Sentinels can reach each other. The master keeps serving clients, but if it fails, the Sentinels cannot promote a replica. Run `vedette up` to start the missing Sentinels.",
   },
   RedisSentinelsDisagree: {
     expr: () =>
       'count by (cluster) (count by (cluster, master_address) (redis_sentinel_master_status{job="redis-sentinel"})) > 1',
-    summary: "{{ $labels.cluster }}: the Sentinels name {{ $value }} different masters",
+    summary: "the Sentinels of {{ $labels.cluster }} report {{ $value }} different masters",
     description:
-      "Clients that ask different Sentinels write to different nodes. It is normal for a moment while the master moves; afterwards look at `vedette sentinel-status`.",
+      "Clients that query different Sentinels write to different nodes. This is normal for a short time during a master change. If it persists, run `vedette sentinel-status`.",
   },
   RedisPersistenceFailing: {
     expr: () =>
       'redis_rdb_last_bgsave_status{job="redis"} == 0\n' +
       'or redis_aof_last_write_status{job="redis"} == 0\n' +
       'or redis_aof_last_bgrewrite_status{job="redis"} == 0',
-    summary: "{{ $labels.instance }} of {{ $labels.cluster }} cannot write to its disk",
+    summary: "{{ $labels.instance }} of {{ $labels.cluster }} cannot write to disk",
     description:
-      "The last save, rewrite or append failed: a restart would lose what came after. A master in this state refuses writes. Look for a full disk, then at the node's log: `vedette logs NODE`.",
+      "The last RDB save, AOF rewrite or AOF write failed, so a restart would lose the data that was not persisted. A master in this state rejects writes. Check for a full disk, then run `vedette logs NODE`.",
   },
   RedisNodeDown: {
     expr: () => `redis_up{job="redis"} == 0\nunless on (cluster, instance) ${STOPPED_NODES_EXPR}`,
-    summary: "{{ $labels.instance }} of {{ $labels.cluster }} does not answer",
+    summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding",
     description:
-      "Its exporter runs and cannot ask it. If it was master, a replica took over. Look at `vedette status`; the supervisor tries one that keeps ending again and again, `vedette start NODE` at once.",
+      "The node's exporter is running but cannot query the node. If the node was the master, a replica should have been promoted. Run `vedette status`. The supervisor keeps trying to restart a node that exits repeatedly; run `vedette start NODE` to retry immediately.",
   },
   RedisSentinelDown: {
     expr: () => `redis_up{job="redis-sentinel"} == 0\nunless on (cluster, instance) ${STOPPED_NODES_EXPR}`,
-    summary: "{{ $labels.instance }} of {{ $labels.cluster }} does not answer",
+    summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding",
     description:
-      "One Sentinel less to agree on a failover. Start it before a second one is lost: `vedette start NODE`.",
+      "One fewer Sentinel is available for the failover quorum. Run `vedette start NODE` before a second Sentinel fails.",
   },
   RedisExporterDown: {
     expr: () => 'up{job=~"redis|redis-sentinel"} == 0',
-    summary: "the exporter of {{ $labels.instance }} ({{ $labels.cluster }}) does not answer",
+    summary: "the exporter of {{ $labels.instance }} ({{ $labels.cluster }}) is not responding",
     description:
-      "Of that node nothing is known until its exporter is back, neither good nor bad. Look at `vedette ps`; `vedette up` starts what is missing.",
+      "The state of the node is unknown until its exporter is back. Check `vedette ps`, and run `vedette up` to start the missing processes.",
   },
   RedisReplicaLinkDown: {
     expr: () => 'redis_master_link_up{job="redis"} == 0',
-    summary: "{{ $labels.instance }} of {{ $labels.cluster }} is a replica without its master",
+    summary: "replica {{ $labels.instance }} of {{ $labels.cluster }} is disconnected from its master",
     description:
-      "It serves old data and cannot be promoted. Its log tells why it does not sync (`vedette logs NODE`): a password, the network, a full disk, a master whose backlog is too small.",
+      "The replica serves stale data and cannot be promoted. Run `vedette logs NODE` to see why it does not sync. Common causes are a wrong password, a network problem, a full disk, or a replication backlog on the master that is too small.",
   },
   RedisReplicasMissing: {
     expr: () =>
       '(redis_connected_slaves{job="redis"} < on (cluster) group_left () cluster:redis_replicas:desired)\n' +
       "and on (cluster, instance) redis:is_master == 1",
-    summary: "the master of {{ $labels.cluster }} has {{ $value }} replicas",
+    summary: "the master of {{ $labels.cluster }} has only {{ $value }} connected replicas",
     description:
-      "Fewer replicas follow the master than are meant to be up. A replica that is gone has no lag that could be measured: this alert stands in for it.",
+      "Fewer replicas are connected to the master than should be running. A disconnected replica has no measurable lag, so this alert fires instead of the replication lag alert.",
   },
   RedisReplicationLag: {
     expr: ({ threshold }) => `redis:replication_lag_bytes > ${threshold}`,
     summary:
       "{{ $labels.replica }} of {{ $labels.cluster }} is {{ $value | humanize1024 }}B behind its master",
     description:
-      "Should the master die now, this much could be lost with it. Writes come faster than the network or the replica's disk takes them.",
+      "If the master fails now, this much data could be lost. Writes arrive faster than the network or the replica's disk can handle them.",
   },
   RedisReplicaUnresponsive: {
     expr: ({ threshold }) => `redis:replication_lag_seconds > ${threshold}`,
     summary:
-      "{{ $labels.replica }} of {{ $labels.cluster }} has not acknowledged for {{ $value | humanizeDuration }}",
+      "{{ $labels.replica }} of {{ $labels.cluster }} has not acknowledged replication for {{ $value | humanizeDuration }}",
     description:
-      "It is connected and says nothing: it hangs (swap, disk, a long script), or its network drops packets.",
+      "The replica is connected but sends no acknowledgments. Either it is blocked (swapping, a slow disk, a long-running script) or the network is dropping packets.",
   },
   RedisFullResyncs: {
     expr: ({ window, threshold, replicas }) =>
       `increase(redis_replica_resyncs_full{job="redis"}[${window(900)}]) > ${threshold} * ${replicas}`,
-    summary: "replicas of {{ $labels.instance }} ({{ $labels.cluster }}) copy everything again and again",
+    summary: "replicas of {{ $labels.instance }} ({{ $labels.cluster }}) repeatedly need a full resync",
     description:
-      "Replicas lose their link and find what they missed no longer in the backlog. Raise `repl-backlog-size`, and `client-output-buffer-limit replica` if the log speaks of it.",
+      "Replicas lose their connection to the master, and the writes they missed are no longer in the replication backlog. Increase `repl-backlog-size`. If the log mentions the output buffer limit, also increase `client-output-buffer-limit replica`.",
   },
   RedisReplicaLinkFlapping: {
     expr: ({ window, threshold, replicas }) =>
       `increase(redis_replica_partial_resync_accepted{job="redis"}[${window(900)}]) > ${threshold} * ${replicas}`,
-    summary: "replicas of {{ $labels.instance }} ({{ $labels.cluster }}) lose their link again and again",
+    summary:
+      "replicas of {{ $labels.instance }} ({{ $labels.cluster }}) repeatedly lose their replication link",
     description:
-      "They catch up each time, so that no look finds anything amiss; a failover in such a moment loses writes. The network or a machine fails in between: the replicas' logs have the times.",
+      "The replicas catch up each time, so status checks show no problem, but a failover during a disconnect loses writes. The network or a host is failing intermittently. The replicas' logs show when the link was lost.",
   },
   RedisSentinelPeersLost: {
     expr: () =>
       'redis_sentinel_master_ok_sentinels{job="redis-sentinel"}\n' +
       "< on (cluster) group_left () cluster:redis_sentinels:desired",
-    summary: "{{ $labels.instance }} of {{ $labels.cluster }} sees {{ $value }} Sentinels",
+    summary: "{{ $labels.instance }} of {{ $labels.cluster }} can reach only {{ $value }} Sentinels",
     description:
-      "It counts itself. Others are down, or it is cut off from them: look at `vedette sentinel-status`.",
+      "The count includes this Sentinel. The other Sentinels are down, or this one cannot reach them. Run `vedette sentinel-status`.",
   },
   RedisMemoryHigh: {
     expr: ({ threshold }) => `redis:memory_used:ratio > ${threshold}`,
     summary:
-      "{{ $labels.instance }} of {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its memory",
+      "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxmemory",
     description:
-      "At maxmemory it evicts keys or refuses writes, as `maxmemory-policy` says. Raise `maxmemory`, shorten lifetimes, or find what grows: `vedette info NODE`.",
+      "At maxmemory, the node evicts keys or rejects writes, depending on `maxmemory-policy`. Increase `maxmemory`, shorten TTLs, or run `vedette info NODE` to find out what is growing.",
   },
   RedisEvicting: {
     expr: ({ window }) => `rate(redis_evicted_keys_total{job="redis"}[${window(300)}]) > 0`,
-    summary: "{{ $labels.instance }} of {{ $labels.cluster }} evicts {{ $value | humanize }} keys a second",
+    summary:
+      "{{ $labels.instance }} of {{ $labels.cluster }} is evicting {{ $value | humanize }} keys per second",
     description:
-      "Memory is full and keys go before their time. That is what a cache is for: switch this alert off for one (`monitoring.alerts.RedisEvicting: off`). In a store it is loss of data.",
+      "The node has reached maxmemory and is evicting keys. For a data store, this is data loss. For a cache, it is expected: disable this alert with `monitoring.alerts.RedisEvicting: off`.",
   },
   RedisLowHitRate: {
     expr: ({ threshold }) =>
       `redis:keyspace_hits:ratio_rate5m < ${threshold} and redis:keyspace_lookups:rate5m > 10`,
     summary:
-      "{{ $labels.instance }} of {{ $labels.cluster }} finds {{ $value | humanizePercentage }} of the keys",
+      "{{ $labels.instance }} of {{ $labels.cluster }} has a hit rate of {{ $value | humanizePercentage }}",
     description:
-      "Of a cache: it is too small, or what is looked up expires too early or was never put in. Rates below 10 lookups a second say nothing and do not count.",
+      "If this is a cache, it is too small, or the requested keys expire too early or were never stored. The alert is ignored at 10 or fewer lookups per second.",
   },
   RedisClientsHigh: {
     expr: ({ threshold }) =>
       `max by (cluster, instance) (redis_connected_clients{job="redis"})\n/ ${buildMaxClientsExpr()} > ${threshold}`,
     summary:
-      "{{ $labels.instance }} of {{ $labels.cluster }} has {{ $value | humanizePercentage }} of its clients",
+      "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients",
     description:
-      "Near maxclients new connections are refused, the Sentinels' included. Somebody leaks connections, or pools are too large.",
+      "At maxclients, the node rejects new connections, including those from Sentinels. A client may be leaking connections, or connection pools may be too large.",
   },
   RedisClientsRejected: {
     expr: ({ window }) => `increase(redis_rejected_connections_total{job="redis"}[${window(300)}]) > 0`,
-    summary: "{{ $labels.instance }} of {{ $labels.cluster }} refuses connections",
+    summary: "{{ $labels.instance }} of {{ $labels.cluster }} is rejecting connections",
     description:
-      "maxclients is reached. Find who holds the connections: `CLIENT LIST`. While not one is free the exporter is refused as well, and RedisNodeDown fires instead.",
+      "The node has reached maxclients. Run `CLIENT LIST` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead.",
   },
   RedisFailoverHappened: {
     // The supervisor's metrics distinguish failovers from planned switchovers, including those from before it
@@ -165,18 +167,18 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       `sum by (cluster) (increase(vedette_failovers_total{job="vedette"}[${window(600)}])) > 0\n` +
       `or max by (cluster) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="failover"}) < ${windowSeconds(600)}\n` +
       `or ${buildMasterChangedExpr(window(600))}\n  unless on (cluster) up{job="vedette"} == 1`,
-    summary: "{{ $labels.cluster }} has a new master that nobody asked for",
+    summary: "{{ $labels.cluster }} had an unplanned failover",
     description:
-      "The old master failed and the Sentinels moved on. Nothing is to be done for the service; find out what happened: `vedette history`.",
+      "The previous master failed and the Sentinels promoted a replica. No action is needed to restore service. Run `vedette history` to find the cause.",
   },
   RedisFailoverStorm: {
     // Do not use changes() on the config epoch: it counts several failovers between two scrapes as one, and
     // those are the worst case.
     expr: ({ window, threshold }) =>
       `round(sum by (cluster) (increase(vedette_failovers_total{job="vedette"}[${window(3600)}]))) >= ${threshold}`,
-    summary: "the master of {{ $labels.cluster }} failed {{ $value }} times",
+    summary: "{{ $labels.cluster }} has failed over {{ $value }} times",
     description:
-      "Each move costs clients a moment and may cost writes. Machines are overloaded, the network flaps, or down-after is too short for what happens here.",
+      "Each failover briefly interrupts clients and can lose writes. The hosts may be overloaded, the network may be unstable, or the Sentinel down-after timeout may be too short for this environment.",
   },
   RedisNodeRestarted: {
     // Do not use resets(): it misses a node that was down for longer than the query window.
@@ -185,6 +187,6 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       `and redis_uptime_in_seconds < max_over_time(redis_uptime_in_seconds[${window(3600)}])`,
     summary: "{{ $labels.instance }} of {{ $labels.cluster }} was restarted",
     description:
-      "Its process ended and another one runs. `vedette history` tells how it ended and who started it.",
+      "The node's process exited and was started again. Run `vedette history` to see why it exited and what started it.",
   },
 };

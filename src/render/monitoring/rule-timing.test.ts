@@ -6,7 +6,7 @@ import { getAlertForMs, getScrapeIntervalMs } from "./rule-timing.ts";
 function createMonitoring(timeScale: number, scrapeInterval = "15s") {
   const text = `monitoring: { timeScale: ${timeScale}, prometheus: { scrapeInterval: ${scrapeInterval} } }`;
   const { monitoring } = parseTopology(text, "/x/vedette.yaml", "vedette.yaml").topology;
-  if (monitoring === null) throw new Error("monitoring is on");
+  if (monitoring === null) throw new Error("expected monitoring to be enabled");
   return monitoring;
 }
 

@@ -15,23 +15,23 @@ const buildNoBackupExpr = (maxAge: string) =>
 export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, AlertTemplate> = {
   VedetteWritesDropped: {
     expr: () => 'max by (cluster, node) (vedette_findings{job="vedette", code="WRITES_DROPPED"}) > 0',
-    summary: "{{ $labels.cluster }}: a failover has dropped acknowledged writes of {{ $labels.node }}",
+    summary: "{{ $labels.cluster }}: a failover dropped writes that {{ $labels.node }} had acknowledged",
     description:
-      "The master was replaced and had taken writes that its successor never got. They are kept: `vedette lost-writes` shows them and puts them back.",
+      "The old master accepted writes that never reached the new master. These writes were saved: use `vedette lost-writes` to show and replay them.",
   },
   VedetteKeyCountDrop: {
     expr: () =>
       'max by (cluster) (vedette_findings{job="vedette", severity="warning", code="KEY_COUNT_DROP"}) > 0',
-    summary: "{{ $labels.cluster }}: most keys of the last backup are gone",
+    summary: "{{ $labels.cluster }}: the key count has dropped sharply since the last backup",
     description:
-      "Nothing but a command deletes so many before their time: a `FLUSHALL`, a script, an application that was pointed at the wrong server. The backup that has them is kept until somebody lets it go; `vedette status` names it.",
+      "Most keys were deleted before they expired. Likely causes are a `FLUSHALL`, a script, or an application that connected to the wrong server. The backup that contains the keys is pinned until an operator releases it. Run `vedette status` to see its name.",
   },
   VedetteBackupFailed: {
     expr: () =>
       'max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|PRUNE_FAILED|ARCHIVE_BEHIND|DRILL_FAILED"}) > 0',
-    summary: "{{ $labels.cluster }}: backups, their archive or the drill of a restore fail",
+    summary: "{{ $labels.cluster }}: a backup, pruning, archiving or a restore drill is failing",
     description:
-      "More than was meant to be would be lost, should the data have to come back now. `vedette status` says why; `vedette backup` makes one at once, `vedette backup archive` adds to the archive.",
+      "A restore now could lose more data than planned. Run `vedette status` to see the cause. Run `vedette backup` to create a backup now, or `vedette backup archive` to update the archive.",
   },
   VedetteBackupOld: {
     // A cache without a backup schedule holds no data that needs restoring.
@@ -45,54 +45,55 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
             ]
           : []),
       ].join("\nor "),
-    summary: "{{ $labels.cluster }} has no good backup of late",
+    summary: "{{ $labels.cluster }} has no recent successful backup",
     description:
-      "The last one is older than two periods of the schedule, or there is no schedule and nobody makes any. What is deleted by mistake is gone: replicas delete it, too. `vedette backup` makes one at once, `backup.schedule` in `vedette.yaml` all others.",
+      "The last backup is older than two schedule periods, or there is no schedule and no recent manual backup. Data that is deleted by mistake cannot be recovered from replicas, because they delete it too. Run `vedette backup` to create a backup now, and set `backup.schedule` in `vedette.yaml` for regular backups.",
   },
   VedetteMemoryLow: {
     expr: ({ threshold }) =>
       'max by (cluster) (vedette_host_memory_available_bytes{job="vedette"}\n' +
       `  / vedette_host_memory_total_bytes{job="vedette"}) < ${threshold}`,
-    summary: "the machine of {{ $labels.cluster }} has {{ $value | humanizePercentage }} of its memory left",
+    summary:
+      "the host of {{ $labels.cluster }} has only {{ $value | humanizePercentage }} of its memory available",
     description:
-      "Once nothing is left the kernel ends the largest process, which is often the master, and before that saves fail. `vedette ps` has what each process takes; another program may be the cause.",
+      "When memory runs out, saves fail and then the kernel kills the largest process, which is often the master. Run `vedette ps` to see the memory usage of each process. The cause may be a process outside the cluster.",
   },
   VedetteCertificateExpires: {
     expr: () => 'max by (cluster, node) (vedette_findings{job="vedette", code="CERTIFICATE_EXPIRES"}) > 0',
-    summary: "the certificate of {{ $labels.node }} of {{ $labels.cluster }} runs out soon",
+    summary: "the certificate of {{ $labels.node }} in {{ $labels.cluster }} expires soon",
     description:
-      "Once it has, nobody connects any more: clients, replicas, Sentinels. `vedette certs renew` makes new ones while everything runs.",
+      "After it expires, clients, replicas and Sentinels can no longer connect. Run `vedette certs renew` to renew the certificates while the cluster is running.",
   },
   VedetteAlertsUndelivered: {
     expr: () => 'max by (cluster) (vedette_findings{job="vedette", code="ALERTS_UNDELIVERED"}) > 0',
-    summary: "alerts of {{ $labels.cluster }} do not reach all who are to get them",
+    summary: "alerts for {{ $labels.cluster }} are not reaching all receivers",
     description:
-      "Alertmanager could not hand over a message. `vedette status` says to whom and why; `vedette alerts --test` tries all ways.",
+      "Alertmanager could not deliver a notification. Run `vedette status` to see the receiver and the error, and `vedette alerts --test` to test all receivers.",
   },
   VedetteSupervisorDown: {
     expr: () => 'up{job="vedette"} == 0',
-    summary: "the supervisor of {{ $labels.cluster }} does not answer",
+    summary: "the supervisor of {{ $labels.cluster }} is not responding",
     description:
-      "The cluster goes on by itself: Sentinel fails over at its own pace, but nobody restarts what ends. `vedette up` starts it.",
+      "The cluster keeps running and Sentinel still performs failovers with its own timing, but processes that exit are not restarted. Run `vedette up` to start the supervisor.",
   },
   VedetteNodeStopped: {
     expr: () => 'max by (cluster, node) (vedette_node_desired_up{job="vedette"}) == 0',
-    summary: "{{ $labels.node }} of {{ $labels.cluster }} was stopped on request",
+    summary: "{{ $labels.node }} in {{ $labels.cluster }} was stopped by an operator",
     description:
-      "Nobody is paged for it, and nothing starts it again but `vedette start NODE`, or `vedette up`. Until then the cluster survives less.",
+      "This alert does not page. The node stays stopped until you run `vedette start NODE` or `vedette up`. Until then, the cluster tolerates fewer failures.",
   },
   VedetteMasterMoved: {
     expr: ({ windowSeconds }) =>
       `max by (cluster, from, to) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="switchover"}) < ${windowSeconds(600)}`,
     summary:
-      "the master of {{ $labels.cluster }} was moved on request, from {{ $labels.from }} to {{ $labels.to }}",
+      "an operator moved the master of {{ $labels.cluster }} from {{ $labels.from }} to {{ $labels.to }}",
     description:
-      "A switchover, or somebody stopped the master by name. `vedette history` tells who asked, and of all moves.",
+      "An operator ran a switchover or stopped the master node. Run `vedette history` to see all master changes and who requested them.",
   },
   VedetteFindingError: {
     expr: () => 'max by (cluster, code, node) (vedette_findings{job="vedette", severity="error"}) > 0',
     summary: "{{ $labels.cluster }}: {{ $labels.code }} {{ $labels.node }}",
     description:
-      "The supervisor judges the cluster unwell. `vedette status` has the finding in words and what to do.",
+      "The supervisor reports a finding with severity error. Run `vedette status` to see the details and how to fix it.",
   },
 };

@@ -73,7 +73,7 @@ export function buildWatchCheck(topology: Topology, node: ClusterNode, isAuthEna
           'tcp-check expect string "message"',
         ];
   return [
-    'description "Never up: it asks again at once when something has changed"',
+    'description "Always down by design: refreshes the probe result as soon as something changes"',
     ...buildProbeCheck(topology, node, isAuthEnabled),
     String.raw`tcp-check send "CLIENT SETNAME ${PROXY_CLIENT_NAME}\r\n"`,
     ...waitForChange,

@@ -21,7 +21,7 @@ import {
 } from "./haproxy-checks.ts";
 
 const HEADER =
-  "# Rendered from the topology file: changes are made there. docs/proxy.md tells what everything is.";
+  "# Generated from vedette.yaml. Edit that file instead of this one. See docs/proxy.md for details.";
 
 /** The proxy's bind addresses and file paths, either on the host or in its container. */
 export interface ProxyLayout {

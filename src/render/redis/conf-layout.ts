@@ -39,12 +39,12 @@ export function renderConfHeader(topology: Topology, title: string, { paths }: C
   return [
     `# ${title}`,
     "#",
-    `# Rendered from ${file} by \`vedette render\`. Edit ${file} and render again: changes made here are lost.`,
+    `# Generated from ${file} by \`vedette render\`. Changes made here are lost: edit ${file} and render again.`,
     ...(paths === "container"
       ? ["# Redis never writes to this file; each container works on a copy in its volume."]
       : [
           "# Redis never writes to this file; each process works on a copy in the state directory.",
-          `# Relative paths start from the directory of ${file}.`,
+          `# Relative paths are relative to the directory of ${file}.`,
         ]),
   ];
 }
@@ -85,7 +85,7 @@ export const TLS_DIRECTIVE_NAMES =
 /** Comments for the directives that `listCommonConfLines` returns. */
 const COMMON_COMMENTS: Record<string, string> = {
   "tls-port":
-    "Nothing is said in plain text: the plain port is 0, and replicas and Sentinels speak TLS as well.",
+    "TLS only: the plaintext port is disabled (0), and replicas and Sentinels also connect with TLS.",
   daemonize: "Vedette starts and supervises the process.",
 };
 

@@ -23,7 +23,7 @@ export function renderRedisConf(
   options: ConfRenderOptions = {},
 ): string {
   const isInitialMaster = topology.redis.nodes[0].id === node.id;
-  const title = `${node.id}: redis.conf of ${isInitialMaster ? "the initial master" : "a replica"} of cluster ${topology.name}`;
+  const title = `${node.id}: redis.conf for ${isInitialMaster ? "the initial master" : "a replica"} of cluster ${topology.name}`;
   const lines = listRedisConfLines(topology, node, options);
   return renderConfSections(renderConfHeader(topology, title, options), lines, SECTIONS, DIRECTIVE_COMMENTS);
 }
@@ -72,20 +72,22 @@ const SECTIONS = [
     client-output-buffer-limit replica-read-only replica-serve-stale-data replica-priority
     min-replicas-to-write min-replicas-max-lag`,
   ],
-  ["observation", "slowlog-log-slower-than slowlog-max-len latency-monitor-threshold latency-tracking"],
-  ["other directives of the topology file", ""],
+  ["monitoring", "slowlog-log-slower-than slowlog-max-len latency-monitor-threshold latency-tracking"],
+  ["other directives from vedette.yaml", ""],
 ] as const;
 
 const DIRECTIVE_COMMENTS: Record<string, string> = {
-  dir: "RDB and append-only files.",
-  appendonly: "Every write goes to a log; appendfsync tells how often that is forced to the disk.",
-  "maxmemory-policy": "What happens at maxmemory: noeviction refuses writes, the others drop keys.",
-  replicaof: "The initial master. At each start Vedette asks the Sentinels who it is now.",
+  dir: "The directory for RDB and append-only files.",
+  appendonly:
+    "Log every write to the append-only file. appendfsync sets how often the file is flushed to disk.",
+  "maxmemory-policy":
+    "The behavior at maxmemory: noeviction rejects writes, and the other policies evict keys.",
+  replicaof: "The initial master. At each start, Vedette queries the Sentinels for the current master.",
   "repl-backlog-size":
-    "What a replica may miss and still catch up without a full copy. Redis' 1mb lasts a moment under writes.",
+    "How much a replica can miss without needing a full resync. The Redis default (1mb) fills quickly under load.",
   "repl-diskless-sync-delay":
-    "Wait for further replicas before a full copy; Redis' 5s would slow every first sync.",
-  "repl-diskless-sync-max-replicas": "All of them are waiting: no need to wait longer.",
+    "How long to wait for more replicas before a full resync. The Redis default (5s) slows every initial sync.",
+  "repl-diskless-sync-max-replicas": "Start the full resync immediately when this many replicas are waiting.",
   "min-replicas-to-write":
-    "A master with fewer replicas within min-replicas-max-lag seconds refuses writes, which bounds what a\nmaster that was cut off can lose. 0 switches it off.",
+    "The master rejects writes if fewer replicas than this are within min-replicas-max-lag seconds. This limits\nthe writes that a partitioned master can lose. 0 disables the check.",
 };

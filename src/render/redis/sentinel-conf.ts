@@ -21,7 +21,7 @@ export function renderSentinelConf(
   node: SentinelNode,
   options: ConfRenderOptions = {},
 ): string {
-  const title = `${node.id}: sentinel.conf of a Sentinel of cluster ${topology.name}`;
+  const title = `${node.id}: sentinel.conf for a Sentinel of cluster ${topology.name}`;
   const lines = listSentinelConfLines(topology, node, options);
   return renderConfSections(renderConfHeader(topology, title, options), lines, SECTIONS, DIRECTIVE_COMMENTS);
 }
@@ -78,18 +78,20 @@ const SECTIONS = [
   ["network", `bind port ${TLS_DIRECTIVE_NAMES} protected-mode`],
   ["process", "daemonize dir loglevel"],
   ["clients", "maxclients maxmemory-clients client-output-buffer-limit"],
-  ["other directives of the topology file", ""],
-  ["what it watches", "sentinel"],
+  ["other directives from vedette.yaml", ""],
+  ["monitored master", "sentinel"],
 ] as const;
 
 const DIRECTIVE_COMMENTS: Record<string, string> = {
-  "maxmemory-clients": "What all clients together may take: the greediest is ended.",
-  "sentinel deny-scripts-reconfig": "Nobody sets a script to run through the network.",
-  "sentinel resolve-hostnames": "Host names are used for nodes.",
+  "maxmemory-clients":
+    "The memory limit for all clients combined. Above it, the largest client is disconnected.",
+  "sentinel deny-scripts-reconfig": "Prevent clients from configuring scripts at runtime with SENTINEL SET.",
+  "sentinel resolve-hostnames": "Nodes are addressed by hostname.",
   "sentinel monitor":
-    "The initial master, and how many Sentinels must find it down before a failover starts.",
-  "sentinel down-after-milliseconds": "Silence after which this Sentinel takes a node for down.",
+    "The initial master, and the quorum: how many Sentinels must agree that it is down to start a failover.",
+  "sentinel down-after-milliseconds":
+    "How long a node must be unreachable before this Sentinel marks it as down.",
   "sentinel failover-timeout":
-    "Bounds each phase of a failover; after a failed attempt the next one waits twice as long.",
-  "sentinel parallel-syncs": "Replicas that follow a new master at the same time.",
+    "The timeout for each failover phase. A failed failover is retried after twice this time.",
+  "sentinel parallel-syncs": "How many replicas resync with a new master at the same time.",
 };

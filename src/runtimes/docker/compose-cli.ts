@@ -22,7 +22,7 @@ function findComposeCli(env: NodeJS.ProcessEnv): ComposeCli {
   cachedCli ??= COMPOSE_CANDIDATES.find(isAvailable) ?? null;
   if (cachedCli !== null) return cachedCli;
   throw new VedetteError("looking for Docker Compose: neither `docker compose` nor `docker-compose` works", {
-    next: "install it: `sudo apt-get install docker-compose` on Debian and Ubuntu, docker-compose-plugin from Docker's own repository",
+    next: "install Docker Compose: run `sudo apt-get install docker-compose` on Debian or Ubuntu, or install docker-compose-plugin from the Docker repository",
   });
 }
 
@@ -58,24 +58,24 @@ export async function createComposeServices(
 const KNOWN_FAILURES: [RegExp, string][] = [
   [
     /overlaps with other one|invalid pool request|conflicts with/i,
-    "another network has this subnet (`docker network ls`, or a VPN of this machine): set docker.subnet to a free one such as 172.31.77.0/24",
+    "set docker.subnet to an unused subnet such as 172.31.77.0/24; the current one overlaps with another Docker network (see `docker network ls`) or a VPN on this host",
   ],
   [
     /port is already allocated|address already in use/i,
-    "stop what has the port, or give the node another in vedette.yaml",
+    "stop the process that uses the port, or change the node's port in vedette.yaml",
   ],
   [
     /is already in use by container|Conflict\. The container name/i,
-    "remove that container, or give the cluster another `name`",
+    "remove that container, or change the cluster's `name` in vedette.yaml",
   ],
-  [/no space left on device/i, "make room where Docker keeps its data: `docker system df`"],
+  [/no space left on device/i, "free up space in Docker's data directory (see `docker system df`)"],
 ];
 
 function createComposeError(action: string, output: string): VedetteError {
   const lines = output
     .split("\n")
     .filter((line) => line.trim() !== "" && !/^(Creating|Recreating|Pulling|Found) /.test(line.trim()));
-  const text = lines.slice(-3).join("; ") || "Compose failed without a word";
+  const text = lines.slice(-3).join("; ") || "Compose failed with no error message";
   const next = KNOWN_FAILURES.find(([pattern]) => pattern.test(output))?.[1];
   return new VedetteError(`${action}: ${text.trim()}`, next === undefined ? {} : { next });
 }

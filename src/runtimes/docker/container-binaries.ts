@@ -48,7 +48,7 @@ export async function buildContainerInvocation(
  * a rootless engine, that is root.
  */
 async function getContainerUser(engine: DockerEngine): Promise<string> {
-  const info = (await engine.json("GET", "/info", { action: "asking Docker how it runs" })) as {
+  const info = (await engine.json("GET", "/info", { action: "checking whether Docker is rootless" })) as {
     SecurityOptions?: string[];
   };
   const rootless = info.SecurityOptions?.some((option) => option.includes("name=rootless")) ?? false;

@@ -83,7 +83,7 @@ describe("container cache", () => {
     await eventHandled;
     expect(await listPids(cache)).toEqual([1, null]);
     expect(engine.requests.slice(requestCount)).toEqual(["/containers/b/json"]);
-    expect(cache.getExitReason("node-b")).toBe("ended by SIGKILL");
+    expect(cache.getExitReason("node-b")).toBe("killed by SIGKILL");
     expect(cache.getExitReason("node-a")).toBeNull();
   });
 

@@ -73,7 +73,7 @@ export class ContainerCache {
    */
   async watch(signal: AbortSignal, onChange: () => void): Promise<void> {
     const stream = await this.engine.stream("GET", "/events", {
-      action: "listening to Docker",
+      action: "watching Docker events",
       query: {
         filters: JSON.stringify({
           type: ["container"],

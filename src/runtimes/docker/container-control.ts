@@ -27,7 +27,7 @@ export async function signalContainer(
 
 /** Unpauses a container. Does nothing if it is not paused. */
 async function unpauseContainer(engine: DockerEngine, container: string): Promise<void> {
-  const action = `letting ${container} go on`;
+  const action = `unpausing ${container}`;
   await ignoreIfNotRunning(engine.json("POST", `/containers/${container}/unpause`, { action }));
 }
 
@@ -60,11 +60,14 @@ async function ignoreIfNotRunning(request: Promise<unknown>): Promise<void> {
 const START_ERROR_HINTS: [RegExp, string][] = [
   [
     /port is already allocated|address already in use/i,
-    "stop what has the port, or give the node another in vedette.yaml",
+    "stop the process that uses the port, or change the node's port in vedette.yaml",
   ],
-  [/cannot assign requested address/i, "bind an address that this machine has"],
-  [/mounts denied|invalid mount|no such file or directory/i, "type `vedette up`, which makes its files anew"],
-  [/no space left on device/i, "make room where Docker keeps its data: `docker system df`"],
+  [/cannot assign requested address/i, "set `bind` to an address of this host"],
+  [
+    /mounts denied|invalid mount|no such file or directory/i,
+    "run `vedette up` to regenerate the container's files",
+  ],
+  [/no space left on device/i, "free up space in Docker's data directory (see `docker system df`)"],
 ];
 
 /** Injects a fault into a node's container, or removes it. */
@@ -80,7 +83,7 @@ export async function injectContainerFault(
   if (fault === "continue") return unpauseContainer(engine, name);
   if (fault !== "hang") return signalContainer(engine, name, fault === "kill" ? "SIGKILL" : "SIGTERM");
   // Freeze all of the container's processes with the cgroup freezer.
-  await engine.json("POST", `/containers/${name}/pause`, { action: `freezing ${name}` });
+  await engine.json("POST", `/containers/${name}/pause`, { action: `pausing ${name}` });
 }
 
 export interface ContainerStopTarget {
@@ -116,8 +119,8 @@ export async function stopContainer(
   }
   await signalContainer(engine, name, "SIGKILL");
   if (await waitForExit()) return "killed";
-  throw new VedetteError(`stopping ${node}: its container survived SIGKILL for ${timeoutMs} ms`, {
-    next: "a process that cannot be killed waits for a disk or a network file system: look at `dmesg`",
+  throw new VedetteError(`stopping ${node}: the container is still running ${timeoutMs} ms after SIGKILL`, {
+    next: "check `dmesg`; a process that cannot be killed is usually blocked on a disk or a network file system",
   });
 }
 
@@ -139,7 +142,7 @@ export async function stopRestartLoop(
     clock,
   });
   if (stopped) return;
-  throw new VedetteError(`stopping ${name}: the engine goes on starting this container again`, {
-    next: `docker rm --force ${name}, then vedette up`,
+  throw new VedetteError(`stopping ${name}: Docker keeps restarting the container`, {
+    next: `run \`docker rm --force ${name}\`, then \`vedette up\``,
   });
 }

@@ -76,7 +76,7 @@ async function* iterateFiles(
   container: string,
   dir: string,
 ): AsyncGenerator<{ name: string; entry: TarEntry }> {
-  const action = `reading ${dir} of ${container}`;
+  const action = `reading ${dir} in ${container}`;
   const request = { action, query: { path: dir } };
   const tar = await nullIfNotFound(engine.stream("GET", `/containers/${container}/archive`, request));
   if (tar === null) return;
@@ -116,7 +116,7 @@ export async function writeContainerFiles(
   for (const [file, content] of files)
     tar.entry({ name: `${name}/${file}`, mode: 0o600, ...SERVER_FILE_OWNER }, content);
   tar.finalize();
-  const action = `writing ${dir} of ${container}`;
+  const action = `writing ${dir} in ${container}`;
   const response = await engine.stream("PUT", `/containers/${container}/archive`, {
     action,
     query: { path: parent },

@@ -81,14 +81,14 @@ export class ContainerProvisioner {
         available.push(id);
       } catch (error) {
         failedImages.add(image);
-        this.report(`${id} cannot be made: ${describeError(error)}`);
+        this.report(`cannot create the container for ${id}: ${describeError(error)}`);
       }
     }
     return available;
   }
 
   private async create(ids: readonly NodeId[]): Promise<void> {
-    this.report(`making the containers ${ids.join(", ")} ...`);
+    this.report(`creating containers for ${ids.join(", ")} ...`);
     await this.project.create(ids);
   }
 
@@ -135,7 +135,8 @@ export class ContainerProvisioner {
    */
   private async assertNoNameConflicts(ids: readonly NodeId[]): Promise<void> {
     const [first] = await this.findNameConflicts(ids);
-    if (first !== undefined) throw new VedetteError(`making containers of ${this.topology.name}: ${first}`);
+    if (first !== undefined)
+      throw new VedetteError(`creating the containers of ${this.topology.name}: ${first}`);
   }
 }
 
@@ -147,8 +148,8 @@ export function describeContainerOwner(container: DockerContainer): string {
   const cluster = findOwningCluster(container);
   if (cluster !== null) return formatClusterSuffix(cluster);
   return container.projectDir === null
-    ? ", not made by Compose"
-    : `, made by Compose in ${container.projectDir}`;
+    ? ", not created by Compose"
+    : `, created by Compose in ${container.projectDir}`;
 }
 
 /**
@@ -163,9 +164,9 @@ function findOwningCluster({ projectDir, owner }: DockerContainer): OtherCluster
 function describeNameConflict(container: DockerContainer): string {
   const isProjectDeleted = container.projectDir !== null && !existsSync(container.projectDir);
   const remediation = isProjectDeleted
-    ? `that directory is no more: take the container away (docker rm --force ${container.name}), its data stays in its volume, which \`vedette up\` goes on with`
+    ? `that directory no longer exists; remove the container with \`docker rm --force ${container.name}\` (its volume keeps the data, and \`vedette up\` reuses it)`
     : findOwningCluster(container) === null
-      ? "take it down there (`docker compose down` keeps the data in its volumes, which `vedette up` goes on with)"
-      : "give this cluster another `name` and other ports";
-  return `there is a container ${container.name} already${describeContainerOwner(container)}: ${remediation}`;
+      ? "run `docker compose down` in that project (its volumes keep the data, and `vedette up` reuses them)"
+      : "give this cluster a different `name` and different ports";
+  return `a container name is already in use by container ${container.name}${describeContainerOwner(container)}: ${remediation}`;
 }

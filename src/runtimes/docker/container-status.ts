@@ -52,7 +52,7 @@ export async function inspectContainer(
   engine: Pick<DockerEngine, "json">,
   container: string,
 ): Promise<DockerContainer | null> {
-  const action = `looking at container ${container}`;
+  const action = `inspecting container ${container}`;
   return nullIfNotFound(engine.json("GET", `/containers/${container}/json`, { action }).then(parseContainer));
 }
 
@@ -144,11 +144,11 @@ export function getContainerProcessStatus(
 }
 
 function describeStopReason(container: DockerContainer | null, exitReason: string | null): string | null {
-  if (container === null) return "it has no container";
+  if (container === null) return "the container does not exist";
   if (container.oomKilled) return "killed by the kernel: out of memory";
   const reason = exitReason ?? (container.exitCode === null ? null : describeExitCode(container.exitCode));
   if (container.state === "restarting")
-    return `Docker restarts it again and again: ${reason ?? "it ends at once"}`;
+    return `Docker keeps restarting the container: ${reason ?? "it exits immediately"}`;
   return container.state === "created" ? null : reason;
 }
 
@@ -158,5 +158,5 @@ const SIGNAL_NAMES: Record<number, string> = { 6: "SIGABRT", 9: "SIGKILL", 11: "
 export function describeExitCode(exitCode: number): string {
   const signal = exitCode - 128;
   if (exitCode <= 128 || exitCode > 192) return `exit code ${exitCode}`;
-  return `ended by ${SIGNAL_NAMES[signal] ?? `signal ${signal}`}`;
+  return `killed by ${SIGNAL_NAMES[signal] ?? `signal ${signal}`}`;
 }

@@ -35,6 +35,6 @@ it("allows an access migration unless proxy.bind changes too or a container lack
     "proxy.bind",
   );
   expect(await createMigration("security: on", { mounts: [] }).findBlocker()).toContain(
-    "without a place for passwords and certificates",
+    "has no mount for passwords and certificates",
   );
 });

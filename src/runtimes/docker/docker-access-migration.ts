@@ -38,7 +38,7 @@ export function createDockerAccessMigration(
       const withoutTlsMount = running.find(({ mounts }) => !mounts.includes(CONTAINER_TLS_DIR));
       return withoutTlsMount === undefined
         ? explainProxyBindChange(topology, readStateMarker(paths))
-        : `an earlier version made the container of ${withoutTlsMount.node}, without a place for passwords and certificates`;
+        : `the container of ${withoutTlsMount.node} was created by an earlier Vedette version and has no mount for passwords and certificates`;
     },
     ...withPrecomputedSettings(getPendingMigration),
     begin: async () => project.writeSecrets(),

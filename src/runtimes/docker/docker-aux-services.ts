@@ -116,7 +116,9 @@ class DockerAuxServices implements AuxServiceHost {
     await startContainer(engine, this.getContainerName(id));
     const pid = await this.getPid(id);
     if (pid !== null) return { pid, alreadyRunning: false };
-    throw new VedetteError(`starting ${id}: its container ended at once`, { next: `vedette logs ${id}` });
+    throw new VedetteError(`starting ${id}: the container exited immediately`, {
+      next: `run \`vedette logs ${id}\``,
+    });
   }
 
   async reload(id: NodeId): Promise<void> {
@@ -155,11 +157,11 @@ class DockerAuxServices implements AuxServiceHost {
     // Run as root, because each image uses a different user.
     const mount = { ...getVolumeAccess(this.deps.engine, this.topology, id), user: "0:0" };
     const to = `aside-${Date.now()}-${part}`;
-    const output = await runScriptOnVolume(mount, `setting ${part} of ${id} aside`, SET_ASIDE_SCRIPT, [
+    const output = await runScriptOnVolume(mount, `setting aside ${part} of ${id}`, SET_ASIDE_SCRIPT, [
       part,
       to,
     ]);
-    return output.trim() === "" ? null : `${to} of volume ${mount.volume}`;
+    return output.trim() === "" ? null : `${to} in volume ${mount.volume}`;
   }
 
   private async computeFingerprint(auxService: ContainerAuxService): Promise<AuxServiceFingerprint> {

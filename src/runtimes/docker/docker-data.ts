@@ -33,7 +33,7 @@ export class DockerNodeData extends ShellNodeData implements NodeData {
       this.getContainerName(id),
       `${CONTAINER_DATA_DIR}/${name}`,
     );
-    if (file === null) throw new VedetteError(`reading ${name} of ${id}: it is not there`);
+    if (file === null) throw new VedetteError(`reading ${name} of ${id}: the file does not exist`);
     await pipeline(file, createWriteStream(to, { flags: "wx", mode: 0o600 }));
   }
 
@@ -51,7 +51,7 @@ export class DockerNodeData extends ShellNodeData implements NodeData {
     await this.assertEmpty(id);
     const tar = pack();
     const upload = this.engine.stream("PUT", `/containers/${this.getContainerName(id)}/archive`, {
-      action: `putting data into volume ${this.getVolume(id).name}`,
+      action: `installing data in volume ${this.getVolume(id).name}`,
       query: { path: CONTAINER_DATA_DIR },
       archive: Readable.from(tar, { objectMode: false }),
     });
@@ -128,5 +128,5 @@ async function* streamExecOutput(
     else stderr = (stderr + bytes.toString("utf8")).slice(-2_000);
   }
   const { ExitCode } = execInspectSchema.parse(await engine.json("GET", `/exec/${id}/json`, { action }));
-  if (ExitCode !== 0) throw new VedetteError(`${action}: ${stderr.trim() || `it ended with ${ExitCode}`}`);
+  if (ExitCode !== 0) throw new VedetteError(`${action}: ${stderr.trim() || `exit code ${ExitCode}`}`);
 }

@@ -55,7 +55,7 @@ describe("Docker engine client", () => {
   it("rejects an engine that is too old and reports its version", async () => {
     const { engine } = await startFakeEngine({ Version: "19.03.5", ApiVersion: "1.40" });
     await expect(engine.json("GET", "/info", requestOptions)).rejects.toThrow(
-      /engine 19\.03\.5 speaks API 1\.40, and 1\.41 is needed/,
+      /Docker Engine 19\.03\.5 supports API version 1\.40, but 1\.41 or newer is required/,
     );
   });
 
@@ -77,7 +77,7 @@ describe("Docker engine client", () => {
       .json("GET", "/info", requestOptions)
       .catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(VedetteError);
-    expect(describeError(error)).toMatch(/no Docker engine answers at \/nowhere\/sock/);
+    expect(describeError(error)).toMatch(/cannot connect to the Docker engine at \/nowhere\/sock/);
     expect((error as VedetteError).next).toMatch(/--runtime local/);
   });
 
@@ -88,14 +88,16 @@ describe("Docker engine client", () => {
     await once(server, "listening");
     const pending = new DockerEngine(socket).json("GET", "/info", { ...requestOptions, timeoutMs: 50 });
     const error: unknown = await pending.catch((thrown: unknown) => thrown);
-    expect(describeError(error)).toMatch(/it does not answer/);
+    expect(describeError(error)).toMatch(/the request timed out/);
     server.closeAllConnections();
   });
 
   it("retries an engine that was down at the first request", async () => {
     const { engine } = await startFakeEngine({ ApiVersion: "1.41" });
     const later = new DockerEngine(`${engine.socket}.later`);
-    await expect(later.json("GET", "/info", requestOptions)).rejects.toThrow(/no Docker engine answers/);
+    await expect(later.json("GET", "/info", requestOptions)).rejects.toThrow(
+      /cannot connect to the Docker engine/,
+    );
     symlinkSync(engine.socket, later.socket);
     expect(await later.json("GET", "/info", requestOptions)).toEqual({});
   });
@@ -140,12 +142,12 @@ describe("Docker socket resolution", () => {
   });
 
   it("rejects a remote engine and a context without an address", () => {
-    expect(() => resolveDockerSocket({ DOCKER_HOST: "ssh://db-1" })).toThrow(/its engine is at ssh:\/\/db-1/);
+    expect(() => resolveDockerSocket({ DOCKER_HOST: "ssh://db-1" })).toThrow(/the engine is at ssh:\/\/db-1/);
     expect(() => resolveDockerSocket({ DOCKER_CONFIG: createClientConfig("desktop", "tcp://x:1") })).toThrow(
       /tcp:\/\/x:1/,
     );
     expect(() => resolveDockerSocket({ DOCKER_CONFIG: createClientConfig("desktop", null) })).toThrow(
-      /context desktop has no address/,
+      /context desktop has no endpoint/,
     );
   });
 });

@@ -100,7 +100,7 @@ export class DockerEngine {
   }
 
   private async negotiateVersion(timeoutMs: number): Promise<string> {
-    const action = "asking Docker for its version";
+    const action = "checking the Docker version";
     const body = await buffer(await this.send("GET", "/version", { action, timeoutMs }));
     const response = JSON.parse(body.toString("utf8")) as {
       ApiVersion?: string;
@@ -110,7 +110,7 @@ export class DockerEngine {
     const newest = response.ApiVersion ?? "0";
     if (isOlder(newest, MIN_API_VERSION)) {
       throw new VedetteError(
-        `${action}: engine ${response.Version ?? "?"} speaks API ${newest}, and ${MIN_API_VERSION} is needed`,
+        `${action}: Docker Engine ${response.Version ?? "?"} supports API version ${newest}, but ${MIN_API_VERSION} or newer is required`,
         {
           next: "upgrade Docker to 20.10 or newer",
         },
@@ -140,7 +140,7 @@ export class DockerEngine {
           else readEngineError(options.action, response).then(reject, reject);
         },
       );
-      httpRequest.once("timeout", () => httpRequest.destroy(new Error("it does not answer")));
+      httpRequest.once("timeout", () => httpRequest.destroy(new Error("the request timed out")));
       httpRequest.once("error", (error) =>
         reject(createUnreachableError(options.action, this.socket, error)),
       );
@@ -170,20 +170,20 @@ async function readEngineError(action: string, response: IncomingMessage): Promi
 
 const SOCKET_ERROR_HINTS: Record<string, string> = {
   ENOENT:
-    "install Docker (`sudo apt-get install docker.io docker-compose`) and start it, or choose --runtime local",
-  ECONNREFUSED: "start it: `sudo systemctl start docker`",
+    "install Docker (`sudo apt-get install docker.io docker-compose`) and start it, or use --runtime local",
+  ECONNREFUSED: "start Docker with `sudo systemctl start docker`",
   EACCES:
-    'become a member of its group with `sudo usermod -aG docker "$USER"` and log in again, or work as root in a directory that root owns',
+    'join the docker group with `sudo usermod -aG docker "$USER"` and start a new login session, or run Vedette as root in a directory that root owns',
 };
 
 function createUnreachableError(action: string, socket: string, cause: Error): VedetteError {
   const code = getErrorCode(cause) ?? "";
   const reason =
     code === "EACCES"
-      ? `you may not use Docker's socket ${socket}`
+      ? `you do not have permission to use the Docker socket ${socket}`
       : code === "ENOENT" || code === "ECONNREFUSED"
-        ? `no Docker engine answers at ${socket}`
-        : `Docker at ${socket}`;
+        ? `cannot connect to the Docker engine at ${socket}`
+        : `the request to Docker at ${socket} failed`;
   const next = SOCKET_ERROR_HINTS[code];
   return new VedetteError(`${action}: ${reason}`, { cause, ...(next !== undefined && { next }) });
 }
@@ -206,9 +206,9 @@ export function resolveDockerSocket(env: NodeJS.ProcessEnv): string {
   const host = env["DOCKER_HOST"] || readContextHost(env) || `unix://${DEFAULT_SOCKET}`;
   if (host.startsWith("unix://")) return host.slice("unix://".length);
   throw new UsageError(
-    `looking for Docker: its engine is at ${host}, and Vedette works with one of this machine`,
+    `connecting to Docker: the engine is at ${host}, but Vedette supports only a local engine on a Unix socket`,
     {
-      next: "unset DOCKER_HOST, or choose another context with `docker context use default`; on the other machine run Vedette there",
+      next: "unset DOCKER_HOST, switch to the local context with `docker context use default`, or run Vedette on the host of that engine",
     },
   );
 }
@@ -229,7 +229,7 @@ function readContextHost(env: NodeJS.ProcessEnv): string | null {
   const id = createHash("sha256").update(name).digest("hex");
   const context = contextMetaSchema.safeParse(readConfigFile("contexts", "meta", id, "meta.json"));
   if (context.success) return context.data.Endpoints.docker.Host;
-  throw new UsageError(`looking for Docker: its context ${name} has no address`, {
-    next: "choose another with `docker context use default`",
+  throw new UsageError(`connecting to Docker: the Docker context ${name} has no endpoint`, {
+    next: "switch to another context, for example with `docker context use default`",
   });
 }

@@ -48,7 +48,7 @@ export async function collectDockerInfo(
   engine: Pick<DockerEngine, "json">,
   cluster: string,
 ): Promise<EnvironmentInfo> {
-  const action = "asking Docker what the cluster runs with";
+  const action = "collecting Docker engine and container information";
   const [version, info, ids] = await Promise.all([
     engine.json("GET", "/version", { action }),
     engine.json("GET", "/info", { action }),

@@ -11,20 +11,20 @@ export async function ensureImage(
   report: (line: string) => void,
 ): Promise<void> {
   if ((await getImageId(engine, image)) !== null) return;
-  report(`fetching the image ${image} ...`);
+  report(`pulling image ${image} ...`);
   try {
     await pullImage(engine, image, report);
   } catch (cause) {
-    throw new VedetteError(`fetching the image ${image}`, {
+    throw new VedetteError(`fetching image ${image}`, {
       cause,
-      next: `is this machine online, and the name right? Without a network, load it from a file that \`docker save ${image}\` wrote elsewhere: docker load -i FILE. Another image is a matter of images.redis in vedette.yaml`,
+      next: `check the image name and this host's network connection. On an offline host, run \`docker save ${image}\` elsewhere and import the file with \`docker load -i FILE\`. To use a different image, set images.redis in vedette.yaml`,
     });
   }
 }
 
 /** Returns the ID that an image name currently resolves to, or null if the image is not available locally. */
 export async function getImageId(engine: DockerEngine, image: string): Promise<string | null> {
-  const pending = engine.json("GET", `/images/${image}/json`, { action: `looking for the image ${image}` });
+  const pending = engine.json("GET", `/images/${image}/json`, { action: `inspecting image ${image}` });
   return nullIfNotFound(pending.then((response) => imageInspectSchema.parse(response).Id));
 }
 
@@ -42,7 +42,7 @@ export async function pinContainerImage(
     tag: `pinned-${containerImageId.replace(/^.*:/, "").slice(0, 12)}`,
   };
   await engine.json("POST", `/images/${containerImageId}/tag`, {
-    action: `keeping what ${image} was`,
+    action: `tagging the previous version of image ${image}`,
     query,
   });
   return `${query.repo}:${query.tag}`;
@@ -66,6 +66,6 @@ async function pullImage(engine: DockerEngine, image: string, report: (line: str
   for await (const line of createInterface({ input: response, crlfDelay: Infinity })) {
     const { error, status } = JSON.parse(line) as { error?: string; status?: string };
     if (error !== undefined) throw new VedetteError(error);
-    if (status === "Pull complete") report(`${image}: layer ${(layers += 1)} is here`);
+    if (status === "Pull complete") report(`${image}: layer ${(layers += 1)} pulled`);
   }
 }

@@ -42,7 +42,7 @@ it("keeps a matching network, and removes a mismatched one unless a container ru
   }
   const busy = createFakeEngine(NARROWER_SUBNET, "redis-master");
   await expect(removeStaleNetworkResources(busy, topology, [])).rejects.toThrow(
-    /anew for 172.28.0.0\/24: redis-master run/,
+    /recreating network \S+ for subnet 172.28.0.0\/24: the network is still in use by redis-master/,
   );
   expect(busy.requests).toEqual(["GET"]);
 });

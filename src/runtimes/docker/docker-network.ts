@@ -19,7 +19,7 @@ const networkListSchema = z.array(networkSchema);
 export async function findSubnetConflicts(engine: DockerEngine, topology: Topology): Promise<string[]> {
   if (!usesBridgeNetwork(topology)) return [];
   const { subnet } = topology.docker;
-  const response = await engine.json("GET", "/networks", { action: "listing Docker's networks" });
+  const response = await engine.json("GET", "/networks", { action: "listing Docker networks" });
   return networkListSchema.parse(response).flatMap(({ Name, IPAM }) => {
     if (Name === getDockerNetworkName(topology.name)) return [];
     const overlapping = (IPAM.Config ?? []).find(
@@ -28,7 +28,7 @@ export async function findSubnetConflicts(engine: DockerEngine, topology: Topolo
     return overlapping === undefined
       ? []
       : [
-          `the subnet ${subnet} overlaps with ${overlapping.Subnet} of Docker's network ${Name}: set docker.subnet to another`,
+          `subnet ${subnet} overlaps with ${overlapping.Subnet} of Docker network ${Name}: set docker.subnet to an unused subnet`,
         ];
   });
 }
@@ -38,7 +38,7 @@ export async function inspectNetwork(
   engine: Pick<DockerEngine, "json">,
   name: string,
 ): Promise<{ id: string; subnets: string[]; containers: string[] } | null> {
-  const pending = engine.json("GET", `/networks/${name}`, { action: `looking for network ${name}` });
+  const pending = engine.json("GET", `/networks/${name}`, { action: `inspecting network ${name}` });
   const network = await nullIfNotFound(pending.then((response) => networkSchema.parse(response)));
   if (network === null) return null;
   return {
@@ -55,7 +55,7 @@ export async function disconnectContainer(
   container: string,
 ): Promise<void> {
   await engine.json("POST", `/networks/${getDockerNetworkName(topology.name)}/disconnect`, {
-    action: `taking ${container} out of the network`,
+    action: `disconnecting ${container} from the network`,
     body: { Container: container },
   });
 }
@@ -70,7 +70,7 @@ export async function reconnectContainer(
   const index = topology[node.kind].nodes.findIndex(({ id }) => id === node.id);
   const address = getNodeSubnetAddress(topology.docker.subnet, node.kind, index);
   await engine.json("POST", `/networks/${getDockerNetworkName(topology.name)}/connect`, {
-    action: `putting ${container} back into the network`,
+    action: `reconnecting ${container} to the network`,
     body: {
       Container: container,
       EndpointConfig: { IPAMConfig: { IPv4Address: address }, Aliases: [node.id] },
@@ -96,7 +96,7 @@ export async function findNetworkBlockers(
   );
   return foreignNames.map(
     (foreignName) =>
-      `${foreignName} is in the network ${name}, which has to be made anew for ${topology.docker.subnet}: type docker network disconnect ${name} ${foreignName}, and connect it again afterwards`,
+      `${foreignName} is connected to network ${name}, which must be recreated for subnet ${topology.docker.subnet}: run \`docker network disconnect ${name} ${foreignName}\`, and reconnect the container afterward`,
   );
 }
 
@@ -125,8 +125,8 @@ export async function removeStaleNetworkResources(
   if (network === null || hasSameSubnet) return;
   if (network.containers.length > 0)
     throw new VedetteError(
-      `making the network ${name} anew for ${topology.docker.subnet}: ${network.containers.join(", ")} run in it`,
-      { next: "vedette restart --all-at-once" },
+      `recreating network ${name} for subnet ${topology.docker.subnet}: the network is still in use by ${network.containers.join(", ")}`,
+      { next: "run `vedette restart --all-at-once`" },
     );
   await removeDockerResource(engine, "network", name);
 }

@@ -97,34 +97,34 @@ describe("node process status", () => {
       reason: null,
       shouldRun: true,
     });
-    expect(getStatus(createContainer(), "no Sentinel answers\n")).toMatchObject({
+    expect(getStatus(createContainer(), "no Sentinel is responding\n")).toMatchObject({
       state: "waiting",
-      reason: "no Sentinel answers",
+      reason: "no Sentinel is responding",
     });
   });
 
   it("reports why a container stopped and ignores a stale wait reason", () => {
-    expect(getStatus(createStoppedContainer(), "no Sentinel answers\n")).toMatchObject({
+    expect(getStatus(createStoppedContainer(), "no Sentinel is responding\n")).toMatchObject({
       state: "stopped",
       pid: null,
-      reason: "ended by SIGKILL",
+      reason: "killed by SIGKILL",
     });
     expect(getStatus(createStoppedContainer(), null, "exit code 1").reason).toBe("exit code 1");
     expect(getStatus(createStoppedContainer({ oomKilled: true })).reason).toMatch(/out of memory/);
     expect(getStatus(createStoppedContainer({ state: "restarting", exitCode: 1 })).reason).toMatch(
-      /again and again: exit code 1/,
+      /keeps restarting the container: exit code 1/,
     );
     expect(getStatus(createStoppedContainer({ state: "created", exitCode: null })).reason).toBeNull();
-    expect(getStatus(null).reason).toBe("it has no container");
+    expect(getStatus(null).reason).toBe("the container does not exist");
   });
 
   it("reports that restarts were given up only while the node is stopped", () => {
-    const supervision = { n: { isCrashLooping: true, reason: "it ended 6 times" } };
+    const supervision = { n: { isCrashLooping: true, reason: "it exited 6 times" } };
     expect(
       getContainerProcessStatus("n", createStoppedContainer(), null, null, { wanted: {}, supervision }),
     ).toMatchObject({
       isInBackoff: true,
-      reason: "it ended 6 times",
+      reason: "it exited 6 times",
       shouldRun: false,
     });
     expect(
@@ -136,10 +136,10 @@ describe("node process status", () => {
 it.each([
   [0, "exit code 0"],
   [1, "exit code 1"],
-  [137, "ended by SIGKILL"],
-  [139, "ended by SIGSEGV"],
-  [143, "ended by SIGTERM"],
-  [150, "ended by signal 22"],
+  [137, "killed by SIGKILL"],
+  [139, "killed by SIGSEGV"],
+  [143, "killed by SIGTERM"],
+  [150, "killed by signal 22"],
   [255, "exit code 255"],
 ])("describes exit code %i as %s", (code, text) => {
   expect(describeExitCode(code)).toBe(text);

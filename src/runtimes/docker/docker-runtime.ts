@@ -191,7 +191,8 @@ export class DockerRuntime extends ControlPlane implements Runtime {
 
   async resetRole(id: NodeId, initialMaster: InitialMaster | null): Promise<void> {
     if (initialMaster === null) return this.files.resetStartRecords(this.getDisk(id));
-    if ((await this.findContainer(id))?.pid) throw new VedetteError(`telling ${id} who is master: it runs`);
+    if ((await this.findContainer(id))?.pid)
+      throw new VedetteError(`setting the initial master of ${id}: the node is still running`);
     await this.provisioner.provisionNodes([id]);
     await this.files.setInitialMaster(this.getDisk(id), this.requireNode(id), initialMaster);
   }

@@ -24,8 +24,8 @@ export async function createDockerSandbox(
   const { engine: kind } = topology.docker;
   const serverBuildId = await getImageId(engine, images.redis);
   if (serverBuildId === null) {
-    throw new VedetteError(`looking for the image ${images.redis}: it is not here`, {
-      next: `docker pull ${images.redis}`,
+    throw new VedetteError(`inspecting image ${images.redis}: the image is not available locally`, {
+      next: `run \`docker pull ${images.redis}\``,
     });
   }
   return {
@@ -39,7 +39,7 @@ export async function createDockerSandbox(
         getEngineBinaryName(kind, "redis-cli"),
         SANDBOX_DIR,
       ];
-      const action = `trying the configuration in the image ${images.redis}`;
+      const action = `testing the configuration in image ${images.redis}`;
       return runScriptWithFiles(
         { engine, image: images.redis },
         action,

@@ -39,7 +39,7 @@ export async function withVolumeContainer<T>(
   work: (container: string) => Promise<T>,
 ): Promise<T | null> {
   const { engine, image, volume } = access;
-  const pending = engine.json("GET", `/volumes/${volume}`, { action: `looking for volume ${volume}` });
+  const pending = engine.json("GET", `/volumes/${volume}`, { action: `inspecting volume ${volume}` });
   if ((await nullIfNotFound(pending)) === null) return null;
   await ensureImage(engine, image, report);
   return withHelperContainer(access, "true", [], work);
@@ -101,7 +101,7 @@ async function withHelperContainer<T>(
   work: (container: string) => Promise<T>,
 ): Promise<T> {
   const response = await engine.json("POST", "/containers/create", {
-    action: volume === null ? `making a container of ${image}` : `opening volume ${volume}`,
+    action: volume === null ? `creating a container from ${image}` : `opening volume ${volume}`,
     body: {
       Image: image,
       Entrypoint: ["sh", "-c", script, "vedette"],

@@ -35,5 +35,5 @@ export function explainProxyBindChange({ proxy }: Topology, marker: StateMarker 
     (bind) => bind.filter((address) => !isLoopback(parseBindEntry(address))).join(" ") || "none",
   );
   if (before === after) return null;
-  return `the network addresses in proxy.bind change as well (${before} → ${after}), which needs a separate vedette up`;
+  return `the network addresses in proxy.bind also change (${before} → ${after}), which requires a separate \`vedette up\``;
 }

@@ -30,7 +30,7 @@ it("names the process that holds a service's port, and caches the result briefly
   const [one, other] = [createExporter("a", taken.port), createExporter("b", free.port)];
   const found = await ports.findConflicts([one, other], 0);
   expect([...found.keys()]).toEqual(["a"]);
-  expect(found.get("a")).toContain(`port ${taken.port} is taken by`);
+  expect(found.get("a")).toContain(`port ${taken.port} is already in use by`);
   expect(found.get("a")).toContain(`(pid ${process.pid})`);
   taken.server.close();
   await once(taken.server, "close");
@@ -47,7 +47,7 @@ it("checks every port of the proxy", async () => {
     listAuxServices(topology),
     0,
   );
-  expect(found.get("redis-proxy")).toContain(`port ${read.port} is taken by`);
+  expect(found.get("redis-proxy")).toContain(`port ${read.port} is already in use by`);
 });
 
 it("detects an address that the host lacks without waiting for a connection timeout", async () => {
@@ -56,5 +56,5 @@ it("detects an address that the host lacks without waiting for a connection time
     listAuxServices(topology),
     0,
   );
-  expect(found.get("redis-proxy")).toBe("this machine has no address 192.0.2.1");
+  expect(found.get("redis-proxy")).toBe("192.0.2.1 is not an address of this host");
 });

@@ -58,13 +58,13 @@ export class AuxServicePortChecker {
    * cluster, so that it is shown only once.
    */
   private async describeConflict(address: Address): Promise<string | null> {
-    if (!(await isLocalAddress(address.host))) return `this machine has no address ${address.host}`;
+    if (!(await isLocalAddress(address.host))) return `${address.host} is not an address of this host`;
     if (!(await isAcceptingConnections(address))) return null;
     const holder = await resolvePortHolder(address);
     if (holder === null) return null;
-    if (holder.cluster === null) return `port ${address.port} is taken by ${holder.process}`;
+    if (holder.cluster === null) return `port ${address.port} is already in use by ${holder.process}`;
     if (holder.cluster.root === resolveRealPath(this.root)) return null;
-    return `cluster ${formatClusterLocation(holder.cluster)} has the same ports`;
+    return `cluster ${formatClusterLocation(holder.cluster)} uses the same ports`;
   }
 }
 
@@ -82,7 +82,7 @@ async function resolvePortHolder(address: Address): Promise<Pick<PortHolder, "pr
   return result === null ? (findPortHolder(address.port) ?? UNKNOWN_HOLDER) : result.holder;
 }
 
-const UNKNOWN_HOLDER = { process: "somebody", cluster: null };
+const UNKNOWN_HOLDER = { process: "an unknown process", cluster: null };
 
 /** Returns true if this host can listen on the address. */
 async function isLocalAddress(host: string): Promise<boolean> {

@@ -11,7 +11,7 @@ import {
 
 let dir: string;
 beforeEach(() => {
-  dir = mkdtempSync(join(tmpdir(), "vedette-companion-"));
+  dir = mkdtempSync(join(tmpdir(), "vedette-aux-service-"));
 });
 
 describe("Grafana's password", () => {

@@ -19,9 +19,9 @@ export function assertServiceFilesReadable(id: NodeId, files: readonly string[])
     try {
       accessSync(file, constants.R_OK);
     } catch (cause) {
-      throw new VedetteError(`starting ${id}: it needs ${file}`, {
+      throw new VedetteError(`starting ${id}: cannot read the required file ${file}`, {
         cause,
-        next: "make that file, then vedette up",
+        next: "create that file or make it readable, then run `vedette up`",
       });
     }
   }
@@ -92,9 +92,9 @@ function readGrafanaPassword(file: string): string {
   try {
     return readFileSync(file, "utf8").trim();
   } catch (cause) {
-    throw new VedetteError(`reading Grafana's password from ${file}`, {
+    throw new VedetteError(`reading the Grafana password from ${file}`, {
       cause,
-      next: "make that file, or leave monitoring.grafana.passwordFile out: one is generated then",
+      next: "create that file, or remove monitoring.grafana.passwordFile to use a generated password",
     });
   }
 }

@@ -37,8 +37,8 @@ export function requireRedisBinaries(env: NodeJS.ProcessEnv): RedisBinaries {
 export function requireBinary(name: string, env: NodeJS.ProcessEnv): string {
   const found = findOnPath(name, env);
   if (found !== null) return found;
-  throw new VedetteError(`looking for ${name}: it is not on PATH`, {
-    next: "install Redis, for example `sudo apt-get install redis-server redis-tools`, or type `make up`, which does it",
+  throw new VedetteError(`looking for ${name}: the binary was not found on PATH`, {
+    next: "install Redis, for example with `sudo apt-get install redis-server redis-tools`, or run `make up`, which installs it",
   });
 }
 

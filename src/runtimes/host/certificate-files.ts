@@ -87,13 +87,16 @@ async function loadOrCreateCa({ name }: Topology, tls: TlsSettings, now: number)
   const [cert, key] = [readText(files.cert), readText(files.key)];
   if (cert !== null && key !== null) return { cert, key };
   if (cert !== null)
-    throw new VedetteError(`making certificates of ${name}: the authority's key ${files.key} is not here`, {
-      next: "bring it back from where it is kept; or vedette down, move its directory away, then vedette up: everybody then needs the new ca.crt",
+    throw new VedetteError(`generating certificates for ${name}: the CA key ${files.key} is missing`, {
+      next: "restore the key from where you keep it. Or, to create a new CA, run `vedette down`, move the key's directory away, and run `vedette up`; all clients then need the new ca.crt",
     });
   if (key !== null || readText(getTlsFiles(tls, "client").cert) !== null)
-    throw new VedetteError(`making certificates of ${name}: ${files.cert} is not here, which clients trust`, {
-      next: `put it back (every client has a copy); or move ${tls.dir} away, then vedette restart --all-at-once: everybody needs the new ca.crt then`,
-    });
+    throw new VedetteError(
+      `generating certificates for ${name}: the CA certificate ${files.cert}, which clients trust, is missing`,
+      {
+        next: `restore the file (every client has a copy). Or, to create a new CA, move ${tls.dir} away and run \`vedette restart --all-at-once\`; all clients then need the new ca.crt`,
+      },
+    );
   const { createCertificateAuthority } = await import("../../certificates/certificate-authority.ts");
   const created = await createCertificateAuthority({
     name: `${name} CA`,
@@ -166,7 +169,7 @@ function parseCertificateFile(file: string, text: string, issuedCert: string | n
     return parseCertificateInfo(issuedCert === null ? text : findTrustAnchor(text, issuedCert));
   } catch (cause) {
     throw new VedetteError(`reading the certificate ${file}: ${describeError(cause)}`, {
-      next: "it must be a PEM file; `vedette certs renew` makes those of Vedette anew",
+      next: "make sure that the file is in PEM format; for certificates that Vedette generated, run `vedette certs renew`",
     });
   }
 }

@@ -49,7 +49,7 @@ export function readAvailableSecrets(topology: Topology, onWarning: (line: strin
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     onWarning(
-      `${describeError(error)}: goes on without it${error.next === null ? "" : `; to fix it, ${error.next}`}`,
+      `${describeError(error)}; continuing without the password${error.next === null ? "" : `; to fix this, ${error.next}`}`,
     );
     const readManagedPassword = (user: AclUser) =>
       user === "application" ? "" : (readText(getManagedPasswordFile(topology, user))?.trim() ?? "");
@@ -100,9 +100,9 @@ function readPasswords(topology: Topology): UserPasswords | null {
   if (missing.length === ACL_USERS.length - 1) return null; // the cluster was never started
   if (missing.length === 0) return mapUsersToPasswords((user) => passwords.get(user) ?? "");
   throw new UsageError(
-    `reading the password of ${missing[0]}: ${getManagedPasswordFile(topology, missing[0] ?? "operator")} is gone`,
+    `reading the password of ${missing[0]}: ${getManagedPasswordFile(topology, missing[0] ?? "operator")} is missing`,
     {
-      next: "put it back; or vedette restart --all-at-once, which makes a new one for all nodes",
+      next: "restore the file, or run `vedette restart --all-at-once` to generate a new password for all nodes",
     },
   );
 }
@@ -168,7 +168,10 @@ function readPem(file: string): string | null {
   try {
     return readText(file);
   } catch (cause) {
-    throw new VedetteError(`reading the certificate ${file}`, { cause, next: "make it readable for you" });
+    throw new VedetteError(`reading the certificate ${file}`, {
+      cause,
+      next: "make the file readable by your user",
+    });
   }
 }
 

@@ -89,12 +89,12 @@ export abstract class ControlPlane {
   async bindStateDir(): Promise<void> {
     const previousDir = findAbandonedStateDir(this.topology, this.paths);
     if (previousDir !== null) {
-      throw new UsageError(`opening ${this.paths.root}: this cluster and its data are in ${previousDir}`, {
-        next: "take it down if it runs, and move that directory to the new place (mv); or put stateDir back",
+      throw new UsageError(`opening ${this.paths.root}: the cluster's state and data are in ${previousDir}`, {
+        next: "stop the cluster if it is running and move that directory to the new path (mv), or revert the change to stateDir",
       });
     }
     if (listChangedAddresses(this.topology, this.paths).length > 0)
-      await this.assertNoAddressDrift("opening its state");
+      await this.assertNoAddressDrift("opening the state directory");
     await this.applyConfiguredAddresses();
   }
 
@@ -166,7 +166,7 @@ export abstract class ControlPlane {
     const [first, ...others] = moved;
     if (first === undefined) return security;
     const more = others.length === 0 ? "" : `, ${others.length} more`;
-    const drift = `the addresses in vedette.yaml have changed (${first}${more}), and it runs with the old ones`;
+    const drift = `the addresses in vedette.yaml have changed (${first}${more}), but the cluster is still running with the old addresses`;
     return restartOnly.length > 0 ? `${drift}; ${RESTART_REQUIRED_MESSAGE}` : drift;
   }
 
@@ -212,7 +212,7 @@ export abstract class ControlPlane {
 
   async acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease> {
     // A stop acts on processes, so their addresses do not matter.
-    if (kind !== "stop" && kind !== "access-migration") await this.assertNoAddressDrift(`beginning ${name}`);
+    if (kind !== "stop" && kind !== "access-migration") await this.assertNoAddressDrift(`starting ${name}`);
     return this.store.acquireLease(name, kind, wait);
   }
 
@@ -231,14 +231,16 @@ export abstract class ControlPlane {
   protected requireNode(id: NodeId): ClusterNode {
     const node = findNode(this.topology, id);
     if (node === null)
-      throw new VedetteError(`looking for node ${id}: cluster ${this.topology.name} has none of that name`);
+      throw new VedetteError(
+        `looking up node ${id}: cluster ${this.topology.name} has no node with that name`,
+      );
     return node;
   }
 
   protected requireRedisNode(id: NodeId): RedisNode {
     const node = this.requireNode(id);
     if (node.kind === "redis") return node;
-    throw new VedetteError(`looking for the data of ${id}: it is a Sentinel`);
+    throw new VedetteError(`accessing the data of ${id}: the node is a Sentinel and stores no data`);
   }
 }
 

@@ -50,7 +50,7 @@ export function spawnLogged(
 
 /** Describes how a child process exited, given the arguments of its `exit` event. */
 export function describeProcessExit(code: number | null, signal: NodeJS.Signals | null): string {
-  return signal === null ? `exit code ${code}` : `ended by ${signal}`;
+  return signal === null ? `exit code ${code}` : `killed by ${signal}`;
 }
 
 /**

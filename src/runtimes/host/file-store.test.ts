@@ -50,7 +50,7 @@ it("replaces stored bytes atomically, readable only by the owner", async () => {
   const bytes = store.getBlob("kept/a.aof");
   async function* chunks(first: string, fails: boolean) {
     yield Buffer.from(first);
-    if (fails) throw new Error("the node is away");
+    if (fails) throw new Error("the node went away");
   }
   expect([await bytes.exists(), await store.listRecords("kept")]).toEqual([false, []]);
   await expect(text(bytes.read())).rejects.toThrow("ENOENT");
@@ -61,7 +61,7 @@ it("replaces stored bytes atomically, readable only by the owner", async () => {
   expect(statSync(join(stateDir, "kept/a.aof")).mode & 0o777).toBe(0o600);
 
   await store.write({ ...COUNTS, name: "kept/a" }, {});
-  writeFileSync(join(stateDir, "kept/a.aof.part"), "of one that was killed");
+  writeFileSync(join(stateDir, "kept/a.aof.part"), "left by a killed process");
   expect(await store.listRecords("kept")).toEqual(["a"]);
   await bytes.delete();
   expect(readdirSync(join(stateDir, "kept"))).toEqual(["a.json"]);
@@ -99,7 +99,7 @@ describe("the operation lease", () => {
     runtime = new LocalRuntime(topology, NO_SECRETS, clock);
     const lease = await runtime.acquireLease("up", "change");
     await expect(runtime.acquireLease("down", "stop")).rejects.toThrow(
-      `\`up\` (pid ${process.pid}) is at work on cluster mymaster`,
+      `\`up\` (pid ${process.pid}) is in progress on cluster mymaster`,
     );
     expect(await runtime.store.getOperation()).toMatchObject({ name: "up", token: lease.token });
     await lease.release();
@@ -116,7 +116,7 @@ describe("the operation lease", () => {
     const lease = await runtime.acquireLease("up", "change", {
       onWait: (holder) => messages.push(`${holder} after ${clock.now()} ms`),
     });
-    expect(messages).toEqual(["the supervisor, which is at work: restart of redis-slave-2 after 1000 ms"]);
+    expect(messages).toEqual(["the supervisor (in progress: restart of redis-slave-2) after 1000 ms"]);
     await lease.release();
   });
 

@@ -120,8 +120,8 @@ export class FileStore implements ClusterStore {
     const lock = tryAcquireLock(this.paths.lockDir(work), work, this.clock.now());
     if (isLockAcquired(lock)) return { token: lock.token, release: async () => lock.release() };
     throw new VedetteError(
-      `beginning a ${work}: another one (pid ${lock.pid}) is under way on cluster ${this.topology.name}`,
-      { next: "wait until it has ended, or end it" },
+      `starting the ${work} task: another ${work} task (pid ${lock.pid}) is in progress on cluster ${this.topology.name}`,
+      { next: "wait for that task to finish, or stop it" },
     );
   }
 
@@ -144,9 +144,9 @@ export class FileStore implements ClusterStore {
     );
     if (lock === null)
       throw new VedetteError(
-        `writing to ${getRecordFile(this.paths.root, record.name)}: somebody else is at it`,
+        `writing to ${getRecordFile(this.paths.root, record.name)}: another process holds the lock`,
         {
-          next: "type it again",
+          next: "run the command again",
         },
       );
     try {
@@ -216,9 +216,9 @@ export function readStateRecord<T>(root: string, { name, schema, critical }: Sta
     const parsed = schema.safeParse(JSON.parse(text));
     if (parsed.success) return parsed.data;
     const [first] = parsed.error.issues; // the error's own message lists all issues as JSON
-    throw new Error(`${first?.path.join(".") || "all of it"} is wrong (${first?.message})`);
+    throw new Error(`${first?.path.join(".") || "the content"} is invalid (${first?.message})`);
   } catch (cause) {
-    throw new VedetteError(`reading ${file}, which tells ${critical.description}`, {
+    throw new VedetteError(`reading ${file}, which records ${critical.description}`, {
       cause,
       next: critical.next,
     });
@@ -283,8 +283,8 @@ function createLease(
 
 function createBusyError({ name }: Topology, operation: string, holder: LockRecord): VedetteError {
   return new VedetteError(
-    `beginning ${operation}: \`${holder.name}\` (pid ${holder.pid}) is at work on cluster ${name}`,
-    { next: "wait until it has ended, or end it; one operation at a time" },
+    `starting ${operation}: \`${holder.name}\` (pid ${holder.pid}) is in progress on cluster ${name}`,
+    { next: "wait for that operation to finish, or stop it; only one operation can run at a time" },
   );
 }
 
@@ -299,8 +299,10 @@ function describeBackgroundHolder(
 ): string | null {
   // The supervisor retries soon anyway and must not block on another of its own tasks.
   if (holder.pid === process.pid) return null;
-  if (holder.pid === getSupervisorLock(paths)?.pid) return `the supervisor, which is at work: ${holder.name}`;
+  if (holder.pid === getSupervisorLock(paths)?.pid) return `the supervisor (in progress: ${holder.name})`;
   // The holder may be the recovery process of an access migration that was killed.
   const isMigrating = holder.kind === "access-migration" && kind !== "repair";
-  return isMigrating ? `\`${holder.name}\` (pid ${holder.pid}), which changes how clients come in` : null;
+  return isMigrating
+    ? `\`${holder.name}\` (pid ${holder.pid}), which is migrating the access settings`
+    : null;
 }

@@ -16,7 +16,7 @@ export function resolvePackageFile(relative: string): string {
     if (parent === dir) break;
     dir = parent;
   }
-  throw new VedetteError(`looking for ${relative} in the vedette package: it is not there`, {
+  throw new VedetteError(`locating ${relative} in the vedette package: the file is missing`, {
     next: "reinstall vedette",
   });
 }

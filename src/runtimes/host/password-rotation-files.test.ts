@@ -85,7 +85,7 @@ it("writes nothing if any password is managed externally or the new password fil
   const readable = join(stateDir, "given");
   writeFileSync(readable, "new\n", { mode: 0o644 });
   expect(() => createNextPasswordFiles(createTopology(), ["application"], readable)).toThrow(
-    /others than its owner/,
+    /users other than its owner/,
   );
 });
 

@@ -23,9 +23,9 @@ export function requirePasswordFile(topology: Topology, user: AclUser): string {
   const file = getSecretFilePath(password);
   if (file !== null) return file;
   throw new UsageError(
-    `rotating the password of ${topology.name}: it is kept in ${describeSecretSource(password)}`,
+    `rotating the password of ${topology.name}: the password comes from ${describeSecretSource(password)}, which Vedette cannot change`,
     {
-      next: "Vedette cannot change it there: use security.passwordFile, or change it and `vedette restart --all-at-once`",
+      next: "use security.passwordFile instead, or change the password at its source and run `vedette restart --all-at-once`",
     },
   );
 }

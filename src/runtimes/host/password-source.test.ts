@@ -48,23 +48,25 @@ describe("a password from the environment or a command", () => {
 
   it("is read from the configured environment variable", () => {
     const topology = createTopology({ from: "environment", name: "VEDETTE_TEST_PASSWORD" });
-    expect(() => readPassword(topology)).toThrow(/\$VEDETTE_TEST_PASSWORD: it is not set/);
+    expect(() => readPassword(topology)).toThrow(
+      /\$VEDETTE_TEST_PASSWORD: the environment variable is not set/,
+    );
     vi.stubEnv("VEDETTE_TEST_PASSWORD", "from-outside");
     expect(readPassword(topology)).toBe("from-outside");
     vi.stubEnv("VEDETTE_TEST_PASSWORD", "");
-    expect(() => readPassword(topology)).toThrow(/one line/);
+    expect(() => readPassword(topology)).toThrow(/single non-empty line/);
   });
 
   it("is the first line of the command's output and never appears in errors", () => {
     const readFromCommand = (command: string) => readPassword(createTopology({ from: "command", command }));
     expect(readFromCommand("echo s3cret; echo more")).toBe("s3cret");
-    expect(() => readFromCommand("echo s3cret; exit 3")).toThrow(/ended with 3/);
+    expect(() => readFromCommand("echo s3cret; exit 3")).toThrow(/exited with code 3/);
     try {
       readFromCommand("printf s3cr; printf et; exit 3");
     } catch (error) {
       expect(inspect(error, { depth: 9 })).not.toContain("s3cret");
     }
-    expect(() => readFromCommand("true")).toThrow(/one line/);
+    expect(() => readFromCommand("true")).toThrow(/single non-empty line/);
   });
 });
 
@@ -82,21 +84,21 @@ describe("a password file", () => {
 
   it.each([["\n"], [""], ["one\ntwo\n"], ["nul\0\n"]])("rejects the content %j", (text) => {
     writeFileSync(file, text, { mode: 0o600 });
-    expect(() => readFromFile(file)).toThrow(/one line, the password/);
+    expect(() => readFromFile(file)).toThrow(/the password must be a single non-empty line/);
   });
 
   it.each(["two words", 'a"quote', "it's", "back\\slash", "end "])(
     "rejects %j, which Sentinel cannot store",
     (text) => {
       writeFileSync(file, text, { mode: 0o600 });
-      expect(() => readFromFile(file)).toThrow(/which Sentinel cannot keep/);
+      expect(() => readFromFile(file)).toThrow(/which Sentinel cannot store/);
     },
   );
 
   it("rejects a file that is readable by others, is missing or is a directory", () => {
     writeFileSync(file, "secret\n", { mode: 0o640 });
-    expect(() => readFromFile(file)).toThrow(/others than its owner may read it/);
-    expect(() => readFromFile(`${file}.none`)).toThrow(/no such file/);
+    expect(() => readFromFile(file)).toThrow(/accessible to users other than its owner/);
+    expect(() => readFromFile(`${file}.none`)).toThrow(/the file does not exist/);
     const directory = mkdtempSync(join(tmpdir(), "vedette-password-"));
     expect(() => readFromFile(directory)).toThrow(UsageError);
   });

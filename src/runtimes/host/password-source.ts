@@ -67,8 +67,8 @@ function readSource(source: SecretSource, action: string, cwd: string): string |
 function readFromEnvironment(name: string, action: string): string {
   const value = process.env[name];
   if (value !== undefined) return value;
-  throw new UsageError(`${action}: it is not set`, {
-    next: `set it for this command and for Vedette's supervisor (under systemd by EnvironmentFile=), or use security.passwordFile`,
+  throw new UsageError(`${action}: the environment variable is not set`, {
+    next: `set the variable for this command and for the supervisor (with EnvironmentFile= under systemd), or use security.passwordFile`,
   });
 }
 
@@ -84,35 +84,37 @@ function readFromCommand(command: string, action: string, cwd: string): string {
   } catch (cause) {
     // Do not attach the error as the cause: it contains the command's output, which may be the password.
     throw new UsageError(`${action}: \`${command}\` ${describeCommandFailure(cause)}`, {
-      next: "try it in a shell",
+      next: "run the command in a shell to find the problem",
     });
   }
 }
 
 function describeCommandFailure(cause: unknown): string {
   const code = getErrorCode(cause);
-  if (code === "ETIMEDOUT") return `did not end within ${PASSWORD_COMMAND_TIMEOUT_MS / 1000} s`;
+  if (code === "ETIMEDOUT") return `timed out after ${PASSWORD_COMMAND_TIMEOUT_MS / 1000} s`;
   if (code !== null) return `could not be started (${code})`;
   const { status = null } = cause as { status?: number | null };
-  return `ended with ${status ?? "a signal"}`;
+  return status === null ? "was killed by a signal" : `exited with code ${status}`;
 }
 
 function readFromFile(file: string, action: string): string {
   const mode = statSync(file, { throwIfNoEntry: false })?.mode;
   if (mode === undefined) {
-    const next = `make it, for example: (umask 077; head -c 24 /dev/urandom | base64 > ${file})`;
-    throw new UsageError(`${action}: there is no such file`, { next });
+    const next = `create the file, for example with: (umask 077; head -c 24 /dev/urandom | base64 > ${file})`;
+    throw new UsageError(`${action}: the file does not exist`, { next });
   }
   if ((mode & 0o077) !== 0) {
-    throw new UsageError(`${action}: others than its owner may read it`, {
-      next: `type \`chmod 600 ${file}\``,
+    throw new UsageError(`${action}: the file is accessible to users other than its owner`, {
+      next: `run \`chmod 600 ${file}\``,
     });
   }
   try {
     return readText(file) ?? "";
   } catch (cause) {
     const next =
-      getErrorCode(cause) === "EISDIR" ? "name a file, not a directory" : "make it readable for you";
+      getErrorCode(cause) === "EISDIR"
+        ? "specify a file, not a directory"
+        : "make the file readable by your user";
     throw new UsageError(action, { cause, next });
   }
 }
@@ -123,21 +125,27 @@ function readFromFile(file: string, action: string): string {
  */
 export function validatePassword(password: string, action: string): string {
   if (password === "" || /[\r\n\0]/.test(password)) {
-    throw new UsageError(`${action}: it must hold one line, the password`, {
-      next: "write one line into it",
+    throw new UsageError(`${action}: the password must be a single non-empty line`, {
+      next: "provide only the password, on one line",
     });
   }
   if (password.includes("\uFFFD")) {
-    throw new UsageError(`${action}: it is no UTF-8, so that clients would send something else`, {
-      next: "write it again as UTF-8, or choose one of letters and digits",
-    });
+    throw new UsageError(
+      `${action}: the password is not valid UTF-8, so clients would send different bytes`,
+      {
+        next: "save the password as UTF-8, or use only letters and digits",
+      },
+    );
   }
   // Sentinel rewrites its file without quoting (`sentinel sentinel-pass a b`) and then fails to start from
   // it.
   if (/[\s"'\\]/.test(password)) {
-    throw new UsageError(`${action}: it has spaces, quotes or backslashes, which Sentinel cannot keep`, {
-      next: "choose one without: base64 and hexadecimal are fine",
-    });
+    throw new UsageError(
+      `${action}: the password contains spaces, quotes or backslashes, which Sentinel cannot store`,
+      {
+        next: "use a password without these characters, such as a base64 or hexadecimal string",
+      },
+    );
   }
   return password;
 }

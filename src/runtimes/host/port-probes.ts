@@ -73,7 +73,7 @@ export function probeConnect(options: TcpNetConnectOpts): Promise<Error | null> 
   const socket = connect(options);
   return new Promise<Error | null>((resolve) => {
     socket.once("connect", () => resolve(null));
-    socket.once("timeout", () => resolve(new Error("it does not answer")));
+    socket.once("timeout", () => resolve(new Error("the connection timed out")));
     socket.once("error", resolve);
   }).finally(() => socket.destroy());
 }
@@ -81,7 +81,7 @@ export function probeConnect(options: TcpNetConnectOpts): Promise<Error | null> 
 /** Describes a port conflict for an error message. */
 export function describePortConflict({ node, host, owner, error }: PortConflict): string {
   const needs = `${node.id} needs ${host}:${node.port}`;
-  return owner === null ? `${needs}: ${error}` : `${needs}, which ${owner} has`;
+  return owner === null ? `${needs}: ${error}` : `${needs}, which is already in use by ${owner}`;
 }
 
 /**

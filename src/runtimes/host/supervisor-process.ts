@@ -78,9 +78,9 @@ export async function startSupervisorProcess(
   if (pid !== null && pid > 0) return { pid, alreadyRunning: false };
   const log = (readText(`${paths.logs}/supervisor.log`) ?? "").trimEnd().split("\n").slice(-5).join("\n  ");
   throw new VedetteError(
-    `starting Vedette's supervisor: ${exit.text ?? "it did not claim the cluster"}\n  ${log}`,
+    `starting the supervisor: ${exit.text ?? "the process did not acquire its lock in time"}\n  ${log}`,
     {
-      next: `look at ${paths.logs}/supervisor.log; the cluster itself runs without a supervisor`,
+      next: `check ${paths.logs}/supervisor.log; the cluster keeps running without the supervisor`,
     },
   );
 }
@@ -97,7 +97,9 @@ export async function stopSupervisorProcess(paths: StatePaths, timeoutMs: number
   if (await pollUntil(hasExited, { timeoutMs, intervalMs: 20 })) return;
   sendSignal(lock.pid, "SIGKILL");
   if (await pollUntil(hasExited, { timeoutMs, intervalMs: 20 })) return;
-  throw new VedetteError(`stopping the supervisor: pid ${lock.pid} survived SIGKILL for ${timeoutMs} ms`);
+  throw new VedetteError(
+    `stopping the supervisor: pid ${lock.pid} is still running ${timeoutMs} ms after SIGKILL`,
+  );
 }
 
 /** Kills the supervisor with SIGKILL, as in a crash, and waits until it has exited. */
@@ -108,7 +110,7 @@ export async function killSupervisorProcess(paths: StatePaths): Promise<void> {
   const hasExited = async () => getSupervisorLock(paths) === null;
   if (await pollUntil(hasExited, { timeoutMs: START_TIMEOUT_MS, intervalMs: 5 })) return;
   throw new VedetteError(
-    `killing the supervisor: pid ${lock.pid} survived SIGKILL for ${START_TIMEOUT_MS} ms`,
+    `killing the supervisor: pid ${lock.pid} is still running ${START_TIMEOUT_MS} ms after SIGKILL`,
   );
 }
 

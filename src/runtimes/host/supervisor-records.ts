@@ -29,7 +29,7 @@ export function getCrashLoopStatus(
   pid: number | null,
 ): Pick<NodeProcess, "isInBackoff" | "crashLoop"> {
   if (state?.isCrashLooping !== true) return { isInBackoff: false };
-  const failing = { reason: state.reason ?? "nobody knows why", nextRetryAt: state.nextRetryAt ?? null };
+  const failing = { reason: state.reason ?? "unknown reason", nextRetryAt: state.nextRetryAt ?? null };
   return { isInBackoff: pid === null, crashLoop: failing };
 }
 

@@ -43,7 +43,7 @@ it("accepts a server-only chain if the CA file has the root and client certifica
   expect(await collectStartWarnings(createTopology())).toBe("");
   expect(await collectStartWarnings(createTopology(", clientCertificates: off"))).toBe("");
   await expect(collectStartWarnings(createTopology(", clientCertificates: required"))).rejects.toMatchObject({
-    message: expect.stringContaining("may not be used for clientAuth"),
+    message: expect.stringContaining("does not allow clientAuth"),
     next: expect.stringContaining("clientCertificates: off"),
   });
   writeCertificates(chain, chain.intermediate);
@@ -59,10 +59,10 @@ it("requires the nodes' host names or a matching wildcard, but only warns for no
   expect(await collectStartWarnings(topology)).toBe("");
   writeCertificates(await issueCertificateChain({ hosts: ["b.example.com"] }));
   await expect(collectStartWarnings(topology)).rejects.toThrow(
-    "not good for a.example.com, where redis-master is",
+    "not valid for a.example.com, where clients reach redis-master",
   );
   writeStateMarker(topology, getStatePaths(topology));
-  expect(await collectStartWarnings(topology)).toContain("not good for a.example.com");
+  expect(await collectStartWarnings(topology)).toContain("not valid for a.example.com");
 });
 
 it("recognizes nodes by the supplied certificate, and does not send a server-only certificate as a client", async () => {

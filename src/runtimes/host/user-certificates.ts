@@ -36,19 +36,23 @@ export async function checkUserCertificates(
       if (text === null)
         return toBlockingProblem({
           part,
-          reason: "there is no such file",
-          next: "put it there, or leave security.certificates out: they are made then",
+          reason: "the file does not exist",
+          next: "provide the file, or remove security.certificates to use generated certificates",
         });
       texts[part] = text;
     } catch (error) {
-      return toBlockingProblem({ part, reason: describeError(error), next: "make it readable for you" });
+      return toBlockingProblem({
+        part,
+        reason: describeError(error),
+        next: "make the file readable by your user",
+      });
     }
   }
   try {
     const fault = await findChainProblem(texts.ca, texts, now, tls.clients !== "off");
     if (fault !== null) return toBlockingProblem(fault);
   } catch (error) {
-    const next = "all three must be PEM files, the key without a pass phrase";
+    const next = "provide the CA, certificate and key as PEM files, and the key without a passphrase";
     return toBlockingProblem({ part: "cert", reason: describeError(error), next });
   }
   return findMissingHostNames(topology, texts.cert, providedFiles).map((fault) => ({
@@ -73,7 +77,7 @@ export async function assertUserCertificatesValid(
   for (const { file, reason, next, blocksStart } of await checkUserCertificates(topology, now)) {
     const location = tls === null ? file : describeTlsFileLocation(tls, file);
     if (blocksStart) throw new UsageError(`${action}: ${location}: ${reason}`, { next });
-    onWarning(`${location}: ${reason}, and clients that compare names will refuse it; ${next}`);
+    onWarning(`${location}: ${reason}, so clients that verify hostnames will reject it; ${next}`);
   }
 }
 
@@ -99,8 +103,8 @@ function findMissingHostNames(
     );
     if (missing.length === 0) return [];
     return {
-      reason: `it is not good for ${missing.join(" and ")}, where ${id} is`,
-      next: `have one made with all names and addresses of the nodes, or leave ${key} out`,
+      reason: `the certificate is not valid for ${missing.join(" and ")}, where clients reach ${id}`,
+      next: `issue a certificate that covers all node names and addresses, or remove ${key}`,
       blocksStart: !previousNodes.some((node) => node.id === id && node.host === host),
     };
   });

@@ -87,7 +87,7 @@ export class ClusterPods {
         const hasJustExited = Date.now() - (this.exitedAt.get(id) ?? 0) < RECENT_EXIT_MS;
         const waitReason = hasJustExited ? null : await this.readWaitReason(id);
         if (waitReason === null && status.state !== "waiting")
-          return { ...stopped, reason: "its server has ended" };
+          return { ...stopped, reason: "the server process exited" };
         return { ...status, state: "waiting", reason: waitReason };
       }),
     );
@@ -121,7 +121,7 @@ export class ClusterPods {
   private async listPods(): Promise<Map<string | undefined, Pod>> {
     const [cache, at] = [this.listCache ?? {}, performance.now()];
     if (cache.listed !== undefined && at - cache.listed.at < POD_LIST_TTL_MS) return cache.listed.pods;
-    const action = `looking at the pods of ${this.topology.name}`;
+    const action = `listing the pods of ${this.topology.name}`;
     const query = { labelSelector: formatLabelSelector(this.topology) };
     const { items } = (await this.api.json("pods", { action, query })) as { items: Pod[] };
     cache.listed = { pods: new Map(items.map((pod) => [pod.metadata?.name, pod])), at };
@@ -146,7 +146,7 @@ export class ClusterPods {
   async labelRoles(snapshot: Snapshot): Promise<void> {
     for (const [node, role] of computeRoleLabels(snapshot)) {
       if (this.roleLabels.get(node) === role) continue;
-      const action = `labelling the pod of ${node}`;
+      const action = `labeling the pod of ${node}`;
       const body = { metadata: { labels: { [ROLE_LABEL]: role } } };
       await this.api.text(`pods/${this.getPodName(node)}`, { method: "PATCH", body, action });
       this.roleLabels.set(node, role);
@@ -168,7 +168,7 @@ export class ClusterPods {
   async replace(id: NodeId): Promise<void> {
     await this.api.text(`pods/${this.getPodName(id)}`, {
       method: "DELETE",
-      action: `ending the pod of ${id}`,
+      action: `deleting the pod of ${id}`,
     });
   }
 
@@ -184,7 +184,7 @@ export class ClusterPods {
     await this.api.text(`secrets/${getUsersSecretName(this.topology)}`, {
       method: "PATCH",
       body: { data: Object.fromEntries(data) as object },
-      action: `keeping passwords of ${this.topology.name}`,
+      action: `updating the password Secret of ${this.topology.name}`,
     });
   }
 

@@ -88,13 +88,13 @@ export async function deployToKubernetes(
   report: (line: string) => void,
   onSupervisorReady: () => Promise<void>,
 ): Promise<void> {
-  const operation = new KubectlOperation(topology, `bringing cluster ${topology.name} up`);
+  const operation = new KubectlOperation(topology, `deploying cluster ${topology.name}`);
   const objects = await renderSupportedObjects(operation, await buildBootstrapFiles(operation));
   await ensureUsersSecret(operation);
   await ensureTlsSecret(operation, objects);
-  report(`tells Kubernetes of ${objects.length} objects`);
+  report(`applying ${objects.length} Kubernetes objects`);
   await operation.apply(objects);
-  report("waits for its pods: new ones come side by side, changed ones are replaced one by one");
+  report("waiting for the pods: new pods start in parallel, and changed pods are replaced one at a time");
   const supervisorStatusArgs = [
     "rollout",
     "status",
@@ -154,7 +154,7 @@ const ROLLOUT_STALL_TIMEOUT_MS = 5 * 60_000;
 async function waitForRollout(operation: KubectlOperation, report: (line: string) => void): Promise<void> {
   const { topology, action } = operation;
   const reported = new Set<string>();
-  let rollout: RolloutStatus | null = null;
+  let rollout: RolloutStatus = { done: false, ready: 0, desired: 0, problems: [], outdated: [] };
   const checkRollout = async () => {
     const output = await operation.run([
       "get",
@@ -173,17 +173,17 @@ async function waitForRollout(operation: KubectlOperation, report: (line: string
       await operation.run(["delete", "pod", "--ignore-not-found", "--wait=false", ...rollout.outdated]);
     return rollout.done;
   };
-  const progress = async () => rollout?.ready;
+  const progress = async () => rollout.ready;
   if (
     (await pollUntil(checkRollout, { timeoutMs: ROLLOUT_STALL_TIMEOUT_MS, intervalMs: 1_000, progress })) !==
     null
   )
     return;
-  const { ready, wanted: desired, troubles: problems } = rollout ?? { ready: 0, wanted: 0, troubles: [] };
+  const { ready, desired, problems } = rollout;
   throw new VedetteError(
-    `${action}: ${ready} of ${desired} pods are ready; ${problems[0] ?? "the others do not say why"}`,
+    `${action}: ${ready} of ${desired} pods are ready; ${problems[0] ?? "Kubernetes reports no reason for the others"}`,
     {
-      next: `kubectl describe pods -l ${formatLabelSelector(topology)}; once it is fixed they come up by themselves`,
+      next: `run \`kubectl describe pods -l ${formatLabelSelector(topology)}\`; the pods start automatically once the problem is fixed`,
     },
   );
 }
@@ -199,7 +199,7 @@ export async function replacePods(
 ): Promise<NodeId[]> {
   const operation = new KubectlOperation(topology, `restarting ${topology.name}`);
   if (node !== null) {
-    report(`replaces ${node}`);
+    report(`replacing the pod of ${node}`);
     await operation.run([
       "delete",
       "pod",
@@ -211,7 +211,7 @@ export async function replacePods(
   }
   const kinds = ["sentinel", "redis"] as const;
   for (const kind of kinds) {
-    report(`replaces the pods of ${kind}`);
+    report(`replacing the ${kind} pods`);
     await operation.run([
       "rollout",
       "restart",
@@ -225,7 +225,10 @@ export async function replacePods(
 
 /** Returns the changes that `deployToKubernetes` would make, one line per object. */
 export async function previewDeployChanges(topology: Topology): Promise<string[]> {
-  const operation = new KubectlOperation(topology, `comparing cluster ${topology.name} with what runs`);
+  const operation = new KubectlOperation(
+    topology,
+    `comparing the configuration of ${topology.name} with the deployed cluster`,
+  );
   const objects = await renderSupportedObjects(operation);
   const [current, planned, obsolete] = await Promise.all([
     operation.run(["get", "--ignore-not-found", "-o", "json", "-f", "-"], formatManifest(objects)),
@@ -239,12 +242,12 @@ export async function previewDeployChanges(topology: Topology): Promise<string[]
 export async function scaleClusterToZero(topology: Topology): Promise<void> {
   const action = `stopping cluster ${topology.name}`;
   const operation = new KubectlOperation(topology, action);
-  const next = `helm uninstall ${topology.name} ends its pods, and leaves disks and passwords for the next helm install`;
+  const next = `run \`helm uninstall ${topology.name}\`, which deletes the pods but keeps the volumes and passwords for the next \`helm install\``;
   await getNonHelmStatefulSet(operation, next);
   const sets = await operation.listNames(WORKLOAD_KINDS);
   if (sets.length === 0)
-    throw new VedetteError(`${action}: Kubernetes has none of that name there`, {
-      next: "see where it is: kubectl get statefulsets --all-namespaces -l app.kubernetes.io/name=vedette",
+    throw new VedetteError(`${action}: no cluster with that name exists in this namespace`, {
+      next: "find its namespace with `kubectl get statefulsets --all-namespaces -l app.kubernetes.io/name=vedette`",
     });
   // Stop the supervisor first, because it would treat each exit as a crash. Stop the data nodes last and
   // together, so that no failover is needed.
@@ -255,9 +258,9 @@ export async function scaleClusterToZero(topology: Topology): Promise<void> {
     const arePodsGone = async () => (await operation.listNames("pods", kind)).length === 0;
     if ((await pollUntil(arePodsGone, { timeoutMs: SCALE_DOWN_TIMEOUT_MS, intervalMs: 500 })) === null)
       throw new VedetteError(
-        `${action}: pods have not ended after ${SCALE_DOWN_TIMEOUT_MS / 60_000} minutes`,
+        `${action}: some pods are still running after ${SCALE_DOWN_TIMEOUT_MS / 60_000} minutes`,
         {
-          next: `see which: kubectl get pods -l ${formatLabelSelector(topology)}`,
+          next: `run \`kubectl get pods -l ${formatLabelSelector(topology)}\` to see which ones`,
         },
       );
   }
@@ -269,7 +272,8 @@ const SCALE_DOWN_TIMEOUT_MS = 20 * 60_000;
 /** Deletes all objects of a cluster, including the volumes with its data. Returns the deleted objects. */
 export async function deleteClusterObjects(topology: Topology): Promise<{ kind: string; name: string }[]> {
   const operation = new KubectlOperation(topology, `deleting cluster ${topology.name}`);
-  const next = "first: helm uninstall; then vedette clean deletes what that leaves, such as disks";
+  const next =
+    "run `helm uninstall` first, then `vedette clean` to delete the remaining objects, such as volumes";
   await getNonHelmStatefulSet(operation, next);
   const managedKinds =
     "statefulset,deployment,poddisruptionbudget,networkpolicy,service,configmap,lease,secret,rolebinding,role,serviceaccount,persistentvolumeclaim";
@@ -291,8 +295,11 @@ function readConfigText({ file, name }: Topology): string {
   if (file === null) return `name: ${name}\nruntime: kubernetes\n`;
   const text = readFileSync(file, "utf8");
   if (/^\s*include:/m.test(text))
-    throw new VedetteError(`sending ${file} to Kubernetes: it includes files, which no pod has`, {
-      next: "write their directives into it",
-    });
+    throw new VedetteError(
+      `sending ${file} to Kubernetes: it uses \`include\`, but the included files are not available in pods`,
+      {
+        next: "copy the directives from the included files into this file",
+      },
+    );
   return text;
 }

@@ -7,9 +7,9 @@ const parseYamlTopology = (yaml: string) =>
 
 it.each([
   ["redis: { replicas: 4, config: { maxmemory: 1gb } }", undefined, undefined],
-  ["redis: { replicas: 1 }", undefined, "nodes that would leave"],
-  ["security: on", "without TLS", undefined],
-  ["security: { auth: off }", "security.auth: acl", undefined],
+  ["redis: { replicas: 1 }", undefined, "cannot remove nodes while the cluster is down"],
+  ["security: on", "TLS cannot be enabled", undefined],
+  ["security: { auth: off }", "security.auth (currently acl)", undefined],
   ["redis: { port: 7000 }", "6379 and 26379", "6379 and 26379"],
   ["sentinel: { port: 27000 }", "6379 and 26379", "6379 and 26379"],
 ])("reports what blocks the change to %s in a running and in a stopped cluster", (yaml, running, down) => {

@@ -20,7 +20,7 @@ export async function getNonHelmStatefulSet(
   const name = getKubernetesObjectName(operation.topology.name, "redis");
   const set = (await operation.find("statefulset", name)) as StatefulSet | null;
   if (set?.metadata?.labels?.["app.kubernetes.io/managed-by"] !== "Helm") return set;
-  throw new VedetteError(`${operation.action}: it belongs to a release of Helm`, { next });
+  throw new VedetteError(`${operation.action}: the cluster is managed by a Helm release`, { next });
 }
 
 /** Returns the configuration file that a cluster's pods use, or "" if none is deployed. */
@@ -34,7 +34,7 @@ export function readDeployedConfig(kubectl: Kubectl, name: string): Promise<stri
     "-o",
     path,
   ];
-  return kubectl.run(`reading how ${name} is made`, args);
+  return kubectl.run(`reading the deployed configuration of ${name}`, args);
 }
 
 /**
@@ -44,7 +44,7 @@ export function readDeployedConfig(kubectl: Kubectl, name: string): Promise<stri
  * @throws if the change cannot be applied as a rolling update
  */
 export async function assertChangeAllowed(topology: Topology, podCount: number | null): Promise<void> {
-  const [kubectl, action] = [new Kubectl(topology.kubernetes), `bringing cluster ${topology.name} up`];
+  const [kubectl, action] = [new Kubectl(topology.kubernetes), `deploying cluster ${topology.name}`];
   const text = await readDeployedConfig(kubectl, topology.name);
   const deployed = text === "" ? null : tryParseDeployedConfig(text);
   if (deployed === null) return;
@@ -88,16 +88,17 @@ export function findRollingUpdateBlocker(
     `${redis.nodes[0].port} and ${sentinel.nodes[0].port}`;
   if (formatPorts(deployed) !== formatPorts(desired))
     return [
-      `its nodes remember one another at the ports ${formatPorts(deployed)}`,
-      "leave them: each node has an address of its own. Or have a cluster in another namespace adopt this one",
+      `the ports cannot be changed, because the nodes have stored each other's addresses with ports ${formatPorts(deployed)}`,
+      "keep the current ports (each node has its own address, so they cannot conflict), or deploy a cluster in another namespace and use it to adopt this one",
     ];
   if (!isRunning) return findScaleDownBlocker(deployed, desired);
-  const next = "vedette down, then vedette up: nobody reads or writes for about a minute, and all data stays";
+  const next =
+    "run `vedette down`, then `vedette up`; reads and writes stop for about a minute, and no data is lost";
   const { tls, auth } = deployed.security;
   if ((tls === null) !== (desired.security.tls === null))
-    return [`it runs ${tls === null ? "without" : "with"} TLS, and cannot change that as it runs`, next];
+    return [`TLS cannot be ${tls === null ? "enabled" : "disabled"} while the cluster is running`, next];
   if (auth === desired.security.auth) return null;
-  return [`it runs with security.auth: ${auth}, and cannot change that as it runs`, next];
+  return [`security.auth (currently ${auth}) cannot be changed while the cluster is running`, next];
 }
 
 const STORAGE_KEYS = ["storage", "storageClass", "supervisorStorage"] as const;
@@ -110,8 +111,8 @@ export function findStorageChangeBlocker(deployed: Topology, desired: Topology):
   const changedKey = STORAGE_KEYS.find((key) => deployed.kubernetes[key] !== desired.kubernetes[key]);
   if (changedKey === undefined) return null;
   return [
-    `its disks were made with kubernetes.${changedKey}: ${deployed.kubernetes[changedKey] ?? "none"}, and Kubernetes changes that of no StatefulSet`,
-    `put it back; a disk grows by its PersistentVolumeClaim (kubectl edit pvc). For those to come: kubectl delete statefulset --cascade=orphan -l app.kubernetes.io/instance=${deployed.name}, which leaves all pods, then vedette up with no other change`,
+    `the volumes were created with kubernetes.${changedKey}: ${deployed.kubernetes[changedKey] ?? "none"}, and Kubernetes does not allow changing this in a StatefulSet`,
+    `revert the change. To grow an existing volume, edit its PersistentVolumeClaim (\`kubectl edit pvc\`). To apply the setting to future volumes, run \`kubectl delete statefulset --cascade=orphan -l app.kubernetes.io/instance=${deployed.name}\`, which keeps all pods running, then \`vedette up\` with no other change`,
   ];
 }
 
@@ -122,8 +123,8 @@ export function findStorageChangeBlocker(deployed: Topology, desired: Topology):
 function findScaleDownBlocker({ redis: { nodes } }: Topology, desired: Topology): [string, string] | null {
   if (desired.redis.nodes.length >= nodes.length) return null;
   return [
-    "it is down, and its master may be one of the nodes that would leave",
-    `vedette up with redis.replicas: ${nodes.length - 1} first, then with fewer`,
+    "cannot remove nodes while the cluster is down, because one of them may be the master",
+    `run \`vedette up\` with redis.replicas: ${nodes.length - 1} first, then reduce the number of replicas`,
   ];
 }
 
@@ -132,7 +133,7 @@ export async function removeSurplusPods(
   { name, kubernetes, redis }: Topology,
   podCount: number,
 ): Promise<void> {
-  const [kubectl, action] = [new Kubectl(kubernetes), `ending the pods that ${name} no longer has`];
+  const [kubectl, action] = [new Kubectl(kubernetes), `deleting the pods of nodes removed from ${name}`];
   const set = getKubernetesObjectName(name, "redis");
   await kubectl.run(action, ["scale", `--replicas=${redis.nodes.length}`, `statefulset/${set}`]);
   const surplusPods = Array.from({ length: podCount }, (_, index) => `${set}-${index}`).slice(
@@ -165,8 +166,11 @@ const PREVIOUS_IMAGE_ANNOTATION = "vedette.io/previous-image";
  * @throws if a Helm release manages the cluster
  */
 export async function getDeployedImages(topology: Topology): Promise<DeployedImages | null> {
-  const operation = new KubectlOperation(topology, `bringing cluster ${topology.name} up`);
-  const set = await getNonHelmStatefulSet(operation, `change it there: helm upgrade ${topology.name} CHART`);
+  const operation = new KubectlOperation(topology, `deploying cluster ${topology.name}`);
+  const set = await getNonHelmStatefulSet(
+    operation,
+    `apply changes with \`helm upgrade ${topology.name} CHART\``,
+  );
   if (set === null) return null;
   const { done, desired } = computeRolloutStatus([set]);
   return {
@@ -181,5 +185,5 @@ export async function getDeployedImages(topology: Topology): Promise<DeployedIma
 export async function recordRollbackImage({ name, kubernetes }: Topology, image: string): Promise<void> {
   const set = `statefulset/${getKubernetesObjectName(name, "redis")}`;
   const args = ["annotate", "--overwrite", set, `${PREVIOUS_IMAGE_ANNOTATION}=${image}`];
-  await new Kubectl(kubernetes).run(`noting what ${name} runs`, args);
+  await new Kubectl(kubernetes).run(`recording the rollback image of ${name}`, args);
 }

@@ -211,10 +211,11 @@ function waitForExit(child: ReturnType<typeof spawn>, action: string): Promise<n
   return new Promise((resolve, reject) => {
     child.once("error", (cause) => {
       const missing = getErrorCode(cause) === "ENOENT";
-      const next = "install kubectl (kubernetes.io/docs/tasks/tools), and have it reach your Kubernetes";
+      const next =
+        "install kubectl (kubernetes.io/docs/tasks/tools), and configure it for your Kubernetes cluster";
       reject(
         new VedetteError(
-          `${action}: ${missing ? "there is no kubectl here" : "kubectl"}`,
+          `${action}: ${missing ? "kubectl was not found on PATH" : "kubectl"}`,
           missing ? { next } : { cause },
         ),
       );
@@ -231,21 +232,27 @@ const HOST_UNREACHABLE_PATTERN = /error dialing backend|Internal error occurred:
 
 /** The advice for an unreachable Kubernetes node. */
 export const HOST_UNREACHABLE_HINT =
-  "clients and Sentinels go on without it. See which: kubectl get nodes, kubectl get pods -o wide";
+  "clients and Sentinels keep working without that Kubernetes node. To identify it, run `kubectl get nodes` and `kubectl get pods -o wide`";
 
 function findRemediation(stderr: string): { next?: string } {
   if (HOST_UNREACHABLE_PATTERN.test(stderr))
-    return { next: `the machine with Vedette's own pod does not answer; ${HOST_UNREACHABLE_HINT}` };
+    return {
+      next: `the Kubernetes node that runs the supervisor is not responding; ${HOST_UNREACHABLE_HINT}`,
+    };
   if (
     /connection to the server|dial tcp|no such host|context .* does not exist|current-context/i.test(stderr)
   )
     return {
-      next: "see which Kubernetes it is: kubectl config get-contexts; another one is kubernetes.context in vedette.yaml",
+      next: "check the current context with `kubectl config get-contexts`; to use another one, set kubernetes.context in vedette.yaml",
     };
   if (/forbidden/i.test(stderr))
-    return { next: "ask whoever runs that Kubernetes for the right, or work in a namespace of yours" };
+    return {
+      next: "request the permission from your Kubernetes administrator, or use a namespace that you have access to",
+    };
   if (/container not found|pods? ".*" not found|unable to upgrade connection/i.test(stderr))
-    return { next: "its pod is starting, or the cluster was never brought up: kubectl get pods, vedette up" };
+    return {
+      next: "run `kubectl get pods` to see whether the pod is still starting, or `vedette up` if the cluster was never deployed",
+    };
   return {};
 }
 

@@ -94,16 +94,16 @@ export class KubernetesApi {
       );
       // A watch sends no data while nothing changes, so it has no timeout.
       if (query["watch"] === undefined)
-        httpRequest.once("timeout", () => httpRequest.destroy(new Error("it does not answer")));
+        httpRequest.once("timeout", () => httpRequest.destroy(new Error("the request timed out")));
       httpRequest.once("error", (cause) =>
-        reject(new VedetteError(`${action}: asking Kubernetes`, { cause })),
+        reject(new VedetteError(`${action}: the Kubernetes API request failed`, { cause })),
       );
       httpRequest.end(body && JSON.stringify(body));
     });
     const status = response.statusCode ?? 500;
     if (status < 400) return response;
     throw new KubernetesApiError(
-      `${action}: Kubernetes refuses: ${parseErrorMessage(await text(response))}`,
+      `${action}: the Kubernetes API returned an error: ${parseErrorMessage(await text(response))}`,
       status,
     );
   }

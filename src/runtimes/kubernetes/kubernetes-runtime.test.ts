@@ -19,5 +19,5 @@ it("times out a hold on a pod whose host is unresponsive while Kubernetes report
     Date.now() + 60_000,
     "a test",
   );
-  await expect(holdAttempt).rejects.toThrow("holding redis-0 back: its pod has not answered");
+  await expect(holdAttempt).rejects.toThrow("setting a restart hold on redis-0: the pod did not respond");
 });

@@ -131,10 +131,10 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
     const signal = FAULT_SIGNALS[fault];
     if (signal === undefined)
       throw new VedetteError(
-        `having ${id} fail (${fault}): on Kubernetes no pod is taken out of the network`,
+        `injecting the ${fault} fault into ${id}: network faults are not supported on Kubernetes`,
       );
     const script = `read -r pid _ <${CONTAINER_PID_FILE} && kill -${signal} "$pid"`;
-    await this.runInPod(id, script, `sending ${id} a SIG${signal}`);
+    await this.runInPod(id, script, `sending SIG${signal} to ${id}`);
   }
 
   /**
@@ -145,11 +145,11 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
     const { host, port } = this.requireNode(id);
     if (await isConnectionRefused(host, port)) return;
     const line = shellQuote(formatRestartHold(untilMs, reason).trimEnd());
-    const action = `holding ${id} back`;
+    const action = `setting a restart hold on ${id}`;
     const timerAbort = new AbortController();
     const timeout = this.clock.sleep(HOLD_TIMEOUT_MS, timerAbort.signal).then(() => {
-      throw new VedetteError(`${action}: its pod has not answered within ${HOLD_TIMEOUT_MS / 1000} s`, {
-        next: "try again; kubectl get nodes says whether its machine is there",
+      throw new VedetteError(`${action}: the pod did not respond within ${HOLD_TIMEOUT_MS / 1000} s`, {
+        next: "try again; run `kubectl get nodes` to check whether the pod's Kubernetes node is ready",
       });
     });
     const holdAttempt = Promise.race([this.runInPod(id, `${POD_SCRIPT} hold ${line}`, action), timeout]);
@@ -163,7 +163,7 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
 
   async releaseHold(id: NodeId): Promise<void> {
     // the hold expires by itself
-    await this.runInPod(id, `rm -f ${POD_NODE}/hold`, `letting ${id} start`).catch(() => {});
+    await this.runInPod(id, `rm -f ${POD_NODE}/hold`, `releasing the restart hold on ${id}`).catch(() => {});
   }
 
   /**
@@ -203,8 +203,8 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
     if (findNode(this.topology, id)?.kind === "redis" && !(await this.startsFromAof(id)))
       throw createUnsavedDataError(id, timeoutMs);
     if ((await stopWithSignal("KILL")) !== "timeout") return buildResult("killed");
-    throw new VedetteError(`stopping ${id}: its process survived SIGKILL for ${timeoutMs} ms`, {
-      next: "a process that cannot be killed waits for a disk: look at `dmesg` of its pod's machine",
+    throw new VedetteError(`stopping ${id}: the process is still running ${timeoutMs} ms after SIGKILL`, {
+      next: "check `dmesg` on the pod's Kubernetes node; a process that cannot be killed is usually blocked on a disk",
     });
   }
 
@@ -281,8 +281,8 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
       return status.running && status.startedAt !== startedAt;
     };
     if (await pollUntil(hasRestarted, { timeoutMs, intervalMs: 50, clock: this.clock })) return;
-    throw new VedetteError(`having the supervisor begin anew: it has not within ${timeoutMs} ms`, {
-      next: "see what keeps it: vedette logs supervisor",
+    throw new VedetteError(`restarting the supervisor: timed out after ${timeoutMs} ms`, {
+      next: "run `vedette logs supervisor` to find the cause",
     });
   }
 

@@ -41,8 +41,8 @@ export async function ensureTlsSecret(
   if (tlsSecret.from === "user") {
     const missing = TLS_SECRET_KEYS.filter((part) => existing?.[part] === undefined);
     if (missing.length === 0) return;
-    throw new VedetteError(`${action}: there is no ${missing.join(", ")} in the Secret ${tlsSecret.name}`, {
-      next: "docs/kubernetes.md has how cert-manager makes it; or leave kubernetes.tlsSecret out: one is made",
+    throw new VedetteError(`${action}: the Secret ${tlsSecret.name} is missing ${missing.join(", ")}`, {
+      next: "create the Secret with cert-manager (see docs/kubernetes.md), or remove kubernetes.tlsSecret to use a generated certificate",
     });
   }
   const services = objects.filter(({ kind }) => kind === "Service");
@@ -127,7 +127,7 @@ export async function ensureUsersSecret(operation: KubectlOperation): Promise<vo
   }
   const missing = keys.filter((key) => !found.split(" ").includes(key));
   if (missing.length > 0)
-    throw new VedetteError(`${action}: there is no ${missing.join(", ")} in the Secret ${secret}`, {
-      next: `it has a password for each of ${keys.join(", ")}: kubectl create secret generic ${secret} --from-file=${keys[0]} ...`,
+    throw new VedetteError(`${action}: the Secret ${secret} has no password for ${missing.join(", ")}`, {
+      next: `create the Secret with a password for each of ${keys.join(", ")}: kubectl create secret generic ${secret} --from-file=${keys[0]} ...`,
     });
 }

@@ -12,7 +12,7 @@ import {
 import { getStatePaths } from "../../state/state-paths.ts";
 import { writeStateMarker } from "../../state/state-marker.ts";
 import { KubernetesApiError, type KubernetesApi } from "./kubernetes-api.ts";
-import { saveKeyDigests, saveLostWrites, type lostWritesSchema } from "../../state/lost-writes-store.ts";
+import { saveKeyDigests, saveLostWrites, type LostWrites } from "../../state/lost-writes-store.ts";
 import { KubernetesStore } from "./kubernetes-store.ts";
 
 /** Tests timings and races that test/kubernetes/ cannot control, with a minimal fake API server. */
@@ -75,7 +75,7 @@ function createPod(uid: string) {
     writeStateMarker(topology, paths);
     await store.persistFile(paths.marker);
   };
-  const disconnect = () => (api.json = () => Promise.reject(new Error("it does not answer")));
+  const disconnect = () => (api.json = () => Promise.reject(new Error("the request timed out")));
   return { store, paths, api, tenure, start, disconnect, shutdown };
 }
 
@@ -89,7 +89,7 @@ describe("Kubernetes Lease", () => {
     const refused = other.store.acquireLease("switchover", "move-master").catch(String);
     await advanceSeconds(600);
     expect([one.tenure.until, other.tenure.from]).toEqual([Infinity, Infinity]);
-    expect(await refused).toContain("does not have the Lease");
+    expect(await refused).toContain("does not hold the Lease");
     expect(await one.store.acquireLease("switchover", "move-master")).toMatchObject({ token: 1 });
   });
 
@@ -99,7 +99,7 @@ describe("Kubernetes Lease", () => {
     old.disconnect();
     void next.start();
     await advanceSeconds(60);
-    expect(old.tenure.lossReason).toContain("runs out");
+    expect(old.tenure.lossReason).toContain("could not renew the Lease");
     expect(old.tenure.until).toBeLessThan(next.tenure.from);
     expect(next.tenure.from).toBeLessThan(Infinity);
   });
@@ -130,8 +130,8 @@ describe("state records", () => {
       username: null,
       password: "ancient",
     });
-    await saveKeyDigests(old.store, { id: "20260101-000000-a" }, { "0:a key of the ancient kind": null });
-    await saveLostWrites(old.store, { id: "20260101-000000-a", cause: "ancient" } as lostWritesSchema);
+    await saveKeyDigests(old.store, { id: "20260101-000000-a" }, { "0:an ancient key": null });
+    await saveLostWrites(old.store, { id: "20260101-000000-a", cause: "ancient" } as LostWrites);
     old.shutdown.abort();
     await advanceSeconds(5);
     expect(JSON.stringify(configMapData)).not.toContain("ancient");
@@ -173,7 +173,7 @@ describe("state records", () => {
     await holder.start();
     holder.disconnect();
     await expect(holder.store.write(PREVIOUS_BINARY_RECORD, previousBinary)).rejects.toThrow(
-      "does not answer",
+      "the request timed out",
     );
     expect(await holder.store.read(PREVIOUS_BINARY_RECORD)).toBeNull();
   });

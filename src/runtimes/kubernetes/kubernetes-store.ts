@@ -61,7 +61,7 @@ export class KubernetesStore extends FileStore {
    * supervisor must call it before anything else, and must keep renewing the returned Lease.
    */
   async takeOver(report: (line: string) => void): Promise<PodLease> {
-    const action = `taking over the notes of ${this.topology.name}`;
+    const action = `taking over the state records of ${this.topology.name}`;
     const buildMetadata = await this.createMetadataBuilder(action);
     await this.podLease.acquire(buildMetadata(SUPERVISOR_COMPONENT), report);
     // Use server-side apply, because RBAC cannot otherwise restrict the `create` permission to one name.
@@ -116,7 +116,7 @@ export class KubernetesStore extends FileStore {
   private async waitForTakeover(operation: string, { onWait, signal }: LeaseWaitOptions): Promise<void> {
     const hasTakenOver = async () => existsSync(this.paths.marker) && this.podLease.isHolder();
     if (await hasTakenOver()) return;
-    onWait?.("the supervisor, which takes over from the pod before it");
+    onWait?.("the supervisor to take over from the previous pod");
     const pollOptions = {
       timeoutMs: LEASE_TAKEOVER_TIMEOUT_MS,
       intervalMs: 500,
@@ -127,8 +127,8 @@ export class KubernetesStore extends FileStore {
     signal?.throwIfAborted();
     const lease = getKubernetesObjectName(this.topology.name, SUPERVISOR_COMPONENT);
     throw createRefusalError(
-      `beginning ${operation}: this pod does not have the Lease ${lease}`,
-      `see who has: kubectl get lease ${lease}, vedette logs supervisor`,
+      `starting ${operation}: this pod does not hold the Lease ${lease}`,
+      `run \`kubectl get lease ${lease}\` and \`vedette logs supervisor\` to find the holder`,
     );
   }
 
@@ -193,7 +193,7 @@ export class KubernetesStore extends FileStore {
    * files.
    */
   private patchConfigMap(data: Record<string, string | null>): Promise<unknown> {
-    const action = `keeping the notes of ${this.topology.name}`;
+    const action = `saving the state records of ${this.topology.name}`;
     const patch = () =>
       this.api.json(this.configMapPath, { action, method: "PATCH", body: { data } }).catch(nullOnStatus(404));
     const sending = this.updateQueue.then(patch);

@@ -25,7 +25,11 @@ export class PodNodeData extends ShellNodeData implements NodeData {
   }
 
   async readConfig({ id, kind }: ClusterNode): Promise<string | null> {
-    const output = await this.getShell(id)("reading its configuration", `cat ${POD_NODE}/${kind}.conf`, []);
+    const output = await this.getShell(id)(
+      "reading the node's configuration",
+      `cat ${POD_NODE}/${kind}.conf`,
+      [],
+    );
     return text(output).catch(() => null); // the node is not running
   }
 
@@ -41,7 +45,7 @@ export class PodNodeData extends ShellNodeData implements NodeData {
           ? [[Buffer.from(content.text)], Buffer.byteLength(content.text)]
           : [createReadStream(content.from) as AsyncIterable<Buffer>, (await stat(content.from)).size];
       const args = [`${POD_DATA}/${path}`, String(size)];
-      await text(await this.getShell(id)(`putting ${path} there`, PUT_FILE_SCRIPT, args, bytes));
+      await text(await this.getShell(id)(`writing ${path}`, PUT_FILE_SCRIPT, args, bytes));
     }
   }
 
@@ -100,7 +104,7 @@ export function createPodDisk(shell: PodShell): NodeDisk {
     },
     hasContent: async (path) => {
       const script = '[ ! -e "$1" ] || find "$1" -type f -size +0 | head -n 1';
-      return (await text(await shell(`looking for ${path}`, script, [path]))) !== "";
+      return (await text(await shell(`checking ${path}`, script, [path]))) !== "";
     },
     readHead: async (path) => {
       const script = `[ ! -f "$1" ] || head -c ${FILE_HEAD_BYTES} "$1" | base64`;

@@ -53,7 +53,9 @@ export async function* streamPodExec(
   // There is no status if the host died before the command finished.
   const result = statusText === "" ? {} : (JSON.parse(statusText) as { status?: string; message?: string });
   if (result.status === "Success") return;
-  throw new VedetteError(`${action}: ${stderr.trim() || (result.message ?? "it says nothing any more")}`);
+  throw new VedetteError(
+    `${action}: ${stderr.trim() || (result.message ?? "the connection closed without an exit status")}`,
+  );
 }
 
 async function sendInput(socket: WebSocket, input: ExecInput, onSent: () => void): Promise<void> {

@@ -40,7 +40,7 @@ function runPeriodically(intervalMs: number, work: () => Promise<void>, log: (li
         if (describeError(error) === lastError) return;
         lastError = describeError(error);
         log(
-          `housekeeping has failed, and is tried again: ${lastError}; see whether a disk of this pod is full`,
+          `housekeeping failed and will be retried: ${lastError}; check whether a volume of this pod is full`,
         );
       },
     );

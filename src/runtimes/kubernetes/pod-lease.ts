@@ -52,7 +52,7 @@ export class PodLease {
       const { holderIdentity = "", renewTime: renewed } = lease.spec ?? {};
       const isFree = ["", this.podUid].includes(holderIdentity);
       if (!isFree && observed === null)
-        report(`waits for the Lease ${this.name}, which the pod before it has`);
+        report(`waiting for the Lease ${this.name}, which the previous pod still holds`);
       const now = this.clock.monotonic();
       if (observed === null || observed.renewed !== renewed) observed = { renewed, at: now };
       if ((isFree || now - observed.at >= LEASE_DURATION_MS) && (await this.write(lease, this.podUid)))
@@ -78,10 +78,13 @@ export class PodLease {
           this.clock.monotonic() - (this.lastWritten?.at ?? -Infinity) + RETRY_INTERVAL_MS >
           RENEW_TIMEOUT_MS
         )
-          throw new VedetteError(`the Lease ${this.name} runs out, and another pod may take over`, { cause });
+          throw new VedetteError(
+            `could not renew the Lease ${this.name} in time, so another pod may take over`,
+            { cause },
+          );
       }
       if (signal.aborted) return;
-      if (!isStillHolder) throw new VedetteError(`the Lease ${this.name} is no longer this pod's`);
+      if (!isStillHolder) throw new VedetteError(`this pod no longer holds the Lease ${this.name}`);
     }
   }
 

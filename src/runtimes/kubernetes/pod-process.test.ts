@@ -39,7 +39,10 @@ it("reports the Kubernetes node of a scheduled pod", () => {
 });
 
 it("reports why a node has no process", () => {
-  expect(getPodProcessStatus("redis-0", null)).toMatchObject({ state: "stopped", reason: "it has no pod" });
+  expect(getPodProcessStatus("redis-0", null)).toMatchObject({
+    state: "stopped",
+    reason: "the pod does not exist",
+  });
   const killed = createPod({
     state: { waiting: { reason: "CrashLoopBackOff", message: "back-off 40s restarting failed container" } },
     lastState: { terminated: { exitCode: 137, reason: "OOMKilled" } },
@@ -53,6 +56,6 @@ it("reports why a node has no process", () => {
     },
   };
   expect(getPodProcessStatus("redis-0", unscheduled).reason).toBe(
-    "no machine for its pod: 0/3 nodes are available",
+    "the pod cannot be scheduled: 0/3 nodes are available",
   );
 });

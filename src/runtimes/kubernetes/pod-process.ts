@@ -35,15 +35,15 @@ function describeStopReason(
   state?: ContainerState,
   lastState?: ContainerState,
 ): string | null {
-  if (pod === null) return "it has no pod";
+  if (pod === null) return "the pod does not exist";
   const unscheduled = pod.status?.conditions?.find(
     ({ type, status }) => type === "PodScheduled" && status === "False",
   );
   if (unscheduled !== undefined)
-    return `no machine for its pod: ${unscheduled.message ?? unscheduled.reason}`;
+    return `the pod cannot be scheduled: ${unscheduled.message ?? unscheduled.reason}`;
   const terminated = state?.terminated ?? lastState?.terminated;
   const exitReason =
-    terminated === undefined ? null : `${terminated.reason ?? "ended"} (exit code ${terminated.exitCode})`;
+    terminated === undefined ? null : `${terminated.reason ?? "exited"} (exit code ${terminated.exitCode})`;
   const waiting = state?.waiting;
   return [waiting?.message ?? waiting?.reason, exitReason].filter((each) => each != null).join("; ") || null;
 }

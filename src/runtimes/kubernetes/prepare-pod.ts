@@ -77,7 +77,7 @@ function prepareNode(topology: Topology, node: ClusterNode): void {
   // Kubernetes retries a pod that fails here, and then passes it the addresses of newer Services.
   if (unresolved !== undefined)
     throw new VedetteError(
-      `preparing ${node.id}: Kubernetes has not told the address of ${unresolved.id} yet`,
+      `preparing ${node.id}: Kubernetes has not provided the Service address of ${unresolved.id} yet`,
     );
   const view = toContainerView(topology);
   const containerNode = findNode(view, node.id) ?? node;

@@ -65,8 +65,8 @@ it("reports why a pod cannot start, and ignores pods that are starting normally"
     }),
   ]);
   expect(problems).toEqual([
-    "b: cannot get the image redis:7.4.2",
-    "c: no machine takes it: 0/3 nodes are available",
+    "b: cannot pull image redis:7.4.2",
+    "c: cannot be scheduled: 0/3 nodes are available",
   ]);
 });
 

@@ -77,7 +77,7 @@ function findPodProblem({ status }: Pod): string | null {
   const unscheduled = status?.conditions?.find(
     (each) => each.type === "PodScheduled" && each.status === "False",
   );
-  if (unscheduled !== undefined) return `no machine takes it: ${unscheduled.message ?? unscheduled.reason}`;
+  if (unscheduled !== undefined) return `cannot be scheduled: ${unscheduled.message ?? unscheduled.reason}`;
   const containers: ContainerStatus[] = [
     ...(status?.initContainerStatuses ?? []),
     ...(status?.containerStatuses ?? []),
@@ -88,5 +88,5 @@ function findPodProblem({ status }: Pod): string | null {
   });
   if (stuck === undefined) return null;
   const { reason = "", message } = stuck.state?.waiting ?? {};
-  return /Image/.test(reason) ? `cannot get the image ${stuck.image}` : `${stuck.name}: ${message ?? reason}`;
+  return /Image/.test(reason) ? `cannot pull image ${stuck.image}` : `${stuck.name}: ${message ?? reason}`;
 }

@@ -31,7 +31,7 @@ export function tryRunInSupervisorPod(
  * `vedette status` shows the same information.
  */
 export function succeedsInSupervisorPod(topology: Topology, ...argv: string[]): Promise<boolean> {
-  return runInSupervisorPod(topology, "asking the supervisor's pod", ...argv).then(
+  return runInSupervisorPod(topology, "running a command in the supervisor's pod", ...argv).then(
     () => true,
     () => false,
   );

@@ -29,13 +29,13 @@ describe("auxiliary service binary lookup", () => {
 
   it.each(["1.43.1", "v0.99.0"])("rejects exporter version %s, which uses other metric names", (version) => {
     createFakeBinary("redis_exporter", formatExporterBanner(version));
-    expect(find("exporter")).toMatchObject({ missing: expect.stringContaining("1.44 is the oldest") });
+    expect(find("exporter")).toMatchObject({ missing: expect.stringContaining("need 1.44 or newer") });
   });
 
   it("rejects an exporter that does not report its version", () => {
     createFakeBinary("redis_exporter", "hello");
     expect(find("exporter")).toMatchObject({
-      missing: expect.stringContaining("does not tell its version"),
+      missing: expect.stringContaining("does not report a version"),
     });
   });
 

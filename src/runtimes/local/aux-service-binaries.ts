@@ -58,7 +58,7 @@ export function findAuxServiceBinary(
     const versionProblem = kind === "exporter" ? checkExporterVersion(path) : null;
     return versionProblem === null ? { path, args: args[name] ?? [] } : { missing: versionProblem };
   }
-  return { missing: `there is no ${names.join(" or ")} on the PATH (${installHint})` };
+  return { missing: `${names.join(" or ")} was not found on PATH (to install: ${installHint})` };
 }
 
 const versionCache = new Map<string, string | null>();
@@ -83,9 +83,9 @@ function readVersionOutput(path: string): string {
 
 function checkExporterVersion(path: string): string | null {
   const version = getExporterVersion(path);
-  if (version === null) return `${path} does not tell its version: is it redis_exporter?`;
+  if (version === null) return `${path} does not report a version and may not be redis_exporter`;
   const [major = 0, minor = 0] = version.split(".").map(Number);
   const [minMajor, minMinor] = MIN_EXPORTER_VERSION;
   if (major > minMajor || (major === minMajor && minor >= minMinor)) return null;
-  return `${path} is version ${version}; ${MIN_EXPORTER_VERSION.join(".")} is the oldest that has the figures`;
+  return `${path} is version ${version}, but the required metrics need ${MIN_EXPORTER_VERSION.join(".")} or newer`;
 }

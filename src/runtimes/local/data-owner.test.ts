@@ -39,7 +39,7 @@ it("assigns data to the cluster that started on it, so that another neither uses
   expect(findConflicts(first)).toEqual([]);
   expect(listDeletable(first)).toHaveLength(5);
   expect(findConflicts(second)[0]).toContain(
-    `of cluster ${first.name} in ${base}/one: set another redis.dataDir`,
+    `of cluster ${first.name} in ${base}/one: set redis.dataDir to a different directory`,
   );
   expect(listDeletable(second)).toEqual([]);
 });
@@ -65,7 +65,7 @@ it("keeps ownership when the project is moved, and does not give it to a copy", 
 
 it("refuses the data of a cluster that cannot be found until the owner file is deleted", () => {
   createStartedCluster("one");
-  renameSync(join(base, "one"), join(base, "who knows where"));
-  expect(findConflicts(createTopologyIn("two"))[0]).toContain("if that one is gone for good, delete");
+  renameSync(join(base, "one"), join(base, "moved elsewhere"));
+  expect(findConflicts(createTopologyIn("two"))[0]).toContain("if that cluster no longer exists, delete");
   expect(listDeletable(createTopologyIn("two"))).toEqual([]);
 });

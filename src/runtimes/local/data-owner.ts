@@ -39,17 +39,21 @@ export function describeForeignDataOwner(dataDir: string, paths: StatePaths): st
   if (owner === undefined || owner.root === resolveRealPath(paths.root)) return null;
   const cluster = findClusterByPath(owner.root);
   const copyHint =
-    owner.id === readStateMarker(paths)?.id ? ` (if this is a copy of it, delete ${file})` : "";
+    owner.id === readStateMarker(paths)?.id ? ` (if this cluster is a copy of that one, delete ${file})` : "";
   if (cluster?.marker.id === owner.id) return `${formatClusterSuffix(cluster)}${copyHint}`;
   if (owner.id === readStateMarker(paths)?.id) return null;
-  return ` of a cluster that was in ${owner.root} (if that one is gone for good, delete ${file})`;
+  return ` of a cluster that was previously in ${owner.root} (if that cluster no longer exists, delete ${file})`;
 }
 
 /** Returns one sentence for each node whose data directory belongs to another cluster. */
 export function findDataDirConflicts({ redis }: Topology, paths: StatePaths): string[] {
   return redis.nodes.flatMap(({ id, dataDir }) => {
     const owner = describeForeignDataOwner(dataDir, paths);
-    return owner === null ? [] : [`${id} would use ${dataDir}, the data${owner}: set another redis.dataDir`];
+    return owner === null
+      ? []
+      : [
+          `${id} would use ${dataDir}, which holds the data${owner}: set redis.dataDir to a different directory`,
+        ];
   });
 }
 

@@ -12,10 +12,10 @@ const createIdentity = (pid: number, start = 0) => ({ pid, start: `${start}`, bo
 
 it("reports an OOM kill, and whether the host or a cgroup ran out of memory", () => {
   expect(findOomKill(createIdentity(4242), LINES)).toBe(
-    "killed by the kernel: the machine's memory was full, and it had 1024 MiB",
+    "killed by the kernel: host out of memory (the process was using 1024 MiB)",
   );
   expect(findOomKill(createIdentity(4343), LINES)).toBe(
-    "killed by the kernel: the memory that it may use was full, and it had 50 MiB",
+    "killed by the kernel: cgroup memory limit reached (the process was using 50 MiB)",
   );
   expect(findOomKill(createIdentity(42), LINES)).toBeNull();
 });

@@ -33,8 +33,8 @@ export function findOomKill(
     // The log goes back to boot, so an earlier victim may have had the same PID. In "3,1002,9000001,-;…" the
     // third field is the time in µs.
     if (!(Number(line.split(",", 3)[2]) >= startedUs)) continue;
-    const exhausted = /cgroup/i.test(scope ?? "") ? "the memory that it may use" : "the machine's memory";
-    found = `killed by the kernel: ${exhausted} was full, and it had ${Math.round(Number(kilobytes) / 1024)} MiB`;
+    const exhausted = /cgroup/i.test(scope ?? "") ? "cgroup memory limit reached" : "host out of memory";
+    found = `killed by the kernel: ${exhausted} (the process was using ${Math.round(Number(kilobytes) / 1024)} MiB)`;
   }
   return found;
 }

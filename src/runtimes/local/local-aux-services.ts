@@ -139,7 +139,9 @@ class LocalAuxServices implements AuxServiceHost {
     // configuration forever.
     const startLock = await acquireLock(this.paths.lockDir("proxy"), `start ${id}`, START_LOCK_TIMEOUT_MS);
     if (startLock === null)
-      throw new VedetteError(`starting ${id}: somebody else is at it`, { next: "vedette up" });
+      throw new VedetteError(`starting ${id}: another process is already starting it`, {
+        next: "run `vedette up` again",
+      });
     return this.startUnlessRunning(id).finally(() => startLock.release());
   }
 
@@ -149,7 +151,9 @@ class LocalAuxServices implements AuxServiceHost {
     if (running !== null) return { pid: running.pid, alreadyRunning: true };
     const binary = this.findServiceBinary(auxService);
     if ("missing" in binary)
-      throw new VedetteError(`starting ${id}: ${binary.missing}`, { next: "install it, then vedette up" });
+      throw new VedetteError(`starting ${id}: ${binary.missing}`, {
+        next: "install the missing binary, then run `vedette up`",
+      });
     if (auxService.kind === "alertmanager")
       assertServiceFilesReadable(id, listAlertmanagerSecretFiles(requireMonitoring(this.topology)));
     clearRestartState(id, this.paths);
@@ -162,8 +166,8 @@ class LocalAuxServices implements AuxServiceHost {
       (exitReason) => this.onExit(id, exitReason),
     );
     if (pid !== null) return { pid, alreadyRunning: false };
-    throw new VedetteError(`starting ${id}: it ended at once${formatLogTail(id, this.paths)}`, {
-      next: `look at \`vedette logs ${id}\``,
+    throw new VedetteError(`starting ${id}: the process exited immediately${formatLogTail(id, this.paths)}`, {
+      next: `run \`vedette logs ${id}\` to see its log`,
     });
   }
 

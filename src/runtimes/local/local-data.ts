@@ -59,7 +59,7 @@ export class LocalNodeData implements NodeData {
   }
 
   async setAside(id: NodeId, stamp: number): Promise<string> {
-    const node = this.requireStoppedNode(id, "setting aside the data of");
+    const node = this.requireStoppedNode(id, "moving aside the data of");
     const to = join(node.dataDir, `aside-${stamp}`);
     createPrivateDir(to);
     for (const name of readdirSync(node.dataDir)) {
@@ -78,7 +78,7 @@ export class LocalNodeData implements NodeData {
   }
 
   async restoreAside(id: NodeId, stamp: number, merge: boolean): Promise<void> {
-    const node = this.requireStoppedNode(id, "taking back the data of");
+    const node = this.requireStoppedNode(id, "restoring the previous data of");
     const from = join(node.dataDir, `aside-${stamp}`);
     const asideNames = await readdir(from).catch(fallbackOnErrorCode("ENOENT", null));
     if (asideNames === null) return;
@@ -182,11 +182,13 @@ export class LocalNodeData implements NodeData {
   }
 
   async install(id: NodeId, files: readonly FileToInstall[]): Promise<void> {
-    const node = this.requireStoppedNode(id, "putting data into");
+    const node = this.requireStoppedNode(id, "installing data on");
     await mkdir(node.dataDir, { recursive: true, mode: 0o700 });
     const existingFiles = (await readdir(node.dataDir)).filter((name) => !isAsideDirName(name));
     if (existingFiles.length > 0)
-      throw new VedetteError(`putting data into ${node.dataDir}: it holds ${existingFiles.join(", ")}`);
+      throw new VedetteError(
+        `installing data in ${node.dataDir}: the directory is not empty (it contains ${existingFiles.join(", ")})`,
+      );
     for (const { path, content } of files) {
       const to = join(node.dataDir, path);
       await mkdir(dirname(to), { recursive: true, mode: 0o700 });
@@ -200,12 +202,12 @@ export class LocalNodeData implements NodeData {
   private requireStoppedNode(id: NodeId, action: string): RedisNode {
     const node = this.requireRedisNode(id);
     if (findLiveProcess(id, this.paths) === null) return node;
-    throw new VedetteError(`${action} ${id}: it runs`);
+    throw new VedetteError(`${action} ${id}: the node is still running`);
   }
 
   private requireRedisNode(id: NodeId): RedisNode {
     const node = this.topology.redis.nodes.find((each) => each.id === id);
-    if (node === undefined) throw new VedetteError(`looking for the data of ${id}: it is no Redis node`);
+    if (node === undefined) throw new VedetteError(`accessing the data of ${id}: ${id} is not a Redis node`);
     return node;
   }
 }

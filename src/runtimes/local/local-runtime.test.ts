@@ -68,7 +68,7 @@ describe("start", () => {
   it("fails with an error that names the binary if Redis is not installed", async () => {
     process.env["PATH"] = "/nowhere";
     await expect(runtime.prepare(SENTINEL, INITIAL_MASTER)).rejects.toThrow(
-      "looking for redis-server: it is not on PATH",
+      "looking for redis-server: the binary was not found on PATH",
     );
   });
 
@@ -157,9 +157,7 @@ describe("stop", () => {
     );
     await start(NODE, { force: true });
     await pollUntil(async () => existsSync(join(dir, "deaf")), { timeoutMs: 5_000 });
-    await expect(runtime.stop(NODE, "graceful", 300)).rejects.toThrow(
-      /killing it would lose what it has not saved/,
-    );
+    await expect(runtime.stop(NODE, "graceful", 300)).rejects.toThrow(/killing it would lose unsaved data/);
     expect(await getState(NODE)).toBe("running");
   });
 
@@ -176,7 +174,7 @@ describe("stop", () => {
   });
 
   it("rejects a fault for a node without a process", async () => {
-    await expect(runtime.injectFault(SENTINEL, "kill")).rejects.toThrow(/it has no process/);
+    await expect(runtime.injectFault(SENTINEL, "kill")).rejects.toThrow(/the node is not running/);
   });
 });
 

@@ -130,7 +130,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     const node = this.requireNode(id);
     if (initialMaster !== null) {
       if (findLiveProcess(id, this.paths) !== null)
-        throw new VedetteError(`telling ${id} who is master: it runs`);
+        throw new VedetteError(`setting the initial master of ${id}: the node is still running`);
       this.getWorkingCopy(id).createDirs();
       this.getWorkingCopy(id).setInitialMaster(initialMaster);
     }
@@ -156,8 +156,8 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     if (from === null || kind === "stop" || !(await this.inspect()).some(({ pid }) => pid !== null))
       return super.acquireLease(name, kind, wait);
     throw new VedetteError(
-      `beginning ${name}: the cluster was moved here from ${from} while it ran, and its nodes still write there`,
-      { next: "vedette restart --all-at-once" },
+      `starting ${name}: the cluster was moved here from ${from} while it was running, and its nodes still write to the old location`,
+      { next: "run `vedette restart --all-at-once`" },
     );
   }
 
@@ -235,17 +235,22 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     }
     signalProcess(target.pid, "SIGKILL");
     if (await waitForExit()) return { node: id, outcome: "killed", durationMs: getElapsedMs() };
-    throw new VedetteError(`stopping ${id}: pid ${target.pid} survived SIGKILL for ${timeoutMs} ms`, {
-      next: "a process that cannot be killed waits for a disk or a network file system: look at `dmesg`",
-    });
+    throw new VedetteError(
+      `stopping ${id}: pid ${target.pid} is still running ${timeoutMs} ms after SIGKILL`,
+      {
+        next: "check `dmesg`: a process that cannot be killed is usually blocked on a disk or a network file system",
+      },
+    );
   }
 
   async injectFault(id: NodeId, fault: ProcessFault): Promise<void> {
     const target = findLiveProcess(this.requireNode(id).id, this.paths);
     if (fault === "disconnect" || fault === "reconnect")
-      throw new VedetteError(`cutting ${id} off: a process of this machine has no network of its own`);
+      throw new VedetteError(
+        `disconnecting ${id} from the network: not supported by the local runtime, where all nodes share the host's network`,
+      );
     if (target === null)
-      throw new VedetteError(`sending ${FAULT_SIGNALS[fault]} to ${id}: it has no process`);
+      throw new VedetteError(`sending ${FAULT_SIGNALS[fault]} to ${id}: the node is not running`);
     signalProcess(target.pid, FAULT_SIGNALS[fault]);
   }
 

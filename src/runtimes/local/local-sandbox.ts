@@ -21,7 +21,7 @@ export function createLocalSandbox(topology: Topology, { server, cli }: RedisBin
     serverBuildId: `${file} ${size} ${mtimeMs}`,
     ...validationCache,
     async run(files) {
-      const dir = withFileErrorAdvice("making a directory to try configurations in", () =>
+      const dir = withFileErrorAdvice("creating a temporary directory for the config dry run", () =>
         mkdtempSync(join(tmpdir(), "vedette-config-test-")),
       );
       try {
@@ -29,7 +29,7 @@ export function createLocalSandbox(topology: Topology, { server, cli }: RedisBin
         const args = [resolvePackageFile("assets/config-test.sh"), server, cli, dir];
         return await runDetachedScript(args);
       } catch (cause) {
-        throw new VedetteError(`trying the configuration in ${dir}`, { cause });
+        throw new VedetteError(`testing the configuration in ${dir}`, { cause });
       } finally {
         await removeTree(dir);
       }
@@ -44,10 +44,10 @@ export function createLocalSandbox(topology: Topology, { server, cli }: RedisBin
 async function runDetachedScript(args: readonly string[]): Promise<string> {
   const child = spawnDetached("sh", args, { env: getServerEnv(), stdio: ["ignore", "pipe", "pipe"] });
   const { stdout, stderr } = child;
-  if (stdout === null || stderr === null) throw new Error("a child without its output");
+  if (stdout === null || stderr === null) throw new Error("the child process has no stdout or stderr pipe");
   const [output, errorOutput, [code]] = await Promise.all([text(stdout), text(stderr), once(child, "close")]);
   if (code === 0) return output;
-  throw new VedetteError(`assets/config-test.sh ended with exit code ${String(code)}: ${errorOutput.trim()}`);
+  throw new VedetteError(`assets/config-test.sh exited with code ${String(code)}: ${errorOutput.trim()}`);
 }
 
 function writeSandboxFiles(dir: string, files: SandboxFiles): void {

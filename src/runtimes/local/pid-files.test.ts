@@ -85,12 +85,12 @@ describe("local process status", () => {
 
   it("reports the wait reason while the process is alive", () => {
     writePidFile(`${pid} ${start} ${boot}\n`);
-    writeFileSync(paths.wait(node.id), "no Sentinel answers\n");
-    expect(getStatus()).toMatchObject({ state: "waiting", reason: "no Sentinel answers" });
+    writeFileSync(paths.wait(node.id), "no Sentinel is responding\n");
+    expect(getStatus()).toMatchObject({ state: "waiting", reason: "no Sentinel is responding" });
   });
 
   it("omits the wait reason after the process has exited", () => {
-    writeFileSync(paths.wait(node.id), "no Sentinel answers\n");
+    writeFileSync(paths.wait(node.id), "no Sentinel is responding\n");
     expect(getStatus()).toMatchObject({ state: "stopped", reason: null });
   });
 
@@ -98,11 +98,11 @@ describe("local process status", () => {
     writeFileSync(
       paths.restartState,
       JSON.stringify({
-        [node.id]: { isCrashLooping: true, reason: "it ended 6 times" },
+        [node.id]: { isCrashLooping: true, reason: "it exited 6 times" },
         b: { isCrashLooping: true, reason: null },
       }),
     );
-    expect(getStatus()).toMatchObject({ isInBackoff: true, reason: "it ended 6 times" });
+    expect(getStatus()).toMatchObject({ isInBackoff: true, reason: "it exited 6 times" });
     clearRestartState(node.id, paths);
     expect(getStatus()).toMatchObject({ isInBackoff: false, reason: null });
     expect(readRestartState(paths)).toHaveProperty("b");

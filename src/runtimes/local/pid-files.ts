@@ -128,9 +128,9 @@ export function signalProcess(pid: number, name: NodeJS.Signals): void {
   } catch (error) {
     if (getErrorCode(error) === "ESRCH") return;
     if (getErrorCode(error) !== "EPERM") throw error;
-    throw new VedetteError(`sending ${name} to pid ${pid}: it belongs to another user`, {
+    throw new VedetteError(`sending ${name} to pid ${pid}: the process belongs to another user`, {
       cause: error,
-      next: "type the command again as the user who started the cluster",
+      next: "run the command again as the user who started the cluster",
     });
   }
 }

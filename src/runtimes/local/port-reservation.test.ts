@@ -25,7 +25,7 @@ describe("port reservation", () => {
   });
 
   it("fails with a clear error if not enough ports are available", async () => {
-    await expect(reservePorts(12_001, 1)).rejects.toThrow("looking for 12001 consecutive free ports");
+    await expect(reservePorts(12_001, 1)).rejects.toThrow("reserving 12001 consecutive ports: no free block");
   });
 
   // In a world-writable directory, an attacker can create the path first and redirect writes to this user's
@@ -50,7 +50,9 @@ describe("port reservation", () => {
     const locksDir = join(temporary, `vedette-ports-${process.getuid?.()}`);
     mkdirSync(attackerDir);
     prepare(locksDir, attackerDir);
-    await expect(reservePorts(1, 1)).rejects.toThrow(`${locksDir} is not this user's alone`);
+    await expect(reservePorts(1, 1)).rejects.toThrow(
+      `${locksDir} must be a directory that the current user owns`,
+    );
     expect([readdirSync(attackerDir), readdirSync(locksDir)]).toEqual([[], []]);
   });
 });

@@ -41,9 +41,9 @@ export async function reservePorts(count: number, now: number): Promise<PortBloc
     block.release();
   }
   throw new VedetteError(
-    `looking for ${count} consecutive free ports in ${MIN_PORT}-${MAX_PORT}: found none`,
+    `reserving ${count} consecutive ports: no free block was found in the range ${MIN_PORT}-${MAX_PORT}`,
     {
-      next: "stop what listens there, or set `redis.port` and `sentinel.port` yourself",
+      next: "stop the processes that listen on ports in that range, or set `redis.port` and `sentinel.port` explicitly",
     },
   );
 }
@@ -77,9 +77,12 @@ function assertPrivateDir(dir: string): void {
   createPrivateDir(dir);
   const stats = lstatSync(dir);
   if (stats.isDirectory() && stats.uid === process.getuid?.() && (stats.mode & 0o022) === 0) return;
-  throw new VedetteError(`looking for free ports: ${dir} is not this user's alone`, {
-    next: "see who has made it, and delete it; or set TMPDIR to a directory of your own",
-  });
+  throw new VedetteError(
+    `reserving ports: ${dir} must be a directory that the current user owns and other users cannot write to`,
+    {
+      next: "check who created it and delete it, or set TMPDIR to a private directory",
+    },
+  );
 }
 
 async function isPortFree(port: number): Promise<boolean> {

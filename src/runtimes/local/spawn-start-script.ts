@@ -54,10 +54,13 @@ export async function spawnStartScript(
   if (pid !== null && pid !== -1) return pid;
   const recordedPid = Number(readText(paths.pid(id))?.split(" ")[0]);
   if (exited && recordedPid === child.pid) return null;
-  throw new VedetteError(`starting ${id}: it did not claim its pid file${formatLogTail(id, paths)}`, {
-    next: `look at \`vedette logs ${id}\``,
-    cause: spawnError ?? undefined,
-  });
+  throw new VedetteError(
+    `starting ${id}: the process did not write its PID file${formatLogTail(id, paths)}`,
+    {
+      next: `run \`vedette logs ${id}\` to see its log`,
+      cause: spawnError ?? undefined,
+    },
+  );
 }
 
 /**
@@ -78,5 +81,5 @@ export function formatLogTail(id: NodeId, paths: StatePaths): string {
   const tail = (readText(paths.log(id)) ?? "").trimEnd().split("\n").slice(-TAIL_LINES);
   return tail.join("").trim() === ""
     ? ""
-    : `\n  its log ends:\n${tail.map((line) => `    ${line}`).join("\n")}`;
+    : `\n  last log lines:\n${tail.map((line) => `    ${line}`).join("\n")}`;
 }

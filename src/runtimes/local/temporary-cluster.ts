@@ -90,7 +90,10 @@ async function startReaper(dir: string, paths: StatePaths): Promise<() => Promis
   try {
     await once(child, "spawn");
   } catch (cause) {
-    throw new VedetteError("starting the reaper, which ends the cluster should this process die", { cause });
+    throw new VedetteError(
+      "starting the cleanup process that removes the temporary cluster if this process dies",
+      { cause },
+    );
   }
   const { stdin } = child;
   stdin?.on("error", () => {}); // the reaper was killed, so there is nothing to dismiss

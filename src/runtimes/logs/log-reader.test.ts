@@ -90,8 +90,8 @@ describe("following a log", () => {
     const logs = createReader();
     await logs.tail(5);
     truncateSync(log, 0);
-    appendFileSync(log, "anew\n");
-    expect(getMessages(await logs.readNewLines())).toEqual(["anew"]);
+    appendFileSync(log, "again\n");
+    expect(getMessages(await logs.readNewLines())).toEqual(["again"]);
   });
 
   it("skips a file that disappears between listing and opening", async () => {

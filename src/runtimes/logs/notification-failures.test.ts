@@ -24,7 +24,7 @@ describe("failed notifications in the Alertmanager log", () => {
 
   it("reports every abandoned notification in a single log line", () => {
     expect(listFailures([GIVEN_UP])).toEqual([
-      ["webhook[1]", { reason: "unexpected status code 404: its link: no such hook", final: true }],
+      ["webhook[1]", { reason: "unexpected status code 404: <URL>: no such hook", final: true }],
       [
         "email[0]",
         {

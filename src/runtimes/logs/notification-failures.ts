@@ -48,6 +48,6 @@ function isForReceiver(message: string, receiver: string | null): boolean {
 function redactUrls(error: string): string {
   return error
     .replaceAll(/\b(?:Post|Get) "[^"]*": /g, "")
-    .replaceAll(/https?:\/\/\S+?(?=:?(?:\s|$))/g, "its link")
+    .replaceAll(/https?:\/\/\S+?(?=:?(?:\s|$))/g, "<URL>")
     .replace(/[\s;]+$/, "");
 }

@@ -8,9 +8,12 @@ import type { Runtime } from "../runtime.ts";
 import { readReplicationPositions } from "../host/supervisor-records.ts";
 
 const refuse = async (): Promise<never> => {
-  throw new VedetteError("acting on a node: this supervisor watches only, and has no hand on containers", {
-    next: "use `docker compose`, or Vedette on the machine itself",
-  });
+  throw new VedetteError(
+    "managing a node: this supervisor runs in watch-only mode and cannot control containers",
+    {
+      next: "use `docker compose`, or run Vedette directly on the host",
+    },
+  );
 };
 
 /**

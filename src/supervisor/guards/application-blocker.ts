@@ -28,7 +28,7 @@ export class ApplicationBlocker {
   /** Since when a master has accepted writes (monotonic ms); null if none does. */
   private masterSince: number | null = null;
   private readonly unblockTask = new BackgroundTask((reason) =>
-    this.ctx.report(`could not let the application in again: ${reason}`),
+    this.ctx.report(`could not unblock the application user: ${reason}`),
   );
 
   constructor(
@@ -45,7 +45,7 @@ export class ApplicationBlocker {
     const all = [...new Set([...(before?.nodes ?? []), ...nodes])];
     await runtime.store.write(DATA_NODE_BLOCK_RECORD, { since: clock.now(), nodes: all });
     if (before !== null) return;
-    const cause = `${topology.security.application.name} is refused until there is a master again: its commands held all nodes`;
+    const cause = `user ${topology.security.application.name} is blocked until a master is available again, because its commands made all nodes unresponsive`;
     await appendHistory(this.ctx, { kind: "config", cause, by: "supervisor" });
     report(cause);
   }
@@ -82,7 +82,7 @@ export class ApplicationBlocker {
     // A node that is down stays in the record until it is back, because it may have persisted the block.
     const unblocked = responsive.filter((_, index) => results[index]?.status === "fulfilled");
     if (unblocked.length === 0) return;
-    report(`the application may use ${unblocked.join(", ")} again`);
+    report(`unblocked the application user on ${unblocked.join(", ")}`);
     const remaining = block.nodes.filter((id) => !unblocked.includes(id));
     await runtime.store.write(
       DATA_NODE_BLOCK_RECORD,

@@ -60,9 +60,10 @@ export class ConnectionSlotGuard {
         if (killed === 0 || !areSlotsNearlyFull(current)) break;
         await clock.sleep(ROUND_INTERVAL_MS);
       }
-      if (totalKilled > 0) report(`${id}: ended ${totalKilled} connections that took the places of others`);
+      if (totalKilled > 0)
+        report(`${id}: closed ${totalKilled} connections to free up connection slots (maxclients)`);
     } catch (error) {
-      report(`${id}: could not make room for clients: ${describeError(error)}`);
+      report(`${id}: could not free up connection slots: ${describeError(error)}`);
     } finally {
       this.inProgress.delete(id);
     }

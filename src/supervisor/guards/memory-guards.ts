@@ -22,9 +22,9 @@ export async function flushLargeScriptCaches(
   const flush = async (id: NodeId) => {
     try {
       await queryNode(ctx, id, "SCRIPT", "FLUSH", "ASYNC");
-      ctx.report(`${id}: emptied its cache of scripts, which an application has filled`);
+      ctx.report(`${id}: flushed the script cache, which an application had filled`);
     } catch (error) {
-      ctx.report(`${id}: could not empty its cache of scripts: ${describeError(error)}`);
+      ctx.report(`${id}: could not flush the script cache: ${describeError(error)}`);
     }
   };
   const large = nodes.filter(hasLargeScriptCache);
@@ -82,10 +82,10 @@ export class SentinelMemoryGuard {
       const kill = (redis: RedisConnection) => redis.call("CLIENT", "KILL", "TYPE", "pubsub", "USER", name);
       const killed = await withNode(this.ctx, id, kill, CLIENT_KILL_TIMEOUT_MS);
       report(
-        `${id}: takes more than 512 MB; ended ${String(killed)} connections of ${name} that had subscribed`,
+        `${id}: memory usage exceeds 512 MB; closed ${String(killed)} Pub/Sub connections of user ${name}`,
       );
     } catch (error) {
-      report(`${id}: could not end what ${name} has subscribed to: ${describeError(error)}`);
+      report(`${id}: could not close the Pub/Sub connections of user ${name}: ${describeError(error)}`);
     }
   }
 }

@@ -89,7 +89,7 @@ export class RunawayScriptGuard {
       const scriptsDenied = await this.areScriptsDenied();
       await Promise.allSettled(responsive.map(({ node }) => this.applyToNode(node, scriptsDenied)));
     } catch (error) {
-      this.ctx.report(`could not see to scripts that do not end: ${describeError(error)}`);
+      this.ctx.report(`could not handle runaway scripts: ${describeError(error)}`);
     }
   }
 
@@ -120,7 +120,7 @@ export class RunawayScriptGuard {
     const killCount = this.killTimes.length;
     this.killTimes = [];
     await runtime.store.write(SCRIPTS_DISABLED_RECORD, { since: clock.now(), killedScripts: killCount });
-    const cause = `${topology.security.application.name} may run no scripts any more: ${killCount} that did not end had to be ended within minutes`;
+    const cause = `user ${topology.security.application.name} is no longer allowed to run scripts: ${killCount} runaway scripts had to be killed within minutes`;
     await appendHistory(this.ctx, { kind: "config", cause, by: "supervisor" });
     report(cause);
   }

@@ -31,7 +31,7 @@ export class SentinelAccessBlocker {
    */
   private readonly pool = new ConnectionPool();
   private readonly reportError = (reason: string) =>
-    this.ctx.report(`could not see to who may ask the Sentinels: ${reason}`);
+    this.ctx.report(`could not update the application's access to the Sentinels: ${reason}`);
   /**
    * Separate tasks, because both can outlast an observation interval and blocking must not delay unblocking.
    * They share one connection per Sentinel, so the last command wins.
@@ -85,7 +85,7 @@ export class SentinelAccessBlocker {
       const record = { since: clock.now(), sentinels: nodes.map(({ id }) => id) };
       await runtime.store.write(SENTINEL_BLOCK_RECORD, record, { synced: false });
       report(
-        "nobody is master, and the Sentinels are too busy to see to it: the application may ask them no more",
+        "there is no master and the Sentinels are too overloaded to fail over; blocking the application user on the Sentinels",
       );
     }
     const results = await Promise.allSettled(nodes.map((node) => this.blockOnSentinel(node)));
@@ -128,7 +128,7 @@ export class SentinelAccessBlocker {
     if (due.length === 0 || this.masterlessSince === null) return;
     const lease = await runtime.acquireLease(`restart of ${due.join(", ")}`, "repair");
     try {
-      report(`${due.join(", ")}: too busy to be told; started anew`);
+      report(`${due.join(", ")}: too overloaded to apply the application block; restarting`);
       const restartOne = async (id: NodeId) => {
         this.lastRestartAt.set(id, now);
         await runtime.stop(id, "kill", STOP_TIMEOUT_MS);
@@ -162,7 +162,7 @@ export class SentinelAccessBlocker {
     // false if a new block started in the meantime
     const isSameBlock = (await runtime.store.read(SENTINEL_BLOCK_RECORD))?.since === since;
     if (remaining.length === nodes.length || !isSameBlock) return;
-    report("the application may ask the Sentinels again");
+    report("unblocked the application user on the Sentinels");
     const record = remaining.length === 0 ? null : { since, sentinels: remaining };
     await runtime.store.write(SENTINEL_BLOCK_RECORD, record, { synced: false });
   }

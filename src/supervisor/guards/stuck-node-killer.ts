@@ -48,7 +48,7 @@ export class StuckNodeKiller {
     );
     for (const { node } of stuck)
       await this.kill(node, snapshot).catch((error: unknown) =>
-        this.ctx.report(`${node}: could not end what it computes: ${describeError(error)}`),
+        this.ctx.report(`${node}: could not kill the stuck process: ${describeError(error)}`),
       );
   }
 
@@ -78,7 +78,9 @@ export class StuckNodeKiller {
       (each) => each.node !== node && each.node === master?.node && each.state === "up",
     );
     if (!hasOtherMaster && !(await runtime.startsFromAof(node))) return;
-    report(`${node}: is killed, to be started again: it has computed for long and heard nobody`);
+    report(
+      `${node}: killing the process so that it restarts, because it has been busy on the CPU and unresponsive for too long`,
+    );
     await runtime.injectFault(node, "kill");
   }
 }

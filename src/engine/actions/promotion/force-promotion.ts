@@ -18,13 +18,14 @@ const PROMOTION_TIMEOUT_MS = 30_000;
  */
 export async function forcePromotion(ctx: Context, id: NodeId): Promise<void> {
   const node = requireNode(ctx.topology, id);
-  if (node.kind !== "redis") throw new VedetteError(`promoting ${id}: it is a Sentinel`);
+  if (node.kind !== "redis")
+    throw new VedetteError(`promoting ${id}: the node is a Sentinel, not a data node`);
   const pollOptions = { timeoutMs: PROMOTION_TIMEOUT_MS, intervalMs: 250, clock: ctx.clock };
   try {
     if (!(await pollUntil(() => tryPromotion(ctx, node), pollOptions)))
       throw new VedetteError(
-        `promoting ${id}: the Sentinels did not name it within ${PROMOTION_TIMEOUT_MS / 1000} s`,
-        { next: "type `vedette sentinel-status` to see what each of them says" },
+        `promoting ${id}: the Sentinels did not report it as master within ${PROMOTION_TIMEOUT_MS / 1000} s`,
+        { next: "run `vedette sentinel-status` to see which master each Sentinel reports" },
       );
   } catch (error) {
     // Only report a failure to restore the priority, so that the promotion error is the last thing the user
@@ -48,8 +49,8 @@ async function restorePriority(ctx: Context, node: RedisNode): Promise<VedetteEr
     return null;
   } catch (cause) {
     return new VedetteError(
-      `${node.id} may keep replica-priority ${PREFERRED_PRIORITY}, and be promoted first whatever it holds`,
-      { cause, next: `type \`vedette restart ${node.id}\`` },
+      `${node.id} may still have replica-priority ${PREFERRED_PRIORITY}, so a failover would prefer it even if it lacks data`,
+      { cause, next: `run \`vedette restart ${node.id}\`` },
     );
   }
 }
@@ -71,9 +72,9 @@ async function tryPromotion(ctx: Context, node: RedisNode): Promise<boolean> {
   await queryNode(ctx, node, "CONFIG", "SET", "replica-priority", PREFERRED_PRIORITY);
   try {
     await queryNode(ctx, sentinel.node, "SENTINEL", "FAILOVER", ctx.topology.name);
-    ctx.report(`${sentinel.node} fails over to ${node.id}`);
+    ctx.report(`${sentinel.node} started a failover to ${node.id}`);
   } catch (error) {
-    ctx.report(`${sentinel.node}: ${describeError(error)}; asking again`);
+    ctx.report(`${sentinel.node}: ${describeError(error)}; retrying`);
   }
   return false;
 }

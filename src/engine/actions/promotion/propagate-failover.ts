@@ -55,7 +55,7 @@ async function sendBestEffort(
   try {
     await withNode(ctx, node, (redis) => redis.callPipelined(commands), FAILOVER_COMMAND_TIMEOUT_MS);
   } catch (error) {
-    ctx.report(`${node.id} was not told of the failover: ${describeError(error)}`);
+    ctx.report(`could not notify ${node.id} of the failover: ${describeError(error)}`);
   }
 }
 

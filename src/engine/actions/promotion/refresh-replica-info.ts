@@ -43,7 +43,7 @@ export async function refreshReplicaInfo(
         const choice = evaluateSentinelChoice(ctx.topology, status, snapshot);
         if (choice === "stale" && !isPeriodShortened) {
           isPeriodShortened = true;
-          ctx.report(`${sentinel} does not know yet which replica has the most data: it polls them first`);
+          ctx.report(`${sentinel} has outdated replication offsets; refreshing them before the failover`);
           await setInfoPeriod(ctx, sentinel, IMMEDIATE_INFO_PERIOD_MS);
         }
         return choice === "good" ? snapshot : null;
@@ -51,7 +51,7 @@ export async function refreshReplicaInfo(
       { timeoutMs: REFRESH_TIMEOUT_MS, intervalMs: 10, clock: ctx.clock },
     );
   } catch (error) {
-    ctx.report(`${sentinel} was not made to poll: ${describeError(error)}`); // Redis 6.2 has no `SENTINEL DEBUG`
+    ctx.report(`could not refresh the replication offsets on ${sentinel}: ${describeError(error)}`); // Redis 6.2 has no `SENTINEL DEBUG`
     return null;
   } finally {
     if (isPeriodShortened)

@@ -26,14 +26,16 @@ async function startFakeSentinel(flags: string | Error) {
 it("does not request a failover if the Sentinel has since flagged the master as down", async () => {
   const { ctx, asked: received } = await startFakeSentinel("s_down,master");
   await expect(requestFailover(ctx, "redis-sentinel-1", observed)).rejects.toThrow(
-    "takes the master for down",
+    "has already marked the master as down",
   );
   expect(received).not.toContain("FAILOVER");
 });
 
 it("does not request a failover if SENTINEL MASTER fails, and reports the error", async () => {
-  const { ctx, asked: received } = await startFakeSentinel(new Error("NOPERM not for you"));
-  await expect(requestFailover(ctx, "redis-sentinel-1", observed)).rejects.toThrow("NOPERM not for you");
+  const { ctx, asked: received } = await startFakeSentinel(new Error("NOPERM permission denied"));
+  await expect(requestFailover(ctx, "redis-sentinel-1", observed)).rejects.toThrow(
+    "NOPERM permission denied",
+  );
   expect(received).not.toContain("FAILOVER");
 });
 

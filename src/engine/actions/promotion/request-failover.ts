@@ -72,7 +72,8 @@ export async function requestFailover(
     const promoted = await waitForPromotedReplica(ctx, replicas);
     const promotedAfterMs = getElapsedMs();
     const epoch = epochListener.epoch();
-    if (epoch === null) throw new VedetteError(`${sentinel} told no epoch for the failover that it began`);
+    if (epoch === null)
+      throw new VedetteError(`${sentinel} started a failover but did not publish its epoch`);
     const others = replicas.filter((node) => node.id !== promoted.id);
     const propagation = ctx.topology.failover.propagate
       ? propagateFailover(ctx, { leader, leaderRunId: id, epoch, promoted, otherReplicas: others })
@@ -154,8 +155,8 @@ async function sendFailoverCommand(
     const [id, address, master] = replies;
     const change = describeViewChange(before, address, master);
     if (change !== null)
-      throw new VedetteError(`asking ${leader.id} for a failover: ${change} by now`, {
-        next: "vedette status",
+      throw new VedetteError(`requesting a failover from ${leader.id}: ${change}`, {
+        next: "run `vedette status`",
       });
     hooks?.assertInTime();
     await redis.call("SENTINEL", "FAILOVER", name);
@@ -178,10 +179,10 @@ function describeViewChange(
 ): string | null {
   const reportedMaster = parseMasterAddress(address);
   if (reportedMaster?.host !== before?.master?.host || reportedMaster?.port !== before?.master?.port)
-    return "it names another master";
+    return "the Sentinel now reports a different master";
   const isNewlyDown =
     parseSentinelMaster(master)?.flags.includes("s_down") && !before?.flags.includes("s_down");
-  return isNewlyDown ? "it takes the master for down itself" : null;
+  return isNewlyDown ? "the Sentinel has already marked the master as down (s_down)" : null;
 }
 
 /**
@@ -199,7 +200,9 @@ async function waitForPromotedReplica(ctx: Context, replicas: readonly RedisNode
       { timeoutMs: PROMOTION_TIMEOUT_MS, intervalMs: 5, clock: ctx.clock },
     );
     if (found !== null) return found;
-    throw new VedetteError(`waiting for a promotion: nobody is master after ${PROMOTION_TIMEOUT_MS} ms`);
+    throw new VedetteError(
+      `waiting for a promotion: no replica became master within ${PROMOTION_TIMEOUT_MS} ms`,
+    );
   } finally {
     for (const watch of watches) watch.close();
   }

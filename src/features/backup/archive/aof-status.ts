@@ -31,16 +31,16 @@ export async function readAofLocation(ctx: Context, node: RedisNode, action: str
     const dir = await getConfigValue("appenddirname");
     if (dir === null)
       throw new VedetteError(
-        `${action}: ${node.id} is older than Redis 7, whose append-only files tell no time`,
+        `${action}: ${node.id} runs a version older than Redis 7, which does not support AOF timestamps`,
       );
     if (
       (await getConfigValue("aof-timestamp-enabled")) !== "yes" ||
       (await getConfigValue("appendonly")) !== "yes"
     )
       throw new VedetteError(
-        `${action}: ${node.id} was not told yet to write an append-only file with times`,
+        `${action}: appendonly and aof-timestamp-enabled are not both enabled on ${node.id} yet`,
         {
-          next: "vedette up tells it",
+          next: "run `vedette up` to apply these settings",
         },
       );
     return {
@@ -104,7 +104,7 @@ export async function requestAofRewrite(ctx: Context, node: RedisNode, action: s
       return true;
     } catch (cause) {
       if (cause instanceof Error && /in progress/i.test(cause.message)) return false;
-      throw new VedetteError(`${action}: asking ${node.id} for a new append-only file`, { cause });
+      throw new VedetteError(`${action}: sending BGREWRITEAOF to ${node.id}`, { cause });
     }
   });
 }

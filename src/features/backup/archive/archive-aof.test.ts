@@ -56,7 +56,9 @@ describe("archive chains", () => {
   it("parses a valid chain manifest and rejects damaged or newer ones", () => {
     expect(parseChain(JSON.stringify(createChain()))).toEqual(createChain());
     for (const text of ["", "{}", "null", "[1]", JSON.stringify({ ...createChain(), schema: 2 })])
-      expect(() => parseChain(text)).toThrow(/its manifest is damaged|it is of a newer Vedette/);
+      expect(() => parseChain(text)).toThrow(
+        /the manifest is corrupted|the manifest was written by a newer Vedette/,
+      );
   });
 
   it("rejects a manifest that names files outside the chain, which would be deleted with it", () => {
@@ -70,13 +72,13 @@ describe("archive chains", () => {
       "chain-1.base.rdb/../x",
     ];
     for (const file of foreignFiles) {
-      const message = "names a file that is not its own";
+      const message = "refers to a file that does not belong to this archive chain";
       expect(() => parseChain(JSON.stringify(createChain({ base: { ...base, file } })))).toThrow(message);
       expect(() => parseChain(JSON.stringify(createChain({ segments: [createSegment({ file })] })))).toThrow(
         message,
       );
     }
-    expect(() => parseChain(JSON.stringify(createChain({ until: 1e300 })))).toThrow("damaged");
+    expect(() => parseChain(JSON.stringify(createChain({ until: 1e300 })))).toThrow("corrupted");
   });
 
   it("lists the chains that cover a time, with the most recent base first", () => {
@@ -190,10 +192,10 @@ describe("archive source checks", () => {
   it("continues the chain while the received bytes match the increase in replication offset", () => {
     expect(getEndReason(createPosition({ receivedBytes: 1_100, offset: 600 }))).toBeNull();
     expect(getEndReason(createPosition({ receivedBytes: 9_100, offset: 600 }))).toMatch(
-      /copied its master anew/,
+      /may have performed a full resync/,
     );
     expect(getEndReason(createPosition({ receivedBytes: 1_100, offset: 9_600 }))).toMatch(
-      /copied its master anew/,
+      /may have performed a full resync/,
     );
   });
 
@@ -205,12 +207,16 @@ describe("archive source checks", () => {
       before: { replId: "h1", offset: 550 },
     });
     expect(getEndReason(promoted)).toBeNull();
-    expect(getEndReason({ ...promoted, receivedBytes: 1_500 })).toMatch(/anew/);
-    expect(getEndReason({ ...promoted, before: { replId: "h0", offset: 550 } })).toMatch(/anew/);
+    expect(getEndReason({ ...promoted, receivedBytes: 1_500 })).toMatch(/may have performed a full resync/);
+    expect(getEndReason({ ...promoted, before: { replId: "h0", offset: 550 } })).toMatch(
+      /may have performed a full resync/,
+    );
     const master = createPosition({ offset: null });
     expect(getEndReason(master, master)).toBeNull();
-    expect(getEndReason(createPosition({ offset: null, replId: "h3" }), master)).toMatch(/anew/);
-    expect(getEndReason(createPosition(), master)).toMatch(/anew/);
+    expect(getEndReason(createPosition({ offset: null, replId: "h3" }), master)).toMatch(
+      /may have performed a full resync/,
+    );
+    expect(getEndReason(createPosition(), master)).toMatch(/may have performed a full resync/);
   });
 
   it("closes the chain when the server restarts, and detects an AOF rewrite", () => {
@@ -220,7 +226,7 @@ describe("archive source checks", () => {
         createPosition(),
         createAofStatus(createPosition(), { runId: "r2" }),
       ),
-    ).toMatch(/started again/);
+    ).toMatch(/was restarted/);
     expect(isAofRewritten(createChain(), createAofStatus(createPosition()))).toBe(false);
     expect(
       isAofRewritten(
@@ -255,14 +261,14 @@ describe("archive source checks", () => {
       nodes: snapshot.nodes.map((each) => (each.node === id ? { ...each, ...changes } : each)),
     });
     expect(findReasonToSwitchSource(snapshot, "redis-slave-1")).toBeNull();
-    expect(findReasonToSwitchSource(snapshot, "redis-master")).toMatch(/is the master now/);
-    expect(findReasonToSwitchSource(snapshot, "redis-slave-9")).toMatch(/no node/);
+    expect(findReasonToSwitchSource(snapshot, "redis-master")).toMatch(/is now the master/);
+    expect(findReasonToSwitchSource(snapshot, "redis-slave-9")).toMatch(/no longer part of the cluster/);
     expect(
       findReasonToSwitchSource(withNodeChanges("redis-slave-1", { state: "down" }), "redis-slave-1"),
-    ).toMatch(/not answer/);
+    ).toMatch(/not responding/);
     expect(
       findReasonToSwitchSource(withNodeChanges("redis-slave-1", { link: "down" }), "redis-slave-1"),
-    ).toMatch(/lost its/);
+    ).toMatch(/disconnected from its master/);
     const allLinksDown = {
       ...snapshot,
       nodes: snapshot.nodes.map((each) => ({ ...each, link: "down" as const })),

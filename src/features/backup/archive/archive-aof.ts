@@ -63,7 +63,7 @@ export async function archiveAof(
   const action = `archiving ${topology.name}`;
   if (!topology.backup.pointInTime)
     throw new VedetteError(`${action}: backup.pointInTime is not set`, {
-      next: "set it in vedette.yaml, then vedette up",
+      next: "set backup.pointInTime: true in vedette.yaml, then run `vedette up`",
     });
   return withTaskLock(ctx, "archive", async () => {
     try {
@@ -121,15 +121,16 @@ async function runArchivePass(job: ArchiveJob): Promise<ArchivePassResult> {
   const record = await ctx.runtime.store.read(ARCHIVE_RECORD);
   const active = record?.chain == null ? null : await readActiveChain(job, record.chain);
   if (record?.position == null || active === null || active.ended !== null)
-    return startFreshChain(job, "there was none before");
+    return startFreshChain(job, "there is no active chain");
   const node = ctx.topology.redis.nodes.find(({ id }) => id === active.node);
   const switchReason = findReasonToSwitchSource(snapshot, active.node);
   const isUp = snapshot.nodes.find((each) => each.node === active.node)?.state === "up";
   if (node === undefined || !isUp)
-    return closeAndRestartChain(job, active, switchReason ?? `${active.node} is gone`);
+    return closeAndRestartChain(job, active, switchReason ?? `${active.node} is unavailable`);
   const location = await readAofLocation(ctx, node, job.action);
   const aofStatus = await readAofStatus(ctx, location);
-  if (aofStatus === null) return closeAndRestartChain(job, active, `${node.id} has no append-only file now`);
+  if (aofStatus === null)
+    return closeAndRestartChain(job, active, `${node.id} currently has no complete append-only file`);
   const endReason = findReasonToCloseChain(active, record.position, aofStatus);
   if (endReason !== null) return closeAndRestartChain(job, active, endReason);
   const { chain: extended, isComplete } = await extendChain(job, active, aofStatus, location);
@@ -159,7 +160,7 @@ async function readActiveChain(job: ArchiveJob, id: string): Promise<ArchiveChai
     return toOwnChain(job, await readChain(job.store, id));
   } catch (error) {
     if (error instanceof VedetteError && isStoreUnreachableError(error.cause)) throw error;
-    job.ctx.report(`${id} does not go on, since it cannot be read: ${describeError(error)}`);
+    job.ctx.report(`cannot extend the archive chain ${id} because it is unreadable: ${describeError(error)}`);
     return null;
   }
 }
@@ -203,9 +204,11 @@ async function startFreshChain(job: ArchiveJob, reason: string): Promise<Archive
   const source = chooseBackupSource(job.snapshot);
   const node = ctx.topology.redis.nodes.find(({ id }) => id === source?.node);
   if (source === null || node === undefined)
-    throw new VedetteError(`${action}: there is no node to take it from`, { next: "vedette status" });
+    throw new VedetteError(`${action}: no master or connected replica is available`, {
+      next: "run `vedette status`",
+    });
   await job.store.prepare(getArchiveUploadOwner({ cluster: ctx.topology.name, origin: job.origin }));
-  ctx.report(`a new chain from ${node.id}, ${source.reason}: ${reason}`);
+  ctx.report(`starting a new archive chain because ${reason}; the source is ${node.id}, ${source.reason}`);
   const location = await readAofLocation(ctx, node, action);
   const aofStatus = await rewriteAofAndWait(job, location);
   await ctx.runtime.data.unpinFiles(node.id, "archive", null);

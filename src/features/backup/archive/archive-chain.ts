@@ -71,9 +71,9 @@ const ArchiveChain = chainFieldsSchema
     ({ id, base, segments }) =>
       isChainFile(id, "base\\.rdb", base.file) &&
       segments.every(({ file }) => isChainFile(id, "\\d+\\.aof", file)),
-    "its manifest names a file that is not its own",
+    "the manifest refers to a file that does not belong to this archive chain",
   )
-  .refine(({ from, until }) => from <= until, "its manifest ends before it begins");
+  .refine(({ from, until }) => from <= until, "the manifest's end time is before its start time");
 export type ArchiveChain = z.infer<typeof ArchiveChain>;
 
 /** The name, sizes and checksum of a stored file of a chain. */

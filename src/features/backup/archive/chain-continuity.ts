@@ -22,11 +22,11 @@ export function findReasonToSwitchSource({ nodes, master }: Snapshot, id: string
   const isConnectedReplica = (status: RedisStatus) =>
     status.state === "up" && status.role === "replica" && status.link === "up";
   const node = nodes.find((each) => each.node === id);
-  if (node === undefined) return `${id} is no node of the cluster any more`;
-  if (node.state !== "up") return `${id} does not answer`;
+  if (node === undefined) return `${id} is no longer part of the cluster`;
+  if (node.state !== "up") return `${id} is not responding`;
   const hasOtherReplica = nodes.some((each) => each.node !== id && isConnectedReplica(each));
-  if (master?.node === id) return hasOtherReplica ? `${id} is the master now` : null;
-  return hasOtherReplica && !isConnectedReplica(node) ? `${id} has lost its master` : null;
+  if (master?.node === id) return hasOtherReplica ? `${id} is now the master` : null;
+  return hasOtherReplica && !isConnectedReplica(node) ? `${id} is disconnected from its master` : null;
 }
 
 /** Returns the reason why a node's new writes cannot be appended to a chain, or null if they can. */
@@ -37,8 +37,8 @@ export function findReasonToCloseChain(
 ): string | null {
   // A host crash can truncate the AOF. The archive may then contain the lost tail instead of the data that
   // replaced it.
-  if (status.runId !== chain.runId) return `${chain.node} was started again`;
-  return isContinuous(last, status.position) ? null : `${chain.node} may have copied its master anew`;
+  if (status.runId !== chain.runId) return `${chain.node} was restarted`;
+  return isContinuous(last, status.position) ? null : `${chain.node} may have performed a full resync`;
 }
 
 function isContinuous(last: ArchivePosition, now: ArchivePosition): boolean {

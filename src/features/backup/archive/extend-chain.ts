@@ -84,7 +84,7 @@ async function appendSegment(job: ArchiveJob, chain: ArchiveChain, aof: string):
   }
   if (scanner.parseError !== null)
     throw new VedetteError(
-      `${action}: reading ${aof} of ${chain.node} from byte ${start + scanner.completeBytes}: ${scanner.parseError}`,
+      `${action}: reading ${aof} on ${chain.node} at byte ${start + scanner.completeBytes}: ${scanner.parseError}`,
     );
   if (scanner.completeBytes === 0) return chain;
   const end = start + scanner.completeBytes;
@@ -120,7 +120,9 @@ async function storeChainFile(
     content.destroy();
     await store.delete(file);
   }
-  throw new VedetteError(`storing ${file} in ${store.location}: somebody else takes that name each time`);
+  throw new VedetteError(
+    `storing ${file} in ${store.location}: another writer created a file with this name in each of ${MAX_STORE_ATTEMPTS} attempts`,
+  );
 }
 
 /** How often to check for a new base, in ms. Another save or rewrite may have to finish first. */
@@ -224,8 +226,12 @@ async function linkAofFile({ ctx, action }: ArchiveJob, node: RedisNode, path: s
   try {
     await ctx.runtime.data.pinFile(node.id, "archive", path);
   } catch (cause) {
-    const next = getErrorCode(cause) === "ENOENT" ? "the next time it will be there" : null;
-    throw new VedetteError(`${action}: ${node.id} has just replaced ${path}`, { cause, next });
+    const next =
+      getErrorCode(cause) === "ENOENT" ? "wait for the next archive run, which uses the new file" : null;
+    throw new VedetteError(
+      `${action}: could not hard-link ${path} on ${node.id}, which may have just replaced the file`,
+      { cause, next },
+    );
   }
 }
 
@@ -238,9 +244,9 @@ async function readBaseCreationTime(
   rdb: string,
 ): Promise<number | null> {
   const binary = await ctx.runtime.resolveBinary("redis-check-rdb", { dir: dirname(rdb) });
-  const output = await runBinary(`${action}: checking the base`, binary, [rdb], { signal });
+  const output = await runBinary(`${action}: checking the AOF base file`, binary, [rdb], { signal });
   if (isRdbCheckOk(output)) return parseRdbCreationTime(output);
-  throw new VedetteError(`${action}: redis-check-rdb does not say that the base is well`);
+  throw new VedetteError(`${action}: redis-check-rdb did not report the AOF base file as valid`);
 }
 
 /**

@@ -100,7 +100,8 @@ async function appendChainFile(
   onBytes: (bytes: number) => void,
 ): Promise<void> {
   const stored = new ChecksumStream(onBytes, bytes);
-  const next = "choose a time before it, or the newest good backup: vedette restore latest";
+  const next =
+    "choose an earlier time, or run `vedette restore latest` to restore the newest verified backup";
   try {
     const source = pipeWithCleanup(await store.open(file), stored);
     const plain = await decodeBackupStream(source, { ...chain, file }, identities);
@@ -109,8 +110,11 @@ async function appendChainFile(
   } catch (cause) {
     signal.throwIfAborted();
     if (cause instanceof VedetteError) throw cause;
-    throw new VedetteError(`${action}: reading ${file} of ${store.location}`, { cause, next });
+    throw new VedetteError(`${action}: reading ${file} from ${store.location}`, { cause, next });
   }
   if (stored.bytes === bytes && stored.sha256() === sha256) return;
-  throw new VedetteError(`${action}: ${file} of ${store.location} is not what was stored`, { next });
+  throw new VedetteError(
+    `${action}: ${file} in ${store.location} does not match the size or checksum in its manifest`,
+    { next },
+  );
 }

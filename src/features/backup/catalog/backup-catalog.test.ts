@@ -74,16 +74,19 @@ describe("backup catalog", () => {
     expect(await readBackupCatalog(store, createOwner())).toEqual({
       backups: [newer, older],
       others: [other],
-      unreadable: [{ id: "dump-8", reason: "its manifest is damaged" }],
+      unreadable: [{ id: "dump-8", reason: "the manifest is corrupted" }],
       orphanedFiles: ["dump-9.rdb", "dump-copy.json"],
       hidden: new Set(),
     });
     expect((await findBackup({ store, owner: createOwner() }, "latest", "x")).id).toBe("dump-1");
     await store.replace("dump-1.rdb", "cut");
     const [, truncated] = (await readBackupCatalog(store, createOwner())).backups;
-    expect(truncated?.verified).toMatchObject({ ok: false, problems: ["its file has 3 bytes, and had 1"] });
+    expect(truncated?.verified).toMatchObject({
+      ok: false,
+      problems: ["the backup file has 3 bytes, but the manifest records 1"],
+    });
     await expect(findBackup({ store, owner: createOwner() }, "dump-7", "restoring")).rejects.toThrow(
-      /restoring: .* has none called dump-7/,
+      /restoring: .* has no backup named dump-7/,
     );
     expect(await readBackupCatalog(new DirectoryStore(join(dir, "none")), createOwner())).toEqual({
       backups: [],
@@ -120,7 +123,7 @@ describe("backup catalog", () => {
     );
     expect(await resolveLatestBackup({ store, owner: createOwner() })).toMatchObject({
       id: "dump-1",
-      notices: [expect.stringContaining("vedette restore dump-2 verifies it again")],
+      notices: [expect.stringContaining("`vedette restore dump-2` to verify it again")],
     });
   });
 
@@ -140,7 +143,7 @@ describe("backup catalog", () => {
     await expect(
       findBackup({ store, owner: createOwner({ now: 0 }) }, "latest", "restoring"),
     ).rejects.toMatchObject({
-      message: expect.stringContaining("dump-2 says that it was made at 2099-01-01T00:00:00.000Z"),
+      message: expect.stringContaining("dump-2 has a timestamp in the future (2099-01-01T00:00:00.000Z)"),
       next: expect.stringContaining("clock"),
     });
     expect((await findBackup({ store, owner: createOwner() }, "dump-2", "restoring")).id).toBe("dump-2");
@@ -159,7 +162,10 @@ describe("backup catalog", () => {
     expect(backups.map(({ id }) => id)).toEqual(["dump-2", "dump-1"]);
     expect([unreadable, orphanedFiles]).toEqual([
       [
-        { id: "dump-4", reason: "it is of a newer Vedette (form 3, and this one reads 2)" },
+        {
+          id: "dump-4",
+          reason: "the manifest was written by a newer Vedette version (schema 3; this version supports 2)",
+        },
         { id: "dump-3", reason },
       ],
       [],
@@ -169,7 +175,7 @@ describe("backup catalog", () => {
     );
     await expect(
       findBackup({ store: archived, owner: createOwner() }, "dump-3", "restoring"),
-    ).rejects.toThrow(/dump-3 is in .* and cannot be read: S3 says/);
+    ).rejects.toThrow(/dump-3 in .* is unreadable: S3 says/);
     const unreachable = Object.assign(Object.create(store) as DirectoryStore, {
       read: () =>
         Promise.reject(
@@ -194,16 +200,16 @@ describe("backup catalog", () => {
     await storeBackups(foreign);
     await expect(findBackup({ store, owner: createOwner() }, "latest", "restoring")).rejects.toMatchObject({
       message: expect.stringMatching(
-        /no good one of mymaster's own.*mymaster-bbbbbbbb .in \/srv\/bbbbbbbb on db-1/,
+        /no verified backup for cluster mymaster; the backups there belong to another cluster.*mymaster-bbbbbbbb .in \/srv\/bbbbbbbb on db-1/,
       ),
-      next: expect.stringMatching(/vedette restore dump-2 .*vedette backup import mymaster-bbbbbbbb/),
+      next: expect.stringMatching(/vedette restore dump-2` .*vedette backup import mymaster-bbbbbbbb/),
     });
     await storeBackups(createOwnBackup("dump-1"));
     expect((await findBackup({ store, owner: createOwner() }, "latest", "restoring")).id).toBe("dump-1");
     expect((await findBackup({ store, owner: createOwner() }, "dump-2", "restoring")).id).toBe("dump-2");
     expect(() =>
       assertNoForeignBackups(createOwner(), [createOwnBackup("dump-1"), foreign], "deleting"),
-    ).toThrow(/dump-2 is of another cluster/);
+    ).toThrow(/dump-2 belongs to another cluster/);
     const imported = createOwner({ imported: [{ cluster: "mymaster", id: "bbbbbbbb-0000", at: 0 }] });
     expect((await findBackup({ store, owner: imported }, "latest", "restoring")).id).toBe("dump-2");
     assertNoForeignBackups(imported, [foreign], "deleting");

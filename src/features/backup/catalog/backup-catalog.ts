@@ -88,7 +88,7 @@ export function isFutureBackup({ now }: Pick<BackupOwner, "now">, { time }: Back
 function withSizeCheck(manifest: BackupManifest, bytes: number): BackupManifest {
   if (bytes === manifest.bytes) return manifest;
   const emptyResult = { at: manifest.time, keys: {}, samples: 0, digest: null, ms: 0 };
-  const problem = `its file has ${bytes} bytes, and had ${manifest.bytes}`;
+  const problem = `the backup file has ${bytes} bytes, but the manifest records ${manifest.bytes}`;
   const problems = [...(manifest.verified?.problems ?? []), problem];
   return { ...manifest, verified: { ...emptyResult, ...manifest.verified, ok: false, problems } };
 }
@@ -143,15 +143,14 @@ export function selectBackup(
   if (found !== undefined) return found;
   const unreadableMatch = unreadable.find((entry) => entry.id === id);
   if (unreadableMatch !== undefined)
-    throw new VedetteError(
-      `${action}: ${id} is in ${store.location} and cannot be read: ${unreadableMatch.reason}`,
-      {
-        next: "vedette backup list has the others",
-      },
-    );
-  const what = id === "latest" ? "no good one" : `none called ${id}`;
+    throw new VedetteError(`${action}: ${id} in ${store.location} is unreadable: ${unreadableMatch.reason}`, {
+      next: "run `vedette backup list` to choose another backup",
+    });
+  const what = id === "latest" ? "no verified backup" : `no backup named ${id}`;
   const { detail, next } = describeAlternatives(owner, catalog);
-  throw new VedetteError(`${action}: ${store.location} has ${what} of ${owner.cluster}${detail}`, { next });
+  throw new VedetteError(`${action}: ${store.location} has ${what} for cluster ${owner.cluster}${detail}`, {
+    next,
+  });
 }
 
 /**
@@ -185,8 +184,10 @@ export function assertNoForeignBackups(
   const { id, origin } = foreign;
   const name = formatOriginName(foreign);
   throw new VedetteError(
-    `${action}: ${id} is of another cluster, ${name} in ${origin.directory} on ${origin.host}; nothing was done`,
-    { next: `do it there; or, if that cluster is gone for good, first vedette backup import ${name}` },
+    `${action}: ${id} belongs to another cluster, ${name} (in ${origin.directory} on ${origin.host}); nothing was changed`,
+    {
+      next: `run the command for that cluster; if it no longer exists, run \`vedette backup import ${name}\` first`,
+    },
   );
 }
 
@@ -198,26 +199,29 @@ function describeAlternatives(
   const { cluster } = owner;
   if (backups[0] !== undefined && isFutureBackup(owner, backups[0]))
     return {
-      detail: `; ${backups[0].id} says that it was made at ${backups[0].time}, which is later than now`,
-      next: `set this machine's clock, if that is wrong; vedette restore ${backups[0].id} takes it all the same`,
+      detail: `; ${backups[0].id} has a timestamp in the future (${backups[0].time})`,
+      next: `check this host's clock, or run \`vedette restore ${backups[0].id}\` to restore that backup anyway`,
     };
   if (backups[0] !== undefined) {
     const caveat = hasPassedVerification(backups[0])
       ? ""
-      : ", which has not passed verification: to use it, name it by its ID";
-    return { detail: "", next: `vedette backup list; the newest is ${backups[0].id}${caveat}` };
+      : ", which has not passed verification and can only be selected by its ID";
+    return {
+      detail: "",
+      next: `run \`vedette backup list\`; the newest backup is ${backups[0].id}${caveat}`,
+    };
   }
   const [last, ...more] = groupByOrigin(
     others.filter((backup) => backup.cluster === cluster).map(summarizeBackup),
   );
   if (last !== undefined)
     return {
-      detail: `'s own; what is there is of ${describeForeignOrigin(last)}${more.length === 0 ? "" : `, and of ${more.length} more`}`,
-      next: `vedette restore ${last.newest.id} takes that one all the same; vedette backup import ${last.name}, if this cluster has taken the place of that one`,
+      detail: `; the backups there belong to another cluster with the same name, ${describeForeignOrigin(last)}${more.length === 0 ? "" : `, and to ${more.length} more`}`,
+      next: `run \`vedette restore ${last.newest.id}\` to restore from that cluster anyway, or \`vedette backup import ${last.name}\` if this cluster replaces it`,
     };
-  if (unreadable[0] === undefined) return { detail: "", next: "vedette backup makes one" };
+  if (unreadable[0] === undefined) return { detail: "", next: "run `vedette backup` to create one" };
   return {
-    detail: `; ${unreadable.length} cannot be read, ${unreadable[0].id} among them: ${unreadable[0].reason}`,
-    next: "vedette backup list has the reason of each",
+    detail: `; ${unreadable.length} cannot be read, including ${unreadable[0].id}: ${unreadable[0].reason}`,
+    next: "run `vedette backup list` to see why each backup is unreadable",
   };
 }

@@ -29,7 +29,7 @@ it("uses only verified backups and ignores future timestamps", () => {
         { from: formatHoursAgo(10), until: formatHoursAgo(0) },
       ],
     },
-    unreadable: [{ id: "dump-1", why: "it is damaged" }],
+    unreadable: [{ id: "dump-1", why: "the manifest is corrupted" }],
   };
   expect(parseBackupCoverage(JSON.stringify(listed), FIXTURE_NOW)).toEqual({
     count: 5,

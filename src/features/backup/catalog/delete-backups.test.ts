@@ -32,7 +32,9 @@ it.each(["dump-1.json", "dump-1.rdb"])(
       delete: (name: string) =>
         name === locked
           ? Promise.reject(
-              new VedetteError("deleting it: S3 says AccessDenied", { next: "wait for its lock" }),
+              new VedetteError("deleting the file: S3 returned AccessDenied", {
+                next: "retry after the object lock expires",
+              }),
             )
           : store.delete(name),
     });
@@ -47,9 +49,9 @@ it.each(["dump-1.json", "dump-1.rdb"])(
     expect(() => assertBackupsDeleted(result)).toThrow(
       expect.objectContaining({
         message: expect.stringContaining(
-          "1 of 2 could not be deleted: dump-1: deleting it: S3 says AccessDenied",
+          "1 of 2 could not be deleted: dump-1: deleting the file: S3 returned AccessDenied",
         ),
-        next: "wait for its lock",
+        next: "retry after the object lock expires",
       }),
     );
   },

@@ -28,7 +28,7 @@ export const deleteBackupsOperation: Operation<
     const catalog = await readBackupCatalog(store, owner);
     const toDelete = selectBackupsToModify({ store, owner }, catalog, ids, "deleting backups");
     if (!force) assertVerifiedBackupRemains(ctx, catalog.backups, toDelete);
-    const text = `Delete ${toDelete.length} in ${store.location}?`;
+    const text = `Delete ${toDelete.length} backup(s) from ${store.location}?`;
     return { plan: { toDelete }, question: { text, answer: "yes" } };
   },
   run: async (ctx, { store, owner, force }, { toDelete }) => {
@@ -55,9 +55,9 @@ export function assertVerifiedBackupRemains(
   const remaining = all.filter((backup) => !toDelete.some(({ id }) => id === backup.id));
   if (!toDelete.some(hasPassedVerification) || remaining.some(hasPassedVerification)) return;
   throw new VedetteError(
-    `deleting backups: no good backup of ${topology.name} would be left; nothing was deleted`,
+    `deleting backups: no verified backup of ${topology.name} would remain; nothing was deleted`,
     {
-      next: `make another one first (vedette backup), or: vedette backup delete ${toDelete.map(({ id }) => id).join(" ")} --force`,
+      next: `create another backup first with \`vedette backup\`, or run \`vedette backup delete ${toDelete.map(({ id }) => id).join(" ")} --force\``,
     },
   );
 }

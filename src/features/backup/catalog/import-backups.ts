@@ -25,7 +25,7 @@ export const importBackupsOperation: Operation<
       await readChainCatalog(store, owner),
     ];
     const groups = groupByOrigin([...others.map(summarizeBackup), ...chains.others.map(keptOfChain)]);
-    const text = `Are these ${topology.name}'s own from now on, to be listed, restored and deleted as such?`;
+    const text = `Import these backups into ${topology.name}? They will be listed, restored and pruned like its own backups.`;
     return {
       plan: { group: selectForeignGroup(groups, name, store.location) },
       question: { text, answer: "yes" },
@@ -50,8 +50,13 @@ function selectForeignGroup(
   const names = (only === undefined ? groups : [only, ...more]).map((group) => group.name).join(", ");
   throw new UsageError(
     only === undefined
-      ? `importing ${name}: ${location} has nothing of another cluster called so`
-      : `importing ${name}: ${more.length + 1} clusters of that name have left something in ${location}`,
-    { next: names === "" ? "vedette backup list has all that is there" : `name one of ${names}` },
+      ? `importing ${name}: ${location} has no backups from another cluster with that name`
+      : `importing ${name}: ${location} has backups from ${more.length + 1} clusters with that name`,
+    {
+      next:
+        names === ""
+          ? "run `vedette backup list` to see all backups in the store"
+          : `specify one of ${names}`,
+    },
   );
 }

@@ -127,7 +127,7 @@ export async function pinBackupsOnKeyDrop(
       });
     }
   } catch (error) {
-    ctx.report(`could not compare ${created.id} with the backups before it: ${describeError(error)}`);
+    ctx.report(`could not compare ${created.id} with earlier backups: ${describeError(error)}`);
   }
 }
 
@@ -143,7 +143,7 @@ async function pinBackup(
   const pinned: BackupManifest = { ...backup, fall: { time: new Date(time).toISOString(), keys } };
   await store.replace(`${id}.json`, serializeManifest(pinned));
   ctx.report(
-    `most keys are gone since ${id}, which has ${sumKeyCounts(expected.keys)}: it is kept until you let it go (vedette backup release ${id})`,
+    `the key count has dropped sharply since ${id} (${sumKeyCounts(expected.keys)} keys); that backup is pinned and will not be pruned until you run \`vedette backup release ${id}\``,
   );
 }
 
@@ -180,7 +180,7 @@ export const releaseBackupsOperation: Operation<
     const idsToSelect = ids.filter(
       (id) => id !== baselineId || catalog.backups.some((backup) => backup.id === id),
     );
-    const toRelease = selectBackupsToModify({ store, owner }, catalog, idsToSelect, "letting backups go");
+    const toRelease = selectBackupsToModify({ store, owner }, catalog, idsToSelect, "releasing backups");
     return { plan: { toRelease }, question: null };
   },
   run: async (ctx, { store, ids }, { toRelease }) => {

@@ -32,7 +32,7 @@ describe("retention", () => {
       "2026-01-31T12:00",
     ];
     expect(getKeepReasons(times.map((time) => createBackupAt(time)))).toEqual({
-      "2026-03-10T10:50": ["hourly 1", "daily 1", "weekly 1", "monthly 1", "the last good one"],
+      "2026-03-10T10:50": ["hourly 1", "daily 1", "weekly 1", "monthly 1", "newest verified"],
       "2026-03-10T10:10": [],
       "2026-03-10T09:00": ["hourly 2"],
       "2026-03-10T08:00": [],
@@ -50,11 +50,11 @@ describe("retention", () => {
     const future = ["2099-01-01T10:00", "2026-03-11T02:00"];
     const backups = [...future, "2026-03-10T10:50", "2026-03-09T10:10"].map((time) => createBackupAt(time));
     expect(getKeepReasons(backups)).toEqual({
-      ...Object.fromEntries(future.map((time) => [time, ["dated later than now"]])),
+      ...Object.fromEntries(future.map((time) => [time, ["timestamp in the future"]])),
       ...withoutFuture,
     });
     expect(getKeepReasons([createBackupAt(future[0] ?? "")])).toEqual({
-      "2099-01-01T10:00": ["dated later than now"],
+      "2099-01-01T10:00": ["timestamp in the future"],
     });
   });
 
@@ -87,7 +87,7 @@ describe("retention", () => {
     const bad = {
       verified: { ...createManifestFixture("dump-0").verified, ok: false } as BackupManifest["verified"],
     };
-    const newer = ["newer than the last good one"];
+    const newer = ["newer than the newest verified backup"];
     expect(
       getKeepReasons(
         [
@@ -103,11 +103,11 @@ describe("retention", () => {
       "2026-03-10T12:00": newer,
       "2026-03-10T11:00": [],
       "2026-03-10T10:00": newer,
-      "2026-03-09T10:00": ["the last good one"],
+      "2026-03-09T10:00": ["newest verified"],
       "2026-03-08T10:00": [],
     });
     expect(getKeepReasons([createBackupAt("2026-03-10T10:00", bad)], none)).toEqual({
-      "2026-03-10T10:00": ["no good one is left"],
+      "2026-03-10T10:00": ["no verified backup exists"],
     });
     expect(getKeepReasons([], none)).toEqual({});
   });
@@ -125,8 +125,8 @@ describe("retention", () => {
         policy,
       ),
     ).toEqual({
-      "2026-03-10T10:50": ["newer than the last good one"],
-      "2026-03-10T10:10": ["hourly 1", "the last good one"],
+      "2026-03-10T10:50": ["newer than the newest verified backup"],
+      "2026-03-10T10:10": ["hourly 1", "newest verified"],
       "2026-03-10T09:10": ["hourly 2"],
     });
   });
@@ -135,7 +135,7 @@ describe("retention", () => {
     const many = { expected: { ...createManifestFixture("dump-0").expected, keys: { db0: 1000 } } };
     const none = { hourly: 0, daily: 0, weekly: 0, monthly: 0 };
     const keyDrop = { fall: { time: "", keys: 0 } };
-    const dropReasons = ["before a fall to 0 keys"];
+    const dropReasons = ["pinned (key count later dropped to 0)"];
     expect(
       getKeepReasons(
         [
@@ -150,7 +150,7 @@ describe("retention", () => {
         none,
       ),
     ).toEqual({
-      "2026-03-10T10:04": ["the last good one"],
+      "2026-03-10T10:04": ["newest verified"],
       "2026-03-10T10:03": [],
       "2026-03-10T10:02": dropReasons,
       "2026-03-10T10:01": [],

@@ -12,6 +12,7 @@ import { deleteBackups, recheckVerifiedBackupRemains, type BackupDeletionResult 
 import { isPinnedByKeyDrop } from "./key-drop-pinning.ts";
 import { isFutureTimestamp } from "./future-timestamp.ts";
 import type { BackupOwner } from "./backup-ownership.ts";
+import { pluralize } from "../../../base/units.ts";
 
 export interface RetentionDecision {
   backup: BackupManifest;
@@ -36,7 +37,7 @@ export const pruneBackupsOperation: Operation<
 > = {
   propose: async (_, { store, decisions }) => {
     const toDelete = listPrunableBackups(decisions);
-    const text = `Delete ${toDelete.length} backups in ${store.location}?`;
+    const text = `Delete ${pluralize(toDelete.length, "backup")} from ${store.location}?`;
     return { plan: { toDelete }, question: toDelete.length === 0 ? null : { text, answer: "yes" } };
   },
   run: async (ctx, { decisions, ...repository }, { toDelete }) => {
@@ -93,12 +94,14 @@ export function evaluateRetention(
   );
   return newestFirst.map((backup) => {
     const kept = all.get(backup.id);
-    if (kept === undefined) return { backup, keepReasons: ["dated later than now"] };
+    if (kept === undefined) return { backup, keepReasons: ["timestamp in the future"] };
     const ownReasons = own.get(backup.id) ?? [];
     return {
       backup,
       keepReasons:
-        kept.length > 0 ? kept : ownReasons.map((reason) => `${reason} of those this cluster made`),
+        kept.length > 0
+          ? kept
+          : ownReasons.map((reason) => `${reason} (among backups in this cluster's history)`),
     };
   });
 }
@@ -115,16 +118,16 @@ function collectKeepReasons(
       add(backup, `${kind} ${index + 1}`),
     );
   const last = newestFirst.findIndex(hasPassedVerification);
-  if (newestFirst[last] !== undefined) add(newestFirst[last], "the last good one");
+  if (newestFirst[last] !== undefined) add(newestFirst[last], "newest verified");
   newestFirst.slice(0, last === -1 ? undefined : last).forEach((backup, index) => {
     if (index === 0 || hasFailedVerification(backup))
-      add(backup, last === -1 ? "no good one is left" : "newer than the last good one");
+      add(backup, last === -1 ? "no verified backup exists" : "newer than the newest verified backup");
   });
   const pinned = newestFirst.filter(isPinnedByKeyDrop);
   const [newestSmall] = pinned.filter((backup) => !hasManyKeys(backup));
   for (const backup of pinned)
     if (hasManyKeys(backup) || backup === newestSmall)
-      add(backup, `before a fall to ${backup.fall?.keys ?? 0} keys`);
+      add(backup, `pinned (key count later dropped to ${backup.fall?.keys ?? 0})`);
   return reasons;
 }
 

@@ -31,11 +31,11 @@ describe("backup compression and encryption", () => {
       expect(decoded.equals(content)).toBe(true);
       if (!encrypted) return;
       await expect(decodeBackupStream(Readable.from([stored]), manifestLike, [])).rejects.toThrow(
-        /it is encrypted/,
+        /the backup is encrypted/,
       );
       const wrong = [await generateIdentity()];
       await expect(decodeBackupStream(Readable.from([stored]), manifestLike, wrong)).rejects.toThrow(
-        /none of the identities fits/,
+        /no age identity matches/,
       );
     },
   );

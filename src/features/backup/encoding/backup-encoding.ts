@@ -75,22 +75,22 @@ export function readAgeIdentities({ backup }: Topology, file: string | null = nu
 }
 
 const IDENTITY_ADVICE =
-  "set backup.identityFile to the file with the age identity (AGE-SECRET-KEY-…), or name it with --identity";
+  "pass the file that contains the age identity (AGE-SECRET-KEY-…) with --identity, or set backup.identityFile";
 
 /** Creates the error for an encrypted backup when no age identity was given. */
 export function createMissingIdentityError(action: string): VedetteError {
-  return new VedetteError(`${action}: it is encrypted`, { next: IDENTITY_ADVICE });
+  return new VedetteError(`${action}: the backup is encrypted`, { next: IDENTITY_ADVICE });
 }
 
 async function decrypt(stored: Readable, file: string, identities: readonly string[]): Promise<Readable> {
-  if (identities.length === 0) throw createMissingIdentityError(`opening ${file}`);
+  if (identities.length === 0) throw createMissingIdentityError(`decrypting ${file}`);
   const { decryptWithAge } = await import("./age-encryption.ts");
   try {
     const limited = Readable.from(limitHeaderSize(stored), { objectMode: false });
     return fromWeb(await decryptWithAge(identities, toWeb(limited)));
   } catch (cause) {
     stored.destroy();
-    throw new VedetteError(`opening ${file}: none of the identities fits, or the file is damaged`, {
+    throw new VedetteError(`decrypting ${file}: no age identity matches, or the file is corrupted`, {
       cause,
       next: IDENTITY_ADVICE,
     });
@@ -112,7 +112,7 @@ async function* limitHeaderSize(stored: AsyncIterable<Buffer>): AsyncGenerator<B
     if (header.includes(HEADER_END)) {
       yield header;
       header = null;
-    } else if (header.length > MAX_HEADER_BYTES) throw new Error("it does not begin as age does");
+    } else if (header.length > MAX_HEADER_BYTES) throw new Error("the file has no valid age header");
   }
   if (header !== null) yield header;
 }

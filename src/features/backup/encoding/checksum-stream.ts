@@ -8,7 +8,7 @@ export const STREAM_CHUNK_BYTES = 1024 * 1024;
 /** A stream has exceeded its size limit. The excess bytes were not passed on. */
 export class StreamTooLongError extends Error {
   constructor(maxBytes: number) {
-    super(`it is longer than the ${maxBytes} bytes that it should have`);
+    super(`the data exceeds the limit of ${maxBytes} bytes`);
   }
 }
 

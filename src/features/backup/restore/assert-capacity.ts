@@ -36,9 +36,11 @@ export async function assertDataSetFits(
     report(`warning: ${problems.join("; ")} (ignored because of --ignore-capacity)`);
     return;
   }
-  const hint = canOverride ? ". The need is an estimate: --ignore-capacity restores anyway" : "";
+  const hint = canOverride
+    ? ". The requirement is an estimate; pass --ignore-capacity to restore anyway"
+    : "";
   throw createRefusalError(
     `${action}: ${problems.join("; ")}`,
-    `make room, or change what vedette.yaml allows (databases, maxmemory); then type it again${hint}`,
+    `free up memory or disk space, or raise the limits in vedette.yaml (databases, maxmemory), then retry${hint}`,
   );
 }

@@ -25,9 +25,9 @@ it("reports a data set that exceeds maxmemory, the host's memory or a disk", () 
     ["b", createDiskSpace("other", 1.9 * GB)],
   ]);
   expect(findCapacityProblems(nodes, { memory: { bytes: 6 * GB, cgroup: null }, diskSpace }, size)).toEqual([
-    "the data takes 2 GB of memory, and maxmemory of a is 1.07 GB",
-    "3 nodes take 6.6 GB of memory with it, and 6 GB are free",
-    "the disk of b has 1.9 GB free, and 2 GB are needed",
+    "the data needs 2 GB of memory, but maxmemory on a is 1.07 GB",
+    "3 nodes need 6.6 GB of memory for this data, but 6 GB are free",
+    "the disk of b has 1.9 GB free, but the data needs 2 GB",
   ]);
   expect(
     findCapacityProblems(
@@ -52,6 +52,6 @@ it("reports keys in a database that a node does not have, which would make it ex
     );
   expect(findProblems({ db0: 1, db15: 1, db20: 0 })).toEqual([]);
   expect(findProblems({ db0: 1, db20: 1 })).toEqual([
-    "the data has keys in db20, and the last database of a is db15 (redis.config.databases: 21 is enough)",
+    "the data has keys in db20, but the highest database on a is db15 (set redis.config.databases to at least 21)",
   ]);
 });

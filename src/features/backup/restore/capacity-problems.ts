@@ -66,7 +66,7 @@ function checkDatabaseCount(nodes: readonly RedisNode[], { databases }: DataSetS
   if (first === undefined) return [];
   const names = formatList(affected.map(({ id }) => id));
   return [
-    `the data has keys in db${databases - 1}, and the last database of ${names} is db${getDatabaseCount(first) - 1} (redis.config.databases: ${databases} is enough)`,
+    `the data has keys in db${databases - 1}, but the highest database on ${names} is db${getDatabaseCount(first) - 1} (set redis.config.databases to at least ${databases})`,
   ];
 }
 
@@ -79,7 +79,7 @@ function checkMaxMemory(nodes: readonly RedisNode[], { memoryBytes }: DataSetSiz
   if (first === undefined) return [];
   const names = formatList(affected.map(({ id }) => id));
   return [
-    `the data takes ${prettyBytes(memoryBytes)} of memory, and maxmemory of ${names} is ${prettyBytes(getMaxMemory(first))}`,
+    `the data needs ${prettyBytes(memoryBytes)} of memory, but maxmemory on ${names} is ${prettyBytes(getMaxMemory(first))}`,
   ];
 }
 
@@ -95,7 +95,7 @@ function checkHostMemory(
   const needed = memoryBytes * length * MEMORY_FACTOR;
   if (needed <= host.memory.bytes) return [];
   return [
-    `${length} nodes take ${prettyBytes(needed)} of memory with it, and ${describeFreeMemory(host.memory)}`,
+    `${length} nodes need ${prettyBytes(needed)} of memory for this data, but ${describeFreeMemory(host.memory)}`,
   ];
 }
 
@@ -107,7 +107,7 @@ function checkDiskSpace({ diskSpace }: HostCapacity, { rdbBytes }: DataSetSize):
     const needed = rdbBytes * DISK_FACTOR * nodes.length;
     if (freeBytes >= needed) return [];
     return [
-      `the disk of ${formatList(nodes)} has ${prettyBytes(freeBytes)} free, and ${prettyBytes(needed)} are needed`,
+      `the disk of ${formatList(nodes)} has ${prettyBytes(freeBytes)} free, but the data needs ${prettyBytes(needed)}`,
     ];
   });
 }

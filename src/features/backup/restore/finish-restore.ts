@@ -31,7 +31,7 @@ export const commitRestoreOperation: Operation<null, RestoreRecord, RestoreOutco
   },
   run: async (ctx, _, record) => {
     if (record.phase !== "done")
-      throw new VedetteError(`committing the restore of ${record.source}: it was cut short`, {
+      throw new VedetteError(`committing the restore of ${record.source}: the restore was interrupted`, {
         next: RESUME_OR_ROLL_BACK_HINT,
       });
     await withRestoreLease(ctx, record, "restore --commit", () => deletePreRestoreData(ctx));
@@ -43,7 +43,7 @@ export const commitRestoreOperation: Operation<null, RestoreRecord, RestoreOutco
 export const rollBackRestoreOperation: Operation<null, RestoreRecord, RestoreOutcome> = {
   propose: async (ctx) => {
     const record = await requirePendingRestore(ctx);
-    const text = `Bring back the data that ${ctx.topology.name} had before the restore of ${record.source}? What was written since is lost.`;
+    const text = `Roll back ${ctx.topology.name} to the data that it had before the restore of ${record.source}? All writes since the restore will be lost.`;
     return { plan: record, question: { text, answer: "yes" } };
   },
   run: async (ctx, _, record) => {
@@ -57,8 +57,8 @@ export async function requirePendingRestore({ runtime, topology }: Context): Pro
   const record = await runtime.store.read(RESTORE_RECORD);
   if (record !== null) return record;
   throw new VedetteError(
-    `looking for the restore of ${topology.name}: none is under way or waits to be committed`,
-    { next: "vedette restore ID begins one" },
+    `looking up the pending restore of ${topology.name}: no restore is in progress or waiting to be committed`,
+    { next: "run `vedette restore ID` to start a restore" },
   );
 }
 
@@ -103,13 +103,13 @@ function assertOldDataLoadable({ redis }: Topology, { source, oldDataPaths }: Re
     const [oldPath, newPath] = [oldDataPaths[id], getStartupDataPath(directives)];
     return oldPath === undefined || oldPath === newPath
       ? []
-      : [`  ${id}: its data is in ${oldPath}, and it would read ${newPath}`];
+      : [`  ${id}: the previous data is in ${oldPath}, but the node would load ${newPath}`];
   });
   if (mismatches.length === 0) return;
   throw new UsageError(
-    `rolling back the restore of ${source}: the old data would not be read; nothing was touched\n${mismatches.join("\n")}`,
+    `rolling back the restore of ${source}: the nodes would not load the previous data; nothing was changed\n${mismatches.join("\n")}`,
     {
-      next: "put appendonly (or the changed file name) back in vedette.yaml, then vedette restore --rollback; afterwards `vedette up` switches without a loss",
+      next: "revert appendonly (or the changed file name) in vedette.yaml and run `vedette restore --rollback`; afterward, `vedette up` can apply the change without data loss",
     },
   );
 }

@@ -10,7 +10,7 @@ import { hasPassedVerification, formatTotalKeys, type BackupManifest } from "../
 
 /** The backup that `latest` resolves to in a restore. */
 interface LatestBackupResolution {
-  /** The ID of the newest good backup. */
+  /** The ID of the newest verified backup. */
   id: string;
   /** Messages for the user about other relevant backups. */
   notices: string[];
@@ -21,7 +21,7 @@ interface LatestBackupResolution {
 }
 
 /**
- * Resolves `latest` to the newest good backup, and reports any reason to doubt that choice.
+ * Resolves `latest` to the newest verified backup, and reports any reason to doubt that choice.
  *
  * After a large drop in key count, the newest backup may contain the result of a mistake. A backup that is
  * missing from the cluster's history may have been planted by an attacker. In these cases the user must name
@@ -54,22 +54,24 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
   const pinned = backups.find((each) => each.time < newest.time && isPinnedByKeyDrop(each));
   const lastKnown = findNewestInHistory(owner, newest, backups);
   const notices = [
-    hidden.has(newest.id) && `no good backup is visible; ${newest.id} is read from behind a delete marker`,
+    hidden.has(newest.id) &&
+      `no verified backup is visible; using ${newest.id}, which is hidden by an S3 delete marker`,
     undecryptable &&
-      `${undecryptable.id} is newer than ${newest.id}, and cannot be read: ${undecryptable.reason}`,
+      `${undecryptable.id} is newer than ${newest.id}, but is unreadable: ${undecryptable.reason}`,
     unverified &&
-      `${unverified.id} is newer than ${newest.id}, but has not passed verification; vedette restore ${unverified.id} verifies it again`,
+      `${unverified.id} is newer than ${newest.id}, but has not passed verification; run \`vedette restore ${unverified.id}\` to verify it again and restore it`,
     futureDated &&
-      `${futureDated.id} says that it was made at ${futureDated.time}, which is later than now: it is not the latest`,
+      `${futureDated.id} has a timestamp in the future (${futureDated.time}) and is not treated as the latest backup`,
     withMoreKeys === null &&
       pinned &&
-      `${pinned.id}, from before most keys went at ${pinned.fall?.time ?? ""}, is kept, too`,
+      `${pinned.id} is also available; it was pinned because the key count dropped sharply at ${pinned.fall?.time ?? ""}`,
   ];
   const ambiguities = [
-    newerHidden && `${newerHidden.id} is newer than ${newest.id}, but a delete marker hides it`,
-    lastKnown && `this cluster's history does not know ${newest.id}; it knows ${lastKnown.id}`,
+    newerHidden && `${newerHidden.id} is newer than ${newest.id}, but is hidden by an S3 delete marker`,
+    lastKnown &&
+      `this cluster's history has no record of ${newest.id}; the newest verified backup that it records is ${lastKnown.id}`,
     withMoreKeys &&
-      `${newest.id}, the newest good one, has ${formatTotalKeys(newest.expected.keys)}; ${withMoreKeys.id}, from before keys went, has ${formatTotalKeys(withMoreKeys.expected.keys)}`,
+      `the newest verified backup, ${newest.id}, has ${formatTotalKeys(newest.expected.keys)}, but ${withMoreKeys.id}, from before the key count dropped, has ${formatTotalKeys(withMoreKeys.expected.keys)}`,
   ];
   return {
     id: newest.id,
@@ -84,7 +86,7 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
 }
 
 /**
- * Returns the newest good backup that the cluster's history records, if `newest` claims to come from this
+ * Returns the newest verified backup that the cluster's history records, if `newest` claims to come from this
  * cluster but is missing from the history. Otherwise returns null.
  */
 function findNewestInHistory(

@@ -103,7 +103,12 @@ async function verifyForRestore(
   { id, expected, databases, memoryBytes, verified: previousResult }: BackupManifest,
   rdb: string,
 ): Promise<{ counts: KeyCounts; memoryBytes: number; problems: string[] }> {
-  const scratchOptions = { rdb, databases, action: `${action}: loading it`, signal };
+  const scratchOptions = {
+    rdb,
+    databases,
+    action: `${action}: loading the backup into a temporary server`,
+    signal,
+  };
   const overrideHint = `run vedette restore ${id} --force to restore it anyway (its checksum matches)`;
   try {
     const { verified, counts, ...result } = await verifyRdb(ctx, scratchOptions, {
@@ -113,13 +118,15 @@ async function verifyForRestore(
     });
     const { ok, problems } = verified;
     if (counts !== null && (ok || force)) return { counts, memoryBytes: result.memoryBytes, problems };
-    throw new VedetteError(`${action}: ${id} is not good: ${problems.join("; ")}`, {
+    throw new VedetteError(`${action}: ${id} failed verification: ${problems.join("; ")}`, {
       next: `choose another backup (vedette backup list)${counts === null ? "" : `, or ${overrideHint}`}`,
     });
   } catch (error) {
     if (!(error instanceof InsufficientMemoryError)) throw error;
     if (previousResult?.ok === true) {
-      ctx.report(`${error.message}; it was proved at ${previousResult.at}, and is not loaded again before`);
+      ctx.report(
+        `${error.message}; skipping verification, because the backup was already verified at ${previousResult.at}`,
+      );
       return { counts: expected, memoryBytes, problems: [] };
     }
     if (!force)
@@ -127,7 +134,7 @@ async function verifyForRestore(
         cause: error,
         next: `${error.next}; or ${overrideHint}`,
       });
-    const problems = [...(previousResult?.problems ?? []), "there is not enough memory to verify it"];
+    const problems = [...(previousResult?.problems ?? []), "there is not enough memory to verify the backup"];
     return { counts: expected, memoryBytes, problems };
   }
 }
@@ -176,13 +183,14 @@ async function rebuildFromFirstUsableChain(
   const { ctx, signal } = request;
   let firstError: unknown = null;
   for (const chain of chains) {
-    ctx.report(`from the archive of ${chain.node}, ${chain.id}`);
+    ctx.report(`reading archive chain ${chain.id} (from ${chain.node})`);
     try {
       return await rebuildAofDirectory(request, chain, time);
     } catch (error) {
       signal.throwIfAborted();
       firstError ??= error;
-      if (chain !== chains.at(-1)) ctx.report(`${describeError(error)}; another one reaches that time, too`);
+      if (chain !== chains.at(-1))
+        ctx.report(`${describeError(error)}; trying another archive chain that covers the requested time`);
     }
   }
   throw firstError;
@@ -203,18 +211,21 @@ function createTimeNotCoveredError(
   const [foreignOrigin] = groupByOrigin(others.map(summarizeChain));
   if (spans.length === 0 && foreignOrigin !== undefined)
     return new VedetteError(
-      `${action}: ${location} has no archive of this cluster's own${unreadableText}; what is there is of ${describeForeignOrigin(foreignOrigin)}`,
+      `${action}: ${location} has no AOF archive of this cluster${unreadableText}; the archive there belongs to ${describeForeignOrigin(foreignOrigin)}`,
       {
-        next: `vedette backup import ${foreignOrigin.name}, if this cluster has taken the place of that one`,
+        next: `run \`vedette backup import ${foreignOrigin.name}\` if this cluster replaces that cluster`,
       },
     );
   if (spans.length === 0)
-    return new VedetteError(`${action}: ${location} has no archive of append-only files${unreadableText}`, {
-      next: "backup.pointInTime: true begins one; vedette backup list shows the backups",
+    return new VedetteError(`${action}: ${location} has no AOF archive${unreadableText}`, {
+      next: "run `vedette backup list` to choose a backup instead; set backup.pointInTime: true to start archiving",
     });
-  return new VedetteError(`${action}: the archive in ${location} does not reach it${unreadableText}`, {
-    next: `it reaches from ${spans.join(", and from ")}`,
-  });
+  return new VedetteError(
+    `${action}: the archive in ${location} does not cover the requested time${unreadableText}`,
+    {
+      next: `choose a time from ${spans.join(", or from ")}`,
+    },
+  );
 }
 
 /**
@@ -231,16 +242,18 @@ async function checkRdbIntegrity(
   rdb: string,
 ): Promise<number> {
   const binary = await ctx.runtime.resolveBinary("redis-check-rdb", { dir: dirname(rdb) });
-  const step = `${action}: reading it through`;
+  const step = `${action}: checking the RDB file`;
   const output = await runBinary(step, binary, [rdb], { signal });
   const [expiredCount, endOffset] = [parseExpiredKeyCount(output), parseRdbEndOffset(output)];
   if (expiredCount === null || endOffset === null)
-    throw new VedetteError(`${step}: redis-check-rdb does not tell`);
+    throw new VedetteError(
+      `${step}: redis-check-rdb did not report the expired key count or the end of the data`,
+    );
   const trailingBytes = (await stat(rdb)).size - endOffset;
   if (trailingBytes === 0) return expiredCount;
   throw new VedetteError(
-    `${action}: there are ${trailingBytes} bytes behind its data, which nodes would carry out as commands; nothing was touched`,
-    { next: "see who has written that file, and take another one (vedette backup list)" },
+    `${action}: the RDB file has ${trailingBytes} extra bytes after its data, which the nodes would execute as commands; nothing was changed`,
+    { next: "find out who wrote that file, and choose another backup (`vedette backup list`)" },
   );
 }
 
@@ -266,7 +279,7 @@ async function persistExpiredKeys(
   { ctx, action, dir, signal }: RestoreSourceRequest,
   { rdb, keys, size }: FetchedRestoreData,
 ): Promise<Pick<RestoreSource, "keys" | "expires">> {
-  const step = `${action}: taking their lifetime from keys that have run out`;
+  const step = `${action}: removing the TTL from expired keys`;
   assertFreeMemory(ctx, step, size.memoryBytes);
   const file = "revive.aof";
   await rename(rdb, join(dir, file));

@@ -17,6 +17,6 @@ it("reports expired keys without treating them as a restore failure", () => {
     };
     return renderRestoreResult(result, NO_COLORS).split("\n")[0];
   };
-  expect(renderHeadline(1010, 1010)).toBe("mymaster holds dump-1: 1010 keys, as many as it should");
-  expect(renderHeadline(10, 1010)).toBe("mymaster holds dump-1: 10 keys; 1000 more had run out");
+  expect(renderHeadline(1010, 1010)).toBe("restored dump-1 to mymaster: 1010 keys, as expected");
+  expect(renderHeadline(10, 1010)).toBe("restored dump-1 to mymaster: 10 keys; another 1000 had expired");
 });

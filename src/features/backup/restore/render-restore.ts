@@ -17,37 +17,37 @@ export function renderRestorePlan(
   { colours: colors, withSteps }: { colours: Colors; withSteps: boolean },
 ): string {
   const keyCount = formatTotalKeys(keys);
-  const expiredNotice = `${expired} of ${keyCount} ${expired === 1 ? "has" : "have"} run out since`;
+  const expiredNotice = `${expired} of ${keyCount} ${expired === 1 ? "has" : "have"} expired since the data was saved`;
   const lines = [
     `${colors.bold(sourceName)}: ${keyCount}, ${formatBytes(size.memoryBytes)} in memory; ${describeVerification(ignoredProblems, colors)}.`,
     ...(expired === 0
       ? []
       : record.keepExpired
-        ? [`${expiredNotice}: they come back without a lifetime.`]
+        ? [`${expiredNotice}. Expired keys will be restored without a TTL.`]
         : [
             colors.yellow(
-              `${expiredNotice}, and will be gone. --keep-expired brings them back, without a lifetime.`,
+              `${expiredNotice} and will not be restored. Pass --keep-expired to restore expired keys without a TTL.`,
             ),
           ]),
     colors.yellow(
-      `It takes the place of everything in ${colors.bold(cluster)}, which is down meanwhile. What it holds now is kept until you commit.`,
+      `This replaces all data in ${colors.bold(cluster)}, and the cluster is down during the restore. The current data is kept until you commit the restore.`,
     ),
-    `${record.master} gets the data and is master; the other nodes copy it from there${describeParallelism(record.parallel)}.`,
+    `${record.master} loads the data and becomes master; the other nodes resync from it${describeParallelism(record.parallel)}.`,
     "",
   ];
   return lines.join("\n") + (withSteps ? renderPlanSteps(`restore ${sourceName}`, steps, colors) : "");
 }
 
 function describeVerification(ignoredProblems: RestoreSource["ignoredProblems"], colors: Colors): string {
-  if (ignoredProblems === null) return "it loads, but its contents were not compared with the source";
+  if (ignoredProblems === null) return "the data loads, but was not compared with its source";
   return ignoredProblems.length === 0
-    ? "it was loaded and is good"
-    : colors.red("it has NOT passed verification");
+    ? "the backup passed verification"
+    : colors.red("the backup has NOT passed verification");
 }
 
 function describeParallelism(parallel: number | null): string {
   if (parallel === null) return ", all at once";
-  return parallel === 1 ? ", one by one" : `, ${parallel} at a time`;
+  return parallel === 1 ? ", one at a time" : `, ${parallel} at a time`;
 }
 
 /** Renders the result of a restore, with the commands to commit it or roll it back. */
@@ -57,13 +57,13 @@ export function renderRestoreResult(result: RestoreResult, colors: Colors): stri
   const headline =
     problems.length === 0
       ? colors.green(
-          `${cluster} holds ${sourceName}: ${formatTotalKeys(keys)}${expiredCount > 0 ? `; ${expiredCount} more had run out` : ", as many as it should"}`,
+          `restored ${sourceName} to ${cluster}: ${formatTotalKeys(keys)}${expiredCount > 0 ? `; another ${expiredCount} had expired` : ", as expected"}`,
         )
-      : colors.red(`${cluster} does not hold all of ${sourceName}: ${problems.join("; ")}`);
+      : colors.red(`${cluster} is missing keys after the restore of ${sourceName}: ${problems.join("; ")}`);
   return [
     headline,
     `  master ${master}, config epoch ${epoch}, in ${prettyMs(durationMs)}`,
-    "  the data from before is kept: vedette restore --commit deletes it, --rollback brings it back",
+    "  the previous data is kept: run `vedette restore --commit` to delete it, or `vedette restore --rollback` to return to it",
     "",
   ].join("\n");
 }

@@ -58,17 +58,17 @@ export async function runRestoreCommand(invocation: Invocation): Promise<number>
   if (options.commit === true)
     return runOperationInCli(invocation, ctx, commitRestoreOperation, null, {
       result: ({ source: sourceName }) =>
-        `the restore of ${sourceName} is committed; the old data is deleted`,
+        `the restore of ${sourceName} is committed; the previous data was deleted`,
     });
   if (options.rollback === true)
     return runOperationInCli(invocation, ctx, rollBackRestoreOperation, null, {
-      result: () => `the old data of ${ctx.topology.name} is back`,
+      result: () => `the restore was rolled back; ${ctx.topology.name} has its previous data again`,
     });
   if (options.resume === true) return resumeRestore(invocation, ctx);
   const sourceName = resolveSourceName(id, options);
   if (sourceName === undefined)
-    throw new UsageError("Which backup?", {
-      next: "vedette backup list; `latest` is the newest good one, and the path of a dump.rdb will do as well",
+    throw new UsageError("restoring: no backup was specified", {
+      next: "pass a backup ID (see `vedette backup list`), `latest` for the newest verified backup, or the path of a dump.rdb",
     });
   const restoreArgs = {
     io,
@@ -103,15 +103,18 @@ const resultPresenter = {
 function assertSingleMode({ commit, rollback, resume, inspect }: CliOptions): void {
   const modes = Object.entries({ commit, rollback, resume, inspect }).filter(([, isSet]) => isSet === true);
   if (modes.length < 2) return;
-  throw new UsageError(`restoring: ${modes.map(([name]) => `--${name}`).join(" and ")} exclude each other`);
+  throw new UsageError(`restoring: ${modes.map(([name]) => `--${name}`).join(" and ")} cannot be combined`);
 }
 
 function parseParallelOption({ parallel }: CliOptions): number | null {
   if (parallel === undefined) return null;
   if (/^[1-9]\d?$/.test(parallel)) return Number(parallel);
-  throw new UsageError(`reading --parallel ${parallel}: it is a number of replicas, from 1`, {
-    next: "--parallel 1 has them copy one by one; without it all copy at once",
-  });
+  throw new UsageError(
+    `reading --parallel ${parallel}: the value must be a number of replicas from 1 to 99`,
+    {
+      next: "use --parallel 1 to resync the replicas one at a time, or omit the option to resync all at once",
+    },
+  );
 }
 
 /**
@@ -121,11 +124,13 @@ function resolveSourceName(id: string | undefined, { toTime }: CliOptions): stri
   if (toTime === undefined) return id;
   const activity = `reading --to-time ${toTime}`;
   if (id !== undefined)
-    throw new UsageError(`${activity}: the archive is not a part of a backup; leave ${id} out`);
+    throw new UsageError(
+      `${activity}: this option restores from the AOF archive and cannot be combined with a backup ID; remove ${id}`,
+    );
   const time = parseTimeArgument(toTime, Date.now());
   if (time === null)
     throw new UsageError(
-      `${activity}: it is a time (2026-01-31T12:00:03Z, without a zone it is local) or a duration (10m ago is 10m)`,
+      `${activity}: the value must be a time (2026-01-31T12:00:03Z; local time if it has no zone) or a duration (10m for 10 minutes ago)`,
     );
   return formatArchiveTime(time);
 }
@@ -203,13 +208,13 @@ async function selectLatestBackup(
     return id;
   }
   if (yes || !io.interactive)
-    throw new UsageError(`Which backup? ${ambiguity}`, {
-      next: candidateIds.map((choice) => `vedette restore ${choice}`).join(", or "),
+    throw new UsageError(`restoring latest: the choice of backup is ambiguous: ${ambiguity}`, {
+      next: `run ${candidateIds.map((choice) => `\`vedette restore ${choice}\``).join(" or ")}`,
     });
   const { promptChoice } = await import("../../../terminal/prompts.ts");
-  const selected = await promptChoice(`${ambiguity}. Which one?`, candidateIds);
+  const selected = await promptChoice(`${ambiguity}. Which backup do you want to restore?`, candidateIds);
   if (selected !== null) return selected;
-  throw new UsageError("restoring latest: no backup was chosen; nothing was touched");
+  throw new UsageError("restoring latest: no backup was chosen; nothing was changed");
 }
 
 async function resumeRestore(invocation: Invocation, ctx: Context): Promise<number> {
@@ -218,7 +223,7 @@ async function resumeRestore(invocation: Invocation, ctx: Context): Promise<numb
   assertRestoreResumable(record);
   const { source: sourceName, storeLocation, keepExpired } = record;
   const signal = createInterruptSignal(io, `restoring ${sourceName}`);
-  const presenter = { plan: () => `goes on with the restore of ${sourceName}`, ...resultPresenter, signal };
+  const presenter = { plan: () => `resuming the restore of ${sourceName}`, ...resultPresenter, signal };
   const continueRestore = (source: RestoreSource | null) =>
     runOperationInCli(invocation, ctx, resumeRestoreOperation, { record, source }, presenter);
   if (!needsRestoreSource(record)) return continueRestore(null);
@@ -244,11 +249,12 @@ async function inspectBackup(
   const serverOptions = {
     rdb,
     databases: SCRATCH_DATABASE_COUNT,
-    action: `looking into ${sourceName}`,
+    action: `inspecting ${sourceName}`,
     signal,
   };
   return withScratchServer(ctx, serverOptions, async (_, socket) => {
-    if (command.length === 0) io.log(`a server of its own has loaded ${sourceName}; it ends with redis-cli`);
+    if (command.length === 0)
+      io.log(`loaded ${sourceName} into a temporary server, which stops when you exit redis-cli`);
     const terminal = io.terminal && io.interactive;
     const { path, args } = await ctx.runtime.resolveBinary("redis-cli", { dir: dirname(rdb), terminal });
     const { REDISCLI_AUTH: _clusterPassword, ...env } = process.env; // the temporary server has no password

@@ -51,7 +51,12 @@ export async function loadDataFromPath(
   const rdb = join(dir, "dump.rdb");
   if (stats.isDirectory()) await convertAofToRdb(request, path, rdb);
   else await unpackRdbFile(request, path, rdb);
-  const scratchOptions = { rdb, databases: SCRATCH_DATABASE_COUNT, action: `${action}: loading it`, signal };
+  const scratchOptions = {
+    rdb,
+    databases: SCRATCH_DATABASE_COUNT,
+    action: `${action}: loading the data into a temporary server`,
+    signal,
+  };
   const info = await withScratchServer(ctx, scratchOptions, (redis) => queryInfo(redis));
   const counts = parseKeyCounts(info);
   const { keys } = counts;
@@ -100,8 +105,8 @@ async function convertAofToRdb(
 ): Promise<void> {
   const manifest = (await readdir(path)).find((each) => each.endsWith(".manifest"));
   if (manifest === undefined)
-    throw new VedetteError(`${action}: ${path} holds no manifest of an append-only file`, {
-      next: "name a dump.rdb, or the appendonlydir of a Redis 7",
+    throw new VedetteError(`${action}: ${path} does not contain an AOF manifest`, {
+      next: "pass the path of a dump.rdb, or of an appendonlydir from Redis 7 or later",
     });
   const name = basename(path);
   // Work on a copy without symlinks: the server may truncate the AOF or write a new base, and through a

@@ -30,7 +30,7 @@ import { KEY_COUNTS_RECORD } from "../../../state/state-records.ts";
 import { queryInfo } from "../../../redis/connection.ts";
 
 export const RESUME_OR_ROLL_BACK_HINT =
-  "vedette restore --resume goes on with it, vedette restore --rollback brings the old data back";
+  "run `vedette restore --resume` to continue, or `vedette restore --rollback` to return to the previous data";
 
 export interface RestoreResult {
   cluster: string;
@@ -77,7 +77,7 @@ export const restoreOperation: Operation<
 > = {
   propose: async (ctx, { source, ...request }) => ({
     plan: await planRestore(ctx, source, request),
-    question: { text: `Put it in the place of all data of ${ctx.topology.name}?`, answer: "yes" },
+    question: { text: `Replace all data in ${ctx.topology.name}?`, answer: "yes" },
   }),
   run: (ctx, { source }, { record: confirmed }, signal) =>
     withLease(ctx, `restore ${confirmed.source}`, "restore", async (lease) => {
@@ -154,8 +154,8 @@ function getPreviousMasterAndEpoch(
 /** Throws a `UsageError` if the node is a Sentinel rather than a data node. */
 export function assertDataNode({ topology }: Context, node: NodeId, action: string): void {
   if (requireNode(topology, node).kind === "redis") return;
-  const next = `name one of ${topology.redis.nodes.map(({ id }) => id).join(", ")}`;
-  throw new UsageError(`${action}: ${node} is a Sentinel, and has no data`, { next });
+  const next = `specify one of ${topology.redis.nodes.map(({ id }) => id).join(", ")}`;
+  throw new UsageError(`${action}: ${node} is a Sentinel, not a data node`, { next });
 }
 
 /**
@@ -183,9 +183,9 @@ export async function assertNoPendingRestore({ runtime }: Context, action: strin
   const { source, phase } = unfinished;
   const next =
     phase === "done"
-      ? "vedette restore --commit deletes the old data, vedette restore --rollback brings it back"
+      ? "run `vedette restore --commit` to delete the previous data, or `vedette restore --rollback` to return to it"
       : RESUME_OR_ROLL_BACK_HINT;
-  const stateText = phase === "done" ? "is not committed yet" : "was cut short";
+  const stateText = phase === "done" ? "is not committed yet" : "was interrupted";
   throw createRefusalError(`${action}: the restore of ${source} ${stateText}`, next);
 }
 
@@ -194,8 +194,8 @@ export async function assertNoPendingRestore({ runtime }: Context, action: strin
  */
 export function assertRestoreResumable({ phase, source }: RestoreRecord): void {
   if (phase !== "rollback") return;
-  throw new VedetteError(`going on with the restore of ${source}: it was being rolled back`, {
-    next: "vedette restore --rollback",
+  throw new VedetteError(`resuming the restore of ${source}: a rollback has already started`, {
+    next: "run `vedette restore --rollback` to finish the rollback",
   });
 }
 
@@ -225,10 +225,10 @@ export function withRestoreLease<T>(
   return withLease(ctx, operation, "restore", async (lease) => {
     const current = await ctx.runtime.store.read(RESTORE_RECORD);
     if (current?.stamp === confirmed.stamp && current.phase === confirmed.phase) return work(lease);
-    const changeText = current?.stamp === confirmed.stamp ? "gone on with" : "ended";
+    const changeText = current?.stamp === confirmed.stamp ? "continued" : "finished";
     throw createRefusalError(
-      `${operation}: another command has ${changeText} this restore meanwhile`,
-      "vedette status shows where it stands",
+      `${operation}: another command has ${changeText} this restore in the meantime`,
+      "run `vedette status` to see the current state",
     );
   });
 }
@@ -301,7 +301,7 @@ async function installRestoredData(
   const operation = `restore ${record.source}`;
   const checkAborted = () => signal.throwIfAborted();
   if (!needsRestoreSource(record)) return;
-  if (source === null) throw new VedetteError(`${operation}: its data is not here`);
+  if (source === null) throw new VedetteError(`${operation}: the data to restore has not been fetched`);
   if (record.phase === "aside") {
     await runtime.store.write(RESTORE_RECORD, record);
     const droppedNodes = await runtime.listOrphanedNodes();
@@ -347,7 +347,7 @@ export function findMissingRestoredKeys(
     const [volatileCount, count] = [expires[db] ?? 0, actual[db] ?? 0];
     return count >= expectedCount - volatileCount
       ? []
-      : [`${db}: ${count} keys, and the backup has ${expectedCount}`];
+      : [`${db} has ${count} keys, but the backup has ${expectedCount}`];
   });
 }
 

@@ -116,9 +116,9 @@ export function isValidStoreFileName(name: string): boolean {
 export function requireStoreFileName(name: string, action: string, location: string): string {
   if (isValidStoreFileName(name)) return name;
   throw new VedetteError(
-    `${action} ${JSON.stringify(name.slice(0, 100))} (${location}): no file of ours is called so`,
+    `${action} ${JSON.stringify(name.slice(0, 100))} (${location}): invalid name for a backup file`,
     {
-      next: "somebody else has written that name: see who may write there",
+      next: "check who has write access to the backup store, because Vedette did not write this name",
     },
   );
 }

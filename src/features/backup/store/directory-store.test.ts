@@ -47,7 +47,7 @@ describe("DirectoryStore", () => {
     expect([statSync(dir).mode & 0o777, statSync(join(dir, "a.rdb")).mode & 0o777]).toEqual([0o700, 0o600]);
     await store.delete("a.rdb");
     await store.delete("a.rdb");
-    await expect(store.open("a.rdb")).rejects.toThrow(/reading a.rdb of .*backups/);
+    await expect(store.open("a.rdb")).rejects.toThrow(/reading a.rdb from .*backups/);
     expect(await store.read("a.rdb")).toBeNull();
   });
 
@@ -80,7 +80,7 @@ describe("DirectoryStore", () => {
     async (name) => {
       const outsideFile = join(dir, "..", "theirs");
       writeFileSync(outsideFile, "theirs");
-      const expectedError = /no file of ours is called so/;
+      const expectedError = /invalid name for a backup file/;
       await expect(store.read(name)).rejects.toThrow(expectedError);
       await expect(store.open(name)).rejects.toThrow(expectedError);
       await expect(store.replace(name, "x")).rejects.toThrow(expectedError);
@@ -104,7 +104,9 @@ describe("DirectoryStore", () => {
     execFileSync("mkfifo", [join(dir, "dump-3.json")]);
     await store.replace("dump-4.json", "{}");
     expect(await store.list()).toEqual([{ name: "dump-4.json", bytes: 2 }]);
-    const notRegularFileError = { cause: { message: expect.stringContaining("it is no plain file") } };
+    const notRegularFileError = {
+      cause: { message: expect.stringContaining("the path is not a regular file") },
+    };
     for (const name of ["dump-1.json", "dump-2.json", "dump-3.json"]) {
       await expect(store.read(name)).rejects.toMatchObject(notRegularFileError);
       await expect(store.open(name)).rejects.toMatchObject(notRegularFileError);
@@ -123,7 +125,7 @@ describe("DirectoryStore", () => {
     writeFileSync(join(dir, "dump-1.json"), "x");
     truncateSync(join(dir, "dump-1.json"), 3 * 1024 ** 3);
     await expect(store.read("dump-1.json")).rejects.toMatchObject({
-      cause: { message: expect.stringContaining("is larger than 8.39 MB") },
+      cause: { message: expect.stringContaining("exceeds the size limit of 8.39 MB") },
     });
   });
 

@@ -53,7 +53,7 @@ export class DirectoryStore implements BackupStore {
   }
 
   async getFreeBytes(): Promise<number> {
-    return this.withErrorContext("measuring", async () => {
+    return this.withErrorContext("checking the free space in", async () => {
       const { bavail, bsize } = await statfs(this.location);
       return bavail * bsize;
     });
@@ -79,14 +79,14 @@ export class DirectoryStore implements BackupStore {
 
   async read(name: string, maxBytes = MAX_MANIFEST_BYTES): Promise<string | null> {
     const path = this.resolvePath("reading", name);
-    return this.withErrorContext(`reading ${name} of`, () =>
+    return this.withErrorContext(`reading ${name} from`, () =>
       readRegularFile(path, maxBytes).catch(fallbackOnErrorCode("ENOENT", null)),
     );
   }
 
   async open(name: string): Promise<Readable> {
     const path = this.resolvePath("reading", name);
-    return this.withErrorContext(`reading ${name} of`, async () =>
+    return this.withErrorContext(`reading ${name} from`, async () =>
       (await openRegularFile(path)).createReadStream(),
     );
   }
@@ -113,7 +113,7 @@ export class DirectoryStore implements BackupStore {
 
   async delete(name: string): Promise<DeleteOutcome> {
     const path = this.resolvePath("deleting", name);
-    await this.withErrorContext(`deleting ${name} of`, () => rm(path, { force: true }));
+    await this.withErrorContext(`deleting ${name} from`, () => rm(path, { force: true }));
     return "deleted";
   }
 
@@ -164,9 +164,9 @@ function getTempFilePrefix(cluster: string): string {
 
 function getAdvice(error: unknown): string | null {
   if (["ENOSPC", "EDQUOT", "EFBIG"].includes(getErrorCode(error) ?? ""))
-    return "no more fits there: delete old backups (vedette backup prune), or back up to a larger disk";
+    return "free up disk space by deleting old backups (`vedette backup prune`), or back up to a larger disk";
   if (getErrorCode(error) === "EACCES" || getErrorCode(error) === "EPERM")
-    return "give this user the right to write there, or set backup.dir";
+    return "give this user write permission on the directory, or set backup.dir to another directory";
   return null;
 }
 

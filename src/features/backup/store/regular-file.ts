@@ -34,5 +34,5 @@ export async function readRegularFile(path: string, maxBytes: number): Promise<s
 }
 
 function createNotRegularFileError(): ForeignContentError {
-  return new ForeignContentError("it is no plain file: somebody has put a link there, or a pipe");
+  return new ForeignContentError("the path is not a regular file (it may be a symlink or a named pipe)");
 }

@@ -19,7 +19,7 @@ export async function checkRdb(
   const binary = await ctx.runtime
     .resolveBinary("redis-check-rdb", { dir: dirname(rdb) })
     .catch((error: unknown) => {
-      ctx.report(`nor was it checked: ${describeError(error)}`);
+      ctx.report(`could not check the backup with redis-check-rdb either: ${describeError(error)}`);
       return null;
     });
   if (binary === null) return { verified: null, offset: null };
@@ -27,7 +27,7 @@ export async function checkRdb(
   try {
     const output = await runBinary(`${action}: checking the RDB`, binary, [rdb], { signal });
     if (isRdbCheckOk(output)) return { verified: null, offset: parseRdbReplicationOffset(output) };
-    problem = "redis-check-rdb does not say that it is well";
+    problem = "redis-check-rdb did not report the RDB file as valid";
   } catch (error) {
     signal.throwIfAborted();
     problem = describeError(error);

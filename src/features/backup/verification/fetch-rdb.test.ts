@@ -41,7 +41,7 @@ describe("fetchRdb", () => {
     });
     await store.create(accurate.file, Readable.from([packed]), { cluster: "x", signal });
     const manifest = { ...accurate, ...change(accurate) };
-    await fetchRdb({ store, manifest, identities: [], action: "verifying it", signal }, rdb);
+    await fetchRdb({ store, manifest, identities: [], action: "verifying the backup", signal }, rdb);
   }
 
   it("downloads the complete file when the manifest is accurate", async () => {
@@ -61,7 +61,7 @@ describe("fetchRdb", () => {
 
   it("writes nothing when the size in the manifest exceeds the free disk space", async () => {
     const huge = storeAndFetch(({ rdb: { sha256 } }) => ({ rdb: { bytes: 2 ** 52, sha256 } }));
-    await expect(huge).rejects.toThrow(/unpacked it has 4.5 PB, and .* has room for/);
+    await expect(huge).rejects.toThrow(/the unpacked data needs 4.5 PB, but only .* is available in/);
     expect(getWrittenBytes()).toBe(0);
   });
 });
@@ -74,7 +74,7 @@ it("rejects an endless age header without buffering it in memory", async () => {
   const from = { file: "dump-1.rdb.age", compression: "none", encryption: "age" } as const;
   const identity = await generateIdentity();
   await expect(decodeBackupStream(Readable.from(generateEndlessHeader()), from, [identity])).rejects.toThrow(
-    /none of the identities fits/,
+    /no age identity matches/,
   );
   expect(read).toBeLessThan(64);
 });

@@ -21,7 +21,7 @@ export interface FetchRdbRequest {
 export class DamagedBackupError extends VedetteError {}
 
 const DAMAGED_BACKUP_ADVICE =
-  "it is damaged: take another backup (vedette backup list), and look at that disk";
+  "choose another backup (`vedette backup list`) because this one is corrupted, and check the disk that stores it";
 
 /**
  * Downloads and decodes a backup's RDB file to a local path.
@@ -36,7 +36,7 @@ export async function fetchRdb(request: FetchRdbRequest, to: string): Promise<vo
   const stored = new ChecksumStream(onBytes, manifest.bytes);
   const plain = new ChecksumStream(() => {}, manifest.rdb.bytes);
   const source = pipeWithCleanup(await store.open(manifest.file), stored);
-  const description = `${manifest.file} of ${store.location}`;
+  const description = `${manifest.file} in ${store.location}`;
   try {
     const rdb = pipeWithCleanup(await decodeBackupStream(source, manifest, identities), plain);
     await pipeline(rdb, createWriteStream(to, { flags: "wx", mode: 0o600 }), { signal });
@@ -50,11 +50,11 @@ export async function fetchRdb(request: FetchRdbRequest, to: string): Promise<vo
   }
   if (stored.bytes !== manifest.bytes)
     throw new DamagedBackupError(
-      `${action}: ${description} is not what was stored: ${stored.bytes} bytes, and ${manifest.bytes} were stored`,
+      `${action}: ${description} has ${stored.bytes} bytes, but its manifest records ${manifest.bytes}`,
       { next: DAMAGED_BACKUP_ADVICE },
     );
   if (stored.sha256() !== manifest.sha256 || plain.sha256() !== manifest.rdb.sha256)
-    throw new DamagedBackupError(`${action}: ${description} is not what was stored`, {
+    throw new DamagedBackupError(`${action}: ${description} does not match the checksum in its manifest`, {
       next: DAMAGED_BACKUP_ADVICE,
     });
 }

@@ -7,7 +7,7 @@ import {
 } from "./scratch-server.ts";
 
 const classifyExit = (code: number | null, output: string, exitSignal: string | null = null) =>
-  createScratchExitError("loading it", { code, exitSignal, output });
+  createScratchExitError("loading the backup", { code, exitSignal, output });
 
 // Log output of Redis 7.0.15.
 const MISSING_TYPE_LOG =
@@ -24,7 +24,7 @@ describe("scratch server exit before the data is loaded", () => {
   ])("reports a settings error when the server lacks %s", (_, code, output, type) => {
     const error = classifyExit(code, output);
     expect(error).toBeInstanceOf(IncompatibleSettingsError);
-    expect(error.message).toContain(`data of a module (${type}) that the nodes do not load`);
+    expect(error.message).toContain(`the data requires a module (${type}) that the nodes do not load`);
     expect(error.next).toContain("redis.config.loadmodule");
   });
 
@@ -36,7 +36,7 @@ describe("scratch server exit before the data is loaded", () => {
       "*** FATAL CONFIG FILE ERROR (Redis 7.0.15) ***\nReading the configuration file, at line 6\n";
     expect(
       classifyExit(1, `${line}>>> 'search.x 1'\nModule Configuration detected without loadmodule`).message,
-    ).toMatch(/settings that the nodes have: 'search.x 1': Module Configuration detected/);
+    ).toMatch(/with the nodes' settings: 'search.x 1': Module Configuration detected/);
   });
 
   it("reports rejected data regardless of the exit code of redis-check-rdb", () => {

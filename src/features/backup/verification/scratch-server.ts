@@ -32,7 +32,7 @@ export class IncompatibleSettingsError extends VedetteError {}
 export class InsufficientMemoryError extends VedetteError {
   constructor(message: string) {
     super(message, {
-      next: "do it while the cluster is down (vedette down), or on another machine: vedette backup verify",
+      next: "run `vedette backup verify` on another host, or while the cluster is stopped (`vedette down`)",
     });
   }
 }
@@ -167,22 +167,22 @@ export function createScratchExitError(
   // `docker run` exits with 137 after SIGKILL.
   if (exitSignal === "SIGKILL" || code === 137)
     return new InsufficientMemoryError(
-      `${action}: the server for it was killed, as the kernel does when memory runs out`,
+      `${action}: the temporary server was killed (SIGKILL), probably by the kernel's OOM killer`,
     );
   const type = /no matching module(?: type)? '([^']+)'/.exec(output)?.[1];
   if (type !== undefined)
     return new IncompatibleSettingsError(
-      `${action}: it has data of a module (${type}) that the nodes do not load`,
+      `${action}: the data requires a module (${type}) that the nodes do not load`,
       {
-        next: "name that module in vedette.yaml (redis.config.loadmodule), then do it again",
+        next: "add the module to redis.config.loadmodule in vedette.yaml, then retry",
       },
     );
   if (/Can't load module from|FATAL CONFIG FILE ERROR/.test(output)) {
     const reason = describeExitReason(output.split("\n").map((line) => parseLogLine("", line, null)));
     return new IncompatibleSettingsError(
-      `${action}: no server starts with the settings that the nodes have: ${reason}`,
+      `${action}: the server fails to start with the nodes' settings: ${reason}`,
       {
-        next: "put that right (redis.config in vedette.yaml): the nodes would not start again either",
+        next: "fix redis.config in vedette.yaml, or the nodes will also fail at their next start",
       },
     );
   }
@@ -202,8 +202,10 @@ export function createScratchExitError(
   // if the check finds no error (rdb.c, rdbReportError). `docker run` uses other codes for its own failures.
   const isRejected = code === 1 || (code === 0 && output.includes("Internal error in RDB"));
   if (isRejected)
-    return new DataRejectedError(`${action}: a server cannot load it${formatLastErrors(output)}`);
-  return new VedetteError(`${action}: the server for it did not stay${formatLastErrors(output)}`, { cause });
+    return new DataRejectedError(`${action}: the server rejected the data${formatLastErrors(output)}`);
+  return new VedetteError(`${action}: the temporary server exited unexpectedly${formatLastErrors(output)}`, {
+    cause,
+  });
 }
 
 /** Formats the server's last warning and error log lines, one per line. */

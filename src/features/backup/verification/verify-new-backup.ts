@@ -38,8 +38,8 @@ export async function verifyNewBackup(
     (await computeStreamSha256(await request.store.open(stored.file), stored.bytes, signal)) !== stored.sha256
   )
     throw new VedetteError(
-      `${action}: ${request.store.location} gives back other bytes than were stored; it was deleted`,
-      { next: "look at that disk or network before you trust it" },
+      `${action}: the data read back from ${request.store.location} differs from the data written; the backup was deleted`,
+      { next: "check the backup store's disk and network connection before you rely on it" },
     );
   const { offset, ...result } = await loadOrCheckRdb(job, snapshot);
   const expectedOffset = snapshot.expected.offset;
@@ -60,7 +60,7 @@ async function loadOrCheckRdb(
       rdb,
       databases,
       settings: await readSourceLoadSettings(job),
-      action: `${action}: loading it`,
+      action: `${action}: loading the backup into a temporary server`,
       signal,
     };
     const full = request.full ? { digest: null } : null;

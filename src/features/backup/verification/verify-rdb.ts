@@ -79,7 +79,7 @@ export function assertFreeMemory({ runtime }: Context, action: string, bytes: nu
   const free = readFreeMemory(runtime);
   if (free.bytes >= bytes * 1.1) return;
   throw new InsufficientMemoryError(
-    `${action}: it takes about ${prettyBytes(bytes)} of memory, and ${describeFreeMemory(free)}`,
+    `${action}: not enough memory: about ${prettyBytes(bytes)} is needed, but ${describeFreeMemory(free)}`,
   );
 }
 
@@ -95,7 +95,7 @@ async function compareWithExpected(
   const { keys, expires } = counts;
   const problems = [
     ...describeCountMismatches("keys", expected.keys, keys),
-    ...describeCountMismatches("keys with a lifetime", expected.expires, expires),
+    ...describeCountMismatches("keys with a TTL", expected.expires, expires),
   ];
   const now = ctx.clock.now();
   // Manifests of earlier versions contain samples of unknown types, with a constant digest.
@@ -111,7 +111,7 @@ async function compareWithExpected(
   }
   const digest = full === null ? null : await computeFullDigest(redis, counts);
   if (digest !== null && isComparableDigest(full?.digest) && digest !== full.digest)
-    problems.push("the digest over all keys is another one");
+    problems.push("the digest of all keys does not match");
   const memoryBytes = getMemoryInfo(info).usedBytes ?? 0;
   return { problems, keys, samples, digest, offset: getReplicationOffset(info), memoryBytes, counts };
 }
@@ -129,7 +129,7 @@ function describeCountMismatches(
   const names = [...new Set([...Object.keys(expected), ...Object.keys(actual)])].toSorted();
   return names
     .filter((db) => (expected[db] ?? 0) !== (actual[db] ?? 0))
-    .map((db) => `${db}: ${actual[db] ?? 0} ${label}, and the source had ${expected[db] ?? 0}`);
+    .map((db) => `${db}: ${actual[db] ?? 0} ${label}, but the source had ${expected[db] ?? 0}`);
 }
 
 /**
@@ -142,21 +142,21 @@ async function compareSample(redis: RedisConnection, expected: SampledKey): Prom
   const [reply, time] = await redis.callPipelined([command, ["TIME"]]);
   const [seconds, micros] = time as [string, string];
   const actual = parseKeyDigest(reply);
-  const name = `key ${JSON.stringify(expected.key)} of db${expected.db}`;
+  const name = `key ${JSON.stringify(expected.key)} in db${expected.db}`;
   if (actual.status === "absent") return [`${name} is missing`];
   if (actual.type !== null && actual.type !== expected.type)
-    return [`${name} is a ${actual.type}, and was a ${expected.type}`];
+    return [`${name} has type ${actual.type}, expected ${expected.type}`];
   if (actual.status === "unknown") return [`${name} could not be read: ${describeError(reply)}`];
   if (actual.hasExpiredFields) return null;
   if (actual.digest !== expected.digest && !(await hasSameLongScores(redis, expected)))
-    return [`${name} has another value`];
+    return [`${name} has a different value`];
   if (actual.fieldTtls?.digest !== expected.fieldTtls?.digest) return [`${name} has different field TTLs`];
   const expiresAt = Number(seconds) * 1000 + Number(micros) / 1000 + actual.ttlMs;
   const hasSameTtl =
     actual.ttlMs < 0
       ? expected.expiresAt === -1
       : Math.abs(expiresAt - expected.expiresAt) < TTL_TOLERANCE_MS;
-  return hasSameTtl ? [] : [`${name} has another lifetime`];
+  return hasSameTtl ? [] : [`${name} has a different TTL`];
 }
 
 /** Returns true if a sorted set matches a sample from Redis before 7.2, which formats scores differently. */

@@ -18,21 +18,21 @@ it("reports once, with the line number, a name that resolves to a different loop
   const [problem = "", ...others] = await listProblems("name: a\nannounce: vdt-host\n", "127.0.1.1");
   expect(others).toEqual([]);
   expect(problem).toContain("vedette.yaml:2:");
-  expect(problem).toContain("announce: means 127.0.1.1 on this machine, where redis-master does not listen");
+  expect(problem).toContain("announce: resolves to 127.0.1.1 on this host, but redis-master does not listen");
   expect(problem).toContain('(found "vdt-host")');
 });
 
 it("reports a name that does not resolve", async () => {
   const yaml = `redis: { nodes: { redis-slave-1: { announce: gone } } }`;
   expect(await listProblems(yaml, null)).toEqual([
-    expect.stringContaining("redis.nodes.redis-slave-1.announce: is a name that this machine does not know"),
+    expect.stringContaining("redis.nodes.redis-slave-1.announce: cannot be resolved on this host"),
   ]);
 });
 
 it("ignores a temporary DNS failure and reports any other lookup error", async () => {
   expect(await listProblems("announce: vdt-host", null, "EAI_AGAIN")).toEqual([]);
   expect(await listProblems("announce: vdt-host", null, "EAI_FAIL")).toEqual([
-    expect.stringContaining("does not know: getaddrinfo EAI_FAIL vdt-host"),
+    expect.stringContaining("cannot be resolved on this host: getaddrinfo EAI_FAIL vdt-host"),
   ]);
 });
 

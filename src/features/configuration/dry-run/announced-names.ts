@@ -49,11 +49,11 @@ async function checkAnnouncedName(
   if (address === null) return null;
   if (typeof address !== "string") return createProblem(topology, node, address.message, address.hint);
   if (isListeningOn(node, address) || !isLocalAddress(address)) return null;
-  const hint = `announce an address, add ${address} to bind, or have /etc/hosts give ${node.host} another`;
+  const hint = `announce an IP address, add ${address} to bind, or map ${node.host} to a different address in /etc/hosts`;
   return createProblem(
     topology,
     node,
-    `means ${address} on this machine, where ${node.id} does not listen`,
+    `resolves to ${address} on this host, but ${node.id} does not listen on that address`,
     hint,
   );
 }
@@ -67,8 +67,8 @@ function describeLookupFailure(error: unknown): Pick<ConfigProblem, "message" | 
   if (code === "EAI_AGAIN") return null;
   const detail = code === "ENOTFOUND" ? "" : `: ${describeError(error)}`;
   return {
-    message: `is a name that this machine does not know${detail}`,
-    hint: "add it to DNS or /etc/hosts",
+    message: `cannot be resolved on this host${detail}`,
+    hint: "add the name to DNS or /etc/hosts",
   };
 }
 

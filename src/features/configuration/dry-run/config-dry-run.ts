@@ -50,10 +50,7 @@ async function testConfigurations(
   sandbox: ValidationSandbox,
 ): Promise<ConfigProblem[]> {
   // The cache key must be stable, but a server that listens on a port needs a password that cannot be guessed.
-  const cacheKey = computeCacheKey(
-    sandbox,
-    withPlaceholderPasswords(configuredSecrets, topology, "rehearsal"),
-  );
+  const cacheKey = computeCacheKey(sandbox, withPlaceholderPasswords(configuredSecrets, topology, "dry-run"));
   const secrets = withPlaceholderPasswords(configuredSecrets, topology, randomUUID());
   // Run the tests if there is no cached result, or if another version wrote it in a different format.
   const cached = cachedFailuresSchema.safeParse(tryParseJson(sandbox.readCache(cacheKey))).data ?? null;
@@ -210,7 +207,7 @@ function toApplicationUserProblem(
     key: "security.application",
     found: formatFoundValue(commands.join(" ")),
     message: describeFailure(failure),
-    hint: "ACL CAT lists the categories; commands are written +get, categories +@read",
+    hint: "run ACL CAT to list the categories; write commands as +get and categories as +@read",
   };
 }
 
@@ -220,8 +217,8 @@ function toApplicationUserProblem(
  */
 function toServerProblem(file: string, failure: ConfigFailure): ConfigProblem {
   const location = { file, line: null, column: null, key: null, found: null };
-  const hint = "it happens without any key of this file: Vedette needs Redis 7.0 or newer, or Valkey";
-  const text = `with Vedette's own settings: ${describeFailure(failure)}`;
+  const hint = "this is not caused by a key in this file; Vedette requires Redis 7.0 or newer, or Valkey";
+  const text = `with only Vedette's built-in settings: ${describeFailure(failure)}`;
   return { ...location, level: failure.kind === "refused" ? "error" : "info", message: text, hint };
 }
 
@@ -237,17 +234,17 @@ function getDirectiveValue({ name, args }: Directive): string {
 function describeFailure({ kind, message }: ConfigFailure): string {
   switch (kind) {
     case "refused":
-      return `the server does not start with it: ${message}`;
+      return `the server fails to start: ${message}`;
     case "open":
-      return "everybody is let in without the password";
+      return "the server accepts clients without a password";
     case "locked":
-      return `keeps Vedette, replicas or Sentinels from what they must do: ${message}`;
+      return `Vedette, replicas or Sentinels cannot run a required command: ${message}`;
     case "unwritable":
-      return `the server cannot start again from what it writes back: ${message}`;
+      return `the server cannot restart after it rewrites its configuration file: ${message}`;
     case "loses-data":
-      return "loses what was written as soon as the node is restarted";
+      return "written data is lost when the node restarts";
     case "impaired":
-      return `keeps these from working: ${message}`;
+      return `these features will not work: ${message}`;
   }
 }
 
@@ -260,11 +257,11 @@ function suggestDirective(key: string, name: string, { kind }: ConfigFailure): s
 
 function getFailureHint(name: string, { args }: Directive, { kind }: ConfigFailure): string {
   if (name === "aclfile" && kind !== "refused")
-    return "its `user default` must have the password of security.passwordFile and every right: user default on >PASSWORD ~* &* +@all";
+    return "`user default` in the ACL file must have the password from security.passwordFile and all permissions: user default on >PASSWORD ~* &* +@all";
   if (name === "rename-command")
-    return "leave it out; ACL users (redis.config.user) can be kept from a command";
-  if (name.endsWith("-script") && kind === "unwritable") return "choose a path without spaces and quotes";
+    return "remove it; to block a command, deny it to ACL users (redis.config.user)";
+  if (name.endsWith("-script") && kind === "unwritable") return "use a path without spaces or quotes";
   if (args.some((path) => /^[^/]+\/|\.(?:conf|acl|so)$/.test(path) && !path.startsWith("/")))
-    return "give the whole path, from / on: servers work in directories of their own";
-  return "`vedette validate` tries it again";
+    return "use an absolute path, because each server has its own working directory";
+  return "run `vedette validate` to test it again";
 }

@@ -52,20 +52,18 @@ describe("config test failures", () => {
       { kind: "refused", message: "Can't load module from /x.so: server aborting" },
     ]);
     expect(findConfigFailures({}, false)).toMatchObject([
-      { kind: "refused", message: "it ended without a word" },
+      { kind: "refused", message: "the server exited without output" },
     ]);
   });
 
   it("detects problems that would only appear after startup", () => {
-    expect(listFailures({}, true)).toEqual(["open: clients without a password are let in"]);
+    expect(listFailures({}, true)).toEqual(["open: clients are accepted without a password"]);
     expect(listFailures({ replies: "OK\n3) (error) NOPERM x\n(error) NOPERM x" })).toEqual([
       "locked: NOPERM x",
     ]);
     const denial = "User default has no permissions to run the 'psync' command";
     expect(listFailures({ replies: `OK\n"${denial}"\n"x"` })).toEqual([`locked: ${denial}`]);
-    expect(listFailures({ kept: "(nil)" })).toEqual([
-      "loses-data: a key that was written is gone after a restart",
-    ]);
+    expect(listFailures({ kept: "(nil)" })).toEqual(["loses-data: a written key was lost after a restart"]);
     const { kept: _, ...unwritable } = PASSING_OUTPUT;
     expect(
       findConfigFailures(

@@ -74,7 +74,7 @@ export function findConfigFailures(output: ConfigTestOutput, hasPassword: boolea
   if (output.replies === undefined) return [{ kind: "refused", ...findFatalLogLine(output.started ?? "") }];
   const failures: ConfigFailure[] = [];
   if (hasPassword && !/^NOAUTH\b/.test(output.unauthenticated ?? ""))
-    failures.push({ kind: "open", message: "clients without a password are let in", configLine: null });
+    failures.push({ kind: "open", message: "clients are accepted without a password", configLine: null });
   const errors = extractErrors(output.replies);
   const impairments = errors.filter(
     (message) => listImpairedFeatures(parseDeniedCommands(message)).length > 0,
@@ -88,7 +88,7 @@ export function findConfigFailures(output: ConfigTestOutput, hasPassword: boolea
   else if (!/^(?:"kept"|PONG)$/m.test(output.kept))
     failures.push({
       kind: "loses-data",
-      message: "a key that was written is gone after a restart",
+      message: "a written key was lost after a restart",
       configLine: null,
     });
   // Any failure above would also break replication, and describes the cause better.
@@ -143,5 +143,5 @@ function findSyncError(log: string): string {
 function findFatalLogLine(log: string): ExitReason {
   const lines = log.split("\n").map((line) => parseLogLine("", line, null));
   const last = lines.findLast(({ message }) => message.trim() !== "")?.message;
-  return findExitReason(lines) ?? { message: last ?? "it ended without a word", configLine: null };
+  return findExitReason(lines) ?? { message: last ?? "the server exited without output", configLine: null };
 }

@@ -58,5 +58,7 @@ it("attributes a failure that needs no key to none, and still finds the other ke
 
 it("ignores a failure that cannot be reproduced", async () => {
   let times = 0;
-  expect(await findBlamedKeys(THREE_SETTINGS, () => (times++ === 0 ? ["out of breath"] : []))).toEqual([]);
+  expect(await findBlamedKeys(THREE_SETTINGS, () => (times++ === 0 ? ["transient failure"] : []))).toEqual(
+    [],
+  );
 });

@@ -9,7 +9,7 @@ import { renderConfigTestFiles, listConfigTests } from "./config-test.ts";
 it("lists each feature once, with the commands that it lacks", () => {
   expect(listImpairedFeatures(["FLUSHALL", "KEYS"])).toEqual(["vedette flush-all (FLUSHALL)"]);
   expect(listImpairedFeatures(["RANDOMKEY", "EVAL"])).toEqual([
-    "the comparison of values by vedette backup (EVAL, RANDOMKEY)",
+    "value comparison in vedette backup (EVAL, RANDOMKEY)",
     "vedette lost-writes (EVAL)",
   ]);
 });

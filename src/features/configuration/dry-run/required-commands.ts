@@ -4,10 +4,10 @@
  * feature does not work.
  */
 export const FEATURE_COMMANDS: readonly { feature: string; commands: readonly string[] }[] = [
-  { feature: "the answer of vedette status whether clients can write", commands: ["SETRANGE k 0 v"] },
+  { feature: "the write check of vedette status", commands: ["SETRANGE k 0 v"] },
   { feature: "vedette backup", commands: ["BGSAVE", "TIME", "SELECT 0"] },
   {
-    feature: "the comparison of values by vedette backup",
+    feature: "value comparison in vedette backup",
     commands: ["EVAL x 0", "RANDOMKEY", "MEMORY USAGE k"],
   },
   { feature: "vedette backup archive", commands: ["BGREWRITEAOF"] },
@@ -25,7 +25,7 @@ export const FEATURE_COMMANDS: readonly { feature: string; commands: readonly st
     commands: ["SCAN 0", "UNLINK k", "GET k", "INCR k", "LPUSH k v", "RPUSH k v", "HSET k f v", "SADD k v"],
   },
   {
-    feature: "the search for large keys by vedette doctor",
+    feature: "the big key scan of vedette doctor",
     commands: ["SCAN 0", "DBSIZE", "MEMORY USAGE k"],
   },
 ];

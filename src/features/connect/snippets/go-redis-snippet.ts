@@ -37,7 +37,7 @@ export function renderGoRedisSnippet(cluster: ClientConnectionConfig): string {
     `\t\tReadTimeout:  ${formatGoDuration(timeouts.replyMs)},`,
     `\t\tWriteTimeout: ${formatGoDuration(timeouts.replyMs)},`,
     "",
-    "\t\t// Tries again for longer than a failover takes; a command may be executed twice.",
+    "\t\t// Retry for longer than a failover takes. A command may be executed twice.",
     `\t\tMaxRetries:      ${countRetriesForDuration(timeouts.failoverMs)},`,
     "\t\tMinRetryBackoff: 100 * time.Millisecond,",
     "\t\tMaxRetryBackoff: time.Second,",
@@ -48,7 +48,7 @@ export function renderGoRedisSnippet(cluster: ClientConnectionConfig): string {
     "\treturn redis.NewFailoverClient(options())",
     "}",
     "",
-    "// For reading alone, and what it reads may be old.",
+    "// Read-only client. Replicas may return stale data.",
     "func replica() *redis.Client {",
     "\treading := options()",
     "\treading.ReplicaOnly = true",
@@ -88,16 +88,16 @@ function renderTlsConfig({ ca, client }: NonNullable<ClientConnectionConfig["tls
     "\tif err != nil {",
     "\t\tpanic(err)",
     "\t}",
-    "\tauthority := x509.NewCertPool()",
-    "\tauthority.AppendCertsFromPEM(pem)",
+    "\troots := x509.NewCertPool()",
+    "\troots.AppendCertsFromPEM(pem)",
     client === null
-      ? "\treturn &tls.Config{RootCAs: authority}"
+      ? "\treturn &tls.Config{RootCAs: roots}"
       : [
           `\tpair, err := ${loadKeyPair}`,
           "\tif err != nil {",
           "\t\tpanic(err)",
           "\t}",
-          "\treturn &tls.Config{RootCAs: authority, Certificates: []tls.Certificate{pair}}",
+          "\treturn &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}}",
         ],
     "}",
     "",
@@ -109,7 +109,7 @@ function renderNatMap(nat: ClientConnectionConfig["nat"]): string {
   // Align the values as gofmt does.
   const width = Math.max(...keys.map((key) => key.length));
   return joinSnippetLines(
-    "// From the address that Sentinels tell to the one to use from here.",
+    "// Maps each address that the Sentinels announce to one that is reachable from this host.",
     "var nat = map[string]string{",
     nat.map(
       ({ reachable }, index) =>
@@ -128,10 +128,10 @@ function renderDialer({ tls, timeouts }: ClientConnectionConfig): string {
   return joinSnippetLines(
     `\tplain := &net.Dialer{Timeout: ${formatGoDuration(timeouts.connectMs)}}`,
     tls === null ? null : "\tdialer := &tls.Dialer{NetDialer: plain, Config: encrypted}",
-    "\tdial := func(ctx context.Context, network, told string) (net.Conn, error) {",
-    "\t\tat, mapped := nat[told]",
+    "\tdial := func(ctx context.Context, network, announced string) (net.Conn, error) {",
+    "\t\tat, mapped := nat[announced]",
     "\t\tif !mapped {",
-    "\t\t\tat = told",
+    "\t\t\tat = announced",
     "\t\t}",
     `\t\treturn ${tls === null ? "plain" : "dialer"}.DialContext(ctx, network, at)`,
     "\t}",

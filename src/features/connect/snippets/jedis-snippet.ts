@@ -10,14 +10,16 @@ import type { Address, ClientConnectionConfig } from "./client-config.ts";
 export function renderJedisSnippet(cluster: ClientConnectionConfig): string {
   const { name, sentinels, timeouts, tls, nat } = cluster;
   const mapper =
-    nat.length === 0 ? "" : ".hostAndPortMapper(told -> NAT.getOrDefault(told.toString(), told))";
+    nat.length === 0
+      ? ""
+      : ".hostAndPortMapper(announced -> NAT.getOrDefault(announced.toString(), announced))";
   return joinSnippetLines(
     listImports(cluster).map((className) => `import ${className};`),
     "",
     renderPrerequisiteComment(cluster, "//"),
     "public final class Redis {",
     nat.length === 0 ? null : renderNatMap(nat),
-    "  /** The same for nodes and Sentinels. */",
+    "  /** Connection options for both Redis nodes and Sentinels. */",
     "  private static DefaultJedisClientConfig.Builder connection() {",
     tls === null ? null : TLS_PARAMETERS,
     "    return DefaultJedisClientConfig.builder()",
@@ -60,7 +62,7 @@ function listImports({ tls, nat }: ClientConnectionConfig): string[] {
 
 const TLS_PARAMETERS = [
   "    SSLParameters names = new SSLParameters();",
-  '    names.setEndpointIdentificationAlgorithm("HTTPS"); // certificates are compared with the address',
+  '    names.setEndpointIdentificationAlgorithm("HTTPS"); // verify the host name in the certificate',
 ];
 
 function renderHostAndPort({ host, port }: Address): string {
@@ -73,7 +75,11 @@ function renderAccessCalls({ auth, tls }: ClientConnectionConfig): string[] {
     ...(auth === null ? [] : [`        .password(System.getenv(${toStringLiteral(auth.variable)}))`]),
     ...(tls === null
       ? []
-      : ["        .ssl(true)", "        .sslSocketFactory(trusting())", "        .sslParameters(names)"]),
+      : [
+          "        .ssl(true)",
+          "        .sslSocketFactory(createSocketFactory())",
+          "        .sslParameters(names)",
+        ]),
   ];
 }
 
@@ -83,7 +89,7 @@ function renderNatMap(nat: ClientConnectionConfig["nat"]): string[] {
       `      Map.entry(${toStringLiteral(formatNatMapKey(advertised))}, ${renderHostAndPort(reachable)})`,
   );
   return [
-    "  /** From the address that Sentinels tell to the one to use from here. */",
+    "  /** Maps each address that the Sentinels announce to one that is reachable from this host. */",
     "  private static final Map<String, HostAndPort> NAT = Map.ofEntries(",
     `${entries.join(",\n")});`,
     "",
@@ -92,15 +98,15 @@ function renderNatMap(nat: ClientConnectionConfig["nat"]): string[] {
 
 /** Renders a helper that retries a command during a failover, because Jedis does not retry by itself. */
 function renderRetryHelper(ms: number): string {
-  return `  /** patiently(() -> REDIS.set("order:1", "paid")): waits for a failover; may be executed twice. */
-  public static <T> T patiently(Supplier<T> command) throws InterruptedException {
+  return `  /** Retries during a failover, so a command may run twice: withRetry(() -> REDIS.set("order:1", "paid")) */
+  public static <T> T withRetry(Supplier<T> command) throws InterruptedException {
     long end = System.nanoTime() + ${ms} * 1_000_000L;
     while (true) {
       try {
         return command.get();
       } catch (JedisException error) {
-        String said = String.valueOf(error.getMessage());
-        boolean moved = error instanceof JedisConnectionException || said.startsWith("READONLY");
+        String reply = String.valueOf(error.getMessage());
+        boolean moved = error instanceof JedisConnectionException || reply.startsWith("READONLY");
         if (!moved || System.nanoTime() > end) throw error;
         Thread.sleep(100);
       }
@@ -113,9 +119,9 @@ function renderSslSocketFactory({ ca, client }: NonNullable<ClientConnectionConf
     client === null
       ? ""
       : `
-      // Nodes ask for a certificate: give init, in the place of null, a KeyManager of the PKCS#12 file
-      // that openssl pkcs12 -export -in ${client.cert} -inkey ${client.key} makes.`;
-  return `  private static SSLSocketFactory trusting() {
+      // The nodes require a client certificate. In tls.init, replace the first null with the KeyManagers of
+      // a PKCS#12 file, created with: openssl pkcs12 -export -in ${client.cert} -inkey ${client.key}`;
+  return `  private static SSLSocketFactory createSocketFactory() {
     try (InputStream pem = Files.newInputStream(Path.of(${toStringLiteral(ca)}))) {
       KeyStore trusted = KeyStore.getInstance(KeyStore.getDefaultType());
       trusted.load(null, null);
@@ -126,7 +132,7 @@ function renderSslSocketFactory({ ca, client }: NonNullable<ClientConnectionConf
       tls.init(null, trust.getTrustManagers(), null);
       return tls.getSocketFactory();
     } catch (Exception error) {
-      throw new IllegalStateException("reading the authority's certificate", error);
+      throw new IllegalStateException("cannot read the CA certificate", error);
     }
   }`;
 }

@@ -15,35 +15,35 @@ export function renderRedisCliSnippet(cluster: ClientConnectionConfig): string {
     auth === null ? null : `export REDISCLI_AUTH="$${auth.variable}"`,
     `cli() { timeout ${formatAsSeconds(timeouts.replyMs)} redis-cli ${[...listAccessArgs(cluster), '"$@"'].join(" ")}; }`,
     "",
-    "# HOST PORT of the master, as the first Sentinel that answers has it.",
+    "# Prints the master's HOST PORT, as reported by the first Sentinel that responds.",
     "master_address() {",
     `  for sentinel in ${sentinels.map(({ host, port }) => `"${host} ${port}"`).join(" ")}; do`,
     '    set -- $(cli -h "${sentinel% *}" -p "${sentinel#* }" \\',
     `      SENTINEL GET-MASTER-ADDR-BY-NAME ${name} 2>&1)`,
     auth === null
       ? null
-      : '    case "$*" in *WRONGPASS*|*NOAUTH*) echo "the Sentinels refuse the password"; return 2 ;; esac',
+      : '    case "$*" in *WRONGPASS*|*NOAUTH*) echo "the Sentinels rejected the password"; return 2 ;; esac',
     `    [ $# -ne 2 ] || { ${printAddress}; return 0; }`,
     "  done",
     "  return 1",
     "}",
     nat.length === 0 ? null : renderNatFunction(nat),
     "",
-    "# redis SET order:1 paid: on the master; waits for a failover, and may be executed twice. What takes longer than the",
-    "# timeout above (BLPOP) is not for it.",
+    "# Runs a command on the master: redis SET order:1 paid. Retries during a failover, so a command may run twice.",
+    "# Do not use it for commands that take longer than the timeout above, such as BLPOP.",
     "redis() {",
     `  end=$(($(date +%s) + ${Math.ceil(timeouts.failoverMs / 1_000)}))`,
     "  while :; do",
-    "    said=",
+    "    reply=",
     "    at=$(master_address) && found=0 || found=$?",
-    '    if [ $found -eq 0 ] && said=$(cli -e -h "${at% *}" -p "${at#* }" "$@" 2>&1); then',
-    '      printf "%s\\n" "$said"',
+    '    if [ $found -eq 0 ] && reply=$(cli -e -h "${at% *}" -p "${at#* }" "$@" 2>&1); then',
+    '      printf "%s\\n" "$reply"',
     "      return 0",
     "    fi",
-    "    # These are not the failover's doing.",
-    auth === null ? null : "    [ $found -ne 2 ] || { end=0; said=$at; }",
-    "    case $said in ERR*|WRONG*|NOAUTH*|NOPERM*|OOM*) end=0 ;; esac",
-    '    [ "$(date +%s)" -lt "$end" ] || { printf "%s\\n" "${said:-no master that answers in time}" >&2; return 1; }',
+    "    # A failover does not cause these errors, so do not retry.",
+    auth === null ? null : "    [ $found -ne 2 ] || { end=0; reply=$at; }",
+    "    case $reply in ERR*|WRONG*|NOAUTH*|NOPERM*|OOM*) end=0 ;; esac",
+    '    [ "$(date +%s)" -lt "$end" ] || { printf "%s\\n" "${reply:-timed out waiting for a master}" >&2; return 1; }',
     "    sleep 0.2",
     "  done",
     "}",
@@ -69,7 +69,7 @@ function quoteIfNeeded(text: string): string {
 function renderNatFunction(nat: ClientConnectionConfig["nat"]): string {
   return joinSnippetLines(
     "",
-    "# From the address that Sentinels tell to the one to use from here.",
+    "# Maps each address that the Sentinels announce to one that is reachable from this host.",
     "translated() {",
     '  case "$1 $2" in',
     nat.map(
@@ -91,13 +91,13 @@ export function renderUrlSnippet(cluster: ClientConnectionConfig): string {
     renderPrerequisiteComment(cluster, "#"),
     auth === null
       ? null
-      : "# A password with other characters than letters and digits must be percent-encoded here.",
-    "# For clients that know Sentinels by a URL, such as Lettuce.",
+      : "# Percent-encode the password if it contains characters other than letters and digits.",
+    "# For clients that accept a Sentinel URL, such as Lettuce.",
     `REDIS_SENTINEL_URL="redis${tlsSuffix}-sentinel://${credentials}${sentinels.map(formatHostPort).join(",")}/0#${name}"`,
     ...(master === null
-      ? ["# No REDIS_URL: the Sentinels name no master now."]
+      ? ["# REDIS_URL is omitted because the Sentinels currently report no master."]
       : [
-          "# The master of this moment, for what runs once. It moves: no application may keep this address.",
+          "# The current master, for one-off commands. It changes on failover, so do not use it in an application.",
           `REDIS_URL="redis${tlsSuffix}://${credentials}${formatHostPort(master)}/0"`,
         ]),
   );

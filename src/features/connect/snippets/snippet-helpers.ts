@@ -60,11 +60,11 @@ export function renderPrerequisiteComment(
   const commentLines = flattenLines(
     auth === null
       ? null
-      : `${commentPrefix} ${auth.variable}: the password of ${auth.username ?? "all"} (${auth.source}).`,
+      : `${commentPrefix} ${auth.variable}: ${auth.username === null ? "the shared password" : `the password of user ${auth.username}`} (${auth.source}).`,
     formatPasswordExport(auth) === null ? null : `${commentPrefix}   ${formatPasswordExport(auth)}`,
     tls === null
       ? null
-      : `${commentPrefix} ${formatCaFetchCommand(tls) ?? `${tls.ca} is the authority: on another machine a copy of it.`}`,
+      : `${commentPrefix} ${formatCaFetchCommand(tls) ?? `${tls.ca} is the CA certificate. Copy it to clients on other hosts.`}`,
   );
   return commentLines.length === 0 ? null : [...commentLines, ""];
 }

@@ -50,7 +50,7 @@ describe("a replica whose replication link is down", () => {
       replica: { unresolvedMasterHost: "db.invalid" },
     });
     expect(diagnosis).toMatchObject({ code: "REPLICA_LINK_DOWN", fix: null });
-    expect(diagnosis.message).toMatch(/the host name db\.invalid is not known here$/);
+    expect(diagnosis.message).toMatch(/the host name db\.invalid cannot be resolved on this host$/);
   });
 
   it("offers to enable tls-replication when the replica uses plaintext on a TLS cluster", () => {
@@ -89,7 +89,7 @@ describe("a replica whose replication link is down", () => {
       },
     } satisfies DoctorCase;
     expect(summarizeDiagnoses(scenario)).toEqual(["error SYNC_LOOP redis-slave-1"]);
-    expect(expectOneDiagnosis(scenario).message).toContain("2 times in 10 min");
+    expect(expectOneDiagnosis(scenario).message).toContain("2 times in the last 10 min");
     expect(expectOneDiagnosis(scenario).message).toContain("1048576 0 0");
     expect(summarizeDiagnoses({ ...scenario, fixture: buildClusterWithReplica({ link: "up" }) })).toEqual([]);
     expect(
@@ -111,12 +111,12 @@ describe("a lagging replica", () => {
     const diagnosis = diagnoseFixture({ fixture: withLaggingReplica(), replica: { slowLog: slow } }).find(
       ({ code }) => code === "REPLICA_LAGS",
     );
-    expect(diagnosis?.message).toContain("busy with KEYS for 4 s");
+    expect(diagnosis?.message).toContain("blocked by KEYS for 4 s");
   });
 
   it("attributes the lag to a large output buffer on the master", () => {
     expect(getMessage({ master: { replicaBuffers: [{ host: "127.0.0.1", bytes: 48e6 }] } })).toContain(
-      "48 MB wait at the master",
+      "the master has buffered 48 MB",
     );
   });
 
@@ -179,7 +179,7 @@ describe("access checks", () => {
       fix: null,
     });
     expect(diagnosis.message).toMatch(
-      /^redis-master and redis-slave-1 do not let app in with the password in /,
+      /^redis-master and redis-slave-1 reject the password of user app from /,
     );
   });
 
@@ -193,7 +193,7 @@ describe("access checks", () => {
       client: "10.0.0.7:5",
     };
     expect(expectOneDiagnosis({ master: { aclDenials: [denial] } }).message).toContain(
-      "refused 3 requests of app",
+      "denied 3 requests by app",
     );
     expect(
       summarizeDiagnoses({ master: { aclDenials: [{ ...denial, time: FIXTURE_NOW - 4_000_000 }] } }),
@@ -241,13 +241,18 @@ describe("replication checks", () => {
     const line =
       "Unable to partial resync with replica 127.0.0.1:6380 for lack of backlog (Replica request was: 5).";
     expect(expectOneDiagnosis({ master: { log: createLogEntries(line, 600_000) } }).message).toContain(
-      "1 replicas needed a full copy",
+      "too small to avoid 1 full resync",
     );
     expect(summarizeDiagnoses({ master: { log: createLogEntries(line, 4_000_000) } })).toEqual([]);
   });
 
   it("reports unreachable announced addresses and writes sent to a replica", () => {
-    const unreachable = { host: "172.28.0.11", port: 6379, node: "redis-master", reason: "no answer" };
+    const unreachable = {
+      host: "172.28.0.11",
+      port: 6379,
+      node: "redis-master",
+      reason: "connection timed out",
+    };
     expect(summarizeDiagnoses({ overrides: { unreachableAddresses: [unreachable] } })).toEqual([
       "warning ADDRESS_UNREACHABLE redis-master",
     ]);
@@ -316,7 +321,7 @@ describe("client checks", () => {
 
   it("reports evicted clients unless maxmemory-clients now allows their memory usage", () => {
     expect(expectOneDiagnosis(createScenario("25%", 100 * MB)).message).toContain(
-      "app from 10.0.0.7:5 took 100 MiB",
+      "app from 10.0.0.7:5 used 100 MiB",
     );
     expect(expectOneDiagnosis(createScenario(String(MB), 100 * MB)).code).toBe("CLIENTS_EVICTED");
     expect(summarizeDiagnoses(createScenario("50%", 100 * MB))).toEqual([]);

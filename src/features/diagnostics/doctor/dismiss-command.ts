@@ -16,7 +16,7 @@ export async function runDismissCommand(invocation: Invocation): Promise<number>
   return runOperationInCli(invocation, openContext(io, options), dismissOperation, request, {
     result: () =>
       request.reason === null
-        ? `${request.code} is told again`
-        : `${request.code} is told no more, unless it becomes a warning; vedette doctor lists what was dismissed`,
+        ? `${request.code} will be reported again`
+        : `${request.code} is suppressed unless it becomes a warning; run \`vedette doctor\` to list dismissed findings`,
   });
 }

@@ -30,12 +30,12 @@ export const dismissOperation: Operation<DismissRequest, object, DismissResult> 
   propose: async (ctx, { code, reason }) => {
     const activity = `dismissing ${code}`;
     if (!KNOWN_FINDING_CODES.includes(code))
-      throw new UsageError(`${activity}: there is no note of that name`, {
-        next: "vedette doctor has the names, in capitals",
+      throw new UsageError(`${activity}: unknown finding code`, {
+        next: "run `vedette doctor` to see the finding codes (shown in uppercase)",
       });
     if (reason === "")
       throw new UsageError(
-        `${activity}: --reason is missing, which whoever comes after you will want to know`,
+        `${activity}: --reason is required, so that other operators know why the finding is suppressed`,
         {
           next: `vedette dismiss ${code} --reason "..."`,
         },
@@ -46,7 +46,7 @@ export const dismissOperation: Operation<DismissRequest, object, DismissResult> 
     );
     if (severeFinding !== undefined)
       throw new VedetteError(
-        `${activity}: it is no advice but of the kind "${severeFinding.severity}", and goes when it is fixed`,
+        `${activity}: only informational findings can be dismissed, and this one has severity "${severeFinding.severity}"; fix the problem instead`,
         {
           next: severeFinding.action,
         },

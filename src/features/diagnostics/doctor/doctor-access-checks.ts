@@ -30,9 +30,9 @@ function checkPlaintextPorts({ topology, nodes }: DoctorContext): DoctorFinding[
     .filter(({ diagnostics }) => !["0", undefined].includes(diagnostics.settings["port"]))
     .map(({ id, diagnostics }) =>
       createDoctorFinding("PLAINTEXT_PORT_OPEN", "error", id, {
-        message: `${id} also listens in plain text, on port ${diagnostics.settings["port"] ?? ""}, though security.tls is on`,
+        message: `${id} also accepts plaintext connections on port ${diagnostics.settings["port"] ?? ""}, although security.tls is on`,
         action: "vedette doctor --fix",
-        risk: "passwords and data of whoever connects there can be read on the way",
+        risk: "passwords and data sent to that port can be intercepted",
         evidence: { port: diagnostics.settings["port"] ?? "" },
         fix: { do: "set-config", node: id, settings: [["port", "0"]] },
       }),
@@ -49,9 +49,9 @@ function checkMasterAuth({ nodes, snapshot }: DoctorContext): DoctorFinding[] {
     .filter(({ diagnostics, status }) => diagnostics.isMasterAuthValid === false && status.link !== "down")
     .map(({ id, diagnostics }) =>
       createDoctorFinding("REPLICATION_AUTH_MISMATCH", "warning", id, {
-        message: `${id} would go to a master with ${diagnostics.settings["masterauth"] === "" ? "no password" : "a login that nobody lets in"} (masterauth, masteruser)`,
+        message: `${id} has ${diagnostics.settings["masterauth"] === "" ? "no password" : "invalid credentials"} for authenticating to a master (masterauth, masteruser)`,
         action: "vedette doctor --fix",
-        risk: `after the next failover ${id} cannot join the new master: it keeps old data and one replica is missing`,
+        risk: `after the next failover, ${id} cannot replicate from the new master: its data becomes stale and the cluster has one replica fewer`,
         evidence: { masterauth: diagnostics.settings["masterauth"] ?? "" },
         fix: { do: "use-passwords", node: id },
       }),
@@ -70,9 +70,9 @@ function checkApplicationPassword({ topology, nodes, snapshot }: DoctorContext):
   if (isChanging || rejecting.length === 0) return null;
   const names = formatList(rejecting.map(({ id }) => id));
   return createDoctorFinding("PASSWORD_NOT_APPLIED", "error", null, {
-    message: `${names} ${rejecting.length === 1 ? "does" : "do"} not let ${application.name} in with the password in ${describeSecretSource(password)}: it was changed there alone`,
-    action: `vedette up, from which on it is the only one; or put the former one back there, and have vedette rotate password --user ${application.name} change it without refusing anybody`,
-    risk: "clients that read it there are refused",
+    message: `${names} ${rejecting.length === 1 ? "rejects" : "reject"} the password of user ${application.name} from ${describeSecretSource(password)}: the password was changed there but not applied to the nodes`,
+    action: `run vedette up to apply it, which invalidates the previous password immediately; or restore the previous password and run vedette rotate password --user ${application.name}, which changes it without rejecting clients`,
+    risk: "clients that use the new password cannot authenticate",
   });
 }
 
@@ -96,7 +96,7 @@ function suggestChannelSetting({ topology }: DoctorContext, recent: readonly Acl
   const denials = recent.filter(({ reason, user }) => reason === "channel" && user === application.name);
   if (denials.length === 0) return null;
   const all = new Set([...application.channels, ...denials.map(({ object }) => object)]);
-  return `if ${application.name} may listen there, write security.application.channels: ${JSON.stringify([...all])} into vedette.yaml, then vedette up`;
+  return `to allow ${application.name} to use the denied channels, set security.application.channels: ${JSON.stringify([...all])} in vedette.yaml, then run vedette up`;
 }
 
 function checkRecentDenials(
@@ -111,13 +111,13 @@ function checkRecentDenials(
   if (last === undefined) return null;
   const count = recent.reduce((sum, entry) => sum + entry.count, 0);
   const users = [...new Set(recent.map(({ user }) => user))];
-  const request = last.reason === "auth" ? "a login" : `${last.object} (${last.reason})`;
+  const request = last.reason === "auth" ? "an authentication attempt" : `${last.object} (${last.reason})`;
   return createDoctorFinding("ACL_DENIALS", "warning", id, {
-    message: `${id} has refused ${count} ${count === 1 ? "request" : "requests"} of ${formatList(users)} in the last hour; the last, ${formatTimeAgo(last.time, now)}, was ${request}${last.client === null ? "" : ` from ${last.client}`}`,
+    message: `${id} denied ${count} ${count === 1 ? "request" : "requests"} by ${formatList(users)} in the last hour; the latest, ${formatTimeAgo(last.time, now)}, was ${request}${last.client === null ? "" : ` from ${last.client}`}`,
     action:
       suggestChannelSetting(ctx, recent) ??
-      `give that client the right password or rule (vedette acl), then vedette connect ${id} -- ACL LOG RESET`,
-    risk: "a client with an old password or too few rights fails, or somebody tries passwords",
+      `correct the client's password or ACL rules (see vedette acl), then run vedette connect ${id} -- ACL LOG RESET`,
+    risk: "a client is failing because of an outdated password or missing permissions, or an attacker is guessing passwords",
     evidence: { refused: count, users: users.join(", "), reason: last.reason },
   });
 }
@@ -165,10 +165,10 @@ function findUnmanagedUsers(
   const admins = names.filter((name) => users.some((user) => user.name === name && user.isAdmin === true));
   return [
     createDoctorFinding("USER_UNMANAGED", admins.length > 0 ? "warning" : "info", null, {
-      message: `the nodes have users that are not in vedette.yaml: ${formatList(names)}${admins.length > 0 ? `; ${formatList(admins)} may run administrative commands` : ""}`,
+      message: `the nodes have users that are not in vedette.yaml: ${formatList(names)}${admins.length > 0 ? `; ${formatList(admins)} can run administrative commands` : ""}`,
       action:
-        "define your own users in redis.config.user; for any other, run ACL DELUSER and CONFIG REWRITE on every node, then vedette rotate password",
-      risk: "such a user keeps its access when passwords are rotated",
+        "define your own users in redis.config.user; to remove any other user, run ACL DELUSER and CONFIG REWRITE on every node, then run vedette rotate password",
+      risk: "these users keep their access when passwords are rotated",
       evidence: { users: names.join(", ") },
     }),
   ];
@@ -210,11 +210,11 @@ function checkUserDrift(
       ...(isFixable ? ["vedette doctor --fix"] : []),
       ...(unmanaged.length > 0
         ? [
-            `have ${formatList(unmanaged)} at every node or at none (ACL SETUSER, ACL DELUSER), with a password`,
+            `define ${formatList(unmanaged)} with a password on every node (ACL SETUSER), or on none (ACL DELUSER)`,
           ]
         : []),
     ].join("; "),
-    risk: "after a failover clients are refused, or may do what they should not",
+    risk: "after a failover, clients may be rejected or have more permissions than intended",
     evidence: Object.fromEntries(
       Object.entries(mismatches).map(([kind, userNames]) => [kind, userNames.join(", ")]),
     ),
@@ -233,15 +233,15 @@ function describeUserMismatches(
   exceeding: readonly AclUserDiagnostics[],
 ): string {
   const parts = [
-    unknown.length > 0 ? `does not know ${formatList(unknown)}` : null,
-    refused.length > 0 ? `refuses ${formatList(refused)}, with the password of vedette.yaml` : null,
-    open.length > 0 ? `lets ${formatList(open)} in without a password` : null,
+    unknown.length > 0 ? `has no ACL user for ${formatList(unknown)}` : null,
+    refused.length > 0 ? `rejects the configured password for ${formatList(refused)}` : null,
+    open.length > 0 ? `accepts ${formatList(open)} without a password` : null,
     different.length > 0
-      ? `has other rules or passwords for ${formatList(different)} than the other nodes`
+      ? `differs from the other nodes in the ACL rules or passwords of ${formatList(different)}`
       : null,
     ...exceeding.map(
       ({ name, excess = [] }) =>
-        `grants ${name} more than vedette.yaml does (${excess.slice(0, 5).join(", ")}${excess.length > 5 ? ", ..." : ""})`,
+        `grants ${name} more permissions than vedette.yaml defines (${excess.slice(0, 5).join(", ")}${excess.length > 5 ? ", ..." : ""})`,
     ),
   ];
   return parts.filter((part) => part !== null).join(", and ");

@@ -20,9 +20,9 @@ export function diagnoseBackups({ topology, diagnostics: { backups }, now }: Doc
   if ("error" in backups)
     return [
       createDoctorFinding("NO_BACKUP", "warning", null, {
-        message: `the place of the backups cannot be asked: ${backups.error}`,
+        message: `cannot access the backup repository: ${backups.error}`,
         action: "vedette backup list",
-        risk: "nobody knows whether there is anything to restore",
+        risk: "there may be no backup to restore",
       }),
     ];
   const { newest, newestVerified, futureDated, expectedIntervalMs } = backups;
@@ -31,9 +31,9 @@ export function diagnoseBackups({ topology, diagnostics: { backups }, now }: Doc
   if (first !== undefined)
     results.push(
       createDoctorFinding("BACKUP_IN_FUTURE", "warning", null, {
-        message: `${first.id} says that it was made at ${new Date(first.time).toISOString()}, which is later than now${futureDated.length === 1 ? "" : `, and so do ${futureDated.length - 1} more`}`,
-        action: `set this machine's clock, if that is wrong; else vedette backup delete ${first.id}, once you know who made it`,
-        risk: "a clock was wrong when it was made, or somebody else wants it to be the newest; until it is deleted it is never the latest, and no other goes for it",
+        message: `backup ${first.id} has a creation time in the future (${new Date(first.time).toISOString()})${futureDated.length === 1 ? "" : `, as ${futureDated.length === 2 ? "does" : "do"} ${futureDated.length - 1} more`}`,
+        action: `correct this host's clock if it is wrong; otherwise find out who created the backup, then run vedette backup delete ${first.id}`,
+        risk: "a clock was wrong when the backup was created, or an attacker wants it to appear as the newest; Vedette never selects it as the latest backup or prunes other backups because of it",
         evidence: { count: futureDated.length },
       }),
     );
@@ -41,20 +41,20 @@ export function diagnoseBackups({ topology, diagnostics: { backups }, now }: Doc
     return [
       ...results,
       createDoctorFinding("NO_BACKUP", "info", null, {
-        message: `${topology.name} has no backup${expectedIntervalMs === null ? " and no schedule for one" : " yet"}`,
+        message: `${topology.name} has no backup${expectedIntervalMs === null ? " and no backup schedule" : " yet"}`,
         action:
           expectedIntervalMs === null
-            ? 'vedette backup; set backup.schedule: "0 2 * * *" in vedette.yaml, then vedette up'
+            ? 'run vedette backup; to schedule backups, set backup.schedule: "0 2 * * *" in vedette.yaml, then run vedette up'
             : "vedette backup",
-        risk: "data deleted by mistake is gone: replicas delete it, too",
+        risk: "data that is deleted by mistake cannot be recovered, because deletions are replicated",
       }),
     ];
   if (!newest.isVerified)
     results.push(
       createDoctorFinding("BACKUP_UNVERIFIED", "warning", null, {
-        message: `the newest backup (${formatTimeAgo(newest.time, now)}, ${prettyBytes(newest.bytes)}) has not been proven good${newestVerified === null ? ", and there is no other" : `; the newest good one is from ${formatTimeAgo(newestVerified.time, now)}`}`,
-        action: "vedette backup verify --all, or vedette backup for a new one",
-        risk: "a backup that was never loaded may not load when it is needed",
+        message: `the newest backup (${formatTimeAgo(newest.time, now)}, ${prettyBytes(newest.bytes)}) has not been verified${newestVerified === null ? ", and there is no other verified backup" : `; the newest verified backup was created ${formatTimeAgo(newestVerified.time, now)}`}`,
+        action: "run vedette backup verify --all, or run vedette backup to create a new backup",
+        risk: "an unverified backup may fail to load when you need to restore it",
         evidence: { newest: new Date(newest.time).toISOString() },
       }),
     );
@@ -64,9 +64,9 @@ export function diagnoseBackups({ topology, diagnostics: { backups }, now }: Doc
   if (now - last.time > maxAgeMs)
     results.push(
       createDoctorFinding("BACKUP_OLD", expectedIntervalMs === null ? "info" : "warning", null, {
-        message: `the newest good backup is from ${formatTimeAgo(last.time, now)}${expectedIntervalMs === null ? ", and there is no schedule" : `, and one is due every ${formatCoarseDuration(expectedIntervalMs)}`}`,
-        action: "vedette backup; vedette logs supervisor tells why the schedule made none",
-        risk: `a restore loses what was written in the last ${formatCoarseDuration(now - last.time)}`,
+        message: `the newest ${newestVerified === null ? "" : "verified "}backup was created ${formatTimeAgo(last.time, now)}${expectedIntervalMs === null ? ", and there is no backup schedule" : `, but backups are scheduled every ${formatCoarseDuration(expectedIntervalMs)}`}`,
+        action: "run vedette backup; run vedette logs supervisor to see why no scheduled backup was created",
+        risk: `a restore would lose the writes of the last ${formatCoarseDuration(now - last.time)}`,
         evidence: { ageSeconds: Math.round((now - last.time) / 1000) },
       }),
     );
@@ -83,10 +83,10 @@ export function diagnoseMissingDataFiles({ nodes, snapshot }: DoctorContext): Do
   const replicas = affected.filter(({ status }) => status.role === "replica").map(({ id }) => id);
   return affected.map((node) =>
     createDoctorFinding("NODE_FILES_DELETED", "error", node.id, {
-      message: `the files of ${node.id} are gone from ${node.node.dataDir}: what it holds is in memory alone`,
+      message: `the data files of ${node.id} are missing from ${node.node.dataDir}: its data exists only in memory`,
       action:
         node.status.role === "master" ? suggestMasterRebuild(node.id, replicas) : `vedette reinit ${node.id}`,
-      risk: "at its next start it is empty; if all nodes are so, everything is gone",
+      risk: "the node will be empty after its next start; if all nodes are affected, all data will be lost",
     }),
   );
 }

@@ -18,8 +18,8 @@ import { renderProductionChecklist, renderDiagnoses, renderRemediations } from "
 export async function runDoctorCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   if (options.production === true && options.fix === true)
-    throw new UsageError("examining the cluster: --fix and --production do not go together", {
-      next: "vedette doctor --fix first",
+    throw new UsageError("diagnosing the cluster: --fix cannot be combined with --production", {
+      next: "run `vedette doctor --fix` first",
     });
   const warn = (line: string) => io.log(line);
   const ctx =

@@ -38,7 +38,7 @@ describe("setting drift", () => {
     const [outlier, ...others] = diagnoseProblems(withSettings({ timeout: "0" }, { timeout: "5" }));
     expect(outlier).toMatchObject({ code: "SETTING_DRIFT", node: "redis-slave-1", fix: null });
     expect(outlier?.action).toBe(
-      "write what is right of timeout into vedette.yaml (redis.config), then vedette up",
+      "set timeout to the intended value in vedette.yaml (redis.config), then run vedette up",
     );
     expect(others).toEqual([]);
   });
@@ -91,7 +91,7 @@ describe("ACL user drift", () => {
     expect(all[0]).toMatchObject({
       code: "USERS_DIFFER",
       severity: "error",
-      message: "redis-master grants operator more than vedette.yaml does (1 password)",
+      message: "redis-master grants operator more permissions than vedette.yaml defines (1 password)",
       fix: { do: "set-users", nodes: ["redis-master"] },
     });
   });
@@ -111,7 +111,7 @@ describe("ACL user drift", () => {
       withUsers(standardUsers.filter(({ name }) => name !== "app")),
       {
         severity: "warning",
-        message: "redis-slave-1 does not know app",
+        message: "redis-slave-1 has no ACL user for app",
         fix: { do: "set-users", nodes: ["redis-slave-1"] },
       },
     ],
@@ -146,7 +146,7 @@ describe("ACL user drift", () => {
     [
       "only one node lacks an extra user",
       withUsers(standardUsers, [...standardUsers, bob]),
-      { message: "redis-slave-1 does not know bob" },
+      { message: "redis-slave-1 has no ACL user for bob" },
     ],
   ])("reports the expected diagnosis when %s", (_, getOverrides, expected) => {
     const fields = { code: "USERS_DIFFER", node: "redis-slave-1", ...expected };

@@ -57,9 +57,10 @@ function checkOvercommitSetting({ nodes, diagnostics, now }: DoctorContext): Doc
   );
   const isMemoryTight = availableBytes !== null && largestNodeBytes > availableBytes;
   return createDoctorFinding("OVERCOMMIT_OFF", hasForkFailed || isMemoryTight ? "warning" : "info", null, {
-    message: `vm.overcommit_memory is ${mode}: a fork for a save or a full copy is refused when less memory is free than the node uses${hasForkFailed ? "; that has happened within a day" : ""}`,
-    action: "sysctl vm.overcommit_memory=1 as root, and the same line in /etc/sysctl.d/ for the next boot",
-    risk: "saves and full copies fail while there is memory enough for what they really write",
+    message: `vm.overcommit_memory is ${mode}: the fork for a save or a full resync fails if free memory is less than the node's memory usage${hasForkFailed ? "; a fork failed in the last 24 hours" : ""}`,
+    action:
+      "run sysctl vm.overcommit_memory=1 as root, and add the setting to /etc/sysctl.d/ to make it permanent",
+    risk: "saves and full resyncs can fail even when there is enough memory to complete them",
     evidence: {
       "vm.overcommit_memory": mode,
       largestNodeBytes,
@@ -82,9 +83,9 @@ function checkPendingUpgrade({
   if (installed === null || first === undefined) return null;
   const more = outdated.length === 1 ? "" : ` and ${outdated.length - 1} more`;
   return createDoctorFinding("UPGRADE_DUE", "info", null, {
-    message: `${installed.product} ${installed.product === first.product ? formatBuildName(installed, first) : installed.version} is installed, ${first.node}${more} run${outdated.length === 1 ? "s" : ""} ${formatBuildName(first, installed)}`,
+    message: `${installed.product} ${installed.product === first.product ? formatBuildName(installed, first) : installed.version} is installed, but ${first.node}${more} run${outdated.length === 1 ? "s" : ""} ${formatBuildName(first, installed)}`,
     action: "vedette upgrade",
-    risk: "at its next start a node runs another server than the others; what that one repairs, such as a security hole, is open until then",
+    risk: "a node that restarts will run a different server version than the others; fixes in the installed version, including security fixes, do not apply until the nodes restart",
     evidence: { installed: installed.version ?? "", running: first.version ?? "", nodes: outdated.length },
   });
 }
@@ -97,9 +98,9 @@ function checkServiceExecutables({ diagnostics: { service } }: DoctorContext): D
   const [missing] = service?.missing ?? [];
   if (service === null || missing === undefined) return null;
   return createDoctorFinding("SERVICE_BROKEN", "warning", null, {
-    message: `${service.file} starts the cluster with ${missing}, which is not there: an upgrade may have moved it`,
+    message: `${service.file} starts the cluster with ${missing}, which does not exist; an upgrade may have moved it`,
     action: service.user ? "vedette service install --user" : "sudo vedette service install",
-    risk: "nothing starts the cluster when this machine boots",
+    risk: "the cluster will not start when this host boots",
   });
 }
 
@@ -125,9 +126,11 @@ function checkServiceCgroup({ diagnostics: { service } }: DoctorContext): Doctor
 function checkHugePages({ diagnostics }: DoctorContext): DoctorFinding | null {
   if (diagnostics.host.hugePages !== "always") return null;
   return createDoctorFinding("HUGE_PAGES", "info", null, {
-    message: "transparent huge pages are always on: after a fork a write of a byte copies 2 MiB",
-    action: "echo madvise > /sys/kernel/mm/transparent_hugepage/enabled as root, at each boot",
-    risk: "latency and memory rise during saves and full copies",
+    message:
+      "transparent huge pages are set to always: after a fork, even a one-byte write copies a 2 MiB page",
+    action:
+      "run echo madvise > /sys/kernel/mm/transparent_hugepage/enabled as root, and repeat it at every boot",
+    risk: "latency and memory usage increase during saves and full resyncs",
     evidence: { transparent_hugepage: "always" },
   });
 }
@@ -140,9 +143,9 @@ function checkSomaxconn({ nodes, diagnostics }: DoctorContext): DoctorFinding | 
   );
   if (limit === null || limit >= tcpBacklog) return null;
   return createDoctorFinding("SOMAXCONN_LOW", "info", null, {
-    message: `net.core.somaxconn is ${limit}, below tcp-backlog ${tcpBacklog}: so many connections may wait to be accepted, not more`,
-    action: `sysctl net.core.somaxconn=${tcpBacklog} as root, and the same line in /etc/sysctl.d/; then vedette restart of each node`,
-    risk: "when all clients connect at once, as after a failover, some are refused",
+    message: `net.core.somaxconn is ${limit}, below tcp-backlog ${tcpBacklog}: at most ${limit} connections can wait to be accepted`,
+    action: `run sysctl net.core.somaxconn=${tcpBacklog} as root and add the setting to /etc/sysctl.d/, then run vedette restart for each node`,
+    risk: "some connections are refused when all clients connect at once, for example after a failover",
     evidence: { somaxconn: limit, tcpBacklog },
   });
 }
@@ -155,9 +158,9 @@ function checkFileLimit({ id, node, status, diagnostics }: DoctorNodeContext): D
   const requiredFds = maxClients + RESERVED_FDS;
   if (limit === null || limit >= requiredFds) return null;
   return createDoctorFinding("FILE_LIMIT", "warning", id, {
-    message: `${id} may have ${limit} files open, and maxclients ${maxClients} needs ${requiredFds}`,
-    action: `raise the limit (ulimit -n, or LimitNOFILE of the service that starts Vedette), then vedette restart ${id}`,
-    risk: `no more than ${limit - RESERVED_FDS} clients get in, and no more than half as many through the proxy`,
+    message: `${id} has an open file limit of ${limit}, but maxclients ${maxClients} requires ${requiredFds}`,
+    action: `raise the limit (ulimit -n, or LimitNOFILE in the systemd unit that starts Vedette), then run vedette restart ${id}`,
+    risk: `at most ${limit - RESERVED_FDS} clients can connect, or half as many through the proxy`,
     evidence: { limit, needed: requiredFds },
   });
 }
@@ -166,9 +169,10 @@ function checkClockSkew({ id, diagnostics: { clockAheadMs } }: DoctorNodeContext
   if (clockAheadMs === null || Math.abs(clockAheadMs) < CLOCK_SKEW_THRESHOLD_MS) return null;
   const direction = clockAheadMs > 0 ? "ahead of" : "behind";
   return createDoctorFinding("CLOCK_SKEW", "warning", id, {
-    message: `the clock of ${id} is ${formatCoarseDuration(Math.abs(clockAheadMs))} ${direction} this machine's`,
-    action: "have both machines keep time (chrony, systemd-timesyncd): timedatectl set-ntp true as root",
-    risk: "keys expire at other times on a new master, and certificates and times of backups are judged wrongly",
+    message: `the clock of ${id} is ${formatCoarseDuration(Math.abs(clockAheadMs))} ${direction} this host's clock`,
+    action:
+      "enable time synchronization (chrony or systemd-timesyncd) on both hosts: run timedatectl set-ntp true as root",
+    risk: "keys expire too early or too late after a failover, and checks of certificate validity and backup age give wrong results",
     evidence: { clockAheadMs },
   });
 }
@@ -177,10 +181,10 @@ function checkDiskSpace({ id, status, diagnostics: { disk } }: DoctorNodeContext
   const needed = (status.memoryBytes ?? 0) + DISK_HEADROOM_BYTES;
   if (disk === null || disk.freeBytes >= needed) return null;
   return createDoctorFinding("DISK_SPACE", "warning", id, {
-    message: `the disk of ${id} has ${formatBytes(disk.freeBytes)} of ${formatBytes(disk.totalBytes)} left; a save or a rewrite of its append-only file may need ${formatBytes(needed)}`,
+    message: `the disk of ${id} has ${formatBytes(disk.freeBytes)} of ${formatBytes(disk.totalBytes)} free; a save or an AOF rewrite may need ${formatBytes(needed)}`,
     action:
-      "make room on it or enlarge it (vedette backup prune shows backups that may go); docs/runbooks/disk-full.md",
-    risk: "when it is full the node refuses writes, and its append-only file grows until then",
+      "free up space or enlarge the disk (vedette backup prune lists the backups that can be deleted); see docs/runbooks/disk-full.md",
+    risk: "the AOF grows until the disk is full, and then the node does not accept writes",
     evidence: { freeBytes: disk.freeBytes, neededBytes: needed },
   });
 }
@@ -192,10 +196,10 @@ function checkSlowFsync(
   const slowFsyncs = countRecentLogLines(log, /fsync is taking too long/i, 600_000, now);
   if (slowFsyncs === 0) return null;
   return createDoctorFinding("DISK_SLOW", "warning", id, {
-    message: `the disk of ${id} took more than 2 s for an fsync ${slowFsyncs} times in 10 min (${metrics["aof_delayed_fsync"] ?? 0} since its start)`,
+    message: `fsync on ${id} took more than 2 s ${slowFsyncs === 1 ? "once" : `${slowFsyncs} times`} in the last 10 min (${metrics["aof_delayed_fsync"] ?? 0} delayed fsyncs since the node started)`,
     action:
-      "see who else writes to it (iostat -x 1), give the nodes a disk of their own, or set no-appendfsync-on-rewrite yes under redis.config where rewrites cause it",
-    risk: "the node blocks meanwhile, and up to 2 s of writes are lost when the machine dies",
+      "check for other disk activity (iostat -x 1), or move the nodes to a dedicated disk; if AOF rewrites are the cause, set no-appendfsync-on-rewrite yes under redis.config",
+    risk: "the node blocks during a slow fsync, and up to 2 s of writes are lost if the host crashes",
     evidence: { slowFsyncs, delayedFsyncs: metrics["aof_delayed_fsync"] ?? 0 },
   });
 }
@@ -218,10 +222,10 @@ function checkContainerHealthCheck({
 }: DoctorNodeContext): DoctorFinding | null {
   if (healthCheck === null || !isHealthCheckIneffective(healthCheck)) return null;
   return createDoctorFinding("HEALTH_CHECK_INEFFECTIVE", "warning", id, {
-    message: `the health check of ${id} cannot fail while the server answers anything: ${healthCheck.join(" ")}`,
+    message: `the health check of ${id} passes on any reply, even an error: ${healthCheck.join(" ")}`,
     action:
-      "take it out of your Compose file, or use redis-cli -e and compare the answer with PONG; then docker compose up -d",
-    risk: "a node that refuses everybody counts as healthy",
+      "remove the health check from your Compose file, or use redis-cli -e and compare the reply with PONG; then run docker compose up -d",
+    risk: "a node that rejects all clients is reported as healthy",
     evidence: { healthCheck: healthCheck.join(" ") },
   });
 }
@@ -249,9 +253,9 @@ function checkConfigSaved(
   if (line === undefined || CONFIG_SAVE_OK_PATTERN.test(line.message) || !isRecent(line.time, 600_000, now))
     return null;
   return createDoctorFinding("CONFIG_UNSAVED", "error", node, {
-    message: `${node} cannot write its configuration down: ${line.message}`,
-    action: `make the directory of its configuration writable (vedette addresses tells the state directory) and the disk roomy, then vedette restart ${node}`,
-    risk: "after a restart it believes what it knew before: an old master, an old epoch",
+    message: `${node} cannot save its configuration: ${line.message}`,
+    action: `make sure that its configuration directory (under the state directory) is writable and that the disk has free space, then run vedette restart ${node}`,
+    risk: "after a restart, it uses an outdated configuration, such as a former master or an old config epoch",
     evidence: { log: line.message },
   });
 }

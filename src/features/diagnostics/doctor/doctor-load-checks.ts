@@ -38,12 +38,12 @@ function checkSlowCommands(
   const { downAfterMs } = topology.sentinel;
   const isNearDownAfter = longest.ms >= downAfterMs / 2;
   const failoverHint = isNearDownAfter
-    ? `, and after ${formatCoarseDuration(downAfterMs)} (downAfter) the Sentinels take it for dead`
+    ? `; the Sentinels mark a node as down after ${formatCoarseDuration(downAfterMs)} (downAfter)`
     : "";
   return createDoctorFinding("SLOW_COMMANDS", isNearDownAfter ? "warning" : "info", id, {
-    message: `${id} was blocked by ${slow.length} slow ${slow.length === 1 ? "command" : "commands"} in the last hour, the longest ${longest.command} for ${Math.round(longest.ms)} ms ${formatTimeAgo(longest.time, now)}${failoverHint}`,
-    action: `vedette slowlog shows them; ask for less at once (SCAN in place of KEYS, UNLINK in place of DEL); then vedette connect ${id} -- SLOWLOG RESET`,
-    risk: "everybody waits meanwhile; long enough, and a healthy master is failed over",
+    message: `${id} was blocked by ${slow.length} slow ${slow.length === 1 ? "command" : "commands"} in the last hour; the slowest was ${longest.command} (${Math.round(longest.ms)} ms, ${formatTimeAgo(longest.time, now)})${failoverHint}`,
+    action: `run vedette slowlog to list them; use commands that do less work per call (SCAN instead of KEYS, UNLINK instead of DEL); then run vedette connect ${id} -- SLOWLOG RESET`,
+    risk: "a slow command blocks all other clients, and a very slow one causes a failover of a healthy master",
     evidence: { slowCommands: slow.length, longestMs: Math.round(longest.ms), command: longest.command },
   });
 }
@@ -53,9 +53,9 @@ function checkBigKeys({ id, diagnostics: { bigKeys: scan } }: DoctorNodeContext)
   const [biggest] = bigKeys.toSorted((one, other) => other.bytes - one.bytes);
   if (scan === null || biggest === undefined) return null;
   return createDoctorFinding("BIG_KEYS", "info", id, {
-    message: `of ${scan.sampled} keys that were looked at ${bigKeys.length} ${bigKeys.length === 1 ? "takes" : "take"} more than ${formatBytes(BIG_KEY_BYTES)}; the biggest, ${JSON.stringify(biggest.key)} in db${biggest.database}, ${formatBytes(biggest.bytes)}`,
-    action: "split it over several keys; delete such a one with UNLINK",
-    risk: "to delete, copy or expire it blocks the node, and replies with it fill buffers",
+    message: `${bigKeys.length} of ${scan.sampled} sampled keys ${bigKeys.length === 1 ? "is" : "are"} larger than ${formatBytes(BIG_KEY_BYTES)}; the largest is ${JSON.stringify(biggest.key)} in db${biggest.database} (${formatBytes(biggest.bytes)})`,
+    action: "split big keys into several smaller keys, and use UNLINK to delete them",
+    risk: "deleting, copying or expiring a big key blocks the node, and reading it fills client output buffers",
     evidence: { sampled: scan.sampled, bigKeys: bigKeys.length, biggestBytes: biggest.bytes },
   });
 }
@@ -64,9 +64,9 @@ function checkConnectionChurn({ id, diagnostics: { rates } }: DoctorNodeContext)
   const rate = rates?.connections ?? 0;
   if (rate < CHURN_CONNECTIONS_PER_SECOND) return null;
   return createDoctorFinding("CONNECTION_CHURN", "warning", id, {
-    message: `clients open ${Math.round(rate)} connections a second to ${id}: they do not use a pool`,
-    action: "keep connections open in the client (one, or a pool): vedette connect-info",
-    risk: "each costs a round trip (with TLS a handshake of the processor) and ports; a peak exhausts them",
+    message: `clients open ${Math.round(rate)} connections per second to ${id}, so they are not using a connection pool`,
+    action: "use a persistent connection or a connection pool in the client; see vedette connect-info",
+    risk: "each new connection costs a round trip, a port and, with TLS, CPU time for the handshake; a load peak can exhaust the ports",
     evidence: { connectionsPerSecond: Math.round(rate) },
   });
 }

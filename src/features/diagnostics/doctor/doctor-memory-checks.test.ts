@@ -19,6 +19,6 @@ it.each([
     };
     return diagnoseFixture({ fixture: built, master }).find((each) => each.code === code)?.message;
   };
-  expect(readMessage(47 * MB)).toMatch(/the replication backlog takes 47 MiB.*repl-backlog-size to 16mb/);
+  expect(readMessage(47 * MB)).toMatch(/the replication backlog uses 47 MiB.*repl-backlog-size to 16mb/);
   expect(readMessage(16 * MB)).not.toContain("backlog");
 });

@@ -39,9 +39,9 @@ function checkTotalMaxMemory({ nodes, diagnostics }: DoctorContext): DoctorFindi
   if (memoryBytes === null || totalBytes <= MAX_MEMORY_FRACTION * memoryBytes) return null;
   const perNodeMb = Math.floor((MAX_MEMORY_FRACTION * memoryBytes) / Math.max(1, nodes.length) / 2 ** 20);
   return createDoctorFinding("MEMORY_OVERCOMMITTED", "warning", null, {
-    message: `the nodes on this machine may use ${formatBytes(totalBytes)} (maxmemory), and it has ${formatBytes(memoryBytes)}: beyond ${MAX_MEMORY_FRACTION * 100} % there is no room for forks and buffers`,
-    action: `set maxmemory to ${perNodeMb}mb or less under redis.config in vedette.yaml, then vedette up`,
-    risk: "the kernel kills a node when memory runs out, most likely during a save or a full copy",
+    message: `the nodes on this host can use ${formatBytes(totalBytes)} in total (maxmemory), and the host has ${formatBytes(memoryBytes)}: more than ${MAX_MEMORY_FRACTION * 100}% leaves too little memory for forks and buffers`,
+    action: `set maxmemory to ${perNodeMb}mb or less under redis.config in vedette.yaml, then run vedette up`,
+    risk: "the kernel kills a node when memory runs out, most likely during a save or a full resync",
     evidence: { maxmemorySumBytes: totalBytes, hostMemoryBytes: memoryBytes },
   });
 }
@@ -51,9 +51,9 @@ function checkMissingMaxMemory({ nodes }: DoctorContext): DoctorFinding[] {
     .filter(({ status }) => status.maxMemoryBytes === 0)
     .map(({ id }) =>
       createDoctorFinding("MEMORY_OVERCOMMITTED", "info", id, {
-        message: `${id} has no maxmemory: it grows until the machine has none left`,
-        action: "set maxmemory under redis.config in vedette.yaml, then vedette up",
-        risk: "the kernel kills it in place of a refused write",
+        message: `${id} has no maxmemory limit, so it can use all of the host's memory`,
+        action: "set maxmemory under redis.config in vedette.yaml, then run vedette up",
+        risk: "when memory runs out, the kernel kills the node instead of Redis rejecting writes",
         evidence: { maxmemory: 0 },
       }),
     );
@@ -73,9 +73,9 @@ function checkFragmentation({
   if (ratio < FRAGMENTATION_THRESHOLD.ratio || wasted < FRAGMENTATION_THRESHOLD.bytes) return null;
   const switchoverStep = status.role === "master" ? "vedette switchover, then " : "";
   return createDoctorFinding("FRAGMENTED", "warning", id, {
-    message: `${id} holds ${formatBytes(wasted)} of memory that it cannot use (fragmentation ${ratio}): what was freed lies between what is in use`,
-    action: `${switchoverStep}vedette restart ${id}; where it comes back: activedefrag yes under redis.config (its build must have jemalloc of its own)`,
-    risk: "it takes more of the machine than maxmemory says",
+    message: `${id} wastes ${formatBytes(wasted)} of memory due to fragmentation (ratio ${ratio})`,
+    action: `run ${switchoverStep}vedette restart ${id}; if fragmentation returns, set activedefrag yes under redis.config (requires a Redis build with the bundled jemalloc)`,
+    risk: "the node uses more of the host's memory than maxmemory suggests",
     evidence: { allocatorFragRatio: ratio, allocatorFragBytes: wasted },
   });
 }
@@ -101,10 +101,10 @@ function checkEvictedClients(
   if (largest === undefined) return null;
   const { from, user, usedBytes } = largest;
   return createDoctorFinding("CLIENTS_EVICTED", "warning", id, {
-    message: `${id} has ended ${evicted.length} ${evicted.length === 1 ? "client" : "clients"} in the last hour: together they may take ${formatBytes(limit)} (maxmemory-clients), and ${user} from ${from} took ${formatBytes(usedBytes)}`,
+    message: `${id} evicted ${evicted.length} ${evicted.length === 1 ? "client" : "clients"} in the last hour: the memory limit for all clients is ${formatBytes(limit)} (maxmemory-clients), and user ${user} from ${from} used ${formatBytes(usedBytes)}`,
     action:
-      "where it may: raise maxmemory-clients under redis.config in vedette.yaml (such as 50%), then vedette up",
-    risk: "values and replies of that size fail, each time with a connection that closes",
+      "if this usage is expected, raise maxmemory-clients under redis.config in vedette.yaml (for example to 50%), then run vedette up",
+    risk: "commands with values or replies of this size fail, and the node closes the connection each time",
     evidence: { evictedClients: evicted.length, limitBytes: limit, largestClientBytes: usedBytes },
   });
 }
@@ -131,7 +131,7 @@ export function describeLargeBacklog({ nodes }: DoctorContext, id: NodeId | null
   const backlog = node?.diagnostics.metrics["mem_replication_backlog"] ?? 0;
   const maxMemory = node?.status.maxMemoryBytes ?? 0;
   if (maxMemory === 0 || backlog <= LARGE_BACKLOG_SHARE * maxMemory) return "";
-  return `; the replication backlog takes ${formatBytes(backlog)} of that memory, so lower repl-backlog-size to ${formatSize(Math.floor(maxMemory / 4))} or less`;
+  return `; the replication backlog uses ${formatBytes(backlog)} of that memory, so lower repl-backlog-size to ${formatSize(Math.floor(maxMemory / 4))} or less`;
 }
 
 function checkKeyEviction(ctx: DoctorContext): DoctorFinding[] {
@@ -142,10 +142,10 @@ function checkKeyEviction(ctx: DoctorContext): DoctorFinding[] {
       const policy = getConfiguredEvictionPolicy(view, id);
       const severity = policy.startsWith("allkeys-") ? "info" : "warning";
       return createDoctorFinding("KEYS_EVICTED", severity, id, {
-        message: `${id} drops ${Math.ceil(rates?.evicted ?? 0)} keys a second to stay below maxmemory ${formatBytes(status.maxMemoryBytes ?? 0)} (${policy})${describeLargeBacklog(ctx, id)}`,
+        message: `${id} is evicting ${Math.ceil(rates?.evicted ?? 0)} keys per second to stay below maxmemory ${formatBytes(status.maxMemoryBytes ?? 0)} (${policy})${describeLargeBacklog(ctx, id)}`,
         action:
-          "raise maxmemory under redis.config in vedette.yaml, then vedette up; for data that you must keep: profile: store",
-        risk: "keys vanish without an error, on all nodes",
+          "raise maxmemory under redis.config in vedette.yaml, then run vedette up; if keys must never be evicted, set profile: store",
+        risk: "keys are deleted from all nodes, and clients get no error",
         evidence: { evictedPerSecond: Math.ceil(rates?.evicted ?? 0), policy },
       });
     });

@@ -45,15 +45,17 @@ function checkBacklogSize(ctx: DoctorContext): DoctorFinding | null {
   const coverageText =
     coveredSeconds === Infinity
       ? ""
-      : `, ${formatCoarseDuration(coveredSeconds * 1000)} of writes at ${prettyBytes(rate)}/s`;
+      : `, enough for ${formatCoarseDuration(coveredSeconds * 1000)} of writes at ${prettyBytes(rate)}/s`;
   const resyncText =
-    fullResyncs === 0 ? "" : `; ${fullResyncs} replicas needed a full copy in the last hour for lack of it`;
+    fullResyncs === 0
+      ? ""
+      : `; it was too small to avoid ${fullResyncs} full ${fullResyncs === 1 ? "resync" : "resyncs"} in the last hour`;
   const suggestedBytes = Math.max(size * 2, rate * MIN_BACKLOG_SECONDS.advise * 2);
   const severity = coveredSeconds < MIN_BACKLOG_SECONDS.warn || fullResyncs > 0 ? "warning" : "info";
   return createDoctorFinding("BACKLOG_SMALL", severity, master.id, {
-    message: `the backlog of ${master.id} holds ${formatBytes(size)}${coverageText}${resyncText}`,
-    action: `set repl-backlog-size ${Math.ceil(suggestedBytes / 2 ** 20)}mb under redis.config in vedette.yaml, then vedette up (it counts as memory used: maxmemory must hold it, too)`,
-    risk: "a replica that is away for longer copies the whole data set anew, at the cost of a fork and its network",
+    message: `the replication backlog of ${master.id} is ${formatBytes(size)}${coverageText}${resyncText}`,
+    action: `set repl-backlog-size ${Math.ceil(suggestedBytes / 2 ** 20)}mb under redis.config in vedette.yaml, then run vedette up (the backlog counts toward maxmemory)`,
+    risk: "a replica that is disconnected for longer than the backlog covers needs a full resync, which costs the master a fork and network bandwidth",
     evidence: { backlogBytes: size, writtenBytesPerSecond: Math.round(rate), fullResyncs },
   });
 }
@@ -61,10 +63,10 @@ function checkBacklogSize(ctx: DoctorContext): DoctorFinding | null {
 function checkAnnouncedAddresses({ diagnostics }: DoctorContext): DoctorFinding[] {
   return diagnostics.unreachableAddresses.map(({ host, port, node, reason }) =>
     createDoctorFinding("ADDRESS_UNREACHABLE", "warning", node, {
-      message: `the Sentinels send clients to ${host}:${port} for ${node}, which cannot be reached from here: ${reason}`,
+      message: `the Sentinels announce ${host}:${port} for ${node}, but that address is unreachable from this host: ${reason}`,
       action:
-        "vedette addresses; set announce in vedette.yaml to what clients can reach, or give them a natMap: vedette connect-info; for those that cannot: docs/proxy.md",
-      risk: "clients on this machine find a master that they cannot connect to",
+        "run vedette addresses; set announce in vedette.yaml to an address that clients can reach, or configure a natMap in the clients (vedette connect-info); for clients without that option, see docs/proxy.md",
+      risk: "clients on this host may discover a master that they cannot connect to",
       evidence: { address: `${host}:${port}` },
     }),
   );
@@ -79,9 +81,9 @@ function checkProxyRouting(ctx: DoctorContext): DoctorFinding | null {
   if (proxy === undefined || ctx.diagnostics.proxyReachesMaster !== false || findMasterContext(ctx) === null)
     return null;
   return createDoctorFinding("PROXY_NOT_ROUTING", "error", proxy.node, {
-    message: `${proxy.node} runs at ${proxy.url}, and leads nobody to the master`,
-    action: `fix what else is found here; then kill -9 ${proxy.pid ?? "its process"}, which the supervisor starts anew; vedette logs ${proxy.node}`,
-    risk: "clients that know the proxy alone reach nothing",
+    message: `${proxy.node} is running at ${proxy.url} but does not route connections to the master`,
+    action: `fix the other findings first; then run kill -9 ${proxy.pid ?? "on its process"}, and the supervisor restarts the proxy; see vedette logs ${proxy.node}`,
+    risk: "clients that connect only through the proxy cannot reach Redis",
   });
 }
 
@@ -99,10 +101,10 @@ function checkWritesToReplicas({ nodes }: DoctorContext): DoctorFinding[] {
     )
     .map(({ id, diagnostics: { rates, misdirectedWriters } }) =>
       createDoctorFinding("WRITES_AT_REPLICA", "warning", id, {
-        message: `clients write to ${id}, which is a replica and refuses (${formatRate(rates?.readOnlyErrors)} READONLY errors a second)${formatClientList(misdirectedWriters)}`,
+        message: `clients are writing to ${id}, which is a replica and rejects the writes (${formatRate(rates?.readOnlyErrors)} READONLY errors per second)${formatClientList(misdirectedWriters)}`,
         action:
-          "have them ask the Sentinels for the master, and connect anew on READONLY: vedette connect-info",
-        risk: "these clients have not written since the last failover, and will not by themselves",
+          "configure the clients to discover the master through Sentinel and to reconnect on READONLY errors; see vedette connect-info",
+        risk: "writes from these clients have failed since the last failover, and the clients will not recover automatically",
         evidence: { readOnlyErrorsPerSecond: formatRate(rates?.readOnlyErrors) },
       }),
     );
@@ -127,15 +129,15 @@ export function describeLagCause(ctx: DoctorContext, { node }: Finding): string 
   if (replica === undefined) return "";
   const slowCommand = replica.slowLog.find(({ time, ms }) => ms >= 1000 && isRecent(time, 120_000, ctx.now));
   if (slowCommand !== undefined)
-    return `; it was busy with ${slowCommand.command} for ${formatCoarseDuration(slowCommand.ms)}, during which it read nothing`;
+    return `; it was blocked by ${slowCommand.command} for ${formatCoarseDuration(slowCommand.ms)} and could not read the replication stream`;
   const host = ctx.topology.redis.nodes.find(({ id }) => id === node)?.host;
   const buffers =
     findMasterContext(ctx)?.diagnostics.replicaBuffers.filter((each) => each.host === host) ?? [];
   const bufferedBytes = Math.max(0, ...buffers.map(({ bytes }) => bytes));
   if (bufferedBytes > 2 ** 20)
-    return `; ${prettyBytes(bufferedBytes)} wait at the master for a replica on ${host ?? "its host"}: it reads more slowly than clients write, or the network is slower`;
+    return `; the master has buffered ${prettyBytes(bufferedBytes)} for a replica on ${host ?? "its host"}: the replica or the network cannot keep up with the write rate`;
   if ((replica.metrics["aof_delayed_fsync"] ?? 0) > 0)
-    return `; its disk is slow (${replica.metrics["aof_delayed_fsync"] ?? 0} delayed fsyncs since its start)`;
+    return `; its disk is slow (${replica.metrics["aof_delayed_fsync"] ?? 0} delayed fsyncs since it started)`;
   return "";
 }
 
@@ -159,10 +161,10 @@ export function findLinkDownCause(ctx: DoctorContext, { node }: Finding): Findin
   const { unresolvedMasterHost, isMasterAuthValid, settings } = replica.diagnostics;
   // In this case Redis logs `Unable to connect to MASTER: Success`, because resolver errors do not set errno.
   if (unresolvedMasterHost !== null)
-    return { cause: `; the host name ${unresolvedMasterHost} is not known here` };
+    return { cause: `; the host name ${unresolvedMasterHost} cannot be resolved on this host` };
   if (isMasterAuthValid === false)
     return {
-      cause: "; its login (masteruser, masterauth) is not the cluster's",
+      cause: "; its replication credentials (masteruser, masterauth) do not match the cluster's",
       remedy: { do: "use-passwords", node: replica.id },
     };
   const expected = ctx.topology.security.tls === null ? "no" : "yes";
@@ -191,10 +193,10 @@ function checkSyncLoop(ctx: DoctorContext, node: DoctorNodeContext): DoctorFindi
   const limit = master.diagnostics.settings["client-output-buffer-limit"] ?? "";
   const replicaLimit = /slave (\d+ \d+ \d+)/.exec(limit)?.[1] ?? limit;
   return createDoctorFinding("SYNC_LOOP", "error", node.id, {
-    message: `${node.id} never gets its copy finished: ${master.id} closed it ${closed.length} times in 10 min since writes outgrew client-output-buffer-limit (replica ${replicaLimit})`,
+    message: `${node.id} cannot complete a full resync: ${master.id} closed the replication link ${closed.length === 1 ? "once" : `${closed.length} times`} in the last 10 min because buffered writes exceeded client-output-buffer-limit (replica ${replicaLimit})`,
     action:
-      "raise client-output-buffer-limit for replicas in vedette.yaml (such as replica 512mb 256mb 120), then vedette up",
-    risk: "it is never in sync, and each try costs the master a fork and the network a whole copy",
+      "raise client-output-buffer-limit for replicas in vedette.yaml (for example replica 512mb 256mb 120), then run vedette up",
+    risk: "the replica never gets in sync, and each attempt costs the master a fork and a transfer of the entire data set",
     evidence: { closed: closed.length, "client-output-buffer-limit": limit },
   });
 }

@@ -94,8 +94,8 @@ describe("checks of effective settings", () => {
     });
     const full = diagnoseWithUsage(290_000_000);
     expect(full?.fix).toMatchObject({ settings: [["appendfsync", "everysec"]] });
-    expect(full?.action).toContain("write maxmemory: 300000000 into vedette.yaml");
-    expect(full?.action).toContain("would drop 20.6 MiB of keys at once");
+    expect(full?.action).toContain("set maxmemory: 300000000 in vedette.yaml");
+    expect(full?.action).toContain("would immediately evict 20.6 MiB of keys");
   });
 
   it("offers to restore min-replicas-to-write when it makes the master reject writes", () => {

@@ -34,8 +34,8 @@ function checkMasterPriority(
     message: `${id} is master with replica-priority 0${isDrift ? `, expected ${node.priority}` : ", as configured"}`,
     action: isDrift
       ? "vedette doctor --fix"
-      : `vedette switchover, if ${id} is not to be master; else give it a priority in vedette.yaml`,
-    risk: "once it has been replaced, no failover chooses it again",
+      : `run vedette switchover if ${id} should not be master; otherwise set a priority for it in vedette.yaml`,
+    risk: "once another node becomes master, no failover will promote this node again",
     evidence: { priority: 0 },
     fix: isDrift
       ? { do: "set-config", node: id, settings: [["replica-priority", String(node.priority)]] }
@@ -55,7 +55,7 @@ function checkSentinelSettings({ topology }: DoctorContext, reported: SentinelDi
     .filter(([, actual, value]) => actual !== null && actual !== value)
     .map(([option, actual, value]) =>
       createDoctorFinding("SENTINEL_SETTING", "warning", reported.node, {
-        message: `${reported.node} works with ${option} ${actual === "" ? '""' : actual}, expected ${value}`,
+        message: `${reported.node} is running with ${option} ${actual === "" ? '""' : actual}, expected ${value}`,
         action: "vedette doctor --fix",
         risk: describeSettingRisk(option),
         evidence: { [option]: actual ?? "", expected: value },
@@ -86,10 +86,10 @@ function compareAnnouncedAddress(
 
 function describeSettingRisk(option: string): string {
   if (option === "quorum")
-    return "Sentinels with different quorums disagree on when a master is down: failovers come too early or never";
+    return "Sentinels with different quorums disagree on when a master is down, so a failover can start too early or not at all";
   return option.startsWith("announce-")
-    ? "the other Sentinels look for it where it is not, and miss its vote"
-    : "a failover that this Sentinel leads goes differently from what was tested";
+    ? "the other Sentinels try to reach this Sentinel at the wrong address and do not get its vote"
+    : "a failover led by this Sentinel behaves differently from the tested configuration";
 }
 
 function checkWriteFence({ topology }: DoctorContext): DoctorFinding | null {
@@ -97,9 +97,10 @@ function checkWriteFence({ topology }: DoctorContext): DoctorFinding | null {
   if (nodes.length < 2 || nodes.some(({ minReplicas }) => minReplicas.toWrite > 0)) return null;
   return createDoctorFinding("NO_WRITE_FENCE", "info", null, {
     message:
-      "min-replicas-to-write is 0: a master that is cut off goes on taking writes that a failover throws away",
-    action: "for data you must keep set durability: fenced (or confirmed) in vedette.yaml, then vedette up",
-    risk: `acknowledged writes are lost in a partition, ${topology.runtime === "kubernetes" ? "for some seconds, until its pod notices" : "for as long as it lasts"}`,
+      "min-replicas-to-write is 0: an isolated master keeps accepting writes, which are lost after a failover",
+    action:
+      "if the data must not be lost, set durability: fenced (or confirmed) in vedette.yaml, then run vedette up",
+    risk: `acknowledged writes are lost during a network partition, ${topology.runtime === "kubernetes" ? "for the few seconds until the master's pod detects it" : "for as long as the partition lasts"}`,
     evidence: { "min-replicas-to-write": 0 },
   });
 }

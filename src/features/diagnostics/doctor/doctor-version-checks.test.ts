@@ -54,7 +54,7 @@ it.each<[ServerEngine, string, string]>([
 ])("reports %s %s from %s as unverified and keeps the cluster healthy", (product, version, origin) => {
   const { diagnoses, result } = diagnoseServers(product, version, origin);
   expect(diagnoses).toMatchObject([
-    { code: "VERSION_UNVERIFIED", message: expect.stringMatching(/^cannot tell/) },
+    { code: "VERSION_UNVERIFIED", message: expect.stringMatching(/^cannot determine/) },
   ]);
   expect([isHealthy(diagnoses), result]).toEqual([true, "unverified"]);
 });

@@ -66,11 +66,11 @@ function checkServer(inputs: Inputs, server: Server, nodes: string[]): DoctorFin
   const name = `${PRODUCT_NAMES[product]} ${version}`;
   const unverifiable =
     target === undefined
-      ? "its release line is newer than Vedette's table"
+      ? "its release line is newer than any that Vedette knows"
       : explainUnknownOrigin(inputs, server);
   if (unverifiable !== null)
     return createDoctorFinding("VERSION_UNVERIFIED", "info", null, {
-      message: `cannot tell whether ${name} has the known security fixes: ${unverifiable}`,
+      message: `cannot determine whether ${name} has the known security fixes: ${unverifiable}`,
       action: "check the vendor's security advisories, and keep the package or image updated",
       risk: "the server may have known vulnerabilities",
       evidence: { product, version },
@@ -82,7 +82,7 @@ function checkServer(inputs: Inputs, server: Server, nodes: string[]): DoctorFin
     message: `${name} on ${formatList(nodes)} lacks security fixes: ${reason}`,
     action:
       inputs.topology.runtime === "local"
-        ? `install ${PRODUCT_NAMES[product]} ${minimum} or a later patch release, then vedette upgrade`
+        ? `install ${PRODUCT_NAMES[product]} ${minimum} or a later patch release, then run vedette upgrade`
         : `vedette upgrade --to ${minimum}, or a later patch release`,
     risk: "a client may be able to crash the server or run code on its host",
     evidence: { product, version, minimum },

@@ -41,7 +41,7 @@ export const doctorFixOperation: Operation<null, DoctorReport & { remedies: Doct
   propose: async (ctx) => {
     const report = await createDoctorReport(ctx);
     const remedies = listRemedies(report.diagnoses);
-    const question = remedies.length === 0 ? null : ({ text: "Do this now?", answer: "yes" } as const);
+    const question = remedies.length === 0 ? null : ({ text: "Apply these fixes?", answer: "yes" } as const);
     return { plan: { ...report, remedies }, question };
   },
   run: async (ctx, _, { remedies, ...report }) => {

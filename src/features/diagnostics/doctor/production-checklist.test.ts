@@ -28,15 +28,15 @@ it("passes host redundancy only if a data node and a Sentinel majority survive a
     }));
   expect(evaluatePlacement("abcabc")).toMatchObject({
     result: "pass",
-    observed: "nodes and Sentinels are on 3 machines",
+    observed: "Redis nodes and Sentinels run on 3 Kubernetes nodes",
   });
   expect(evaluatePlacement("abcbbc")).toMatchObject({
     result: "fail",
-    observed: expect.stringContaining("without b"),
+    observed: expect.stringContaining("losing b"),
   });
   expect(evaluatePlacement("aaaabc")).toMatchObject({
     result: "fail",
-    observed: expect.stringContaining("without a"),
+    observed: expect.stringContaining("losing a"),
   });
 });
 
@@ -96,7 +96,7 @@ describe("security checks when the configuration file has security: on", () => {
     ["a Sentinel accepts plaintext", withLastSentinel({ acceptsPlaintext: true }), null, ["pass", "fail"]],
     ["a port forwarder accepts plaintext", {}, { ...legacy, endpoints: [endpoint] }, ["pass", "fail"]],
     ["the proxy accepts plaintext", { proxyAcceptsPlaintext: true }, null, ["pass", "fail"]],
-    ["a node does not answer", { nodes: secure.access.nodes.slice(1) }, null, ["fail", "fail"]],
+    ["a node is unreachable", { nodes: secure.access.nodes.slice(1) }, null, ["fail", "fail"]],
   ])("reflects the running state when %s", (_, access, legacyAccess, results) => {
     const items = evaluateProductionChecklist({
       topology,

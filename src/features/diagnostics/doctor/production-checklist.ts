@@ -18,8 +18,8 @@ export interface LastSuccessfulTests {
 }
 
 /**
- * One item of the production checklist. The result `unseen` means that Vedette cannot verify the item, so the
- * operator must.
+ * One item of the production checklist. The result `unverified` means that Vedette cannot verify the item, so
+ * the operator must.
  */
 export interface ChecklistItem {
   /** A stable identifier for scripts. */
@@ -68,30 +68,30 @@ const ITEMS_REQUIRING_NODES: ReadonlySet<string> = new Set([
 ]);
 const NO_NODE_REACHABLE: ChecklistResult = {
   result: "unverified",
-  observed: "no node answers",
+  observed: "no node is responding",
   action: "vedette up",
 };
 
 const CHECKLIST: readonly (readonly [
   item: string,
   title: string,
-  judge: (inputs: ChecklistInputs) => ChecklistResult,
+  check: (inputs: ChecklistInputs) => ChecklistResult,
 ])[] = [
-  ["authentication", "Redis authentication is on", checkAuthentication],
-  ["encryption", "TLS encrypts what is said", checkEncryption],
+  ["authentication", "Redis authentication is enabled", checkAuthentication],
+  ["encryption", "Traffic is encrypted with TLS", checkEncryption],
   ["versions", "Servers have known security fixes", checkSecurityFixes],
-  ["alerts", "Alerts reach somebody", checkAlerting],
-  ["backups", "Backups are made by a schedule", checkBackupSchedule],
-  ["failover-tested", "A failover has been tried", checkFailoverTested],
-  ["runbooks", "There are runbooks for incidents", checkRunbooks],
-  ["limits", "Resources have limits", checkResourceLimits],
-  ["application-overload", "An overloading application is contained", checkOverloadPolicy],
-  ["logs", "Logs are collected elsewhere", checkLogCollection],
+  ["alerts", "Alerts are sent to a receiver", checkAlerting],
+  ["backups", "Backups are scheduled", checkBackupSchedule],
+  ["failover-tested", "Failover has been tested", checkFailoverTested],
+  ["runbooks", "Incident runbooks are available", checkRunbooks],
+  ["limits", "Resource limits are set", checkResourceLimits],
+  ["application-overload", "Application overload is contained", checkOverloadPolicy],
+  ["logs", "Logs are collected centrally", checkLogCollection],
   ["pooling", "Clients use a connection pool", checkConnectionPooling],
-  ["restore-tested", "A restore has been tried", checkRestoreTested],
-  ["machines", "One machine may die", checkHostRedundancy],
+  ["restore-tested", "Restore has been tested", checkRestoreTested],
+  ["machines", "The cluster survives a host failure", checkHostRedundancy],
   ["writes", "Acknowledged writes survive a partition", checkWriteDurability],
-  ["memory", "No key is dropped when memory is full", checkEvictionPolicy],
+  ["memory", "No key is evicted when memory is full", checkEvictionPolicy],
 ];
 
 function pass(observed: string): ChecklistResult {
@@ -102,9 +102,9 @@ function fail(observed: string, action: string): ChecklistResult {
   return { result: "fail", observed, action };
 }
 
-const FINISH_MIGRATION_HINT = "update the clients (vedette connect-info), then vedette up --commit";
+const FINISH_MIGRATION_HINT = "update the clients (vedette connect-info), then run vedette up --commit";
 const APPLY_SECURITY_HINT =
-  "vedette up applies vedette.yaml; vedette doctor reports nodes that differ from it";
+  "run vedette up to apply vedette.yaml; run vedette doctor to find nodes that differ from it";
 
 /**
  * Fails a security check if any node did not reply, because that node could not be verified. Returns null if
@@ -115,7 +115,10 @@ function failIfUnanswered({ topology, diagnostics: { access } }: ChecklistInputs
     .map(({ id }) => id)
     .filter((id) => !access.nodes.some(({ node }) => node === id));
   if (unanswered.length === 0) return null;
-  return fail(`cannot tell: ${formatList(unanswered)} did not answer`, "vedette status, then vedette up");
+  return fail(
+    `cannot verify: ${formatList(unanswered)} did not respond`,
+    "run vedette status, then vedette up",
+  );
 }
 
 /** Lists the nodes by name, or returns `all nodes` if every node is included. */
@@ -132,7 +135,7 @@ function checkAuthentication(inputs: ChecklistInputs): ChecklistResult {
   const action =
     topology.security.auth === "acl"
       ? applyHint
-      : "security.auth: acl in vedette.yaml, then vedette up: clients go on as before until they are told";
+      : "set security.auth: acl in vedette.yaml, then run vedette up; clients keep their previous access until you migrate them";
   const { nodes } = diagnostics.access;
   const passwordless = nodes.filter(({ enabledUsers }) =>
     enabledUsers.some(({ needsPassword }) => !needsPassword),
@@ -155,14 +158,14 @@ function checkEncryption(inputs: ChecklistInputs): ChecklistResult {
     return fail(
       `plaintext is accepted on ${describeNodes(plaintext, topology)}`,
       topology.security.tls === null
-        ? "security.tls: on in vedette.yaml, then vedette up; see docs/security.md for the migration"
+        ? "set security.tls: on in vedette.yaml, then run vedette up; see docs/security.md for the migration"
         : APPLY_SECURITY_HINT,
     );
   if (snapshot.legacyAccess?.endpoints.some(({ isPlaintext }) => isPlaintext))
     return fail("the previous ports still accept plaintext", FINISH_MIGRATION_HINT);
   if (diagnostics.access.proxyAcceptsPlaintext)
     return fail("the proxy accepts plaintext", FINISH_MIGRATION_HINT);
-  return failIfUnanswered(inputs) ?? pass("nodes and Sentinels speak TLS");
+  return failIfUnanswered(inputs) ?? pass("nodes and Sentinels use TLS");
 }
 
 function checkSecurityFixes(inputs: ChecklistInputs): ChecklistResult {
@@ -171,7 +174,7 @@ function checkSecurityFixes(inputs: ChecklistInputs): ChecklistResult {
   if (outdated !== undefined) return fail(outdated.message, outdated.action);
   const [unverified] = results;
   return unverified === undefined
-    ? pass("every server that answers has at least the minimum version of its release line")
+    ? pass("every reachable server has at least the minimum version of its release line")
     : { result: "unverified", observed: unverified.message, action: unverified.action };
 }
 
@@ -180,16 +183,19 @@ function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult
   const isRunning = (kind: string) =>
     snapshot.auxServices.some((each) => each.kind === kind && each.state === "running");
   if (monitoring === null || !isRunning("prometheus"))
-    return fail("no Prometheus watches the cluster", "monitoring in vedette.yaml, then vedette up");
+    return fail(
+      "Prometheus is not monitoring the cluster",
+      "enable monitoring in vedette.yaml, then run vedette up",
+    );
   const { alertmanager } = monitoring;
   if (alertmanager === null || listAlertChannels(alertmanager).length === 0)
     return fail(
-      "alerts fire in Prometheus, and nobody is told",
-      "monitoring.alertmanager with a webhook, email or slack",
+      "alerts fire in Prometheus, but no notifications are sent",
+      "configure webhook, email or slack under monitoring.alertmanager",
     );
   return isRunning("alertmanager")
-    ? pass("Alertmanager runs and has a receiver")
-    : fail("Alertmanager does not run", "vedette up");
+    ? pass("Alertmanager is running and has a receiver")
+    : fail("Alertmanager is not running", "vedette up");
 }
 
 function checkBackupSchedule({
@@ -197,18 +203,20 @@ function checkBackupSchedule({
   diagnostics: { backups, collectedAt },
 }: ChecklistInputs): ChecklistResult {
   if (topology.backup.schedule === null)
-    return fail("there is no schedule", 'backup.schedule: "0 2 * * *" in vedette.yaml, then vedette up');
-  if ("error" in backups)
-    return fail(`the backups cannot be asked for: ${backups.error}`, "vedette backup list");
+    return fail(
+      "no backup schedule is configured",
+      'set backup.schedule: "0 2 * * *" in vedette.yaml, then run vedette up',
+    );
+  if ("error" in backups) return fail(`cannot list the backups: ${backups.error}`, "vedette backup list");
   const { newestVerified, expectedIntervalMs } = backups;
-  if (newestVerified === null) return fail("no backup has been proven good", "vedette backup");
+  if (newestVerified === null) return fail("no backup has been verified", "vedette backup");
   if (expectedIntervalMs !== null && collectedAt - newestVerified.time > 2 * expectedIntervalMs)
     return fail(
-      `the newest good one is from ${formatTimeAgo(newestVerified.time, collectedAt)}`,
-      "vedette logs supervisor, then vedette backup",
+      `the newest verified backup was created ${formatTimeAgo(newestVerified.time, collectedAt)}`,
+      "check vedette logs supervisor, then run vedette backup",
     );
   return pass(
-    `every ${formatCoarseDuration(expectedIntervalMs ?? 0)}, the newest good one from ${formatTimeAgo(newestVerified.time, collectedAt)}`,
+    `every ${formatCoarseDuration(expectedIntervalMs ?? 0)}; the newest verified backup was created ${formatTimeAgo(newestVerified.time, collectedAt)}`,
   );
 }
 
@@ -224,21 +232,24 @@ function checkRestoreTested({ lastTests, diagnostics }: ChecklistInputs): Checkl
   return checkTestedRecently(
     lastTests.restore,
     diagnostics.collectedAt,
-    'vedette drill restore --sandbox; backup.drill: "0 3 1 * *" does it monthly',
+    'run vedette drill restore --sandbox; to run it monthly, set backup.drill: "0 3 1 * *"',
   );
 }
 
 function checkTestedRecently(time: number | null, now: number, action: string): ChecklistResult {
-  if (time === null) return fail("never, as far as the history goes", action);
-  const observed = `${formatTimeAgo(time, now)}, with success`;
+  if (time === null) return fail("no successful test in the history", action);
+  const observed = `last passed ${formatTimeAgo(time, now)}`;
   return isRecent(time, MAX_TEST_AGE_MS, now) ? pass(observed) : fail(observed, action);
 }
 
 function checkRunbooks({ topology }: ChecklistInputs): ChecklistResult {
   const { monitoring } = topology;
   if (monitoring === null)
-    return fail("no alert links to one", "monitoring in vedette.yaml, then vedette up");
-  return pass(`each alert links to its page under ${monitoring.runbooks}`);
+    return fail(
+      "there are no alerts that link to runbooks",
+      "enable monitoring in vedette.yaml, then run vedette up",
+    );
+  return pass(`each alert links to its runbook under ${monitoring.runbooks}`);
 }
 
 function checkResourceLimits({ topology, diagnostics }: ChecklistInputs): ChecklistResult {
@@ -247,17 +258,17 @@ function checkResourceLimits({ topology, diagnostics }: ChecklistInputs): Checkl
     .map(({ node }) => node);
   if (unlimited.length > 0)
     return fail(
-      `${unlimited.join(", ")} may take all memory`,
-      "maxmemory under redis.config in vedette.yaml, then vedette up",
+      `no memory limit is set on ${unlimited.join(", ")}`,
+      "set maxmemory under redis.config in vedette.yaml, then run vedette up",
     );
   const { resources, runtime } = topology;
   if (runtime === "docker" && (resources.memoryBytes === null || resources.cpus === null))
     return fail(
       "maxmemory is set, but containers have no limits",
-      "resources.memory and resources.cpus in vedette.yaml, then vedette up",
+      "set resources.memory and resources.cpus in vedette.yaml, then run vedette up",
     );
   return pass(
-    runtime === "docker" ? "maxmemory, and the containers' memory and processors" : "maxmemory is set",
+    runtime === "docker" ? "maxmemory and the containers' memory and CPU limits are set" : "maxmemory is set",
   );
 }
 
@@ -269,15 +280,15 @@ function checkOverloadPolicy({ topology: { supervisor, security } }: ChecklistIn
   if (!supervisor.restrictApplication)
     return {
       result: "unverified",
-      observed: "the supervisor only reports it; an outage lasts until an operator stops the client",
+      observed: "the supervisor only reports an overload; an outage lasts until an operator stops the client",
       action:
         "make sure that an operator responds to alerts, or set supervisor.restrictApplication: on (docs/security.md)",
     };
   return security.auth === "acl"
-    ? pass("the supervisor restricts it (supervisor.restrictApplication: on)")
+    ? pass("the supervisor restricts the application (supervisor.restrictApplication: on)")
     : fail(
         "supervisor.restrictApplication is on, but without ACL users the supervisor can only flush scripts",
-        "security.auth: acl in vedette.yaml, then vedette up",
+        "set security.auth: acl in vedette.yaml, then run vedette up",
       );
 }
 
@@ -286,25 +297,28 @@ function checkLogCollection({ topology }: ChecklistInputs): ChecklistResult {
     topology.runtime === "docker" ? "the containers' logs" : `the files in ${topology.stateDir}/log`;
   return {
     result: "unverified",
-    observed: "they are rotated, and kept on this machine",
-    action: `have your collector read ${location}`,
+    observed: "logs are rotated and stored on this host",
+    action: `configure your log collector to read ${location}`,
   };
 }
 
 function checkConnectionPooling({ diagnostics }: ChecklistInputs): ChecklistResult {
   const rates = diagnostics.nodes.map(({ rates: nodeRates }) => nodeRates?.connections ?? 0);
   const maxRate = Math.round(Math.max(0, ...rates));
-  const observed = `${maxRate} new connections a second at most, in the second that was looked at`;
+  const observed = `at most ${maxRate} new connections per second in a 1 s sample`;
   return maxRate < 20
     ? pass(observed)
-    : fail(observed, "keep connections open in the client: vedette connect-info");
+    : fail(
+        observed,
+        "use a persistent connection or a connection pool in the client; see vedette connect-info",
+      );
 }
 
 function checkHostRedundancy({ topology, snapshot }: ChecklistInputs): ChecklistResult {
   if (topology.runtime !== "kubernetes")
     return fail(
-      "all nodes are on this machine",
-      "run replicas and Sentinels on at least three machines (runtime: kubernetes); until then backups must lie on another one (backup.s3)",
+      "all nodes are on this host",
+      "run replicas and Sentinels on at least three hosts (runtime: kubernetes); until then, store backups on another host (backup.s3)",
     );
   const getHost = ({ id }: ClusterNode) => snapshot.hostByNode?.get(id);
   const hosts = new Set(listAllNodes(topology).flatMap((node) => getHost(node) ?? []));
@@ -316,10 +330,10 @@ function checkHostRedundancy({ topology, snapshot }: ChecklistInputs): Checklist
       countOnOtherHosts(host, topology.sentinel.nodes) < getSentinelMajority(topology),
   );
   return hosts.size > 0 && criticalHost === undefined
-    ? pass(`nodes and Sentinels are on ${hosts.size} machines`)
+    ? pass(`Redis nodes and Sentinels run on ${hosts.size} Kubernetes nodes`)
     : fail(
-        `without ${criticalHost ?? "a machine"} no data node is left, or no majority of the Sentinels`,
-        "have three machines; vedette status says who is to move",
+        `losing ${criticalHost ?? "one Kubernetes node"} would leave no data node or no Sentinel majority`,
+        "use at least three Kubernetes nodes; run vedette status to see which pods to move",
       );
 }
 
@@ -329,10 +343,10 @@ function checkWriteDurability({ topology, diagnostics }: ChecklistInputs): Check
     isConfigured &&
     diagnostics.nodes.every(({ settings }) => Number(settings["min-replicas-to-write"]) > 0)
   )
-    return pass(`durability: ${topology.durability}; a master without replicas refuses writes`);
+    return pass(`durability: ${topology.durability}; a master without replicas does not accept writes`);
   return fail(
-    `a master that is cut off goes on taking writes${topology.runtime === "kubernetes" ? " for some seconds" : ""}`,
-    "durability: fenced (or confirmed) in vedette.yaml, then vedette up",
+    `an isolated master keeps accepting writes${topology.runtime === "kubernetes" ? " for a few seconds" : ""}`,
+    "set durability: fenced (or confirmed) in vedette.yaml, then run vedette up",
   );
 }
 
@@ -346,7 +360,10 @@ function checkEvictionPolicy({ diagnostics }: ChecklistInputs): ChecklistResult 
   );
   return keepsPersistentKeys && policies.size > 0
     ? pass(observed)
-    : fail(observed, "profile: store in vedette.yaml, then vedette up; right as it is for a cache");
+    : fail(
+        observed,
+        "set profile: store in vedette.yaml, then run vedette up; for a cache, no change is needed",
+      );
 }
 
 /** Returns true if no checklist item failed. Items that could not be verified do not count as failures. */

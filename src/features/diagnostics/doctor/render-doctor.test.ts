@@ -34,7 +34,7 @@ const items = evaluateProductionChecklist({
 });
 
 const DISMISSED = {
-  ONE_HOST: { reason: "the second one comes in May", by: "ann", at: Date.UTC(2026, 2, 1) },
+  ONE_HOST: { reason: "a second host arrives in May", by: "ann", at: Date.UTC(2026, 2, 1) },
 };
 
 /** Returns the field names in each table under a heading of docs/json-output.md. */
@@ -65,7 +65,7 @@ describe("vedette doctor output", () => {
       [{ do: "set-config", node: "redis-slave-1", settings: [["save", ""]] }],
       NO_COLORS,
     );
-    expect(text).toContain('  - set save "" at redis-slave-1\n');
+    expect(text).toContain('  - set save "" on redis-slave-1\n');
   });
 
   it("renders the production checklist", async () => {

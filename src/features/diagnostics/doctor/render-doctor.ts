@@ -7,7 +7,7 @@ import type { ChecklistItem } from "./production-checklist.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import { renderFinding, FINDING_INDENT } from "../../../terminal/render-findings.ts";
 import { TERMINAL_WIDTH, wrapText } from "../../../terminal/table.ts";
-import { formatBytes } from "../../../base/units.ts";
+import { pluralize, formatBytes } from "../../../base/units.ts";
 
 /** Renders `vedette doctor`: each finding with its risk, its remediation and the supporting measurements. */
 export function renderDiagnoses({ cluster, diagnoses, dismissed }: DoctorReport, colors: Colors): string {
@@ -24,19 +24,19 @@ export function renderDiagnoses({ cluster, diagnoses, dismissed }: DoctorReport,
 
 function renderSummary(cluster: string, diagnoses: readonly Diagnosis[], colors: Colors): string {
   const name = colors.bold(cluster);
-  if (diagnoses.length === 0) return `${name}  ${colors.green("nothing to report")}`;
+  if (diagnoses.length === 0) return `${name}  ${colors.green("no problems found")}`;
   const countSeverity = (severity: Severity) => diagnoses.filter((each) => each.severity === severity).length;
   const parts = [
     formatCount(countSeverity("error"), "error"),
     formatCount(countSeverity("warning"), "warning"),
-    formatCount(countSeverity("info"), "note"),
+    formatCount(countSeverity("info"), "informational finding"),
   ].filter((part) => part !== "");
-  const state = isHealthy(diagnoses) ? `${colors.green("healthy")},` : `${colors.red("not well")}:`;
+  const state = isHealthy(diagnoses) ? `${colors.green("healthy")},` : `${colors.red("unhealthy")}:`;
   return `${name}  ${state} ${parts.join(", ")}`;
 }
 
 function formatCount(count: number, noun: string): string {
-  return count === 0 ? "" : `${count} ${noun}${count === 1 ? "" : "s"}`;
+  return count === 0 ? "" : pluralize(count, noun);
 }
 
 function renderDiagnosis(diagnosis: Diagnosis, colors: Colors): string[] {
@@ -50,7 +50,7 @@ function renderDiagnosis(diagnosis: Diagnosis, colors: Colors): string[] {
   return [
     ...renderFinding(diagnosis, colors),
     ...renderLabeledText("risk", risk, colors),
-    ...(evidenceText === "" ? [] : renderLabeledText("seen", evidenceText, colors)),
+    ...(evidenceText === "" ? [] : renderLabeledText("evidence", evidenceText, colors)),
   ];
 }
 
@@ -75,7 +75,7 @@ function renderLabeledText(label: string, text: string, colors: Colors): string[
 
 function renderFixHint(diagnoses: readonly Diagnosis[], colors: Colors): string[] {
   const count = diagnoses.filter(({ fix }) => fix !== null).length;
-  return count === 0 ? [] : [`${count} of these can be fixed by ${colors.cyan("vedette doctor --fix")}`];
+  return count === 0 ? [] : [`${count} of these can be fixed with ${colors.cyan("vedette doctor --fix")}`];
 }
 
 function renderDismissed(dismissed: Readonly<Record<string, FindingDismissal>>, colors: Colors): string[] {
@@ -95,7 +95,7 @@ export function renderRemediations(remedies: readonly DoctorFix[], colors: Color
       index === 0 ? `  - ${line}` : `    ${line}`,
     ),
   );
-  return [colors.bold("Vedette would now do this:"), ...lines, ""].join("\n");
+  return [colors.bold("Planned fixes:"), ...lines, ""].join("\n");
 }
 
 const RESULT_LABELS = { pass: "pass", fail: "FAIL", unverified: "?   " } as const;
@@ -115,6 +115,6 @@ export function renderProductionChecklist(
       : wrapText(`→ ${action}`, TERMINAL_WIDTH - 6).map((line) => `      ${colors.cyan(line)}`)),
   ]);
   const count = (outcome: ChecklistItem["result"]) => items.filter(({ result }) => result === outcome).length;
-  const totals = `${count("pass")} passed, ${count("fail")} failed, ${count("unverified")} for you to check`;
-  return [`${colors.bold(cluster)}  for production?`, "", ...lines, "", totals, ""].join("\n");
+  const totals = `${count("pass")} passed, ${count("fail")} failed, ${count("unverified")} to verify manually`;
+  return [`${colors.bold(cluster)}  production checklist`, "", ...lines, "", totals, ""].join("\n");
 }

@@ -32,16 +32,16 @@ export function checkSettingDrift(ctx: DoctorContext, node: DoctorNodeContext): 
   );
   const parts = [
     ...(configDrift.length > 0
-      ? [`does not run with what vedette.yaml says: ${describeDifferences(configDrift)}`]
+      ? [`has settings that differ from vedette.yaml: ${describeDifferences(configDrift)}`]
       : []),
     ...(peerDrift.length > 0
-      ? [`does not run as all other nodes do: ${describeDifferences(peerDrift)}`]
+      ? [`has settings that differ from all other nodes: ${describeDifferences(peerDrift)}`]
       : []),
   ];
   return createDoctorFinding("SETTING_DRIFT", "warning", node.id, {
     message: `${node.id} ${parts.join(", and ")}`,
     action: listDriftActions(node.id, { fixable, configDrift, peerDrift, evictedBytes }).join("; "),
-    risk: "nodes that differ behave differently after a failover, and the next start may take the change back",
+    risk: "the cluster behaves differently after a failover, and the next restart may revert the changed settings",
     evidence: Object.fromEntries(
       differences.flatMap(({ name, actual, expected }) => [
         [name, actual],
@@ -89,9 +89,9 @@ function suggestRevert(node: string, { configDrift, fixable }: DriftReport): str
   const restart = configDrift.some(({ name }) => IMMUTABLE_SETTINGS.has(name))
     ? `vedette restart ${node}`
     : null;
-  if (fixable.length === 0) return restart && `${restart}: Redis reads that at its start only`;
-  const restartHint = restart && `, then ${restart} for what Redis reads at its start only`;
-  return `vedette doctor --fix${restartHint ?? ""}; if ${node} is right, write it into vedette.yaml and vedette up`;
+  if (fixable.length === 0) return restart && `${restart} (Redis reads these settings only at startup)`;
+  const restartHint = restart && `, then ${restart} for settings that Redis reads only at startup`;
+  return `run vedette doctor --fix${restartHint ?? ""}; to keep the values of ${node} instead, add them to vedette.yaml and run vedette up`;
 }
 
 function suggestKeepingMemoryLimit(node: string, { configDrift, evictedBytes }: DriftReport): string | null {
@@ -99,7 +99,7 @@ function suggestKeepingMemoryLimit(node: string, { configDrift, evictedBytes }: 
   if (memory.length === 0 || evictedBytes === 0) return null;
   const currentSettings = memory.map(({ name, actual }) => `${name}: ${actual}`).join(", ");
   const evictedSize = formatBytes(evictedBytes);
-  return `write ${currentSettings} into vedette.yaml (redis.config), then vedette up: with what it says now ${node} would drop ${evictedSize} of keys at once`;
+  return `set ${currentSettings} in vedette.yaml (redis.config), then run vedette up; with the currently configured values, ${node} would immediately evict ${evictedSize} of keys`;
 }
 
 /**
@@ -110,7 +110,7 @@ function suggestConfiguringSettings({ peerDrift }: DriftReport): string | null {
   const names = peerDrift.map(({ name }) => name).join(", ");
   return peerDrift.length === 0
     ? null
-    : `write what is right of ${names} into vedette.yaml (redis.config), then vedette up`;
+    : `set ${names} to the intended value in vedette.yaml (redis.config), then run vedette up`;
 }
 
 /** Settings that `CONFIG SET` rejects as immutable (`IMMUTABLE_CONFIG` in config.c). */

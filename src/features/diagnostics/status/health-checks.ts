@@ -91,7 +91,7 @@ function summarizeComponents(view: ClusterView): ComponentHealth[] {
 function summarizeMaster({ topology, snapshot, master }: ClusterView): ComponentHealth {
   const summary =
     snapshot.master === null
-      ? "not known"
+      ? "unknown"
       : `${formatNodeOrAddress(topology, snapshot.master)} at ${snapshot.master.host}:${snapshot.master.port}, epoch ${snapshot.epoch ?? "unknown"}`;
   const isAdopted = snapshot.master !== null && isExternalMaster(snapshot, snapshot.master);
   const isOk = isAdopted || (master?.state === "up" && master.role === "master");
@@ -102,17 +102,17 @@ function summarizeNode(node: RedisStatus): ComponentHealth {
   const common = { check: node.node, kind: "node" } as const;
   if (node.state !== "up") return { ...common, summary: node.reason ?? node.state, isOk: false };
   if (node.role !== "replica")
-    return { ...common, summary: `answers as ${node.role ?? "neither role"}`, isOk: true };
+    return { ...common, summary: `responding as ${node.role ?? "neither master nor replica"}`, isOk: true };
   const lag = [
     node.lagBytes === null ? null : `${prettyBytes(node.lagBytes)} behind`,
-    node.lagSeconds === null ? null : `heard from its master ${node.lagSeconds} s ago`,
+    node.lagSeconds === null ? null : `last contact with its master ${node.lagSeconds} s ago`,
   ].filter((part) => part !== null);
   const summary = [`replica, link ${node.link ?? "unknown"}`, ...lag].join(", ");
   return { ...common, summary, isOk: node.link === "up" };
 }
 
 function summarizeSentinel(sentinel: SentinelStatus): ComponentHealth {
-  const summary = sentinel.up ? "answers" : (sentinel.reason ?? "down");
+  const summary = sentinel.up ? "responding" : (sentinel.reason ?? "down");
   return { check: sentinel.node, kind: "node", summary, isOk: sentinel.up };
 }
 
@@ -120,33 +120,33 @@ function summarizeAgreement({ topology, snapshot, reachableSentinels }: ClusterV
   const reportedMasters = [
     ...new Set(
       reachableSentinels.map(({ master }) =>
-        master === null ? "nobody" : formatNodeOrAddress(topology, master),
+        master === null ? "no node" : formatNodeOrAddress(topology, master),
       ),
     ),
   ];
   const count = `${reachableSentinels.length} of ${snapshot.sentinels.length}`;
   const [only] = reportedMasters;
-  const agree = reportedMasters.length === 1 && only !== "nobody";
+  const agree = reportedMasters.length === 1 && only !== "no node";
   const summary = agree
-    ? `${count} name ${only}`
-    : `${count} answer and name ${formatList(reportedMasters) || "nobody"}`;
+    ? `${count} report ${only} as master`
+    : `${count} are responding and report ${formatList(reportedMasters) || "no node"} as master`;
   return { kind: "sentinels", summary, isOk: agree && snapshot.master !== null };
 }
 
 function summarizeQuorum({ snapshot: { quorum } }: ClusterView): ComponentHealth {
-  const summary = `${quorum.reachable} Sentinels answer, ${quorum.needed} needed`;
+  const summary = `${quorum.reachable} Sentinels reachable, ${quorum.needed} needed`;
   return { kind: "quorum", summary, isOk: quorum.ok };
 }
 
 function summarizePersistence({ snapshot }: ClusterView): ComponentHealth {
   const reporting = snapshot.nodes.filter((node) => node.persistence !== null);
-  const summary = `no failed save or append-only write on ${reporting.length} of ${snapshot.nodes.length} nodes`;
+  const summary = `no failed save or AOF write on ${reporting.length} of ${snapshot.nodes.length} nodes`;
   return { kind: "persistence", summary, isOk: reporting.length > 0 };
 }
 
 function summarizeMemory({ master }: ClusterView): ComponentHealth {
   if (master === null || master.memoryBytes === null)
-    return { kind: "memory", summary: "not known", isOk: false };
+    return { kind: "memory", summary: "unknown", isOk: false };
   const limit = master.maxMemoryBytes ? ` of ${formatBytes(master.maxMemoryBytes)}` : ", no limit";
   return {
     kind: "memory",
@@ -157,20 +157,20 @@ function summarizeMemory({ master }: ClusterView): ComponentHealth {
 
 function summarizeVersions({ snapshot }: ClusterView): ComponentHealth {
   const versions = [...new Set(snapshot.nodes.flatMap(({ version }) => version ?? []))];
-  const summary = versions.length > 0 ? `all answer with ${formatList(versions)}` : "not known";
+  const summary = versions.length > 0 ? `reachable nodes run ${formatList(versions)}` : "unknown";
   return { kind: "versions", summary, isOk: versions.length > 0 };
 }
 
 function summarizeSupervisor({ snapshot }: ClusterView): ComponentHealth {
   const { running, pid } = snapshot.supervisor;
-  return { kind: "supervisor", summary: `runs${pid === null ? "" : ` (process ${pid})`}`, isOk: running };
+  return { kind: "supervisor", summary: `running${pid === null ? "" : ` (PID ${pid})`}`, isOk: running };
 }
 
 function summarizeProxy({ snapshot: { auxServices } }: ClusterView): ComponentHealth[] {
   const proxies = auxServices.filter(({ kind }) => kind === "proxy");
   return proxies.map(({ url, state }) => ({
     kind: "proxy",
-    summary: `runs at ${url}`,
+    summary: `running at ${url}`,
     isOk: state === "running",
   }));
 }
@@ -181,7 +181,7 @@ function summarizeMonitoring({ snapshot }: ClusterView): ComponentHealth[] {
   if (services.length === 0) return [];
   const installed = services.filter(({ unavailableReason }) => unavailableReason === null);
   const running = installed.filter(({ state }) => state === "running").length;
-  const summary = `${running} of ${services.length} run`;
+  const summary = `${running} of ${services.length} services running`;
   return [{ kind: "monitoring", summary, isOk: running === installed.length }];
 }
 
@@ -195,11 +195,11 @@ function summarizeBackups({
     return backupId === null ? [] : [{ kind: "backups", summary: backupId, isOk: true }];
   const formatTime = (at: number) => new Date(at).toISOString();
   const lastBackupText = backup?.attempts
-    ? `the last one by schedule: ${formatTime(backup.at)}`
-    : "none was due yet";
+    ? `last scheduled backup: ${formatTime(backup.at)}`
+    : "no scheduled backup has been due yet";
   const archiveText = archive?.restorableUntil
-    ? `the archive reaches to ${formatTime(archive.restorableUntil)}`
-    : "the archive has not begun yet";
+    ? `point-in-time recovery is possible up to ${formatTime(archive.restorableUntil)}`
+    : "AOF archiving has not started yet";
   const summary = [
     ...(schedule === null ? [] : [lastBackupText]),
     ...(pointInTime ? [archiveText] : []),

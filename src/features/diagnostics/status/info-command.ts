@@ -27,7 +27,7 @@ function assertKnownSection(infos: readonly NodeInfo[], section: string): void {
   const replies = infos.flatMap(({ info }) => (info === null ? [] : [info]));
   if (replies.length === 0 || replies.some(({ size }) => size > 0)) return;
   const subject = infos.length === 1 ? "the node has" : "the nodes have";
-  throw new VedetteError(`asking for the INFO section ${section}: ${subject} none of that name`, {
-    next: "sections are server, clients, memory, persistence, stats, replication, cpu, commandstats, latencystats, errorstats, modules, cluster, keyspace, sentinel; or all, everything",
+  throw new VedetteError(`reading INFO section ${section}: ${subject} no such section`, {
+    next: "use one of: server, clients, memory, persistence, stats, replication, cpu, commandstats, latencystats, errorstats, modules, cluster, keyspace, sentinel, all, everything",
   });
 }

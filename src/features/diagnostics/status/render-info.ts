@@ -6,7 +6,7 @@ import type { Colors } from "../../../terminal/colors.ts";
 export function renderNodeInfos(infos: readonly NodeInfo[], colors: Colors): string {
   return infos
     .map(({ node, role, info, error }) => {
-      const roleLabel = role === null ? colors.red("no answer") : colors.bold(`${role} now`);
+      const roleLabel = role === null ? colors.red("unreachable") : colors.bold(`currently ${role}`);
       const heading = `=== ${colors.bold(node.id)}  ${roleLabel}, at ${node.host}:${node.port} ===`;
       if (info === null) return `${heading}\n${error ?? ""}\n`;
       if (info.size === 0) return `${heading}\nthis node has no such section\n`;

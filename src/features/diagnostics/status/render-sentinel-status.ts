@@ -17,14 +17,14 @@ export function renderSentinelStatus(
 ): string {
   const { quorum, sentinels, master, epoch } = snapshot;
   const masterName =
-    master === null ? colors.red("nobody") : colors.bold(formatNodeOrAddress(topology, master));
+    master === null ? colors.red("no node") : colors.bold(formatNodeOrAddress(topology, master));
   const ids = new Set(sentinels.map(({ node }) => node));
   const relevant = findings.filter(
     ({ code, node }) => SENTINEL_RELATED_CODES.includes(code) || (node !== null && ids.has(node)),
   );
   return [
-    `${colors.bold(snapshot.cluster)}  the majority names ${masterName}, highest epoch ${epoch ?? "-"}`,
-    `${quorum.reachable} of ${sentinels.length} answer, ${quorum.needed} must agree on a failover, quorum for o_down is ${topology.sentinel.quorum}`,
+    `${colors.bold(snapshot.cluster)}  the Sentinel majority reports ${masterName} as master, highest epoch ${epoch ?? "-"}`,
+    `${quorum.reachable} of ${sentinels.length} reachable, ${quorum.needed} must agree on a failover, quorum for o_down is ${topology.sentinel.quorum}`,
     ...sentinels.flatMap((sentinel) => ["", ...renderSentinelBlock(topology, snapshot, sentinel, colors)]),
     ...(relevant.length > 0 ? ["", ...renderFindingLines(relevant, colors)] : []),
     "",
@@ -45,14 +45,14 @@ function renderSentinelBlock(
   const masterName = formatReportedMaster(topology, sentinel, snapshot.master, colors);
   return [
     title,
-    `  names ${masterName} at epoch ${sentinel.epoch ?? "-"} (${sentinel.flags.join(",") || "no flags"})`,
-    `  knows ${sentinel.otherSentinels ?? "-"} other Sentinels; ${sentinel.quorumMessage ?? "CKQUORUM was not answered"}`,
+    `  reports ${masterName} as master at epoch ${sentinel.epoch ?? "-"} (${sentinel.flags.join(",") || "no flags"})`,
+    `  knows ${sentinel.otherSentinels ?? "-"} other Sentinels; ${sentinel.quorumMessage ?? "no reply to CKQUORUM"}`,
     ...renderReplicaTable(topology, sentinel, colors).map((line) => `  ${line}`),
   ];
 }
 
 function renderReplicaTable(topology: Topology, { replicas }: SentinelStatus, colors: Colors): string[] {
-  if (replicas.length === 0) return [colors.dim("knows no replicas")];
+  if (replicas.length === 0) return [colors.dim("no known replicas")];
   const rows = replicas.map((replica) => [
     formatNodeOrAddress(topology, replica),
     `${replica.host}:${replica.port}`,

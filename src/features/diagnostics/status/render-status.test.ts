@@ -39,7 +39,7 @@ const buildDegraded = () =>
       ...createUnreachableStatus("unreachable", "INFO 127.0.0.1:6380: timed out after 500 ms"),
       pid: 702,
     })
-    .down("redis-slave-2", createUnreachableStatus("waiting", "no majority of the Sentinels answers"))
+    .down("redis-slave-2", createUnreachableStatus("waiting", "only 1 of 3 Sentinels are responding"))
     .replica("redis-slave-3", { lagBytes: 25_300_000, lagSeconds: 14, offset: 1 })
     .sentinel("redis-sentinel-1", { replicas: [] })
     .sentinel("redis-sentinel-2")
@@ -70,7 +70,7 @@ const getWriteStatus = ({ snapshot }: ClusterFixture): WriteAvailability =>
   snapshot.master === null
     ? {
         ok: false,
-        reason: "no majority of the Sentinels names one",
+        reason: "no master is reported by a majority of the Sentinels",
         since: snapshot.observedAt - 14_000,
         latencyMs: null,
       }

@@ -41,7 +41,7 @@ export function renderClusterStatus(
     ...renderSupervisorLines(topology, snapshot, colors),
     ...renderAuxServiceLines(snapshot, colors),
     "",
-    ...(findings.length > 0 ? renderFindingLines(findings, colors) : [colors.green("nothing to report")]),
+    ...(findings.length > 0 ? renderFindingLines(findings, colors) : [colors.green("no problems found")]),
     "",
   ].join("\n");
 }
@@ -60,13 +60,13 @@ function renderHeadline(snapshot: Snapshot, colors: Colors): string[] {
   const { master, epoch, quorum } = snapshot;
   const masterLine =
     master === null
-      ? colors.red("no master named")
+      ? colors.red("the Sentinels report no master")
       : isExternalMaster(snapshot, master)
-        ? `master ${colors.bold(`${master.host}:${master.port}`)}, whose place ${snapshot.cluster} is to take`
+        ? `external master ${colors.bold(`${master.host}:${master.port}`)}, to be replaced by ${snapshot.cluster}`
         : master.node === null
-          ? colors.red(`master ${master.host}:${master.port}, which is no node of this cluster`)
+          ? colors.red(`master ${master.host}:${master.port}, which is not a node of this cluster`)
           : `master ${colors.bold(master.node)} at ${master.host}:${master.port}`;
-  const votes = `${quorum.reachable} of ${snapshot.sentinels.length} Sentinels answer, ${quorum.needed} needed`;
+  const votes = `${quorum.reachable} of ${snapshot.sentinels.length} Sentinels reachable, ${quorum.needed} needed`;
   const state = quorum.ok ? "quorum ok" : colors.red("no quorum");
   const { pause, observedAt } = snapshot;
   return [
@@ -105,7 +105,9 @@ function renderNodeTable(topology: Topology, { nodes, master }: Snapshot, colors
     { ...alignRight("CLIENTS"), optional: true },
     { ...alignRight("OPS/S"), optional: true },
   ];
-  const footnote = colors.dim("A node's name is an address. Its role is what the ROLE column says now.");
+  const footnote = colors.dim(
+    "Node names do not change on failover. The ROLE column shows the current role.",
+  );
   return [...renderTable(columns, rows), footnote];
 }
 
@@ -154,7 +156,7 @@ function renderSentinelTable(topology: Topology, { sentinels, master }: Snapshot
     "SENTINEL",
     "ADDRESS",
     "STATE",
-    "SAYS MASTER IS",
+    "REPORTED MASTER",
     alignRight("EPOCH"),
     alignRight("PEERS"),
     { ...alignRight("REPLICAS"), optional: true },
@@ -183,7 +185,7 @@ export function formatReportedMaster(
   colors: Colors,
 ): string {
   if (!up) return "-";
-  if (master === null) return colors.red("nobody");
+  if (master === null) return colors.red("no node");
   const name = formatNodeOrAddress(topology, master);
   return majorityMaster !== null && formatNodeOrAddress(topology, majorityMaster) === name
     ? name
@@ -195,7 +197,7 @@ function renderSupervisorLines(topology: Topology, snapshot: Snapshot, colors: C
   const fastFailover =
     supervisor.running && topology.failover.onCrash && snapshot.pause === null ? "on" : "off";
   const uptime = supervisor.startedAt === null ? "" : `, up ${formatAge(observedAt - supervisor.startedAt)}`;
-  const pid = supervisor.pid === null ? "" : ` (process ${supervisor.pid}${uptime})`;
+  const pid = supervisor.pid === null ? "" : ` (PID ${supervisor.pid}${uptime})`;
   const line = supervisor.running ? `supervisor running${pid}` : `supervisor ${colors.yellow("not running")}`;
   const { detection } = topology.failover;
   const lines = [
@@ -203,5 +205,5 @@ function renderSupervisorLines(topology: Topology, snapshot: Snapshot, colors: C
   ];
   if (operation === null) return lines;
   const elapsed = formatAge(observedAt - operation.since);
-  return [...lines, `${colors.cyan(operation.name)} under way for ${elapsed} (process ${operation.pid})`];
+  return [...lines, `${colors.cyan(operation.name)} in progress for ${elapsed} (PID ${operation.pid})`];
 }

@@ -62,5 +62,5 @@ async function printStatusOnce(ctx: Context, io: Io, asJson: boolean, prefix: st
 function parseWatchInterval(watch: string | true): number {
   const seconds = watch === true ? 1 : Number(watch);
   if (Number.isFinite(seconds) && seconds >= 0.1) return seconds * 1000;
-  throw new UsageError(`reading --watch ${watch}: it takes seconds, at least 0.1`);
+  throw new UsageError(`reading --watch ${watch}: the interval must be a number of seconds, at least 0.1`);
 }

@@ -42,12 +42,12 @@ const WRITE_PROBE_TIMEOUT_MS = 1_000;
 
 /** Explanations of the error codes with which Redis rejects a write (server.c, processCommand). */
 const WRITE_ERROR_REASONS: Record<string, string> = {
-  NOREPLICAS: "fewer replicas are in sync than min-replicas-to-write asks for",
-  MISCONF: "it cannot save its data to disk",
-  OOM: "its memory is full",
-  READONLY: "it is a replica now",
-  LOADING: "it still reads its data",
-  BUSY: "a script holds it up",
+  NOREPLICAS: "fewer replicas are in sync than min-replicas-to-write requires",
+  MISCONF: "it cannot persist data to disk",
+  OOM: "it has reached maxmemory",
+  READONLY: "it has become a replica",
+  LOADING: "it is still loading its data set",
+  BUSY: "it is busy running a script",
 };
 
 /**
@@ -82,11 +82,11 @@ export async function probeWriteAvailability(ctx: Context, snapshot: Snapshot): 
     return { ok: true, reason: null, since: null, latencyMs: clock.monotonic() - startedAt };
   const errorCode = response.error.reply;
   if (errorCode === null)
-    return createFailedResult(`the master ${id} does not answer`, await readOutageStart(ctx, snapshot));
+    return createFailedResult(`the master ${id} is not responding`, await readOutageStart(ctx, snapshot));
   const explanation = WRITE_ERROR_REASONS[errorCode];
-  if (explanation === undefined) return createUnknownResult("the master does not let us ask");
+  if (explanation === undefined) return createUnknownResult("the master did not allow the write check");
   return createFailedResult(
-    `the master ${id} refuses them: ${explanation}`,
+    `the master ${id} does not accept writes: ${explanation}`,
     await readOutageStart(ctx, snapshot),
   );
 }
@@ -128,11 +128,11 @@ export function evaluateServingChecks(snapshot: Snapshot, writes: WriteAvailabil
   const replicas = nodes.filter(({ node }) => node !== snapshot.master?.node);
   const inSync = replicas.filter(({ link, role }) => role === "replica" && link === "up");
   return [
-    { check: "writes", ok: writes.ok !== false, detail: writes.reason ?? "the master takes them" },
+    { check: "writes", ok: writes.ok !== false, detail: writes.reason ?? "the master accepts writes" },
     {
       check: "quorum",
       ok: quorum.ok,
-      detail: `${quorum.reachable} of ${sentinels.length} Sentinels answer, ${quorum.needed} needed`,
+      detail: `${quorum.reachable} of ${sentinels.length} Sentinels reachable, ${quorum.needed} needed`,
     },
     {
       check: "replicas",

@@ -6,11 +6,11 @@ import { pack, type Pack } from "tar-stream";
 import { getErrorCode, UsageError, VedetteError } from "../../../base/errors.ts";
 
 const HINTS_BY_ERROR_CODE: Record<string, string> = {
-  EACCES: "name a place where you may write: --output FILE",
-  EPERM: "name a place where you may write: --output FILE",
-  EROFS: "name a place where you may write: --output FILE",
-  ENOENT: "make that directory, or name another place: --output FILE",
-  ENOSPC: "make room, or name a place on another disk: --output FILE",
+  EACCES: "choose a writable path with --output FILE",
+  EPERM: "choose a writable path with --output FILE",
+  EROFS: "choose a writable path with --output FILE",
+  ENOENT: "create the directory, or choose a different path with --output FILE",
+  ENOSPC: "free up disk space, or choose a path on another disk with --output FILE",
 };
 
 /**
@@ -113,7 +113,7 @@ function createWriteError(path: string, cause: unknown): VedetteError {
 }
 
 function createFileExistsError(path: string): UsageError {
-  return new UsageError(`writing ${path}: there is something of that name, which stays as it is`, {
-    next: "move it away, or name another file: --output FILE",
+  return new UsageError(`writing ${path}: the path already exists and was not overwritten`, {
+    next: "move the existing file, or choose a different path with --output FILE",
   });
 }

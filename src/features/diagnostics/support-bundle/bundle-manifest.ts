@@ -46,11 +46,11 @@ export interface ManifestEntry {
 }
 
 const EXCLUDED_DATA = [
-  "keys, values and channels: of slow commands there are names and sizes, of refused ones their names",
-  "commands that clients send: MONITOR is not asked, and lines of logs that may quote them are left out",
-  "backups, dumps and append-only files",
-  "comments of the topology file, security.passwordCommand and the webhook's link",
-  "environment variables, and the names of machines that are in no configuration",
+  "keys, values and channels: slow commands appear only with their names and argument sizes, denied commands only with their names",
+  "commands sent by clients: MONITOR is not used, and log lines that may quote commands are omitted",
+  "backups, RDB files and append-only files",
+  "comments in vedette.yaml, security.passwordCommand and the webhook URL",
+  "environment variables, and host names that do not appear in any configuration",
 ];
 
 /** Builds the manifest of a support bundle and totals the redactions in its files. */
@@ -88,43 +88,44 @@ export function createManifestEntry(
 
 /** Warnings about potentially sensitive information that remains in a support bundle after redaction. */
 export const BUNDLE_PRIVACY_WARNINGS: readonly string[] = [
-  "addresses, ports, paths, and the names of the cluster, its users and its clients are in it",
-  "logs have what scripts write with redis.log(), and what others than Vedette's own programs print",
-  "nothing replaces a look: grep for names and words that nobody else may read",
+  "the bundle contains addresses, ports, paths, and the names of the cluster, its users and its clients",
+  "logs may contain text that scripts wrote with redis.log(), and output from third-party software",
+  "automatic redaction can miss things: search the bundle for confidential names and terms",
 ];
 
 /** Creates the `README.txt` that explains a support bundle to its recipient. */
 export function createBundleReadme(
   metadata: Pick<SupportBundleManifest, "cluster" | "createdAt" | "vedette">,
 ): BundleFile {
-  const content = `Support bundle of the Redis cluster ${metadata.cluster}, made ${metadata.createdAt} by Vedette ${metadata.vedette}.
+  const content = `Support bundle for Redis cluster ${metadata.cluster}, created at ${metadata.createdAt} by Vedette ${metadata.vedette}.
 
-Where to look first
-  doctor.json         what is not as it should be and why, how bad it is and what to do
-  findings.json       the same at a first look, and the checks of vedette health
-  status.json         nodes, roles, links, lag, Sentinels (snapshot.json has everything that was seen)
-  history.json        failovers with their times and causes, restarts, operations
-  MANIFEST.json       what is in here, what could not be collected and why, what was replaced
+Start here
+  doctor.json         problems found, with their cause, severity and suggested action
+  findings.json       the findings of vedette status, and the checks of vedette health
+  status.json         nodes, roles, replication links, lag and Sentinels (snapshot.json has the full state)
+  history.json        failovers with their times and causes, restarts and operations
+  MANIFEST.json       the list of files, what could not be collected and why, and what was redacted
 
-What else there is
-  topology/           the file that describes the cluster, and every value that is in force
-  config/rendered/    configurations as Vedette renders them; config/live/ as Redis and Sentinel have rewritten them
-  nodes/NAME/         answers of each node: INFO, CONFIG, clients, slow commands, ACL, Sentinels' tables
-  logs/NAME.log       the end of each log: Redis, Sentinel, supervisor and what watches the cluster
-  state/              what Vedette has written down, and a listing of its directory
-  host.json           memory, load, disks, kernel settings, limits of each process
-  versions.json       of everything that runs here
-  production.json     what is missing for production
-  certificates.json   until when they are valid, where there are any
+Other files
+  topology/           vedette.yaml and every effective setting
+  config/rendered/    configuration files as rendered by Vedette
+  config/live/        configuration files as rewritten by Redis and Sentinel
+  nodes/NAME/         replies from each node: INFO, CONFIG, clients, slow log, ACL and Sentinel state
+  logs/NAME.log       the tail of each log: Redis, Sentinel, the supervisor and auxiliary services
+  state/              Vedette's state records, and a listing of the state directory
+  host.json           memory, load, disks, kernel settings and process limits
+  versions.json       software versions
+  production.json     the production checklist
+  certificates.json   certificate validity periods (only with TLS)
 
-A node's name is an address, never a role: redis-master may be a replica by now. status.json says who is what.
-A file or folder that is not here could not be collected: MANIFEST.json says why, and that may be the fault itself.
+Node names do not change on failover, so redis-master may be a replica. See status.json for the current roles.
+A missing file or directory could not be collected. MANIFEST.json gives the reason, which may point to the problem.
 
-What is not in here
-  Passwords, keys and tokens are replaced by [redacted]. Keys and values of the data, and backups, are not in here.
-  What is in here was looked through by a program. Treat it as confidential all the same.
+Not included
+  Passwords, private keys and tokens are replaced with [redacted]. Redis keys, values and backups are not included.
+  Redaction is automatic and can miss things, so treat this bundle as confidential.
 
-Before you send it
+Before you send this bundle
 ${BUNDLE_PRIVACY_WARNINGS.map((each) => `  - ${each}\n`).join("")}`;
-  return { name: "README.txt", description: "for whoever is handed this", content };
+  return { name: "README.txt", description: "a guide to this bundle for its recipient", content };
 }

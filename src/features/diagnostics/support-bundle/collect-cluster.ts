@@ -49,8 +49,11 @@ async function observeWithFallback(
       clock,
       timeoutMs: QUERY_TIMEOUT_MS,
     });
-    const reason = `nodes were asked, their processes could not be looked at: ${describeError(error)}`;
-    return { snapshot, missing: [{ path: "status.json: processes, companions and the supervisor", reason }] };
+    const reason = `the nodes were queried, but their processes could not be inspected: ${describeError(error)}`;
+    return {
+      snapshot,
+      missing: [{ path: "status.json: processes, auxiliary services and the supervisor", reason }],
+    };
   }
 }
 
@@ -69,9 +72,13 @@ export async function collectStatusFiles(ctx: Context): Promise<CollectedFiles &
     findings: clusterFindings,
   };
   const parts = [
-    createJsonBundleFile("status.json", "the cluster's state, as `vedette status --json`", status),
-    createJsonBundleFile("snapshot.json", "the cluster's state, in full", snapshot),
-    createJsonBundleFile("findings.json", "findings, and checks as `vedette health --json`", health),
+    createJsonBundleFile("status.json", "cluster status, as printed by `vedette status --json`", status),
+    createJsonBundleFile("snapshot.json", "full cluster state", snapshot),
+    createJsonBundleFile(
+      "findings.json",
+      "findings and health checks, as printed by `vedette health --json`",
+      health,
+    ),
   ];
   return { files: parts, missing, snapshot };
 }
@@ -95,14 +102,18 @@ export async function collectDoctorFiles(ctx: Context): Promise<CollectedFiles> 
   });
   const header = { schema: 1, cluster: topology.name };
   return toCollectedFiles(
-    createJsonBundleFile("doctor.json", "findings of a closer look, as `vedette doctor`", {
+    createJsonBundleFile("doctor.json", "detailed findings, as reported by `vedette doctor`", {
       ...header,
       findings: doctorFindings,
     }),
-    createJsonBundleFile("production.json", "the checklist, as `vedette doctor --production`", {
-      ...header,
-      items,
-    }),
+    createJsonBundleFile(
+      "production.json",
+      "production checklist, as reported by `vedette doctor --production`",
+      {
+        ...header,
+        items,
+      },
+    ),
   );
 }
 
@@ -117,17 +128,17 @@ export async function collectHistoryFile(ctx: Context, since: number): Promise<C
   const result = await readFailovers(ctx, events, since).then(
     (failovers) => ({ failovers, others: events.filter((event) => !isMasterChange(event)), missing: [] }),
     (error: unknown) => {
-      const part = "history.json: failovers, put together from logs";
+      const part = "history.json: failover details from the logs";
       return { failovers: [], others: events, missing: [{ path: part, reason: describeError(error) }] };
     },
   );
   const entries = mergeHistoryEntries(result.failovers, result.others, since);
   const part = {
     name: "history.json",
-    description: "past events, as `vedette history --json`",
+    description: "event history, as printed by `vedette history --json`",
     content: `${formatHistoryJson(ctx.topology.name, entries.slice(-MAX_HISTORY_EVENTS))}\n`,
     ...(entries.length > MAX_HISTORY_EVENTS && {
-      omitted: `the last ${MAX_HISTORY_EVENTS} of ${entries.length}`,
+      omitted: `only the last ${MAX_HISTORY_EVENTS} of ${entries.length} events are included`,
     }),
   };
   return { files: [part], missing: result.missing };

@@ -19,16 +19,16 @@ import { REDACTED } from "./redact.ts";
 /** Collects the configuration file for the support bundle, without comments and secrets. */
 export async function collectTopologyFile({ file }: Topology): Promise<CollectedFiles> {
   const name = "topology/as-written.yaml";
-  if (file === null) return toMissingResult(name, "there is no file: the defaults are in force");
+  if (file === null) return toMissingResult(name, "there is no configuration file, so the defaults apply");
   const content = redactTopologyText(readFileSync(file, "utf8"));
-  return toCollectedFiles({ name, description: "the topology file, without comments and secrets", content });
+  return toCollectedFiles({ name, description: "vedette.yaml, without comments or secrets", content });
 }
 
 /** Creates the bundle file that lists every effective setting and its origin. */
 export function createResolvedTopologyFile(resolved: ResolvedTopology): BundleFile {
   const topology = withoutSecrets(resolved.topology);
   const config = listEffectiveSettings({ ...resolved, topology });
-  return createJsonBundleFile("topology/resolved.json", "every value of the topology and its origin", {
+  return createJsonBundleFile("topology/resolved.json", "every effective setting and its source", {
     config,
     topology,
   });
@@ -65,7 +65,7 @@ export async function collectRenderedFiles(topology: Topology): Promise<BundleFi
     .filter(({ path }) => !/dashboards\/|node-start\.sh$/.test(path))
     .map(({ path, content }) => ({
       name: `config/rendered/${path}`,
-      description: "as Vedette renders it from the topology",
+      description: "rendered by Vedette from the configuration",
       content,
     }));
 }

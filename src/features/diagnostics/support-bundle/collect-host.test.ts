@@ -50,5 +50,5 @@ it("reports the state as missing when the directory does not exist", () => {
 it("truncates the directory listing at 2,000 entries", () => {
   mkdirSync(join(dir, "many"));
   for (let n = 0; n < 2_100; n += 1) writeTestFile(`many/${n}`, "");
-  expect(collectStateFiles(dir).files[0]?.omitted).toBe("the first 2000 of 2101 entries");
+  expect(collectStateFiles(dir).files[0]?.omitted).toBe("only the first 2000 of 2101 entries are included");
 });

@@ -53,7 +53,7 @@ export async function collectHostFile(
     pid === null || (await runtime.getUsage(node)) === null
       ? { node, pid }
       : { node, pid, ...readProcessStats(pid) };
-  const description = "this machine: memory, load, disks, kernel settings, limits of processes";
+  const description = "host memory, load, disks, kernel settings and process limits";
   const host = {
     time: { utc: new Date().toISOString(), zone: Intl.DateTimeFormat().resolvedOptions().timeZone },
     uptimeSeconds: Math.round(os.uptime()),
@@ -122,14 +122,14 @@ export async function collectVersionsFile(
   };
   const localVersions = { vedette: vedetteVersion, node: process.versions.node, system };
   const createFile = (environment: object) =>
-    createJsonBundleFile("versions.json", "versions of all that runs here", {
+    createJsonBundleFile("versions.json", "software versions", {
       ...localVersions,
       ...environment,
     });
   try {
     return toCollectedFiles(createFile(await runtime.getEnvironmentInfo()));
   } catch (error) {
-    const missing = [{ path: "versions.json: of what nodes run with", reason: describeError(error) }];
+    const missing = [{ path: "versions.json: versions of the node runtime", reason: describeError(error) }];
     return { files: [createFile({})], missing };
   }
 }
@@ -143,7 +143,7 @@ export function collectCertificatesFile({ runtime }: Context): CollectedFiles {
     notBefore: toIsoString(notBefore),
     notAfter: toIsoString(notAfter),
   }));
-  const description = "certificates of this machine: whose, and until when they are valid";
+  const description = "owner and validity period of each certificate on this host";
   return toCollectedFiles(createJsonBundleFile("certificates.json", description, formatted));
 }
 
@@ -167,7 +167,7 @@ const MAX_LISTING_ENTRIES = 2_000;
  * contains secrets or user data.
  */
 const STATE_FILE_PATTERN =
-  /^(?:[\w-]+\.json|run\/[\w-]+\.(?:json|wait|hold|force)|plans\/[\w-]+\.json|docker\/(?:made\.json|run\/[\w-]+\/\w+))$/;
+  /^(?:[\w-]+\.json|run\/[\w-]+\.(?:json|wait|hold|force)|plans\/[\w-]+\.json|docker\/(?:container-hashes\.json|run\/[\w-]+\/\w+))$/;
 
 /** Collects Vedette's state records and a listing of the state directory for the support bundle. */
 export function collectStateFiles(stateDir: string): CollectedFiles {
@@ -204,9 +204,12 @@ function readStateFile(stateDir: string, name: string, missing: MissingBundleFil
     const file = join(stateDir, name);
     if (!statSync(file).isFile()) return [];
     const content = readFileSync(file);
-    const part = { name: `state/${name}`, description: "as Vedette has written it down", content };
+    const part = { name: `state/${name}`, description: "Vedette state record", content };
     if (content.length <= MAX_STATE_FILE_BYTES) return [part];
-    missing.push({ path: part.name, reason: `it is larger (${content.length} bytes) than a note ever is` });
+    missing.push({
+      path: part.name,
+      reason: `too large for a state record (${content.length} bytes, limit ${MAX_STATE_FILE_BYTES})`,
+    });
   } catch (error) {
     missing.push({ path: `state/${name}`, reason: describeError(error) });
   }
@@ -222,11 +225,11 @@ function createDirectoryListing(stateDir: string, names: readonly string[]): Bun
   const content = shown.map((name) => `${formatFileStats(join(stateDir, name))}  ${name}\n`).join("");
   const part = {
     name: "state/files.txt",
-    description: "the state directory: rights, owner, bytes, changed, name",
+    description: "state directory listing: permissions, owner, size in bytes, modification time, name",
     content,
   };
   return names.length > shown.length
-    ? { ...part, omitted: `the first ${MAX_LISTING_ENTRIES} of ${names.length} entries` }
+    ? { ...part, omitted: `only the first ${MAX_LISTING_ENTRIES} of ${names.length} entries are included` }
     : part;
 }
 
@@ -236,6 +239,6 @@ function formatFileStats(path: string): string {
     const permissions = (mode & 0o7777).toString(8).padStart(4, "0");
     return `${permissions} ${uid}:${gid} ${String(size).padStart(12)} ${mtime.toISOString()}`;
   } catch {
-    return "(gone or unreadable)";
+    return "(missing or unreadable)";
   }
 }

@@ -43,7 +43,7 @@ it("returns the tail across rotated files, starting at a line boundary", async (
   expect(text.length).toBeGreaterThan(maxBytes - 2 * formatLine(0).length);
   expect(lines.join("").endsWith(text)).toBe(true);
   expect(lines).toContain(text.slice(0, formatLine(0).length));
-  expect(parts[0]?.omitted).toBe("only its last 1 MiB");
+  expect(parts[0]?.omitted).toBe("truncated to the last 1 MiB");
 });
 
 it("returns empty content when the only line exceeds the size limit", async () => {
@@ -89,7 +89,7 @@ describe("log sanitizing", () => {
       formatLineAt("09:00:02", "Query buffer during protocol error: 'SET user:42 hunter2'"),
       formatLineAt("09:00:03", 'client->argv[1]: "user:42" (refcount: 1)'),
       formatLineAt("09:00:04", "Message with a"),
-      "second line of a user's",
+      "second line of user data",
       "*** FATAL CONFIG FILE ERROR (Redis 7.0.15) ***",
       "Reading the configuration file, at line 3",
       ">>> 'bogus x'",
@@ -99,8 +99,8 @@ describe("log sanitizing", () => {
     expect(text.split("\n")).toEqual([
       lines[0],
       lines[2],
-      formatLineAt("09:00:02", "Query buffer during protocol error: [left out]"),
-      formatLineAt("09:00:03", "client->argv[1]: [left out]"),
+      formatLineAt("09:00:02", "Query buffer during protocol error: [omitted]"),
+      formatLineAt("09:00:03", "client->argv[1]: [omitted]"),
       lines[5],
       ...lines.slice(7),
       "",

@@ -20,7 +20,7 @@ const MAX_TAIL_BYTES = 8 * 1024 ** 2;
 export async function collectLogFile(ctx: Context, id: NodeId, since: number): Promise<CollectedFiles> {
   const name = `logs/${id}.log`;
   const files = await ctx.runtime.listLogFiles(id);
-  if (files.length === 0) return toMissingResult(name, "there is no log of it");
+  if (files.length === 0) return toMissingResult(name, "no log file was found");
   const maxBytes = since === -Infinity ? DEFAULT_TAIL_BYTES : MAX_TAIL_BYTES;
   const { bytes, isTruncated, modifiedAt } = await readLogTail(files, maxBytes);
   const lines = bytes.toString("latin1").split("\n");
@@ -33,8 +33,8 @@ export async function collectLogFile(ctx: Context, id: NodeId, since: number): P
       : inferTimeZoneShiftMs(parseLogLine(id, lastTimestampedLine, null).time, modifiedAt);
   const { text, omittedLines } = sanitizeLog(lines, { node: id, isServer }, since, clockOffsetMs);
   const omitted = [
-    ...(isTruncated ? [`only its last ${formatBytes(maxBytes)}`] : []),
-    ...(omittedLines > 0 ? [`without ${omittedLines} lines that may hold users' data`] : []),
+    ...(isTruncated ? [`truncated to the last ${formatBytes(maxBytes)}`] : []),
+    ...(omittedLines > 0 ? [`omitted ${omittedLines} lines that may contain user data`] : []),
   ].join(", ");
   const part = { name, description: `log of ${id}`, content: Buffer.from(text, "latin1") };
   return toCollectedFiles(omitted === "" ? part : { ...part, omitted });
@@ -191,7 +191,7 @@ function removeUserData(lines: readonly string[], node: string): SanitizedLog {
 
 function maskClientData(line: string): string {
   const pattern = CLIENT_DATA_PATTERNS.find((each) => each.test(line));
-  return pattern === undefined ? line : line.replace(pattern, "$1[left out]");
+  return pattern === undefined ? line : line.replace(pattern, "$1[omitted]");
 }
 
 function appendNewline(line: string): string {

@@ -58,14 +58,14 @@ function formatInfo(reply: unknown): string {
 const COMMON_QUERIES: readonly DiagnosticQuery[] = [
   {
     file: "acl.json",
-    description: "ACL LIST: users and their rules, without hashes of passwords",
+    description: "ACL LIST: users and their rules, without password hashes",
     command: ["ACL", "LIST"],
     format: (reply) => reply,
   },
   { file: "info.txt", description: "INFO everything", command: ["INFO", "everything"], format: formatInfo },
   {
     file: "clients.json",
-    description: "CLIENT LIST: connections, without what they send",
+    description: "CLIENT LIST: connections, without command data",
     command: ["CLIENT", "LIST"],
     format: (reply) => {
       const clients = redactClientList(reply);
@@ -74,7 +74,7 @@ const COMMON_QUERIES: readonly DiagnosticQuery[] = [
   },
   {
     file: "acl-log.json",
-    description: "ACL LOG: who was refused what, without names of keys and channels",
+    description: "ACL LOG: denied requests, without key or channel names",
     command: ["ACL", "LOG", "128"],
     format: redactAclLog,
   },
@@ -83,19 +83,19 @@ const COMMON_QUERIES: readonly DiagnosticQuery[] = [
 const REDIS_QUERIES: readonly DiagnosticQuery[] = [
   {
     file: "config.json",
-    description: "CONFIG GET *, passwords replaced",
+    description: "CONFIG GET *, with passwords redacted",
     command: ["CONFIG", "GET", "*"],
     format: formatSettings,
   },
   {
     file: "slowlog.json",
-    description: "SLOWLOG GET: names of commands and sizes of arguments",
+    description: "SLOWLOG GET: command names and argument sizes",
     command: ["SLOWLOG", "GET", "128"],
     format: redactSlowlog,
   },
   {
     file: "latency.json",
-    description: "LATENCY LATEST: event, time (s), its last and its longest (ms)",
+    description: "LATENCY LATEST: event, Unix time (s), latest latency (ms), maximum latency (ms)",
     command: ["LATENCY", "LATEST"],
     format: (reply) => reply,
   },
@@ -129,14 +129,14 @@ const SENTINEL_QUERIES: readonly DiagnosticQuery[] = [
   },
   {
     file: "config.json",
-    description: "SENTINEL CONFIG GET *, passwords replaced",
+    description: "SENTINEL CONFIG GET *, with passwords redacted",
     command: ["SENTINEL", "CONFIG", "GET", "*"],
     format: formatSettings,
   },
 ];
 
 /** The manifest label for passwords that the nodes report. These may no longer be in any file. */
-const NODE_PASSWORDS_LABEL = "passwords that nodes have";
+const NODE_PASSWORDS_LABEL = "passwords configured on the nodes";
 
 /**
  * Runs all diagnostic queries on one node or Sentinel, and adds the passwords in the replies to `known`. An
@@ -198,11 +198,11 @@ export function collectLiveConfigFile(
   const name = `config/live/${node.id}.conf`;
   return collectOrReportMissing(name, async () => {
     const content = await ctx.runtime.data.readConfig(node);
-    if (content === null) return toMissingResult(name, "there is none yet");
+    if (content === null) return toMissingResult(name, "the file does not exist yet");
     known.add(NODE_PASSWORDS_LABEL, findPasswordsInConfig(content));
     return toCollectedFiles({
       name,
-      description: `${node.id}'s configuration as it has rewritten it`,
+      description: `configuration file of ${node.id}, as last rewritten by the server`,
       content,
     });
   });

@@ -51,8 +51,8 @@ export function collectKnownSecrets(
   known.add("passwords in use", [...Object.values(passwords ?? {}), ...Object.values(alternatePasswords)]);
   const key = tls?.options.key;
   if (typeof key === "string") known.add("private keys", parseSecrets(key, "pem"));
-  known.add("the webhook of Alertmanager", [topology.monitoring?.alertmanager?.webhook]);
-  for (const name of listSecretEnvVars(topology)) known.add("variables of the environment", [env[name]]);
+  known.add("Alertmanager webhook", [topology.monitoring?.alertmanager?.webhook]);
+  for (const name of listSecretEnvVars(topology)) known.add("environment variables", [env[name]]);
   const awsFile = env["AWS_SHARED_CREDENTIALS_FILE"] || join(homedir(), ".aws", "credentials");
   for (const location of listSecretLocations(topology, awsFile)) readSecretLocation(location, known);
   return known;
@@ -101,7 +101,7 @@ function listSecretLocations(topology: Topology, awsFile: string): SecretLocatio
   ): SecretLocation[] => (path == null ? [] : [{ kind, path, format }]);
   const getStatePath = (path: string) => join(stateDir, path);
   return [
-    { kind: "passwords of users", path: getStatePath("secrets"), namePattern: /./, format: "lines" },
+    { kind: "user passwords", path: getStatePath("secrets"), namePattern: /./, format: "lines" },
     { kind: "private keys", path: getStatePath("tls"), namePattern: /\.key$/, format: "pem" },
     {
       kind: "private keys in containers",
@@ -109,18 +109,18 @@ function listSecretLocations(topology: Topology, awsFile: string): SecretLocatio
       namePattern: /\.key$/,
       format: "pem",
     },
-    ...toLocation("the password that containers have", getStatePath("docker/secret")),
-    ...toLocation("Grafana's password in its container", getStatePath("docker/grafana-password")),
-    ...toLocation("Grafana's password", getStatePath("grafana/admin-password")),
-    ...toLocation("the password of security.passwordFile", getSecretFilePath(security.password)),
-    ...toLocation("the key of security.certificates", security.tls?.providedFiles?.key, "pem"),
-    ...toLocation("Grafana's password of the topology", monitoring?.grafana?.passwordFile),
-    ...toLocation("the mail server's password", monitoring?.alertmanager?.email?.passwordFile),
-    ...toLocation("Alertmanager's password", getStatePath("alertmanager/password")),
-    ...toLocation("the webhook of Alertmanager", monitoring?.alertmanager?.webhookFile),
-    ...toLocation("Slack's webhook", monitoring?.alertmanager?.slack?.urlFile),
-    ...toLocation("the identity that opens backups", backup.identityFile, "pem"),
-    ...(backup.s3 === null ? [] : toLocation("the keys of the bucket", awsFile, "aws")),
+    ...toLocation("password in containers", getStatePath("docker/secret")),
+    ...toLocation("Grafana password in its container", getStatePath("docker/grafana-password")),
+    ...toLocation("Grafana password", getStatePath("grafana/admin-password")),
+    ...toLocation("password from security.passwordFile", getSecretFilePath(security.password)),
+    ...toLocation("private key from security.certificates", security.tls?.providedFiles?.key, "pem"),
+    ...toLocation("Grafana password from the configured file", monitoring?.grafana?.passwordFile),
+    ...toLocation("SMTP password", monitoring?.alertmanager?.email?.passwordFile),
+    ...toLocation("Alertmanager password", getStatePath("alertmanager/password")),
+    ...toLocation("Alertmanager webhook", monitoring?.alertmanager?.webhookFile),
+    ...toLocation("Slack webhook", monitoring?.alertmanager?.slack?.urlFile),
+    ...toLocation("backup decryption key", backup.identityFile, "pem"),
+    ...(backup.s3 === null ? [] : toLocation("S3 access keys", awsFile, "aws")),
   ];
 }
 

@@ -105,7 +105,7 @@ describe("ACL log redaction", () => {
       ["config|set", "app"],
       ["(7 bytes)", "app"],
       ["(4 bytes)", "app"],
-      ["AUTH", "(no user of this server)"],
+      ["AUTH", "(unknown user)"],
     ]);
     expect(redacted[0]).toMatchObject({
       count: "1",
@@ -145,7 +145,7 @@ it("produces the same doctor findings after key names and unknown user names are
   expect(JSON.stringify([redacted, doctorFindings])).not.toMatch(/user:42|hunter2/i);
   expect(redacted.nodes[0]?.aclDenials.map(({ object, user }) => [object, user])).toEqual([
     ["(12 bytes)", "app"],
-    ["AUTH", "somebody of another name"],
+    ["AUTH", "an unmanaged or unknown user"],
     ["config|set", "app"],
   ]);
   expect(redacted.nodes[0]?.slowLog.map(({ command }) => command)).toEqual(["KEYS", "(14 bytes)"]);

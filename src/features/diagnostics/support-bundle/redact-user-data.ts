@@ -84,7 +84,7 @@ export function listManagedUserNames({ security }: Topology): string[] {
  * user name is often a password that was sent in the wrong argument.
  */
 export function redactAclLog(reply: unknown, users: readonly string[]): Record<string, unknown>[] {
-  const redactUserName = (user: string) => (users.includes(user) ? user : "(no user of this server)");
+  const redactUserName = (user: string) => (users.includes(user) ? user : "(unknown user)");
   return toReplyArray(reply).map((entry) => {
     const {
       object = "",
@@ -117,7 +117,7 @@ export function redactDiagnostics(diagnostics: ClusterDiagnostics, topology: Top
     aclDenials: node.aclDenials.map((each) => ({
       ...each,
       object: redactDeniedObject(each.reason, each.object),
-      user: users.includes(each.user) ? each.user : "somebody of another name",
+      user: users.includes(each.user) ? each.user : "an unmanaged or unknown user",
     })),
     slowLog: node.slowLog.map((each) => ({ ...each, command: redactCommandName(each.command) })),
   });

@@ -25,30 +25,30 @@ export const REDACTION_RULES: readonly RedactionRule[] = [
     replacement: REDACTED,
   },
   {
-    description: "user names and passwords in links",
+    description: "user names and passwords in URLs",
     pattern: /(:\/\/)[^\s/@"'`<>?#]+@/gi,
     replacement: `$1${REDACTED}@`,
   },
   {
-    description: "links of incoming webhooks",
+    description: "incoming webhook URLs",
     pattern:
       /https?:\/\/(?:hooks\.slack\.com|discord(?:app)?\.com\/api\/webhooks|[\w.-]+\.webhook\.office\.com)\/[^\s"'`<>]+/gi,
     replacement: REDACTED,
   },
   {
-    description: "secrets in the query of a link",
+    description: "secrets in URL query strings",
     pattern:
       /([?&](?:[\w-]*(?:token|key|secret|password|signature)|sig|auth|X-Amz-(?:Signature|Credential|Security-Token))=)[^&\s"'`<>]+/gi,
     replacement: `$1${REDACTED}`,
   },
   {
-    description: "the Authorization header of a request",
+    description: "HTTP Authorization headers",
     pattern: /\b((?:proxy-)?authorization["']?\s*[:=]\s*["']?(?:basic|bearer|digest|token)\s+)[^\s"',]+/gi,
     replacement: `$1${REDACTED}`,
   },
-  { description: "access keys of AWS", pattern: /\b(?:AKIA|ASIA)[0-9A-Z]{16}\b/g, replacement: REDACTED },
+  { description: "AWS access keys", pattern: /\b(?:AKIA|ASIA)[0-9A-Z]{16}\b/g, replacement: REDACTED },
   {
-    description: "hashes of passwords in ACL rules",
+    description: "password hashes in ACL rules",
     pattern: /([#!])[0-9a-f]{64}\b/gi,
     replacement: `$1${REDACTED}`,
   },
@@ -58,7 +58,7 @@ export const REDACTION_RULES: readonly RedactionRule[] = [
     replacement: `>${REDACTED}`,
   },
   {
-    description: "passwords in configurations",
+    description: "passwords in configuration files",
     pattern: new RegExp(
       `((?:^|>>> ['"]|CONFIG SET )[ \\t]*(?:sentinel[ \\t]+)?(?:${PASSWORD_SETTING_PATTERN}(?<!auth-pass)|auth-pass[ \\t]+\\S+)[ \\t]+)(?!""|''|\\[redacted\\])\\S.*?(?='?$)`,
       "gi",
@@ -66,7 +66,7 @@ export const REDACTION_RULES: readonly RedactionRule[] = [
     replacement: `$1${REDACTED}`,
   },
   {
-    description: "values of keys and variables whose names say that they are secrets",
+    description: "values of keys and variables whose names indicate a secret",
     pattern: new RegExp(
       `((?:^|[\\s{,;"'])["']?(?:${SECRET_NAME})["']?(?:=|:[ \\t]*))(?!\\d{1,9}(?![^\\s,;}])|null\\b|true\\b|false\\b|""|''|"?\\[redacted\\])(?:"(?:[^"\\\\]|\\\\.)*"|'[^']*'|[^\\s"',;{}[\\]]+)`,
       "gi",

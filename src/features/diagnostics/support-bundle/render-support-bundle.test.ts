@@ -13,13 +13,13 @@ const BUNDLE_INFO = {
   since: null,
   vedette: "0.1.0",
 };
-const NO_DOCKER = "asking Docker for its version: no Docker engine answers at /var/run/docker.sock";
+const NO_DOCKER = "checking the Docker version: cannot connect to the Docker engine at /var/run/docker.sock";
 
 const log = {
   name: "logs/redis-master.log",
   description: "log of redis-master",
   content: "",
-  omitted: "only its last 1 MiB",
+  omitted: "truncated to the last 1 MiB",
 };
 const bundle = {
   path: `/home/ann/it's here/${formatBundleName("mymaster", NOW)}.tar.gz`,

@@ -16,14 +16,17 @@ export function renderSupportBundleResult({ path, bytes, manifest }: SupportBund
   const files = parts.length + 1; // including MANIFEST.json
   const unpack = colors.cyan(`tar -xzf ${shellQuote(path)}`);
   return [
-    `${colors.bold(`support bundle of ${cluster}`)}  ${path}`,
-    `${prettyBytes(bytes)}, ${files} files, readable by you alone; ${byValue + byPattern} places with secrets replaced`,
-    ...renderSection(colors.yellow("not in it"), groupByReason(missing)),
+    `${colors.bold(`support bundle for ${cluster}`)}  ${path}`,
+    `${prettyBytes(bytes)}, ${files} files, readable only by you; ${byValue + byPattern} redactions`,
+    ...renderSection(colors.yellow("could not be collected"), groupByReason(missing)),
     ...renderSection(
-      colors.red("not known, so not looked for by value"),
+      colors.red("secrets that could not be read, so they were redacted only by pattern"),
       groupByReason(redaction.unreadable),
     ),
-    ...renderSection("before you send it", [...BUNDLE_PRIVACY_WARNINGS, `look into it: ${unpack}`]),
+    ...renderSection("before you send the bundle", [
+      ...BUNDLE_PRIVACY_WARNINGS,
+      `review the contents: ${unpack}`,
+    ]),
     "",
   ].join("\n");
 }

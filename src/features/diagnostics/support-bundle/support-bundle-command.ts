@@ -18,7 +18,7 @@ export async function runSupportBundleCommand({ io, options }: Invocation): Prom
   const since = parseSinceDuration(options.since, Date.now());
   let secretsWarning: string | null = null;
   const ctx = openLenientContext(io, options, undefined, (line) => (secretsWarning = line));
-  const signal = createInterruptSignal(io, `collecting a support bundle of ${ctx.topology.name}`);
+  const signal = createInterruptSignal(io, `collecting a support bundle for ${ctx.topology.name}`);
   const request = {
     resolved: loadTopologyWithRuntime(options.file ?? null, options.runtime, () => {}),
     ...resolveOutputPath(options.output),
@@ -43,7 +43,9 @@ function resolveOutputPath(output: string | undefined): { output: string | null;
   const isDir = output.endsWith("/") || (statSync(path, { throwIfNoEntry: false })?.isDirectory() ?? false);
   const dir = isDir ? path : dirname(path);
   if (!existsSync(dir))
-    throw new UsageError(`writing to ${output}: there is no directory ${dir}`, { next: `mkdir -p ${dir}` });
+    throw new UsageError(`writing to ${output}: directory ${dir} does not exist`, {
+      next: `run \`mkdir -p ${dir}\``,
+    });
   return { output: isDir ? null : path, dir };
 }
 
@@ -51,5 +53,5 @@ function parseSinceDuration(text: string | undefined, now: number): number | nul
   if (text === undefined) return null;
   const duration = parseDuration(text);
   if (duration !== null) return now - duration;
-  throw new UsageError(`reading --since ${text}: it is a duration such as 90m, 12h or 2d`);
+  throw new UsageError(`reading --since ${text}: the value must be a duration such as 90m, 12h or 2d`);
 }

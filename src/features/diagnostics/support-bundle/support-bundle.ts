@@ -151,7 +151,7 @@ class BundleWriter {
       shortSecrets: values.filter(isShortSecret).length,
       unreadable: unreadable.map((entry) => this.redactReason(entry)),
     });
-    const { name, content } = createJsonBundleFile("MANIFEST.json", "this", manifest);
+    const { name, content } = createJsonBundleFile("MANIFEST.json", "this manifest", manifest);
     await this.archive.add(name, this.redact(content).bytes);
     return manifest;
   }
@@ -170,10 +170,10 @@ async function collectFromNodes(
   secrets: KnownSecrets,
   signal: AbortSignal,
 ): Promise<{ collected: CollectedFiles; snapshot: Snapshot }> {
-  ctx.report("looking at the cluster");
+  ctx.report("collecting the cluster status");
   const { snapshot, ...statusFiles } = await collectStatusFiles(ctx);
   signal.throwIfAborted();
-  ctx.report("asking nodes and Sentinels");
+  ctx.report("querying nodes and Sentinels");
   const nodes = listAllNodes(ctx.topology);
   const nodeFiles = await Promise.all([
     ...nodes.map((node) => collectNodeFiles(ctx, node, secrets)),
@@ -216,15 +216,15 @@ function listBundleSections(
       ...(await collectRenderedFiles(resolved.topology)),
     );
   return [
-    createSection("looking closely", "doctor.json", () => collectDoctorFiles(ctx)),
-    createSection("putting the history together", "history.json", () => collectHistoryFile(ctx, since)),
-    createSection("rendering configurations", "topology/as-written.yaml", () =>
+    createSection("collecting diagnostics", "doctor.json", () => collectDoctorFiles(ctx)),
+    createSection("reading the history", "history.json", () => collectHistoryFile(ctx, since)),
+    createSection("rendering configuration files", "topology/as-written.yaml", () =>
       collectTopologyFile(resolved.topology),
     ),
-    createSection("rendering configurations", "topology", collectRendered),
-    createSection("looking at the machine", "host.json", () => collectHostFile(ctx, snapshot)),
-    createSection("looking at the machine", "versions.json", () => collectVersionsFile(ctx, version)),
-    createSection("reading what is written down", "state", async () => collectStateFiles(topology.stateDir)),
+    createSection("rendering configuration files", "topology", collectRendered),
+    createSection("collecting host information", "host.json", () => collectHostFile(ctx, snapshot)),
+    createSection("collecting host information", "versions.json", () => collectVersionsFile(ctx, version)),
+    createSection("reading state records", "state", async () => collectStateFiles(topology.stateDir)),
     ...(topology.security.tls === null
       ? []
       : [

@@ -32,7 +32,7 @@ export async function seedBenchmarkKeys(
       STEP_TIMEOUT_MS,
     );
     const failure = replies.find((reply) => reply instanceof Error);
-    if (failure !== undefined) throw new VedetteError("writing the benchmark's keys", { cause: failure });
+    if (failure !== undefined) throw new VedetteError("writing the benchmark keys", { cause: failure });
   }
   if (replicas === 0) return;
   const timeoutMs = REPLICATION_TIMEOUT_MS + STEP_TIMEOUT_MS;
@@ -41,8 +41,8 @@ export async function seedBenchmarkKeys(
   );
   if (acknowledged >= replicas) return;
   throw new VedetteError(
-    `writing the benchmark's keys: after ${REPLICATION_TIMEOUT_MS / 1000} s only ${acknowledged} of ${replicas} replicas have them`,
-    { next: "type `vedette status` to see which replica lags, or leave --replicas out" },
+    `writing the benchmark keys: only ${acknowledged} of ${replicas} replicas received them within ${REPLICATION_TIMEOUT_MS / 1000} s`,
+    { next: "run `vedette status` to find the lagging replica, or omit --replicas" },
   );
 }
 

@@ -53,7 +53,7 @@ function parsePositiveInteger(
   if (text === undefined) return fallback;
   const value = /^\d{1,12}$/.test(text) ? Number(text) : 0;
   if (value >= 1 && value <= max) return value;
-  throw new UsageError(`reading ${option} ${text}: it takes a whole number from 1 to ${max}`);
+  throw new UsageError(`reading ${option} ${text}: expected an integer from 1 to ${max}`);
 }
 
 function parseTestNames(text: string): BenchmarkTest[] {
@@ -61,8 +61,8 @@ function parseTestNames(text: string): BenchmarkTest[] {
   const unknown = names.filter((name) => !BENCHMARK_TESTS.some((test) => test === name));
   if (unknown.length === 0) return BENCHMARK_TESTS.filter((test) => names.includes(test));
   const quoted = unknown.map((name) => `"${name}"`).join(", ");
-  throw new UsageError(`reading --tests ${text}: there is no test ${quoted}`, {
-    next: `the tests are ${BENCHMARK_TESTS.join(",")}`,
+  throw new UsageError(`reading --tests ${text}: unknown test ${quoted}`, {
+    next: `choose from these tests: ${BENCHMARK_TESTS.join(",")}`,
   });
 }
 

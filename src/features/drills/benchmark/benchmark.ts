@@ -63,8 +63,8 @@ export async function runBenchmark(
       )
     : [];
   if (settings.replicas && replicas.length === 0) {
-    throw new VedetteError(`${action}: no replica has a link to the master`, {
-      next: "leave --replicas out",
+    throw new VedetteError(`${action}: no replica is connected to the master`, {
+      next: "omit --replicas to benchmark only the master",
     });
   }
   const program = await ctx.runtime.resolveBinary("redis-benchmark");
@@ -88,7 +88,7 @@ async function assertBenchmarkFits(
   const readCount = (name: string) => Number(fields?.get(name) ?? 0) || 0;
   const backlog = Math.max(0, readCount("repl_backlog_size") - readCount("repl_backlog_histlen"));
   const bytes = estimateBenchmarkMemory(settings) + Math.min(backlog, estimateBenchmarkTraffic(settings));
-  const next = "lower --requests, --data-size or --clients, or leave the list tests (lpush, rpush) out";
+  const next = "lower --requests, --data-size or --clients, or omit the list tests (lpush, rpush)";
   await assertMemoryHeadroom(redis, bytes, action, next);
 }
 
@@ -137,11 +137,11 @@ async function measureNode(
   return withBenchmarkUser(job.ctx, node, async (authArgs) => {
     const results: BenchmarkTestResult[] = [];
     for (const test of tests) {
-      job.ctx.report(`${test} on ${node.id}`);
+      job.ctx.report(`benchmarking ${test} on ${node.id}`);
       const action = `${job.action}: ${test} on ${node.id}`;
       const args = [...buildBenchmarkArgs(job, node, authArgs), ...buildBenchmarkCommand(test, job.settings)];
       const metrics = parseBenchmarkCsv(await runBinary(action, job.program, args, { signal: job.signal }));
-      if (metrics === null) throw new VedetteError(`${action}: redis-benchmark printed no figures`);
+      if (metrics === null) throw new VedetteError(`${action}: redis-benchmark printed no results`);
       results.push({ node: node.id, role, test, ...metrics });
     }
     return results;
@@ -168,7 +168,7 @@ async function cleanUpKeys({ ctx, action }: BenchmarkJob): Promise<number> {
 }
 
 function formatCleanupWarning(error: unknown): string {
-  return `the benchmark's keys (vedette:bench:*) could not be deleted, the next benchmark will: ${describeError(error)}`;
+  return `could not delete the benchmark keys (vedette:bench:*); the next benchmark run will delete them: ${describeError(error)}`;
 }
 
 /**
@@ -210,7 +210,9 @@ async function withBenchmarkUser<T>(
     return await use(["--user", BENCHMARK_USER, "-a", password]);
   } finally {
     await runAcl("DELUSER", BENCHMARK_USER).catch((error: unknown) =>
-      ctx.report(`the user ${BENCHMARK_USER} is still on ${node.id}: ${describeError(error)}`),
+      ctx.report(
+        `could not delete the temporary ACL user ${BENCHMARK_USER} on ${node.id}: ${describeError(error)}`,
+      ),
     );
   }
 }

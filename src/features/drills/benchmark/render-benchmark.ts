@@ -21,7 +21,7 @@ export function renderBenchmarkResults(
     ...renderTable(["NODE", "ROLE", "TEST", ...titles.map(alignRight)], rows),
     "",
     colors.dim(
-      `${requests.toLocaleString("en-US")} requests a test, ${clients} clients, ${prettyBytes(dataSize)} values, ${pipeline} a round trip; ${deletedKeys} keys cleaned up`,
+      `${requests.toLocaleString("en-US")} requests per test, ${clients} clients, ${prettyBytes(dataSize)} values, pipeline depth ${pipeline}; ${deletedKeys} benchmark keys deleted`,
     ),
     "",
   ].join("\n");

@@ -29,16 +29,16 @@ export function renderDrillRunSection(describeEvent: DrillEventDescriber, run: D
   const axis = createFaultRelativeAxis(fromMs, fromMs + bucketMs * completeBuckets.acknowledged.length);
   return html`${renderSummaryTiles(run)}
     ${run.caveat === null ? null : html`<p class="note">${run.caveat}</p>`}
-    <h3>What clients saw</h3>
+    <h3>Client writes</h3>
     <div class="scroll">${renderThroughputChart(completeBuckets, run.writes, axis)}</div>
-    <h3>Who was what</h3>
+    <h3>Node roles</h3>
     <div class="scroll">${renderRoleChart(run.roleTimelines, axis, [0])}</div>
     ${renderEventTimeline(describeEvent, run)}
-    <h3>Verdict</h3>
+    <h3>Checks</h3>
     ${renderCheckTable(run.checks)}
-    <h3>Figures</h3>
+    <h3>Metrics</h3>
     ${renderMeasurementTable(run)}
-    <h3>Every node at the end</h3>
+    <h3>Nodes after the drill</h3>
     ${renderNodeTable(run)}`;
 }
 
@@ -46,20 +46,20 @@ function renderSummaryTiles(run: DrillRun): Html {
   const { writes, timings, promoted, checks } = run;
   const getTileClass = (id: DrillCheck["id"]) =>
     checks.some((check) => check.id === id && check.ok === false) ? " bad" : "";
-  const gap = writes.gapMs === null ? "no end" : formatDrillMetric("writeGapMs", writes.gapMs);
+  const gap = writes.gapMs === null ? "not recovered" : formatDrillMetric("writeGapMs", writes.gapMs);
   const recoveryTime =
-    timings.rejoinedMs === null ? "not yet" : formatDrillMetric("rejoinedMs", timings.rejoinedMs);
+    timings.rejoinedMs === null ? "not recovered" : formatDrillMetric("rejoinedMs", timings.rejoinedMs);
   return html`<div class="tiles">
     ${renderTile(gap, "longest time without an acknowledged write", getTileClass("writeGap"))}
     ${renderTile(`${writes.lost ?? "?"}`, `of ${writes.acknowledged} acknowledged writes lost`, getTileClass("lostWrites"))}
-    ${renderTile(promoted.join(", ") || "nobody", "promoted by the Sentinels", getTileClass("promotions"), true)}
-    ${renderTile(recoveryTime, "until the cluster was whole again", getTileClass("healthy"))}
+    ${renderTile(promoted.join(", ") || "no replica", "promoted by the Sentinels", getTileClass("promotions"), true)}
+    ${renderTile(recoveryTime, "until the cluster was healthy again", getTileClass("healthy"))}
   </div>`;
 }
 
 function renderCheckTable(checks: readonly DrillCheck[]): Html {
   const rows = checks.map(({ ok, description, measured, expected }) => {
-    const [style, icon] = ok === null ? ["told", "·"] : ok ? ["good", "✓"] : ["bad", "✗"];
+    const [style, icon] = ok === null ? ["neutral", "·"] : ok ? ["good", "✓"] : ["bad", "✗"];
     return renderTableRow(
       createStyledCell(`mark ${style}`, icon),
       description,
@@ -76,13 +76,13 @@ function renderMeasurementTable(run: DrillRun): Html {
   return renderHtmlTable(
     listDrillMetricRows(run).map(([name, value]) => renderTableRow(name, createNumberCell(value))),
     renderTableRow("config epoch", createNumberCell(`${before.epoch ?? "?"} → ${after.epoch ?? "?"}`)),
-    renderTableRow(`writes acknowledged to ${writes.writers} clients`, createNumberCell(writes.acknowledged)),
-    renderTableRow("attempts that failed since the fault", createNumberCell(failed.join(", ") || "none")),
+    renderTableRow(`acknowledged writes (${writes.writers} clients)`, createNumberCell(writes.acknowledged)),
+    renderTableRow("failed write attempts after the fault", createNumberCell(failed.join(", ") || "none")),
     renderTableRow(
-      "reads of the newest write, stale ones",
+      "reads of the latest write (total, stale)",
       createNumberCell(`${reads.reads}, ${reads.stale}`),
     ),
-    renderTableRow("reads without an answer", createNumberCell(reads.unanswered)),
+    renderTableRow("reads with no reply", createNumberCell(reads.unanswered)),
   );
 }
 
@@ -92,13 +92,19 @@ function renderNodeTable({ nodes, before }: DrillRun): Html {
     return renderTableRow(
       node,
       previousRole,
-      role ?? "no answer",
+      role ?? "unreachable",
       link ?? "–",
       createNumberCell(missing ?? "?"),
     );
   });
   return renderHtmlTable(
-    renderHeaderRow("Node", "Was", "Is", "Link", createNumberCell("Acknowledged writes it lacks")),
+    renderHeaderRow(
+      "Node",
+      "Role before",
+      "Role after",
+      "Link",
+      createNumberCell("Missing acknowledged writes"),
+    ),
     rows,
   );
 }
@@ -123,10 +129,10 @@ const KEY_SENTINEL_EVENTS = [
 
 /** Renders the key events of a drill run, followed by a collapsed list of all events. */
 function renderEventTimeline(describeEvent: DrillEventDescriber, { events }: DrillRun): Html {
-  return html`<h3>What happened</h3>
+  return html`<h3>Timeline</h3>
     ${renderEventList(describeEvent, selectKeyDrillEvents(events))}
     <details>
-      <summary>Every event (${events.length})</summary>
+      <summary>All events (${events.length})</summary>
       ${renderEventList(describeEvent, events)}
     </details>`;
 }

@@ -65,10 +65,10 @@ export function renderThroughputChart(
       />
       <line class="fault" x1="${faultX}" x2="${faultX}" y1="${TOP - 6}" y2="${BASELINE_Y + FAILED_HEIGHT}" />
       <text class="label" x="0" y="${TOP + 8}">acknowledged</text>
-      <text class="label soft" x="0" y="${TOP + 24}">writes a second</text>
+      <text class="label soft" x="0" y="${TOP + 24}">writes per second</text>
       <text class="tick" x="${axis.left - 6}" y="${TOP + 5}" text-anchor="end">${maxAcknowledged}</text>
       <text class="tick" x="${axis.left - 6}" y="${BASELINE_Y + 4}" text-anchor="end">0</text>
-      <text class="label" x="0" y="${BASELINE_Y + 26}">refused, failed</text>
+      <text class="label" x="0" y="${BASELINE_Y + 26}">rejected, failed</text>
       <text class="tick" x="${axis.left - 6}" y="${BASELINE_Y + FAILED_HEIGHT}" text-anchor="end">
         ${maxFailed}
       </text>
@@ -77,14 +77,14 @@ export function renderThroughputChart(
 }
 
 const LEGEND = renderChartLegend([
-  ["acknowledged", "acknowledged and kept"],
-  ["lost", "acknowledged and lost"],
+  ["acknowledged", "acknowledged and retained"],
+  ["lost", "acknowledged but lost"],
 ]);
 
 function renderWriteGap(axis: TimeAxis, fromMs: number, toMs: number): Html {
   const from = timeToX(axis, fromMs);
   const to = timeToX(axis, toMs);
-  const text = `no write for ${((toMs - fromMs) / 1_000).toFixed(2)} s`;
+  const text = `no writes for ${((toMs - fromMs) / 1_000).toFixed(2)} s`;
   // Clamp the label's position. Otherwise the label of a narrow gap near the edge would extend beyond the
   // chart.
   const middle = Math.min(Math.max((from + to) / 2, axis.left + 60), axis.left + axis.width - 60);

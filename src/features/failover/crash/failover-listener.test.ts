@@ -84,7 +84,8 @@ function publishSelectedReplica(): void {
   sentinels.publish("+selected-slave", `slave 127.0.0.1:6381 127.0.0.1 6381 @ ${MASTER}`);
 }
 
-const reportForEpoch = (epoch: number) => expect.stringContaining(`${first.id} leads failover ${epoch};`);
+const reportForEpoch = (epoch: number) =>
+  expect.stringContaining(`failover at epoch ${epoch}; its leader ${first.id} will notify`);
 
 it("subscribes only to reachable Sentinels and acts on a leader's decision", async () => {
   await startListener();

@@ -90,7 +90,7 @@ export class FailoverPropagator {
     let skipReason: string | null = null;
     try {
       const operation = getActiveOperation(await this.ctx.runtime.store.getOperation());
-      const name = `spreading of failover ${decided.epoch}`;
+      const name = `propagation of failover ${decided.epoch}`;
       const lease = operation === null ? await this.ctx.runtime.acquireLease(name, "repair") : null;
       try {
         skipReason = await this.tryPropagate(decided, operation);
@@ -102,12 +102,12 @@ export class FailoverPropagator {
     }
     if (skipReason === null) return;
     this.ctx.report(
-      `${decided.leader} leads failover ${decided.epoch}; telling others is left to it: ${skipReason}`,
+      `not propagating the failover at epoch ${decided.epoch}; its leader ${decided.leader} will notify the other nodes: ${skipReason}`,
     );
   }
 
   private async findBlockedReason(operation: OperationStatus | null): Promise<string | null> {
-    if (operation !== null && operation.kind !== "drill") return `\`${operation.name}\` is at work`;
+    if (operation !== null && operation.kind !== "drill") return `\`${operation.name}\` is in progress`;
     const now = this.ctx.clock.now();
     const pause = getActivePause(await this.ctx.runtime.store.read(PAUSE_RECORD), now);
     return pause === null ? null : describePause(pause, now);
@@ -123,14 +123,14 @@ export class FailoverPropagator {
     // that a drill terminates does not.
     const isOwnedByOperation =
       operation !== null && (operation.kind !== "drill" || this.events.isRequestingFailover());
-    if (decided.forced && isOwnedByOperation) return `\`${operation.name}\` has asked for it`;
+    if (decided.forced && isOwnedByOperation) return `\`${operation.name}\` requested this failover`;
     const receivedAt = ctx.clock.monotonic();
     const elapsedMs = () => Math.round(ctx.clock.monotonic() - receivedAt);
     const [replies, promoted] = await Promise.all([
       this.querySentinels(decided),
       this.waitForPromotion(decided),
     ]);
-    if (!promoted) return "it told of the promotion itself, or there was none";
+    if (!promoted) return "the leader already announced the promotion, or no replica was promoted";
     const promotedMs = elapsedMs();
     // `test-failover` and drills fail the master to test the cluster's response, which includes propagation.
     const blockedReason = await this.findBlockedReason(operation);

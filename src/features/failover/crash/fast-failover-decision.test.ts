@@ -53,10 +53,10 @@ describe("fast failover after the master's process exits", () => {
   });
 
   it.each<[string, Partial<MasterExit>]>([
-    ["the master was stopped on request", { desired: false }],
-    ["`switchover` is at work", { operation: "switchover" }],
-    ["we were frozen or the clock jumped", { tilted: true }],
-    ["redis-sentinel-1 is at another epoch", { epoch: 99 }],
+    ["the master was stopped intentionally", { desired: false }],
+    ["`switchover` is in progress", { operation: "switchover" }],
+    ["the supervisor was suspended or the system clock jumped", { tilted: true }],
+    ["redis-sentinel-1 reports a different config epoch", { epoch: 99 }],
   ])("skips because %s", (reason, exit) => {
     expect(decide(exit)).toEqual({ action: "skip", reason });
   });
@@ -68,7 +68,7 @@ describe("fast failover after the master's process exits", () => {
     );
     expect(decision).toEqual({
       action: "skip",
-      reason: expect.stringContaining("10.0.0.9:6379, which is not ours"),
+      reason: expect.stringContaining("the unmanaged replica 10.0.0.9:6379"),
     });
   });
 
@@ -89,37 +89,43 @@ describe("fast failover after the master's process exits", () => {
       const decision = decide({}, (observed) =>
         Object.assign(observed.sentinels[1]!, { flags: ["master", flag] }),
       );
-      expect(decision).toEqual({ action: "skip", reason: `redis-sentinel-2 has seen it already (${flag})` });
+      expect(decision).toEqual({
+        action: "skip",
+        reason: `redis-sentinel-2 has already detected the failure (${flag})`,
+      });
     },
   );
 
   it.each<[string, (observed: TestSnapshot) => void]>([
     [
-      "only 1 Sentinels can act",
+      "only 1 Sentinels are reachable and not in TILT mode",
       (observed) => {
         Object.assign(observed.sentinels[0]!, { up: false });
         Object.assign(observed.sentinels[2]!, { up: false });
       },
     ],
     [
-      "only 1 Sentinels can act",
+      "only 1 Sentinels are reachable and not in TILT mode",
       (observed) => observed.sentinels.slice(1).forEach((each) => Object.assign(each, { tilt: true })),
     ],
     [
-      "redis-sentinel-2 names another master",
+      "redis-sentinel-2 reports a different master",
       (observed) => Object.assign(observed.sentinels[1]!, { masterNode: "redis-slave-1" }),
     ],
     [
-      "redis-sentinel-2 is at another epoch",
+      "redis-sentinel-2 reports a different config epoch",
       (observed) => Object.assign(observed.sentinels[1]!, { epoch: 7 }),
     ],
     [
-      "it was silent before: redis-sentinel-1 takes it for down any moment",
+      "the master was unresponsive before it exited, and redis-sentinel-1 is about to mark it as down",
       (observed) => Object.assign(observed.sentinels[0]!, { lastPingReplyMs: 601, downAfterMs: 1000 }),
     ],
-    ["the master answers", (observed) => Object.assign(observed.nodes[0]!, { state: "up", role: "master" })],
     [
-      "no replica may be promoted",
+      "the master is responding",
+      (observed) => Object.assign(observed.nodes[0]!, { state: "up", role: "master" }),
+    ],
+    [
+      "no replica is eligible for promotion",
       (observed) => observed.nodes.forEach((node) => Object.assign(node, { priority: 0 })),
     ],
   ])("skips because %s", (reason, change) => {
@@ -173,7 +179,7 @@ describe("fast failover after the master's process exits", () => {
     expect(decide({}, withQuorumAndOneDown(2)).action).toBe("request");
     expect(decide({}, withQuorumAndOneDown(3))).toEqual({
       action: "skip",
-      reason: "only 2 Sentinels can act",
+      reason: "only 2 Sentinels are reachable and not in TILT mode",
     });
   });
 
@@ -191,7 +197,8 @@ describe("fast failover after the master's process exits", () => {
   it("skips with confirmed durability if too few replicas report their offset", () => {
     const hideTwoReplicas = (observed: TestSnapshot) =>
       observed.nodes.slice(1, 3).forEach((node) => Object.assign(node, unreachable));
-    const reason = "durability is confirmed, and only 1 of 2 replicas show what they have";
+    const reason =
+      "durability is set to confirmed, and only 1 of the required 2 replicas report their replication offset";
     expect(decideConfirmed(hideTwoReplicas)).toEqual({ action: "skip", reason });
     expect(decide({}, hideTwoReplicas)).toMatchObject({ action: "request" });
   });

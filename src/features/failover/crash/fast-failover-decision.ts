@@ -67,24 +67,27 @@ export function decideFastFailover(
   if (reason !== null) return { action: "skip", reason };
   const busy = snapshot.sentinels.find((sentinel) => hasJustPromoted(topology, exit.master, sentinel));
   if (busy !== undefined && canStillReconfigureReplicas(topology, busy))
-    return { action: "wait", reason: `${busy.node} still has the replicas follow ${exit.master}` };
+    return {
+      action: "wait",
+      reason: `${busy.node} is still reconfiguring the replicas to replicate from ${exit.master}`,
+    };
   const free = snapshot.sentinels.filter(
     (sentinel) =>
       canAct(sentinel) && sentinel !== busy && sentinel.node === (preparedSentinel ?? sentinel.node),
   );
-  if (free.length === 0) return { action: "skip", reason: "no Sentinel is free to lead" };
+  if (free.length === 0) return { action: "skip", reason: "no Sentinel is available to lead the failover" };
   // Clients query the Sentinels in order, so give the failover to the one that they reach last.
   const leader = free.findLast((sentinel) => hasPolledCandidate(topology, sentinel, snapshot));
   return leader === undefined
-    ? { action: "wait", reason: "no Sentinel that is free to lead has polled a replica that may be promoted" }
+    ? { action: "wait", reason: "no available Sentinel has polled a promotable replica yet" }
     : { action: "request", sentinel: leader.node };
 }
 
 function findSupervisorBlocker(topology: Topology, exit: MasterExit): string | null {
   if (!topology.failover.onCrash) return "failover.onCrash is off";
-  if (!exit.desired) return "the master was stopped on request";
-  if (exit.operation !== null) return `\`${exit.operation}\` is at work`;
-  return exit.tilted ? "we were frozen or the clock jumped" : null;
+  if (!exit.desired) return "the master was stopped intentionally";
+  if (exit.operation !== null) return `\`${exit.operation}\` is in progress`;
+  return exit.tilted ? "the supervisor was suspended or the system clock jumped" : null;
 }
 
 function findPauseBlocker({ pause, observedAt }: Snapshot): string | null {
@@ -94,18 +97,18 @@ function findPauseBlocker({ pause, observedAt }: Snapshot): string | null {
 function findSentinelBlocker(topology: Topology, exit: MasterExit, snapshot: Snapshot): string | null {
   const active = snapshot.sentinels.filter(canAct);
   if (active.length < getRequiredFailoverVotes(topology, snapshot.sentinels))
-    return `only ${active.length} Sentinels can act`;
+    return `only ${active.length} Sentinels are reachable and not in TILT mode`;
   for (const sentinel of active) {
     if (hasJustPromoted(topology, exit.master, sentinel)) continue;
-    if (sentinel.masterNode !== exit.master) return `${sentinel.node} names another master`;
-    if (sentinel.epoch !== exit.epoch) return `${sentinel.node} is at another epoch`;
+    if (sentinel.masterNode !== exit.master) return `${sentinel.node} reports a different master`;
+    if (sentinel.epoch !== exit.epoch) return `${sentinel.node} reports a different config epoch`;
     const flag = sentinel.flags.find((flag) => ["s_down", "o_down", "failover_in_progress"].includes(flag));
-    if (flag !== undefined) return `${sentinel.node} has seen it already (${flag})`;
+    if (flag !== undefined) return `${sentinel.node} has already detected the failure (${flag})`;
     const [foreignReplica] = listPromotableForeignReplicas(topology, sentinel);
     if (foreignReplica !== undefined)
-      return `${foreignReplica.host}:${foreignReplica.port}, which is not ours, might be promoted`;
+      return `the unmanaged replica ${foreignReplica.host}:${foreignReplica.port} might be promoted`;
     if ((sentinel.downAfterMs ?? Infinity) - (sentinel.lastPingReplyMs ?? 0) < MIN_TIME_TO_SDOWN_MS)
-      return `it was silent before: ${sentinel.node} takes it for down any moment`;
+      return `the master was unresponsive before it exited, and ${sentinel.node} is about to mark it as down`;
   }
   return null;
 }
@@ -174,8 +177,8 @@ function canStillReconfigureReplicas(
 
 function findPromotionBlocker(snapshot: Snapshot, master: NodeId): string | null {
   const masterStatus = snapshot.nodes.find((status) => status.node === master);
-  if (masterStatus?.state === "up" || masterStatus?.state === "loading") return "the master answers";
-  return snapshot.nodes.some(isPromotable) ? null : "no replica may be promoted";
+  if (masterStatus?.state === "up" || masterStatus?.state === "loading") return "the master is responding";
+  return snapshot.nodes.some(isPromotable) ? null : "no replica is eligible for promotion";
 }
 
 /**
@@ -194,5 +197,5 @@ function findDurabilityBlocker(topology: Topology, snapshot: Snapshot, master: N
       node !== master && state === "up" && role === "replica" && offset !== null,
   );
   if (visible.length >= needed) return null;
-  return `durability is confirmed, and only ${visible.length} of ${needed} replicas show what they have`;
+  return `durability is set to confirmed, and only ${visible.length} of the required ${needed} replicas report their replication offset`;
 }

@@ -186,7 +186,10 @@ export class MasterWatcher {
     const refreshed = await refreshReplicaInfo(this.ctx, sentinel, snapshot);
     if (refreshed === snapshot) return snapshot;
     if (refreshed === null && topology.durability === "confirmed")
-      return { skipReason: "durability is confirmed, and the Sentinel does not know who has the most data" };
+      return {
+        skipReason:
+          "durability is set to confirmed, and the Sentinel does not know which replica has the most data",
+      };
     const later = await observeWithoutLogs(this.ctx);
     const decision = decideFastFailover(topology, exit, later, sentinel);
     return decision.action === "request" ? later : { skipReason: decision.reason };
@@ -225,7 +228,11 @@ export class MasterWatcher {
 
   private async holdRestart(node: NodeId): Promise<void> {
     const { runtime, clock } = this.ctx;
-    await runtime.hold(node, clock.now() + RESTART_HOLD_MS, "the Sentinels were asked to fail it over");
+    await runtime.hold(
+      node,
+      clock.now() + RESTART_HOLD_MS,
+      "a Sentinel failover was requested for this master",
+    );
   }
 
   /**

@@ -85,55 +85,63 @@ describe("propagating a failover that a Sentinel leads", () => {
   });
 
   it.each<[string, string, Partial<PropagationInput>]>([
-    ["an operation is in progress", "`restore` is at work", { blockedReason: "`restore` is at work" }],
-    ["the supervisor was suspended", "we were frozen, or the promotion took too long", { ageMs: 3001 }],
-    ["fewer Sentinels than the quorum reply", "only 1 Sentinels answer", { replies: [reply(2)] }],
     [
-      "the leader does not answer",
-      "redis-sentinel-2, which leads it, does not answer",
+      "an operation is in progress",
+      "`restore` is in progress",
+      { blockedReason: "`restore` is in progress" },
+    ],
+    [
+      "the supervisor was suspended",
+      "the supervisor was suspended, or the promotion took too long",
+      { ageMs: 3001 },
+    ],
+    ["fewer Sentinels than the quorum reply", "only 1 Sentinels are responding", { replies: [reply(2)] }],
+    [
+      "the leader is unreachable",
+      "the failover leader redis-sentinel-2 is not responding",
       { replies: [reply(1), reply(3)] },
     ],
     [
       "the failover has finished",
-      "redis-sentinel-2 leads no failover any more",
+      "redis-sentinel-2 is no longer leading a failover",
       { replies: [reply(1), reply(2, { flags: ["master"] })] },
     ],
     [
       "another Sentinel has a newer epoch",
-      "redis-sentinel-1 is at epoch 4 already",
+      "redis-sentinel-1 is already at config epoch 4",
       { replies: [reply(1, { epoch: 4 }), reply(2)] },
     ],
     [
       "another Sentinel already has this epoch",
-      "redis-sentinel-3 is at epoch 3 already",
+      "redis-sentinel-3 is already at config epoch 3",
       { replies: [reply(2), reply(3, { epoch: 3 })] },
     ],
     [
       "a Sentinel does not monitor this master",
-      "redis-sentinel-1 is at epoch unknown already",
+      "redis-sentinel-1 is already at config epoch unknown",
       { replies: [reply(1, { epoch: null }), reply(2)] },
     ],
     [
       "a restarted Sentinel's down-after is too short",
-      "the down-after of redis-sentinel-3 is too short for its ping period",
+      "down-after-milliseconds on redis-sentinel-3 is too short for its ping period",
       { replies: [reply(2), reply(3, { downAfterMs: 1000 })] },
     ],
     [
       "down-after is too short for the default ping period of Redis 6.2",
-      "the down-after of redis-sentinel-3 is too short for its ping period",
+      "down-after-milliseconds on redis-sentinel-3 is too short for its ping period",
       { replies: [reply(2), reply(3, { downAfterMs: 1000, pingMs: null })] },
     ],
-    ["there is no snapshot yet", "the supervisor has not looked around yet", { lastSnapshot: null }],
+    ["there is no snapshot yet", "the supervisor has not observed the cluster yet", { lastSnapshot: null }],
   ])("skips when %s", (_, reason, changes) => {
     expect(decide(changes)).toBe(reason);
   });
 
   it("skips if the selected replica is not a managed Redis node, or if propagation is off", () => {
     expect(decide({}, { selectedReplica: { host: "10.9.9.9", port: 1 } })).toBe(
-      "the chosen replica is no node of this cluster",
+      "the selected replica is not a node of this cluster",
     );
     expect(decide({}, { selectedReplica: { host: "127.0.0.1", port: 26379 } })).toBe(
-      "the chosen replica is no node of this cluster",
+      "the selected replica is not a node of this cluster",
     );
     expect(decide({}, {}, false)).toBe("failover.propagate is off");
   });

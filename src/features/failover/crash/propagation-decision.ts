@@ -63,8 +63,9 @@ export function decidePropagation(
   const id = replies.find((each) => each.node === decided.leader)?.id;
   const promoted = findNodeByAddress(topology, decided.selectedReplica.host, decided.selectedReplica.port);
   if (id === undefined || promoted?.kind !== "redis")
-    return { action: "skip", reason: "the chosen replica is no node of this cluster" };
-  if (lastSnapshot === null) return { action: "skip", reason: "the supervisor has not looked around yet" };
+    return { action: "skip", reason: "the selected replica is not a node of this cluster" };
+  if (lastSnapshot === null)
+    return { action: "skip", reason: "the supervisor has not observed the cluster yet" };
   return {
     action: "propagate",
     id,
@@ -79,7 +80,7 @@ function findSupervisorBlocker(
 ): string | null {
   if (!topology.failover.propagate) return "failover.propagate is off";
   if (blockedReason !== null) return blockedReason;
-  return ageMs > PROMOTION_TIMEOUT_MS ? "we were frozen, or the promotion took too long" : null;
+  return ageMs > PROMOTION_TIMEOUT_MS ? "the supervisor was suspended, or the promotion took too long" : null;
 }
 
 /** Returns true if enough Sentinels replied to elect a leader. */
@@ -96,12 +97,13 @@ function findSentinelBlocker(
   decided: DecidedFailover,
   replies: readonly SentinelFailoverReply[],
 ): string | null {
-  if (!hasEnoughSentinelReplies(topology, replies)) return `only ${replies.length} Sentinels answer`;
+  if (!hasEnoughSentinelReplies(topology, replies)) return `only ${replies.length} Sentinels are responding`;
   const leader = replies.find((each) => each.node === decided.leader);
-  if (leader === undefined) return `${decided.leader}, which leads it, does not answer`;
-  if (!leader.flags.includes("failover_in_progress")) return `${decided.leader} leads no failover any more`;
+  if (leader === undefined) return `the failover leader ${decided.leader} is not responding`;
+  if (!leader.flags.includes("failover_in_progress"))
+    return `${decided.leader} is no longer leading a failover`;
   const later = replies.find((each) => (each.epoch ?? Infinity) >= decided.epoch);
-  return later === undefined ? null : `${later.node} is at epoch ${later.epoch ?? "unknown"} already`;
+  return later === undefined ? null : `${later.node} is already at config epoch ${later.epoch ?? "unknown"}`;
 }
 
 /**
@@ -114,7 +116,7 @@ function findUnsafeDownAfter(replies: readonly SentinelFailoverReply[]): string 
   );
   return tooShort === undefined
     ? null
-    : `the down-after of ${tooShort.node} is too short for its ping period`;
+    : `down-after-milliseconds on ${tooShort.node} is too short for its ping period`;
 }
 
 /** Lists the replicas that were up in the snapshot, except the old and the new master. */

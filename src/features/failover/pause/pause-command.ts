@@ -44,21 +44,21 @@ export async function runResumeCommand(invocation: Invocation): Promise<number> 
     plan: ({ steps }, colors) => renderPlanSteps("resume", steps, colors),
     result: ({ paused, problems }, colors) =>
       expired && !paused
-        ? "no pause is over"
+        ? "there is no expired pause to end"
         : renderResumeResult(ctx.topology, paused ? problems : null, colors),
     hasFailed: ({ problems }) => problems.length > 0,
   });
 }
 
 function parsePauseDuration(text: string | undefined): number {
-  const next = "a duration with its unit: vedette pause --for 30m";
-  if (text === undefined) throw new UsageError("pausing: --for is missing: how long?", { next });
+  const next = "specify a duration with a unit, for example `vedette pause --for 30m`";
+  if (text === undefined) throw new UsageError("pausing automatic failover: --for is required", { next });
   const ms = parseDuration(text);
-  if (ms === null) throw new UsageError(`reading --for ${text}: it is no duration`, { next });
+  if (ms === null) throw new UsageError(`reading --for ${text}: not a valid duration`, { next });
   if (ms >= MIN_PAUSE_MS && ms <= MAX_PAUSE_MS) return ms;
   throw new UsageError(
-    `reading --for ${text}: it is from ${formatDuration(MIN_PAUSE_MS)} to ${formatDuration(MAX_PAUSE_MS)}`,
-    { next: "a longer pause is extended while somebody is there: pause again before it ends" },
+    `reading --for ${text}: the duration must be between ${formatDuration(MIN_PAUSE_MS)} and ${formatDuration(MAX_PAUSE_MS)}`,
+    { next: "to pause for longer, run `vedette pause` again before the pause expires" },
   );
 }
 
@@ -73,15 +73,17 @@ function renderPauseResult(
   const normalDownAfter = prettyMs(topology.sentinel.downAfterMs);
   return [
     `${colors.bold(topology.name)} is ${colors.yellow("paused")} until ${formatPreciseTimestamp(until)}${reason === "" ? "" : `: ${reason}`}`,
-    "Nobody is promoted and nothing is restarted until then. Stop a node, and it is yours to start again.",
-    `The Sentinels wait ${prettyMs(until - since)} before they take a node for down (else ${normalDownAfter}).`,
-    ...notUpdated.map((node) => colors.yellow(`${node} is not running; it is told when it starts`)),
+    "Automatic failover and restarts are disabled until then. If you stop a node, you must start it manually.",
+    `The Sentinels wait ${prettyMs(until - since)} before marking a node as down (normally ${normalDownAfter}).`,
+    ...notUpdated.map((node) =>
+      colors.yellow(`${node} is not running; the pause will be applied when it starts`),
+    ),
     ...manuallySet.map(({ node, ms }) =>
       colors.yellow(
-        `${node} had ${prettyMs(ms)}, set by hand; afterwards it gets vedette.yaml's ${normalDownAfter}`,
+        `down-after on ${node} was manually set to ${prettyMs(ms)}; after the pause it is reset to ${normalDownAfter} from vedette.yaml`,
       ),
     ),
-    "End it sooner: vedette resume. Extend it: vedette pause --for again.",
+    "To end the pause early, run `vedette resume`. To extend it, run `vedette pause --for DURATION` again.",
     "",
   ].join("\n");
 }
@@ -97,11 +99,11 @@ function renderResumeResult(
 ): string {
   if (unrestored === null) return `${topology.name} is not paused`;
   if (unrestored.length === 0)
-    return `${topology.name} is no longer paused: the Sentinels wait ${prettyMs(topology.sentinel.downAfterMs)} again, the supervisor acts`;
+    return `${topology.name} is no longer paused: down-after is back to ${prettyMs(topology.sentinel.downAfterMs)} and the supervisor is active again`;
   const lines = unrestored.map((line) => colors.yellow(line));
   return [
-    `${topology.name} is no longer paused, but`,
+    `${topology.name} is no longer paused, but some settings were not restored:`,
     ...lines,
-    "The supervisor, or `vedette up`, does the rest.",
+    "The supervisor will restore the remaining settings, or you can run `vedette up`.",
   ].join("\n");
 }

@@ -119,7 +119,7 @@ async function resumeExpired(ctx: Context): Promise<string[] | null> {
   const record = await ctx.runtime.store.read(PAUSE_RECORD);
   if (record === null || isWindowActive(record, ctx.clock.now())) return null;
   return withLease(ctx, "resume", "change", () =>
-    endExpiredPause(ctx, "the pause's timer", getPostPauseFailoverTimeoutMs(ctx.topology)),
+    endExpiredPause(ctx, "the pause timer", getPostPauseFailoverTimeoutMs(ctx.topology)),
   );
 }
 
@@ -158,15 +158,15 @@ async function rollBackPause(
     await ctx.runtime.startPauseTimer();
     await setDownAfter(ctx, previousPause.until - previousPause.since);
   }
-  const state = previousPause === null ? "nothing is paused" : "the earlier pause stays";
+  const state = previousPause === null ? "the cluster is not paused" : "the previous pause remains in effect";
   throw new VedetteError(`${describeError(error)}; ${state}`, {
     cause: error,
-    next: "vedette sentinel-status, then pause again",
+    next: "run `vedette sentinel-status` to check the Sentinels, then retry `vedette pause`",
   });
 }
 
 async function appendPauseToHistory(ctx: Context, { by, reason, since, until }: PauseRecord): Promise<void> {
-  const action = since < ctx.clock.now() - 1000 ? "extended" : "asked for";
+  const action = since < ctx.clock.now() - 1000 ? "extended" : "requested";
   await appendHistory(ctx, {
     kind: "pause",
     cause: `${action} by ${by}${reason === "" ? "" : `: ${reason}`}`,

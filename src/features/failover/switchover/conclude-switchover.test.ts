@@ -38,7 +38,11 @@ it("finishes once the node that the Sentinels report has become master", () => {
 
 it.each<[string, ClusterFixture, RegExp]>([
   ["the Sentinels report no master", buildDefaultCluster().reportedMaster(null), /no majority/],
-  ["the reported node is not master yet", createSwitchedCluster({ state: "loading" }), /not master yet/],
+  [
+    "the reported node is not master yet",
+    createSwitchedCluster({ state: "loading" }),
+    /does not have that role yet/,
+  ],
   [
     "a Sentinel has a failover in progress",
     createClusterBuilder()
@@ -46,12 +50,12 @@ it.each<[string, ClusterFixture, RegExp]>([
       .replica("redis-slave-1")
       .sentinels(2)
       .sentinel("redis-sentinel-3", { flags: ["master", "failover_in_progress"] }),
-    /redis-sentinel-3 says/,
+    /redis-sentinel-3 reports a failover in progress/,
   ],
   [
     "the Sentinels do not report the promoted node yet",
     createClusterBuilder().master("redis-master").master("redis-slave-1").sentinels(3),
-    /redis-slave-1 is master, too/,
+    /redis-slave-1 also has the master role/,
   ],
   [
     "the Sentinel that received the request hangs and may execute it later",
@@ -60,7 +64,7 @@ it.each<[string, ClusterFixture, RegExp]>([
       .replica("redis-slave-1")
       .sentinels(2)
       .sentinelDown("redis-sentinel-3", { pid: 17 }),
-    /was asked/,
+    /was sent the failover request/,
   ],
 ])("waits while %s", (_, fixture, reason) => {
   expect(evaluate(fixture)).toEqual({ do: "wait", reason: expect.stringMatching(reason) });

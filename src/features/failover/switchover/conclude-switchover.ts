@@ -26,14 +26,14 @@ export type SwitchoverOutcome = "undone" | "finished";
 export async function concludeSwitchover(ctx: Context): Promise<SwitchoverOutcome | null> {
   const { failoverTimeoutMs, downAfterMs, periods } = ctx.topology.sentinel;
   const timeoutMs = 2 * failoverTimeoutMs + downAfterMs + 8 * periods.publish;
-  let reason = "nothing";
+  let reason = "the state of the cluster is unknown";
   const concluded = await pollUntil(
     async () => {
       const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
       if (record?.state !== "running") return { outcome: null };
       const snapshot = await observeCluster(ctx);
       const decision = evaluateSwitchover(record, snapshot);
-      reason = decision.do === "wait" ? decision.reason : `${record.from} does not answer`;
+      reason = decision.do === "wait" ? decision.reason : `${record.from} is not responding`;
       try {
         const outcome = await tryConcludeSwitchover(ctx, record, snapshot);
         return outcome === null ? null : { outcome };
@@ -46,9 +46,9 @@ export async function concludeSwitchover(ctx: Context): Promise<SwitchoverOutcom
   );
   if (concluded !== null) return concluded.outcome;
   throw new VedetteError(
-    `ending the switchover of ${ctx.topology.name}: after ${timeoutMs / 1000} s ${reason}`,
+    `concluding the switchover of ${ctx.topology.name}: timed out after ${timeoutMs / 1000} s: ${reason}`,
     {
-      next: "vedette status; the supervisor, `vedette up` and the next switchover try again",
+      next: "run `vedette status`; the supervisor, `vedette up` or the next switchover will retry",
     },
   );
 }
@@ -61,12 +61,13 @@ export async function concludeSwitchover(ctx: Context): Promise<SwitchoverOutcom
 export async function concludeAbandonedSwitchover(ctx: Context, snapshot: Snapshot): Promise<string | null> {
   const abandoned = await ctx.runtime.store.read(SWITCHOVER_RECORD);
   if (abandoned?.state !== "running" || evaluateSwitchover(abandoned, snapshot).do === "wait") return null;
-  return withLease(ctx, "end a switchover", "change", async () => {
+  return withLease(ctx, "switchover recovery", "change", async () => {
     const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
     if (record?.state !== "running" || record.startedAt !== abandoned.startedAt) return null;
     const outcome = await tryConcludeSwitchover(ctx, record, await observeCluster(ctx));
     return (
-      outcome && `the switchover from ${record.from} to ${record.to} had been cut short; it is ${outcome} now`
+      outcome &&
+      `the interrupted switchover from ${record.from} to ${record.to} was ${outcome === "undone" ? "rolled back" : "completed"}`
     );
   });
 }
@@ -171,7 +172,7 @@ async function restoreServer(ctx: Context, id: string, changed: readonly Changed
     const names = changed.map(({ name, previous }) => `${name} ${previous}`).join(", ");
     throw new VedetteError(`restoring ${names} on ${id}: ${describeError(error)}`, {
       cause: error,
-      next: "the supervisor, `vedette up` and the next switchover try again",
+      next: "run `vedette up` to retry; the supervisor and the next switchover also retry automatically",
     });
   }
 }
@@ -196,21 +197,25 @@ export type SwitchoverDecision =
  */
 export function evaluateSwitchover(record: SwitchoverRecord, snapshot: Snapshot): SwitchoverDecision {
   const reportedMaster = getMasterName(snapshot);
-  if (reportedMaster === null) return { do: "wait", reason: "no majority of the Sentinels names a master" };
+  if (reportedMaster === null)
+    return { do: "wait", reason: "no majority of the Sentinels agrees on a master" };
   const reachable = snapshot.sentinels.filter((each) => each.up);
   const busy = reachable.find((each) => each.flags.includes("failover_in_progress"));
   if (reportedMaster !== record.from) return finishIfPromoted(reportedMaster, snapshot);
-  if (busy !== undefined) return { do: "wait", reason: `${busy.node} says that a failover is under way` };
+  if (busy !== undefined) return { do: "wait", reason: `${busy.node} reports a failover in progress` };
   // A hung Sentinel still executes a request that is buffered in its socket when it resumes.
   const requestedSentinel = snapshot.sentinels.find((each) => each.node === record.requestedSentinel);
   if (requestedSentinel !== undefined && !requestedSentinel.up && requestedSentinel.pid !== null) {
-    return { do: "wait", reason: `${requestedSentinel.node} was asked for the failover and does not answer` };
+    return {
+      do: "wait",
+      reason: `${requestedSentinel.node} was sent the failover request and is not responding`,
+    };
   }
   const other = snapshot.nodes.find((each) => each.role === "master" && each.node !== record.from);
   if (other !== undefined) {
     return {
       do: "wait",
-      reason: `${other.node} is master, too, and the Sentinels still name ${record.from}`,
+      reason: `${other.node} also has the master role, but the Sentinels still report ${record.from} as master`,
     };
   }
   return { do: "undo" };
@@ -219,5 +224,8 @@ export function evaluateSwitchover(record: SwitchoverRecord, snapshot: Snapshot)
 function finishIfPromoted(reportedMaster: string, snapshot: Snapshot): SwitchoverDecision {
   const status = snapshot.nodes.find((each) => each.node === reportedMaster);
   if (status?.state === "up" && status.role === "master") return { do: "finish", master: reportedMaster };
-  return { do: "wait", reason: `${reportedMaster} is named and is not master yet` };
+  return {
+    do: "wait",
+    reason: `the Sentinels report ${reportedMaster} as master, but it does not have that role yet`,
+  };
 }

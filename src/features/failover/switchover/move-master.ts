@@ -69,7 +69,7 @@ export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<vo
   assertPlanStillValid(ctx, snapshot, step);
   const to = requireRedisNode(ctx, step.to);
   if (findNode(ctx.topology, step.from) !== null)
-    await ctx.runtime.hold(step.from, ctx.clock.now() + RESTART_HOLD_MS, "the master is being switched over");
+    await ctx.runtime.hold(step.from, ctx.clock.now() + RESTART_HOLD_MS, "a switchover is in progress");
   const address = resolveConnectTarget(ctx.topology, snapshot.master);
   const access = isExternalMaster(snapshot, snapshot.master)
     ? ctx.access
@@ -113,7 +113,7 @@ function assertPlanStillValid(
   const activity = `switching over ${ctx.topology.name}`;
   if (getMasterName(snapshot) !== from) {
     throw new VedetteError(
-      `${activity}: the master was ${from} and is now ${getMasterName(snapshot) ?? "nobody"}`,
+      `${activity}: the master changed from ${from} to ${getMasterName(snapshot) ?? "none"}`,
     );
   }
   const refusal = checkPreconditions(ctx.topology, snapshot, {
@@ -127,7 +127,7 @@ function assertPlanStillValid(
 function requireRedisNode(ctx: Context, id: NodeId): RedisNode {
   const node = requireNode(ctx.topology, id);
   if (node.kind === "redis") return node;
-  throw new VedetteError(`switching over ${ctx.topology.name}: ${id} is a Sentinel`);
+  throw new VedetteError(`switching over ${ctx.topology.name}: ${id} is a Sentinel, not a data node`);
 }
 
 function listPropagationTargets({ topology }: Context, { nodes, sentinels }: Snapshot): ClusterNode[] {
@@ -222,7 +222,9 @@ async function pauseAndMove(ctx: Context, state: MoveMasterState): Promise<Maste
  */
 async function fenceOldMaster(ctx: Context, from: string): Promise<void> {
   await setSwitchoverSetting(ctx, from, "min-replicas-to-write", String(START_FENCE_MIN_REPLICAS));
-  ctx.report(`${from} refuses writes until the Sentinels have decided: the promotion is late`);
+  ctx.report(
+    `the promotion is delayed; ${from} is fenced and does not accept writes until the Sentinels decide on a master`,
+  );
 }
 
 interface WritePosition {
@@ -234,7 +236,8 @@ interface WritePosition {
 function parseWritePosition(replication: unknown, persistence: unknown): WritePosition {
   const { masterOffset } = getReplicationInfo(parseInfo(String(replication)));
   const { changesSinceSave } = getPersistenceInfo(parseInfo(String(persistence)));
-  if (masterOffset === null) throw new VedetteError("reading the master's replication offset: it tells none");
+  if (masterOffset === null)
+    throw new VedetteError("reading the master's replication offset: INFO replication did not include it");
   return { offset: masterOffset, changes: changesSinceSave };
 }
 
@@ -265,9 +268,9 @@ async function waitForCatchUp(ctx: Context, to: RedisNode, offset: number, pause
   ).catch(() => null); // an unreachable candidate counts as not caught up
   if (reached !== null) return;
   throw new VedetteError(
-    `waiting for ${to.id}: it did not reach the master's offset ${offset} within ${timeoutMs} ms`,
+    `waiting for ${to.id} to catch up: the replica did not reach the master's replication offset ${offset} within ${timeoutMs} ms`,
     {
-      next: "vedette status shows how far each replica is behind; try again when it is quieter",
+      next: "run `vedette status` to check the replication lag, and retry when the write load is lower",
     },
   );
 }
@@ -278,7 +281,7 @@ async function waitForCatchUp(ctx: Context, to: RedisNode, offset: number, pause
  */
 function selectFailoverSentinel({ sentinels }: Snapshot): NodeId {
   const last = sentinels.findLast((each) => each.up);
-  if (last === undefined) throw new VedetteError("asking for a failover: no Sentinel answers");
+  if (last === undefined) throw new VedetteError("requesting a failover: no Sentinel is responding");
   return last.node;
 }
 
@@ -329,7 +332,7 @@ async function waitForSentinelAgreement(ctx: Context, from: string): Promise<voi
   const timeoutMs = AGREEMENT_TIMEOUT_MS;
   if ((await pollUntil(hasNewMaster, { timeoutMs, intervalMs: 20, clock: ctx.clock })) !== null) return;
   throw new VedetteError(
-    `waiting for the Sentinels: no majority names another master than ${from} after ${timeoutMs / 1000} s`,
+    `waiting for the Sentinels: no majority reported a master other than ${from} within ${timeoutMs / 1000} s`,
   );
 }
 

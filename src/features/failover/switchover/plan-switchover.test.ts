@@ -75,8 +75,8 @@ describe("replica priorities for a switchover", () => {
   };
 
   it.each([
-    [100, 100, /has not polled the priority of redis-slave-1/],
-    [1, 1, /would still choose/],
+    [100, 100, /has not seen the new replica-priority of redis-slave-1/],
+    [1, 1, /could still select/],
   ])("is not ready while the Sentinels see the priorities %i and %i", (first, second, reason) => {
     expect(checkPolledPriorities(first, second)).toMatch(reason);
   });

@@ -84,9 +84,10 @@ export function findStalePriorityReason(topology: Topology, snapshot: Snapshot, 
     findNodeByAddress(topology, host, port)?.id === to;
   for (const sentinel of snapshot.sentinels.filter((each) => each.up)) {
     const target = sentinel.replicas.find(isTarget);
-    if (target?.priority !== 1) return `${sentinel.node} has not polled the priority of ${to} yet`;
+    if (target?.priority !== 1) return `${sentinel.node} has not seen the new replica-priority of ${to} yet`;
     const competitor = sentinel.replicas.find((each) => !isTarget(each) && each.priority === 1);
-    if (competitor) return `${sentinel.node} would still choose ${competitor.host}:${competitor.port}, too`;
+    if (competitor)
+      return `${sentinel.node} could still select ${competitor.host}:${competitor.port}, which has the same replica-priority`;
   }
   return null;
 }

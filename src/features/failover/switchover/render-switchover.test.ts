@@ -45,6 +45,6 @@ it("shows how long writes were paused and that none was lost", async () => {
 
 it("does not claim zero lost writes if that could not be verified", () => {
   const text = renderSwitchoverResult({ ...result, lost: null, demotionOffset: 2061 }, NO_COLORS);
-  expect(text).toContain("from offset 2047 to 2061");
+  expect(text).toContain("offset went from 2047 to 2061");
   expect(text).not.toContain("0 acknowledged writes lost");
 });

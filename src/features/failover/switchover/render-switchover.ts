@@ -12,7 +12,7 @@ export function renderSwitchoverPlan(cluster: string, plan: SwitchoverPlan, colo
     ["replicas", replicas.before.join(", "), replicas.after.join(", ")],
   ];
   const stepList = renderPlanSteps(`switchover of ${cluster}`, steps, colors);
-  return [stepList, ...renderTable(["", "NOW", "AFTERWARDS"], rows), ""].join("\n");
+  return [stepList, ...renderTable(["", "BEFORE", "AFTER"], rows), ""].join("\n");
 }
 
 /**
@@ -23,24 +23,27 @@ export function renderSwitchoverResult(result: SwitchoverResult, colors: Colors)
   const { from, to, promoted, epoch, epochBefore, durationsMs, pausedMs, offset, demotionOffset, lost } =
     result;
   const rows = [
-    [`${to} had every byte (offset ${offset})`, formatMs(durationsMs.caughtUp)],
-    ["a Sentinel accepted", formatMs(durationsMs.caughtUp + durationsMs.requested)],
+    [`${to} caught up (offset ${offset})`, formatMs(durationsMs.caughtUp)],
+    ["a Sentinel accepted the failover request", formatMs(durationsMs.caughtUp + durationsMs.requested)],
     [`${promoted} was promoted`, formatMs(durationsMs.caughtUp + durationsMs.promoted)],
-    [`${from} followed it; writes went on`, formatMs(pausedMs)],
-    ["the other Sentinels and replicas knew", formatMs(durationsMs.caughtUp + durationsMs.propagated)],
+    [`${from} was demoted; writes resumed`, formatMs(pausedMs)],
+    [
+      "the other Sentinels and replicas were notified",
+      formatMs(durationsMs.caughtUp + durationsMs.propagated),
+    ],
   ];
   const lossSummary =
     lost === 0
-      ? colors.green("0 acknowledged writes lost: nothing was written while it moved")
+      ? colors.green("0 acknowledged writes lost: no writes were accepted during the switchover")
       : colors.yellow(
-          `the old master went from offset ${offset} to ${demotionOffset ?? "unknown"} meanwhile: that no write was lost could not be shown`,
+          `could not verify that no writes were lost: the old master's offset went from ${offset} to ${demotionOffset ?? "unknown"} during the switchover`,
         );
   return [
     "",
-    ...renderTable(["FROM THE PAUSE ON", alignRight("AFTER")], rows),
+    ...renderTable(["EVENT", alignRight("SINCE WRITE PAUSE")], rows),
     "",
     `master ${from} → ${colors.bold(promoted)}, config epoch ${epochBefore ?? "-"} → ${epoch}`,
-    `writes paused ${formatMs(pausedMs)}`,
+    `writes paused for ${formatMs(pausedMs)}`,
     lossSummary,
     "",
   ].join("\n");

@@ -76,9 +76,12 @@ export const SWITCHOVER_RECORD: StateRecord<SwitchoverRecord> = {
 export async function requireRunningSwitchover({ topology, runtime }: Context): Promise<SwitchoverRecord> {
   const record = await runtime.store.read(SWITCHOVER_RECORD);
   if (record?.state === "running") return record;
-  throw new VedetteError(`switching over ${topology.name}: its record is gone`, {
-    next: "vedette status",
-  });
+  throw new VedetteError(
+    `switching over ${topology.name}: the switchover state record is missing or no longer active`,
+    {
+      next: "run `vedette status`",
+    },
+  );
 }
 
 /**

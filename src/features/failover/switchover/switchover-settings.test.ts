@@ -36,21 +36,21 @@ it("allows a late failover request if the fence was in place before the pause en
 it("refuses the failover request if the fence was set after the pause ended", async () => {
   const { settled, assertInTime } = createGuardedPause(100, 400);
   await settled;
-  expect(assertInTime).toThrow("too little is left of the pause of writes on redis-master");
+  expect(assertInTime).toThrow("not enough time remains in the write pause on redis-master");
 });
 
 it("allows the request during the pause if fencing fails, and reports the fencing error afterwards", async () => {
-  const { world, settled, assertInTime } = createGuardedPause(100, new Error("NOPERM not for you"));
+  const { world, settled, assertInTime } = createGuardedPause(100, new Error("NOPERM permission denied"));
   await settled;
   expect(assertInTime).not.toThrow();
   world.now = 1_000;
   expect(await Promise.resolve().then(assertInTime).catch(describeError)).toMatch(
-    /too little is left .*: NOPERM/,
+    /not enough time remains .*: NOPERM/,
   );
 });
 
 it("throws immediately if the time reserved for fencing has already started", () => {
-  expect(() => createGuardedPause(750, 5)).toThrow("too little is left");
+  expect(() => createGuardedPause(750, 5)).toThrow("not enough time remains");
 });
 
 it("does not fence if the guard was canceled", async () => {

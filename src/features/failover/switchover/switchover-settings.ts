@@ -31,9 +31,12 @@ export async function preferReplica(ctx: Context, to: NodeId): Promise<void> {
   const pollOptions = { timeoutMs: PREFERENCE_TIMEOUT_MS, intervalMs: 100, clock: ctx.clock };
   const missing = await pollLastValue(findUnmetCondition, (last) => last === null, pollOptions);
   if (missing === null) return;
-  throw new VedetteError(`preferring ${to}: after ${PREFERENCE_TIMEOUT_MS / 1000} s ${missing}`, {
-    next: "vedette sentinel-status",
-  });
+  throw new VedetteError(
+    `making ${to} the preferred replica: timed out after ${PREFERENCE_TIMEOUT_MS / 1000} s: ${missing}`,
+    {
+      next: "run `vedette sentinel-status` to check the Sentinels",
+    },
+  );
 }
 
 // The settings that keep an outgoing master from accepting writes that would be lost.
@@ -90,9 +93,9 @@ export function guardWritePause(
   let isFenced = false;
   const getRemainingMs = () => endsAt - clock.monotonic();
   const createTooLateError = () =>
-    new VedetteError(`asking for the failover: too little is left of the pause of writes on ${from}`, {
+    new VedetteError(`requesting the failover: not enough time remains in the write pause on ${from}`, {
       cause,
-      next: cause === undefined ? "this machine or its disk was busy; try again" : "vedette status",
+      next: cause === undefined ? "retry when this host and its disk are less busy" : "run `vedette status`",
     });
   const fenceInMs = getRemainingMs() - (1 - FENCE_AT_PAUSE_FRACTION) * pauseMs;
   if (fenceInMs < 0) throw createTooLateError();

@@ -65,13 +65,13 @@ export async function prepareSwitchover(
   const master = getMasterName(snapshot);
   if (expect && (expect.master !== master || expect.epoch !== snapshot.epoch)) {
     throw createRefusalError(
-      `${activity}: the master was ${expect.master} at config epoch ${expect.epoch ?? "-"} and is ${master ?? "nobody"} at ${snapshot.epoch ?? "-"} by now`,
-      "look again: vedette status",
+      `${activity}: the master changed from ${expect.master} (config epoch ${expect.epoch ?? "-"}) to ${master ?? "none"} (config epoch ${snapshot.epoch ?? "-"})`,
+      "run `vedette status` to check the current master, then retry",
     );
   }
   const plan = planSwitchover(ctx.topology, snapshot, to);
   if (plan === null)
-    throw new VedetteError(`${activity}: there is nobody to move it to; nothing was touched`);
+    throw new VedetteError(`${activity}: no replica is available to become master; nothing was changed`);
   await assertCandidateHasDiskSpace(ctx, plan, activity);
   return plan;
 }
@@ -85,7 +85,7 @@ export const switchoverOperation: Operation<
     const plan = isShown
       ? await prepareSwitchover(ctx, to, { isDryRun: true })
       : await prepareSwitchoverWhenStable(ctx, to);
-    const text = `Move the master of ${ctx.topology.name} from ${plan.from} to ${plan.to}?`;
+    const text = `Switch over the master of ${ctx.topology.name} from ${plan.from} to ${plan.to}?`;
     return { plan, question: { text, answer: "yes" } };
   },
   run: (ctx, { reason }, { from, to, epoch }, signal) =>
@@ -133,7 +133,10 @@ export async function switchoverWithLease(
     return rollBackSwitchover(ctx, error);
   }
   const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
-  if (!record?.moved) throw new VedetteError(`switching over ${ctx.topology.name}: its record is gone`);
+  if (!record?.moved)
+    throw new VedetteError(
+      `switching over ${ctx.topology.name}: the switchover state record is missing or incomplete`,
+    );
   await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, state: "done" });
   await ctx.runtime.releaseHold(plan.from);
   return recordSwitchover(ctx, record, record.moved, ctx.clock.monotonic() - startedAt, request.by);
@@ -147,7 +150,10 @@ async function concludeInterruptedSwitchover(ctx: Context): Promise<void> {
   const last = await ctx.runtime.store.read(SWITCHOVER_RECORD);
   if (last?.state !== "running") return;
   const outcome = await concludeSwitchover(ctx);
-  ctx.report(`the last switchover, from ${last.from} to ${last.to}, was cut short; it is ${outcome} now`);
+  if (outcome === null) return;
+  ctx.report(
+    `the interrupted switchover from ${last.from} to ${last.to} was ${outcome === "undone" ? "rolled back" : "completed"}`,
+  );
 }
 
 /**
@@ -171,8 +177,8 @@ async function assertCandidateHasDiskSpace(
   const isManaged = findNode(topology, from) !== null; // the master may be an external server that was promoted
   if (isManaged && (await runtime.data.getDiskUsage(from)).disk === candidateDisk.disk) return;
   throw createRefusalError(
-    `${activity}: the disk of ${to} is full, and as master it would refuse writes`,
-    `make room there, or choose another one with --to`,
+    `${activity}: the disk of ${to} is full, so it would not accept writes as master`,
+    `free up disk space on that node, or choose another replica with --to`,
   );
 }
 
@@ -189,7 +195,7 @@ async function prepareSwitchoverWhenStable(ctx: Context, to: NodeId | null): Pro
       return await prepareSwitchover(ctx, to);
     } catch (error) {
       if (!(error instanceof VedetteError) || !wasSettling) throw error;
-      if (refusal === null) ctx.report("the master was moved just now; waiting until the Sentinels are sure");
+      if (refusal === null) ctx.report("the master changed recently; waiting for the Sentinels to converge");
       refusal = error;
       return null;
     }
@@ -249,22 +255,25 @@ async function rollBackSwitchover(ctx: Context, error: unknown): Promise<never> 
   try {
     outcome = await concludeSwitchover(ctx);
   } catch (rollbackError) {
-    throw new VedetteError(`${describeError(error)}; then ${describeError(rollbackError)}`, {
-      cause: error,
-      next: "vedette status",
-    });
+    throw new VedetteError(
+      `${describeError(error)}; the cleanup also failed: ${describeError(rollbackError)}`,
+      {
+        cause: error,
+        next: "run `vedette status`",
+      },
+    );
   }
   if (outcome !== "undone") {
     const master = getMasterName(await observeCluster(ctx));
     throw new VedetteError(
-      `${activity}: ${describeError(error)}; the master is ${master ?? "nobody"} now, settings are restored`,
-      { cause: error, next: "vedette status" },
+      `${activity}: ${describeError(error)}; the current master is ${master ?? "unknown"}, and the temporary settings were restored`,
+      { cause: error, next: "run `vedette status`" },
     );
   }
   const next = error instanceof VedetteError ? error.next : null;
-  throw new VedetteError(`${describeError(error)}; everything is as it was before`, {
+  throw new VedetteError(`${describeError(error)}; the switchover was rolled back`, {
     cause: error,
-    next: next ?? "vedette status",
+    next: next ?? "run `vedette status`",
   });
 }
 
@@ -276,7 +285,7 @@ async function recordSwitchover(
   by = "vedette switchover",
 ): Promise<SwitchoverResult> {
   const { from, to, reason } = record;
-  const lost = moved.lost === 0 ? "0 acknowledged writes lost" : "that no write was lost could not be shown";
+  const lost = moved.lost === 0 ? "0 acknowledged writes lost" : "could not verify that no writes were lost";
   await appendHistory(ctx, {
     kind: "switchover",
     from,

@@ -65,7 +65,7 @@ export async function migrateNodeAccess(ctx: Context, step: StepOf<"migrate-acce
   try {
     await awaitAllOrThrow((step.batches[0] ?? []).map(getOldConnection));
     await awaitAllOrThrow(step.stoppedNodes.map((id) => ctx.runtime.stop(id, "restart", step.timeoutMs)));
-    ctx.report(`${step.stoppedNodes.join(", ")} stopped for a moment`);
+    ctx.report(`${step.stoppedNodes.join(", ")} stopped temporarily`);
     for (const ids of step.batches)
       await awaitAllOrThrow(
         ids.map(async (id) => applyAccessSettings({ ...ctx, connections }, id, await getOldConnection(id))),
@@ -99,7 +99,8 @@ async function applyAccessSettings(ctx: Context, id: NodeId, oldConnection: Redi
     if (removedUsers.length > 0) await connection.call("ACL", "DELUSER", ...removedUsers);
     await persistNodeConfig(connection, node);
   });
-  if (changes.length > 0) ctx.report(`${id} listens at ${node.host}:${node.port} as vedette.yaml says`);
+  if (changes.length > 0)
+    ctx.report(`${id} is listening on ${node.host}:${node.port} with the new access settings`);
 }
 
 /**
@@ -113,8 +114,8 @@ async function reconnectReplicas(ctx: Context, nodes: readonly NodeId[]): Promis
   const [master, secondMaster] = roles.flatMap(([id, role]) => (role === "master" ? [id] : []));
   if (master === undefined || secondMaster !== undefined)
     throw new VedetteError(
-      `finding out who is master: ${secondMaster === undefined ? "no node says that it is" : `both ${master} and ${secondMaster} say so`}`,
-      { next: "vedette restart --all-at-once has all nodes ask the Sentinels" },
+      `identifying the master: ${secondMaster === undefined ? "no node reports the master role" : `both ${master} and ${secondMaster} report the master role`}`,
+      { next: "run `vedette restart --all-at-once` so that all nodes get their role from the Sentinels" },
     );
   for (const [id, role] of roles) if (role !== "master") await reconnectReplica(ctx, id, master);
 }
@@ -139,8 +140,8 @@ async function reconnectReplica(ctx: Context, id: NodeId, master: NodeId): Promi
     };
     if (await pollUntil(isLinked, { timeoutMs: RECONNECT_TIMEOUT_MS, intervalMs: 5, clock: ctx.clock }))
       return;
-    throw new VedetteError(`${id} finds no way to ${master} at ${host}:${port}`, {
-      next: `vedette logs ${id}; vedette up goes on from there`,
+    throw new VedetteError(`${id} could not reconnect to ${master} at ${host}:${port}`, {
+      next: `check \`vedette logs ${id}\`, then run \`vedette up\` to resume`,
     });
   });
 }
@@ -190,7 +191,9 @@ async function listRunningDataNodes({ runtime, topology }: Context): Promise<Nod
  */
 export function requireAccessMigrator({ runtime, topology }: Context): AccessMigrationHost {
   if (runtime.accessMigration !== null) return runtime.accessMigration;
-  throw new VedetteError(`nodes of ${topology.name} get their addresses when they are made`);
+  throw new VedetteError(
+    `the node addresses of ${topology.name} are assigned at creation and cannot change while the nodes run`,
+  );
 }
 
 async function listAccessChanges(ctx: Context, id: NodeId): Promise<ConfChange[]> {

@@ -23,6 +23,6 @@ it("ends legacy access once no client has used it for ten minutes", async () => 
 });
 
 it("keeps legacy access while a client is connected, unless --commit is given", async () => {
-  const usage = { clients: ["10.0.0.9 at redis-master"], lastUsedAt: 0 };
+  const usage = { clients: ["10.0.0.9 on redis-master"], lastUsedAt: 0 };
   expect([await shouldEnd(usage), await shouldEnd(usage, true)]).toEqual([false, true]);
 });

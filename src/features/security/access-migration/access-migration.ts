@@ -52,14 +52,17 @@ export async function getAccessMigrationSteps(
   const { topology, runtime, clock, report } = ctx;
   const change = runtime.accessMigration === null ? null : await describeAccessChange(ctx);
   if (change === null) return [];
-  const activity = `bringing cluster ${topology.name} up: ${change}`;
+  const activity = `starting cluster ${topology.name}: ${change}`;
   const effective = await runtime.getEffectiveAccess();
   const runningCtx = toEffectiveContext(ctx, effective);
   const interrupted = await runtime.store.read(ACCESS_MIGRATION_RECORD);
   if (interrupted !== null && interrupted.to !== describeAccessSettings(topology))
-    throw new UsageError(`${activity}, and vedette.yaml has been edited since; nothing was touched`, {
-      next: `have vedette.yaml say so again, then vedette up, and change it afterwards: ${interrupted.to}`,
-    });
+    throw new UsageError(
+      `${activity}, and vedette.yaml was edited after an access migration was interrupted; nothing was changed`,
+      {
+        next: `restore these settings in vedette.yaml and run \`vedette up\` before you make other changes: ${interrupted.to}`,
+      },
+    );
   if (change.includes(RESTART_REQUIRED_MESSAGE)) {
     await assertLegacyAccessUnchanged(ctx); // the suggested restart would fail this check too
     throw createAddressChangeError(topology, effective, activity);
@@ -68,7 +71,7 @@ export async function getAccessMigrationSteps(
     interrupted === null ? await waitUntilStable(runningCtx) : await observeCluster(runningCtx);
   const previousLegacyAccess = await runtime.store.read(LEGACY_ACCESS_RECORD);
   if (interrupted !== null) {
-    report("goes on with a change of addresses or `security` that was cut short");
+    report("resuming an interrupted change of addresses or `security` settings");
     return planAccessMigration(
       topology,
       { running: runningCtx.topology, snapshot },
@@ -100,7 +103,10 @@ export async function getAccessMigrationSteps(
   const reason =
     findOnlineMigrationBlocker(topology, facts) ?? (await runtime.accessMigration?.findBlocker()) ?? null;
   if (reason !== null)
-    throw createRestartRequiredError(activity, `they cannot take that while they run: ${reason}`);
+    throw createRestartRequiredError(
+      activity,
+      `this change cannot be applied while the nodes are running: ${reason}`,
+    );
   await assertNewPortsFree(ctx);
   const legacyAccess = commit
     ? toClosingLegacyAccess(previousLegacyAccess)
@@ -112,7 +118,7 @@ export async function getAccessMigrationSteps(
 
 /** Creates the error for a change that requires a full restart. */
 function createRestartRequiredError(activity: string, reason: string): UsageError {
-  return new UsageError(`${activity}; ${reason}; nothing was touched`, { next: APPLY_BY_RESTART_ADVICE });
+  return new UsageError(`${activity}; ${reason}; nothing was changed`, { next: APPLY_BY_RESTART_ADVICE });
 }
 
 /**
@@ -126,8 +132,8 @@ function createAddressChangeError(
 ): UsageError {
   const enablesAuth = security.auth !== "off" && effective?.access.password === null;
   const twoSteps =
-    "use two steps: change only `security` (vedette up, then vedette up --commit), then change the addresses and run vedette restart --all-at-once. To apply both now, run vedette restart --all-at-once (reads and writes stop for some seconds)";
-  return new UsageError(`${activity}; nothing was touched`, {
+    "use two steps: change only `security` (run `vedette up`, then `vedette up --commit`), then change the addresses and run `vedette restart --all-at-once`. To apply both now, run `vedette restart --all-at-once` (reads and writes stop for a few seconds)";
+  return new UsageError(`${activity}; nothing was changed`, {
     next: enablesAuth ? twoSteps : APPLY_BY_RESTART_ADVICE,
   });
 }
@@ -138,8 +144,8 @@ function createLockoutError(
   activity: string,
   { reason, hintPrefix }: LegacyAccessConflict,
 ): UsageError {
-  return new UsageError(`${activity}; ${reason}; nothing was touched`, {
-    next: `${hintPrefix}vedette up --commit: ${runtime.autoRestarts ? "everybody" : "connected clients stay, and everybody else"} has to come in the new way; vedette connect-info prints it`,
+  return new UsageError(`${activity}; ${reason}; nothing was changed`, {
+    next: `${hintPrefix}run \`vedette up --commit\`: ${runtime.autoRestarts ? "all clients" : "existing connections stay open, but new connections"} must then use the new access settings, which \`vedette connect-info\` prints`,
   });
 }
 
@@ -188,7 +194,10 @@ export async function shouldEndLegacyAccess(
   const legacyAccess = await readLegacyAccessStatus(runtime.store);
   if (legacyAccess === null) return false;
   const shouldEnd = commit || legacyAccess.isClosing || isUnused(legacyAccess, clock.now());
-  if (!shouldEnd) report("clients may still come in the old way as well; vedette up --commit ends that");
+  if (!shouldEnd)
+    report(
+      "clients can still connect with the previous access settings; run `vedette up --commit` to disable them",
+    );
   return shouldEnd;
 }
 

@@ -63,11 +63,11 @@ export async function disableLegacyAccess(ctx: Context, unreachable: readonly No
   if (failed.length > 0)
     throw new VedetteError(`could not remove the previous users from ${failed.join(", ")}`, {
       cause,
-      next: "vedette up --commit",
+      next: "run `vedette up --commit` to try again",
     });
   await store.write(LEGACY_ACCESS_RECORD, null);
   await store.write(LEGACY_CLIENTS_RECORD, null);
-  ctx.report("clients come in as vedette.yaml says, and in no other way");
+  ctx.report("legacy access disabled; clients must use the access settings in vedette.yaml");
 }
 
 async function removeLegacyUsers(

@@ -83,13 +83,15 @@ it("records clients that connect between two observations, and rejects connectio
   const second = await connectClient();
   const third = await connectClient();
   await once(third.resume(), "close");
-  expect(messages).toEqual(["leads 2 clients on from old addresses, and turns others away"]);
+  expect(messages).toEqual([
+    "reached the limit of 2 connections forwarded from previous addresses; rejecting new ones",
+  ]);
   for (const client of [first, second]) client?.destroy();
   const countConnections = () =>
     new Promise<number>((resolve) => node.getConnections((_, count) => resolve(count)));
   await pollUntil(async () => (await countConnections()) === 0, { timeoutMs: 5_000, intervalMs: 5 });
   await observe();
-  expect(await readClients()).toEqual(["127.0.0.1 at redis-master"]);
+  expect(await readClients()).toEqual(["127.0.0.1 on redis-master"]);
   await pollUntil(async () => (await observe(), (await readClients())?.length === 0), {
     timeoutMs: 5_000,
     intervalMs: 5,

@@ -61,7 +61,7 @@ it("migrates nodes from last to first when all ports increase by one", () => {
 it.each<[string, string, Partial<AccessMigrationInputs>]>([
   [
     "redis: { nodes: { redis-master: { port: 6380 }, redis-slave-1: { port: 6379 } } }",
-    "take one another's places",
+    "would swap ports with each other",
     {},
   ],
   ["redis: { port: 7000 }", "failover is paused", { snapshot: buildDefaultCluster().paused().snapshot }],
@@ -122,7 +122,7 @@ it("keeps the client protocol of each forwarder across repeated TLS changes", ()
   const secured = parseYaml("security: { tls: on }");
   const { tls } = secured.security;
   expect(planLegacyAccess(parseYaml(""), createInputs({ tls }))).toMatchObject({
-    reason: expect.stringContaining("would find plain text"),
+    reason: expect.stringContaining("would accept only plaintext"),
   });
   const forwarder = { node: "redis-master", host: "127.0.0.1", port: 5000 };
   const before = { since: 1, forwarders: [{ ...forwarder, isPlaintext: true }], users: createUsers() };

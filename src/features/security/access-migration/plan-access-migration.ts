@@ -52,17 +52,18 @@ export function findOnlineMigrationBlocker(
 ): string | null {
   const reason = findClusterStateBlocker(running, snapshot);
   if (reason !== null) return reason;
-  return computePortMoveOrder(topology, running) === null ? "nodes take one another's places" : null;
+  return computePortMoveOrder(topology, running) === null ? "nodes would swap ports with each other" : null;
 }
 
 /** Returns why the current state of the cluster does not allow changing nodes, or null if it does. */
 function findClusterStateBlocker(running: Topology, snapshot: Snapshot): string | null {
-  if (snapshot.pause !== null) return "failover is paused, which its Sentinels would forget";
+  if (snapshot.pause !== null)
+    return "failover is paused, and restarting the Sentinels would cancel the pause";
   if (snapshot.externalMaster)
     return `${snapshot.externalMaster.host}:${snapshot.externalMaster.port} is being adopted`;
   const problem = findUnsettledReason(running, snapshot);
   if (problem !== null) return problem;
-  return snapshot.master?.node == null ? "its master is no node of this cluster" : null;
+  return snapshot.master?.node == null ? "the master is not a node of this cluster" : null;
 }
 
 /**
@@ -125,11 +126,12 @@ export function planLegacyAccess(
   // Redis rejects a password for a user that needs none (authCommand), and vice versa.
   if (security.auth === "password" && wasOpen)
     return {
-      reason: "clients without a password would be turned away",
-      hintPrefix: "take `security.auth: acl`, with which both work for a time; or ",
+      reason: "clients without a password would be rejected",
+      hintPrefix:
+        "use `security.auth: acl`, which accepts clients with and without a password during the migration; or ",
     };
   if (security.auth === "off" && defaultUser?.includes("on") === true && !wasOpen)
-    return { reason: "clients with a password would be turned away", hintPrefix: "" };
+    return { reason: "clients with a password would be rejected", hintPrefix: "" };
   const forwarders = [...vacated, ...inherited].map((forwarder) =>
     adaptForwarderTls(forwarder, tls, security.tls),
   );
@@ -181,9 +183,12 @@ function findTlsConflict(
   if (listAllNodes(topology).every(({ id }) => forwarders.some(({ node }) => node === id))) return null;
   const canChangePorts = topology.runtime !== "docker";
   return {
-    reason: `clients ${currentTls === null ? "without TLS would find TLS" : "with TLS would find plain text"} at the same ports`,
+    reason:
+      currentTls === null
+        ? "plaintext clients would be rejected because their ports would require TLS"
+        : "TLS clients would be rejected because their ports would accept only plaintext",
     hintPrefix: canChangePorts
-      ? "give redis.port and sentinel.port other numbers as well, and the old ones lead on until nobody needs them; or "
+      ? "also change redis.port and sentinel.port, so that the old ports are forwarded until no client uses them; or "
       : "",
   };
 }

@@ -80,7 +80,7 @@ export class PortForwarders {
     const clients = new Map<Socket, string>();
     let accept: (client: Socket) => void;
     const server = createServer((client) => {
-      const name = `${client.remoteAddress ?? "somebody"} at ${node}`;
+      const name = `${client.remoteAddress ?? "an unknown client"} on ${node}`;
       if (this.recentClients.size < MAX_RECENT_CLIENTS) this.recentClients.add(name);
       if (this.isAtCapacity()) return void client.destroy();
       clients.set(client, name);
@@ -91,7 +91,7 @@ export class PortForwarders {
     this.forwarders.set(address, forwarder);
     const fail = (error: unknown) => {
       if (!this.lastFailureAt.has(address))
-        report(`cannot lead clients on from ${address}: ${describeError(error)}`);
+        report(`cannot forward connections from the previous address ${address}: ${describeError(error)}`);
       this.lastFailureAt.set(address, clock.monotonic());
       this.closeForwarder(address, forwarder);
     };
@@ -111,7 +111,9 @@ export class PortForwarders {
     const { maxClients } = this;
     if (maxClients === null || this.countClients() < maxClients) return false;
     if (!this.isFull)
-      this.ctx.report(`leads ${maxClients} clients on from old addresses, and turns others away`);
+      this.ctx.report(
+        `reached the limit of ${maxClients} connections forwarded from previous addresses; rejecting new ones`,
+      );
     this.isFull = true;
     return true;
   }

@@ -114,7 +114,7 @@ function findReleaseBlocker(
   const [from, to] = [formatRdbVersion(source), formatRdbVersion(target)];
   const fix =
     kind === "adopt"
-      ? `run ${formatRelease(source)} or a later release in the cluster first: vedette upgrade --to, or vedette clean and then vedette up`
+      ? `run ${formatRelease(source)} or a later release in the cluster first: use \`vedette upgrade --to\`, or \`vedette clean\` and then \`vedette up\``
       : `stay on ${formatRelease(source)} or a later release, or restore a backup that ${formatRelease(target)} can load into a new cluster`;
   if (canLoad === false) return { accept: null, reason: `${to} cannot load the data of ${from}`, fix };
   if (canLoad === null)
@@ -141,7 +141,7 @@ function findSettingBlocker({ name, source, target, risk }: SettingDifference): 
   return {
     accept: name,
     reason: `${name} changes from "${source}" to "${target}": ${risk}`,
-    fix: `set ${name}: "${source}" under redis.config in vedette.yaml, then run vedette up`,
+    fix: `set ${name}: "${source}" under redis.config in vedette.yaml, then run \`vedette up\``,
   };
 }
 
@@ -158,8 +158,8 @@ function findUserBlocker(user: UserMigrationReport): PreflightBlocker | null {
     reason: `the clients of user ${name} cannot authenticate after the switchover (${formatUserClients(user)})`,
     fix:
       name === "default"
-        ? "give the cluster the same password (security.auth: password, security.passwordFile), or accept this and move the clients to the credentials in vedette connect-info before the switchover"
-        : `add "${name} RULES" to redis.config.user in vedette.yaml, with its rules from ACL LIST on the server (for the application's user of another Vedette cluster, set security.passwordFile), then run vedette up`,
+        ? "give the cluster the same password (security.auth: password, security.passwordFile), or accept this risk and move the clients to the credentials from `vedette connect-info` before the switchover"
+        : `add "${name} RULES" to redis.config.user in vedette.yaml, with its rules from ACL LIST on the server (for the application's user of another Vedette cluster, set security.passwordFile), then run \`vedette up\``,
   };
 }
 
@@ -177,12 +177,12 @@ function assessRollback(
   if (compareFeatureVersions(source, target) === 0)
     return { possible: "yes", reason: "both sides run the same feature release" };
   const canLoad = canLoadRdb(source, target);
-  const commands = `${from} may reject commands that ${to} replicates, and then lacks those writes`;
+  const commands = `${from} may reject commands that ${to} replicates, and would then be missing those writes`;
   if (canLoad === true) return { possible: "uncertain", reason: commands };
   const data = `${from} ${canLoad === false ? "cannot" : "may not"} load the data of ${to}`;
   // After a switchover the adopted server continues with a partial resync, which needs no RDB.
   if (kind === "adopt")
-    return { possible: "uncertain", reason: `${commands}; a full resync is no remedy, because ${data}` };
+    return { possible: "uncertain", reason: `${commands}; a full resync does not help, because ${data}` };
   return { possible: canLoad === false ? "no" : "uncertain", reason: data };
 }
 
@@ -195,10 +195,10 @@ export function listPreflightWarnings({ rollback, users }: PreflightReport): str
   return [
     ...(rollback.possible === "yes"
       ? []
-      : [`a rollback ${outlook} once the master has moved: ${rollback.reason}`]),
+      : [`a rollback ${outlook} after the switchover: ${rollback.reason}`]),
     ...(users ?? [])
       .filter(({ canAuthenticate }) => !canAuthenticate)
-      .map(({ name }) => `the clients of user ${name} need new credentials before the master moves`),
+      .map(({ name }) => `the clients of user ${name} need new credentials before the switchover`),
   ];
 }
 
@@ -210,7 +210,7 @@ export class PreflightRefusal extends VedetteError {
     const { blockers } = report;
     const lines = blockers.map(({ reason, fix }) => `\n  ${reason}\n    fix: ${fix}`).join("");
     const names = allOrNull(blockers.map(({ accept }) => accept));
-    super(`${action}: the preflight check failed; nothing was touched${lines}`, {
+    super(`${action}: the preflight check failed; nothing was changed${lines}`, {
       next: names && `to continue despite these risks, add --accept ${[...new Set(names)].join(",")}`,
     });
     this.report = report;

@@ -31,10 +31,10 @@ export async function preflightAdoption(
 ): Promise<PreflightReport> {
   const { source, clients } = await inspectSource(redis).catch((cause: unknown) => {
     throw new VedetteError(
-      `inspecting ${redis.host}:${redis.port}: ${describeError(cause)}; nothing was touched`,
+      `inspecting ${redis.host}:${redis.port}: ${describeError(cause)}; nothing was changed`,
       {
         cause,
-        next: "give --user the name of a user who can run CONFIG, ACL, CLIENT and MODULE LIST",
+        next: "use --user to specify a user that can run CONFIG, ACL, CLIENT and MODULE LIST",
       },
     );
   });
@@ -43,7 +43,10 @@ export async function preflightAdoption(
     running.map(({ node }) => withNode(ctx, node, inspectServer, SLOW_QUERY_TIMEOUT_MS)),
   );
   if (first === undefined)
-    throw createRefusalError(`inspecting ${ctx.topology.name}: no node is running`, "vedette up");
+    throw createRefusalError(
+      `inspecting ${ctx.topology.name}: no node is running`,
+      "run `vedette up` to start the cluster",
+    );
   const baseline = await readErrorBaseline(redis);
   const lacksErrorCounters = baseline === null || baseline.markerCalls === 0;
   const targets = [first, ...others] as const;

@@ -67,7 +67,7 @@ function buildDashboard(definition: DashboardDefinition): Dashboard {
  */
 function createMasterChangeAnnotation(): AnnotationQueryBuilder {
   return new AnnotationQueryBuilder()
-    .name("Moves of the master")
+    .name("Master changes")
     .datasource(PROMETHEUS_DATA_SOURCE)
     .enable(true)
     .iconColor("red")

@@ -69,12 +69,12 @@ export const UP_DOWN_MAPPING: PanelValueMapping = {
 };
 
 export const SAVE_STATUS_MAPPING: PanelValueMapping = {
-  "1": { text: "well", color: "green" },
+  "1": { text: "ok", color: "green" },
   "0": { text: "failing", color: "red" },
   "-1": { text: "off", color: "text" },
 };
 
 export const QUORUM_STATUS_MAPPING: PanelValueMapping = {
-  "1": { text: "can agree", color: "green" },
-  "0": { text: "cannot agree", color: "red" },
+  "1": { text: "quorum ok", color: "green" },
+  "0": { text: "no quorum", color: "red" },
 };

@@ -25,21 +25,21 @@ export const CLUSTER_REPLICATION_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Replication lag in bytes",
       description:
-        "How far each replica is behind; so much is lost should the master die now. If it grows, the network or the replica's disk is too slow.",
+        "How far each replica is behind the master. This data is lost if the master fails now. Growing lag means that the network or the replica's disk is too slow.",
       unit: "bytes",
       queries: [createPanelQuery(`redis:replication_lag_bytes{${CLUSTER_MATCHER}}`, "{{replica}}")],
     }),
     createTimeSeriesPanel({
       title: "Replication lag in seconds",
       description:
-        "Since each replica last told how far it is, which it does every second. More means that it hangs: look at its machine.",
+        "Time since each replica last acknowledged its offset, which it does every second. A higher value means that the replica is stalled: check its host.",
       unit: "s",
       queries: [createPanelQuery(`redis:replication_lag_seconds{${CLUSTER_MATCHER}}`, "{{replica}}")],
     }),
     createTimeSeriesPanel({
       title: "Replication backlog",
       description:
-        "The master's memory of its last writes. Who was away for no more than this catches up without a full copy; raise `repl-backlog-size` if full copies happen.",
+        "The master's buffer of recent writes. A replica that missed no more than this can catch up without a full resync. Increase `repl-backlog-size` if full resyncs occur.",
       unit: "bytes",
       queries: [
         createPanelQuery(
@@ -48,14 +48,14 @@ export const CLUSTER_REPLICATION_ROW: DashboardRow = {
         ),
         createPanelQuery(
           restrictToMaster(`redis_repl_backlog_history_bytes${REDIS_SELECTOR}`),
-          "{{instance}} filled",
+          "{{instance}} used",
         ),
       ],
     }),
     createTimeSeriesPanel({
-      title: "Resynchronisations",
+      title: "Resyncs",
       description:
-        "Full copies cost memory, disk and network; again and again they mean that the backlog is too small. Partial ones are cheap.",
+        "Full resyncs use memory, disk and network bandwidth. If they occur repeatedly, the backlog is too small. Partial resyncs are cheap.",
       queries: [
         createPanelQuery(
           `increase(redis_replica_resyncs_full${REDIS_SELECTOR}[$__rate_interval])`,
@@ -95,12 +95,12 @@ const buildP95Expr = (metric: string) =>
   ` and on (cluster, phase) sum by (cluster, phase) (${metric}_count${SUPERVISOR_SELECTOR}) > 0)`;
 
 export const FAILOVERS_AND_BACKUPS_ROW: DashboardRow = {
-  title: "Moves of the master, and backups",
+  title: "Master changes and backups",
   panels: [
     createStatPanel({
-      title: "Moves",
+      title: "Master changes",
       description:
-        "Since the supervisor started: failovers that nobody planned, and switchovers that somebody did. `vedette history` tells of each.",
+        "Unplanned failovers and planned switchovers since the supervisor started. Run `vedette history` for details.",
       textMode: "value_and_name",
       height: 8,
       queries: [
@@ -109,32 +109,32 @@ export const FAILOVERS_AND_BACKUPS_ROW: DashboardRow = {
       ],
     }),
     createTimeSeriesPanel({
-      title: "Duration of failovers",
+      title: "Failover duration",
       description:
-        "From the fault to each phase, over all failovers since the supervisor started. Longer than before: docs/failover.md has what each phase waits for.",
+        "Time from the failure to each phase, across all failovers since the supervisor started. If it increases, see docs/failover.md for what each phase waits for.",
       unit: "s",
       width: 8,
       queries: [
         createPanelQuery(buildMeanExpr("vedette_failover_duration_seconds"), "{{phase}}, mean"),
-        createPanelQuery(buildP95Expr("vedette_failover_duration_seconds"), "{{phase}}, 95 % below"),
+        createPanelQuery(buildP95Expr("vedette_failover_duration_seconds"), "{{phase}}, p95"),
       ],
       noDataText: "no failover since the supervisor started",
     }),
     createTimeSeriesPanel({
-      title: "Pause of switchovers",
+      title: "Switchover write pause",
       description:
-        "How long writes were held back, over all switchovers since the supervisor started. Long ones wait for a replica that lags: see the lag.",
+        "How long writes were paused, across all switchovers since the supervisor started. A long pause usually means a lagging replica: check the replication lag.",
       unit: "s",
       width: 8,
       queries: [
         createPanelQuery(buildMeanExpr("vedette_switchover_pause_seconds"), "mean"),
-        createPanelQuery(buildP95Expr("vedette_switchover_pause_seconds"), "95 % below"),
+        createPanelQuery(buildP95Expr("vedette_switchover_pause_seconds"), "p95"),
       ],
       noDataText: "no switchover since the supervisor started",
     }),
     createStatPanel({
       title: "Age of the last backup",
-      description: "Of the newest one that could be read to its end. `vedette backup` makes one.",
+      description: "Age of the newest backup that passed verification. Run `vedette backup` to create one.",
       unit: "s",
       height: 8,
       mapping: { "-1": { text: "none yet", color: "orange" } },
@@ -150,7 +150,7 @@ export const NODE_PERSISTENCE_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Last fork",
       description:
-        "Nothing else runs while Redis forks to save. Above a second clients time out: less memory per node, or no huge pages.",
+        "Duration of the last fork for a save. Redis blocks during a fork, and clients time out above one second. Reduce the memory per node or disable transparent huge pages.",
       unit: "s",
       height: 6,
       queries: [createPanelQuery(`redis_latest_fork_seconds${REDIS_NODE_SELECTOR}`, "fork")],
@@ -159,13 +159,13 @@ export const NODE_PERSISTENCE_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Append-only file",
       description:
-        "Its size, 0 when it is off, and what it was after the last rewrite. If it grows without end, rewrites fail: see Saving.",
+        "Current AOF size (0 if disabled) and its size after the last rewrite. If it grows without limit, rewrites are failing: see the Save status panel.",
       unit: "bytes",
       width: 8,
       queries: [
         createPanelQuery(
           `redis_aof_current_size_bytes${REDIS_NODE_SELECTOR} or redis_aof_enabled${REDIS_NODE_SELECTOR} * 0`,
-          "now",
+          "current",
         ),
         createPanelQuery(
           `redis_aof_base_size_bytes${REDIS_NODE_SELECTOR} or redis_aof_enabled${REDIS_NODE_SELECTOR} * 0`,
@@ -197,44 +197,44 @@ export const NODE_REPLICATION_ROW: DashboardRow = {
   title: "Replication",
   panels: [
     createStateTimelinePanel({
-      title: "Link to the master",
+      title: "Replication link",
       description:
-        "A replica without its master serves old data and cannot be promoted: `vedette logs NODE` tells why it does not sync.",
+        "A replica whose link is down serves stale data and cannot be promoted. Run `vedette logs NODE` to see why it does not sync.",
       mapping: {
-        "2": { text: "is master", color: "green" },
-        "1": { text: "linked", color: "blue" },
-        "0": { text: "broken", color: "red" },
+        "2": { text: "master", color: "green" },
+        "1": { text: "up", color: "blue" },
+        "0": { text: "down", color: "red" },
       },
       height: 4,
       queries: [createPanelQuery(LINK_STATE_EXPR, "{{instance}}")],
     }),
     createTimeSeriesPanel({
-      title: "Behind its master",
+      title: "Replication lag",
       description:
-        "Bytes that this node has not got yet, 0 while it is master and nothing while its link is down. If it grows, network or disk is too slow.",
+        "Bytes that this node has not received yet. It is 0 on a master, and has no value while the link is down. Growing lag means that the network or disk is too slow.",
       unit: "bytes",
       width: 8,
-      queries: [createPanelQuery(NODE_LAG_EXPR, "behind")],
+      queries: [createPanelQuery(NODE_LAG_EXPR, "lag")],
     }),
     createTimeSeriesPanel({
-      title: "Last heard of its master",
+      title: "Time since last master I/O",
       description:
-        "0 while it is master, -1 while its link is down. A master writes or pings every 10 seconds; more is a network that loses packets.",
+        "It is 0 on a master and -1 while the link is down. A master sends a write or a ping at least every 10 seconds, so a higher value indicates packet loss.",
       unit: "s",
       width: 8,
-      queries: [createPanelQuery(buildReplicaMetricExpr("redis_master_last_io_seconds_ago"), "ago")],
+      queries: [createPanelQuery(buildReplicaMetricExpr("redis_master_last_io_seconds_ago"), "elapsed")],
     }),
     createTimeSeriesPanel({
-      title: "Own replicas",
+      title: "Connected replicas",
       description:
-        "How many follow this node; a replica has none. On the master: `vedette status` if too few.",
+        "Number of replicas that replicate from this node (0 on a replica). If the master has too few, run `vedette status`.",
       width: 8,
       queries: [createPanelQuery(`redis_connected_slaves${REDIS_NODE_SELECTOR}`, "replicas")],
     }),
     createTimeSeriesPanel({
       title: "Replication stream",
       description:
-        "Bytes per second that the data changes by. With the size of the backlog it tells how long a replica may be away.",
+        "Bytes written to the replication stream per second. Divide the backlog size by this rate to estimate how long a replica can be disconnected without a full resync.",
       unit: "Bps",
       queries: [
         createPanelQuery(
@@ -246,11 +246,11 @@ export const NODE_REPLICATION_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Backlog",
       description:
-        "The last writes that it keeps. Who was away for no more than this catches up without a full copy: raise `repl-backlog-size` if full copies happen.",
+        "This node's buffer of recent writes. A replica that missed no more than this can catch up without a full resync. Increase `repl-backlog-size` if full resyncs occur.",
       unit: "bytes",
       queries: [
         createPanelQuery(`redis_replication_backlog_bytes${REDIS_NODE_SELECTOR}`, "size"),
-        createPanelQuery(`redis_repl_backlog_history_bytes${REDIS_NODE_SELECTOR}`, "filled"),
+        createPanelQuery(`redis_repl_backlog_history_bytes${REDIS_NODE_SELECTOR}`, "used"),
       ],
     }),
   ],
@@ -263,9 +263,9 @@ function createSaveStatusPanel(
   legends: { rdb: string; aof: string },
 ): PanelDefinition {
   return createStateTimelinePanel({
-    title: "Saving",
+    title: "Save status",
     description:
-      "Whether the last write to disk went well. Failing: a restart would lose what came after; look for a full disk, then `vedette logs NODE`.",
+      "Whether the last write to disk succeeded. If it is failing, a restart would lose recent writes. Check for a full disk, then run `vedette logs NODE`.",
     mapping: SAVE_STATUS_MAPPING,
     width: 12,
     height,
@@ -286,7 +286,7 @@ function createUnsavedDataPanels(
     createTimeSeriesPanel({
       title: "Age of the last save",
       description:
-        "Of the RDB file. Without an append-only file a crash loses what came since; with one it is of no concern.",
+        "Time since the last RDB save. Without AOF, a crash loses all writes since then. With AOF, this value does not matter.",
       unit: "s",
       width,
       queries: [createPanelQuery(`time() - redis_rdb_last_save_timestamp_seconds${selector}`, legends.age)],
@@ -294,7 +294,7 @@ function createUnsavedDataPanels(
     createTimeSeriesPanel({
       title: "Changes since the last save",
       description:
-        "Writes that are not in the RDB file. If it grows and never falls, saves fail or are off: see Saving.",
+        "Writes that are not in the RDB file yet. If the value never drops, saves are failing or disabled: see the Save status panel.",
       width,
       queries: [createPanelQuery(`redis_rdb_changes_since_last_save${selector}`, legends.changes)],
     }),

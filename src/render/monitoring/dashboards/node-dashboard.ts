@@ -26,7 +26,8 @@ const STATE_ROW: DashboardRow = {
   panels: [
     createStatPanel({
       title: "Role",
-      description: "What the node says it is, now. Down: `vedette status`, then `vedette logs NODE`.",
+      description:
+        "The role that the node currently reports. If it is down, run `vedette status`, then `vedette logs NODE`.",
       mapping: ROLE_MAPPING,
       width: 5,
       queries: [createPanelQuery(buildRoleExpr(NODE_MATCHERS), "{{instance}}")],
@@ -34,26 +35,28 @@ const STATE_ROW: DashboardRow = {
     createStatPanel({
       title: "Uptime",
       description:
-        "A low value that nobody caused tells of a crash: `vedette history` has when the node ended, and how.",
+        "An unexpectedly low value indicates a crash. Run `vedette history` to see when and how the process exited.",
       unit: "s",
       width: 5,
       queries: [createPanelQuery(`redis_uptime_in_seconds${REDIS_NODE_SELECTOR}`, "{{instance}}")],
     }),
     createStatPanel({
       title: "Version",
-      description: "Of Redis. Nodes of one cluster should have the same; replicas are upgraded first.",
+      description:
+        "The Redis version. All nodes in a cluster should run the same version. Replicas are upgraded first.",
       textMode: "name",
       queries: [createPanelQuery(`redis_instance_info${REDIS_NODE_SELECTOR}`, "{{redis_version}}")],
     }),
     createUsageGauge({
-      title: "Memory of maxmemory",
+      title: "Memory usage (% of maxmemory)",
       description:
-        "At 100 % keys are evicted or writes refused: raise `maxmemory` before. Without a limit it has no value.",
+        "At 100%, Redis evicts keys or rejects writes, so increase `maxmemory` before that. There is no value if no limit is set.",
       queries: [createPanelQuery(`redis:memory_used:ratio{${NODE_MATCHERS}}`, "{{instance}}")],
     }),
     createUsageGauge({
-      title: "Clients of maxclients",
-      description: "At 100 % connections are refused, those of Sentinels too. Find who leaks: `CLIENT LIST`.",
+      title: "Clients (% of maxclients)",
+      description:
+        "At 100%, Redis rejects new connections, including those from Sentinels. Use `CLIENT LIST` to find connection leaks.",
       queries: [
         createPanelQuery(
           `max by (cluster, instance) (redis_connected_clients${REDIS_NODE_SELECTOR}) / ${buildMaxClientsExpr(', cluster="$cluster"')}`,
@@ -63,7 +66,8 @@ const STATE_ROW: DashboardRow = {
     }),
     createStateTimelinePanel({
       title: "Role over time",
-      description: "Master, replica or down. Changes that nobody asked for are in `vedette history`.",
+      description:
+        "Whether the node was master, replica or down. Run `vedette history` to investigate unexpected changes.",
       mapping: ROLE_MAPPING,
       height: 4,
       queries: [createPanelQuery(buildRoleExpr(NODE_MATCHERS), "{{instance}}")],
@@ -77,7 +81,7 @@ const COMMANDS_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Commands by type",
       description:
-        "The ten most frequent ones, per second. On a replica writes come from its master, not from clients.",
+        "Calls per second of the ten most frequent commands. On a replica, writes come from the master, not from clients.",
       unit: "ops",
       queries: [
         createPanelQuery(
@@ -89,7 +93,7 @@ const COMMANDS_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Time per command",
       description:
-        "The ten slowest on average. Redis runs one at a time, so a slow one holds up all others: `vedette slowlog` shows it with its arguments.",
+        "The ten commands with the highest average duration. Redis runs one command at a time, so a slow one delays all others. Run `vedette slowlog` to see slow commands with their arguments.",
       unit: "s",
       queries: [
         createPanelQuery(
@@ -100,7 +104,8 @@ const COMMANDS_ROW: DashboardRow = {
     }),
     createTimeSeriesPanel({
       title: "CPU",
-      description: "Of one core: Redis works mostly on one, and near 100 % it can do no more. Spread reads.",
+      description:
+        "Usage as a percentage of one core. Redis is mostly single-threaded and is saturated near 100%. Distribute reads across replicas to reduce the load.",
       unit: "percentunit",
       width: 8,
       queries: [
@@ -111,7 +116,7 @@ const COMMANDS_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Slow commands",
       description:
-        "How many new ones the slow log got (`slowlog-log-slower-than`). `vedette slowlog` shows which they were.",
+        "Number of new slow log entries (see `slowlog-log-slower-than`). Run `vedette slowlog` to list them.",
       width: 8,
       queries: [
         createPanelQuery(
@@ -121,8 +126,9 @@ const COMMANDS_ROW: DashboardRow = {
       ],
     }),
     createTimeSeriesPanel({
-      title: "Length of the slow log",
-      description: "It keeps the last `slowlog-max-len` commands; when it is full, older ones are gone.",
+      title: "Slow log length",
+      description:
+        "The slow log keeps the last `slowlog-max-len` commands. When it is full, the oldest entries are dropped.",
       width: 8,
       queries: [createPanelQuery(`redis_slowlog_length${REDIS_NODE_SELECTOR}`, "entries")],
     }),
@@ -135,7 +141,7 @@ const USAGE_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Memory",
       description:
-        "What Redis uses, what the machine gives for it (resident), and the limit. Resident far above used is fragmentation or a recent peak.",
+        "Memory used by Redis, resident memory (RSS), and the limit. RSS far above used memory indicates fragmentation or a recent peak.",
       unit: "bytes",
       queries: [
         createPanelQuery(`redis_memory_used_bytes${REDIS_NODE_SELECTOR}`, "used"),
@@ -146,28 +152,28 @@ const USAGE_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Fragmentation",
       description:
-        "Resident by used memory. Above 1.5 with much data, turn on `activedefrag`; below 1 the machine swaps, which is far worse.",
+        "Resident memory divided by used memory. If it is above 1.5 with a large dataset, enable `activedefrag`. Below 1, the host is swapping, which is much worse.",
       unit: "none",
       queries: [createPanelQuery(`redis_mem_fragmentation_ratio${REDIS_NODE_SELECTOR}`, "ratio")],
     }),
     createTimeSeriesPanel({
       title: "Clients",
       description:
-        "Blocked ones wait in commands such as BLPOP, as they should. Refused ones found `maxclients` reached.",
+        "Blocked clients are waiting in commands such as BLPOP, which is normal. Connections are rejected when `maxclients` is reached.",
       width: 8,
       queries: [
         createPanelQuery(`redis_connected_clients${REDIS_NODE_SELECTOR}`, "connected"),
         createPanelQuery(`redis_blocked_clients${REDIS_NODE_SELECTOR}`, "blocked"),
         createPanelQuery(
           `increase(redis_rejected_connections_total${REDIS_NODE_SELECTOR}[$__rate_interval])`,
-          "refused",
+          "rejected",
         ),
       ],
     }),
     createTimeSeriesPanel({
       title: "Network",
       description:
-        "Bytes per second. What goes out of a master includes its replicas' stream; a plateau may be the network's limit.",
+        "Bytes per second. A master's outgoing traffic includes the replication stream. A plateau may indicate that the network is saturated.",
       unit: "Bps",
       width: 8,
       queries: [
@@ -178,29 +184,27 @@ const USAGE_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Lookups",
       description:
-        "Reads that found their key, and that did not. Many that did not: a cache that is too small, or keys that expire too early.",
+        "Keyspace hits and misses. Many misses indicate that the cache is too small or that keys expire too early.",
       unit: "ops",
       width: 8,
       queries: [
-        createPanelQuery(buildRateExpr("redis_keyspace_hits_total", REDIS_NODE_SELECTOR), "found"),
-        createPanelQuery(buildRateExpr("redis_keyspace_misses_total", REDIS_NODE_SELECTOR), "not found"),
+        createPanelQuery(buildRateExpr("redis_keyspace_hits_total", REDIS_NODE_SELECTOR), "hits"),
+        createPanelQuery(buildRateExpr("redis_keyspace_misses_total", REDIS_NODE_SELECTOR), "misses"),
       ],
     }),
     createTimeSeriesPanel({
       title: "Keys",
       description:
-        "Per database, and how many of them have a lifetime. A replica that differs from its master for long does not follow it.",
+        "Keys per database, and how many of them have a TTL. If a replica differs from its master for a long time, it is not replicating.",
       queries: [
         createPanelQuery(buildKeyCountExpr("redis_db_keys", NODE_MATCHERS), "{{db}}"),
-        createPanelQuery(
-          buildKeyCountExpr("redis_db_keys_expiring", NODE_MATCHERS),
-          "{{db}} with a lifetime",
-        ),
+        createPanelQuery(buildKeyCountExpr("redis_db_keys_expiring", NODE_MATCHERS), "{{db}} with a TTL"),
       ],
     }),
     createTimeSeriesPanel({
       title: "Evicted and expired keys",
-      description: "Evictions are what a cache is for. In a store they are lost data: raise `maxmemory`.",
+      description:
+        "Evictions are normal in a cache. In a data store, they mean data loss: increase `maxmemory`.",
       unit: "ops",
       queries: [
         createPanelQuery(buildRateExpr("redis_evicted_keys_total", REDIS_NODE_SELECTOR), "evicted"),
@@ -215,7 +219,7 @@ export const NODE_DASHBOARD: DashboardDefinition = {
   uid: "vedette-node",
   title: "Redis Node",
   file: "redis-node.json",
-  description: "One Redis node: its role, what it does and what it has.",
+  description: "The role, activity and resource usage of one Redis node.",
   nodeVariable: { job: "redis", isMultiSelect: false },
   rows: [STATE_ROW, COMMANDS_ROW, USAGE_ROW, NODE_PERSISTENCE_ROW, NODE_REPLICATION_ROW],
 };

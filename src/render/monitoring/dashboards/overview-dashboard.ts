@@ -34,7 +34,7 @@ const STATE_ROW: DashboardRow = {
     createStatPanel({
       title: "Master",
       description:
-        "The node that says it is master. None, or two for longer than a scrape, is an incident: `vedette status`.",
+        "The node that reports itself as master. No master, or two masters for longer than one scrape interval, is an incident: run `vedette status`.",
       textMode: "name",
       width: 6,
       queries: [createPanelQuery(`redis:is_master{${CLUSTER_MATCHER}} == 1`, "{{instance}}")],
@@ -42,18 +42,18 @@ const STATE_ROW: DashboardRow = {
     createStatPanel({
       title: "Nodes up",
       description:
-        "Redis nodes that answer, of those that Prometheus asks. If fewer answer: `vedette status`.",
+        "Number of responding Redis nodes, out of all nodes that Prometheus scrapes. If any are missing, run `vedette status`.",
       textMode: "value_and_name",
       width: 5,
       queries: [
         createPanelQuery(`sum by (cluster) (redis_up${REDIS_SELECTOR} or up${REDIS_SELECTOR} * 0)`, "up"),
-        createPanelQuery(`count by (cluster) (up${REDIS_SELECTOR})`, "of"),
+        createPanelQuery(`count by (cluster) (up${REDIS_SELECTOR})`, "total"),
       ],
     }),
     createStatPanel({
-      title: "Replicas linked",
+      title: "Connected replicas",
       description:
-        "As the master counts them. With none a failover has nobody to promote; see which link is down below, then `vedette logs NODE`.",
+        "Number of replicas that the master reports. With none, a failover has no replica to promote. Check below which link is down, then run `vedette logs NODE`.",
       thresholds: [
         [null, "red"],
         [1, "green"],
@@ -68,7 +68,7 @@ const STATE_ROW: DashboardRow = {
     createStatPanel({
       title: "Sentinel quorum",
       description:
-        "Whether the Sentinels can agree on a failover. If not, nobody replaces a master that dies: bring Sentinels back with `vedette up`.",
+        "Whether enough Sentinels are reachable to authorize a failover. If not, a failed master is not replaced. Run `vedette up` to restart the Sentinels.",
       mapping: QUORUM_STATUS_MAPPING,
       queries: [
         createPanelQuery(
@@ -79,7 +79,7 @@ const STATE_ROW: DashboardRow = {
     }),
     createStatPanel({
       title: "Alerts",
-      description: "How many fire. `vedette alerts` tells what each means and what to do.",
+      description: "Number of firing alerts. Run `vedette alerts` to see what each one means and what to do.",
       width: 2,
       thresholds: [
         [null, "green"],
@@ -95,15 +95,15 @@ const STATE_ROW: DashboardRow = {
     createStatPanel({
       title: "Failover",
       description:
-        "Held: a person stopped failovers, so that a master that dies is not replaced. `vedette resume` lets them go on.",
+        "Paused means that an operator has paused automatic failover, so a failed master is not replaced. Run `vedette resume` to enable it again.",
       width: 3,
-      mapping: { "0": { text: "ready", color: "green" }, "1": { text: "held", color: "orange" } },
+      mapping: { "0": { text: "ready", color: "green" }, "1": { text: "paused", color: "orange" } },
       queries: [createPanelQuery(`max by (cluster) (vedette_paused${SUPERVISOR_SELECTOR})`, "failover")],
     }),
     createStateTimelinePanel({
-      title: "Who is master",
+      title: "Node roles",
       description:
-        "The role of each node over time; its name is an address and tells nothing of it. Two green lines at once, or none, is an incident: `vedette history`.",
+        "The role of each node over time. A node's name does not indicate its current role. Two masters (green) at once, or none, is an incident: run `vedette history`.",
       mapping: ROLE_MAPPING,
       height: 7,
       queries: [createPanelQuery(buildRoleExpr(CLUSTER_MATCHER), "{{instance}}")],
@@ -111,14 +111,14 @@ const STATE_ROW: DashboardRow = {
     createTablePanel({
       title: "Firing alerts",
       description:
-        "What is wrong by the rules of Prometheus, now. docs/monitoring.md has what to do for each.",
+        "The Prometheus alerts that are currently firing. See docs/monitoring.md for what to do about each one.",
       columns: { severity: "severity", alertname: "alert", instance: "node", replica: "replica" },
       queries: [createPanelQuery(withNoneRow(FIRING_ALERTS_EXPR, "alertname", `up{${CLUSTER_MATCHER}}`))],
     }),
     createTablePanel({
       title: "Findings",
       description:
-        "What is wrong by the supervisor, now. `vedette status` has each in words, and what to do.",
+        "The problems that the supervisor currently reports. Run `vedette status` to see the details and how to fix them.",
       columns: { severity: "severity", code: "finding", node: "node" },
       queries: [
         createPanelQuery(
@@ -137,22 +137,23 @@ const TRAFFIC_ROW: DashboardRow = {
   title: "Traffic",
   panels: [
     createTimeSeriesPanel({
-      title: "Commands of clients, whole cluster",
+      title: "Client commands (cluster total)",
       description:
-        "Per second, without what a master sends on to its replicas. A sudden fall means that clients cannot reach their master.",
+        "Commands per second, excluding those that the master propagates to replicas. A sudden drop indicates that clients cannot reach the master.",
       unit: "ops",
       queries: [createPanelQuery(`cluster:redis_client_commands:rate1m{${CLUSTER_MATCHER}}`, "all nodes")],
     }),
     createTimeSeriesPanel({
-      title: "Commands of clients, per node",
-      description: "Writes go to the master alone; reads on one node only may overload it while others idle.",
+      title: "Client commands per node",
+      description:
+        "Only the master receives writes. If all reads also go to one node, it may be overloaded while the others are idle.",
       unit: "ops",
       queries: [createPanelQuery(`redis:client_commands:rate1m{${CLUSTER_MATCHER}}`, "{{instance}}")],
     }),
     createTimeSeriesPanel({
       title: "Hit rate",
       description:
-        "Lookups that found their key, without a value while nothing is looked up. Low in a cache: it is too small, or keys expire too early.",
+        "Percentage of lookups that found their key. There is no value without lookups. A low rate in a cache means that it is too small or that keys expire too early.",
       unit: "percentunit",
       max: 1,
       width: 8,
@@ -162,7 +163,8 @@ const TRAFFIC_ROW: DashboardRow = {
     }),
     createTimeSeriesPanel({
       title: "Network in",
-      description: "Bytes that nodes receive. On a replica it is mostly the master's stream.",
+      description:
+        "Bytes that each node receives per second. On a replica, this is mostly the replication stream.",
       unit: "Bps",
       width: 8,
       queries: [
@@ -172,7 +174,7 @@ const TRAFFIC_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Network out",
       description:
-        "Bytes that nodes send; the master's include its replicas' stream. A plateau may be the limit of the network card.",
+        "Bytes that each node sends per second, including the master's replication stream. A plateau may indicate that the network interface is saturated.",
       unit: "Bps",
       width: 8,
       queries: [
@@ -182,12 +184,13 @@ const TRAFFIC_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Connected clients",
       description:
-        "Sentinels are among them. A number that only grows is a leak in somebody's pool: `CLIENT LIST` tells whose.",
+        "Includes connections from Sentinels. Steady growth indicates a connection pool leak: use `CLIENT LIST` to find the client.",
       queries: [createPanelQuery(`redis_connected_clients${REDIS_SELECTOR}`, "{{instance}}")],
     }),
     createTimeSeriesPanel({
       title: "Evicted and expired keys",
-      description: "Evictions are what a cache is for. In a store they are lost data: raise `maxmemory`.",
+      description:
+        "Evictions are normal in a cache. In a data store, they mean data loss: increase `maxmemory`.",
       unit: "ops",
       queries: [
         createPanelQuery(buildRateExpr("redis_evicted_keys_total", REDIS_SELECTOR), "{{instance}} evicted"),
@@ -203,15 +206,15 @@ const MEMORY_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Memory",
       description:
-        "What data and buffers take. A replica far above its master has clients that read too slowly.",
+        "Memory used for data and buffers. If a replica uses much more than the master, its clients are reading replies too slowly.",
       unit: "bytes",
       width: 8,
       queries: [createPanelQuery(`redis_memory_used_bytes${REDIS_SELECTOR}`, "{{instance}}")],
     }),
     createTimeSeriesPanel({
-      title: "Memory of maxmemory",
+      title: "Memory usage (% of maxmemory)",
       description:
-        "At 100 % keys are evicted or writes refused, as `maxmemory-policy` says: raise `maxmemory` before. Nodes without a limit have no line.",
+        "At 100%, Redis evicts keys or rejects writes, depending on `maxmemory-policy`, so increase `maxmemory` before that. Nodes without a limit are not shown.",
       unit: "percentunit",
       max: 1,
       width: 8,
@@ -220,13 +223,13 @@ const MEMORY_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Keys per database",
       description:
-        "Of the master, and how many of them have a lifetime. A fall to nothing is a FLUSHALL, or a master that started empty.",
+        "Keys on the master, and how many of them have a TTL. A drop to zero indicates a FLUSHALL or a master that started without data.",
       width: 8,
       queries: [
         createPanelQuery(restrictToMaster(buildKeyCountExpr("redis_db_keys", CLUSTER_MATCHER)), "{{db}}"),
         createPanelQuery(
           restrictToMaster(buildKeyCountExpr("redis_db_keys_expiring", CLUSTER_MATCHER)),
-          "{{db}} with a lifetime",
+          "{{db}} with a TTL",
         ),
       ],
     }),
@@ -238,7 +241,7 @@ export const OVERVIEW_DASHBOARD: DashboardDefinition = {
   uid: "vedette-overview",
   title: "Redis Cluster Monitoring",
   file: "redis-cluster.json",
-  description: "The whole cluster: who is master, whether a failover could happen, and how it is used.",
+  description: "Cluster overview: the current master, failover readiness, and usage.",
   nodeVariable: null,
   rows: [
     STATE_ROW,

@@ -25,15 +25,15 @@ const AGREEMENT_ROW: DashboardRow = {
     createStatPanel({
       title: "Master",
       description:
-        "The node that a majority of the Sentinels names, which is the one that clients are sent to. None: `vedette sentinel-status`.",
+        "The node that a majority of the Sentinels report as master, and that clients are directed to. If there is none, run `vedette sentinel-status`.",
       textMode: "name",
       width: 6,
       queries: [createPanelQuery(`vedette_master${SUPERVISOR_SELECTOR}`, "{{node}}")],
     }),
     createStatPanel({
-      title: "Masters named",
+      title: "Reported masters",
       description:
-        "How many different ones. More than one for longer than a failover: clients write to different nodes, see `vedette sentinel-status`.",
+        "Number of different masters that the Sentinels report. If it stays above one after a failover, clients write to different nodes: run `vedette sentinel-status`.",
       width: 5,
       thresholds: [
         [null, "red"],
@@ -43,14 +43,14 @@ const AGREEMENT_ROW: DashboardRow = {
       queries: [
         createPanelQuery(
           `count by (cluster) (count by (cluster, master_address) (redis_sentinel_master_status${ALL}))`,
-          "named",
+          "masters",
         ),
       ],
     }),
     createStatPanel({
       title: "Quorum",
       description:
-        "How many Sentinels answer the supervisor, and how many must agree on a failover. Fewer than needed: `vedette up` brings them back.",
+        "Number of Sentinels that the supervisor can reach, and the number needed for a failover. If too few are reachable, run `vedette up` to restart them.",
       textMode: "value_and_name",
       width: 7,
       queries: [
@@ -66,15 +66,16 @@ const AGREEMENT_ROW: DashboardRow = {
     }),
     createStatPanel({
       title: "Config epoch",
-      description: "It grows with every failover and switchover. If it grows often, the master flaps.",
+      description:
+        "Increases with every failover and switchover. Frequent increases mean that the master is flapping.",
       width: 6,
       queries: [createPanelQuery(`max by (cluster) (vedette_config_epoch${SUPERVISOR_SELECTOR})`, "epoch")],
     }),
     createStateTimelinePanel({
-      title: "Whom each named",
+      title: "Reported master over time",
       description:
-        "One line for each pair of a Sentinel and a master that it named. All should change over at the same time; one that stays behind is cut off.",
-      mapping: { "1": { text: "named", color: "green" } },
+        "One row for each Sentinel and each master that it has reported. All Sentinels should switch at the same time. A Sentinel that does not switch is partitioned from the others.",
+      mapping: { "1": { text: "reported", color: "green" } },
       width: 14,
       height: 8,
       queries: [
@@ -85,9 +86,9 @@ const AGREEMENT_ROW: DashboardRow = {
       ],
     }),
     createTablePanel({
-      title: "Whom each names",
+      title: "Current master per Sentinel",
       description:
-        "Now. All must name the same node, with the status ok; otherwise look at `vedette sentinel-status`.",
+        "All Sentinels must report the same master with status ok. If they do not, run `vedette sentinel-status`.",
       width: 10,
       height: 8,
       columns: {
@@ -107,15 +108,15 @@ const HEALTH_ROW: DashboardRow = {
     createStateTimelinePanel({
       title: "Up",
       description:
-        "Whether it answers. One less to agree on a failover: `vedette start NODE` before a second is lost.",
+        "Whether each Sentinel is responding. A Sentinel that is down cannot vote in a failover. Run `vedette start NODE` before a second one fails.",
       mapping: UP_DOWN_MAPPING,
       width: 12,
       queries: [createPanelQuery(`redis_up${SELECTED_SENTINELS}`, "{{instance}}")],
     }),
     createStateTimelinePanel({
-      title: "Can agree",
+      title: "Quorum check",
       description:
-        "By its own view (`SENTINEL CKQUORUM`). A single one that cannot is cut off; all of them: no failover can happen.",
+        "The result of `SENTINEL CKQUORUM` on each Sentinel. If it fails on one, that Sentinel is partitioned from the others. If it fails on all, no failover is possible.",
       mapping: QUORUM_STATUS_MAPPING,
       width: 12,
       queries: [
@@ -126,34 +127,34 @@ const HEALTH_ROW: DashboardRow = {
       ],
     }),
     createTimeSeriesPanel({
-      title: "Sentinels that it finds well",
+      title: "Healthy and known Sentinels",
       description:
-        "Itself included, beside those it knows. Fewer well: they are down, or it is cut off. More known than there are: `vedette sentinel reset`.",
+        "As seen by each Sentinel, including itself. If fewer are healthy than known, the others are down or this Sentinel is partitioned. If more are known than exist, run `vedette sentinel reset`.",
       queries: [
-        createPanelQuery(`redis_sentinel_master_ok_sentinels${SELECTED_SENTINELS}`, "{{instance}} well"),
+        createPanelQuery(`redis_sentinel_master_ok_sentinels${SELECTED_SENTINELS}`, "{{instance}} healthy"),
         createPanelQuery(`redis_sentinel_master_sentinels${SELECTED_SENTINELS}`, "{{instance}} known"),
       ],
     }),
     createTimeSeriesPanel({
-      title: "Replicas that it finds well",
+      title: "Healthy and known replicas",
       description:
-        "One of these is promoted should the master fail. Fewer well than known: `vedette status` tells which replica is not.",
+        "As seen by each Sentinel. A healthy replica is promoted if the master fails. If fewer are healthy than known, run `vedette status` to find the unhealthy replica.",
       queries: [
-        createPanelQuery(`redis_sentinel_master_ok_slaves${SELECTED_SENTINELS}`, "{{instance}} well"),
+        createPanelQuery(`redis_sentinel_master_ok_slaves${SELECTED_SENTINELS}`, "{{instance}} healthy"),
         createPanelQuery(`redis_sentinel_master_slaves${SELECTED_SENTINELS}`, "{{instance}} known"),
       ],
     }),
     createStateTimelinePanel({
       title: "TILT",
       description:
-        "Its clock jumped or it was frozen, so that it acts on nothing for a while. Again and again: its machine is overloaded.",
+        "A Sentinel enters TILT mode and takes no action for a while after its clock jumps or its process stalls. If this happens repeatedly, its host is overloaded.",
       mapping: { "0": { text: "normal", color: "green" }, "1": { text: "TILT", color: "red" } },
       width: 12,
       queries: [createPanelQuery(`redis_sentinel_tilt${SELECTED_SENTINELS}`, "{{instance}}")],
     }),
     createStatPanel({
       title: "Uptime",
-      description: "A Sentinel that restarts again and again has the reason in its log: `vedette logs NODE`.",
+      description: "If a Sentinel restarts repeatedly, run `vedette logs NODE` to find the cause.",
       unit: "s",
       textMode: "value_and_name",
       width: 12,
@@ -162,13 +163,14 @@ const HEALTH_ROW: DashboardRow = {
     }),
     createTimeSeriesPanel({
       title: "Clients",
-      description: "Clients that ask for the master or listen for its moves, and the other Sentinels.",
+      description:
+        "Connections from the other Sentinels and from clients that look up the master or subscribe to master changes.",
       queries: [createPanelQuery(`redis_connected_clients${SELECTED_SENTINELS}`, "{{instance}}")],
     }),
     createTimeSeriesPanel({
       title: "Commands",
       description:
-        "Per second. Many more than one for each client: somebody asks for the master before every command instead of keeping its connection.",
+        "Commands per second. A rate far above one per client means that a client looks up the master before every command instead of reusing its connection.",
       unit: "ops",
       queries: [
         createPanelQuery(buildRateExpr("redis_commands_processed_total", SELECTED_SENTINELS), "{{instance}}"),
@@ -176,7 +178,7 @@ const HEALTH_ROW: DashboardRow = {
     }),
     createTimeSeriesPanel({
       title: "Config epoch over time",
-      description: "Each step is a move of the master. Steps that nobody asked for: `vedette history`.",
+      description: "Each step is a master change. Run `vedette history` to investigate unexpected steps.",
       width: 24,
       height: 6,
       queries: [createPanelQuery(`vedette_config_epoch{job="vedette", ${CLUSTER_MATCHER}}`, "epoch")],
@@ -189,7 +191,7 @@ export const SENTINELS_DASHBOARD: DashboardDefinition = {
   uid: "vedette-sentinels",
   title: "Redis Sentinels",
   file: "redis-sentinels.json",
-  description: "What each Sentinel sees, and whether they could agree on a failover.",
+  description: "Each Sentinel's view of the cluster, and whether the Sentinels have quorum for a failover.",
   nodeVariable: { job: "redis-sentinel", isMultiSelect: true },
   rows: [AGREEMENT_ROW, HEALTH_ROW],
 };

@@ -69,7 +69,7 @@ it("connects to the bucket through the proxy in HTTPS_PROXY", async () => {
 
 it("bypasses the proxy when NO_PROXY matches the endpoint", async () => {
   vi.stubEnv("NO_PROXY", "example.invalid");
-  expect(await getListError()).toContain(`${ENDPOINT} does not answer`);
+  expect(await getListError()).toContain(`${ENDPOINT} is not responding`);
   expect(proxiedHosts).toEqual([]);
 });
 

@@ -175,7 +175,10 @@ class ProxiedAgent extends Agent {
     return new HttpsProxyAgent({ ...POOL_OPTIONS, proxy }).createConnection(options, (error, stream) => {
       // Name the proxy, or the error would suggest that the bucket is unreachable.
       callback?.(
-        error && new Error(`the proxy ${new URL(proxy).host}: ${error.message}`, { cause: error }),
+        error &&
+          new Error(`connecting through the proxy ${new URL(proxy).host}: ${error.message}`, {
+            cause: error,
+          }),
         stream,
       );
     });

@@ -11,15 +11,15 @@ const settings = {
 };
 
 const createError = (name: string, more: object = {}) =>
-  Object.assign(new Error("the server's words"), { name, ...more });
+  Object.assign(new Error("server message"), { name, ...more });
 const withStatus = (httpStatusCode: number) => ({ $metadata: { httpStatusCode } });
 const convertError = (cause: unknown) => createS3Error("listing (s3://backups/redis)", settings, cause);
 
 describe("S3 error classification", () => {
   test.each([
-    [createError("NoSuchBucket"), "there is no bucket backups", "create it"],
-    [createError("NoSuchUpload"), "the upload is gone", "lifecycle rule"],
-    [createError("PermanentRedirect"), "the bucket backups is in another region", "set that region"],
+    [createError("NoSuchBucket"), "the bucket backups does not exist", "create the bucket"],
+    [createError("NoSuchUpload"), "the multipart upload no longer exists", "lifecycle rule"],
+    [createError("PermanentRedirect"), "the bucket backups is in another region", "set the bucket's region"],
     [
       createError("AuthorizationHeaderMalformed", { Region: "eu-west-1" }),
       "is in the region eu-west-1",
@@ -34,37 +34,41 @@ describe("S3 error classification", () => {
       "AWS_REGION=us-west-2",
     ],
     [createError("CredentialsProviderError"), "no credentials found", "AWS_ACCESS_KEY_ID"],
-    [createError("RequestTimeTooSkewed", withStatus(403)), "the clocks of", "set the clock"],
+    [
+      createError("RequestTimeTooSkewed", withStatus(403)),
+      "the clock of this host differs",
+      "synchronize the clock",
+    ],
     [
       createError("SignatureDoesNotMatch", withStatus(403)),
-      "the credentials were refused",
+      "the credentials were rejected",
       "https://s3.example:9000",
     ],
-    [createError("ExpiredToken", withStatus(400)), "the credentials were refused", "AWS_SECRET_ACCESS_KEY"],
+    [createError("ExpiredToken", withStatus(400)), "the credentials were rejected", "AWS_SECRET_ACCESS_KEY"],
     [
       createError("AccessDenied", withStatus(403)),
-      "says AccessDenied: the server's words",
-      "AbortMultipartUpload in backups",
+      "returned AccessDenied: server message",
+      "AbortMultipartUpload on backups",
     ],
     [
       Object.assign(createError("AccessDenied", withStatus(403)), { message: "protected by object lock" }),
-      "https://s3.example:9000 says AccessDenied: protected by object lock",
-      "once its lock has ended",
+      "https://s3.example:9000 returned AccessDenied: protected by object lock",
+      "retry after the object lock expires",
     ],
-    [createError("InvalidObjectState", withStatus(403)), "says InvalidObjectState", "restore-object"],
-    [createError("QuotaExceeded", withStatus(403)), "says QuotaExceeded: the server's words", null],
-    [createError("InvalidRequest", withStatus(400)), "says InvalidRequest: the server's words", null],
-    [createError("Forbidden", withStatus(403)), "the credentials were refused", "s3:ListBucket"],
-    [createError("Unknown", withStatus(403)), "the credentials were refused", "s3:ListBucket"],
-    [createError("Error", { code: "ENOTFOUND" }), "https://s3.example:9000 does not answer", "the network"],
-    [createError("TimeoutError"), "does not answer", "the endpoint"],
+    [createError("InvalidObjectState", withStatus(403)), "returned InvalidObjectState", "restore-object"],
+    [createError("QuotaExceeded", withStatus(403)), "returned QuotaExceeded: server message", null],
+    [createError("InvalidRequest", withStatus(400)), "returned InvalidRequest: server message", null],
+    [createError("Forbidden", withStatus(403)), "the credentials were rejected", "s3:ListBucket"],
+    [createError("Unknown", withStatus(403)), "the credentials were rejected", "s3:ListBucket"],
+    [createError("Error", { code: "ENOTFOUND" }), "https://s3.example:9000 is not responding", "the network"],
+    [createError("TimeoutError"), "is not responding", "the endpoint"],
     [createError("Error", { code: "DEPTH_ZERO_SELF_SIGNED_CERT" }), "is not trusted", "NODE_EXTRA_CA_CERTS"],
     [
       createError("SlowDown", withStatus(503)),
-      "https://s3.example:9000 says SlowDown: the server's words",
+      "https://s3.example:9000 returned SlowDown: server message",
       null,
     ],
-    [createError("Unknown", withStatus(503)), "https://s3.example:9000 answers with status 503", null],
+    [createError("Unknown", withStatus(503)), "https://s3.example:9000 returned HTTP status 503", null],
     [createError("SomethingElse"), "listing (s3://backups/redis)", null],
   ])("explains %s as: %s", (cause, message, next) => {
     const { message: actualMessage, next: advice, cause: actualCause } = convertError(cause);

@@ -95,18 +95,18 @@ function diagnose(error: unknown, settings: S3Settings): Diagnosis | null {
 function diagnoseBucket({ name, status, region }: S3ErrorDetails, { bucket }: S3Settings): Diagnosis | null {
   if (name === "NoSuchBucket")
     return {
-      reason: `there is no bucket ${bucket}`,
-      next: "create it, or check its name and the endpoint; Vedette creates no buckets",
+      reason: `the bucket ${bucket} does not exist`,
+      next: "create the bucket (Vedette does not create buckets), or check its name and the endpoint",
     };
   if (name === "NoSuchUpload")
     return {
-      reason: "the upload is gone: somebody has deleted the bucket, or has aborted what was not complete",
-      next: "see whether a lifecycle rule or a program does that, then try again",
+      reason: "the multipart upload no longer exists: it was aborted, or the bucket was deleted",
+      next: "check whether a lifecycle rule or another tool aborts incomplete uploads, then retry",
     };
   if (WRONG_REGION_ERRORS.test(name) || status === 301)
     return {
       reason: `the bucket ${bucket} is in ${region === null ? "another region" : `the region ${region}`}`,
-      next: `set that region for the backups${region === null ? "" : `, or AWS_REGION=${region}`}`,
+      next: `set the bucket's region in the backup configuration${region === null ? "" : `, or set AWS_REGION=${region}`}`,
     };
   return null;
 }
@@ -118,20 +118,20 @@ function diagnoseCredentials(
   if (NO_CREDENTIAL_ERRORS.test(name))
     return {
       reason: "no credentials found",
-      next: "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE with a profile in ~/.aws, or give this machine a role",
+      next: "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE with a profile in ~/.aws, or attach an IAM role to this host",
     };
   if (name === "RequestTimeTooSkewed")
     return {
-      reason: "the clocks of this machine and the server differ",
-      next: "set the clock of this machine",
+      reason: "the clock of this host differs too much from the S3 server's clock",
+      next: "synchronize the clock of this host",
     };
-  const credentialAdvice = `check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the profile: they must be of ${formatServerName(endpoint)}`;
+  const credentialAdvice = `check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the AWS profile: the credentials must be valid for ${formatServerName(endpoint)}`;
   if (BAD_CREDENTIAL_ERRORS.test(name))
-    return { reason: "the credentials were refused", next: credentialAdvice };
+    return { reason: "the credentials were rejected", next: credentialAdvice };
   if (status === 401 || (status === 403 && GENERIC_ERRORS.test(name)))
     return {
-      reason: "the credentials were refused",
-      next: `${credentialAdvice}, and may do ${REQUIRED_PERMISSIONS} in ${bucket}`,
+      reason: "the credentials were rejected",
+      next: `${credentialAdvice}, and must allow ${REQUIRED_PERMISSIONS} on ${bucket}`,
     };
   return null;
 }
@@ -142,21 +142,21 @@ function diagnoseServerError(
   { bucket, endpoint }: S3Settings,
 ): Diagnosis | null {
   if (status === null || status < 400 || GENERIC_ERRORS.test(name)) return null;
-  const reason = `${formatServerName(endpoint)} says ${name}${message === "" || message === name ? "" : `: ${message}`}`;
+  const reason = `${formatServerName(endpoint)} returned ${name}${message === "" || message === name ? "" : `: ${message}`}`;
   if (OBJECT_LOCK_PATTERN.test(message))
     return {
       reason,
-      next: "it goes once its lock has ended; backup.keep that keeps backups for longer than the lock asks for none before",
+      next: "retry after the object lock expires; to avoid this error, set backup.keep to retain backups for longer than the lock period",
     };
   if (name === "InvalidObjectState")
     return {
       reason,
-      next: "the bucket has moved it to an archive class: have it restored there (aws s3api restore-object), then try again",
+      next: "restore the object from its archive storage class (aws s3api restore-object), then retry",
     };
   if (name !== "AccessDenied") return { reason };
   return {
     reason,
-    next: `the credentials are known there, and need ${REQUIRED_PERMISSIONS} in ${bucket}; reading a hidden backup also needs s3:GetObjectVersion`,
+    next: `grant ${REQUIRED_PERMISSIONS} on ${bucket} to these credentials, which are otherwise valid; reading a hidden backup also needs s3:GetObjectVersion`,
   };
 }
 
@@ -168,15 +168,15 @@ function diagnoseNetwork(
   const server = formatServerName(endpoint);
   if (isStoreUnreachableError(error))
     return {
-      reason: `${server} does not answer`,
-      next: "check the endpoint and the network, then try again",
+      reason: `${server} is not responding`,
+      next: "check the endpoint and the network, then retry",
     };
   if (CERTIFICATE_ERRORS.test(code))
     return {
       reason: `the certificate of ${server} is not trusted`,
-      next: "NODE_EXTRA_CA_CERTS=/path/to/its-ca.pem makes it known",
+      next: "set NODE_EXTRA_CA_CERTS=/path/to/its-ca.pem to trust the server's CA",
     };
-  return status === null ? null : { reason: `${server} answers with status ${status}` };
+  return status === null ? null : { reason: `${server} returned HTTP status ${status}` };
 }
 
 function formatServerName(endpoint: string | null): string {

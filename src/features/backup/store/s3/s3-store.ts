@@ -112,10 +112,10 @@ export class S3Store implements BackupStore {
         return await client.send(new GetObjectCommand(object));
       } catch (error) {
         if (!isS3NotFoundError(error)) throw error;
-        throw new VedetteError(`${action} (${this.location}): there is no such file`, { cause: error });
+        throw new VedetteError(`${action} (${this.location}): the file does not exist`, { cause: error });
       }
     });
-    if (!(Body instanceof Readable)) throw new Error("the S3 client gave no stream");
+    if (!(Body instanceof Readable)) throw new Error("the S3 client did not return a stream");
     return Readable.from(this.translateStreamErrors(action, Body), { objectMode: false });
   }
 
@@ -155,14 +155,17 @@ export class S3Store implements BackupStore {
   }
 
   private createEndlessListError(): VedetteError {
-    return new VedetteError(`listing (${this.location}): the list has no end`, {
-      next: "give the backups a folder of their own; or see what kind of server that is",
-    });
+    return new VedetteError(
+      `listing objects (${this.location}): the listing repeats a page or has reached the limit of ${MAX_LIST_PAGES} pages`,
+      {
+        next: "store the backups in a dedicated folder, or check that the server implements S3 pagination correctly",
+      },
+    );
   }
 
   private async hasObject(object: { Bucket: string; Key: string }): Promise<boolean> {
     const head = await this.bucket.sendOrNull(
-      `looking for ${object.Key}`,
+      `looking up ${object.Key}`,
       isS3NotFoundError,
       (client, options) => client.send(new HeadObjectCommand(object), options),
     );
@@ -174,7 +177,7 @@ export class S3Store implements BackupStore {
     ContinuationToken?: string | undefined;
   }): Promise<ListObjectsV2CommandOutput> {
     const input = { Bucket: this.bucket.name, Prefix: this.bucket.prefix, Delimiter: "/", ...params };
-    return this.bucket.sendWithTimeout("listing", (client, options) =>
+    return this.bucket.sendWithTimeout("listing objects", (client, options) =>
       client.send(new ListObjectsV2Command(input), options),
     );
   }
@@ -214,7 +217,7 @@ export class S3Store implements BackupStore {
   private listUploadsPage(marker: object): Promise<ListMultipartUploadsCommandOutput | null> {
     const input = { Bucket: this.bucket.name, Prefix: this.bucket.prefix, Delimiter: "/", ...marker };
     return this.bucket.sendOrNull(
-      "looking for what killed backups have left",
+      "listing incomplete multipart uploads",
       isS3UnsupportedError,
       (client, options) => client.send(new ListMultipartUploadsCommand(input), options),
     );

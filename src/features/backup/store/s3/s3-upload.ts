@@ -67,7 +67,7 @@ export async function uploadMultipart(
  */
 export async function startMultipartUpload(bucket: S3Bucket, name: string): Promise<MultipartUpload> {
   const object = bucket.getObjectParams(name);
-  const { UploadId } = await bucket.sendWithTimeout(`beginning to store ${name}`, (client, options) =>
+  const { UploadId } = await bucket.sendWithTimeout(`starting the upload of ${name}`, (client, options) =>
     client.send(new CreateMultipartUploadCommand(object), options),
   );
   return { ...object, UploadId };
@@ -76,7 +76,7 @@ export async function startMultipartUpload(bucket: S3Bucket, name: string): Prom
 /** Aborts a multipart upload. Succeeds if the upload no longer exists. */
 export async function abortMultipartUpload(bucket: S3Bucket, target: MultipartUpload): Promise<void> {
   const isGone = (error: unknown) => error instanceof Error && error.name === "NoSuchUpload";
-  await bucket.sendOrNull(`deleting what is stored of ${target.Key}`, isGone, (client, options) =>
+  await bucket.sendOrNull(`aborting the upload of ${target.Key}`, isGone, (client, options) =>
     client.send(new AbortMultipartUploadCommand(target), options),
   );
 }
@@ -115,7 +115,7 @@ async function sendPart(
   abortSignal: AbortSignal,
 ): Promise<void> {
   const PartNumber = completedParts.length + 1;
-  const { ETag } = await bucket.send(`storing part ${PartNumber} of ${target.Key}`, (client) =>
+  const { ETag } = await bucket.send(`uploading part ${PartNumber} of ${target.Key}`, (client) =>
     client.send(new UploadPartCommand({ ...target, PartNumber, Body, ...getContentMd5Param(Body) }), {
       abortSignal,
     }),
@@ -150,7 +150,7 @@ async function completeUpload(
   Parts: CompletedPart[],
 ): Promise<boolean> {
   const finish = (condition: { IfNoneMatch?: string }) =>
-    bucket.send(`completing ${target.Key}`, async (client) => {
+    bucket.send(`completing the upload of ${target.Key}`, async (client) => {
       const input = { ...target, ...condition, MultipartUpload: { Parts } };
       await client.send(new CompleteMultipartUploadCommand(input));
     });

@@ -206,7 +206,7 @@ function probeTcpAddress({ host, port }: Address): Promise<string | null> {
       resolve(reason);
     };
     socket.once("connect", () => finish(null));
-    socket.once("timeout", () => finish("no answer"));
+    socket.once("timeout", () => finish("connection timed out"));
     socket.once("error", (error) => finish(describeError(error)));
   });
 }
