@@ -24,6 +24,7 @@ const CHECKS = [
   // oxfmt applies Prettier's style. Prettier itself took 50 s of CPU time.
   ["oxfmt", "--check"],
   ["knip"],
+  ["node", "scripts/check-terms.mjs"],
   ["depcruise", "src"],
   ["shellcheck", ".ci/run", ...SHELL_SCRIPTS],
 ];
