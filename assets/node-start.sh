@@ -594,7 +594,7 @@ can_start_as_master() {
   # A Sentinel that is finishing a failover has seen this node as master, so an outdated `replicaof` in CONF does not
   # count.
   if [ -n "$configured_master" ] && [ "$failover_finishing" = no ]; then
-    reason="the Sentinels report it as master, but it was last configured as a replica of $configured_master; the Sentinels may have lost their state"
+    reason="the Sentinels report it as master, but it last ran as a replica of $configured_master; the Sentinels may have lost their state"
     return 1
   fi
   if is_bootstrapping; then return 0; fi

@@ -238,8 +238,8 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
       ["redis-0", { auth: { enabled: false } }, /auth.enabled: .*helm uninstall/],
       ["redis-0", { config: { sentinel: { port: 27000 } } }, /config.sentinel.port: .* port 26379/],
       ["redis-0", { replica: { persistence: { size: "20Gi" } } }, /replica.persistence.size: .*edit pvc/],
-      ["nobody", { replica: { replicas: 2 } }, /replica.replicas: .*with 3 replicas first/],
-      ["nobody", { auth: { enabled: false }, replica: { persistence: { size: "20Gi" } } }, /^made$/],
+      ["none", { replica: { replicas: 2 } }, /replica.replicas: .*with 3 replicas first/],
+      ["none", { auth: { enabled: false }, replica: { persistence: { size: "20Gi" } } }, /^made$/],
     ])(
       "rejects only unsafe upgrades of four nodes with %s as master: %j",
       async (master, chartValues, expected) => {
@@ -256,7 +256,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
           "policy/v1",
           Object.fromEntries([
             createApiEntry("apps/v1", "StatefulSet", "cache-redis", {
-              spec: { replicas: master === "nobody" ? 0 : 4 },
+              spec: { replicas: master === "none" ? 0 : 4 },
             }),
             createApiEntry("v1", "ConfigMap", "cache-topology", {
               data: { "vedette.yaml": getConfigFile(await renderChart({})) },

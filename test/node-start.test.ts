@@ -469,7 +469,7 @@ describe("waiting at startup", () => {
         const text = 'port 1\nreplicaof 127.0.0.1 1\nslaveof "127.0.0.1" 6380\nappendonly yes\n';
         writeFileSync(join(paths.redis("redis-master"), "redis.conf"), text);
       },
-      /last configured as a replica of 127\.0\.0\.1 6380;/,
+      /last ran as a replica of 127\.0\.0\.1 6380;/,
     ],
     [
       "when no Sentinel replies",
@@ -499,7 +499,7 @@ describe("waiting at startup", () => {
     [
       "when it was last configured as a replica",
       () => writeRedisConf("redis-master", 6381),
-      /last configured as a replica of 127.0.0.1 6381/,
+      /last ran as a replica of 127.0.0.1 6381/,
     ],
     [
       "when its start record has a later epoch",

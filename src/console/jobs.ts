@@ -12,8 +12,7 @@ interface JobDefinition {
   description: string;
   fields: readonly JobField[];
   /**
-   * True if the command has its own `--reason` option. The history records the reason for the other commands
-   * too.
+   * True if the job's reason is passed to the command as `--reason`. The history records the reason either way.
    */
   takesReason?: true;
   /** A fixed preview text, for a command that has no `--dry-run`. */

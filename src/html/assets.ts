@@ -121,8 +121,8 @@ export const BASE_CSS_CSP_HASH = `'sha256-${createHash("sha256").update(BASE_CSS
 export const LIVE_UPDATE_SCRIPT = `
 const now = document.getElementById("now");
 const lost = document.getElementById("lost");
-const news = new EventSource(now.dataset.from);
-function bring(old, next) {
+const events = new EventSource(now.dataset.from);
+function patchNode(old, next) {
   if (old.nodeName !== next.nodeName) return old.replaceWith(next);
   if (old.nodeType !== Node.ELEMENT_NODE) {
     if (old.data !== next.data) old.data = next.data;
@@ -131,23 +131,23 @@ function bring(old, next) {
   // Elements that the user has opened stay open.
   for (const { name } of [...old.attributes]) if (name !== "open" && !next.hasAttribute(name)) old.removeAttribute(name);
   for (const { name, value } of next.attributes) if (old.getAttribute(name) !== value) old.setAttribute(name, value);
-  const [were, are] = [[...old.childNodes], [...next.childNodes]];
-  are.forEach((node, at) => (were[at] ? bring(were[at], node) : old.append(node)));
-  were.slice(are.length).forEach((node) => node.remove());
+  const [oldChildren, nextChildren] = [[...old.childNodes], [...next.childNodes]];
+  nextChildren.forEach((node, at) => (oldChildren[at] ? patchNode(oldChildren[at], node) : old.append(node)));
+  oldChildren.slice(nextChildren.length).forEach((node) => node.remove());
 }
 let last = "";
-news.onmessage = ({ data }) => {
+events.onmessage = ({ data }) => {
   lost.hidden = true;
   if (data === last) return;
   last = data;
   const next = now.cloneNode(false);
   next.innerHTML = data;
-  bring(now, next);
+  patchNode(now, next);
 };
-news.addEventListener("end", () => news.close());
+events.addEventListener("end", () => events.close());
 // An invalid response, for example after the session expires, closes the stream permanently. Reloading shows the login page.
-news.onerror = () => {
+events.onerror = () => {
   lost.hidden = false;
-  if (news.readyState === EventSource.CLOSED) setTimeout(() => location.reload(), 3000);
+  if (events.readyState === EventSource.CLOSED) setTimeout(() => location.reload(), 3000);
 };
 `;

@@ -130,7 +130,7 @@ export abstract class ShellNodeData {
 
   private async requireStoppedVolume(id: NodeId, action: string): Promise<ShellVolume> {
     if (await this.isRunning(id, `${action} ${id}`))
-      throw new VedetteError(`${action} ${id}: the node is still running`);
+      throw new VedetteError(`${action} ${id}: the node must be stopped first`);
     return this.getVolume(id);
   }
 }

@@ -74,12 +74,12 @@ it("prints only the operation's public result with --json", async () => {
 
 it("prints the result before it fails with an error or exit code 1", async () => {
   const calls: string[] = [];
-  const result = () => (calls.push("told"), "");
+  const result = () => (calls.push("printed"), "");
   const afterwards = () => {
     throw new Error(`after ${calls.join()}`);
   };
   await expect(runWithOptions({ yes: true }, true, { result, afterResult: afterwards })).rejects.toThrow(
-    "after told",
+    "after printed",
   );
   expect(await runWithOptions({ yes: true }, true, { hasFailed: () => true })).toContain(1);
 });

@@ -575,7 +575,7 @@ describe("backup commands", () => {
         { id, verified: true, target: dir },
       ],
     });
-    expect((await run("backup", "list")).out).toMatch(new RegExp(`${id} .* good`));
+    expect((await run("backup", "list")).out).toMatch(new RegExp(`${id} .*  verified`));
     expect((await run("backup", "show", "latest")).out).toContain(dir);
     expect(await run("backup", "show", "dump-1")).toMatchObject({
       code: 1,

@@ -261,7 +261,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
 
       await submitJob("Back up", "before the change");
       await waitForJobDone();
-      expect(runVedetteSync(getCluster().dir, "backup", "list").out).toMatch(/good|loaded|verified/);
+      expect(runVedetteSync(getCluster().dir, "backup", "list").out).toMatch(/  verified/);
       await submitJob("Stop a node", "a new disk", replica);
       await waitForJobDone();
       await waitForNodeState(replica, false);

@@ -306,7 +306,9 @@ describe("configuration changes", () => {
     expect(readNodeConf("redis-sentinel-1")).toContain(knownReplicaLine);
     expect(readNodeConf(promoted)).not.toMatch(/^replicaof/m);
     expect(readNodeConf("redis-master")).toMatch(/^replicaof/m);
-    expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).err).not.toContain("is now");
+    expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).err).not.toContain(
+      "no interruption",
+    );
 
     await cluster.call(promoted, "SET", "large", "x".repeat(8 * 1024 * 1024));
     editConfig((text) => text.replace("maxmemory: 100mb", "maxmemory: 4mb"));

@@ -218,7 +218,7 @@ describe("cluster on Kubernetes", () => {
   });
 
   it("creates and verifies a backup in the supervisor's pod", async () => {
-    expect(await cluster.vedette("backup")).toContain("verified");
+    expect(await cluster.vedette("backup")).toContain("verified: loaded in");
     expect(await cluster.vedette("backup", "list")).toContain("dump-");
   });
 

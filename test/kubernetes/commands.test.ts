@@ -110,7 +110,7 @@ it("restarts a frozen supervisor", async () => {
     cluster.getField("pod/cache-supervisor-0", ".status.containerStatuses[0].restartCount");
   const before = await getRestartCount();
   expect(before).toBe("0"); // not restarted while it was responsive
-  const freeze = 'kill -STOP $(grep -l "dist/[s]teward.js" /proc/[0-9]*/cmdline | cut -d/ -f3)';
+  const freeze = 'kill -STOP $(grep -l "dist/[s]upervisor.js" /proc/[0-9]*/cmdline | cut -d/ -f3)';
   await cluster.kubectl("exec", "cache-supervisor-0", "--", "sh", "-c", freeze);
   await retryUntilResolved(async () => expect(await getRestartCount()).toBe("1"));
   await cluster.waitUntilHealthy();

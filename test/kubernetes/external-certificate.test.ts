@@ -23,7 +23,7 @@ async function createTestCertificate(days: number): Promise<string> {
   const hosts = ["localhost", "127.0.0.1", "cache-master", "cache-replicas", "cache-sentinel"];
   const { cert, key } = await issueCertificate(ca, { name: "cache", hosts, ...getValidityPeriod(days) });
   const stringData = { "ca.crt": ca.cert, "tls.crt": cert, "tls.key": key };
-  const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "ours" }, stringData };
+  const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "my-tls" }, stringData };
   await cluster.apply(JSON.stringify(secret));
   return cert.trim();
 }
@@ -37,7 +37,7 @@ async function listServedExpiries(): Promise<number[]> {
 
 beforeAll(async () => {
   await cluster.create();
-  cluster.configure("redis: { replicas: 1 }\nsecurity: on\n", ", tlsSecret: ours");
+  cluster.configure("redis: { replicas: 1 }\nsecurity: on\n", ", tlsSecret: my-tls");
   ca = await createCertificateAuthority({ name: "an issuer", ...getValidityPeriod(365) });
   await createTestCertificate(90);
   await cluster.vedette("up");

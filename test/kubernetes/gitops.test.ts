@@ -28,13 +28,13 @@ beforeAll(async () => {
   await cluster.create();
   cluster.configure(
     `docker: { engine: valkey }\nredis: { replicas: 2 }\n${BUCKET === null ? "" : `backup: { s3: ${s3} }\n`}`,
-    ", usersSecret: ours, environmentSecret: bucket",
+    ", usersSecret: my-users, environmentSecret: bucket",
   );
   const passwords = listPasswordSecretKeys(cluster.topology).map((key) => [
     key,
     randomBytes(16).toString("hex"),
   ]);
-  await applySecret("ours", { ...Object.fromEntries(passwords), app: APP_PASSWORD });
+  await applySecret("my-users", { ...Object.fromEntries(passwords), app: APP_PASSWORD });
   const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY } = BUCKET === null ? {} : process.env;
   await applySecret("bucket", { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY });
   const { serverVersion } = JSON.parse(await cluster.kubectl("version", "-o", "json"));

@@ -1,7 +1,8 @@
-// Runs in a pod of its own: a client that follows the Sentinels, and adds numbers to a set until its input ends. It prints a line of JSON for
-// each that was acknowledged, so that they are known when its machine dies: { n, at, master, confirmed }.
+// A Sentinel client that runs in its own pod and adds numbers to a set until its standard input closes. It prints
+// one JSON line per acknowledged write, `{ n, at, master, confirmed }`, so that the test knows the writes even if
+// the pod's Kubernetes node fails.
 //
-// Arguments: CLUSTER KEY REPLICAS SENTINEL... (each HOST:PORT); a write is confirmed when so many replicas have it.
+// Arguments: CLUSTER KEY REPLICAS SENTINEL... (each HOST:PORT). A write is confirmed when REPLICAS replicas have it.
 import { existsSync, readFileSync } from "node:fs";
 import { connect as connectPlain } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
@@ -9,16 +10,16 @@ import { connect } from "node:tls";
 
 const [cluster, key, replicas, ...sentinels] = process.argv.slice(1);
 const password = readFileSync("/secrets/app", "utf8").trim();
-/** Addresses are compared: Sentinels tell no names. */
+/** The certificate must list IP addresses, because the Sentinels report no host names. */
 const ca = existsSync("/tls/ca.crt") ? readFileSync("/tls/ca.crt") : null;
-const DEADLINE_MS = 500;
+const TIMEOUT_MS = 500;
 
-/** All connections, with the address of each. */
-const inUse = new Map();
-/** The master of which a Sentinel has told, until it was tried. */
+/** The address of each open connection. */
+const addressBySocket = new Map();
+/** The new master from the last `+switch-master` event. Cleared on the next connection attempt. */
 let announced = null;
 
-/** A connection on which one command at a time is answered with the first line of its reply, or all of `lines`. */
+/** Opens a connection. Its `call` sends one command at a time and returns the first `lines` lines of the reply. */
 async function open(address) {
   const at = address.lastIndexOf(":");
   const socket = (ca === null ? connectPlain : connect)({
@@ -27,25 +28,25 @@ async function open(address) {
     ca,
   });
   socket.on("error", () => {});
-  inUse.set(socket, address);
-  socket.once("close", () => inUse.delete(socket));
+  addressBySocket.set(socket, address);
+  socket.once("close", () => addressBySocket.delete(socket));
   let text = "";
-  let heard = () => {};
-  socket.on("data", (data) => heard((text += data)));
+  let onData = () => {};
+  socket.on("data", (data) => onData((text += data)));
   const call = (command, lines = 1) =>
     new Promise((resolve, reject) => {
       if (socket.destroyed) return reject(new Error("closed"));
-      const end = setTimeout(() => reject(new Error("silent")), DEADLINE_MS);
+      const end = setTimeout(() => reject(new Error("timed out")), TIMEOUT_MS);
       const closed = () => reject(new Error("closed"));
       socket.once("close", closed);
       text = "";
-      heard = () => {
-        const got = text.split("\r\n").slice(0, -1);
-        if (got.length < lines && !got[0]?.startsWith("-")) return;
+      onData = () => {
+        const replyLines = text.split("\r\n").slice(0, -1);
+        if (replyLines.length < lines && !replyLines[0]?.startsWith("-")) return;
         clearTimeout(end);
         socket.off("close", closed);
-        if (got[0].startsWith("-")) reject(new Error(got[0]));
-        else resolve(got);
+        if (replyLines[0].startsWith("-")) reject(new Error(replyLines[0]));
+        else resolve(replyLines);
       };
       socket.write(`${command}\r\n`);
     });
@@ -58,52 +59,52 @@ async function open(address) {
   return { address, socket, call, close: () => socket.destroy() };
 }
 
-/** As Jedis does, and ioredis with `failoverDetector`: else a client waits for a silent master until its own deadline. */
-async function listen(sentinel) {
-  const again = () => setTimeout(() => listen(sentinel), 1_000);
+/** Subscribes to `+switch-master` and closes connections to the old master, as Jedis does, instead of waiting for a timeout. */
+async function subscribe(sentinel) {
+  const resubscribe = () => setTimeout(() => subscribe(sentinel), 1_000);
   const { socket } = (await open(sentinel).catch(() => null)) ?? {};
-  if (socket === undefined) return again();
-  socket.once("close", again).on("data", (data) => {
+  if (socket === undefined) return resubscribe();
+  socket.once("close", resubscribe).on("data", (data) => {
     const [, from, fromPort, to, port] =
       new RegExp(`${cluster} (\\S+) (\\d+) (\\S+) (\\d+)`).exec(data) ?? [];
     if (to === undefined) return;
     announced = `${to}:${port}`;
-    for (const [each, address] of inUse) if (address === `${from}:${fromPort}`) each.destroy();
+    for (const [each, address] of addressBySocket) if (address === `${from}:${fromPort}`) each.destroy();
   });
   socket.write("SUBSCRIBE +switch-master\r\n");
 }
 
-/** Stays with the Sentinel that answers, as client libraries do. */
-async function master() {
-  const told = announced;
+/** Connects to the current master. Keeps using the same Sentinel until it fails, as client libraries do. */
+async function connectToMaster() {
+  const address = announced;
   announced = null;
-  if (told !== null) return open(told);
-  const asked = await open(sentinels[0]).catch(() => null);
-  const said = await asked?.call(`SENTINEL GET-MASTER-ADDR-BY-NAME ${cluster}`, 5).catch(() => null);
-  asked?.close();
-  if (said) return open(`${said[2]}:${said[4]}`);
+  if (address !== null) return open(address);
+  const sentinel = await open(sentinels[0]).catch(() => null);
+  const reply = await sentinel?.call(`SENTINEL GET-MASTER-ADDR-BY-NAME ${cluster}`, 5).catch(() => null);
+  sentinel?.close();
+  if (reply) return open(`${reply[2]}:${reply[4]}`);
   sentinels.push(sentinels.shift());
-  throw new Error("it does not answer");
+  throw new Error("the Sentinel is not responding");
 }
 
 process.stdin.resume().on("end", () => process.exit());
-for (const sentinel of sentinels) void listen(sentinel);
-let line = null;
+for (const sentinel of sentinels) void subscribe(sentinel);
+let connection = null;
 for (let n = 0; ; n++) {
   try {
-    line ??= await master();
-    await line.call(`SADD ${key} ${n}`);
-    if (announced === line.address) announced = null;
-    const write = { n, at: Date.now(), master: line.address, confirmed: false };
+    connection ??= await connectToMaster();
+    await connection.call(`SADD ${key} ${n}`);
+    if (announced === connection.address) announced = null;
+    const write = { n, at: Date.now(), master: connection.address, confirmed: false };
     try {
-      const [have] = await line.call(`WAIT ${replicas} 20`);
-      write.confirmed = Number(have.slice(1)) >= Number(replicas);
+      const [acknowledged] = await connection.call(`WAIT ${replicas} 20`);
+      write.confirmed = Number(acknowledged.slice(1)) >= Number(replicas);
     } finally {
       process.stdout.write(`${JSON.stringify(write)}\n`);
     }
   } catch {
-    line?.close();
-    line = null;
+    connection?.close();
+    connection = null;
   }
   await delay(10);
 }

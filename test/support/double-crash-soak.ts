@@ -130,7 +130,7 @@ function formatTimeline(
 ): string {
   const views = before.sentinels.map(
     ({ node, masterNode, monitoredNode, epoch, flags, replicas }) =>
-      `${node}: tells ${masterNode}, watches ${monitoredNode}, epoch ${epoch}, ${flags.join()}; ${replicas.map((replica) => `${replica.port} ${replica.flags.join("+")}`).join("; ")}`,
+      `${node}: reports ${masterNode}, monitors ${monitoredNode}, epoch ${epoch}, ${flags.join()}; ${replicas.map((replica) => `${replica.port} ${replica.flags.join("+")}`).join("; ")}`,
   );
   const eventLines = events.map(
     ({ at, sentinel, event }) => `${Math.round(at)} ${sentinel} ${event.channel} ${event.raw}`,

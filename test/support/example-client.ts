@@ -61,7 +61,7 @@ export class ExampleClient {
   ): ExampleClient {
     // Place the script under `node_modules`, so that its imports of ioredis and redis resolve.
     mkdirSync(resolve("node_modules/.cache"), { recursive: true });
-    const dir = mkdtempSync(resolve("node_modules/.cache/guest-"));
+    const dir = mkdtempSync(resolve("node_modules/.cache/client-"));
     const [interpreterPath, file] = selectInterpreter(guide);
     writeFileSync(join(dir, file), code);
     const env = { PATH: process.env["PATH"] ?? "", ...options.env };

@@ -2,7 +2,7 @@
  * Returns the script that turns the Celery example in docs/clients.md into a worker or a sender.
  *
  * The sender enqueues tasks numbered from 0 in an endless loop. The scripts print `ok N` for a completed task
- * and `no N <reason>` for a task that could not be sent, which is the format that `Guest` parses.
+ * and `no N <reason>` for a task that could not be sent, which is the format that `ExampleClient` parses.
  */
 export const renderCeleryDriver = (role: "worker" | "sender") =>
   `${CELERY_TASK}${role === "worker" ? CELERY_WORKER : CELERY_SENDER}`;

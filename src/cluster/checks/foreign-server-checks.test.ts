@@ -41,7 +41,7 @@ it("refuses a failover even if the unmanaged replica reports its link as down", 
   const builder = buildDefaultCluster().foreignReplica({ linkUp: false });
   for (const operation of ["testFailover", "switchover"] as const)
     expect(getRefusalReason(builder, operation)).toMatch(
-      /10.0.0.9:6379 is not a node of this cluster the Sentinels may promote it/,
+      /10.0.0.9:6379 is not a node of this cluster, but the Sentinels may promote it/,
     );
   expect(canReplaceMaster(builder.topology, builder.snapshot, "redis-master")).toBe(false);
 });

@@ -140,7 +140,7 @@ export function checkMinPingPeriod(topology: Topology, { problems }: RuleContext
   if (5 * ping >= minimum) return;
   problems.error("sentinel.periods.ping", `must be at least ${formatDuration(Math.ceil(minimum / 5))}`, {
     found: formatDuration(ping),
-    hint: "five ping periods must cover the INFO period (at most 1s) plus 400ms, or Sentinel finds no replica eligible for promotion",
+    hint: "5 times sentinel.periods.ping must be at least the INFO period (capped at 1s) plus 400ms, or Sentinel finds no replica eligible for promotion",
   });
 }
 

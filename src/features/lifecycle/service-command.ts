@@ -27,7 +27,8 @@ import type { CliOptions } from "../../terminal/options.ts";
 
 /**
  * Implements `vedette service install`: writes and enables a systemd unit that starts the cluster at boot.
- * Prints the unit instead with `--print`, or if it cannot be installed.
+ * Prints the unit instead with `--print`, or if it cannot be installed. `--out` only writes the unit to a
+ * directory.
  */
 export async function runServiceInstallCommand({ io, options }: Invocation): Promise<number> {
   const { topology, owner } = openForService(options);

@@ -201,7 +201,8 @@ async function exportLostWrites(
   file: string,
 ): Promise<number> {
   const exportable = entries.filter(({ commands }) => commands !== null);
-  if (exportable.length === 0) throw new UsageError(`writing ${file}: there are no lost writes to export`);
+  if (exportable.length === 0)
+    throw new UsageError(`cannot write ${file}: there are no lost writes to export`);
   if (existsSync(file))
     throw new UsageError(`writing ${file}: the file already exists`, {
       next: "choose a different file name",

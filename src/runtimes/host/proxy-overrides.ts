@@ -9,7 +9,7 @@ import { readStateRecord } from "./file-store.ts";
 
 /**
  * Returns the topology for rendering the proxy configuration, extended with any external master being adopted
- * and any legacy access.
+ * and with the plaintext access that stays open during a migration to or from TLS.
  */
 export function withProxyOverrides(topology: Topology): Topology {
   if (topology.proxy === null) return topology;

@@ -9,7 +9,10 @@ import { updateDesiredState, readDesiredState } from "./supervisor-records.ts";
 
 it("marks a temporarily stopped node as desired again once the operation ends", () => {
   const { topology } = buildDefaultCluster();
-  const paths = getStatePaths({ ...topology, stateDir: mkdtempSync(join(tmpdir(), "vedette-wishes-")) });
+  const paths = getStatePaths({
+    ...topology,
+    stateDir: mkdtempSync(join(tmpdir(), "vedette-desired-state-")),
+  });
   const startOperation = (name: string) => {
     const lock = tryAcquireLock(paths.lockDir("operation"), name, 1_000, "change");
     if (!isLockAcquired(lock)) throw new Error(`held by ${lock.name}`);

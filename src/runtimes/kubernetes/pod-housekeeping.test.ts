@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { deleteOldUploads } from "./pod-housekeeping.ts";
 
 it("deletes the files of old commands and keeps those of recent ones", async () => {
-  const dir = mkdtempSync(join(tmpdir(), "vedette-visitors-"));
+  const dir = mkdtempSync(join(tmpdir(), "vedette-uploads-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   for (const name of ["old", "new"]) mkdirSync(join(dir, name, "0"), { recursive: true });
   utimesSync(join(dir, "old"), 1, 1);

@@ -18,8 +18,8 @@ const CLEANUP_INTERVAL_MS = 10 * 60_000;
 const UPLOAD_RETENTION_MS = 24 * 3_600_000;
 
 /**
- * Starts the housekeeping of the supervisor's pod, which runs until the process exits. It answers the
- * liveness probe and deletes files that commands have left behind.
+ * Starts the housekeeping of the supervisor's pod, which runs until the process exits. It touches the
+ * heartbeat file that the liveness probe checks, and deletes files that commands have left behind.
  */
 export function startPodHousekeeping(log: (line: string) => void): void {
   runPeriodically(HEARTBEAT_INTERVAL_MS, () => writeFile(POD_LIVENESS_FILE, ""), log);

@@ -202,7 +202,7 @@ export class LocalNodeData implements NodeData {
   private requireStoppedNode(id: NodeId, action: string): RedisNode {
     const node = this.requireRedisNode(id);
     if (findLiveProcess(id, this.paths) === null) return node;
-    throw new VedetteError(`${action} ${id}: the node is still running`);
+    throw new VedetteError(`${action} ${id}: the node must be stopped first`);
   }
 
   private requireRedisNode(id: NodeId): RedisNode {

@@ -101,7 +101,7 @@ async function appendChainFile(
 ): Promise<void> {
   const stored = new ChecksumStream(onBytes, bytes);
   const next =
-    "choose an earlier time, or run `vedette restore latest` to restore the newest verified backup";
+    "choose a time before this file was archived, or run `vedette restore latest` to restore the newest verified backup";
   try {
     const source = pipeWithCleanup(await store.open(file), stored);
     const plain = await decodeBackupStream(source, { ...chain, file }, identities);

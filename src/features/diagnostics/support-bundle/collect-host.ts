@@ -167,7 +167,7 @@ const MAX_LISTING_ENTRIES = 2_000;
  * contains secrets or user data.
  */
 const STATE_FILE_PATTERN =
-  /^(?:[\w-]+\.json|run\/[\w-]+\.(?:json|wait|hold|force)|plans\/[\w-]+\.json|docker\/(?:container-hashes\.json|run\/[\w-]+\/\w+))$/;
+  /^(?:[\w-]+\.json|run\/[\w-]+\.(?:json|wait|hold|force)|plans\/[\w-]+\.json|docker\/(?:container-hashes\.json|run\/[\w-]+\/(?:\w+|peers\.env)))$/;
 
 /** Collects Vedette's state records and a listing of the state directory for the support bundle. */
 export function collectStateFiles(stateDir: string): CollectedFiles {
