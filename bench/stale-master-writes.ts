@@ -1,5 +1,5 @@
 import { systemClock, pollUntil } from "../src/base/clock.ts";
-import { StickyClients } from "../src/features/drills/sticky-clients.ts";
+import { FixedAddressWriters } from "../src/features/drills/sticky-clients.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
 import { ManagedCluster } from "./managed-cluster.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
@@ -87,7 +87,7 @@ async function measureRun(
   try {
     await cluster.timeCommand(...variant.up);
     const [master] = cluster.topology.redis.nodes;
-    const clients = new StickyClients(cluster.createContext(), master, "sticky", CLIENT_COUNT);
+    const clients = new FixedAddressWriters(cluster.createContext(), master, "sticky", CLIENT_COUNT);
     writing = clients.run(finished.signal);
     const isWarm = async () => clients.accepted.length > WARM_UP_WRITES;
     if (!(await pollUntil(isWarm, { timeoutMs: WAIT_TIMEOUT_MS })))

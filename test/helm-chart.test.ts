@@ -1,6 +1,9 @@
 import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import { parseAllDocuments } from "yaml";
-import { buildKubernetesObjects, BUNDLE_PART_COUNT } from "../src/render/kubernetes/kubernetes-objects.ts";
+import {
+  buildKubernetesObjects,
+  BUNDLE_CONFIG_MAP_COUNT,
+} from "../src/render/kubernetes/kubernetes-objects.ts";
 import { PROMETHEUS_OPERATOR_API } from "../src/render/kubernetes/kubernetes-monitoring.ts";
 import { ROLE_LABEL, type KubernetesObject } from "../src/render/kubernetes/object-helpers.ts";
 import { parseTopology } from "../src/config/load-topology.ts";
@@ -180,7 +183,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
       const file = getConfigFile(rendered);
       const topology = loadYaml(file);
       expect(topology).toMatchObject(expected);
-      const parts = topology.kubernetes.vedetteImage === null ? BUNDLE_PART_COUNT : 0;
+      const parts = topology.kubernetes.vedetteImage === null ? BUNDLE_CONFIG_MAP_COUNT : 0;
       const bundle = { parts: Array.from({ length: parts }, () => ""), id: "", scripts: [] };
       expect(toComparable(rendered)).toEqual(
         toComparable(buildKubernetesObjects(topology, file, bundle, "policy/v1")),

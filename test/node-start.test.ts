@@ -17,7 +17,7 @@ import { systemClock, pollUntil } from "../src/base/clock.ts";
 import { getBootId, getProcessIdentity } from "../src/state/process-identity.ts";
 import { getStatePaths, type StatePaths } from "../src/state/state-paths.ts";
 import { renderStartEnv } from "../src/runtimes/local/start-files.ts";
-import { canReplaceMaster } from "../src/cluster/failover-readiness.ts";
+import { canSentinelsReplaceMaster } from "../src/cluster/failover-readiness.ts";
 import type { Snapshot } from "../src/cluster/snapshot.ts";
 import type { RedisNode, Topology } from "../src/config/topology.ts";
 import { buildDefaultCluster } from "./support/cluster-builder.ts";
@@ -715,7 +715,9 @@ describe("a second failure during a failover", () => {
         ["redis-master", old] as const,
         ["redis-slave-1", next] as const,
       ]) {
-        expect(canReplaceMaster(topology, snapshot, id), `${id} can be replaced`).toBe(canBeReplaced);
+        expect(canSentinelsReplaceMaster(topology, snapshot, id), `${id} can be replaced`).toBe(
+          canBeReplaced,
+        );
         const result = await startNode(id);
         expect(
           result.startsWith("waits") ? "waits" : result === FENCED_MASTER_ARGS ? "master" : "replica",

@@ -1,12 +1,12 @@
 import prettyBytes from "pretty-bytes";
 
 /** Signals that a file or object has a name that Vedette uses, but was not created by Vedette. */
-export class ForeignContentError extends Error {}
+export class NotCreatedByVedetteError extends Error {}
 
 /**
  * Reads text from an untrusted, possibly endless source, and buffers no more than the given limit.
  *
- * @throws `ForeignContentError` if the source exceeds the limit
+ * @throws `NotCreatedByVedetteError` if the source exceeds the limit
  */
 export async function readBoundedText(source: AsyncIterable<Uint8Array>, maxBytes: number): Promise<string> {
   const chunks: Uint8Array[] = [];
@@ -14,7 +14,7 @@ export async function readBoundedText(source: AsyncIterable<Uint8Array>, maxByte
   for await (const chunk of source) {
     bytes += chunk.length;
     if (bytes > maxBytes)
-      throw new ForeignContentError(`the content exceeds the size limit of ${prettyBytes(maxBytes)}`);
+      throw new NotCreatedByVedetteError(`the content exceeds the size limit of ${prettyBytes(maxBytes)}`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString("utf8");

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { isWindowActive } from "./time-window.ts";
+import { isTimeWindowActive } from "./time-window.ts";
 
 const HOUR = 3_600_000;
 
@@ -9,5 +9,5 @@ it.each([
   ["after the clock was set back by one second", -1_000, true],
   ["if it was recorded by a clock that was two hours ahead", -2 * HOUR, false],
 ])("decides whether a window is active %s (%i ms after its start)", (_, now, expected) => {
-  expect(isWindowActive({ since: 0, until: HOUR }, now)).toBe(expected);
+  expect(isTimeWindowActive({ since: 0, until: HOUR }, now)).toBe(expected);
 });

@@ -13,6 +13,6 @@ const CLOCK_SKEW_TOLERANCE_MS = 10_000;
  * A window that starts more than 10 s in the future was recorded while the clock was ahead, and counts as
  * expired. Otherwise it would be extended by the clock error. `assets/pause-timer.sh` applies the same rule.
  */
-export function isWindowActive({ since, until }: TimeWindow, now: number): boolean {
+export function isTimeWindowActive({ since, until }: TimeWindow, now: number): boolean {
   return now < until && since - now <= CLOCK_SKEW_TOLERANCE_MS;
 }

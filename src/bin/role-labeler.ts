@@ -8,7 +8,7 @@ import { SentinelSubscription } from "../features/history/sentinel-subscription.
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import { POD_STATE_DIR, TOPOLOGY_FILE } from "../render/kubernetes/pod-paths.ts";
 import { ClusterPods, computeRoleLabels } from "../runtimes/kubernetes/cluster-pods.ts";
-import { installPasswords } from "../runtimes/kubernetes/prepare-pod.ts";
+import { copyMountedPasswordsToStateDir } from "../runtimes/kubernetes/prepare-pod.ts";
 import { readSecrets } from "../runtimes/host/cluster-secrets.ts";
 import { WatchOnlyRuntime } from "../runtimes/watch/watch-only-runtime.ts";
 import { FailoverPropagator } from "../features/failover/crash/failover-propagator.ts";
@@ -37,7 +37,7 @@ async function main(namespace: string): Promise<void> {
   let [previousRoles, lastError] = ["", ""];
   for (;;) {
     try {
-      installPasswords(topology); // the passwords may have been rotated
+      copyMountedPasswordsToStateDir(topology); // the passwords may have been rotated
       const secrets = readSecrets(topology);
       const ctx = { ...createContext(topology, new WatchOnlyRuntime(topology, secrets), secrets, log), pool };
       const snapshot = await observeWithoutLogs(ctx);

@@ -14,31 +14,34 @@ import {
   getTrustedServerUids,
 } from "../runtimes/host/cluster-secrets.ts";
 import { getSupervisorLockName } from "../runtimes/host/supervisor-process.ts";
-import { createSupervisorFiles } from "../runtimes/host/supervisor-files.ts";
+import { createSupervisorFileAccessors } from "../runtimes/host/supervisor-files.ts";
 import { SUPERVISOR_RESTART_SIGNAL, KubernetesRuntime } from "../runtimes/kubernetes/kubernetes-runtime.ts";
 import { WatchOnlyRuntime } from "../runtimes/watch/watch-only-runtime.ts";
 import { RunawayScriptGuard } from "../supervisor/guards/runaway-script-guard.ts";
 import { SentinelMemoryGuard, flushLargeScriptCaches } from "../supervisor/guards/memory-guards.ts";
-import { ApplicationBlocker } from "../supervisor/guards/application-blocker.ts";
+import { DataNodeApplicationBlocker } from "../supervisor/guards/application-blocker.ts";
 import { LegacyAccessCloser } from "../features/security/access-migration/legacy-access-closer.ts";
 import { LegacyAccessTracker } from "../features/security/access-migration/legacy-access-tracker.ts";
-import { OverloadRecorder } from "../supervisor/guards/overload-recorder.ts";
-import { SentinelAccessBlocker } from "../supervisor/guards/sentinel-access-blocker.ts";
+import { ApplicationOverloadRecorder } from "../supervisor/guards/overload-recorder.ts";
+import { SentinelApplicationBlocker } from "../supervisor/guards/sentinel-access-blocker.ts";
 import { Supervisor } from "../supervisor/supervisor.ts";
 import { ConnectionSlotGuard } from "../supervisor/guards/connection-slot-guard.ts";
 import { StuckNodeKiller } from "../supervisor/guards/stuck-node-killer.ts";
 import { WriteOutageMonitor } from "../supervisor/write-outage-monitor.ts";
-import { toContainerNetworkView } from "../config/container-view.ts";
+import { toContainerNetworkTopology } from "../config/container-view.ts";
 import { loadUntrustedTopology } from "../config/load-topology.ts";
 import { loadTopologyWithRuntime, openRuntime } from "../terminal/open-runtime.ts";
 import { escapeControlChars } from "../terminal/text-format.ts";
-import { ArchiveTask } from "../features/backup/archive-task.ts";
+import { PeriodicAofArchiver } from "../features/backup/archive-task.ts";
 import { CertificateRenewalTask } from "../features/security/certificate-renewal-task.ts";
-import { AlertDeliveryTask } from "../features/monitoring/alert-delivery-task.ts";
-import { KeyCountTask } from "../features/backup/key-count-task.ts";
-import { LostWritesTask } from "../features/lost-writes/lost-writes-task.ts";
-import { ScheduleTask } from "../features/backup/schedule-task.ts";
-import { startMetricsTask, type MetricsTask } from "../features/monitoring/metrics-task.ts";
+import { AlertDeliveryFailureMonitor } from "../features/monitoring/alert-delivery-task.ts";
+import { KeyCountDropMonitor } from "../features/backup/key-count-task.ts";
+import { LostWritesExtractionTask } from "../features/lost-writes/lost-writes-task.ts";
+import { ScheduledJobLauncher } from "../features/backup/schedule-task.ts";
+import {
+  startPrometheusMetricsPublisher,
+  type PrometheusMetricsPublisher,
+} from "../features/monitoring/metrics-task.ts";
 import { ErrorDeduplicator } from "../engine/background-task.ts";
 
 const RETRY_INTERVAL_MS = 1_000;
@@ -88,32 +91,32 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
     .removeAllListeners("unhandledRejection")
     .on("unhandledRejection", (error) => failureLog.reportOnce(describeError(error)));
   if (watchOnly) log(WATCH_ONLY_NOTICE);
-  const environment = createSupervisorFiles(topology, runtime, lock.token);
+  const environment = createSupervisorFileAccessors(topology, runtime, lock.token);
   let supervisor: Supervisor | null = null;
-  let metricsTask: MetricsTask | null = null;
+  let metricsTask: PrometheusMetricsPublisher | null = null;
   const pool = new ConnectionPool((host, port) => supervisor?.onConnectionClosed(host, port));
   const ctx = { ...createContext(topology, runtime, secrets, log), pool };
-  const sentinelAdmission = new SentinelAccessBlocker(ctx);
+  const sentinelAdmission = new SentinelApplicationBlocker(ctx);
   try {
-    metricsTask = await startMetricsTask(topology, runtime.store, watchOnly, log, (reason) =>
+    metricsTask = await startPrometheusMetricsPublisher(topology, runtime.store, watchOnly, log, (reason) =>
       environment.noteUnserved(reason),
     );
     // In watch-only mode the supervisor cannot access the nodes' files, which these tasks need.
     const tasks = watchOnly
       ? []
       : [
-          new KeyCountTask(runtime, log),
-          new AlertDeliveryTask(topology, runtime, log),
-          new ScheduleTask(topology, runtime, log),
-          new ArchiveTask(topology, runtime, log),
+          new KeyCountDropMonitor(runtime, log),
+          new AlertDeliveryFailureMonitor(topology, runtime, log),
+          new ScheduledJobLauncher(topology, runtime, log),
+          new PeriodicAofArchiver(topology, runtime, log),
           new CertificateRenewalTask(topology, runtime, log),
-          new LostWritesTask(ctx, runtime, log),
+          new LostWritesExtractionTask(ctx, runtime, log),
         ];
     const unauthenticatedClients = new ConnectionSlotGuard(ctx, pool);
-    const overloads = new OverloadRecorder(ctx);
+    const overloads = new ApplicationOverloadRecorder(ctx);
     const subscribers = new SentinelMemoryGuard(ctx, overloads);
     const runawayScripts = new RunawayScriptGuard(ctx, pool, overloads);
-    const nodeAdmission = new ApplicationBlocker(ctx, overloads);
+    const nodeAdmission = new DataNodeApplicationBlocker(ctx, overloads);
     const stuckNodes = new StuckNodeKiller(ctx, async (nodes, snapshot) => {
       await runawayScripts.onNodesKilled(nodes);
       await nodeAdmission.onNodesKilled(nodes, snapshot);
@@ -207,7 +210,7 @@ function openManagedCluster(
  */
 function openWatchOnlyCluster(file: string | null) {
   // The bind-mounted file keeps its owner on the host. This mode executes nothing that the file names.
-  const topology = toContainerNetworkView(loadUntrustedTopology(file, process.cwd(), "docker").topology);
+  const topology = toContainerNetworkTopology(loadUntrustedTopology(file, process.cwd(), "docker").topology);
   const secrets = { ...readMountedSecrets(process.env), owners: getTrustedServerUids(topology) };
   return { topology, secrets, runtime: new WatchOnlyRuntime(topology, secrets) };
 }

@@ -3,7 +3,7 @@ import "reflect-metadata"; // x509 requires this polyfill but does not import it
 import * as x509 from "@peculiar/x509";
 import type { PemKeyPair } from "./pem.ts";
 
-export interface CertificateRequest {
+export interface IssueCertificateOptions {
   /** The subject's common name (CN). */
   name: string;
   /**
@@ -28,7 +28,7 @@ export async function createCertificateAuthority({
   name,
   notBefore,
   notAfter,
-}: Omit<CertificateRequest, "hosts">): Promise<PemKeyPair> {
+}: Omit<IssueCertificateOptions, "hosts">): Promise<PemKeyPair> {
   const keys = await generateKeyPair();
   const cert = await x509.X509CertificateGenerator.createSelfSigned({
     serialNumber: generateSerialNumber(),
@@ -55,7 +55,7 @@ export async function createCertificateAuthority({
  */
 export async function issueCertificate(
   ca: PemKeyPair,
-  { name, hosts, notBefore, notAfter }: CertificateRequest,
+  { name, hosts, notBefore, notAfter }: IssueCertificateOptions,
 ): Promise<PemKeyPair> {
   const issuer = new x509.X509Certificate(ca.cert);
   const keys = await generateKeyPair();

@@ -6,7 +6,7 @@ import { expect, it } from "vitest";
 import { issueCertificateChain } from "../../test/support/certificate-chain.ts";
 import { hasOpenssl } from "../../test/support/external-tls-cluster.ts";
 import { createCertificateAuthority } from "./certificate-authority.ts";
-import { findTrustAnchor, findChainProblem } from "./certificate-chain.ts";
+import { findTrustAnchor, findCertificateChainProblem } from "./certificate-chain.ts";
 import { parseCertificateInfo } from "./pem.ts";
 
 const { root, intermediate, leaf } = await issueCertificateChain();
@@ -49,7 +49,7 @@ const CASES = [
 ] as const;
 
 it.each(CASES)("accepts or rejects a chain as nodes would: %s", async (_, ca, cert, expected) => {
-  const problem = await findChainProblem(ca, { ...leaf, cert }, now, true);
+  const problem = await findCertificateChainProblem(ca, { ...leaf, cert }, now, true);
   if (expected === null) expect(problem).toBeNull();
   else expect(`${problem?.reason}; ${problem?.next}`).toMatch(expected);
 });
@@ -73,28 +73,35 @@ it.skipIf(!hasOpenssl()).each(CASES.slice(0, -1))(
 
 it("reports an expired intermediate CA, a mismatched key and invalid PEM", async () => {
   const expiredChain = await issueCertificateChain({ intermediateExpiresAt: now - 1_000 });
-  const problem = await findChainProblem(
+  const problem = await findCertificateChainProblem(
     expiredChain.root,
     { ...expiredChain.leaf, cert: expiredChain.leaf.cert + expiredChain.intermediate },
     now,
     true,
   );
   expect(problem?.reason).toMatch(/Example Issuing, an issuer of.*certificate expired/);
-  const keyProblem = await findChainProblem(root, { ...fullChain, key: otherChain.leaf.key }, now, true);
+  const keyProblem = await findCertificateChainProblem(
+    root,
+    { ...fullChain, key: otherChain.leaf.key },
+    now,
+    true,
+  );
   expect(keyProblem?.reason).toMatch(/private key does not match the certificate/);
-  await expect(findChainProblem("no certificate", fullChain, now, true)).rejects.toThrow();
+  await expect(findCertificateChainProblem("no certificate", fullChain, now, true)).rejects.toThrow();
 });
 
 it("accepts a serverAuth-only certificate only if client certificates are not requested", async () => {
   const server = await issueCertificateChain({ usages: ["server"] });
   const pair = { ...server.leaf, cert: server.leaf.cert + server.intermediate };
-  expect(await findChainProblem(server.root, pair, now, false)).toBeNull();
-  const problem = await findChainProblem(server.root, pair, now, true);
+  expect(await findCertificateChainProblem(server.root, pair, now, false)).toBeNull();
+  const problem = await findCertificateChainProblem(server.root, pair, now, true);
   expect(`${problem?.reason}; ${problem?.next}`).toMatch(
     /does not allow clientAuth.*clientCertificates: off/,
   );
   const client = await issueCertificateChain({ usages: ["client"] });
-  expect((await findChainProblem(client.root, client.leaf, now, false))?.reason).toMatch(/serverAuth/);
+  expect((await findCertificateChainProblem(client.root, client.leaf, now, false))?.reason).toMatch(
+    /serverAuth/,
+  );
 });
 
 it("finds the trust anchor in a file with several CAs", () => {

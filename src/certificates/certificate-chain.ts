@@ -6,7 +6,7 @@ import {
   getCommonName,
   isSignedBy,
   findKeyUsageProblem,
-  findValidityProblem,
+  findValidityPeriodProblem,
   type PemKeyPair,
 } from "./pem.ts";
 
@@ -32,7 +32,7 @@ const REISSUE_HINT =
  * @param requestClientCert whether nodes also present the certificate as clients
  * @throws Error if the input is not valid PEM
  */
-export async function findChainProblem(
+export async function findCertificateChainProblem(
   ca: string,
   pair: PemKeyPair,
   now: number,
@@ -51,7 +51,7 @@ export async function findChainProblem(
       next: "put the node certificate first in the file, followed by the certificate of its issuer",
     };
   }
-  const validityProblem = findValidityProblem(leaf, now);
+  const validityProblem = findValidityPeriodProblem(leaf, now);
   if (validityProblem !== null) return { part: "cert", reason: validityProblem, next: REISSUE_HINT };
   const usageProblem = findKeyUsageProblem(leaf, ["serverAuth"]);
   if (usageProblem !== null) return { part: "cert", reason: usageProblem, next: REISSUE_HINT };
@@ -107,11 +107,11 @@ function findBrokenChainLink(
 ): CertificateProblem | null {
   const path = buildIssuerChain(leaf, [...trusted, ...presented]);
   const last = path.at(-1) ?? leaf;
-  const outOfDate = path.find((candidate) => findValidityProblem(candidate, now) !== null);
+  const outOfDate = path.find((candidate) => findValidityPeriodProblem(candidate, now) !== null);
   if (outOfDate !== undefined)
     return {
       part: trusted.includes(outOfDate) ? "ca" : "cert",
-      reason: `${getSubjectName(outOfDate)}, an issuer of the node certificate, is not valid: ${findValidityProblem(outOfDate, now)}`,
+      reason: `${getSubjectName(outOfDate)}, an issuer of the node certificate, is not valid: ${findValidityPeriodProblem(outOfDate, now)}`,
       next: "replace that certificate with the current one from your CA",
     };
   if (isRoot(last)) {

@@ -63,7 +63,7 @@ export function findKeyPairProblem(
 ): string | null {
   const [caCert, leaf] = [new X509Certificate(ca), new X509Certificate(cert)];
   const reason =
-    findValidityProblem(leaf, now) ??
+    findValidityPeriodProblem(leaf, now) ??
     findKeyUsageProblem(leaf, clientOnly ? ["clientAuth"] : ["clientAuth", "serverAuth"]);
   if (reason !== null) return reason;
   if (!leaf.checkPrivateKey(createPrivateKey(key))) return "the private key does not match the certificate";
@@ -76,7 +76,10 @@ export function findKeyPairProblem(
  * Returns a message if the certificate has expired or is not yet valid, otherwise null.
  * @param now ms since the Unix epoch
  */
-export function findValidityProblem({ validFrom, validTo }: X509Certificate, now: number): string | null {
+export function findValidityPeriodProblem(
+  { validFrom, validTo }: X509Certificate,
+  now: number,
+): string | null {
   if (Date.parse(validTo) <= now) return `the certificate expired on ${validTo}`;
   return Date.parse(validFrom) > now ? `the certificate is not valid before ${validFrom}` : null;
 }
@@ -128,7 +131,10 @@ export function getCommonName(subject: string): string {
 }
 
 /** Returns the required hosts that the certificate does not cover. */
-export function findUncoveredHosts({ hosts }: CertificateInfo, required: readonly string[]): string[] {
+export function findHostsMissingFromCertificate(
+  { hosts }: CertificateInfo,
+  required: readonly string[],
+): string[] {
   const covered = new Set(hosts.map(normalizeHost));
   return required.filter((host) => !covered.has(normalizeHost(host)));
 }

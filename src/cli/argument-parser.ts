@@ -1,7 +1,7 @@
 import { Command, Help, Option, type CommanderError } from "commander";
 import { UsageError } from "../base/errors.ts";
 import { COMMANDS } from "./commands.ts";
-import type { CommandSpec, Invocation, CommandHandler } from "../terminal/command.ts";
+import type { CliCommandSpec, Invocation, CommandHandler } from "../terminal/command.ts";
 import type { Io } from "../terminal/io.ts";
 import type { CliOptions } from "../terminal/options.ts";
 import { VERSION } from "../base/version.ts";
@@ -47,8 +47,8 @@ export function buildArgumentParser(
   }
   for (const spec of COMMANDS) addCommand(program, spec, io, passthroughArgs, dispatch);
   program.command("complete", { hidden: true }).action(async () => {
-    const { runCompleteCommand } = await import("./completions.ts");
-    await dispatch(runCompleteCommand, { io, args: [], options: {}, passthroughArgs });
+    const { runTabCompletionQuery } = await import("./completions.ts");
+    await dispatch(runTabCompletionQuery, { io, args: [], options: {}, passthroughArgs });
   });
   if (showAllCommands)
     program.addHelpText(
@@ -75,7 +75,7 @@ function renderShortHelp(): string {
 
 function addCommand(
   program: Command,
-  spec: CommandSpec,
+  spec: CliCommandSpec,
   io: Io,
   passthroughArgs: string[],
   dispatch: Dispatch,
@@ -91,7 +91,7 @@ function addCommand(
 }
 
 /** Registers a command with commander. A two-word name is registered as a subcommand of its first word. */
-function registerCommand(program: Command, spec: CommandSpec): Command {
+function registerCommand(program: Command, spec: CliCommandSpec): Command {
   const [first = "", second, ...others] = spec.usage.split(" ");
   if (second === undefined || /^[<[]/.test(second)) {
     return program.command(spec.usage).description(spec.summary).helpGroup(`${spec.group}:`);

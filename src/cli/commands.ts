@@ -1,5 +1,5 @@
 import { BACKUP_COMMANDS } from "./backup-commands.ts";
-import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup, type CommandSpec } from "../terminal/command.ts";
+import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup, type CliCommandSpec } from "../terminal/command.ts";
 import { SECURITY_COMMANDS } from "./security-commands.ts";
 import { TESTING_COMMANDS } from "./testing-commands.ts";
 import { MONITORING_COMMANDS } from "./monitoring-commands.ts";
@@ -260,7 +260,7 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
   {
     usage: "completion [shell]",
     summary: "print a tab completion script for bash, zsh, fish or powershell",
-    load: async () => (await import("./completion-command.ts")).runCompletionCommand,
+    load: async () => (await import("./completion-command.ts")).runCompletionScriptCommand,
   },
 ]);
 
@@ -268,7 +268,7 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
  * All commands, in the order of the help output. The README, shell completion and the tests also read this
  * table.
  */
-export const COMMANDS: readonly CommandSpec[] = [
+export const COMMANDS: readonly CliCommandSpec[] = [
   ...LIFECYCLE_COMMANDS,
   ...MONITORING_COMMANDS,
   ...CONNECTION_COMMANDS,

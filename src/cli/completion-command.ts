@@ -25,7 +25,7 @@ fi
 `;
 
 /** Implements `vedette completion`: prints the completion script for a shell (default: `$SHELL`). */
-export async function runCompletionCommand({ io, args }: Invocation): Promise<number> {
+export async function runCompletionScriptCommand({ io, args }: Invocation): Promise<number> {
   const shell = args[0] ?? basename(process.env["SHELL"] ?? "");
   const install = INSTALL_HINTS[shell];
   if (install === undefined) {

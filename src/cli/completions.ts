@@ -3,7 +3,7 @@ import { DRILL_SCENARIOS } from "../features/drills/drill-scenarios.ts";
 import { CLIENT_SNIPPETS } from "../features/connect/snippets/client-snippets.ts";
 import { loadUntrustedTopology } from "../config/load-topology.ts";
 import { RUNTIME_KINDS } from "../config/settings/cluster-settings.ts";
-import type { CommandSpec, Invocation } from "../terminal/command.ts";
+import type { CliCommandSpec, Invocation } from "../terminal/command.ts";
 import { COMMANDS } from "./commands.ts";
 import { tryOrNull } from "../base/errors.ts";
 import { tryReadDir } from "../base/file-reads.ts";
@@ -80,7 +80,7 @@ export function buildCompletionTree(candidates: CompletionCandidates): RootComma
 
 function addCommand(
   root: RootCommand,
-  { usage, summary, options = [] }: CommandSpec,
+  { usage, summary, options = [] }: CliCommandSpec,
   candidates: CompletionCandidates,
 ): void {
   const usageParts = usage.split(" ");
@@ -151,7 +151,7 @@ function findFileOption(argv: readonly string[]): string | null {
  * Implements `vedette complete -- WORDS`, which the shell's completion script calls whenever the user presses
  * Tab.
  */
-export async function runCompleteCommand({ passthroughArgs }: Invocation): Promise<number> {
+export async function runTabCompletionQuery({ passthroughArgs }: Invocation): Promise<number> {
   // Arguments after a second `--` belong to redis-cli.
   if (passthroughArgs.slice(0, -1).includes("--")) return 0;
   buildCompletionTree(listCompletionCandidates(passthroughArgs)).parse([...passthroughArgs]);

@@ -6,7 +6,7 @@ import {
   buildDefaultCluster,
 } from "../../test/support/cluster-builder.ts";
 import type { NodeProcess } from "../cluster/snapshot.ts";
-import { toNodeInfoJson, type NodeInfo } from "../features/diagnostics/status/node-info.ts";
+import { toNodeInfoReplyJson, type NodeInfoReply } from "../features/diagnostics/status/node-info.ts";
 import { mergeLogsByTime, parseLogLine } from "../runtimes/logs/log-lines.ts";
 import {
   formatMonitoredCommandJson,
@@ -18,7 +18,7 @@ import { parseTopology } from "../config/load-topology.ts";
 import { listAllNodes } from "../config/topology.ts";
 import { formatLogLineJson } from "../features/history/cluster-logs.ts";
 import { toProcessListJson, buildProcessRows } from "../features/diagnostics/status/process-list.ts";
-import { renderNodeInfos } from "../features/diagnostics/status/render-info.ts";
+import { renderNodeInfoReplies } from "../features/diagnostics/status/render-info.ts";
 import { createLogFormatter } from "../features/history/render-logs.ts";
 import { renderProcessTable } from "../features/diagnostics/status/render-processes.ts";
 import { createSlowEventFormatter } from "../features/monitoring/render-slow-events.ts";
@@ -184,7 +184,7 @@ describe("vedette info output", () => {
   );
   const [master, replica, sentinel] = listAllNodes(topology);
   if (!master || !replica || !sentinel) throw new Error("expected three nodes");
-  const infos: NodeInfo[] = [
+  const infos: NodeInfoReply[] = [
     {
       node: master,
       role: "replica",
@@ -196,13 +196,13 @@ describe("vedette info output", () => {
   ];
 
   it("shows each node's INFO under its current role", async () => {
-    const output = renderNodeInfos(infos, NO_COLORS);
+    const output = renderNodeInfoReplies(infos, NO_COLORS);
     await expect(output).toMatchFileSnapshot(getGoldenPath("info"));
-    expect(stripVTControlCharacters(renderNodeInfos(infos, createColors(true)))).toBe(output);
+    expect(stripVTControlCharacters(renderNodeInfoReplies(infos, createColors(true)))).toBe(output);
   });
 
   it("parses INFO into sections for JSON output", () => {
-    const { nodes } = toNodeInfoJson("mymaster", infos);
+    const { nodes } = toNodeInfoReplyJson("mymaster", infos);
     expect(nodes[0]).toMatchObject({
       node: "redis-master",
       role: "replica",

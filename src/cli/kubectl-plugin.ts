@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
 import { describeError, UsageError, VedetteError } from "../base/errors.ts";
-import { INSTANCE_LABEL, formatComponentSelector } from "../render/kubernetes/object-helpers.ts";
+import { CLUSTER_NAME_LABEL, formatComponentSelector } from "../render/kubernetes/object-helpers.ts";
 import { TOPOLOGY_FILE } from "../render/kubernetes/pod-paths.ts";
 import { SUPERVISOR_COMPONENT } from "../render/kubernetes/supervisor-objects.ts";
 import { readDeployedConfig } from "../runtimes/kubernetes/deployment-checks.ts";
@@ -90,7 +90,7 @@ async function listClusterNames(kubectl: Kubectl): Promise<string[]> {
   const { items } = JSON.parse(await kubectl.run("listing clusters", args)) as {
     items: { metadata: { labels: Record<string, string> } }[];
   };
-  return items.map(({ metadata }) => metadata.labels[INSTANCE_LABEL] ?? "");
+  return items.map(({ metadata }) => metadata.labels[CLUSTER_NAME_LABEL] ?? "");
 }
 
 /**

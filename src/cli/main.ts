@@ -1,7 +1,7 @@
 import { CommanderError } from "commander";
 import { getErrorCode, describeError, UsageError, VedetteError } from "../base/errors.ts";
-import { OwnerSwitchRequiredError } from "../config/file-ownership.ts";
-import { RemoteExecutionRequired, type Invocation, type CommandHandler } from "../terminal/command.ts";
+import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
+import { KubectlExecutionRequired, type Invocation, type CommandHandler } from "../terminal/command.ts";
 import type { Io } from "../terminal/io.ts";
 import { sanitizeOutput } from "../terminal/colors.ts";
 import { prefixCommandsWithNpx } from "./npx-hints.ts";
@@ -45,7 +45,7 @@ async function runAsOwner(
   try {
     return await runLocallyOrRemotely(run, invocation, argv);
   } catch (error) {
-    if (!(error instanceof OwnerSwitchRequiredError)) throw error;
+    if (!(error instanceof MustRunAsClusterOwnerError)) throw error;
     const { io, options } = invocation;
     const name = io.becomeUser(error.uid);
     if (options.json !== true) io.log(`running as user ${name}, the owner of this cluster`);
@@ -67,7 +67,7 @@ async function runLocallyOrRemotely(
   try {
     return await run(invocation);
   } catch (error) {
-    if (!(error instanceof RemoteExecutionRequired)) throw error;
+    if (!(error instanceof KubectlExecutionRequired)) throw error;
     const { runKubernetesCommand } = await import("../features/kubernetes/remote-command.ts");
     return runKubernetesCommand({ ...invocation, topology: error.topology }, argv);
   }

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
-import { compareFiles, writeFiles } from "../engine/write-files.ts";
-import { renderLocalFiles } from "../render/local-config-files.ts";
+import { compareRenderedFilesToDisk, writeChangedRenderedFiles } from "../engine/write-files.ts";
+import { renderLocalRuntimeConfigFiles } from "../render/local-config-files.ts";
 import type { RenderedFile } from "../render/monitoring/monitoring-files.ts";
 import { renderDockerFiles } from "../render/compose/docker-config-files.ts";
 import { renderClusterManifest } from "../runtimes/kubernetes/deploy.ts";
@@ -11,10 +11,10 @@ import { ensureSecrets, readSecrets } from "../runtimes/host/cluster-secrets.ts"
 import { resolvePackageFile } from "../runtimes/host/package-files.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateDirUsable } from "../state/state-marker.ts";
-import { assertStateDirReserved } from "../runtimes/host/reserved-path.ts";
+import { assertStateDirNotHijackable } from "../runtimes/host/reserved-path.ts";
 import type { Topology } from "../config/topology.ts";
 import type { Invocation } from "../terminal/command.ts";
-import { createNotOnKubernetesError } from "../features/kubernetes/pod-exec.ts";
+import { createUnsupportedOnKubernetesError } from "../features/kubernetes/pod-exec.ts";
 import { loadTopologyFromOptions } from "../terminal/open-context.ts";
 
 /**
@@ -25,7 +25,7 @@ export async function runRenderCommand({ io, options }: Invocation): Promise<num
   const { topology } = loadTopologyFromOptions(options);
   if (topology.runtime === "kubernetes") {
     if (options.out !== undefined)
-      throw createNotOnKubernetesError(
+      throw createUnsupportedOnKubernetesError(
         "render --out",
         "redirect the manifest to a file instead: `vedette render >FILE`",
       );
@@ -57,7 +57,9 @@ export async function runRenderCommand({ io, options }: Invocation): Promise<num
   const { subdirectory, files } = await renderRuntimeFiles(topology);
   if (!options.dryRun) await writeMountedSecrets(topology);
   const directory = options.out === undefined ? join(topology.baseDir, subdirectory) : resolve(options.out);
-  const written = options.dryRun ? compareFiles(directory, files) : writeFiles(directory, files);
+  const written = options.dryRun
+    ? compareRenderedFilesToDisk(directory, files)
+    : writeChangedRenderedFiles(directory, files);
   const displayPath = relative(process.cwd(), directory) || ".";
   for (const { path, status } of written) io.out(`${status.padEnd(9)}  ${join(displayPath, path)}`);
   const changedCount = written.filter(({ status }) => status !== "unchanged").length;
@@ -97,7 +99,7 @@ async function writeMountedSecrets(topology: Topology): Promise<void> {
     topology.monitoring?.alertmanager != null;
   if (topology.runtime !== "docker" || !hasGeneratedSecrets) return;
   const paths = getStatePaths(topology);
-  assertStateDirReserved(topology);
+  assertStateDirNotHijackable(topology);
   assertStateDirUsable(topology, paths);
   await ensureSecrets(topology, Date.now());
   new ComposeProject(topology, paths, readSecrets(topology), "").writeSecrets();
@@ -111,7 +113,7 @@ async function renderRuntimeFiles(
   topology: Topology,
 ): Promise<{ subdirectory: string; files: RenderedFile[] }> {
   if (topology.runtime !== "docker")
-    return { subdirectory: "config", files: await renderLocalFiles(topology) };
+    return { subdirectory: "config", files: await renderLocalRuntimeConfigFiles(topology) };
   const script = readFileSync(resolvePackageFile("assets/node-start.sh"), "utf8");
   const dir = toComposePath(relative(topology.baseDir, join(topology.stateDir, "docker")));
   const secret = getMountedPasswordPath(topology, dir);

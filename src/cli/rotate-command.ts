@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { UsageError } from "../base/errors.ts";
-import { formatAdoptionReport } from "../features/adopt/adoption-report.ts";
+import { formatAdoptionWarnings } from "../features/adopt/adoption-report.ts";
 import { commitRotationOrRevocationOperation } from "../features/adopt/revoke-access.ts";
 import { rotatePasswordOperation } from "../features/security/password-rotation.ts";
 import { describeSecretSource } from "../config/settings/security-settings.ts";
@@ -32,7 +32,7 @@ export async function runRotatePasswordCommand(invocation: Invocation): Promise<
 }
 
 /** Implements `vedette rotate --commit`: revokes the old passwords, or resumes an interrupted rotation. */
-export async function runRotateCommand(invocation: Invocation): Promise<number> {
+export async function runRotateCommitCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   if (options.commit !== true)
     throw new UsageError("rotate requires the subcommand `password` or --commit", {
@@ -43,7 +43,7 @@ export async function runRotateCommand(invocation: Invocation): Promise<number> 
   const request = { reloadContext: reopen, force: options.force === true };
   return runOperationInCli(invocation, ctx, commitRotationOrRevocationOperation, request, {
     result: (result) =>
-      [describeRotationState(ctx.topology, result.state), ...formatAdoptionReport(result)].join("\n"),
+      [describeRotationState(ctx.topology, result.state), ...formatAdoptionWarnings(result)].join("\n"),
     hasFailed: ({ problems }) => problems.length > 0,
   });
 }

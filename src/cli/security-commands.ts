@@ -22,7 +22,7 @@ export const SECURITY_COMMANDS = defineCommandGroup("Security", [
       ["--force", "with --commit: revoke them even if clients may still use them"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./rotate-command.ts")).runRotateCommand,
+    load: async () => (await import("./rotate-command.ts")).runRotateCommitCommand,
   },
   {
     usage: "rotate password",

@@ -1,6 +1,6 @@
 import { getSentinelMajority, type Topology } from "../config/topology.ts";
 import { getRequiredFailoverVotes } from "./failover-readiness.ts";
-import type { Address, RedisStatus, RuntimeStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
+import type { Address, RedisStatus, ProcessAndStoredState, SentinelStatus, Snapshot } from "./snapshot.ts";
 import { findRedisNodeIdAt } from "./cluster-view.ts";
 
 /**
@@ -9,7 +9,7 @@ import { findRedisNodeIdAt } from "./cluster-view.ts";
  */
 export function assembleSnapshot(
   topology: Topology,
-  { processes, ...facts }: RuntimeStatus,
+  { processes, ...facts }: ProcessAndStoredState,
   observed: { nodes: RedisStatus[]; sentinels: SentinelStatus[]; observedAt: number },
 ): Snapshot {
   const { nodes, sentinels, observedAt } = observed;

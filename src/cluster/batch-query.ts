@@ -28,7 +28,9 @@ type QueryTarget = ServerEndpoint & { id: string };
 export type BatchCommand = [string, ...RedisArgument[]];
 
 /** One node's replies to a batch of commands, or the error that prevented them. */
-export type NodeReply = { replies: unknown[]; certificateUntil?: number | null } | { error: RedisError };
+export type NodeBatchResult =
+  | { replies: unknown[]; certificateUntil?: number | null }
+  | { error: RedisError };
 
 /**
  * Sends commands to one node in a single round trip, within the timeout. Returns a failure as a value instead
@@ -38,7 +40,7 @@ export async function queryNodeBatch(
   node: QueryTarget,
   commands: BatchCommand[],
   options: ObserveOptions,
-): Promise<NodeReply> {
+): Promise<NodeBatchResult> {
   const { host, port } = getConnectTarget(node);
   const deadline =
     options.clock.monotonic() +
@@ -57,7 +59,7 @@ async function sendBatch(
   commands: BatchCommand[],
   options: ObserveOptions,
   getRemainingMs: () => number,
-): Promise<NodeReply> {
+): Promise<NodeBatchResult> {
   const connectOptions = { ...getConnectTarget(node), ...options.access, timeoutMs: getRemainingMs() };
   const { pool } = options;
   const { connection, reused } = pool

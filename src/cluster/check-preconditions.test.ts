@@ -4,10 +4,10 @@ import {
   createUnreachableStatus,
   buildDefaultCluster,
 } from "../../test/support/cluster-builder.ts";
-import { checkPreconditions, type OperationIntent } from "./check-preconditions.ts";
+import { checkPreconditions, type OperationToCheck } from "./check-preconditions.ts";
 
 type ClusterFixture = ReturnType<typeof createClusterBuilder>;
-type SimpleOperation = Exclude<OperationIntent, { node: string } | { to: string | null }>["operation"];
+type SimpleOperation = Exclude<OperationToCheck, { node: string } | { to: string | null }>["operation"];
 
 const SIMPLE_OPERATIONS: SimpleOperation[] = [
   "testFailover",
@@ -17,7 +17,7 @@ const SIMPLE_OPERATIONS: SimpleOperation[] = [
   "benchmark",
 ];
 
-function getRefusalReason(fixture: ClusterFixture, intent: OperationIntent): string | null {
+function getRefusalReason(fixture: ClusterFixture, intent: OperationToCheck): string | null {
   return checkPreconditions(fixture.topology, fixture.snapshot, intent)?.reason ?? null;
 }
 

@@ -3,15 +3,15 @@ import { listSwitchoverPreconditions } from "./switchover-preconditions.ts";
 import {
   checkFailoverCandidateExists,
   checkAddressesUnchanged,
-  checkLinkedReplicaExists,
+  checkConnectedReplicaExists,
   checkMasterUpUnlessPaused,
   checkReportedMasterUp,
   checkNoForeignListeners,
   checkAllNodesPresent,
   checkNoFailoverInProgress,
-  checkNoForeignCandidate,
+  checkNoPromotableForeignReplica,
   checkNoOtherOperation,
-  checkNotPaused,
+  checkFailoverNotPaused,
   checkSingleMaster,
   checkClusterIsManaged,
   checkQuorumAvailable,
@@ -22,10 +22,15 @@ import {
   checkNoPendingRestore,
   type Precondition,
 } from "./preconditions.ts";
-import { createClusterView, formatList, type OperationRefusal, type ClusterView } from "./cluster-view.ts";
+import {
+  createSnapshotWithTopology,
+  formatList,
+  type OperationRefusal,
+  type SnapshotWithTopology,
+} from "./cluster-view.ts";
 import type { Snapshot } from "./snapshot.ts";
 
-export type OperationIntent =
+export type OperationToCheck =
   | { operation: "testFailover" }
   | { operation: "pause" }
   | { operation: "reset" }
@@ -50,9 +55,9 @@ export type OperationIntent =
 export function checkPreconditions(
   topology: Topology,
   snapshot: Snapshot,
-  intent: OperationIntent,
+  intent: OperationToCheck,
 ): OperationRefusal | null {
-  const view = createClusterView(topology, snapshot);
+  const view = createSnapshotWithTopology(topology, snapshot);
   return findFirstRefusal(view, [
     checkAddressesUnchanged,
     checkClusterIsManaged,
@@ -60,7 +65,7 @@ export function checkPreconditions(
   ]);
 }
 
-function getPreconditions(intent: OperationIntent): Precondition[] {
+function getPreconditions(intent: OperationToCheck): Precondition[] {
   if (intent.operation === "switchover") return listSwitchoverPreconditions(intent);
   return "node" in intent
     ? NODE_PRECONDITIONS[intent.operation](intent.node)
@@ -69,22 +74,27 @@ function getPreconditions(intent: OperationIntent): Precondition[] {
 
 /** The preconditions of each operation, in order. The first one that fails is reported. */
 const OPERATION_PRECONDITIONS: Record<
-  Exclude<OperationIntent, { node: NodeId } | { to: NodeId | null }>["operation"],
+  Exclude<OperationToCheck, { node: NodeId } | { to: NodeId | null }>["operation"],
   Precondition[]
 > = {
   testFailover: [
     checkNoForeignListeners,
     checkNoOtherOperation,
-    checkNotPaused,
+    checkFailoverNotPaused,
     checkQuorumAvailable,
     checkReportedMasterUp,
     checkSingleMaster,
     checkMasterWritable,
     checkNoFailoverInProgress,
-    checkNoForeignCandidate,
+    checkNoPromotableForeignReplica,
     checkFailoverCandidateExists,
   ],
-  testReplication: [checkReportedMasterUp, checkSingleMaster, checkMasterWritable, checkLinkedReplicaExists],
+  testReplication: [
+    checkReportedMasterUp,
+    checkSingleMaster,
+    checkMasterWritable,
+    checkConnectedReplicaExists,
+  ],
   // A backup uses a replica if there is one, so it is also allowed during a failover.
   backup: [checkNoOtherOperation, checkBackupSourceExists],
   flushAll: [
@@ -109,7 +119,7 @@ const OPERATION_PRECONDITIONS: Record<
   ],
   reset: [
     checkNoOtherOperation,
-    checkNotPaused,
+    checkFailoverNotPaused,
     checkQuorumIgnoringStalePeers,
     checkReportedMasterUp,
     checkSingleMaster,
@@ -119,14 +129,14 @@ const OPERATION_PRECONDITIONS: Record<
 };
 
 const NODE_PRECONDITIONS: Record<
-  Extract<OperationIntent, { node: NodeId }>["operation"],
+  Extract<OperationToCheck, { node: NodeId }>["operation"],
   (node: NodeId) => Precondition[]
 > = {
   stopNode: getStopPreconditions,
   reinit: getReinitPreconditions,
 };
 
-function findFirstRefusal(view: ClusterView, conditions: Precondition[]): OperationRefusal | null {
+function findFirstRefusal(view: SnapshotWithTopology, conditions: Precondition[]): OperationRefusal | null {
   for (const condition of conditions) {
     const refusal = condition(view);
     if (refusal !== null) return refusal;
@@ -164,7 +174,7 @@ function getReinitPreconditions(id: NodeId): Precondition[] {
  * Refuses to delete a node's data if the node is a Sentinel, or if either the Sentinels or the node itself
  * report it as the master.
  */
-function checkIsReplica({ snapshot, topology }: ClusterView, id: NodeId): OperationRefusal | null {
+function checkIsReplica({ snapshot, topology }: SnapshotWithTopology, id: NodeId): OperationRefusal | null {
   if (!topology.redis.nodes.some((node) => node.id === id)) {
     return { reason: `${id} is a Sentinel and holds no data`, next: `run \`vedette restart ${id}\` instead` };
   }
@@ -174,21 +184,22 @@ function checkIsReplica({ snapshot, topology }: ClusterView, id: NodeId): Operat
   return status?.role === "master" ? { reason: `${id} reports the master role`, next } : null;
 }
 
-function checkNodeExists({ topology }: ClusterView, id: NodeId): OperationRefusal | null {
+function checkNodeExists({ topology }: SnapshotWithTopology, id: NodeId): OperationRefusal | null {
   const names = listAllNodes(topology).map((node) => node.id);
   if (names.includes(id)) return null;
   return { reason: `there is no node named ${id}`, next: `use one of these nodes: ${formatList(names)}` };
 }
 
-function checkMasterReplaceable(view: ClusterView, id: NodeId): OperationRefusal | null {
+function checkMasterReplaceable(view: SnapshotWithTopology, id: NodeId): OperationRefusal | null {
   if (view.master?.node !== id || view.master.state === "down") return null;
-  const refusal = checkNotPaused(view) ?? checkQuorumAvailable(view) ?? checkFailoverCandidateExists(view);
+  const refusal =
+    checkFailoverNotPaused(view) ?? checkQuorumAvailable(view) ?? checkFailoverCandidateExists(view);
   if (refusal === null) return null;
   return { reason: `${id} is the master and no failover is possible: ${refusal.reason}`, next: refusal.next };
 }
 
 function checkQuorumSurvives(
-  { snapshot, reachableSentinels }: ClusterView,
+  { snapshot, reachableSentinels }: SnapshotWithTopology,
   id: NodeId,
 ): OperationRefusal | null {
   if (!reachableSentinels.some((sentinel) => sentinel.node === id)) return null;

@@ -1,9 +1,9 @@
 import { findNodeByAddress, type NodeId, type RedisNode, type Topology } from "../config/topology.ts";
-import { listDisplacedNodes, describeForeignListeners } from "./foreign-listeners.ts";
-import type { Address, RedisStatus, SentinelStatus, Snapshot, OperationStatus } from "./snapshot.ts";
+import { listNodesWithAddressTaken, describeForeignListeners } from "./foreign-listeners.ts";
+import type { Address, RedisStatus, SentinelStatus, Snapshot, RunningOperationStatus } from "./snapshot.ts";
 
 /** A snapshot together with its topology and the derived facts that many checks need. */
-export interface ClusterView {
+export interface SnapshotWithTopology {
   topology: Topology;
   snapshot: Snapshot;
   /**
@@ -18,7 +18,7 @@ export interface ClusterView {
 }
 
 /** Creates the view of a snapshot that checks and preconditions take as input. */
-export function createClusterView(topology: Topology, snapshot: Snapshot): ClusterView {
+export function createSnapshotWithTopology(topology: Topology, snapshot: Snapshot): SnapshotWithTopology {
   const master = snapshot.nodes.find((node) => node.node === snapshot.master?.node) ?? null;
   const reachableSentinels = snapshot.sentinels.filter((sentinel) => sentinel.up);
   return {
@@ -55,7 +55,7 @@ export function hasMaster({ nodes }: Pick<Snapshot, "nodes">): boolean {
  */
 export function describeMissingMaster(snapshot: Snapshot): string {
   const { master } = snapshot;
-  const displaced = listDisplacedNodes(snapshot);
+  const displaced = listNodesWithAddressTaken(snapshot);
   if (displaced.length > 0) return describeForeignListeners(displaced);
   if (master === null) return "no master is reported by a majority of the Sentinels";
   return `the Sentinels report ${master.host}:${master.port} as master, which is not a node of this cluster`;
@@ -65,7 +65,7 @@ export function describeMissingMaster(snapshot: Snapshot): string {
  * Returns the node ID of the master that the Sentinels report, `HOST:PORT` for an unmanaged server, or null
  * if they report none.
  */
-export function getMasterName({ master }: Snapshot): string | null {
+export function getReportedMasterIdOrAddress({ master }: Snapshot): string | null {
   return master === null ? null : (master.node ?? `${master.host}:${master.port}`);
 }
 
@@ -84,7 +84,7 @@ export function listUnavailableNodes({ nodes, sentinels }: Snapshot): NodeId[] {
 }
 
 /** Returns the configuration of the data node with this ID, or null if the topology has none. */
-export function findRedisNodeConfig(view: ClusterView, id: NodeId): RedisNode | null {
+export function findRedisNodeConfig(view: SnapshotWithTopology, id: NodeId): RedisNode | null {
   return view.topology.redis.nodes.find((node) => node.id === id) ?? null;
 }
 
@@ -127,7 +127,7 @@ export function formatList(names: readonly string[]): string {
  * Returns the operation if it is currently changing the cluster. Returns null for one that is only waiting,
  * because the supervisor may make repairs meanwhile.
  */
-export function getActiveOperation(operation: OperationStatus | null): OperationStatus | null {
+export function getActiveOperation(operation: RunningOperationStatus | null): RunningOperationStatus | null {
   return operation?.isWaiting === true ? null : operation;
 }
 

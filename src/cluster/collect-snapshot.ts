@@ -1,9 +1,14 @@
 import type { ClusterNode, Topology } from "../config/topology.ts";
-import { queryNodeBatch, type NodeReply, type ObserveOptions, type BatchCommand } from "./batch-query.ts";
+import {
+  queryNodeBatch,
+  type NodeBatchResult,
+  type ObserveOptions,
+  type BatchCommand,
+} from "./batch-query.ts";
 import { assembleSnapshot } from "./assemble-snapshot.ts";
 import { buildRedisStatus } from "./redis-status.ts";
 import { buildSentinelStatus } from "./sentinel-status.ts";
-import type { NodeProcess, RuntimeStatus, Snapshot } from "./snapshot.ts";
+import type { NodeProcess, ProcessAndStoredState, Snapshot } from "./snapshot.ts";
 import { parseInfo, getServerInfo } from "../redis/info.ts";
 import { RedisError } from "../redis/redis-error.ts";
 
@@ -16,7 +21,7 @@ import { RedisError } from "../redis/redis-error.ts";
  */
 export async function collectSnapshot(
   topology: Topology,
-  facts: RuntimeStatus,
+  facts: ProcessAndStoredState,
   options: ObserveOptions,
 ): Promise<Snapshot> {
   const processes = new Map(facts.processes.map((process) => [process.node, process]));
@@ -24,7 +29,7 @@ export async function collectSnapshot(
   const collectStatus = async <T>(
     node: ClusterNode,
     commands: BatchCommand[],
-    buildStatus: (process: NodeProcess, reply: NodeReply) => T,
+    buildStatus: (process: NodeProcess, reply: NodeBatchResult) => T,
   ): Promise<T> => {
     const process = getNodeProcess(processes, node);
     const reply = await queryNodeBatch(node, commands, options);
@@ -103,7 +108,7 @@ function getNodeProcess(processes: Map<string, NodeProcess>, node: ClusterNode):
  */
 export function isForeignListener(
   process: NodeProcess,
-  reply: NodeReply,
+  reply: NodeBatchResult,
   managedPids: ReadonlySet<number>,
 ): boolean {
   if ("error" in reply && reply.error.kind === "foreign-listener") return true;
@@ -120,7 +125,7 @@ export function isForeignListener(
 const LIVE_SERVER_ERROR_KINDS = new Set<RedisError["kind"]>(["auth", "loading", "reply", "tls", "closed"]);
 
 /** Creates the error reply that is recorded for a node whose address is in use by a foreign process. */
-function createDisplacedReply(address: string): NodeReply {
+function createDisplacedReply(address: string): NodeBatchResult {
   return {
     error: new RedisError("refused", `querying ${address}`, "another process is listening on this address"),
   };

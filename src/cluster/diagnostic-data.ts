@@ -1,5 +1,5 @@
 import type { NodeId } from "../config/topology.ts";
-import type { InstalledServer } from "./server-build.ts";
+import type { InstalledServerBuild } from "./server-build.ts";
 
 /**
  * The data that `vedette doctor` collects in addition to a snapshot: effective settings, logs, host settings
@@ -39,7 +39,7 @@ export interface ClusterDiagnostics {
     supervisorPidOutside: number | null;
   } | null;
   /** The server that nodes would run if they started now, or null if it cannot be determined. */
-  installed: InstalledServer | null;
+  installed: InstalledServerBuild | null;
   /**
    * The path of the server binary, with symbolic links resolved. Null if it is not found or the runtime is
    * not local.
@@ -50,12 +50,12 @@ export interface ClusterDiagnostics {
 /** The access that the running processes actually allow, regardless of the configuration file. */
 export interface AccessDiagnostics {
   /** The data nodes and Sentinels that replied. */
-  nodes: NodeAccess[];
+  nodes: NodeAuthExposure[];
   /** False if no proxy is running. */
   proxyAcceptsPlaintext: boolean;
 }
 
-export interface NodeAccess {
+export interface NodeAuthExposure {
   node: NodeId;
   enabledUsers: { name: string; needsPassword: boolean }[];
   acceptsPlaintext: boolean;
@@ -207,15 +207,15 @@ export interface SentinelDiagnostics {
 /** A summary of the backup store's contents, or the error if the store could not be read. */
 export type BackupDiagnostics =
   | {
-      newest: BackupStatus | null;
-      newestVerified: BackupStatus | null;
+      newest: BackupDiagnosticsEntry | null;
+      newestVerified: BackupDiagnosticsEntry | null;
       /** Backups whose timestamp is in the future. They never count as the newest backup. */
       futureDated: { id: string; time: number }[];
       expectedIntervalMs: number | null;
     }
   | { error: string };
 
-export interface BackupStatus {
+export interface BackupDiagnosticsEntry {
   /** When the backup was created (wall clock ms). */
   time: number;
   bytes: number;

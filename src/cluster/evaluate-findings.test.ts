@@ -7,7 +7,7 @@ import {
 } from "../../test/support/cluster-builder.ts";
 import { parseTopology } from "../config/load-topology.ts";
 import type { Topology } from "../config/topology.ts";
-import { DOCTOR_CODES } from "../features/diagnostics/doctor/diagnosis.ts";
+import { DOCTOR_FINDING_CODES } from "../features/diagnostics/doctor/diagnosis.ts";
 import { FINDING_CODES, type Finding } from "./finding.ts";
 import { evaluateFindings } from "./evaluate-findings.ts";
 
@@ -615,6 +615,6 @@ describe("docs/findings.md", () => {
   it("documents exactly the defined codes, in the same order", () => {
     const text = readFileSync(new URL("../../docs/findings.md", import.meta.url), "utf8");
     const documented = [...text.matchAll(/^### ([A-Z_]+)$/gm)].map((match) => match[1]);
-    expect(documented).toEqual([...FINDING_CODES, ...DOCTOR_CODES]);
+    expect(documented).toEqual([...FINDING_CODES, ...DOCTOR_FINDING_CODES]);
   });
 });

@@ -8,12 +8,12 @@ import {
 } from "./finding.ts";
 import {
   checkAnonymousAccess,
-  checkScriptBlock,
+  checkScriptingDisabled,
   checkClusterWideAuthFailure,
   checkLegacyAccess,
 } from "./checks/access-checks.ts";
-import { checkDeployment } from "./checks/deployment-checks.ts";
-import { checkApplicationLoad } from "./checks/application-load-checks.ts";
+import { checkDeploymentBestPractices } from "./checks/deployment-checks.ts";
+import { checkApplicationOverload } from "./checks/application-load-checks.ts";
 import { checkBackups } from "./checks/backup-checks.ts";
 import { checkCertificateExpiry, checkAllCertificatesExpired } from "./checks/certificate-checks.ts";
 import { checkSentinelClocks, checkSentinelTiming } from "./checks/sentinel-timing-checks.ts";
@@ -30,10 +30,13 @@ import { checkClientCounts } from "./checks/client-limit-checks.ts";
 import { checkLostWrites } from "./checks/lost-writes-checks.ts";
 import { checkMaster } from "./checks/master-checks.ts";
 import { checkDataNodes } from "./checks/data-node-checks.ts";
-import { checkUnfinishedRestore, checkUnfinishedRotation } from "./checks/unfinished-operation-checks.ts";
+import {
+  checkUnfinishedRestore,
+  checkUnfinishedPasswordRotation,
+} from "./checks/unfinished-operation-checks.ts";
 import { checkSentinels } from "./checks/sentinel-checks.ts";
 import type { Snapshot } from "./snapshot.ts";
-import { formatList, createClusterView, type ClusterView } from "./cluster-view.ts";
+import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } from "./cluster-view.ts";
 
 /**
  * Runs all checks on a snapshot and returns the findings, most severe first.
@@ -43,7 +46,7 @@ import { formatList, createClusterView, type ClusterView } from "./cluster-view.
  * gets no finding about its replication link.
  */
 export function evaluateFindings(topology: Topology, snapshot: Snapshot): Finding[] {
-  const view = createClusterView(topology, snapshot);
+  const view = createSnapshotWithTopology(topology, snapshot);
   const addressMismatch = checkAddressMismatch(view);
   if (addressMismatch !== null) return [addressMismatch];
   const restore = checkUnfinishedRestore(view);
@@ -55,8 +58,8 @@ export function evaluateFindings(topology: Topology, snapshot: Snapshot): Findin
     ...checkForeignListeners(view),
     ...checkMaster(view),
     ...checkAnonymousAccess(view),
-    checkScriptBlock(view),
-    ...checkApplicationLoad(view),
+    checkScriptingDisabled(view),
+    ...checkApplicationOverload(view),
     ...checkCertificateExpiry(view),
     ...checkDataNodes(view),
     ...checkRecentCrashLoops(view),
@@ -71,10 +74,10 @@ export function evaluateFindings(topology: Topology, snapshot: Snapshot): Findin
     ...checkBackups(view),
     ...checkLostWrites(view),
     restore,
-    checkUnfinishedRotation(view),
+    checkUnfinishedPasswordRotation(view),
     checkLegacyAccess(view),
     checkUnappliedChanges(view),
-    ...checkDeployment(view),
+    ...checkDeploymentBestPractices(view),
   ].filter((finding) => finding !== null);
   return mergeDuplicateFindings(all)
     .filter((finding) => shouldReportFinding(snapshot, finding))
@@ -125,7 +128,7 @@ function mergeDuplicateFindings(all: readonly Finding[]): Finding[] {
  * Returns one finding for a cluster in which no process runs, instead of one per node. Returns null if a node
  * is crash-looping, because that needs its own finding.
  */
-function checkAllNodesDown({ snapshot: { nodes, sentinels } }: ClusterView): Finding | null {
+function checkAllNodesDown({ snapshot: { nodes, sentinels } }: SnapshotWithTopology): Finding | null {
   const isAllDown =
     nodes.every((node) => node.state === "down" && !node.isInBackoff) &&
     sentinels.every(

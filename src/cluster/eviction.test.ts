@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { parseTopology } from "../config/load-topology.ts";
-import { sortChangesToAvoidEviction, estimateEvictedBytes } from "./eviction.ts";
+import { sortConfigSetsToAvoidEviction, estimateEvictedBytes } from "./eviction.ts";
 
 const MB = 2 ** 20;
 const configureNode = (maxmemory: string, policy: string) =>
@@ -28,14 +28,14 @@ it("estimates eviction as the usage above the new limit that was not above the o
 });
 
 it("orders maxmemory and its policy so that no intermediate state evicts keys", () => {
-  const sortChanges = (...changes: string[]) => sortChangesToAvoidEviction(changes, (change) => change);
+  const sortChanges = (...changes: string[]) => sortConfigSetsToAvoidEviction(changes, (change) => change);
   const [noEviction, evictLru] = ["maxmemory-policy noeviction", "maxmemory-policy allkeys-lru"];
   expect(sortChanges("maxmemory 100", "hz 20", noEviction)).toEqual([noEviction, "maxmemory 100", "hz 20"]);
   expect(sortChanges(evictLru, "maxmemory 400")).toEqual(["maxmemory 400", evictLru]);
 });
 
 it("shrinks the replication backlog before it lowers maxmemory", () => {
-  expect(sortChangesToAvoidEviction(["maxmemory 40mb", "repl-backlog-size 10mb"], (text) => text)[0]).toBe(
+  expect(sortConfigSetsToAvoidEviction(["maxmemory 40mb", "repl-backlog-size 10mb"], (text) => text)[0]).toBe(
     "repl-backlog-size 10mb",
   );
 });

@@ -30,7 +30,7 @@ export function estimateEvictedBytes(node: RedisNode, status: MemoryStatus): num
  *
  * @param formatChange formats a change as the setting's name followed by its new value
  */
-export function sortChangesToAvoidEviction<T>(
+export function sortConfigSetsToAvoidEviction<T>(
   changes: readonly T[],
   formatChange: (change: T) => string,
 ): T[] {

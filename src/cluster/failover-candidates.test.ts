@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { createClusterBuilder } from "../../test/support/cluster-builder.ts";
-import { evaluateSentinelChoice, predictSentinelChoice } from "./failover-candidates.ts";
+import { evaluateSentinelReplicaChoice, predictSentinelReplicaChoice } from "./failover-candidates.ts";
 import type { RedisStatus } from "./snapshot.ts";
 
 type PolledReplica = { priority?: number; offset?: number; runId?: string; flags?: string[] };
@@ -30,8 +30,8 @@ function evaluateReplicaPair(
   const [sentinel] = snapshot.sentinels;
   if (sentinel === undefined) throw new Error("no Sentinel");
   return {
-    chosen: predictSentinelChoice(topology, sentinel),
-    choice: evaluateSentinelChoice(topology, sentinel, snapshot),
+    chosen: predictSentinelReplicaChoice(topology, sentinel),
+    choice: evaluateSentinelReplicaChoice(topology, sentinel, snapshot),
   };
 }
 

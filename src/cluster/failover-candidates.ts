@@ -6,7 +6,7 @@ import {
   formatNodeOrAddress,
   isSameNode,
   type OperationRefusal,
-  type ClusterView,
+  type SnapshotWithTopology,
 } from "./cluster-view.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
 import { isFlaggedUnreachable } from "./sentinel-entries.ts";
@@ -19,8 +19,8 @@ export const MAX_SWITCHOVER_LAG_BYTES = 10_000_000;
 /**
  * Returns true if the Sentinel considers the node eligible for promotion, based on its last poll of the node.
  */
-export function isEligibleForSentinel(
-  { topology }: ClusterView,
+export function isPromotableBySentinel(
+  { topology }: SnapshotWithTopology,
   sentinel: SentinelStatus,
   node: RedisStatus,
 ): boolean {
@@ -30,7 +30,7 @@ export function isEligibleForSentinel(
 }
 
 /** Returns the reason why the node cannot be the target of a switchover now, or null if it can. */
-export function checkSwitchoverTarget(view: ClusterView, id: NodeId): OperationRefusal | null {
+export function checkSwitchoverTarget(view: SnapshotWithTopology, id: NodeId): OperationRefusal | null {
   const config = findRedisNodeConfig(view, id);
   const status = view.snapshot.nodes.find((node) => node.node === id);
   if (config === null || status === undefined) return refuseUnknownTarget(view, id);
@@ -44,7 +44,7 @@ export function checkSwitchoverTarget(view: ClusterView, id: NodeId): OperationR
   );
 }
 
-function refuseUnknownTarget({ topology }: ClusterView, id: NodeId): OperationRefusal {
+function refuseUnknownTarget({ topology }: SnapshotWithTopology, id: NodeId): OperationRefusal {
   const isSentinel = topology.sentinel.nodes.some((node) => node.id === id);
   const names = topology.redis.nodes.map((node) => node.id);
   const reason = isSentinel ? `${id} is a Sentinel` : `there is no node named ${id}`;
@@ -89,7 +89,7 @@ function checkReplicaState(status: RedisStatus): OperationRefusal | null {
  * master for a while.
  */
 function checkReplicationSource(
-  { topology, snapshot: { master } }: ClusterView,
+  { topology, snapshot: { master } }: SnapshotWithTopology,
   { node, replicaOf }: RedisStatus,
 ): OperationRefusal | null {
   if (master === null || replicaOf === null || isSameNode(topology, replicaOf, master)) return null;
@@ -99,9 +99,9 @@ function checkReplicationSource(
   };
 }
 
-function checkEligibleForSentinels(view: ClusterView, status: RedisStatus): OperationRefusal | null {
+function checkEligibleForSentinels(view: SnapshotWithTopology, status: RedisStatus): OperationRefusal | null {
   const rejecting = view.reachableSentinels.find(
-    (sentinel) => !isEligibleForSentinel(view, sentinel, status),
+    (sentinel) => !isPromotableBySentinel(view, sentinel, status),
   );
   if (rejecting === undefined) return null;
   return {
@@ -116,7 +116,7 @@ function checkEligibleForSentinels(view: ClusterView, status: RedisStatus): Oper
  * Uses Sentinel's order (sentinelSelectSlave: priority, then offset, then run ID), but with the replicas'
  * current state instead of Sentinel's last poll.
  */
-export function selectFailoverCandidate(view: ClusterView): NodeId | null {
+export function selectFailoverCandidate(view: SnapshotWithTopology): NodeId | null {
   return selectBestReplica(view, listEligibleReplicas(view));
 }
 
@@ -124,17 +124,17 @@ export function selectFailoverCandidate(view: ClusterView): NodeId | null {
  * Returns the target of a switchover without `--to`: the best eligible replica among those with the oldest
  * version. During a rolling upgrade, older replicas may be unable to load data from a newer master.
  */
-export function selectSwitchoverTarget(view: ClusterView): NodeId | null {
+export function selectSwitchoverTarget(view: SnapshotWithTopology): NodeId | null {
   const eligible = listEligibleReplicas(view);
   const oldest = eligible.filter((node) => !eligible.some((other) => isOlderRelease(other, node)));
   return selectBestReplica(view, oldest);
 }
 
-function listEligibleReplicas(view: ClusterView): RedisStatus[] {
+function listEligibleReplicas(view: SnapshotWithTopology): RedisStatus[] {
   return view.snapshot.nodes.filter((node) => checkSwitchoverTarget(view, node.node) === null);
 }
 
-function selectBestReplica(view: ClusterView, eligible: readonly RedisStatus[]): NodeId | null {
+function selectBestReplica(view: SnapshotWithTopology, eligible: readonly RedisStatus[]): NodeId | null {
   const getPriority = (node: RedisStatus) => findRedisNodeConfig(view, node.node)?.priority ?? Infinity;
   const [best] = eligible.toSorted(
     (a, b) =>
@@ -152,7 +152,7 @@ function selectBestReplica(view: ClusterView, eligible: readonly RedisStatus[]):
  * Sentinel picks the lowest priority above 0, then the highest offset, then the smallest run ID
  * (compareSlavesForPromotion).
  */
-export function predictSentinelChoice(topology: Topology, sentinel: SentinelStatus): NodeId | null {
+export function predictSentinelReplicaChoice(topology: Topology, sentinel: SentinelStatus): NodeId | null {
   const eligible = sentinel.replicas.filter(
     ({ priority, flags }) =>
       priority > 0 &&
@@ -171,7 +171,7 @@ function compareRunIds(left: string | null, right: string | null): number {
   return a < b ? -1 : Number(a > b);
 }
 
-export type SentinelChoiceQuality =
+export type SentinelReplicaChoiceQuality =
   /** The Sentinel would promote a replica that has all the surviving data. */
   | "good"
   /** A replica is still reading data that the failed master sent. */
@@ -188,11 +188,11 @@ export type SentinelChoiceQuality =
  * Sentinel compares the offsets from its last poll, but after a crash only the current offsets matter.
  * Priorities are the user's decision, so only replicas with the best priority are compared.
  */
-export function evaluateSentinelChoice(
+export function evaluateSentinelReplicaChoice(
   topology: Topology,
   sentinel: SentinelStatus,
   snapshot: Snapshot,
-): SentinelChoiceQuality {
+): SentinelReplicaChoiceQuality {
   const promotable = snapshot.nodes.filter(
     (node) => node.state === "up" && node.role === "replica" && (node.priority ?? 0) > 0,
   );
@@ -202,7 +202,7 @@ export function evaluateSentinelChoice(
   const highest = Math.max(...contenders.map(getOffset));
   if (contenders.every((node) => getOffset(node) === highest)) return "good";
   if (contenders.some((node) => node.link === "up")) return "draining";
-  const chosen = contenders.find((node) => node.node === predictSentinelChoice(topology, sentinel));
+  const chosen = contenders.find((node) => node.node === predictSentinelReplicaChoice(topology, sentinel));
   return chosen !== undefined && getOffset(chosen) === highest ? "good" : "stale";
 }
 

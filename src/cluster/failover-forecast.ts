@@ -1,9 +1,9 @@
 import prettyBytes from "pretty-bytes";
 import { selectFailoverCandidate } from "./failover-candidates.ts";
-import { describePause } from "./failover-pause.ts";
+import { describeFailoverPause } from "./failover-pause.ts";
 import { findFailoverBlocker } from "./failover-readiness.ts";
 import type { Snapshot } from "./snapshot.ts";
-import { createClusterView } from "./cluster-view.ts";
+import { createSnapshotWithTopology } from "./cluster-view.ts";
 import type { NodeId, Topology } from "../config/topology.ts";
 
 /**
@@ -21,7 +21,7 @@ export function describeFailoverForecast(topology: Topology, snapshot: Snapshot)
     : `If ${node} fails now`;
   const conjunction = isDown ? " and" : ",";
   if (pause !== null)
-    return `${condition}${conjunction} no replica will be promoted: ${describePause(pause, observedAt)}.`;
+    return `${condition}${conjunction} no replica will be promoted: ${describeFailoverPause(pause, observedAt)}.`;
   const blocker = findFailoverBlocker(topology, snapshot, node);
   if (blocker !== null) return `${condition}${conjunction} no replica can be promoted: ${blocker}.`;
   const successor = predictNextMaster(topology, snapshot);
@@ -41,5 +41,5 @@ export function predictNextMaster(topology: Topology, snapshot: Snapshot): NodeI
   const node = snapshot.master?.node ?? null;
   if (node === null || snapshot.pause !== null || findFailoverBlocker(topology, snapshot, node) !== null)
     return null;
-  return selectFailoverCandidate(createClusterView(topology, snapshot));
+  return selectFailoverCandidate(createSnapshotWithTopology(topology, snapshot));
 }

@@ -7,13 +7,14 @@ import {
 } from "../../test/support/cluster-builder.ts";
 import { isHealthy } from "./finding.ts";
 import { evaluateFindings } from "./evaluate-findings.ts";
-import { getResumeDownAfterMs, getActivePause, describePause } from "./failover-pause.ts";
+import { getPostPauseDownAfterMs, getActiveFailoverPause, describeFailoverPause } from "./failover-pause.ts";
 
 type ClusterBuilder = ReturnType<typeof createClusterBuilder>;
 
 const PAUSE = { by: "ann", reason: "new kernel", since: FIXTURE_NOW - 60_000, until: FIXTURE_NOW + 90_000 };
 const getFindings = (builder: ClusterBuilder) => evaluateFindings(builder.topology, builder.snapshot);
-const getDownAfterMs = (builder: ClusterBuilder) => getResumeDownAfterMs(builder.topology, builder.snapshot);
+const getDownAfterMs = (builder: ClusterBuilder) =>
+  getPostPauseDownAfterMs(builder.topology, builder.snapshot);
 
 /**
  * Builds a cluster whose master is down and whose replicas lost their link the given number of seconds ago.
@@ -33,16 +34,16 @@ const withMasterDownFor = (seconds: number, sentinels = 3) => {
 
 describe("a failover pause", () => {
   it("stays active until it expires", () => {
-    expect(getActivePause(PAUSE, FIXTURE_NOW)).toEqual(PAUSE);
-    expect(getActivePause(PAUSE, PAUSE.until)).toBeNull();
-    expect(getActivePause(null, FIXTURE_NOW)).toBeNull();
+    expect(getActiveFailoverPause(PAUSE, FIXTURE_NOW)).toEqual(PAUSE);
+    expect(getActiveFailoverPause(PAUSE, PAUSE.until)).toBeNull();
+    expect(getActiveFailoverPause(null, FIXTURE_NOW)).toBeNull();
   });
 
   it("formats as one sentence with the user, end time and reason", () => {
-    expect(describePause(PAUSE, FIXTURE_NOW)).toBe(
+    expect(describeFailoverPause(PAUSE, FIXTURE_NOW)).toBe(
       "paused by ann until 2026-01-02 03:05:35 UTC (1m 30s left): new kernel",
     );
-    expect(describePause({ ...PAUSE, reason: "" }, FIXTURE_NOW)).toMatch(/left\)$/);
+    expect(describeFailoverPause({ ...PAUSE, reason: "" }, FIXTURE_NOW)).toMatch(/left\)$/);
   });
 
   it("counts as healthy, but warns about a Sentinel that does not apply the pause", () => {

@@ -1,18 +1,21 @@
 import prettyMs from "pretty-ms";
-import { isWindowActive } from "../base/time-window.ts";
+import { isTimeWindowActive } from "../base/time-window.ts";
 import type { Topology } from "../config/topology.ts";
-import type { PauseStatus, Snapshot } from "./snapshot.ts";
-import { createClusterView } from "./cluster-view.ts";
+import type { FailoverPauseStatus, Snapshot } from "./snapshot.ts";
+import { createSnapshotWithTopology } from "./cluster-view.ts";
 
 /**
  * The longest failover pause that can be requested at once (ms). A longer pause requires an operator to
  * extend it.
  */
-export const MAX_PAUSE_MS = 24 * 3_600_000;
+export const MAX_FAILOVER_PAUSE_MS = 24 * 3_600_000;
 
 /** Returns the failover pause, or null if there is none or it has expired. `now` is wall clock time in ms. */
-export function getActivePause(pause: PauseStatus | null, now: number): PauseStatus | null {
-  if (pause === null || !isWindowActive(pause, now)) return null;
+export function getActiveFailoverPause(
+  pause: FailoverPauseStatus | null,
+  now: number,
+): FailoverPauseStatus | null {
+  if (pause === null || !isTimeWindowActive(pause, now)) return null;
   const { by, reason, since, until } = pause;
   return { by, reason, since, until };
 }
@@ -31,8 +34,8 @@ const MAX_INFO_AGE_MS = 10_000;
  * time since `s_down`. If down-after went straight back to 5 s after a minute without a master, no Sentinel
  * would ever find an eligible replica.
  */
-export function getResumeDownAfterMs(topology: Topology, snapshot: Snapshot): number | null {
-  const { masterUp, master, reachableSentinels } = createClusterView(topology, snapshot);
+export function getPostPauseDownAfterMs(topology: Topology, snapshot: Snapshot): number | null {
+  const { masterUp, master, reachableSentinels } = createSnapshotWithTopology(topology, snapshot);
   if (master === null || masterUp || reachableSentinels.length < snapshot.quorum.needed) return null;
   const disconnected = snapshot.nodes.filter((node) => node.role === "replica" && node.link !== "up");
   const longestLinkDownMs = Math.max(0, ...disconnected.map((node) => node.lagSeconds ?? 0)) * 1000;
@@ -44,7 +47,7 @@ export function getResumeDownAfterMs(topology: Topology, snapshot: Snapshot): nu
  * Describes a failover pause, for example `paused by ann until 2026-05-04 12:30:00 UTC (28m left): new
  * kernel`.
  */
-export function describePause({ by, reason, until }: PauseStatus, now: number): string {
+export function describeFailoverPause({ by, reason, until }: FailoverPauseStatus, now: number): string {
   const end = new Date(until).toISOString().slice(0, 19).replace("T", " ");
   const left = prettyMs(Math.max(0, until - now), { secondsDecimalDigits: 0, unitCount: 2 });
   return `paused by ${by} until ${end} UTC (${left} left)${reason === "" ? "" : `: ${reason}`}`;

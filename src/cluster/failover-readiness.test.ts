@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { createClusterBuilder } from "../../test/support/cluster-builder.ts";
 import { evaluateFindings } from "./evaluate-findings.ts";
 import {
-  canReplaceMaster,
+  canSentinelsReplaceMaster,
   getRequiredFailoverVotes,
   findFailoverBlocker,
   describeMasterStopImpact,
@@ -20,7 +20,7 @@ it.each([
       .replica("redis-slave-1")
       .sentinels(3 - tilted);
     if (tilted > 0) builder.sentinels(tilted, { tilt: true });
-    expect(canReplaceMaster(builder.topology, builder.snapshot, "redis-master")).toBe(expected);
+    expect(canSentinelsReplaceMaster(builder.topology, builder.snapshot, "redis-master")).toBe(expected);
   },
 );
 

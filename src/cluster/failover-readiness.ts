@@ -1,5 +1,5 @@
 import { getSentinelMajority, type NodeId, type Topology } from "../config/topology.ts";
-import { describePause } from "./failover-pause.ts";
+import { describeFailoverPause } from "./failover-pause.ts";
 import type { SentinelStatus, Snapshot } from "./snapshot.ts";
 import { listPromotableForeignReplicas } from "./sentinel-entries.ts";
 import { hasMaster } from "./cluster-view.ts";
@@ -27,7 +27,7 @@ export function getRequiredFailoverVotes(
  * cluster would wait for the very node that is held back. If they might promote an unmanaged server, the
  * master should return before they do.
  */
-export function canReplaceMaster(topology: Topology, snapshot: Snapshot, id: NodeId): boolean {
+export function canSentinelsReplaceMaster(topology: Topology, snapshot: Snapshot, id: NodeId): boolean {
   const hasOnlyManagedCandidates = snapshot.sentinels.every(
     (sentinel) => listPromotableForeignReplicas(topology, sentinel).length === 0,
   );
@@ -62,7 +62,7 @@ export function findFailoverBlocker(
 export function describeMasterStopImpact(topology: Topology, snapshot: Snapshot, id: NodeId): string {
   const { pause, observedAt } = snapshot;
   const blocker =
-    pause === null ? findFailoverBlocker(topology, snapshot, id) : describePause(pause, observedAt);
+    pause === null ? findFailoverBlocker(topology, snapshot, id) : describeFailoverPause(pause, observedAt);
   return blocker === null
     ? `writes will fail for about ${topology.sentinel.downAfterMs / 1000} s until the Sentinels have promoted a replica`
     : `writes will fail until it is started again, because no replica can be promoted (${blocker})`;

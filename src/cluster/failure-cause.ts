@@ -1,5 +1,5 @@
 /** The cause of a node's error message. Only causes that need different remediation are distinguished. */
-export type FailureCause =
+export type NodeErrorCause =
   /** The data is intact, but was written by a newer version or by a different product. */
   | "newer data"
   /** The data is intact, but requires a module that is not loaded. */
@@ -24,7 +24,7 @@ export type FailureCause =
  * Error message patterns; the first match wins. Patterns for why a file operation failed come before those
  * for which file it was.
  */
-const CAUSE_PATTERNS: [FailureCause, RegExp][] = [
+const CAUSE_PATTERNS: [NodeErrorCause, RegExp][] = [
   ["too many clients", /max number of clients/],
   ["port in use", /address already in use/i],
   ["full disk", /no space left|disk quota|disk full|short write|unable to write command to disk/i],
@@ -39,7 +39,7 @@ const CAUSE_PATTERNS: [FailureCause, RegExp][] = [
   ["wrong configuration", /^'|\bACL\b|config|can't (?:chdir|open)/i],
 ];
 
-const DATA_LOAD_FAILURES: ReadonlySet<FailureCause> = new Set([
+const DATA_LOAD_FAILURES: ReadonlySet<NodeErrorCause> = new Set([
   "newer data",
   "missing module",
   "too few databases",
@@ -57,21 +57,21 @@ export const NOT_LISTENING_YET_REASON = "the process has just started and is not
  * running and still serves its existing clients.
  */
 export function isAtMaxClients({ reason }: { reason: string | null }): boolean {
-  return classifyFailure(reason) === "too many clients";
+  return classifyNodeError(reason) === "too many clients";
 }
 
 /**
  * Returns true if the cause is that the server cannot load its data, so every restart fails until an operator
  * intervenes.
  */
-export function isDataLoadFailure(cause: FailureCause | null): boolean {
+export function isDataLoadFailure(cause: NodeErrorCause | null): boolean {
   return cause !== null && DATA_LOAD_FAILURES.has(cause);
 }
 
 /**
  * Classifies an error message from a node. Returns null if there is no message or it matches no known cause.
  */
-export function classifyFailure(message: string | null | undefined): FailureCause | null {
+export function classifyNodeError(message: string | null | undefined): NodeErrorCause | null {
   if (message == null) return null;
   return CAUSE_PATTERNS.find(([, pattern]) => pattern.test(message))?.[0] ?? null;
 }

@@ -5,7 +5,7 @@ import {
   buildDefaultCluster,
 } from "../../test/support/cluster-builder.ts";
 import { RedisError, type RedisErrorKind } from "../redis/redis-error.ts";
-import { checkPreconditions, type OperationIntent } from "./check-preconditions.ts";
+import { checkPreconditions, type OperationToCheck } from "./check-preconditions.ts";
 import { evaluateFindings } from "./evaluate-findings.ts";
 import { describeForeignListeners } from "./foreign-listeners.ts";
 import { isForeignListener } from "./collect-snapshot.ts";
@@ -144,7 +144,7 @@ it("refuses only failover and switchover when a foreign process uses a dead repl
     .replica("redis-slave-1", displaced)
     .replica("redis-slave-2")
     .sentinels(3);
-  const isRefused = (intent: OperationIntent) => checkPreconditions(topology, snapshot, intent) !== null;
+  const isRefused = (intent: OperationToCheck) => checkPreconditions(topology, snapshot, intent) !== null;
   expect(isRefused({ operation: "backup" })).toBe(false);
   expect(isRefused({ operation: "pause" })).toBe(false);
   expect(isRefused({ operation: "testFailover" })).toBe(true);

@@ -33,7 +33,7 @@ export function canHaveLeakedPasswords(
 }
 
 /** Returns the data nodes and Sentinels whose address is in use by a foreign process. */
-export function listDisplacedNodes({ nodes, sentinels }: Snapshot): (RedisStatus | SentinelStatus)[] {
+export function listNodesWithAddressTaken({ nodes, sentinels }: Snapshot): (RedisStatus | SentinelStatus)[] {
   return [...nodes, ...sentinels].filter(({ foreignListener }) => foreignListener !== null);
 }
 

@@ -85,6 +85,6 @@ export function detectMasterKeyCountDrop({
  * Creates an empty baseline for a cluster that the user emptied on purpose, so that no drop is reported
  * before the next backup.
  */
-export function createEmptyKeyBaseline(time: number): KeyCountBaseline {
+export function createEmptyKeyCountBaseline(time: number): KeyCountBaseline {
   return { id: null, location: "", time, keys: {}, expires: {}, sampledExpiryTimes: [], drop: null };
 }

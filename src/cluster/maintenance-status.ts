@@ -49,7 +49,7 @@ export interface KeyCountBaseline {
 }
 
 /** A restore that has not been committed yet. The cluster's previous data is kept for a rollback. */
-export interface RestoreStatus {
+export interface UncommittedRestoreStatus {
   /** The backup ID or file path that is being restored. */
   source: string;
   /** False while nodes may still hold old, new or partial data. */
@@ -75,7 +75,7 @@ export interface LostWritesStatus {
 export type UnreadableLostWrites = Pick<LostWritesStatus, "id" | "node"> & { reason: string };
 
 /** Records that the application is blocked from running scripts because too many of them had to be killed. */
-export interface ScriptBlockStatus {
+export interface ScriptingDisabledStatus {
   /** When the block started (wall clock ms). */
   since: number;
   /** The number of scripts that had to be killed within a few minutes. */
@@ -134,7 +134,7 @@ export interface ExternalMasterStatus {
 }
 
 /** A node's previous address, from which the supervisor forwards connections to the node. */
-export interface LegacyEndpoint {
+export interface ForwardedOldNodeAddress {
   node: NodeId;
   host: string;
   port: number;
@@ -148,10 +148,10 @@ export interface LegacyEndpoint {
  * The legacy access that still works after the addresses, users or TLS settings of a running cluster were
  * changed.
  */
-export interface LegacyAccessStatus {
+export interface OldPortsAndUsersKeptOpen {
   /** When the access migration started (wall clock ms). */
   since: number;
-  endpoints: LegacyEndpoint[];
+  endpoints: ForwardedOldNodeAddress[];
   /** Previous users or passwords are still valid. */
   hasUsers: boolean;
   /** True if one of the previous users needs no password. */
@@ -165,7 +165,7 @@ export interface LegacyAccessStatus {
 }
 
 /** The recorded state of maintenance work on the cluster, such as backups, restores and migrations. */
-export interface MaintenanceStatus {
+export interface RecordedMaintenanceState {
   /**
    * Describes how the addresses of the running nodes differ from the configured ones. Null or absent if they
    * match.
@@ -173,18 +173,18 @@ export interface MaintenanceStatus {
   addressMismatch?: string | null;
   /**
    * Describes configuration changes that are not applied yet. Set instead of
-   * `MaintenanceStatus.addressMismatch` when the cluster was observed with its running settings, so the rest
+   * `RecordedMaintenanceState.addressMismatch` when the cluster was observed with its running settings, so the rest
    * of the snapshot is valid.
    */
   unappliedChanges?: string | null;
   /** Null or absent if clients can connect only with the configured access settings. */
-  legacyAccess?: LegacyAccessStatus | null;
+  legacyAccess?: OldPortsAndUsersKeptOpen | null;
   /** Null or absent if there is no uncommitted restore. */
-  restore?: RestoreStatus | null;
+  restore?: UncommittedRestoreStatus | null;
   /** Null or absent if no password rotation is in progress. */
   rotation?: PasswordRotationStatus | null;
   /** Null or absent unless the application is blocked from running scripts. */
-  scriptBlock?: ScriptBlockStatus | null;
+  scriptBlock?: ScriptingDisabledStatus | null;
   /** The last overload of each kind, however old. Null or absent if none was ever recorded. */
   overloads?: OverloadEvent[] | null;
   /** Null or absent if no adoption is in progress. */

@@ -1,16 +1,21 @@
 import { describe, expect, it } from "vitest";
 import { createClusterBuilder } from "../../test/support/cluster-builder.ts";
-import { ProgressTracker, listNodeTasks, describeNodeTask, type NodeTask } from "./node-progress.ts";
+import {
+  NodeProgressStallTracker,
+  listLoadSyncSaveProgress,
+  describeLoadSyncSaveProgress,
+  type LoadSyncSaveProgress,
+} from "./node-progress.ts";
 import type { Progress } from "./snapshot.ts";
 
 const GB = 1e9;
-const createLoadTask = (done: number, total: number | null = 2 * GB): NodeTask => ({
+const createLoadTask = (done: number, total: number | null = 2 * GB): LoadSyncSaveProgress => ({
   node: "redis-master",
   progress: { work: "load", done, total, unit: "bytes" },
 });
 
 describe("node progress", () => {
-  it.each<[NodeTask, number | null, string]>([
+  it.each<[LoadSyncSaveProgress, number | null, string]>([
     [createLoadTask(0.5 * GB), null, "redis-master is loading its data: 25 % of 2 GB"],
     [
       createLoadTask(0.5 * GB),
@@ -25,14 +30,14 @@ describe("node progress", () => {
       "a is saving its data: 1 % of 1000 keys, 100 keys/s, about 10s left",
     ],
   ])("describes %o at %s per second as: %s", (task, perSecond, sentence) => {
-    expect(describeNodeTask(task, perSecond)).toBe(sentence);
+    expect(describeLoadSyncSaveProgress(task, perSecond)).toBe(sentence);
   });
 
   it("lists the least advanced node first, and a save only when a replica waits for it", () => {
     const save: Progress = { work: "save", done: 1, total: 100, unit: "keys" };
     const copy: Progress = { work: "sync", done: 50, total: 100, unit: "bytes" };
     const listBusyNodes = (link: "up" | "sync", done: number) =>
-      listNodeTasks(
+      listLoadSyncSaveProgress(
         createClusterBuilder()
           .master("m", { progress: save })
           .replica("a", { link, progress: { ...copy, done } })
@@ -46,7 +51,7 @@ describe("node progress", () => {
 
 describe("progress tracking", () => {
   it("computes the rate from recent samples only", () => {
-    const tracker = new ProgressTracker();
+    const tracker = new NodeProgressStallTracker();
     tracker.record(1_000, [createLoadTask(100)]);
     tracker.record(3_000, [createLoadTask(500)]);
     expect(tracker.getElapsedMs(3_000, createLoadTask(500))).toBe(2_000);
@@ -59,7 +64,7 @@ describe("progress tracking", () => {
   });
 
   it("stops counting progress when a sync keeps restarting", () => {
-    const tracker = new ProgressTracker();
+    const tracker = new NodeProgressStallTracker();
     const countAdvancesInAttempt = () => {
       const before = tracker.advances;
       for (const done of [0, 40, 80]) tracker.record(0, [createLoadTask(done)]);

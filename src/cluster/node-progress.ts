@@ -7,7 +7,7 @@ import type { Progress, Snapshot } from "./snapshot.ts";
  * A node's progress in a task whose duration depends on the size of the data set: loading, a full resync or
  * saving.
  */
-export interface NodeTask {
+export interface LoadSyncSaveProgress {
   node: NodeId;
   progress: Progress;
 }
@@ -17,7 +17,7 @@ export interface NodeTask {
  *
  * A save is included only while a syncing replica has received nothing yet and is therefore waiting for it.
  */
-export function listNodeTasks({ nodes }: Snapshot): NodeTask[] {
+export function listLoadSyncSaveProgress({ nodes }: Snapshot): LoadSyncSaveProgress[] {
   const isWaitingForSave = nodes.some(({ link, progress }) => link === "sync" && (progress?.done ?? 0) === 0);
   return nodes
     .flatMap(({ node, progress }) => (progress === null ? [] : [{ node, progress }]))
@@ -43,7 +43,10 @@ const TASK_LABELS: Record<Progress["work"], string> = {
  *
  * @param perSecond the current rate, or null if it is not known yet
  */
-export function describeNodeTask({ node, progress }: NodeTask, perSecond: number | null): string {
+export function describeLoadSyncSaveProgress(
+  { node, progress }: LoadSyncSaveProgress,
+  perSecond: number | null,
+): string {
   const { done, total, unit, work } = progress;
   const formatAmount = (count: number) =>
     unit === "bytes" ? prettyBytes(count) : `${Math.round(count)} keys`;
@@ -97,7 +100,7 @@ interface TrackedTask {
 }
 
 /** Tracks the progress of nodes across observations, so that a timeout can be extended while they advance. */
-export class ProgressTracker {
+export class NodeProgressStallTracker {
   private readonly tasks = new Map<string, TrackedTask>();
   private advanceCount = 0;
 
@@ -109,7 +112,7 @@ export class ProgressTracker {
     return this.advanceCount;
   }
 
-  record(now: number, activeTasks: readonly NodeTask[]): void {
+  record(now: number, activeTasks: readonly LoadSyncSaveProgress[]): void {
     const keys = new Set(activeTasks.map(getTaskKey));
     for (const [key, tracked] of this.tasks) if (!keys.has(key)) tracked.lastDone = Infinity;
     for (const task of activeTasks) {
@@ -129,12 +132,12 @@ export class ProgressTracker {
   }
 
   /** Returns how long the task has been observed running, in ms. */
-  getElapsedMs(now: number, task: NodeTask): number {
+  getElapsedMs(now: number, task: LoadSyncSaveProgress): number {
     return now - (this.tasks.get(getTaskKey(task))?.startedAt ?? now);
   }
 
   /** Returns the task's recent rate in bytes or keys per second, or null if it has just started. */
-  getRatePerSecond(now: number, task: NodeTask): number | null {
+  getRatePerSecond(now: number, task: LoadSyncSaveProgress): number | null {
     const start = this.tasks.get(getTaskKey(task))?.windowStart;
     if (start === undefined || start.at === now) return null;
     return ((task.progress.done - start.done) / (now - start.at)) * 1000;
@@ -158,6 +161,6 @@ function startAttempt(now: number, done: number, previous: TrackedTask | undefin
   };
 }
 
-function getTaskKey({ node, progress }: NodeTask): string {
+function getTaskKey({ node, progress }: LoadSyncSaveProgress): string {
   return `${node} ${progress.work}`;
 }

@@ -1,14 +1,18 @@
-import { isEligibleForSentinel } from "./failover-candidates.ts";
-import { getForeignListenerHint, listDisplacedNodes, describeForeignListeners } from "./foreign-listeners.ts";
+import { isPromotableBySentinel } from "./failover-candidates.ts";
+import {
+  getForeignListenerHint,
+  listNodesWithAddressTaken,
+  describeForeignListeners,
+} from "./foreign-listeners.ts";
 import { isExternalMaster } from "./external-master.ts";
-import { describePause } from "./failover-pause.ts";
+import { describeFailoverPause } from "./failover-pause.ts";
 import {
   checkAddressMismatch,
   getPreventPromotionHint,
   checkForeignReplicas,
 } from "./checks/foreign-server-checks.ts";
 import { checkUnfinishedRestore } from "./checks/unfinished-operation-checks.ts";
-import { formatList, type OperationRefusal, type ClusterView } from "./cluster-view.ts";
+import { formatList, type OperationRefusal, type SnapshotWithTopology } from "./cluster-view.ts";
 import type { RedisStatus, SentinelStatus } from "./snapshot.ts";
 import { listPromotableForeignReplicas } from "./sentinel-entries.ts";
 import { isAtMaxClients } from "./failure-cause.ts";
@@ -17,7 +21,7 @@ import { isAtMaxClients } from "./failure-cause.ts";
  * A requirement that must hold before an operation starts. Returns null if it holds, or the reason for
  * refusing.
  */
-export type Precondition = (view: ClusterView) => OperationRefusal | null;
+export type Precondition = (view: SnapshotWithTopology) => OperationRefusal | null;
 
 /** The suggested next step when nodes are down. */
 export const START_NODES_HINT = "run `vedette up`, then `vedette health`";
@@ -26,7 +30,7 @@ export const START_NODES_HINT = "run `vedette up`, then `vedette health`";
  * Refuses if the configured addresses differ from those of the running nodes, because a node name could then
  * refer to the wrong server.
  */
-export function checkAddressesUnchanged(view: ClusterView): OperationRefusal | null {
+export function checkAddressesUnchanged(view: SnapshotWithTopology): OperationRefusal | null {
   const finding = checkAddressMismatch(view);
   return finding === null ? null : { reason: finding.message, next: finding.action };
 }
@@ -38,7 +42,7 @@ export function checkAddressesUnchanged(view: ClusterView): OperationRefusal | n
  * Passes while this cluster's master is up and no Sentinel address is taken: a foreign process on a dead
  * replica's address does not block operations.
  */
-export function checkClusterIsManaged(view: ClusterView): OperationRefusal | null {
+export function checkClusterIsManaged(view: SnapshotWithTopology): OperationRefusal | null {
   const isRunning =
     checkReportedMasterUp(view) === null &&
     view.snapshot.sentinels.every(({ foreignListener }) => foreignListener === null);
@@ -49,8 +53,11 @@ export function checkClusterIsManaged(view: ClusterView): OperationRefusal | nul
  * Refuses if a foreign process listens on any node's address. Required by operations that make a Sentinel
  * select a replica, because it could select that process.
  */
-export function checkNoForeignListeners({ topology, snapshot }: ClusterView): OperationRefusal | null {
-  const displaced = listDisplacedNodes(snapshot);
+export function checkNoForeignListeners({
+  topology,
+  snapshot,
+}: SnapshotWithTopology): OperationRefusal | null {
+  const displaced = listNodesWithAddressTaken(snapshot);
   if (displaced.length === 0) return null;
   return {
     reason: `${describeForeignListeners(displaced)}, not by ${topology.name} (state directory ${topology.stateDir})`,
@@ -59,7 +66,9 @@ export function checkNoForeignListeners({ topology, snapshot }: ClusterView): Op
 }
 
 /** Refuses while another operation holds the lease, except for a repair by the supervisor. */
-export function checkNoOtherOperation({ snapshot: { operation } }: ClusterView): OperationRefusal | null {
+export function checkNoOtherOperation({
+  snapshot: { operation },
+}: SnapshotWithTopology): OperationRefusal | null {
   // A supervisor repair finishes on its own. Acquiring the lease waits for it, and the new holder observes
   // the cluster again.
   if (operation === null || operation.kind === "repair") return null;
@@ -73,22 +82,24 @@ export function checkNoOtherOperation({ snapshot: { operation } }: ClusterView):
  * Refuses while a restore is unfinished or uncommitted. Required by operations that delete old data, which a
  * rollback may need.
  */
-export function checkNoPendingRestore(view: ClusterView): OperationRefusal | null {
+export function checkNoPendingRestore(view: SnapshotWithTopology): OperationRefusal | null {
   const finding = checkUnfinishedRestore(view);
   return finding === null ? null : { reason: finding.message, next: finding.action };
 }
 
 /** Refuses while automatic failover is paused. Required by operations that depend on a failover. */
-export function checkNotPaused({ snapshot: { pause, observedAt } }: ClusterView): OperationRefusal | null {
+export function checkFailoverNotPaused({
+  snapshot: { pause, observedAt },
+}: SnapshotWithTopology): OperationRefusal | null {
   if (pause === null) return null;
-  return { reason: describePause(pause, observedAt), next: "run `vedette resume`" };
+  return { reason: describeFailoverPause(pause, observedAt), next: "run `vedette resume`" };
 }
 
 /**
  * Refuses a pause if no Sentinel is running, or if one is running but does not reply. An unresponsive
  * Sentinel would miss the pause and use its short `down-after-milliseconds` as soon as it recovers.
  */
-export function checkSentinelsResponsive({ snapshot }: ClusterView): OperationRefusal | null {
+export function checkSentinelsResponsive({ snapshot }: SnapshotWithTopology): OperationRefusal | null {
   const unresponsive = snapshot.sentinels.filter((sentinel) => !sentinel.up && sentinel.pid !== null);
   const [first] = unresponsive;
   if (first === undefined) {
@@ -107,7 +118,7 @@ export function checkSentinelsResponsive({ snapshot }: ClusterView): OperationRe
  * Requires the master to be up when a pause starts, because earlier downtime would count against the length
  * of the pause. An active pause can be extended regardless.
  */
-export function checkMasterUpUnlessPaused(view: ClusterView): OperationRefusal | null {
+export function checkMasterUpUnlessPaused(view: SnapshotWithTopology): OperationRefusal | null {
   return view.snapshot.pause === null ? checkReportedMasterUp(view) : null;
 }
 
@@ -115,7 +126,7 @@ export function checkMasterUpUnlessPaused(view: ClusterView): OperationRefusal |
  * Refuses a Sentinel reset unless all replicas and Sentinels are healthy. A node that is down during the
  * reset may never be rediscovered, so an old master could return as a second master.
  */
-export function checkAllNodesPresent({ snapshot, master }: ClusterView): OperationRefusal | null {
+export function checkAllNodesPresent({ snapshot, master }: SnapshotWithTopology): OperationRefusal | null {
   const unhealthy = [
     ...snapshot.nodes.filter((node) => node !== master && (node.state !== "up" || node.link !== "up")),
     ...snapshot.sentinels.filter((sentinel) => !sentinel.up || sentinel.tilt),
@@ -131,7 +142,7 @@ export function checkAllNodesPresent({ snapshot, master }: ClusterView): Operati
  * Refuses unless enough Sentinels are reachable to authorize a failover and none reports a failed
  * `SENTINEL CKQUORUM`.
  */
-export function checkQuorumAvailable({ snapshot }: ClusterView): OperationRefusal | null {
+export function checkQuorumAvailable({ snapshot }: SnapshotWithTopology): OperationRefusal | null {
   const { ok, needed, reachable } = snapshot.quorum;
   if (ok) return null;
   const refusing = snapshot.sentinels.find((sentinel) => sentinel.quorumOk === false);
@@ -148,7 +159,7 @@ export function checkQuorumAvailable({ snapshot }: ClusterView): OperationRefusa
  * Removed Sentinels count as voters until `SENTINEL RESET`. With as many stale entries as live Sentinels
  * there is no majority, and only a reset repairs that.
  */
-export function checkQuorumIgnoringStalePeers(view: ClusterView): OperationRefusal | null {
+export function checkQuorumIgnoringStalePeers(view: SnapshotWithTopology): OperationRefusal | null {
   const { quorum: configuredQuorum, sentinels } = view.snapshot;
   const isOkOrHasStalePeers = ({ quorumOk, otherSentinels }: SentinelStatus) =>
     quorumOk !== false || (otherSentinels ?? 0) >= sentinels.length;
@@ -161,7 +172,7 @@ export function checkQuorumIgnoringStalePeers(view: ClusterView): OperationRefus
  * Refuses unless a majority of Sentinels reports a master that is a managed node, is up, and has the master
  * role.
  */
-export function checkReportedMasterUp({ snapshot, master }: ClusterView): OperationRefusal | null {
+export function checkReportedMasterUp({ snapshot, master }: SnapshotWithTopology): OperationRefusal | null {
   if (snapshot.master === null) {
     return {
       reason: "no master is reported by a majority of the Sentinels",
@@ -191,7 +202,7 @@ export function checkReportedMasterUp({ snapshot, master }: ClusterView): Operat
 }
 
 /** Refuses if more than one unfenced node has the master role. */
-export function checkSingleMaster({ snapshot }: ClusterView): OperationRefusal | null {
+export function checkSingleMaster({ snapshot }: SnapshotWithTopology): OperationRefusal | null {
   const masters = snapshot.nodes.filter((node) => node.role === "master" && !node.fenced);
   if (masters.length < 2) return null;
   return {
@@ -201,7 +212,7 @@ export function checkSingleMaster({ snapshot }: ClusterView): OperationRefusal |
 }
 
 /** Refuses while the master is fenced and therefore rejects writes. */
-export function checkMasterWritable({ master }: ClusterView): OperationRefusal | null {
+export function checkMasterWritable({ master }: SnapshotWithTopology): OperationRefusal | null {
   if (master?.fenced !== true) return null;
   return {
     reason: `${master.node} does not accept writes until the Sentinels confirm it as master`,
@@ -210,7 +221,7 @@ export function checkMasterWritable({ master }: ClusterView): OperationRefusal |
 }
 
 /** Refuses while any Sentinel reports a failover in progress. */
-export function checkNoFailoverInProgress({ isFailingOver }: ClusterView): OperationRefusal | null {
+export function checkNoFailoverInProgress({ isFailingOver }: SnapshotWithTopology): OperationRefusal | null {
   if (!isFailingOver) return null;
   return { reason: "a failover is in progress", next: "run `vedette status --watch`" };
 }
@@ -218,7 +229,7 @@ export function checkNoFailoverInProgress({ isFailingOver }: ClusterView): Opera
 /**
  * Refuses if the Sentinels could promote an unmanaged server, because clients would then be directed to it.
  */
-export function checkNoForeignCandidate(view: ClusterView): OperationRefusal | null {
+export function checkNoPromotableForeignReplica(view: SnapshotWithTopology): OperationRefusal | null {
   const finding = checkForeignReplicas(view).find(({ severity }) => severity !== "info");
   if (finding !== undefined) return { reason: finding.message, next: finding.action };
   const [foreignReplica] = view.reachableSentinels.flatMap((sentinel) =>
@@ -243,8 +254,8 @@ export function checkNoForeignCandidate(view: ClusterView): OperationRefusal | n
  * Refuses unless some replica is eligible for promotion on every reachable Sentinel, because any of them may
  * lead the failover.
  */
-export function checkFailoverCandidateExists(view: ClusterView): OperationRefusal | null {
-  const linked = listLinkedReplicas(view);
+export function checkFailoverCandidateExists(view: SnapshotWithTopology): OperationRefusal | null {
+  const linked = listConnectedReplicas(view);
   if (linked.length === 0)
     return { reason: "no replica can be promoted: none is connected to the master", next: START_NODES_HINT };
   const promotable = linked.filter((node) => (node.priority ?? 0) > 0);
@@ -252,7 +263,7 @@ export function checkFailoverCandidateExists(view: ClusterView): OperationRefusa
     return { reason: "no replica can be promoted: all have replica-priority 0", next: START_NODES_HINT };
   }
   const eligible = promotable.filter((node) =>
-    view.reachableSentinels.every((sentinel) => isEligibleForSentinel(view, sentinel, node)),
+    view.reachableSentinels.every((sentinel) => isPromotableBySentinel(view, sentinel, node)),
   );
   if (eligible.length > 0) return null;
   return {
@@ -262,13 +273,13 @@ export function checkFailoverCandidateExists(view: ClusterView): OperationRefusa
 }
 
 /** Refuses unless at least one replica has a working replication link. */
-export function checkLinkedReplicaExists(view: ClusterView): OperationRefusal | null {
-  if (listLinkedReplicas(view).length > 0) return null;
+export function checkConnectedReplicaExists(view: SnapshotWithTopology): OperationRefusal | null {
+  if (listConnectedReplicas(view).length > 0) return null;
   return { reason: "no replica is connected to the master", next: START_NODES_HINT };
 }
 
 /** Returns the replicas that are up and whose replication link is up. */
-export function listLinkedReplicas({ snapshot }: ClusterView): RedisStatus[] {
+export function listConnectedReplicas({ snapshot }: SnapshotWithTopology): RedisStatus[] {
   return snapshot.nodes.filter(
     (node) => node.state === "up" && node.role === "replica" && node.link === "up",
   );
@@ -277,6 +288,6 @@ export function listLinkedReplicas({ snapshot }: ClusterView): RedisStatus[] {
 /**
  * Refuses unless a node can supply current data: a replica with a working replication link, or the master.
  */
-export function checkBackupSourceExists(view: ClusterView): OperationRefusal | null {
-  return listLinkedReplicas(view).length > 0 ? null : checkReportedMasterUp(view);
+export function checkBackupSourceExists(view: SnapshotWithTopology): OperationRefusal | null {
+  return listConnectedReplicas(view).length > 0 ? null : checkReportedMasterUp(view);
 }

@@ -17,7 +17,7 @@ import { parseSlowlog } from "../redis/diagnostic-replies.ts";
 import type { RedisError } from "../redis/redis-error.ts";
 import { START_FENCE_MIN_REPLICAS } from "../config/settings/durability.ts";
 import type { RedisNode } from "../config/topology.ts";
-import type { NodeReply } from "./batch-query.ts";
+import type { NodeBatchResult } from "./batch-query.ts";
 import { NOT_LISTENING_YET_REASON } from "./failure-cause.ts";
 import type { NodeProcess, NodeState, Progress, RedisStatus } from "./snapshot.ts";
 
@@ -28,7 +28,7 @@ export const LOADING_STATE = { state: "loading", reason: "loading the data set i
  * Builds a data node's status from its replies and the runtime's information about its process. `lagBytes` is
  * left null and filled in later.
  */
-export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: NodeReply): RedisStatus {
+export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: NodeBatchResult): RedisStatus {
   if ("error" in reply) return buildUnavailableStatus(node, process, reply.error);
   const [text, priority, minReplicas, slowLog, defaultUser] = reply.replies;
   const info = parseInfo(typeof text === "string" ? text : "");

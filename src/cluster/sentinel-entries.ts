@@ -35,7 +35,7 @@ export function listStaleSentinelEntries(
  * The master lists these clients with port 0. Sentinel records them, never connects to them, and removes them
  * only on a reset.
  */
-export function listReplicationToolHosts(sentinel: SentinelStatus): string[] {
+export function listRedisCliReplicaHosts(sentinel: SentinelStatus): string[] {
   return sentinel.replicas.filter(({ port }) => port === 0).map(({ host }) => host);
 }
 

@@ -11,7 +11,7 @@ import {
 } from "../redis/sentinel-replies.ts";
 import type { SentinelNode, Topology } from "../config/topology.ts";
 import { isFlaggedUnreachable } from "./sentinel-entries.ts";
-import type { NodeReply } from "./batch-query.ts";
+import type { NodeBatchResult } from "./batch-query.ts";
 import { describeUnreachableReason, buildProcessStatus } from "./redis-status.ts";
 import type { NodeProcess, SentinelStatus } from "./snapshot.ts";
 import { findRedisNodeIdAt } from "./cluster-view.ts";
@@ -24,7 +24,7 @@ export function buildSentinelStatus(
   topology: Topology,
   node: SentinelNode,
   process: NodeProcess,
-  reply: NodeReply,
+  reply: NodeBatchResult,
 ): SentinelStatus {
   if ("error" in reply) return buildUnavailableStatus(node, process, reply.error);
   const [text, address, entry, replicas, peers, ckquorum, debug, defaultUser] = reply.replies;

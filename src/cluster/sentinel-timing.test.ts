@@ -4,9 +4,9 @@ import type { Topology } from "../config/topology.ts";
 import type { SentinelPeriods } from "../config/settings/failover-profiles.ts";
 import { evaluateFindings } from "./evaluate-findings.ts";
 import {
-  planSentinelTimingSteps,
+  planSentinelTimingChanges,
   type SentinelTimingStatus,
-  type SentinelTimingStep,
+  type SentinelTimingChange,
 } from "./sentinel-timing.ts";
 
 const DEFAULT_PERIODS: SentinelPeriods = { ping: 1000, info: 10_000, ask: 1000, publish: 2000, tilt: 30_000 };
@@ -15,11 +15,14 @@ const FAST_PERIODS: SentinelPeriods = { ping: 250, info: 500, ask: 250, publish:
 const standard = buildDefaultCluster().topology.sentinel;
 const fast = { ...standard, downAfterMs: 1000, startDownAfterMs: 1500, periods: FAST_PERIODS };
 
-const downAfterStep = (ms: number): SentinelTimingStep => ({ set: "down-after", ms });
-const periodsStep = (desired: SentinelPeriods): SentinelTimingStep => ({ set: "periods", periods: desired });
+const downAfterStep = (ms: number): SentinelTimingChange => ({ set: "down-after", ms });
+const periodsStep = (desired: SentinelPeriods): SentinelTimingChange => ({
+  set: "periods",
+  periods: desired,
+});
 
 describe("planning Sentinel timing changes", () => {
-  const cases: [string, Topology["sentinel"], SentinelTimingStatus, SentinelTimingStep[]][] = [
+  const cases: [string, Topology["sentinel"], SentinelTimingStatus, SentinelTimingChange[]][] = [
     [
       "nothing when the standard timing is already applied",
       standard,
@@ -84,7 +87,7 @@ describe("planning Sentinel timing changes", () => {
     ["a safe down-after on Redis 6.2", fast, { downAfterMs: 1000, periods: null }, [downAfterStep(1500)]],
   ];
   it.each(cases)("sets %s", (_, desired, actual, steps) => {
-    expect(planSentinelTimingSteps(desired, actual)).toEqual(steps);
+    expect(planSentinelTimingChanges(desired, actual)).toEqual(steps);
   });
 
   it("converges from any initial timing and keeps down-after safely above the ping period", () => {
@@ -97,9 +100,9 @@ describe("planning Sentinel timing changes", () => {
           let isSafe = ms >= ping + 200;
           let rounds = 0;
           for (
-            let steps = planSentinelTimingSteps(desired, current);
+            let steps = planSentinelTimingChanges(desired, current);
             steps.length > 0;
-            steps = planSentinelTimingSteps(desired, current)
+            steps = planSentinelTimingChanges(desired, current)
           ) {
             expect(++rounds).toBeLessThanOrEqual(3);
             for (const step of steps) {

@@ -28,7 +28,7 @@ export function getDesiredSentinelTiming(
   };
 }
 
-export type SentinelTimingStep =
+export type SentinelTimingChange =
   | { set: "down-after"; ms: number }
   | { set: "periods"; periods: SentinelPeriods };
 
@@ -40,10 +40,10 @@ export type SentinelTimingStep =
  * is therefore raised before the periods change, and lowered only after an observation has confirmed the
  * periods.
  */
-export function planSentinelTimingSteps(
+export function planSentinelTimingChanges(
   desired: Topology["sentinel"],
   actual: SentinelTimingStatus,
-): SentinelTimingStep[] {
+): SentinelTimingChange[] {
   const { downAfterMs, periods } = actual;
   if (downAfterMs === null) return [];
   if (periods === null) return planDownAfterChange(downAfterMs, desired.startDownAfterMs);
@@ -56,7 +56,7 @@ export function planSentinelTimingSteps(
   return [...raiseSteps, { set: "periods", periods: desired.periods }];
 }
 
-function planDownAfterChange(currentMs: number, ms: number): SentinelTimingStep[] {
+function planDownAfterChange(currentMs: number, ms: number): SentinelTimingChange[] {
   return currentMs === ms ? [] : [{ set: "down-after", ms }];
 }
 
@@ -71,7 +71,7 @@ export function toSentinelDebugArgs({ ping, info, ask, publish, tilt }: Sentinel
 }
 
 /** Describes an applied timing change, for example `down-after set to 1000 ms`. */
-export function describeTimingStep(step: SentinelTimingStep): string {
+export function describeSentinelTimingChange(step: SentinelTimingChange): string {
   if (step.set === "down-after") return `down-after set to ${step.ms} ms`;
   const { ping, info, ask, publish, tilt } = step.periods;
   return `timer periods set to ping ${ping} ms, INFO ${info} ms, ask ${ask} ms, publish ${publish} ms, TILT ${tilt} ms`;

@@ -12,7 +12,7 @@ export interface ServerBuild extends Release {
 }
 
 /** The build of an installed server binary, which a node would run after a restart. */
-export interface InstalledServer extends ServerBuild {
+export interface InstalledServerBuild extends ServerBuild {
   /** The product name that the server reports, such as `Redis` or `Valkey`. */
   product: string;
 }

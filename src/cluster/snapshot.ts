@@ -1,4 +1,4 @@
-import type { MaintenanceStatus } from "./maintenance-status.ts";
+import type { RecordedMaintenanceState } from "./maintenance-status.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { SentinelPeriods } from "../config/settings/failover-profiles.ts";
 import type { AuxServiceKind } from "../config/aux-services.ts";
@@ -286,7 +286,7 @@ export type OperationKind =
   | "repair";
 
 /** The operation that holds the cluster's lease. */
-export interface OperationStatus {
+export interface RunningOperationStatus {
   name: string;
   kind: OperationKind;
   pid: number;
@@ -297,7 +297,7 @@ export interface OperationStatus {
 }
 
 /** A user-requested pause of automatic failover and of the supervisor's actions. Times are wall clock ms. */
-export interface PauseStatus {
+export interface FailoverPauseStatus {
   by: string;
   /** Empty if the user gave no reason. */
   reason: string;
@@ -309,7 +309,7 @@ export interface PauseStatus {
  * The state of the cluster at one moment, as collected by `collectSnapshot`. Checks evaluate it afterwards. A
  * dead node is recorded as a value and never causes an exception.
  */
-export interface Snapshot extends Omit<RuntimeStatus, "processes"> {
+export interface Snapshot extends Omit<ProcessAndStoredState, "processes"> {
   cluster: string;
   /** When the snapshot was taken (wall clock ms). */
   observedAt: number;
@@ -330,14 +330,14 @@ export interface Snapshot extends Omit<RuntimeStatus, "processes"> {
 /**
  * The parts of a snapshot that come from the runtime and the state directory instead of from Redis queries.
  */
-export interface RuntimeStatus extends MaintenanceStatus {
+export interface ProcessAndStoredState extends RecordedMaintenanceState {
   processes: NodeProcess[];
   supervisor: SupervisorStatus;
-  operation: OperationStatus | null;
+  operation: RunningOperationStatus | null;
   /**
    * The active failover pause. Null once it has expired, even if the settings that it changed have not been
    * restored yet.
    */
-  pause: PauseStatus | null;
+  pause: FailoverPauseStatus | null;
   auxServices: AuxServiceStatus[];
 }

@@ -4,7 +4,7 @@ import type { Finding } from "./finding.ts";
 import type {
   Address,
   NodeState,
-  PauseStatus,
+  FailoverPauseStatus,
   Progress,
   RedisStatus,
   SentinelStatus,
@@ -107,7 +107,7 @@ export function toStatusJson(
   };
 }
 
-function toPauseJson(pause: PauseStatus | null): StatusJson["pause"] {
+function toPauseJson(pause: FailoverPauseStatus | null): StatusJson["pause"] {
   if (pause === null) return null;
   const { by, reason, since, until } = pause;
   return { by, reason, since: new Date(since).toISOString(), until: new Date(until).toISOString() };

@@ -8,7 +8,7 @@ import { checkPreconditions } from "./check-preconditions.ts";
 import { selectFailoverCandidate, selectSwitchoverTarget } from "./failover-candidates.ts";
 import type { SentinelStatus } from "./snapshot.ts";
 import type { ExternalMasterStatus } from "./maintenance-status.ts";
-import { createClusterView } from "./cluster-view.ts";
+import { createSnapshotWithTopology } from "./cluster-view.ts";
 
 type ClusterBuilder = ReturnType<typeof createClusterBuilder>;
 
@@ -24,7 +24,7 @@ function getRefusalReason(
 }
 
 const selectBest = (builder: ClusterBuilder) =>
-  selectFailoverCandidate(createClusterView(builder.topology, builder.snapshot));
+  selectFailoverCandidate(createSnapshotWithTopology(builder.topology, builder.snapshot));
 
 const withReplica = (
   status: Parameters<ClusterBuilder["replica"]>[1],
@@ -188,7 +188,7 @@ describe("candidate selection", () => {
       .replica("redis-slave-2", { offset: 900, version: "8.0.9" })
       .sentinels(3);
     expect(selectBest(builder)).toBe("redis-slave-1");
-    expect(selectSwitchoverTarget(createClusterView(builder.topology, builder.snapshot))).toBe(
+    expect(selectSwitchoverTarget(createSnapshotWithTopology(builder.topology, builder.snapshot))).toBe(
       "redis-slave-2",
     );
   });

@@ -6,18 +6,18 @@ import {
   checkNoForeignListeners,
   checkNoFailoverInProgress,
   checkNoOtherOperation,
-  checkNoForeignCandidate,
-  checkNotPaused,
+  checkNoPromotableForeignReplica,
+  checkFailoverNotPaused,
   checkSingleMaster,
   checkQuorumAvailable,
-  listLinkedReplicas,
+  listConnectedReplicas,
   START_NODES_HINT,
   checkMasterWritable,
   type Precondition,
 } from "./preconditions.ts";
 import { checkInterruptedAdoption, isExternalMaster } from "./external-master.ts";
 import { getForcedFailoverCommand } from "./checks/foreign-server-checks.ts";
-import type { OperationRefusal, ClusterView } from "./cluster-view.ts";
+import type { OperationRefusal, SnapshotWithTopology } from "./cluster-view.ts";
 
 /**
  * Lists the preconditions for a switchover, in the order in which they are checked.
@@ -32,7 +32,7 @@ export function listSwitchoverPreconditions(request: {
   return [
     checkNoForeignListeners,
     checkNoOtherOperation,
-    checkNotPaused,
+    checkFailoverNotPaused,
     checkQuorumAvailable,
     checkMasterDemotable,
     checkAdoptionComplete,
@@ -40,7 +40,7 @@ export function listSwitchoverPreconditions(request: {
     checkMasterWritable,
     checkNoFailoverInProgress,
     checkSentinelsAgree,
-    checkNoForeignCandidate,
+    checkNoPromotableForeignReplica,
     (view) => checkCooldownElapsed(view, lastMoveAt),
     (view) => (to === null ? checkAnyReplicaEligible(view) : checkSwitchoverTarget(view, to)),
   ];
@@ -53,7 +53,7 @@ export function listSwitchoverPreconditions(request: {
  * is refused when authentication is enabled, because Vedette would have to send it a password. An adopted
  * master already has the cluster's users.
  */
-function checkMasterDemotable(view: ClusterView): OperationRefusal | null {
+function checkMasterDemotable(view: SnapshotWithTopology): OperationRefusal | null {
   const { snapshot, topology } = view;
   const { master } = snapshot;
   if (master === null || master.node !== null) return checkReportedMasterUp(view);
@@ -66,14 +66,17 @@ function checkMasterDemotable(view: ClusterView): OperationRefusal | null {
  * Refuses while an adoption, or its rollback, is incomplete. The adopted server's own Sentinels may not know
  * the cluster's users, and the adoption record would describe a rollback that no longer works.
  */
-function checkAdoptionComplete({ snapshot }: ClusterView): OperationRefusal | null {
+function checkAdoptionComplete({ snapshot }: SnapshotWithTopology): OperationRefusal | null {
   const { externalMaster, master } = snapshot;
   return externalMaster && master !== null && isExternalMaster(snapshot, master)
     ? checkInterruptedAdoption(externalMaster)
     : null;
 }
 
-function checkSentinelsAgree({ snapshot, reachableSentinels }: ClusterView): OperationRefusal | null {
+function checkSentinelsAgree({
+  snapshot,
+  reachableSentinels,
+}: SnapshotWithTopology): OperationRefusal | null {
   const dissenting = reachableSentinels.find(
     ({ masterNode, epoch }) => masterNode !== snapshot.master?.node || epoch !== snapshot.epoch,
   );
@@ -109,7 +112,7 @@ export function getSwitchoverReadyTimeoutMs(topology: Topology): number {
 }
 
 function checkCooldownElapsed(
-  { topology, snapshot }: ClusterView,
+  { topology, snapshot }: SnapshotWithTopology,
   lastMoveAt: number | null,
 ): OperationRefusal | null {
   const cooldownMs = getSwitchoverCooldownMs(topology);
@@ -122,7 +125,7 @@ function checkCooldownElapsed(
   };
 }
 
-function checkAnyReplicaEligible(view: ClusterView): OperationRefusal | null {
+function checkAnyReplicaEligible(view: SnapshotWithTopology): OperationRefusal | null {
   return selectFailoverCandidate(view) === null
     ? (checkFailoverCandidateExists(view) ??
         checkFirstLinkedReplica(view) ?? {
@@ -132,7 +135,7 @@ function checkAnyReplicaEligible(view: ClusterView): OperationRefusal | null {
     : null;
 }
 
-function checkFirstLinkedReplica(view: ClusterView): OperationRefusal | null {
-  const [replica] = listLinkedReplicas(view);
+function checkFirstLinkedReplica(view: SnapshotWithTopology): OperationRefusal | null {
+  const [replica] = listConnectedReplicas(view);
   return replica === undefined ? null : checkSwitchoverTarget(view, replica.node);
 }

@@ -1,4 +1,4 @@
-import { normalizeDirectiveName, getDirectiveShape, type ConfFileKind } from "./directives.ts";
+import { normalizeDirectiveName, getDirectiveValueFormat, type ConfFileKind } from "./directives.ts";
 import { mergeDirectiveLayers, type DirectiveEntry, type DirectiveLayer } from "./directive-layers.ts";
 import {
   isSensitiveDirective,
@@ -6,25 +6,25 @@ import {
   validateDirectiveValue,
   type DirectiveRejection,
 } from "./reserved-directives.ts";
-import type { ProblemCollector } from "./config-problems.ts";
+import type { ConfigProblemCollector } from "./config-problems.ts";
 import { splitArguments } from "./conf-parser.ts";
-import { readIncludedLayer, type IncludeContext } from "./included-files.ts";
+import { readIncludedDirectives, type IncludeDirectiveContext } from "./included-files.ts";
 
 type RawScalar = string | number | boolean;
 type RawValue = RawScalar | RawScalar[];
 
 /** The dependencies needed to read a `config` mapping: the problem collector and access to included files. */
-export type ConfigReadContext = Pick<IncludeContext, "problems" | "baseDir" | "read">;
+export type DirectiveLayerReadContext = Pick<IncludeDirectiveContext, "problems" | "baseDir" | "read">;
 
 /**
  * Converts the `config` mapping at `key` (such as `redis.config`) and its included files to a directive
  * layer. Reports every invalid entry to `problems`.
  */
-export function readConfigLayer(
+export function readDirectiveLayer(
   file: ConfFileKind,
   key: string,
   config: Record<string, RawValue> | null | undefined,
-  { problems, ...files }: ConfigReadContext,
+  { problems, ...files }: DirectiveLayerReadContext,
 ): DirectiveLayer {
   const layer: DirectiveLayer = new Map();
   for (const [rawName, value] of Object.entries(config ?? {})) {
@@ -41,7 +41,7 @@ export function readConfigLayer(
   layer.delete("include");
   if (include?.origin.from !== "file") return layer;
   const includeContext = { file, origin: include.origin, problems, ...files };
-  return mergeOverIncluded(layer, readIncludedLayer(include.lines.flat(), includeContext));
+  return mergeOverIncluded(layer, readIncludedDirectives(include.lines.flat(), includeContext));
 }
 
 /**
@@ -52,7 +52,7 @@ function mergeOverIncluded(inline: DirectiveLayer, included: DirectiveLayer): Di
   const layer = mergeDirectiveLayers([included, inline]);
   for (const [name, { lines, origin }] of inline) {
     const includedLines =
-      getDirectiveShape("redis", name) === "lines" ? (included.get(name)?.lines ?? []) : [];
+      getDirectiveValueFormat("redis", name) === "lines" ? (included.get(name)?.lines ?? []) : [];
     layer.set(name, { lines: [...includedLines, ...lines], origin });
   }
   return layer;
@@ -62,7 +62,7 @@ function readDirective(
   file: ConfFileKind,
   { name, path }: { name: string; path: string },
   value: RawValue,
-  problems: ProblemCollector,
+  problems: ConfigProblemCollector,
 ): DirectiveEntry | null {
   const refusal = validateDirectiveName(file, name);
   if (refusal !== null) {
@@ -92,7 +92,7 @@ export function parseDirectiveValue(
   const items = [value].flat().map(formatScalar);
   if (items.some((item) => item.includes("\0")))
     return reject("must not contain a NUL character: Redis would ignore everything after it");
-  const shape = getDirectiveShape(file, name);
+  const shape = getDirectiveValueFormat(file, name);
   if (shape === "word" && Array.isArray(value)) return reject("must be a single value, not a list");
   const lines =
     shape === "line" || shape === "lines" ? splitItems(items, shape) : items.map((item) => [item]);

@@ -2,7 +2,7 @@ import type * as z from "zod";
 import { splitBindEntries } from "./names-and-addresses.ts";
 import * as shapes from "./value-schemas.ts";
 import { formatDuration, formatSize, parseDuration, parseSize } from "../base/units.ts";
-import type { ValueResolver } from "./value-resolver.ts";
+import type { ConfigValueResolver } from "./value-resolver.ts";
 
 /**
  * The single definition of a configuration key: its schema, how its value is resolved, and how
@@ -27,12 +27,12 @@ export interface ConfigKey<Value> {
    * @param raw the validated value from the file; undefined (or null, for a section) if the file does not set
    *   it
    */
-  read(raw: unknown, path: string, values: ValueResolver): Value;
-  toRows(value: Value, path: string): SettingRow[];
+  read(raw: unknown, path: string, values: ConfigValueResolver): Value;
+  toRows(value: Value, path: string): ConfigKeyValuePair[];
 }
 
 /** A dotted key path, such as `redis.port`, and its formatted value. */
-export type SettingRow = [key: string, value: string];
+export type ConfigKeyValuePair = [key: string, value: string];
 
 /**
  * Defines a configuration key that has a single value.
@@ -40,10 +40,10 @@ export type SettingRow = [key: string, value: string];
  * @param description the description in the JSON Schema
  * @param format formats the value for `vedette config show`
  */
-export function defineKey<Written, Value>(
+export function defineConfigKey<Written, Value>(
   createSchema: () => z.ZodType<Written>,
   description: string | undefined,
-  read: (raw: Written | undefined, path: string, values: ValueResolver) => Value,
+  read: (raw: Written | undefined, path: string, values: ConfigValueResolver) => Value,
   format: (value: Value) => string = String,
 ): ConfigKey<Value> {
   return {
@@ -54,13 +54,13 @@ export function defineKey<Written, Value>(
 }
 
 /** Defines a key whose value is used without conversion. The default is not appended to its description. */
-export function plainKey<Value>(
+export function unconvertedConfigKey<Value>(
   createSchema: () => z.ZodType<Value>,
   fallback: Value,
   description?: string,
   format?: (value: Value) => string,
 ): ConfigKey<Value> {
-  return defineKey(
+  return defineConfigKey(
     createSchema,
     description,
     (raw, path, values) => values.resolve(path, raw, fallback),
@@ -74,7 +74,7 @@ export function nullableKey<Value>(
   description?: string,
   format?: (value: Value | null) => string,
 ): ConfigKey<Value | null> {
-  return plainKey<Value | null>(createSchema, null, description, format);
+  return unconvertedConfigKey<Value | null>(createSchema, null, description, format);
 }
 
 /**
@@ -93,10 +93,10 @@ export function optionalKey<Value>(
 export function requiredKey(
   createSchema: () => z.ZodType<string>,
   description: string,
-  read = (raw: string | undefined, path: string, values: ValueResolver) => values.resolve(path, raw, ""),
+  read = (raw: string | undefined, path: string, values: ConfigValueResolver) => values.resolve(path, raw, ""),
 ): ConfigKey<string> {
   return {
-    ...defineKey(createSchema, description, read),
+    ...defineConfigKey(createSchema, description, read),
     createSchema: () => createSchema().describe(description),
   };
 }
@@ -107,7 +107,7 @@ export function keyWithDefault<Value>(
   fallback: Value,
   description?: string,
 ): ConfigKey<Value> {
-  return plainKey(createSchema, fallback, appendDefault(fallback, description));
+  return unconvertedConfigKey(createSchema, fallback, appendDefault(fallback, description));
 }
 
 /** Defines a key whose value is one of a fixed set of strings. */
@@ -142,7 +142,7 @@ export function portKey(fallback: number, description?: string): ConfigKey<numbe
 /** Defines a key whose value is a TCP port or `off`, which resolves to null. */
 export function portOrOffKey(fallback: number | "off", description?: string): ConfigKey<number | null> {
   const toNullablePort = (port: number | "off") => (port === "off" ? null : port);
-  return defineKey(
+  return defineConfigKey(
     shapes.portOrOffSchema,
     appendDefault(fallback, description),
     (raw, path, values) => toNullablePort(values.resolve(path, raw, fallback)),
@@ -155,10 +155,10 @@ export function portOrOffKey(fallback: number | "off", description?: string): Co
  * suffix.
  */
 export function durationKey(name: string, fallback: string, description?: string): ConfigKey<number> {
-  const read = (raw: string | undefined, path: string, values: ValueResolver) =>
+  const read = (raw: string | undefined, path: string, values: ConfigValueResolver) =>
     values.resolveDuration(path, raw, Number(parseDuration(fallback)));
   return {
-    ...defineKey(shapes.durationSchema, appendDefault(fallback, description), read, formatDuration),
+    ...defineConfigKey(shapes.durationSchema, appendDefault(fallback, description), read, formatDuration),
     name,
   };
 }
@@ -168,14 +168,14 @@ export function durationKey(name: string, fallback: string, description?: string
  * suffix.
  */
 export function sizeKey(name: string, fallback: string, description?: string): ConfigKey<number> {
-  const read = (raw: string | number | undefined, path: string, values: ValueResolver) =>
+  const read = (raw: string | number | undefined, path: string, values: ConfigValueResolver) =>
     values.resolveSize(path, raw, Number(parseSize(fallback)));
-  return { ...defineKey(shapes.sizeSchema, appendDefault(fallback, description), read, formatSize), name };
+  return { ...defineConfigKey(shapes.sizeSchema, appendDefault(fallback, description), read, formatSize), name };
 }
 
 /** Defines a key whose value is one or more bind addresses, resolved to a list. */
 export function addressListKey(fallback: string, description?: string): ConfigKey<string[]> {
-  return defineKey(
+  return defineConfigKey(
     shapes.bindAddressesSchema,
     appendDefault(fallback, description),
     (raw, path, values) => [values.resolve(path, raw, fallback)].flat().flatMap(splitBindEntries),
@@ -185,7 +185,7 @@ export function addressListKey(fallback: string, description?: string): ConfigKe
 
 /** Defines a key whose value is `on` or `off`, resolved to a boolean. */
 export function onOffKey(fallback: "on" | "off", description?: string): ConfigKey<boolean> {
-  return defineKey(
+  return defineConfigKey(
     shapes.onOffSchema,
     appendDefault(fallback, description),
     (raw, path, values) => values.resolve<"on" | "off">(path, raw, fallback) === "on",
@@ -195,7 +195,7 @@ export function onOffKey(fallback: "on" | "off", description?: string): ConfigKe
 
 /** Defines a key whose value is a directory, resolved to an absolute path. */
 export function directoryKey(fallback: string, description?: string): ConfigKey<string> {
-  return defineKey(
+  return defineConfigKey(
     () => shapes.pathSchema("a directory"),
     appendDefault(fallback, description),
     (raw, path, values) => values.resolvePath(path, raw, fallback),
@@ -207,7 +207,7 @@ export function directoryKey(fallback: string, description?: string): ConfigKey<
  * is the text displayed for null.
  */
 export function fileKey(description: string, whenUnset = "none"): ConfigKey<string | null> {
-  return defineKey(
+  return defineConfigKey(
     () => shapes.pathSchema("a file"),
     description,
     (raw, path, values) => values.resolveOptionalPath(path, raw),

@@ -55,7 +55,7 @@ export class TopologyError extends UsageError {
 }
 
 /** Formats a value for a problem message, on one line of at most 60 characters. */
-export function formatFoundValue(value: unknown): string {
+export function formatInvalidConfigValue(value: unknown): string {
   if (value === null || value === undefined) return "nothing";
   if (Array.isArray(value)) return value.length === 0 ? "an empty list" : "a list";
   if (typeof value === "object") return "a mapping";
@@ -72,7 +72,7 @@ interface ProblemDetails {
 }
 
 /** Collects the problems of one configuration file and looks up their source positions by key. */
-export class ProblemCollector {
+export class ConfigProblemCollector {
   readonly list: ConfigProblem[] = [];
   /** The source positions of the file's keys and values, by dotted key. */
   readonly positions = { keys: new Map<string, SourcePosition>(), values: new Map<string, SourcePosition>() };
@@ -129,7 +129,7 @@ export class ProblemCollector {
       line: position?.line ?? null,
       column: position?.column ?? null,
       key,
-      found: "found" in details ? formatFoundValue(details.found) : null,
+      found: "found" in details ? formatInvalidConfigValue(details.found) : null,
       message,
       hint: details.hint ?? null,
     });

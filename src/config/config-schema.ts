@@ -1,8 +1,8 @@
 import * as z from "zod";
 import { REDIS_SECTION, SENTINEL_SECTION } from "./settings/node-settings.ts";
 import { ROOT_SECTION } from "./settings/cluster-settings.ts";
-import { mustError } from "./value-schemas.ts";
-import type { ProblemCollector } from "./config-problems.ts";
+import { zodRequirementError } from "./value-schemas.ts";
+import type { ConfigProblemCollector } from "./config-problems.ts";
 import { formatTypoSuggestion } from "../base/typo-suggestions.ts";
 import { listKnownDirectives, type ConfFileKind } from "./directives.ts";
 import { getReservedDirectiveHint } from "./reserved-directives.ts";
@@ -35,7 +35,7 @@ function createSchema(isIncluded: (name: string) => boolean): z.ZodType<RawConfi
       ...(isIncluded("redis") && { redis: REDIS_SECTION.createSchema() }),
       ...(isIncluded("sentinel") && { sentinel: SENTINEL_SECTION.createSchema() }),
     },
-    mustError("be a mapping of keys such as name, redis and sentinel"),
+    zodRequirementError("be a mapping of keys such as name, redis and sentinel"),
   );
 }
 
@@ -76,7 +76,7 @@ let isFirstValidation = true;
  * Invalid values are omitted from the result, so that the cross-field rules can still check the rest of the
  * file.
  */
-export function validateConfigSchema(value: unknown, problems: ProblemCollector): RawConfig {
+export function validateConfigSchema(value: unknown, problems: ConfigProblemCollector): RawConfig {
   const schema =
     isFirstValidation && isContainer(value) ? createPartialConfigSchema(value) : getConfigSchema();
   isFirstValidation = false;
@@ -95,7 +95,7 @@ export function validateConfigSchema(value: unknown, problems: ProblemCollector)
   return {};
 }
 
-function reportIssue(issue: Issue, value: unknown, problems: ProblemCollector): void {
+function reportIssue(issue: Issue, value: unknown, problems: ConfigProblemCollector): void {
   const key = formatKeyPath(issue.path);
   if (issue.code !== "unrecognized_keys") {
     const found = getValueAt(value, issue.path);
@@ -114,7 +114,7 @@ function reportIssue(issue: Issue, value: unknown, problems: ProblemCollector): 
 }
 
 /** Reports a missing required key at its parent section, such as `requires from: an e-mail address`. */
-function reportMissing({ path, message }: Issue, problems: ProblemCollector): void {
+function reportMissing({ path, message }: Issue, problems: ConfigProblemCollector): void {
   const expected = message.replace(/^must be /, "");
   problems.error(formatKeyPath(path.slice(0, -1)), `requires ${String(path.at(-1))}: ${expected}`);
 }

@@ -1,4 +1,4 @@
-import { AUX_SERVICE_IMAGES, ENGINE_IMAGES, NODE_IMAGE } from "./settings/default-images.ts";
+import { AUX_SERVICE_IMAGES, ENGINE_IMAGES, NODEJS_IMAGE } from "./settings/default-images.ts";
 
 /**
  * Returns the configuration file that `vedette init` writes, with every key, its default and a description.
@@ -295,7 +295,7 @@ kubernetes:
   # The volume size of the supervisor pod, where backups are created and stored.
   supervisorStorage: 8Gi
   # The Node.js image that runs Vedette. The Vedette code is deployed with the cluster's Kubernetes objects.
-  # image: ${NODE_IMAGE}
+  # image: ${NODEJS_IMAGE}
   # Alternatively, an image that already contains Vedette.
   # vedetteImage: registry.example/vedette:1
   # Existing Secrets with the passwords, the TLS certificate, and environment variables for the supervisor pod

@@ -33,7 +33,7 @@ export const CONTAINER_CONFIG_DIR = "/vedette";
  * Returns the topology for a container in the nodes' network: nodes are reached directly, and the state
  * directory is inside the container.
  */
-export function toContainerNetworkView(topology: Topology): Topology {
+export function toContainerNetworkTopology(topology: Topology): Topology {
   const direct = mapNodes(topology, (node) => ({
     ...node,
     connectAddress: { host: node.host, port: node.port },
@@ -44,7 +44,7 @@ export function toContainerNetworkView(topology: Topology): Topology {
 /**
  * Returns the topology with the bind addresses and data directories that nodes use inside their containers.
  */
-export function toContainerView(topology: Topology): Topology {
+export function toInContainerTopology(topology: Topology): Topology {
   return mapNodes(topology, (node) => ({
     ...bindToAllInterfaces(topology, node),
     ...(node.kind === "redis" && { dataDir: CONTAINER_DATA_DIR }),

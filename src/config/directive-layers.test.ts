@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { parseTestTopology, listTopologyProblems } from "../../test/support/topology-text.ts";
-import { limitReplySize, createBuiltInLayer } from "./directive-layers.ts";
+import { limitReplySize, createBuiltInDirectiveLayer } from "./directive-layers.ts";
 import { parseTopology } from "./load-topology.ts";
 import { getDirectiveValue } from "./topology.ts";
 import type { DirectiveSet } from "./settings/tuning-profiles.ts";
@@ -112,7 +112,7 @@ describe("directives", () => {
 const NAME = "client-output-buffer-limit";
 
 function getOutputLimits(directives: DirectiveSet): string[] | undefined {
-  const layer = createBuiltInLayer(directives, { from: "default" });
+  const layer = createBuiltInDirectiveLayer(directives, { from: "default" });
   limitReplySize(layer);
   return layer.get(NAME)?.lines.map((args) => args.join(" "));
 }

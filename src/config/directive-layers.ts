@@ -3,13 +3,13 @@ import type { Directive } from "./topology.ts";
 import {
   PROFILE_DIRECTIVES,
   findProfileConflicts,
-  getRedisDefaults,
+  getDefaultRedisDirectives,
   SIZE_DIRECTIVES,
   type DirectiveSet,
   type WorkloadProfile,
 } from "./settings/tuning-profiles.ts";
 import type { SettingOrigin } from "./value-resolver.ts";
-import type { ProblemCollector } from "./config-problems.ts";
+import type { ConfigProblemCollector } from "./config-problems.ts";
 import { formatSize, parseSize } from "../base/units.ts";
 import type { ClusterSettings } from "./settings/cluster-settings.ts";
 import { getPointInTimeDirectives } from "./settings/backup-settings.ts";
@@ -28,7 +28,7 @@ export interface DirectiveEntry {
 export type DirectiveLayer = Map<string, DirectiveEntry>;
 
 /** Creates a layer of built-in directives (defaults, a size or a profile) that share one origin. */
-export function createBuiltInLayer(directives: DirectiveSet, origin: SettingOrigin): DirectiveLayer {
+export function createBuiltInDirectiveLayer(directives: DirectiveSet, origin: SettingOrigin): DirectiveLayer {
   return new Map(Object.entries(directives).map(([name, lines]) => [name, { lines, origin }]));
 }
 
@@ -38,27 +38,27 @@ export function createBuiltInLayer(directives: DirectiveSet, origin: SettingOrig
 export function listBuiltInRedisLayers(
   { size, profile, durability, backup }: ClusterSettings,
   replicas: number,
-  problems: ProblemCollector,
+  problems: ConfigProblemCollector,
 ): DirectiveLayer[] {
   const profiles: WorkloadProfile[] = [profile ?? []].flat();
   for (const conflict of findProfileConflicts(profiles)) {
     problems.error("profile", `contains conflicting profiles: ${conflict}`);
   }
-  const defaults = createBuiltInLayer(getRedisDefaults(replicas), { from: "default" });
+  const defaults = createBuiltInDirectiveLayer(getDefaultRedisDirectives(replicas), { from: "default" });
   const maxSyncReplicas = defaults.get("repl-diskless-sync-max-replicas");
   if (maxSyncReplicas !== undefined)
     maxSyncReplicas.origin = { from: "derived", reason: "the number of replicas" };
   return [
     defaults,
-    ...(size === null ? [] : [createBuiltInLayer(SIZE_DIRECTIVES[size], { from: "size", name: size })]),
-    ...profiles.map((name) => createBuiltInLayer(PROFILE_DIRECTIVES[name], { from: "profile", name })),
+    ...(size === null ? [] : [createBuiltInDirectiveLayer(SIZE_DIRECTIVES[size], { from: "size", name: size })]),
+    ...profiles.map((name) => createBuiltInDirectiveLayer(PROFILE_DIRECTIVES[name], { from: "profile", name })),
     // Durability overrides the profiles: `store` requires one replica, but an explicit durability level may
     // require more.
-    createBuiltInLayer(getDurabilityDirectives(durability, replicas), {
+    createBuiltInDirectiveLayer(getDurabilityDirectives(durability, replicas), {
       from: "durability",
       name: durability,
     }),
-    createBuiltInLayer(getPointInTimeDirectives(backup), { from: "derived", reason: "backup.pointInTime" }),
+    createBuiltInDirectiveLayer(getPointInTimeDirectives(backup), { from: "derived", reason: "backup.pointInTime" }),
   ];
 }
 
@@ -103,7 +103,7 @@ export function hasReplicaAnnouncedOff(layer: DirectiveLayer): boolean {
  * Sentinel would otherwise promote the replica and send clients to a node that was meant to be hidden. Its
  * eligibility also could not be checked beforehand, because Sentinels do not list it.
  */
-export function preventHiddenPromotion(layer: DirectiveLayer, problems: ProblemCollector): void {
+export function preventHiddenReplicaPromotion(layer: DirectiveLayer, problems: ConfigProblemCollector): void {
   const priority = layer.get("replica-priority");
   if (priority?.origin.from === "file" && priority.lines[0]?.[0] !== "0")
     problems.error(
@@ -129,7 +129,7 @@ const MIN_BACKLOG_BYTES = 1024 * 1024;
  * counts toward `maxmemory`, so a fixed size would leave a small node no memory for data. A value from the
  * configuration file is not changed.
  */
-export function limitBacklog(layer: DirectiveLayer): void {
+export function capReplicationBacklog(layer: DirectiveLayer): void {
   const readSize = (name: string) => parseSize(layer.get(name)?.lines.at(-1)?.[0] ?? "0") ?? 0;
   const maxMemory = readSize("maxmemory");
   const limit = Math.max(MIN_BACKLOG_BYTES, Math.floor(maxMemory / 4));

@@ -114,7 +114,7 @@ export function normalizeDirectiveName(name: string): string {
  * Returns how a directive's value is rendered, or null for an unknown directive, such as one from a module or
  * a newer Redis version.
  */
-export function getDirectiveShape(file: ConfFileKind, name: string): DirectiveShape | null {
+export function getDirectiveValueFormat(file: ConfFileKind, name: string): DirectiveShape | null {
   return getDirectiveTables()[file].get(name) ?? null;
 }
 

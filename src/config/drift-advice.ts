@@ -2,7 +2,7 @@
  * Message for an access migration that only some nodes have applied. Undoing the edit at that point would
  * leave the nodes with different settings.
  */
-export const PARTIAL_MIGRATION_MESSAGE =
+export const PARTIAL_ACCESS_MIGRATION_MESSAGE =
   "only some nodes have applied a change to the addresses or `security`";
 
 /** Message that identifies an address change as requiring a full restart. */
@@ -20,9 +20,9 @@ export const APPLY_LIVE_ADVICE = "run `vedette up` to apply the change without d
  * Returns the advice for a message that describes how the configured addresses or access settings differ from
  * the running cluster.
  */
-export function getDriftAdvice(drift: string): string {
+export function getAddressOrAccessDriftAdvice(drift: string): string {
   if (drift.includes(RESTART_REQUIRED_MESSAGE)) return APPLY_BY_RESTART_ADVICE;
-  return drift.includes(PARTIAL_MIGRATION_MESSAGE)
+  return drift.includes(PARTIAL_ACCESS_MIGRATION_MESSAGE)
     ? "run `vedette up` to finish applying the change"
     : `${APPLY_LIVE_ADVICE}, or undo the edit to keep the current settings`;
 }

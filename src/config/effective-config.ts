@@ -1,12 +1,12 @@
 import { REDIS_SECTION, SENTINEL_SECTION } from "./settings/node-settings.ts";
 import { isSensitiveDirective } from "./reserved-directives.ts";
 import type { ClusterNode, Directive, ResolvedTopology, Topology } from "./topology.ts";
-import type { SettingRow } from "./config-keys.ts";
+import type { ConfigKeyValuePair } from "./config-keys.ts";
 import { ROOT_SECTION } from "./settings/cluster-settings.ts";
 import type { SettingOrigin } from "./value-resolver.ts";
 
 /** One line of `vedette config show`. */
-export interface ConfigRow {
+export interface EffectiveSettingRow {
   /** The dotted path of the key in the configuration file, such as `redis.config.maxmemory`. */
   key: string;
   value: string;
@@ -18,14 +18,14 @@ export interface ConfigRow {
  * Returns every effective setting with its origin. Passwords are never included: the topology holds only the
  * paths of password files.
  */
-export function listEffectiveSettings(resolved: ResolvedTopology): ConfigRow[] {
+export function listEffectiveSettings(resolved: ResolvedTopology): EffectiveSettingRow[] {
   const { topology } = resolved;
   return [
     ...listSettingRows(topology).map(([key, value]) => {
       return {
         key,
         value,
-        origin: describeOrigin(resolved.origins.get(key) ?? { from: "default" }, topology),
+        origin: describeSettingOrigin(resolved.origins.get(key) ?? { from: "default" }, topology),
       };
     }),
     ...listDirectiveRows(topology, topology.redis.nodes, "redis"),
@@ -36,7 +36,7 @@ export function listEffectiveSettings(resolved: ResolvedTopology): ConfigRow[] {
 }
 
 /** Formats the origin of a value, for example `default`, `profile store` or `vedette.yaml:12:3`. */
-export function describeOrigin(origin: SettingOrigin, topology: Topology): string {
+export function describeSettingOrigin(origin: SettingOrigin, topology: Topology): string {
   switch (origin.from) {
     case "default":
       return "default";
@@ -65,7 +65,7 @@ function listSettingRows({
   redis,
   sentinel,
   ...topology
-}: Topology): SettingRow[] {
+}: Topology): ConfigKeyValuePair[] {
   const { nodes, ...timing } = sentinel;
   return [
     ...ROOT_SECTION.toRows(
@@ -86,7 +86,7 @@ function listDirectiveRows(
   topology: Topology,
   nodes: readonly ClusterNode[],
   kind: "redis" | "sentinel",
-): ConfigRow[] {
+): EffectiveSettingRow[] {
   const perNode = nodes.map((node) => ({ node, grouped: groupDirectives(node.directives, topology.name) }));
   const names = new Set(perNode.flatMap(({ grouped }) => [...grouped.keys()]));
   return [...names].flatMap((name) => {
@@ -107,8 +107,8 @@ interface DirectiveGroup {
   origin: SettingOrigin;
 }
 
-function createRow(key: string, group: DirectiveGroup, topology: Topology): ConfigRow {
-  return { key, value: group.value, origin: describeOrigin(group.origin, topology) };
+function createRow(key: string, group: DirectiveGroup, topology: Topology): EffectiveSettingRow {
+  return { key, value: group.value, origin: describeSettingOrigin(group.origin, topology) };
 }
 
 function groupDirectives(directives: readonly Directive[], master: string): Map<string, DirectiveGroup> {
@@ -137,7 +137,7 @@ function toConfigKey({ name, args }: Directive, master: string): { name: string;
   return { name: key, args: rest[0] === master ? rest.slice(1) : rest };
 }
 
-function listNodeRows(resolved: ResolvedTopology, nodes: readonly ClusterNode[]): ConfigRow[] {
+function listNodeRows(resolved: ResolvedTopology, nodes: readonly ClusterNode[]): EffectiveSettingRow[] {
   const { topology, origins } = resolved;
   return nodes.flatMap((node) => {
     const key = `${node.kind}.nodes.${node.id}`;
@@ -151,7 +151,7 @@ function listNodeRows(resolved: ResolvedTopology, nodes: readonly ClusterNode[])
       const derived: SettingOrigin = { from: "derived", reason: "nodes have different addresses" };
       const fallback: SettingOrigin = setting === "announce" ? derived : { from: "default" };
       const origin = origins.get(`${key}.${setting}`) ?? fallback;
-      return { key: `${key}.${setting}`, value, origin: describeOrigin(origin, topology) };
+      return { key: `${key}.${setting}`, value, origin: describeSettingOrigin(origin, topology) };
     });
   });
 }

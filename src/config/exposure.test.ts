@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { canKeepLegacyAccess, describeExposure } from "./exposure.ts";
+import { canKeepLegacyAccess, describeNetworkExposure } from "./exposure.ts";
 import { parseTopology } from "./load-topology.ts";
 
 const bindTo = (address: string) =>
@@ -9,7 +9,7 @@ const ANONYMOUS = { redis: [["default", "on", "nopass"]] };
 const WITH_PASSWORD = { redis: [["default", "on", "#hash"]] };
 
 it("keeps legacy access only with the recorded access settings", () => {
-  const record = { exposure: describeExposure(LOOPBACK), users: WITH_PASSWORD };
+  const record = { exposure: describeNetworkExposure(LOOPBACK), users: WITH_PASSWORD };
   expect(canKeepLegacyAccess(LOOPBACK, record)).toBe(true);
   expect(canKeepLegacyAccess(NETWORK, record)).toBe(false);
 });

@@ -2,7 +2,7 @@ import { listAllNodes, type Topology } from "./topology.ts";
 import { parseBindEntry, isLoopback } from "./names-and-addresses.ts";
 
 /** Describes the settings that decide which clients can connect: listen addresses, authentication and TLS. */
-export function describeExposure(topology: Topology): string {
+export function describeNetworkExposure(topology: Topology): string {
   const { auth, tls } = topology.security;
   const bind = new Set(listAllNodes(topology).flatMap((node) => node.bind));
   const proxyBind = (topology.proxy?.bind ?? []).filter((address) => !isLoopback(parseBindEntry(address)));
@@ -32,7 +32,7 @@ export function canKeepLegacyAccess(
   topology: Topology,
   { exposure, users }: { exposure?: string | undefined; users: { redis: readonly string[][] } },
 ): boolean {
-  if (exposure !== undefined) return exposure === describeExposure(topology);
+  if (exposure !== undefined) return exposure === describeNetworkExposure(topology);
   const binds = [...listAllNodes(topology).flatMap((node) => node.bind), ...(topology.proxy?.bind ?? [])];
   return !hasAnonymousUser(users.redis) || binds.every((address) => isLoopback(parseBindEntry(address)));
 }

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { assertTrustedOwners, OwnerSwitchRequiredError, type OwnedPath } from "./file-ownership.ts";
+import { assertTrustedFileOwners, MustRunAsClusterOwnerError, type PathOwnership } from "./file-ownership.ts";
 
 const [ROOT, ALICE, BOB] = [0, 1000, 1001];
-type Owners = Partial<Record<OwnedPath["role"], number>>;
+type Owners = Partial<Record<PathOwnership["role"], number>>;
 
 function decide(currentUid: number, owners: Owners): string {
   const paths = (["topology", "state", "other"] as const).flatMap((role) => {
@@ -10,15 +10,15 @@ function decide(currentUid: number, owners: Owners): string {
     return uid === undefined ? [] : [{ path: `/${role}`, uid, role }];
   });
   try {
-    assertTrustedOwners(currentUid, paths);
+    assertTrustedFileOwners(currentUid, paths);
     return "allow";
   } catch (error) {
     expect(error).toMatchObject({ exitCode: 2, next: expect.any(String) });
-    return error instanceof OwnerSwitchRequiredError ? `switch to ${error.uid}` : "refuse";
+    return error instanceof MustRunAsClusterOwnerError ? `switch to ${error.uid}` : "refuse";
   }
 }
 
-describe("assertTrustedOwners", () => {
+describe("assertTrustedFileOwners", () => {
   it.each<[number, Owners, string]>([
     [ROOT, { topology: ROOT, state: ROOT }, "allow"],
     [ALICE, { topology: ALICE, state: ALICE }, "allow"],

@@ -5,7 +5,7 @@ import type { Topology } from "./topology.ts";
 const ROOT_UID = 0;
 
 /** A file or directory whose owner controls which commands Vedette executes. */
-export interface OwnedPath {
+export interface PathOwnership {
   path: string;
   uid: number;
   /**
@@ -20,7 +20,7 @@ export interface OwnedPath {
  * Returns the directories whose owners must be trusted. These include `baseDir`, because relative paths are
  * resolved against it.
  */
-export function listCheckedDirectories({ baseDir, stateDir }: Topology): Omit<OwnedPath, "uid">[] {
+export function listOwnerCheckedDirectories({ baseDir, stateDir }: Topology): Omit<PathOwnership, "uid">[] {
   return [
     { path: baseDir, role: "topology" },
     { path: stateDir, role: "state" },
@@ -32,7 +32,7 @@ export function listCheckedDirectories({ baseDir, stateDir }: Topology): Omit<Ow
  * Thrown when root opens another user's cluster. The CLI switches to `uid` and reruns the command; all other
  * callers treat it as a failure.
  */
-export class OwnerSwitchRequiredError extends UsageError {
+export class MustRunAsClusterOwnerError extends UsageError {
   constructor(
     readonly uid: number,
     path: string,
@@ -47,11 +47,11 @@ export class OwnerSwitchRequiredError extends UsageError {
  * Checks that the current user can safely execute the commands that a cluster's files specify: every path
  * must belong to that user or to root.
  *
- * @throws `OwnerSwitchRequiredError` if the current user is root and the cluster belongs to exactly one other
+ * @throws `MustRunAsClusterOwnerError` if the current user is root and the cluster belongs to exactly one other
  *   user
  * @throws {UsageError} in all other cases where a path belongs to another user
  */
-export function assertTrustedOwners(currentUid: number, paths: readonly OwnedPath[]): void {
+export function assertTrustedFileOwners(currentUid: number, paths: readonly PathOwnership[]): void {
   const foreign = paths.filter(({ uid }) => uid !== ROOT_UID && uid !== currentUid);
   const [first] = foreign;
   if (first === undefined) return;
@@ -67,7 +67,7 @@ export function assertTrustedOwners(currentUid: number, paths: readonly OwnedPat
   const conflict =
     foreign.find(({ uid }) => uid !== owner.uid) ??
     paths.find(({ role, uid }) => role === "state" && uid === ROOT_UID);
-  if (conflict === undefined) throw new OwnerSwitchRequiredError(owner.uid, owner.path);
+  if (conflict === undefined) throw new MustRunAsClusterOwnerError(owner.uid, owner.path);
   throw new UsageError(
     `opening the cluster: ${owner.path} belongs to uid ${owner.uid} and ${conflict.path} to uid ${conflict.uid}, so one user could run commands as the other`,
     {

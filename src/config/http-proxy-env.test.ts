@@ -1,17 +1,17 @@
 import { expect, it } from "vitest";
-import { getProxyForUrl } from "./http-proxy-env.ts";
+import { getHttpProxyForUrl } from "./http-proxy-env.ts";
 
 const HTTPS_PROXY = "http://proxy.example.com:3128";
 const BUCKET = "https://backups.s3.example.com/redis";
 const resolveProxy = (url: string, env: Record<string, string> = {}) =>
-  getProxyForUrl(url, { HTTPS_PROXY, ...env });
+  getHttpProxyForUrl(url, { HTTPS_PROXY, ...env });
 
 it("selects the proxy that is configured for the URL's scheme", () => {
   expect(resolveProxy(BUCKET)).toBe(HTTPS_PROXY);
   expect(resolveProxy("http://hooks.example.com")).toBeNull();
   expect(resolveProxy("http://hooks.example.com", { http_proxy: "other:8080" })).toBe("http://other:8080");
-  expect(getProxyForUrl(BUCKET, { ALL_PROXY: HTTPS_PROXY })).toBe(HTTPS_PROXY);
-  expect(getProxyForUrl(BUCKET, {})).toBeNull();
+  expect(getHttpProxyForUrl(BUCKET, { ALL_PROXY: HTTPS_PROXY })).toBe(HTTPS_PROXY);
+  expect(getHttpProxyForUrl(BUCKET, {})).toBeNull();
   expect(resolveProxy(BUCKET, { HTTPS_PROXY: "socks5://x:1" })).toBeNull();
   expect(resolveProxy("not a URL")).toBeNull();
 });

@@ -10,7 +10,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
  * As in curl and Go, a `NO_PROXY` entry also matches subdomains and may be a CIDR range. The common libraries
  * support neither, and a bucket's host name is a subdomain of its server.
  */
-export function getProxyForUrl(url: string, env: Environment): string | null {
+export function getHttpProxyForUrl(url: string, env: Environment): string | null {
   if (!URL.canParse(url)) return null;
   const { protocol, hostname, port } = new URL(url);
   const scheme = protocol.slice(0, -1);

@@ -2,7 +2,7 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { describeOrigin } from "./effective-config.ts";
+import { describeSettingOrigin } from "./effective-config.ts";
 import { parseTopology } from "./load-topology.ts";
 import type { Directive } from "./topology.ts";
 import { formatConfigProblem, TopologyError } from "./config-problems.ts";
@@ -46,7 +46,7 @@ it("applies included directives over the defaults and under the directives in ve
   expect(getLines(replica?.directives ?? [], "hz")).toEqual(["20"]);
   expect(getLines(master.directives, "include")).toEqual([]);
   const hz = replica?.directives.find(({ name }) => name === "hz")?.origin;
-  expect(hz && describeOrigin(hz, topology)).toBe(join(dir, "deeper.conf:2"));
+  expect(hz && describeSettingOrigin(hz, topology)).toBe(join(dir, "deeper.conf:2"));
 });
 
 it("reads included Sentinel directives and substitutes the cluster's master name", () => {

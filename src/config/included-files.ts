@@ -2,7 +2,7 @@ import path from "node:path";
 import { parseRedisConf, type ConfLine } from "./conf-parser.ts";
 import {
   normalizeDirectiveName,
-  getDirectiveShape,
+  getDirectiveValueFormat,
   getSentinelDirectiveForm,
   type ConfFileKind,
 } from "./directives.ts";
@@ -12,7 +12,7 @@ import {
   validateDirectiveName,
   validateDirectiveValue,
 } from "./reserved-directives.ts";
-import type { ProblemCollector } from "./config-problems.ts";
+import type { ConfigProblemCollector } from "./config-problems.ts";
 import type { SettingOrigin } from "./value-resolver.ts";
 
 /**
@@ -27,14 +27,14 @@ import type { SettingOrigin } from "./value-resolver.ts";
 export type ReadFile = (path: string) => string;
 
 /** The context for reading the files of one `include` directive. */
-export interface IncludeContext {
+export interface IncludeDirectiveContext {
   file: ConfFileKind;
   /** The key, such as `redis.config.include`, and its position in the configuration file. */
   origin: Extract<SettingOrigin, { from: "file" }>;
   /** The directory against which relative paths are resolved. */
   baseDir: string;
   read: ReadFile;
-  problems: ProblemCollector;
+  problems: ConfigProblemCollector;
 }
 
 interface IncludedLine extends ConfLine {
@@ -46,7 +46,7 @@ interface IncludedLine extends ConfLine {
  * Reads the included files into a directive layer, in which later files override earlier ones. Every reported
  * problem names the file and line.
  */
-export function readIncludedLayer(paths: readonly string[], context: IncludeContext): DirectiveLayer {
+export function readIncludedDirectives(paths: readonly string[], context: IncludeDirectiveContext): DirectiveLayer {
   const layer: DirectiveLayer = new Map();
   const ignored: string[] = [];
   for (const line of paths.flatMap((includePath) => readIncludedLines(includePath, context, []))) {
@@ -73,7 +73,7 @@ export function readIncludedLayer(paths: readonly string[], context: IncludeCont
 
 function readIncludedLines(
   includePath: string,
-  context: IncludeContext,
+  context: IncludeDirectiveContext,
   ancestors: readonly string[],
 ): IncludedLine[] {
   const { problems, origin, baseDir, read } = context;
@@ -118,10 +118,10 @@ function addLine(
   name: string,
   args: string[],
   location: string,
-  context: IncludeContext,
+  context: IncludeDirectiveContext,
 ): DirectiveEntry {
   const { file, origin } = context;
-  const isSingleLine = ["word", "line"].includes(getDirectiveShape(file, name) ?? "");
+  const isSingleLine = ["word", "line"].includes(getDirectiveValueFormat(file, name) ?? "");
   return {
     lines: isSingleLine ? [args] : [...(previous?.lines ?? []), args],
     origin: { ...origin, included: location },

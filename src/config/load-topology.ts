@@ -5,9 +5,9 @@ import { getErrorCode, tryOrNull, UsageError } from "../base/errors.ts";
 import { parseYamlDocument } from "./yaml-document.ts";
 import type { ReadFile } from "./included-files.ts";
 import type { ResolvedTopology, RuntimeKind, Topology } from "./topology.ts";
-import { assertTrustedOwners, listCheckedDirectories, type OwnedPath } from "./file-ownership.ts";
-import { ProblemCollector, TopologyError } from "./config-problems.ts";
-import { resolveTopology, type CheckedTopology } from "./resolve-topology.ts";
+import { assertTrustedFileOwners, listOwnerCheckedDirectories, type PathOwnership } from "./file-ownership.ts";
+import { ConfigProblemCollector, TopologyError } from "./config-problems.ts";
+import { resolveTopology, type TopologyWithProblems } from "./resolve-topology.ts";
 import { validateConfigSchema } from "./config-schema.ts";
 
 const DEFAULT_FILE = "vedette.yaml";
@@ -29,21 +29,21 @@ export const POD_NAMESPACE_ENV = "VEDETTE_NAMESPACE";
  *
  * @param runtime overrides the runtime in the file
  * @throws TopologyError (a UsageError) that lists every problem in the file; UsageError if the file cannot be
- *   read, or if another user controls it or the state directory (see `assertTrustedOwners`)
+ *   read, or if another user controls it or the state directory (see `assertTrustedFileOwners`)
  */
 export function loadTopology(file: string | null, cwd: string, runtime?: RuntimeKind): ResolvedTopology {
-  return requireValidTopology(checkTopology(file, cwd, runtime));
+  return requireValidTopology(loadTopologyWithProblems(file, cwd, runtime));
 }
 
 /**
  * Loads a topology like `loadTopology`, but returns validation errors instead of throwing them, so that the
  * caller can run further checks.
  */
-export function checkTopology(file: string | null, cwd: string, runtime?: RuntimeKind): CheckedTopology {
+export function loadTopologyWithProblems(file: string | null, cwd: string, runtime?: RuntimeKind): TopologyWithProblems {
   const { checked, opened } = readTopologyFiles(file, cwd, runtime);
   const currentUid = process.geteuid?.();
   // A pod has only one user, and the owners on its volumes depend on the storage driver.
-  if (checked.resolved !== null && currentUid !== undefined && !isInPod())
+  if (checked.resolved !== null && currentUid !== undefined && !isInSupervisorPod())
     assertTrustedFiles(currentUid, checked.resolved.topology, opened);
   return checked;
 }
@@ -61,7 +61,7 @@ export function loadUntrustedTopology(
 }
 
 /** Returns whether this process runs in the supervisor's pod. */
-export function isInPod(): boolean {
+export function isInSupervisorPod(): boolean {
   return process.env[POD_NAMESPACE_ENV] !== undefined;
 }
 
@@ -69,7 +69,7 @@ export function isInPod(): boolean {
  * A file that was read, with the owner and mode taken from the open descriptor. The path may point to another
  * file by the time of the check.
  */
-interface OpenedFile extends OwnedPath {
+interface OpenedFile extends PathOwnership {
   mode: number;
 }
 
@@ -77,7 +77,7 @@ function readTopologyFiles(
   file: string | null,
   cwd: string,
   runtime?: RuntimeKind,
-): { checked: CheckedTopology; opened: OpenedFile[] } {
+): { checked: TopologyWithProblems; opened: OpenedFile[] } {
   const absolute = path.resolve(cwd, file ?? findDefaultFile(cwd));
   const opened: OpenedFile[] = [];
   const read = (name: string) => {
@@ -100,12 +100,12 @@ function readTopologyFiles(
       checked: validateConfigText(text, absolute, formatDisplayPath(absolute, cwd), read, runtime),
       opened,
     };
-  const sources = { baseDir: path.resolve(cwd), problems: new ProblemCollector(DEFAULT_FILE), read };
+  const sources = { baseDir: path.resolve(cwd), problems: new ConfigProblemCollector(DEFAULT_FILE), read };
   return { checked: resolveTopology({}, null, sources, runtime, process.env), opened };
 }
 
 function assertTrustedFiles(currentUid: number, topology: Topology, opened: readonly OpenedFile[]): void {
-  const directories = listCheckedDirectories(topology);
+  const directories = listOwnerCheckedDirectories(topology);
   const writable =
     opened.find(({ mode }) => (mode & WORLD_WRITABLE) !== 0) ??
     // `assertStateDirUsable` applies a stricter rule to the state directory.
@@ -117,7 +117,7 @@ function assertTrustedFiles(currentUid: number, topology: Topology, opened: read
         next: `review the contents, then run: chmod o-w ${writable.path}`,
       },
     );
-  assertTrustedOwners(currentUid, [
+  assertTrustedFileOwners(currentUid, [
     ...opened,
     ...opened.flatMap((each) => findPathOwners(each.path, each.role)),
     ...directories.flatMap((each) => findPathOwners(each.path, each.role)),
@@ -137,7 +137,7 @@ function canAnyUserReplaceEntries(directory: string): boolean {
  * Returns the owner of a path and, for a symbolic link, also the owner of its target. Empty if the path is
  * missing or inaccessible.
  */
-export function findPathOwners(name: string, role: OwnedPath["role"]): OwnedPath[] {
+export function findPathOwners(name: string, role: PathOwnership["role"]): PathOwnership[] {
   const [link, target] = [tryOrNull(() => lstatSync(name)), tryOrNull(() => statSync(name))];
   return [
     ...(link?.isSymbolicLink() === true && link.uid !== 0 ? [{ path: name, uid: link.uid, role }] : []),
@@ -175,7 +175,7 @@ function validateConfigText(
   display: string,
   read: ReadFile,
   runtime?: RuntimeKind,
-): CheckedTopology {
+): TopologyWithProblems {
   const { value, isWellFormed: isValidYaml, problems } = parseYamlDocument(text, display);
   if (!isValidYaml) return { resolved: null, errors: problems.errors };
   const raw = validateConfigSchema(value, problems);
@@ -183,7 +183,7 @@ function validateConfigText(
   return resolveTopology(raw, absolute, sources, runtime, process.env);
 }
 
-function requireValidTopology({ resolved, errors }: CheckedTopology): ResolvedTopology {
+function requireValidTopology({ resolved, errors }: TopologyWithProblems): ResolvedTopology {
   if (resolved === null || errors.length > 0) throw new TopologyError(errors);
   return resolved;
 }

@@ -1,6 +1,6 @@
 import {
   normalizeDirectiveName,
-  getDirectiveShape,
+  getDirectiveValueFormat,
   getSentinelDirectiveForm,
   type ConfFileKind,
 } from "./directives.ts";
@@ -127,7 +127,7 @@ export function validateDirectiveName(file: ConfFileKind, name: string): Directi
     const hint = "use a key file without a passphrase, and make it readable only by its owner";
     return { message: "would expose the passphrase in generated configuration files", hint };
   }
-  if (getDirectiveShape(file, name) !== null) return null;
+  if (getDirectiveValueFormat(file, name) !== null) return null;
   if (file === "redis" && getSentinelDirectiveForm(name) !== "plain") {
     return { message: "is a Sentinel directive", hint: "set it in sentinel.config" };
   }

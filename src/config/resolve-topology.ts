@@ -2,16 +2,16 @@ import path from "node:path";
 import { SENTINEL_DEFAULTS } from "./settings/tuning-profiles.ts";
 import { withDefaultRedisImage } from "./settings/container-settings.ts";
 import { getNodeSubnetAddress } from "./docker-subnet.ts";
-import { getFastFailoverTiming, getStartDownAfterMs } from "./settings/failover-profiles.ts";
-import { readConfigLayer, type ConfigReadContext } from "./config-file-layer.ts";
+import { getFastFailoverTiming, getSentinelConfDownAfterMs } from "./settings/failover-profiles.ts";
+import { readDirectiveLayer, type DirectiveLayerReadContext } from "./config-file-layer.ts";
 import {
   mergeDirectiveLayers,
-  createBuiltInLayer,
+  createBuiltInDirectiveLayer,
   toDirectives,
   toSentinelDirectives,
   hasReplicaAnnouncedOff,
-  preventHiddenPromotion,
-  limitBacklog,
+  preventHiddenReplicaPromotion,
+  capReplicationBacklog,
   limitReplySize,
   listBuiltInRedisLayers,
   type DirectiveLayer,
@@ -27,12 +27,12 @@ import {
 import {
   REDIS_SECTION,
   SENTINEL_SECTION,
-  type NodeSettings,
+  type PerNodeOverrides,
   type RedisSettings,
   type SentinelSettings,
 } from "./settings/node-settings.ts";
 import { toPodSecuritySettings } from "./container-view.ts";
-import { applyKubernetesDefaults, getServiceHost } from "./settings/kubernetes-settings.ts";
+import { applyKubernetesDefaults, getKubernetesServiceHost } from "./settings/kubernetes-settings.ts";
 import {
   parseBindEntry,
   splitBindEntries,
@@ -42,7 +42,7 @@ import {
   listRedisNodeIds,
   listSentinelIds,
 } from "./names-and-addresses.ts";
-import { ValueResolver } from "./value-resolver.ts";
+import { ConfigValueResolver } from "./value-resolver.ts";
 import { enableAnnounceIfNeeded, checkNodeNames, enableSentinelHostnames } from "./settings/peer-settings.ts";
 import type { ConfigProblem } from "./config-problems.ts";
 import { checkTopologyRules } from "./validation-rules.ts";
@@ -64,10 +64,10 @@ import { ROOT_SECTION, type ClusterSettings } from "./settings/cluster-settings.
 export function resolveTopology(
   raw: RawConfig,
   file: string | null,
-  sources: ConfigReadContext,
+  sources: DirectiveLayerReadContext,
   runtime?: RuntimeKind,
   env: Environment = {},
-): CheckedTopology & { resolved: ResolvedTopology } {
+): TopologyWithProblems & { resolved: ResolvedTopology } {
   const { problems } = sources;
   const resolved = new TopologyResolver(raw, file, sources, runtime, env).resolve();
   checkTopologyRules(resolved, problems);
@@ -75,7 +75,7 @@ export function resolveTopology(
 }
 
 /** A topology with all its errors in file order. `resolved` is null if the file could not be parsed. */
-export interface CheckedTopology {
+export interface TopologyWithProblems {
   resolved: ResolvedTopology | null;
   errors: readonly ConfigProblem[];
 }
@@ -84,8 +84,8 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 class TopologyResolver {
   readonly #file: string | null;
-  readonly #sources: ConfigReadContext;
-  readonly #values: ValueResolver;
+  readonly #sources: DirectiveLayerReadContext;
+  readonly #values: ConfigValueResolver;
   readonly #settings: ClusterSettings;
   readonly #redis: RedisSettings;
   readonly #sentinel: SentinelSettings;
@@ -95,13 +95,13 @@ class TopologyResolver {
   constructor(
     raw: RawConfig,
     file: string | null,
-    sources: ConfigReadContext,
+    sources: DirectiveLayerReadContext,
     runtime: RuntimeKind | undefined,
     private readonly env: Environment,
   ) {
     this.#sources = sources;
     this.#file = file;
-    this.#values = new ValueResolver(sources.baseDir, sources.problems);
+    this.#values = new ConfigValueResolver(sources.baseDir, sources.problems);
     if ((runtime ?? raw.runtime) === "kubernetes")
       applyKubernetesDefaults(raw.security != null, this.#values);
     this.#settings = ROOT_SECTION.read(raw, "", this.#values);
@@ -160,7 +160,7 @@ class TopologyResolver {
     const { replicas, nodes: overrides } = this.#redis;
     const common = [
       ...listBuiltInRedisLayers(this.#settings, replicas, this.#sources.problems),
-      readConfigLayer("redis", "redis.config", this.#redis.config, this.#sources),
+      readDirectiveLayer("redis", "redis.config", this.#redis.config, this.#sources),
     ];
     const ids = this.#isKubernetes()
       ? listPodNodeIds("redis", replicas + 1)
@@ -171,12 +171,12 @@ class TopologyResolver {
       const node = overrides?.[id] ?? {};
       const layer = mergeDirectiveLayers([
         ...common,
-        readConfigLayer("redis", `${key}.config`, node.config, this.#sources),
+        readDirectiveLayer("redis", `${key}.config`, node.config, this.#sources),
       ]);
-      limitBacklog(layer);
+      capReplicationBacklog(layer);
       limitReplySize(layer);
       const hidden = hasReplicaAnnouncedOff(layer);
-      if (hidden) preventHiddenPromotion(layer, this.#sources.problems);
+      if (hidden) preventHiddenReplicaPromotion(layer, this.#sources.problems);
       return {
         kind: "redis",
         id,
@@ -198,8 +198,8 @@ class TopologyResolver {
   #resolveSentinels(): Topology["sentinel"] {
     const { count, port: _port, quorum, config, nodes: overrides, ...timing } = this.#sentinel;
     const common = [
-      createBuiltInLayer(SENTINEL_DEFAULTS, { from: "default" }),
-      readConfigLayer("sentinel", "sentinel.config", config, this.#sources),
+      createBuiltInDirectiveLayer(SENTINEL_DEFAULTS, { from: "default" }),
+      readDirectiveLayer("sentinel", "sentinel.config", config, this.#sources),
     ];
     const ids = this.#isKubernetes() ? listPodNodeIds("sentinel", count) : listSentinelIds(count);
     checkNodeNames("sentinel", ids, overrides ?? {}, this.#sources.problems);
@@ -208,7 +208,7 @@ class TopologyResolver {
       const node = overrides?.[id] ?? {};
       const layer = mergeDirectiveLayers([
         ...common,
-        readConfigLayer("sentinel", `${key}.config`, node.config, this.#sources),
+        readDirectiveLayer("sentinel", `${key}.config`, node.config, this.#sources),
       ]);
       return {
         kind: "sentinel",
@@ -222,7 +222,7 @@ class TopologyResolver {
     return {
       nodes: requireNonEmpty(nodes),
       quorum: quorum ?? getMajority(count),
-      startDownAfterMs: getStartDownAfterMs(timing.downAfterMs),
+      startDownAfterMs: getSentinelConfDownAfterMs(timing.downAfterMs),
       ...timing,
     };
   }
@@ -235,12 +235,12 @@ class TopologyResolver {
   #getContainerHost(id: string, kind: "redis" | "sentinel", index: number): string {
     const { name, docker } = this.#settings;
     return this.#isKubernetes()
-      ? getServiceHost(name, id, this.env)
+      ? getKubernetesServiceHost(name, id, this.env)
       : getNodeSubnetAddress(docker.subnet, kind, index);
   }
 
   /** Resolves the addresses on which a node listens and at which it is reached. */
-  #resolveAddress(kind: "redis" | "sentinel", id: string, index: number, node: NodeSettings) {
+  #resolveAddress(kind: "redis" | "sentinel", id: string, index: number, node: PerNodeOverrides) {
     const key = `${kind}.nodes.${id}`;
     const portKey = `${kind}.port`;
     const firstPort = (kind === "redis" ? this.#redis : this.#sentinel).port;

@@ -1,5 +1,5 @@
 import type { ResolvedTopology } from "./topology.ts";
-import type { ProblemCollector } from "./config-problems.ts";
+import type { ConfigProblemCollector } from "./config-problems.ts";
 import * as addresses from "./rules/address-rules.ts";
 import * as auxServices from "./rules/aux-service-rules.ts";
 import * as data from "./rules/data-rules.ts";
@@ -7,7 +7,7 @@ import * as docker from "./rules/docker-rules.ts";
 import * as durability from "./rules/durability-rules.ts";
 import * as failover from "./rules/failover-rules.ts";
 import * as kubernetes from "./rules/kubernetes-rules.ts";
-import type { RuleContext, ValidationRule } from "./rules/validation-rule.ts";
+import type { ValidationRuleContext, ValidationRule } from "./rules/validation-rule.ts";
 import * as security from "./rules/security-rules.ts";
 
 const RULES: ValidationRule[] = [
@@ -26,7 +26,7 @@ const RULES: ValidationRule[] = [
   failover.checkFailoverTimeoutLength,
   data.checkMinReplicasAttainable,
   durability.checkMinReplicasForDurability,
-  durability.checkConfirmedEqualPriorities,
+  durability.checkPrioritiesForDurability,
   durability.checkDurabilityReplicaCount,
   data.checkRenamedCommandsMatch,
   data.checkDualChannelReplication,
@@ -40,7 +40,7 @@ const RULES: ValidationRule[] = [
   docker.checkContainerFilePaths,
   docker.checkDockerProtectedMode,
   kubernetes.checkKubernetesClusterName,
-  kubernetes.checkHostOnlyKeys,
+  kubernetes.checkNoHostSettingsOnKubernetes,
   kubernetes.checkKubernetesFeatureSupport,
   kubernetes.checkKubernetesDownAfter,
   security.checkManagedAclUsers,
@@ -54,7 +54,7 @@ const RULES: ValidationRule[] = [
   auxServices.checkAuxServicePorts,
   auxServices.checkPrometheusDurations,
   auxServices.checkAlertmanagerHasReceiver,
-  auxServices.checkPrometheusDependents,
+  auxServices.checkAddOnsRequirePrometheus,
   auxServices.checkAlertThresholds,
 ];
 
@@ -62,7 +62,7 @@ const RULES: ValidationRule[] = [
  * Runs the cross-field validation rules on a resolved topology and adds their errors and advice to
  * `problems`.
  */
-export function checkTopologyRules(resolved: ResolvedTopology, problems: ProblemCollector): void {
+export function checkTopologyRules(resolved: ResolvedTopology, problems: ConfigProblemCollector): void {
   const getSourceKey = (key: string) => {
     const origin = resolved.origins.get(key);
     return origin?.from === "file" ? origin.key : key;
@@ -71,10 +71,10 @@ export function checkTopologyRules(resolved: ResolvedTopology, problems: Problem
     rule(resolved.topology, { problems, oncePerKey: createOncePerKeyReporter(problems), getSourceKey });
 }
 
-function createOncePerKeyReporter(problems: ProblemCollector): RuleContext["oncePerKey"] {
+function createOncePerKeyReporter(problems: ConfigProblemCollector): ValidationRuleContext["oncePerKey"] {
   const reported = new Set<string | null>();
   const reportOnce =
-    (level: "error" | "info"): ProblemCollector["error"] =>
+    (level: "error" | "info"): ConfigProblemCollector["error"] =>
     (key, message, details) => {
       if (!reported.has(key)) problems[level](key, message, details);
       reported.add(key);

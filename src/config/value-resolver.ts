@@ -1,5 +1,5 @@
 import path from "node:path";
-import type { ProblemCollector } from "./config-problems.ts";
+import type { ConfigProblemCollector } from "./config-problems.ts";
 import { parseDuration, parseSize } from "../base/units.ts";
 
 /** The origin of a setting's effective value, shown by `vedette config show`. */
@@ -13,13 +13,13 @@ export type SettingOrigin =
   | { from: "file"; key: string; line: number; column: number; included?: string };
 
 /** Resolves each setting from the configuration file, a preset or its default, and records the origin. */
-export class ValueResolver {
+export class ConfigValueResolver {
   readonly origins = new Map<string, SettingOrigin>();
   readonly #presets = new Map<string, { value: unknown; origin: SettingOrigin }>();
 
   constructor(
     private readonly baseDir: string,
-    readonly problems: ProblemCollector,
+    readonly problems: ConfigProblemCollector,
   ) {}
 
   /**

@@ -7,7 +7,7 @@ import { DURATION_PATTERN, SIZE_PATTERN } from "../base/units.ts";
  * expects.
  */
 
-export function mustError(requirement: string) {
+export function zodRequirementError(requirement: string) {
   return { error: `must ${requirement}` };
 }
 
@@ -16,7 +16,7 @@ export function withDescription(schema: z.ZodType, description: string | undefin
   return description === undefined ? schema : schema.describe(description);
 }
 
-export const MAPPING_ERROR = mustError("be a mapping");
+export const YAML_MAPPING_REQUIRED_ERROR = zodRequirementError("be a mapping");
 
 /**
  * Returns a schema for a string that satisfies a pattern or predicate. The description is used in the error
@@ -26,29 +26,29 @@ export function stringSchema(
   description: string,
   constraint: RegExp | ((value: string) => boolean),
 ): z.ZodString {
-  const message = mustError(`be ${description}`);
+  const message = zodRequirementError(`be ${description}`);
   const base = z.string(message);
   return constraint instanceof RegExp ? base.regex(constraint, message) : base.refine(constraint, message);
 }
 
 /** Returns a schema for one of a fixed set of strings. */
 export function enumSchema<const Options extends readonly string[]>(options: Options) {
-  return z.enum(options, mustError(`be one of ${options.join(", ")}`));
+  return z.enum(options, zodRequirementError(`be one of ${options.join(", ")}`));
 }
 
 /** Returns a schema for `on` or `off`. */
 export function onOffSchema() {
-  return z.enum(["on", "off"], mustError("be on or off"));
+  return z.enum(["on", "off"], zodRequirementError("be on or off"));
 }
 
 /** Returns a schema for true or false. */
 export function booleanSchema() {
-  return z.boolean(mustError("be true or false"));
+  return z.boolean(zodRequirementError("be true or false"));
 }
 
 /** Returns a schema for an integer from `min` to `max`, inclusive. */
 export function integerSchema(min: number, max: number) {
-  const message = mustError(`be an integer from ${min} to ${max}`);
+  const message = zodRequirementError(`be an integer from ${min} to ${max}`);
   return z.int(message).min(min, message).max(max, message);
 }
 
@@ -59,7 +59,7 @@ export function portSchema() {
 
 /** Returns a schema for a TCP port number or `off`. */
 export function portOrOffSchema() {
-  return z.union([z.literal("off"), portSchema()], mustError("be a port or off"));
+  return z.union([z.literal("off"), portSchema()], zodRequirementError("be a port or off"));
 }
 
 /** Returns a schema for a duration with a unit, such as `5s`. */
@@ -69,13 +69,13 @@ export function durationSchema() {
 
 /** Returns a schema for a size, either with a unit such as `10mb` or as a number of bytes. */
 export function sizeSchema() {
-  const message = mustError("be a size such as 10mb, 512kb or a number of bytes");
+  const message = zodRequirementError("be a size such as 10mb, 512kb or a number of bytes");
   return z.union([z.string(message).regex(SIZE_PATTERN, message), z.int(message).min(0, message)], message);
 }
 
 /** Returns a schema for a non-empty path without control characters. */
 export function pathSchema(description: string) {
-  const message = mustError(`be the path of ${description}`);
+  const message = zodRequirementError(`be the path of ${description}`);
   return z
     .string(message)
     .min(1, message)
@@ -89,7 +89,7 @@ export function hostSchema() {
 
 /** Returns a schema for a `bind` value or a non-empty list of them. */
 export function bindAddressesSchema() {
-  const message = mustError("be an address or a list of addresses to listen on");
+  const message = zodRequirementError("be an address or a list of addresses to listen on");
   const entry = z.string(message).refine(isValidBind, message);
   return z.union([entry, z.array(entry, message).min(1, message)], message);
 }

@@ -1,5 +1,5 @@
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, type Alias, type Document } from "yaml";
-import { ProblemCollector, type SourcePosition } from "./config-problems.ts";
+import { ConfigProblemCollector, type SourcePosition } from "./config-problems.ts";
 
 /** Parses YAML into plain values and records the source position of every key and value. */
 
@@ -12,7 +12,7 @@ export interface ParsedYamlDocument {
   value: unknown;
   /** False if the YAML is malformed. The partially recovered value should then not be validated. */
   isWellFormed: boolean;
-  problems: ProblemCollector;
+  problems: ConfigProblemCollector;
 }
 
 /**
@@ -21,7 +21,7 @@ export interface ParsedYamlDocument {
  */
 export function parseYamlDocument(text: string, file: string): ParsedYamlDocument {
   const lines = new LineCounter();
-  const problems = new ProblemCollector(file);
+  const problems = new ConfigProblemCollector(file);
   const document = tryParseDocument(text, lines, problems);
   if (document === null) return { value: null, isWellFormed: false, problems };
   const getPosition = (offset: number | undefined): SourcePosition | null => {
@@ -46,7 +46,7 @@ export function parseYamlDocument(text: string, file: string): ParsedYamlDocumen
 function tryParseDocument(
   text: string,
   lineCounter: LineCounter,
-  problems: ProblemCollector,
+  problems: ConfigProblemCollector,
 ): Document | null {
   try {
     return parseDocument(text, { lineCounter, prettyErrors: false, strict: true, uniqueKeys: true });
@@ -79,7 +79,7 @@ class YamlConverter {
 
   constructor(
     private readonly document: Document,
-    private readonly problems: ProblemCollector,
+    private readonly problems: ConfigProblemCollector,
     private readonly getPosition: (offset: number | undefined) => SourcePosition | null,
   ) {}
 

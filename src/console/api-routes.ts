@@ -2,9 +2,9 @@ import type { Context as Request, Hono } from "hono";
 import { toStatusJson } from "../cluster/status-json.ts";
 import { isMasterChange } from "../features/history/failover-correlation.ts";
 import { mergeHistoryEntries, formatHistoryJson } from "../features/history/history-entries.ts";
-import { toMonthlyReportJson } from "../features/history/monthly-report.ts";
+import { toMonthlyAvailabilityReportJson } from "../features/history/monthly-report.ts";
 import {
-  evaluateServingChecks,
+  evaluateClientFacingChecks,
   toWriteAvailabilityJson,
 } from "../features/diagnostics/status/write-availability.ts";
 import type { Topology } from "../config/topology.ts";
@@ -12,7 +12,7 @@ import { parseSize } from "../base/units.ts";
 import { buildOpenApiDocument } from "./openapi.ts";
 import { getLoadedValue } from "./background-data.ts";
 import type { SseStreamServer } from "./console-limits.ts";
-import type { ConsoleView, ClusterWatcher } from "./cluster-watcher.ts";
+import type { ConsolePageModel, ConsolePageModelProvider } from "./cluster-watcher.ts";
 
 const NOT_LOADED_MESSAGE = "the data is still loading; try again\n";
 export const INVALID_MONTH_MESSAGE = "use the format YYYY-MM, for example ?month=2026-12\n";
@@ -23,12 +23,12 @@ export const INVALID_MONTH_MESSAGE = "use the format YYYY-MM, for example ?month
 export function registerApiRoutes(
   app: Hono,
   topology: Topology,
-  watcher: Omit<ClusterWatcher, "close">,
+  watcher: Omit<ConsolePageModelProvider, "close">,
   streams: SseStreamServer,
 ): void {
   const respondToProbe = (isOk: boolean, message: string, request: Request) =>
     request.text(`${message}\n`, isOk ? 200 : 503);
-  const findNodeStatus = ({ snapshot }: ConsoleView, id: string) =>
+  const findNodeStatus = ({ snapshot }: ConsolePageModel, id: string) =>
     snapshot.nodes.find(({ node }) => node === id);
   app.get("/api/status", async (request) => {
     const { snapshot, findings, writes } = await watcher.getView(true);
@@ -51,7 +51,7 @@ export function registerApiRoutes(
     const month = await watcher.getMonthReport(request.req.query("month"));
     return month === null
       ? request.text(INVALID_MONTH_MESSAGE, 400)
-      : request.json(toMonthlyReportJson(month));
+      : request.json(toMonthlyAvailabilityReportJson(month));
   });
   app.get("/api/memory", async (request) => request.json({ schema: 1, ...(await watcher.getKeyPrefixes()) }));
   for (const name of ["clients", "backups", "metrics"] as const)
@@ -70,7 +70,7 @@ export function registerApiRoutes(
   app.get("/liveness", (request) => request.text("ok\n"));
   app.get("/readiness", async (request) => {
     const { snapshot, writes } = await watcher.getView();
-    const failed = evaluateServingChecks(snapshot, writes).filter(({ ok }) => !ok);
+    const failed = evaluateClientFacingChecks(snapshot, writes).filter(({ ok }) => !ok);
     return respondToProbe(
       failed.length === 0,
       failed.map(({ check, detail }) => `${check}: ${detail}`).join("\n") || "ready",

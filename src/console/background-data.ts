@@ -1,14 +1,17 @@
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { describeError } from "../base/errors.ts";
-import { parseBackupCoverage, type BackupCoverage } from "../features/backup/catalog/backup-coverage.ts";
+import {
+  parseRecoveryPointSummary,
+  type RecoveryPointSummary,
+} from "../features/backup/catalog/backup-coverage.ts";
 import type { Context } from "../engine/context.ts";
 import {
-  RejectionTracker,
+  ClientRejectionTracker,
   summarizeSlowCommands,
-  type ClientsStatus,
+  type ClientErrorDiagnostics,
   type SlowCommandSummary,
 } from "../features/diagnostics/doctor/collect/client-activity.ts";
-import type { FailoverRecord } from "../features/history/failover-history.ts";
+import type { ReconstructedFailover } from "../features/history/failover-history.ts";
 import { readFailovers } from "../features/history/read-failovers.ts";
 import {
   fetchPrometheusGraphs,
@@ -19,11 +22,11 @@ import type { HistoryEvent } from "../state/history-file.ts";
 import type { Clock } from "../base/clock.ts";
 
 /** The data that console pages show in addition to the cluster status. It is loaded in the background. */
-export interface BackgroundData {
+export interface SupplementalConsoleData {
   /** The failovers of the last 31 days. */
-  failovers: LoadResult<FailoverRecord[]>;
-  clients: LoadResult<ClientsStatus>;
-  backups: LoadResult<BackupCoverage>;
+  failovers: LoadResult<ReconstructedFailover[]>;
+  clients: LoadResult<ClientErrorDiagnostics>;
+  backups: LoadResult<RecoveryPointSummary>;
   /**
    * Returns the latest metrics. They are loaded only on demand, because they cost more than all other data
    * together.
@@ -54,10 +57,10 @@ const MONTH_MS = 31 * 24 * 60 * MINUTE_MS;
  * Loads failovers, client problems, backups and metrics for the console pages. Each is refreshed at its own
  * interval, and only while a page is open.
  */
-export class BackgroundDataLoader {
-  private readonly failovers: BackgroundCache<FailoverRecord[]>;
-  private readonly clients: BackgroundCache<ClientsStatus>;
-  private readonly backups: BackgroundCache<BackupCoverage>;
+export class SupplementalConsoleDataLoader {
+  private readonly failovers: BackgroundCache<ReconstructedFailover[]>;
+  private readonly clients: BackgroundCache<ClientErrorDiagnostics>;
+  private readonly backups: BackgroundCache<RecoveryPointSummary>;
   private readonly metrics: BackgroundCache<RecentMetrics>;
   private readonly abortController = new AbortController();
   private loadCount = 0;
@@ -68,7 +71,7 @@ export class BackgroundDataLoader {
     const { clock } = ctx;
     const createCache = <T>(intervalMs: number, read: () => Promise<T>) =>
       new BackgroundCache(clock, intervalMs, read, () => void this.loadCount++);
-    const refusals = new RejectionTracker(ctx);
+    const refusals = new ClientRejectionTracker(ctx);
     this.failovers = createCache(Infinity, () =>
       readFailovers(ctx, this.observed?.history ?? [], clock.now() - MONTH_MS),
     );
@@ -85,7 +88,7 @@ export class BackgroundDataLoader {
       slowCommands: await summarizeSlowCommands(ctx),
     }));
     this.backups = createCache(10 * MINUTE_MS, async () =>
-      parseBackupCoverage(await runCli("backup", "list", "--skip-hidden", "--json"), clock.now()),
+      parseRecoveryPointSummary(await runCli("backup", "list", "--skip-hidden", "--json"), clock.now()),
     );
   }
 
@@ -93,7 +96,7 @@ export class BackgroundDataLoader {
     this.abortController.abort();
   }
 
-  getLatest(snapshot: Snapshot, history: readonly HistoryEvent[]): BackgroundData {
+  getLatest(snapshot: Snapshot, history: readonly HistoryEvent[]): SupplementalConsoleData {
     this.observed = { snapshot, history };
     const isBackupEvent = ({ kind }: HistoryEvent) => kind === "backup" || kind === "restore";
     const linkedReplicaCount = snapshot.nodes.filter(({ link }) => link === "up").length;

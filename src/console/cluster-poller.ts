@@ -1,4 +1,4 @@
-import { queryNodeBatch, type NodeReply, type BatchCommand } from "../cluster/batch-query.ts";
+import { queryNodeBatch, type NodeBatchResult, type BatchCommand } from "../cluster/batch-query.ts";
 import { evaluateFindings } from "../cluster/evaluate-findings.ts";
 import type { Finding } from "../cluster/finding.ts";
 import { listConvergenceIssues } from "../cluster/convergence.ts";
@@ -61,7 +61,7 @@ export class ClusterPoller {
     observation: ClusterObservation;
   } | null = null;
   private writeLatenciesMs: number[] = [];
-  private readonly pendingQueries = new Map<NodeId, { since: number; reply: Promise<NodeReply> }>();
+  private readonly pendingQueries = new Map<NodeId, { since: number; reply: Promise<NodeBatchResult> }>();
 
   constructor(private readonly ctx: Context) {}
 
@@ -161,7 +161,7 @@ export class ClusterPoller {
    * Sends one command to a node. If a query to that node is pending, waits until it completes or times out,
    * and returns its error if it failed.
    */
-  private async query(node: ClusterNode, command: BatchCommand): Promise<NodeReply> {
+  private async query(node: ClusterNode, command: BatchCommand): Promise<NodeBatchResult> {
     const previous = await this.pendingQueries.get(node.id)?.reply;
     if (previous !== undefined && "error" in previous) return previous;
     const { access, clock, pool } = this.ctx;

@@ -1,18 +1,22 @@
 import type { Context } from "../engine/context.ts";
 import { formatEventJson } from "../features/history/cluster-event.ts";
-import { EventStream } from "../features/history/event-stream.ts";
+import { ClusterEventStream } from "../features/history/event-stream.ts";
 import { analyzeKeyPrefixes, type KeyPrefixReport } from "../features/monitoring/key-sample.ts";
 import {
-  buildMonthlyReport,
+  buildMonthlyAvailabilityReport,
   formatMonth,
   parseMonthSpan,
-  type MonthlyReport,
+  type MonthlyAvailabilityReport,
 } from "../features/history/monthly-report.ts";
 import { readFailovers } from "../features/history/read-failovers.ts";
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import type { Topology } from "../config/topology.ts";
-import { BackgroundDataLoader, type CliRunner, type BackgroundData } from "./background-data.ts";
+import {
+  SupplementalConsoleDataLoader,
+  type CliRunner,
+  type SupplementalConsoleData,
+} from "./background-data.ts";
 import { EventFeed } from "./event-feed.ts";
 import {
   ClusterPoller,
@@ -22,7 +26,7 @@ import {
 } from "./cluster-poller.ts";
 
 /** All data from which the console pages are rendered, at one point in time. */
-export interface ConsoleView extends ClusterObservation, BackgroundData {
+export interface ConsolePageModel extends ClusterObservation, SupplementalConsoleData {
   history: HistoryEvent[];
   /** The nodes that have stopped replying since the observation. */
   unresponsive: readonly UnresponsiveNode[];
@@ -42,18 +46,18 @@ const KEY_SAMPLE_MAX_AGE_MS = 60_000;
  * Provides the cluster's state to the console. All clients share one observation, and the cluster is polled
  * only on demand.
  */
-export class ClusterWatcher {
+export class ConsolePageModelProvider {
   private readonly pool = new ConnectionPool();
   private readonly poller: ClusterPoller;
-  private readonly renderCache = new WeakMap<ConsoleView, Map<unknown, unknown>>();
+  private readonly renderCache = new WeakMap<ConsolePageModel, Map<unknown, unknown>>();
   private historyCache: { fingerprint: string; events: HistoryEvent[] } = { fingerprint: "", events: [] };
-  private lastPoll: { at: number; hasFreshMetrics: boolean; view: Promise<ConsoleView> } | null = null;
-  private view: ConsoleView | null = null;
-  private pendingView: Promise<ConsoleView> | null = null;
+  private lastPoll: { at: number; hasFreshMetrics: boolean; view: Promise<ConsolePageModel> } | null = null;
+  private view: ConsolePageModel | null = null;
+  private pendingView: Promise<ConsolePageModel> | null = null;
   private keySample: { at: number; prefixes: Promise<KeyPrefixReport> } | null = null;
-  private readonly backgroundData: BackgroundDataLoader;
+  private readonly backgroundData: SupplementalConsoleDataLoader;
   private readonly feed = new EventFeed(async (signal, publish) => {
-    const stream = new EventStream(this.ctx);
+    const stream = new ClusterEventStream(this.ctx);
     await stream.readRecent(0, () => false); // skips past events
     await stream.follow(signal, (event) => publish(formatEventJson(event)));
   });
@@ -64,7 +68,9 @@ export class ClusterWatcher {
   ) {
     const pooled = { ...ctx, pool: this.pool };
     this.poller = new ClusterPoller(pooled);
-    this.backgroundData = new BackgroundDataLoader(pooled, runCli, () => this.poller.getRecentSnapshot());
+    this.backgroundData = new SupplementalConsoleDataLoader(pooled, runCli, () =>
+      this.poller.getRecentSnapshot(),
+    );
   }
 
   /**
@@ -72,7 +78,7 @@ export class ClusterWatcher {
    * nothing has changed.
    * @param needsFreshMetrics requires the metrics in the view to be at most one second old as well
    */
-  getView(needsFreshMetrics = false): Promise<ConsoleView> {
+  getView(needsFreshMetrics = false): Promise<ConsolePageModel> {
     const now = this.ctx.clock.monotonic();
     const isReusable =
       this.lastPoll !== null &&
@@ -102,18 +108,23 @@ export class ClusterWatcher {
    * Returns the report data for a month such as `2026-12`, by default the current one. Returns null if the
    * month is invalid.
    */
-  async getMonthReport(month: string | undefined): Promise<MonthlyReport | null> {
+  async getMonthReport(month: string | undefined): Promise<MonthlyAvailabilityReport | null> {
     const { snapshot, history } = await this.getView();
     const span = parseMonthSpan(month ?? formatMonth(snapshot.observedAt));
     if (span === null) return null;
-    return buildMonthlyReport(snapshot, history, await readFailovers(this.ctx, history, span.fromMs), span);
+    return buildMonthlyAvailabilityReport(
+      snapshot,
+      history,
+      await readFailovers(this.ctx, history, span.fromMs),
+      span,
+    );
   }
 
   /**
    * Yields the current view and then one view per heartbeat, until `signal` aborts. All callers share the
    * same heartbeat.
    */
-  async *follow(signal: AbortSignal): AsyncGenerator<ConsoleView> {
+  async *follow(signal: AbortSignal): AsyncGenerator<ConsolePageModel> {
     yield await this.getView();
     while (!signal.aborted)
       yield await (this.pendingView ??= this.waitForNextView().finally(() => (this.pendingView = null)));
@@ -121,8 +132,8 @@ export class ClusterWatcher {
 
   /** Renders a page for a view. The result is cached, so all clients of the same page share one rendering. */
   async renderCached(
-    render: (topology: Topology, view: ConsoleView) => unknown,
-    view: ConsoleView,
+    render: (topology: Topology, view: ConsolePageModel) => unknown,
+    view: ConsolePageModel,
   ): Promise<string> {
     const renderedPages = this.renderCache.get(view) ?? new Map<unknown, unknown>();
     this.renderCache.set(view, renderedPages);
@@ -144,7 +155,7 @@ export class ClusterWatcher {
    * Waits one heartbeat and returns the next view. If nodes stop replying, returns the previous view with
    * those nodes marked instead of waiting for the observation.
    */
-  private async waitForNextView(): Promise<ConsoleView> {
+  private async waitForNextView(): Promise<ConsolePageModel> {
     await this.ctx.clock.sleep(HEARTBEAT_INTERVAL_MS);
     const previousPoll = this.lastPoll;
     const next = this.getView();
@@ -169,7 +180,7 @@ export class ClusterWatcher {
     return this.historyCache.events;
   }
 
-  private async buildView(needsFreshMetrics: boolean): Promise<ConsoleView> {
+  private async buildView(needsFreshMetrics: boolean): Promise<ConsolePageModel> {
     const [observation, history] = await Promise.all([
       needsFreshMetrics ? this.poller.observeFully() : this.poller.poll(),
       this.loadHistory(),
@@ -183,7 +194,7 @@ export class ClusterWatcher {
     const { view: previous } = this;
     const isNew =
       previous === null ||
-      Object.entries(view).some(([name, value]) => previous[name as keyof ConsoleView] !== value);
+      Object.entries(view).some(([name, value]) => previous[name as keyof ConsolePageModel] !== value);
     return isNew ? (this.view = view) : previous;
   }
 }
@@ -192,7 +203,10 @@ export class ClusterWatcher {
  * Returns a copy of the view with the unresponsive nodes. If the master is one of them, write availability
  * becomes unknown.
  */
-function withUnresponsiveNodes(view: ConsoleView, unresponsive: readonly UnresponsiveNode[]): ConsoleView {
+function withUnresponsiveNodes(
+  view: ConsolePageModel,
+  unresponsive: readonly UnresponsiveNode[],
+): ConsolePageModel {
   const master = unresponsive.find(({ node }) => node === view.snapshot.master?.node);
   if (master === undefined) return { ...view, unresponsive };
   const reason = `the master ${master.node} ${describeUnresponsiveNode(master)}`;

@@ -6,8 +6,8 @@ import { createConsoleApp } from "./console-app.ts";
 import { EventFeed } from "./event-feed.ts";
 import { CONSOLE_LIMITS } from "./console-limits.ts";
 import { statusResponseSchema } from "./openapi.ts";
-import type { JobRequest } from "./jobs.ts";
-import type { ClusterWatcher } from "./cluster-watcher.ts";
+import type { ConsoleJobCliArgs } from "./jobs.ts";
+import type { ConsolePageModelProvider } from "./cluster-watcher.ts";
 import { MAX_SESSIONS } from "./sessions.ts";
 
 const { topology, snapshot } = buildDefaultCluster();
@@ -16,7 +16,7 @@ const ORIGIN = "http://localhost:6500";
 let now: number;
 let sleepsMs: number[];
 let password: string;
-let startedJobs: { job: JobRequest; by: string; isConfirmed: boolean }[];
+let startedJobs: { job: ConsoleJobCliArgs; by: string; isConfirmed: boolean }[];
 
 beforeEach(() => {
   [now, sleepsMs, password, startedJobs] = [FIXTURE_NOW, [], "secret-1", []];
@@ -28,7 +28,11 @@ const clock: Clock = {
   sleep: async (ms) => void sleepsMs.push(ms),
 };
 
-function createApp(bind = "127.0.0.1", auth: "off" | "acl" = "off", overrides: Partial<ClusterWatcher> = {}) {
+function createApp(
+  bind = "127.0.0.1",
+  auth: "off" | "acl" = "off",
+  overrides: Partial<ConsolePageModelProvider> = {},
+) {
   const view = {
     snapshot,
     findings: evaluateFindings(topology, snapshot),
@@ -52,7 +56,7 @@ function createApp(bind = "127.0.0.1", auth: "off" | "acl" = "off", overrides: P
         output: "would move it",
         question: { text: "Move it?", answer: "name" } as const,
       }),
-      start: (job: JobRequest, by: string, isConfirmed: boolean) => {
+      start: (job: ConsoleJobCliArgs, by: string, isConfirmed: boolean) => {
         startedJobs.push({ job, by, isConfirmed });
         return "1-switchover";
       },

@@ -17,16 +17,16 @@ import { registerApiRoutes, INVALID_MONTH_MESSAGE } from "./api-routes.ts";
 import { LIVE_UPDATE_SCRIPT, BASE_CSS, BASE_CSS_CSP_HASH } from "../html/assets.ts";
 import { renderFindingHelpPage, renderMemoryPage } from "./static-pages.ts";
 import { registerAuthRoutes, installAuthMiddleware, isPublicPath } from "./console-auth.ts";
-import { renderPlainPage, type Html } from "../html/html.ts";
+import { renderStaticConsolePage, type Html } from "../html/html.ts";
 import { limitConcurrency, CONSOLE_LIMITS, SseStreamServer } from "./console-limits.ts";
-import { renderMonthlyReport } from "../features/history/monthly-report-page.ts";
+import { renderMonthlyAvailabilityReport } from "../features/history/monthly-report-page.ts";
 import { registerJobRoutes } from "./job-routes.ts";
 import { renderConsolePage, getPageRenderer, LIVE_PAGES } from "./dashboard-pages.ts";
 import { CONSOLE_PAGE_CSS } from "./page-style.ts";
 import { SessionStore } from "./sessions.ts";
-import type { ClusterWatcher } from "./cluster-watcher.ts";
+import type { ConsolePageModelProvider } from "./cluster-watcher.ts";
 import type { CliRunner } from "./background-data.ts";
-import type { JobRunner } from "./jobs.ts";
+import type { ConsoleJobRunner } from "./jobs.ts";
 
 /** The dependencies of the console. The caller supplies them because they depend on the runtime. */
 export interface ConsoleDependencies {
@@ -42,7 +42,7 @@ export interface ConsoleDependencies {
   password: () => string;
   /** The token of the read-only share link. It changes with the password and with the process. */
   linkToken: () => string;
-  jobRunner: JobRunner;
+  jobRunner: ConsoleJobRunner;
   runCli: CliRunner;
   /** Returns the contents of `docs/findings.md`. */
   readFindingsDoc: () => string;
@@ -62,7 +62,7 @@ const LOCALHOST_ONLY_MESSAGE =
 export function createConsoleApp(
   ctx: ConsoleAppContext,
   deps: ConsoleDependencies,
-  watcher: Omit<ClusterWatcher, "close">,
+  watcher: Omit<ConsolePageModelProvider, "close">,
 ): Hono {
   const { topology } = ctx;
   const sessions = new SessionStore(topology.name, deps.settings.port, deps.password, deps.linkToken, () =>
@@ -117,7 +117,7 @@ export function createConsoleApp(
   app.get("/report", async (request) => {
     const month = await watcher.getMonthReport(request.req.query("month"));
     if (month === null) return respondWithError(request, 400, "Invalid month", INVALID_MONTH_MESSAGE.trim());
-    return request.html(await renderMonthlyReport(month));
+    return request.html(await renderMonthlyAvailabilityReport(month));
   });
   app.get("/style.css", (request) =>
     request.body(BASE_CSS + CONSOLE_PAGE_CSS, 200, { "content-type": "text/css" }),
@@ -175,6 +175,6 @@ function respondWithError(
   message: string,
 ): Response | Promise<Response> {
   return request.req.header("accept")?.includes("text/html") === true
-    ? request.html(renderPlainPage(title, html`<p class="refused">${message}</p>`), code)
+    ? request.html(renderStaticConsolePage(title, html`<p class="refused">${message}</p>`), code)
     : request.text(`${title.toLowerCase()}: ${message}\n`, code);
 }

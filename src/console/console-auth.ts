@@ -2,7 +2,7 @@ import type { Context as Request, Hono } from "hono";
 import { html } from "hono/html";
 import type { Clock } from "../base/clock.ts";
 import type { Context } from "../engine/context.ts";
-import { renderPlainPage } from "../html/html.ts";
+import { renderStaticConsolePage } from "../html/html.ts";
 import type { ConsoleSession, SessionStore } from "./sessions.ts";
 import { sanitizeInputLine } from "./jobs.ts";
 
@@ -86,7 +86,7 @@ export function registerAuthRoutes(
   app.get("/share/:token", (request) => {
     if (!sessions.isShareToken(request.req.param("token")))
       return request.html(
-        renderPlainPage(
+        renderStaticConsolePage(
           "This link has expired",
           html`<p>
             The console was restarted or its password was changed. Run <code>vedette console</code> to get the
@@ -100,7 +100,7 @@ export function registerAuthRoutes(
     // A browser that arrives from another site, such as a chat, sends the cookie only after a same-site
     // navigation. So serve a page that refreshes instead of an HTTP redirect.
     return request.html(
-      renderPlainPage(
+      renderStaticConsolePage(
         topology.name,
         html`<p><a href="/wall">Continue</a></p>`,
         html`<meta http-equiv="refresh" content="0; url=/wall" />`,
@@ -131,7 +131,7 @@ function sanitizeUserName(input: unknown): string {
 }
 
 function renderLoginPage(cluster: string, returnPath: string, name: string, isWrongPassword: boolean) {
-  return renderPlainPage(
+  return renderStaticConsolePage(
     `Log in to ${cluster}`,
     html`<form method="post" action="/login">
       ${isWrongPassword ? html`<p class="refused" role="alert">Incorrect password.</p>` : null}

@@ -11,9 +11,9 @@ import {
 } from "../config/settings/console-settings.ts";
 import { isWildcardAddress } from "../config/names-and-addresses.ts";
 import type { Invocation } from "../terminal/command.ts";
-import { deriveLinkToken, createConsoleDependencies } from "./console-dependencies.ts";
-import { createStopSignal, type Io } from "../terminal/io.ts";
-import { openLenientContext } from "../terminal/open-context.ts";
+import { deriveShareLinkToken, createConsoleDependencies } from "./console-dependencies.ts";
+import { createStopAbortSignal, type Io } from "../terminal/io.ts";
+import { openPasswordOptionalContext } from "../terminal/open-context.ts";
 import { openInBrowser } from "../terminal/open-in-browser.ts";
 
 /** The listen address to use if the configuration has no console. */
@@ -24,7 +24,7 @@ const DEFAULT_CONSOLE_SETTINGS: ConsoleSettings = { bind: "127.0.0.1", port: 650
  * none is running, or `--port` is given, serves a console until Ctrl-C.
  */
 export async function runConsoleCommand({ io, options }: Invocation): Promise<number> {
-  const ctx = openLenientContext(io, options);
+  const ctx = openPasswordOptionalContext(io, options);
   const { topology, runtime } = ctx;
   if (options.newPassword === true) {
     resetConsolePassword(topology.stateDir);
@@ -45,7 +45,7 @@ export async function runConsoleCommand({ io, options }: Invocation): Promise<nu
       service.url,
       settings,
       password,
-      needsLogin ? deriveLinkToken(password, identity) : null,
+      needsLogin ? deriveShareLinkToken(password, identity) : null,
     );
     if (io.terminal) openInBrowser(service.url);
     return 0;
@@ -54,7 +54,7 @@ export async function runConsoleCommand({ io, options }: Invocation): Promise<nu
   if (!Number.isInteger(port) || port < 0 || port > 65_535)
     throw new UsageError(`parsing --port ${options.port}: the port must be an integer from 0 to 65535`);
   const dependencies = createConsoleDependencies(topology, { ...settings, port });
-  await serveConsole(ctx, dependencies, createStopSignal(), (url) => {
+  await serveConsole(ctx, dependencies, createStopAbortSignal(), (url) => {
     // A cluster that was never started has no state directory in which to store the password.
     if (runtime.wasStarted())
       printConsoleAccess(

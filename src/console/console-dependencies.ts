@@ -4,10 +4,10 @@ import { existsSync, readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import * as z from "zod";
 import type { ConsoleDependencies } from "./console-app.ts";
-import type { JobRunner, JobRequest, JobPreview } from "./jobs.ts";
+import type { ConsoleJobRunner, ConsoleJobCliArgs, ConsoleJobPreview } from "./jobs.ts";
 import { VedetteError } from "../base/errors.ts";
 import { getConsolePassword } from "../runtimes/host/aux-service-secrets.ts";
-import { JobFiles } from "../runtimes/host/job-files.ts";
+import { ConsoleJobFileStore } from "../runtimes/host/job-files.ts";
 import { readText } from "../state/state-files.ts";
 import { getOwnProcessIdentity, type ProcessIdentity } from "../state/process-identity.ts";
 import { resolvePackageFile } from "../runtimes/host/package-files.ts";
@@ -33,7 +33,7 @@ export function createConsoleDependencies(
     settings,
     tls: isConsoleOnLoopback(settings) ? null : () => readConsoleCertificate(topology),
     password,
-    linkToken: () => deriveLinkToken(password(), getOwnProcessIdentity()),
+    linkToken: () => deriveShareLinkToken(password(), getOwnProcessIdentity()),
     jobRunner: new CliJobRunner(topology),
     runCli: (...args) => captureCliOutput(topology, ...args),
     readFindingsDoc: () => readFileSync(resolvePackageFile("docs/findings.md"), "utf8"),
@@ -44,7 +44,7 @@ export function createConsoleDependencies(
  * Derives the token of the read-only share link. It is valid for one password and one console process, because a
  * browser that opens the link while the console is down sends the token to any process that has bound the port.
  */
-export function deriveLinkToken(password: string, { pid, start, boot }: ProcessIdentity): string {
+export function deriveShareLinkToken(password: string, { pid, start, boot }: ProcessIdentity): string {
   return createHmac("sha256", password).update(`look ${pid} ${start} ${boot}`).digest("base64url");
 }
 
@@ -75,8 +75,8 @@ const dryRunOutputSchema = z.object({
 });
 
 /** Plans and runs the console's jobs by spawning the `vedette` CLI. */
-export class CliJobRunner extends JobFiles implements JobRunner {
-  async preview({ args }: JobRequest): Promise<JobPreview> {
+export class CliJobRunner extends ConsoleJobFileStore implements ConsoleJobRunner {
+  async preview({ args }: ConsoleJobCliArgs): Promise<ConsoleJobPreview> {
     const { topology } = this;
     const command = buildCliArgs(topology, [...args, "--dry-run", "--json"]);
     try {
@@ -90,7 +90,7 @@ export class CliJobRunner extends JobFiles implements JobRunner {
     }
   }
 
-  start({ args, reason }: JobRequest, by: string, isConfirmed: boolean): string {
+  start({ args, reason }: ConsoleJobCliArgs, by: string, isConfirmed: boolean): string {
     const command = buildCliArgs(this.topology, [...args, ...(isConfirmed ? ["--yes"] : [])]);
     const hasReasonOption = args.some((word) => word.startsWith("--reason="));
     const env = { VEDETTE_FOR: by, ...(!hasReasonOption && reason !== "" && { VEDETTE_REASON: reason }) };

@@ -9,7 +9,7 @@ import { getConsoleUrl } from "../config/settings/console-settings.ts";
 import { isWildcardAddress } from "../config/names-and-addresses.ts";
 import { createConsoleApp, type ConsoleDependencies } from "./console-app.ts";
 import { CONSOLE_LIMITS } from "./console-limits.ts";
-import { ClusterWatcher } from "./cluster-watcher.ts";
+import { ConsolePageModelProvider } from "./cluster-watcher.ts";
 
 /**
  * The interval at which the TLS certificate is reloaded. Hourly is enough, because certificates are renewed
@@ -29,7 +29,7 @@ export async function serveConsole(
   onListening: (url: string) => void,
 ): Promise<void> {
   const { settings: listenAddress, tls } = deps;
-  const watcher = new ClusterWatcher(ctx, deps.runCli);
+  const watcher = new ConsolePageModelProvider(ctx, deps.runCli);
   // Always pass a hostname. Otherwise Node.js also listens on all IPv6 addresses, which the firewall may not
   // cover.
   const hostname = isWildcardAddress(listenAddress.bind)

@@ -2,14 +2,14 @@ import { html } from "hono/html";
 import prettyMs from "pretty-ms";
 import { describeLostWrites } from "../cluster/checks/lost-writes-checks.ts";
 import { findLastRestoreDrillTime } from "../features/diagnostics/doctor/last-verified.ts";
-import type { BackupCoverage } from "../features/backup/catalog/backup-coverage.ts";
+import type { RecoveryPointSummary } from "../features/backup/catalog/backup-coverage.ts";
 import { findLongestGap, formatSpanDuration } from "../features/history/write-gaps.ts";
 import { roundUpToNiceNumber } from "../html/chart-axis.ts";
 import { getLoadedValue } from "./background-data.ts";
 import { renderTile, type Html } from "../html/html.ts";
 import { getRolesAndOutages } from "./timeline.ts";
 import { formatTimeWithDay } from "../base/time-format.ts";
-import type { ConsoleView } from "./cluster-watcher.ts";
+import type { ConsolePageModel } from "./cluster-watcher.ts";
 import { pluralize } from "../base/units.ts";
 
 /** The maximum number of clients that are listed for writing to a replica. */
@@ -19,7 +19,7 @@ const MAX_LISTED_CLIENTS = 5;
  * Renders the dashboard card on client service: write latency, today's longest write outage, rejected
  * commands and connections.
  */
-export function renderClientsCard(view: ConsoleView): Html {
+export function renderClientsCard(view: ConsolePageModel): Html {
   const { snapshot, writeLatencyMs } = view;
   const midnight = new Date(snapshot.observedAt).setHours(0, 0, 0, 0);
   const gap = findLongestGap(getRolesAndOutages(view, midnight).gaps);
@@ -59,7 +59,7 @@ function formatWriteLatency(ms: number | null): string {
  * Renders the dashboard card on data safety: backups, the last restore drill, and writes that a failover has
  * lost.
  */
-export function renderDataSafetyCard({ snapshot, history, backups }: ConsoleView): Html {
+export function renderDataSafetyCard({ snapshot, history, backups }: ConsolePageModel): Html {
   const { observedAt: now, lostWrites = [], unreadableLostWrites = [] } = snapshot;
   const lostWriteRecordCount = lostWrites.length + unreadableLostWrites.length;
   const formatAge = (time: number | null, fallback: string) =>
@@ -84,7 +84,7 @@ export function renderDataSafetyCard({ snapshot, history, backups }: ConsoleView
   </section>`;
 }
 
-function describeRecoveryWindow({ recoveryWindow }: BackupCoverage, now: number): string {
+function describeRecoveryWindow({ recoveryWindow }: RecoveryPointSummary, now: number): string {
   if (recoveryWindow === null) return "oldest verified backup";
   return `oldest verified backup; point-in-time recovery from ${formatTimeWithDay(recoveryWindow.from, now)} to ${formatTimeWithDay(recoveryWindow.until, now)}`;
 }

@@ -8,18 +8,22 @@ import {
 } from "../../test/support/cluster-builder.ts";
 import { FINDING_CODES } from "../cluster/finding.ts";
 import { evaluateFindings } from "../cluster/evaluate-findings.ts";
-import type { FailoverRecord } from "../features/history/failover-history.ts";
-import { buildMonthlyReport, formatMonth, parseMonthSpan } from "../features/history/monthly-report.ts";
+import type { ReconstructedFailover } from "../features/history/failover-history.ts";
+import {
+  buildMonthlyAvailabilityReport,
+  formatMonth,
+  parseMonthSpan,
+} from "../features/history/monthly-report.ts";
 import { GRAPH_TITLES, createMetricGraph } from "../features/monitoring/metric-graphs.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
-import type { BackgroundData } from "./background-data.ts";
+import type { SupplementalConsoleData } from "./background-data.ts";
 import { describeFailoverForecast } from "../cluster/failover-forecast.ts";
 import { renderFindingHelpPage } from "./static-pages.ts";
-import { renderMonthlyReport } from "../features/history/monthly-report-page.ts";
+import { renderMonthlyAvailabilityReport } from "../features/history/monthly-report-page.ts";
 import { renderConsolePage, getPageRenderer } from "./dashboard-pages.ts";
-import type { ConsoleView } from "./cluster-watcher.ts";
+import type { ConsolePageModel } from "./cluster-watcher.ts";
 
-const NO_BACKGROUND_DATA: BackgroundData = {
+const NO_BACKGROUND_DATA: SupplementalConsoleData = {
   failovers: null,
   clients: null,
   backups: null,
@@ -28,7 +32,7 @@ const NO_BACKGROUND_DATA: BackgroundData = {
 };
 const WRITES_OK = { ok: true, reason: null, since: null, latencyMs: 0.4 };
 
-const FAILOVER: FailoverRecord = {
+const FAILOVER: ReconstructedFailover = {
   kind: "failover",
   time: FIXTURE_NOW - 30 * 60_000,
   timeOrigin: "fault",
@@ -55,7 +59,10 @@ const FAILOVER: FailoverRecord = {
   sources: ["supervisor"],
 };
 
-function createView(fixture = buildDefaultCluster(), overrides: Partial<ConsoleView> = {}): ConsoleView {
+function createView(
+  fixture = buildDefaultCluster(),
+  overrides: Partial<ConsolePageModel> = {},
+): ConsolePageModel {
   const { topology, snapshot } = fixture;
   return {
     snapshot,
@@ -69,7 +76,7 @@ function createView(fixture = buildDefaultCluster(), overrides: Partial<ConsoleV
   };
 }
 
-const renderOverview = async (fixture = buildDefaultCluster(), overrides: Partial<ConsoleView> = {}) =>
+const renderOverview = async (fixture = buildDefaultCluster(), overrides: Partial<ConsolePageModel> = {}) =>
   String(await getPageRenderer("all")(fixture.topology, createView(fixture, overrides)));
 
 it("shows in the headline whether clients can write and since when the master has its role", async () => {
@@ -229,14 +236,16 @@ it("renders a self-contained monthly report and states when a month has no data"
   const span = parseMonthSpan(formatMonth(FIXTURE_NOW)) ?? { fromMs: 0, toMs: 0 };
   const failed = { time: FIXTURE_NOW - 60_000, kind: "drill", cause: "<b>kill: FAILED", by: "x" } as const;
   const history = [{ time: FIXTURE_NOW - 3_600_000, kind: "supervisor", by: "supervisor" } as const, failed];
-  const report = await renderMonthlyReport(buildMonthlyReport(snapshot, history, [FAILOVER], span));
+  const report = await renderMonthlyAvailabilityReport(
+    buildMonthlyAvailabilityReport(snapshot, history, [FAILOVER], span),
+  );
   expect(report).toMatch(/99\.993 % available/);
   expect(report).toMatch(/badge bad">failed<.*&lt;b&gt;kill: FAILED/s);
   expect(report).toMatch(/no writes for 250ms/);
   expect(report).not.toMatch(/https?:|src=|@import|url\(|<script|<link|<img/i);
-  expect(await renderMonthlyReport(buildMonthlyReport(snapshot, [], [], span))).toContain(
-    "No data is available for this month",
-  );
+  expect(
+    await renderMonthlyAvailabilityReport(buildMonthlyAvailabilityReport(snapshot, [], [], span)),
+  ).toContain("No data is available for this month");
 });
 
 it("names the next failover candidate, or the reason why there is none", () => {

@@ -1,6 +1,6 @@
 import { html, raw } from "hono/html";
 import type { Finding } from "../cluster/finding.ts";
-import { getMasterName } from "../cluster/cluster-view.ts";
+import { getReportedMasterIdOrAddress } from "../cluster/cluster-view.ts";
 import { formatWriteAvailability } from "../features/diagnostics/status/write-availability.ts";
 import type { Topology } from "../config/topology.ts";
 import { renderClientsCard, renderDataSafetyCard } from "./dashboard-cards.ts";
@@ -11,12 +11,12 @@ import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, type Html } from "../html/h
 import { JOB_MENU_HTML, renderJobLink } from "./job-pages.ts";
 import { renderTimeline } from "./timeline.ts";
 import { formatHourMinute, formatTimeWithDay } from "../base/time-format.ts";
-import type { ConsoleView } from "./cluster-watcher.ts";
+import type { ConsolePageModel } from "./cluster-watcher.ts";
 import { HOUR_MS } from "../base/units.ts";
 
 const SEVERITY_CLASSES = { error: "bad", warning: "poor", info: "plain" } as const;
 
-type PageRenderer = (topology: Topology, view: ConsoleView) => Html;
+type PageRenderer = (topology: Topology, view: ConsolePageModel) => Html;
 
 /**
  * The renderers of the pages with live updates, by name. A page's path is `/<name>`, except for `all`, which
@@ -84,11 +84,11 @@ function renderNavBar(cluster: string, currentPage: string, canRunJobs: boolean)
  * Renders the headline: whether clients can write, followed by the master and when it was promoted, or by the
  * reason why writes fail.
  */
-function renderHeadline({ snapshot, writes, history, findings }: ConsoleView): Html {
+function renderHeadline({ snapshot, writes, history, findings }: ConsolePageModel): Html {
   const { ok, reason } = writes;
   const stoppedFinding = findings.find(({ code }) => code === "NOT_STARTED" || code === "ALL_DOWN");
   const writeStatusText = formatWriteAvailability(writes, snapshot.observedAt);
-  const master = getMasterName(snapshot);
+  const master = getReportedMasterIdOrAddress(snapshot);
   const since = history.findLast(
     ({ kind, to }) => (kind === "failover" || kind === "switchover") && to === master,
   )?.time;
@@ -103,7 +103,7 @@ function renderHeadline({ snapshot, writes, history, findings }: ConsoleView): H
 }
 
 /** Renders the cluster diagram and the forecast of what happens if the master fails. */
-function renderDiagramSection(topology: Topology, { snapshot, unresponsive }: ConsoleView): Html {
+function renderDiagramSection(topology: Topology, { snapshot, unresponsive }: ConsolePageModel): Html {
   return html`<section class="picture">
     <p class="outlook">${describeFailoverForecast(topology, snapshot)}</p>
     ${renderClusterDiagram(topology, snapshot, unresponsive)}
@@ -111,11 +111,11 @@ function renderDiagramSection(topology: Topology, { snapshot, unresponsive }: Co
 }
 
 /** Renders the page for a wall display, which is readable from a distance. */
-function renderWallPage(topology: Topology, view: ConsoleView): Html {
+function renderWallPage(topology: Topology, view: ConsolePageModel): Html {
   return html`${renderHeadline(view)} ${renderDiagramSection(topology, view)}`;
 }
 
-function renderOverviewPage(topology: Topology, view: ConsoleView): Html {
+function renderOverviewPage(topology: Topology, view: ConsolePageModel): Html {
   const { snapshot, findings } = view;
   const problems = findings.filter(({ severity }) => severity !== "info");
   const infos = findings.filter(({ severity }) => severity === "info");
@@ -182,5 +182,5 @@ function createTimelinePage(title: string, durationMs: number): PageRenderer {
 }
 
 /** Renders the footer with the time of the observation. */
-const renderFooter = ({ snapshot }: ConsoleView): Html =>
+const renderFooter = ({ snapshot }: ConsolePageModel): Html =>
   html`<footer>As of ${formatHourMinute(snapshot.observedAt)}</footer>`;

@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { EventFeed, MAX_BACKLOG } from "./event-feed.ts";
+import { EventFeed, MAX_SUBSCRIBER_BACKLOG_EVENTS } from "./event-feed.ts";
 
 function createFeed() {
   const runs: { signal: AbortSignal; publish: (event: string) => void; fail: (error: Error) => void }[] = [];
@@ -42,7 +42,7 @@ it("drops a subscriber that stops reading and keeps the others", async () => {
   const { runs, subscribe } = createFeed();
   const [stalled, reading] = [subscribe(), subscribe()];
   let next = reading.first;
-  for (let count = 0; count < MAX_BACKLOG + 2; count++, next = reading.events.next()) {
+  for (let count = 0; count < MAX_SUBSCRIBER_BACKLOG_EVENTS + 2; count++, next = reading.events.next()) {
     runs[0]!.publish(String(count));
     expect((await next).value).toBe(String(count));
   }

@@ -1,5 +1,5 @@
 /** A subscriber that is this many events behind is disconnected. */
-export const MAX_BACKLOG = 1_000;
+export const MAX_SUBSCRIBER_BACKLOG_EVENTS = 1_000;
 
 /** Reports events to `publish` until `signal` aborts. */
 export type EventSource = (signal: AbortSignal, publish: (event: string) => void) => Promise<void>;
@@ -49,7 +49,7 @@ export class EventFeed {
 
   private publish(event: string): void {
     for (const subscriber of this.subscribers) {
-      if (subscriber.backlog.push(event) > MAX_BACKLOG) this.remove(subscriber);
+      if (subscriber.backlog.push(event) > MAX_SUBSCRIBER_BACKLOG_EVENTS) this.remove(subscriber);
       subscriber.wake();
     }
   }

@@ -1,15 +1,20 @@
-import type { JobStatus } from "../runtimes/host/job-files.ts";
+import type { ConsoleJobStatus } from "../runtimes/host/job-files.ts";
 import { html } from "hono/html";
 import { listAllNodes, type Topology } from "../config/topology.ts";
 import {
   getJobDefinition,
   getJobFormUrl,
   JOB_DEFINITIONS,
-  type JobInput,
+  type JobFormValues,
   type JobName,
-  type JobPreview,
+  type ConsoleJobPreview,
 } from "./jobs.ts";
-import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, renderPlainPage, type Html } from "../html/html.ts";
+import {
+  LIVE_UPDATE_SCRIPT_TAG,
+  renderHtmlDocument,
+  renderStaticConsolePage,
+  type Html,
+} from "../html/html.ts";
 import { formatDateAndMinute } from "../base/time-format.ts";
 
 /**
@@ -36,7 +41,7 @@ export function renderJobLink(action: string): Html | null {
 /** The state of a job form: the job type, the values entered so far and the CSRF token. */
 export interface JobFormState {
   name: JobName;
-  input: JobInput;
+  input: JobFormValues;
   /** The CSRF token of the current session. */
   token: string;
 }
@@ -54,7 +59,7 @@ export function renderJobForm(
     for: renderDurationField,
     reason: renderReasonField,
   };
-  return renderPlainPage(
+  return renderStaticConsolePage(
     `${title}: ${topology.name}`,
     html`<p>${description}</p>
       ${renderErrors(problems)}
@@ -73,11 +78,11 @@ export function renderJobForm(
 export function renderJobPreview(
   topology: Topology,
   { name, input, token }: JobFormState,
-  { output, question }: JobPreview,
+  { output, question }: ConsoleJobPreview,
   previewId: string,
   problems: readonly string[] = [],
 ): Html {
-  return renderPlainPage(
+  return renderStaticConsolePage(
     `${getJobDefinition(name).title}: ${topology.name}`,
     html`${renderErrors(problems)}
       <pre tabindex="0">${output.trim()}</pre>
@@ -107,7 +112,7 @@ const JOB_STATE_LABELS = {
 } as const;
 
 /** Renders the part of a job's page that is updated while the job runs. */
-export function renderJobProgress({ state, argv, by, reason, at, output }: JobStatus): Html {
+export function renderJobProgress({ state, argv, by, reason, at, output }: ConsoleJobStatus): Html {
   const [tone, title] = JOB_STATE_LABELS[state];
   return html`<h1 class="${tone}">${title}<small>${formatJobCommand(argv)}</small></h1>
     <p>${formatDateAndMinute(at)}, started by ${by}${formatReasonSuffix(reason)}</p>
@@ -123,7 +128,7 @@ export function renderJobProgress({ state, argv, by, reason, at, output }: JobSt
 }
 
 /** Renders the page that shows a job's state and output, with live updates. */
-export function renderJobPage(job: JobStatus): Html {
+export function renderJobPage(job: ConsoleJobStatus): Html {
   return renderHtmlDocument(
     formatJobCommand(job.argv),
     html`<body>
@@ -140,13 +145,13 @@ export function renderJobPage(job: JobStatus): Html {
 }
 
 /** Renders the page that lists jobs and their states. */
-export function renderJobList({ name }: Topology, jobs: readonly JobStatus[]): Html {
-  const renderItem = ({ id, argv, by, reason, at, state }: JobStatus) =>
+export function renderJobList({ name }: Topology, jobs: readonly ConsoleJobStatus[]): Html {
+  const renderItem = ({ id, argv, by, reason, at, state }: ConsoleJobStatus) =>
     html`<li>
       <a href="/jobs/${id}">${formatJobCommand(argv)}</a>: ${JOB_STATE_LABELS[state][1].toLowerCase()}<br />
       <span class="code">${formatDateAndMinute(at)}, started by ${by}${formatReasonSuffix(reason)}</span>
     </li>`;
-  return renderPlainPage(
+  return renderStaticConsolePage(
     `Jobs: ${name}`,
     html`${
         jobs.length === 0

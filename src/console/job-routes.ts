@@ -8,12 +8,12 @@ import {
   JOB_FIELDS,
   isJobName,
   getJobDefinition,
-  parseJobRequest,
-  type JobRunner,
-  type JobInput,
-  type JobPreview,
+  parseJobFormToCliArgs,
+  type ConsoleJobRunner,
+  type JobFormValues,
+  type ConsoleJobPreview,
 } from "./jobs.ts";
-import { renderPlainPage } from "../html/html.ts";
+import { renderStaticConsolePage } from "../html/html.ts";
 import {
   renderJobForm,
   renderJobList,
@@ -37,7 +37,7 @@ const JOB_POLL_INTERVAL_MS = 300;
 export function registerJobRoutes(
   app: Hono,
   ctx: Pick<Context, "topology" | "clock">,
-  jobRunner: JobRunner,
+  jobRunner: ConsoleJobRunner,
   sessions: SessionStore,
   streams: SseStreamServer,
 ): void {
@@ -59,9 +59,9 @@ export function registerJobRoutes(
     if (session === null || !sessions.isCsrfToken(session, form["token"]))
       return respondForbidden(request, name);
     const formState = { name, input: readJobInput(form), token: session.csrfToken };
-    const job = parseJobRequest(topology, name, formState.input);
+    const job = parseJobFormToCliArgs(topology, name, formState.input);
     if (Array.isArray(job)) return request.html(renderJobForm(topology, formState, job), 400);
-    let preview: JobPreview;
+    let preview: ConsoleJobPreview;
     try {
       const { staticPreview } = getJobDefinition(name);
       preview =
@@ -99,7 +99,7 @@ export function registerJobRoutes(
 async function* streamJobProgress(
   { clock }: Pick<Context, "clock">,
   disconnected: AbortSignal,
-  getJob: () => ReturnType<JobRunner["find"]>,
+  getJob: () => ReturnType<ConsoleJobRunner["find"]>,
 ) {
   for (let last = ""; !disconnected.aborted; await clock.sleep(JOB_POLL_INTERVAL_MS, disconnected)) {
     const job = getJob();
@@ -123,14 +123,14 @@ function respondForbidden(request: Request, name: string): Response | Promise<Re
     Nothing was changed. Running a job requires a valid login: <a href="${login}">log in</a> and submit the
     job again.
   </p>`;
-  return request.html(renderPlainPage("Job not started", message), 403);
+  return request.html(renderStaticConsolePage("Job not started", message), 403);
 }
 
 /**
  * Returns a hash that identifies a job preview. Numbers are ignored, because they change between the preview
  * and the confirmation.
  */
-function hashJobPreview({ output, question }: JobPreview): string {
+function hashJobPreview({ output, question }: ConsoleJobPreview): string {
   const text = `${output}\n${question?.text ?? ""}`.replaceAll(/(?<![\w-])\d[\d.,]*/g, "0");
   return createHash("sha256").update(text).digest("base64url");
 }
@@ -151,8 +151,8 @@ function validateConfirmation(
     : [`The name that you typed does not match the cluster name (${cluster}). Nothing was changed.`];
 }
 
-function readJobInput(form: Record<string, unknown>): JobInput {
-  const input: JobInput = {};
+function readJobInput(form: Record<string, unknown>): JobFormValues {
+  const input: JobFormValues = {};
   for (const field of JOB_FIELDS) if (typeof form[field] === "string") input[field] = form[field];
   return input;
 }

@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
-import { getJobFormUrl, parseJobRequest, type JobInput, type JobName } from "./jobs.ts";
+import { getJobFormUrl, parseJobFormToCliArgs, type JobFormValues, type JobName } from "./jobs.ts";
 
 const { topology } = buildDefaultCluster();
-const toCommandLine = (name: JobName, input: JobInput) => {
-  const job = parseJobRequest(topology, name, input);
+const toCommandLine = (name: JobName, input: JobFormValues) => {
+  const job = parseJobFormToCliArgs(topology, name, input);
   return Array.isArray(job) ? job : job.args.join(" ");
 };
 

@@ -1,6 +1,6 @@
 import { findNode, type Topology } from "../config/topology.ts";
 import { parseDuration } from "../base/units.ts";
-import type { JobStatus } from "../runtimes/host/job-files.ts";
+import type { ConsoleJobStatus } from "../runtimes/host/job-files.ts";
 import type { ConfirmationPrompt } from "../engine/operation.ts";
 
 /** The names of the fields that a job form can contain. */
@@ -81,9 +81,9 @@ export function isJobName(name: string): name is JobName {
 }
 
 /** The values of a job's fields, from a submitted form or a link's query string. */
-export type JobInput = Partial<Record<JobField, string>>;
+export type JobFormValues = Partial<Record<JobField, string>>;
 
-export interface JobRequest {
+export interface ConsoleJobCliArgs {
   /** The command-line arguments after `vedette`. */
   args: string[];
   /** The user's reason for the job, or an empty string. It may also appear in the arguments as `--reason`. */
@@ -94,7 +94,11 @@ export interface JobRequest {
  * Validates a job form and converts it to command-line arguments.
  * @returns the job request, or one error message for each invalid field
  */
-export function parseJobRequest(topology: Topology, name: JobName, input: JobInput): JobRequest | string[] {
+export function parseJobFormToCliArgs(
+  topology: Topology,
+  name: JobName,
+  input: JobFormValues,
+): ConsoleJobCliArgs | string[] {
   const { fields, takesReason } = getJobDefinition(name);
   const [node, to, duration] = [input.node ?? "", input.to ?? "", input.for ?? ""];
   const isNode = (id: string) => findNode(topology, id) !== null;
@@ -144,7 +148,7 @@ export function getJobFormUrl(action: string): string | null {
 }
 
 /** A preview of what a job would do if it ran now. */
-export interface JobPreview {
+export interface ConsoleJobPreview {
   /** The preview text, as printed in a terminal. */
   output: string;
   /** The confirmation prompt. Null if the job causes no loss and needs no confirmation. */
@@ -152,19 +156,19 @@ export interface JobPreview {
 }
 
 /** Runs console jobs as separate processes, which keep running if the console exits. */
-export interface JobRunner {
+export interface ConsoleJobRunner {
   /**
    * Previews a job without changing anything. Throws with the command's own error message if the job is
    * currently not allowed.
    */
-  preview(job: JobRequest): Promise<JobPreview>;
+  preview(job: ConsoleJobCliArgs): Promise<ConsoleJobPreview>;
   /**
    * Starts a job's command and returns the job ID.
    * @param isConfirmed true if the user confirmed the command's prompt; if false, the command fails when it
    *   turns out to need a confirmation
    */
-  start(job: JobRequest, userName: string, isConfirmed: boolean): string;
-  find(id: string): JobStatus | null;
+  start(job: ConsoleJobCliArgs, userName: string, isConfirmed: boolean): string;
+  find(id: string): ConsoleJobStatus | null;
   /** Returns the recent jobs, newest first. */
-  listRecent(): JobStatus[];
+  listRecent(): ConsoleJobStatus[];
 }

@@ -4,7 +4,7 @@ import { estimateMsUntilMemoryFull } from "../cluster/memory-trend.ts";
 import type { Topology } from "../config/topology.ts";
 import { renderLineChart } from "./line-chart.ts";
 import { createNumberCell, renderTableRow, renderHtmlTable, type Html } from "../html/html.ts";
-import type { ConsoleView } from "./cluster-watcher.ts";
+import type { ConsolePageModel } from "./cluster-watcher.ts";
 import { HOUR_MS } from "../base/units.ts";
 import type { SlowCommandSummary } from "../features/diagnostics/doctor/collect/client-activity.ts";
 
@@ -16,7 +16,7 @@ const MAX_SLOW_COMMAND_ROWS = 10;
  */
 export function renderMetricsPage(
   { redis }: Topology,
-  { snapshot, getMetrics: loadMetrics }: ConsoleView,
+  { snapshot, getMetrics: loadMetrics }: ConsolePageModel,
 ): Html {
   const latest = loadMetrics();
   const heading = html`<h1 class="title">Metrics for the last hour</h1>`;

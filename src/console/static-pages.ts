@@ -3,7 +3,7 @@ import prettyBytes from "pretty-bytes";
 import type { KeyPrefixReport } from "../features/monitoring/key-sample.ts";
 import {
   createNumberCell,
-  renderPlainPage,
+  renderStaticConsolePage,
   renderTableRow,
   renderHtmlTable,
   type Html,
@@ -46,7 +46,7 @@ export function renderFindingHelpPage(markdown: string, code: string): Html | nu
   const text = section?.split(/\n##/)[0]?.trim();
   return text === undefined
     ? null
-    : renderPlainPage(code, html`${text.split(/\n{2,}/).map(renderParagraph)}`);
+    : renderStaticConsolePage(code, html`${text.split(/\n{2,}/).map(renderParagraph)}`);
 }
 
 function renderParagraph(text: string): Html {

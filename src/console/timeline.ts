@@ -4,7 +4,7 @@ import { isMasterChange } from "../features/history/failover-correlation.ts";
 import {
   describeFailoverDetails,
   buildFailoverTimeline,
-  type FailoverRecord,
+  type ReconstructedFailover,
 } from "../features/history/failover-history.ts";
 import { describeWriteGaps, computeWriteGaps, findObservedOutages } from "../features/history/write-gaps.ts";
 import {
@@ -17,10 +17,14 @@ import { buildRoleTimelines, findShutdownPeriods } from "../features/history/rol
 import type { Topology } from "../config/topology.ts";
 import { createWallClockAxis, PHONE_CHART_SIZE } from "../html/chart-axis.ts";
 import { getLoadedValue } from "./background-data.ts";
-import { createWriteOutageSeries, renderRoleChart, type RoleSeries } from "../features/history/role-chart.ts";
+import {
+  createWriteOutageSeries,
+  renderRoleChart,
+  type RoleChartSeries,
+} from "../features/history/role-chart.ts";
 import { renderEventTable, renderTableRow, createStyledCell, type Html } from "../html/html.ts";
 import { formatHourMinute, formatDayMonth } from "../base/time-format.ts";
-import type { ConsoleView } from "./cluster-watcher.ts";
+import type { ConsolePageModel } from "./cluster-watcher.ts";
 
 /** The horizontal resolution of the timeline chart: the number of time steps across its width. */
 const TIME_STEP_COUNT = 360;
@@ -35,7 +39,12 @@ const CLOCK_SKEW_TOLERANCE_MS = 60_000;
  * @param since the start of the timeline (Unix time in ms)
  * @param maxRows the maximum number of history entries to list, newest first
  */
-export function renderTimeline(topology: Topology, view: ConsoleView, since: number, maxRows: number): Html {
+export function renderTimeline(
+  topology: Topology,
+  view: ConsolePageModel,
+  since: number,
+  maxRows: number,
+): Html {
   const { snapshot, history } = view;
   const now = snapshot.observedAt;
   // Round the range up to an imperceptibly small step. Otherwise the chart would shift every second and be
@@ -52,7 +61,7 @@ export function renderTimeline(topology: Topology, view: ConsoleView, since: num
   const { roles, gaps } = getRolesAndOutages(view, since);
   const notableEvents = filterNotableEvents(topology, history).filter((event) => !isMasterChange(event));
   const entries = mergeHistoryEntries(failovers, notableEvents, since).filter(({ time }) => time <= now);
-  const seriesList: RoleSeries[] = [
+  const seriesList: RoleChartSeries[] = [
     ...(gaps.length === 0 ? [] : [createWriteOutageSeries(gaps)]),
     ...[...roles].map(([node, stretches]) => ({
       node,
@@ -88,7 +97,7 @@ function renderClockWarning(count: number): Html | null {
 }
 
 /** Returns each node's roles and the write outages since the given time (Unix time in ms). */
-export function getRolesAndOutages({ snapshot, history, failovers }: ConsoleView, since: number) {
+export function getRolesAndOutages({ snapshot, history, failovers }: ConsolePageModel, since: number) {
   const { observedAt: now, supervisor } = snapshot;
   const roles = buildRoleTimelines(snapshot, history, since);
   const observedOutages = findObservedOutages(history, supervisor.running ? now : null);
@@ -107,7 +116,7 @@ export function getRolesAndOutages({ snapshot, history, failovers }: ConsoleView
  * Returns the chart marker for a user action. Failovers and node or supervisor events get none, because the
  * node rows already show them.
  */
-function toActionMarkers(entry: HistoryEntry): RoleSeries["periods"] {
+function toActionMarkers(entry: HistoryEntry): RoleChartSeries["periods"] {
   const { time } = entry;
   if ("failover" in entry || ["node-down", "node-up", "supervisor"].includes(entry.event.kind)) return [];
   const { kind, nodes, details } = formatHistoryRow(entry);
@@ -133,7 +142,7 @@ function renderHistoryTable(entries: readonly HistoryEntry[], maxRows: number, n
 }
 
 /** Renders the details of a failover: its cause, why the replica was chosen, and the time of each phase. */
-function renderFailoverDetails(failover: FailoverRecord): Html {
+function renderFailoverDetails(failover: ReconstructedFailover): Html {
   const steps = buildFailoverTimeline(failover).map(({ ms, text }) => `${prettyMs(Math.max(0, ms))} ${text}`);
   return html`${describeFailoverDetails(failover).map(([label, text], index) =>
       index === 0 ? text : html`<small>${label}: ${text}</small>`,

@@ -4,7 +4,7 @@ import { describeError } from "../base/errors.ts";
  * Runs work that may outlast the observation interval. Skips a run while the previous one is in progress, and
  * reports errors instead of throwing.
  */
-export class BackgroundTask {
+export class NonOverlappingTaskRunner {
   isRunning = false;
 
   constructor(private readonly onError: (reason: string) => void) {}

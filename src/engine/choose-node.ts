@@ -1,6 +1,6 @@
 import {
   getForeignListenerHint,
-  listDisplacedNodes,
+  listNodesWithAddressTaken,
   describeForeignListeners,
 } from "../cluster/foreign-listeners.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../cluster/snapshot.ts";
@@ -82,7 +82,7 @@ function requireBestReplica(snapshot: Snapshot): RedisStatus {
         (a.lagSeconds ?? unknownLag) - (b.lagSeconds ?? unknownLag),
     );
   if (best !== undefined) return best;
-  const foreign = listDisplacedNodes(snapshot);
+  const foreign = listNodesWithAddressTaken(snapshot);
   const reason =
     foreign.length > 0 ? describeForeignListeners(foreign) : "no replica is connected to the master";
   throw new VedetteError(`connecting to a replica of ${cluster}: ${reason}`, {

@@ -1,6 +1,6 @@
 import { PROXY_ID } from "../config/settings/proxy-settings.ts";
 import type { NodeId } from "../config/topology.ts";
-import type { AuxServiceChange } from "../runtimes/aux-service-host.ts";
+import type { PendingAuxServiceChange } from "../runtimes/aux-service-host.ts";
 import type { StopMode } from "../runtimes/node-host.ts";
 import type { Step } from "./steps.ts";
 
@@ -16,7 +16,7 @@ export function createStopStep(node: NodeId, mode: StopMode = "graceful"): Step 
 }
 
 /** Plans the reload or restart that applies a configuration change to a running auxiliary service. */
-export function planAuxServiceUpdate({ id, action }: AuxServiceChange): Step[] {
+export function planAuxServiceUpdate({ id, action }: PendingAuxServiceChange): Step[] {
   return action === "reload" ? [{ do: "reload-aux-service", node: id }] : planAuxServiceRestart(id);
 }
 

@@ -7,7 +7,7 @@ import { ConnectionPool } from "../redis/connection-pool.ts";
 import type { Lease, ExclusiveTask } from "../state/cluster-store.ts";
 import { EXTERNAL_MASTER_RECORD } from "../state/state-records.ts";
 import type { Runtime } from "../runtimes/runtime.ts";
-import { getUserAccess, type Secrets } from "../runtimes/credentials.ts";
+import { getUserConnectionCredentials, type Secrets } from "../runtimes/credentials.ts";
 import { listAuxServices } from "../config/aux-services.ts";
 import {
   getConnectTarget,
@@ -39,7 +39,7 @@ export interface Context {
   report: (line: string) => void;
   /** A connection pool for callers that observe the cluster repeatedly. */
   pool?: ConnectionPool;
-  /** Open connections that `withNode` reuses instead of connecting; see `withPooledConnections`. */
+  /** Open connections that `withNodeConnection` reuses instead of connecting; see `withPooledConnections`. */
   connections?: ConnectionPool;
   /**
    * Describes how the configuration file differs from the running cluster. Set only if `topology` reflects
@@ -62,7 +62,7 @@ export function createContext(
   secrets: Secrets,
   report: (line: string) => void = () => {},
 ): Context {
-  const resolveUserAccess = (user: AclUser) => getUserAccess(topology, secrets, user);
+  const resolveUserAccess = (user: AclUser) => getUserConnectionCredentials(topology, secrets, user);
   return {
     topology,
     runtime,
@@ -100,7 +100,7 @@ export function connectNode(
  * Calls `use` with a connection to a node, given by address or by name. The connection is always closed
  * afterwards, unless it comes from `withPooledConnections`.
  */
-export async function withNode<T>(
+export async function withNodeConnection<T>(
   ctx: Context,
   node: ServerEndpoint | NodeId,
   use: (redis: RedisConnection) => Promise<T>,
@@ -119,7 +119,7 @@ export function queryNode(
   command: string,
   ...args: RedisArgument[]
 ): Promise<unknown> {
-  return withNode(ctx, node, (redis) => redis.call(command, ...args));
+  return withNodeConnection(ctx, node, (redis) => redis.call(command, ...args));
 }
 
 /**
@@ -138,7 +138,7 @@ export async function withPooledConnections<T>(
   const connections = new ConnectionPool();
   try {
     await Promise.allSettled(
-      nodes.map((node) => withNode({ ...ctx, connections }, node, async () => {}, timeoutMs)),
+      nodes.map((node) => withNodeConnection({ ...ctx, connections }, node, async () => {}, timeoutMs)),
     );
     return await work({ ...ctx, connections });
   } finally {
@@ -150,7 +150,7 @@ export async function withPooledConnections<T>(
  * Returns a context that also trusts the OS user of the external master that is being adopted. That server
  * may run as a different user than the nodes, and passwords are sent only to trusted users' processes.
  */
-export async function withExternalMasterOwner(ctx: Context): Promise<Context> {
+export async function trustExternalMasterOsUser(ctx: Context): Promise<Context> {
   const { trustedUids } = ctx.access;
   const owner = (await ctx.runtime.store.read(EXTERNAL_MASTER_RECORD))?.owner ?? null;
   if (owner === null || trustedUids === undefined) return ctx;
@@ -223,15 +223,15 @@ export async function withTaskLock<T>(
  * Returns a context with the addresses and access settings that the running nodes actually use. The
  * configuration file may have been edited since they started, so use this to query a node before stopping it.
  */
-export async function loadEffectiveContext(ctx: Context): Promise<Context> {
-  return toEffectiveContext(ctx, await ctx.runtime.getEffectiveAccess());
+export async function loadContextForRunningNodes(ctx: Context): Promise<Context> {
+  return toContextForRunningNodes(ctx, await ctx.runtime.getEffectiveAccess());
 }
 
 /**
  * Returns a context with the running nodes' addresses and access settings, using settings that were already
  * read from the runtime.
  */
-export function toEffectiveContext(ctx: Context, effective: EffectiveAccess | null): Context {
+export function toContextForRunningNodes(ctx: Context, effective: EffectiveAccess | null): Context {
   if (effective === null) return ctx;
   const topology = mapNodes(ctx.topology, (node) => ({ ...node, ...effective.nodes.get(node.id) }));
   return { ...ctx, access: effective.access, topology };

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import {
   planScheduledRun,
-  createScheduleRecord,
+  createInitialScheduleState,
   getScheduleJitterMs,
   getLastScheduledTime,
   type CronSchedule,
@@ -40,7 +40,7 @@ describe("a cron schedule", () => {
     expect(jitter).toBeLessThan(60_000);
     expect(getScheduleJitterMs(nightly(), due)).toBe(jitter);
     expect(getScheduleJitterMs(nightly({ name: "other backup" }), due)).not.toBe(jitter);
-    const yesterday = createScheduleRecord(nightly(), parseTime("2026-03-09T12:00:00Z"));
+    const yesterday = createInitialScheduleState(nightly(), parseTime("2026-03-09T12:00:00Z"));
     expect(planScheduledRun(nightly(), yesterday, due + jitter - 1)).toBeNull();
     const today = planScheduledRun(nightly(), yesterday, due + jitter);
     expect(today).toEqual({ lastDueAt: due, at: due + jitter, running: true, attempts: 1, error: null });

@@ -67,7 +67,7 @@ export function planScheduledRun(
  * Returns the initial state record of a newly configured schedule, in which earlier scheduled times do not
  * count as missed.
  */
-export function createScheduleRecord(schedule: CronSchedule, now: number): ScheduledTaskStatus {
+export function createInitialScheduleState(schedule: CronSchedule, now: number): ScheduledTaskStatus {
   return {
     lastDueAt: getLastScheduledTime(schedule, now) ?? now,
     at: now,

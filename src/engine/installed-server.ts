@@ -1,4 +1,4 @@
-import type { InstalledServer } from "../cluster/server-build.ts";
+import type { InstalledServerBuild } from "../cluster/server-build.ts";
 import type { Context } from "./context.ts";
 import { runBinary } from "./run-binary.ts";
 
@@ -6,7 +6,10 @@ import { runBinary } from "./run-binary.ts";
  * Returns the product, version and build of the server that nodes would start with: the one in the image, or
  * the one installed on this host.
  */
-export async function detectInstalledServer({ runtime }: Context, action?: string): Promise<InstalledServer> {
+export async function detectInstalledServerBuild(
+  { runtime }: Context,
+  action?: string,
+): Promise<InstalledServerBuild> {
   const step = "checking the server version";
   const binary = await runtime.resolveBinary("redis-server");
   const output = await runBinary(action === undefined ? step : `${action}: ${step}`, binary, ["--version"]);

@@ -10,7 +10,7 @@ import type { LogLine } from "../runtimes/logs/log-lines.ts";
 import {
   findAofWriteError,
   findAuxServiceError,
-  findCorruptDataFiles,
+  findCorruptFilesInAuxServiceLog,
   describeExitReason,
   findReplicationError,
   findRdbSaveError,
@@ -27,7 +27,7 @@ const LOG_TAIL_LINES = 1_000;
  * Returns a copy of the snapshot in which failing nodes and auxiliary services carry the error messages from
  * their logs.
  */
-export async function addLogErrors(logs: LogSource, snapshot: Snapshot): Promise<Snapshot> {
+export async function addNodeLogErrorsToSnapshot(logs: LogSource, snapshot: Snapshot): Promise<Snapshot> {
   const [nodes, sentinels] = await Promise.all([
     Promise.all(snapshot.nodes.map((node) => addNodeLogErrors(logs, node, listFailureKinds(node)))),
     Promise.all(
@@ -78,7 +78,7 @@ export async function readAuxServiceExitReason(logs: LogSource, service: NodeId)
 
 /** Returns the corrupted files that made an auxiliary service exit, relative to its data directory. */
 export async function findCorruptAuxServiceFiles(logs: LogSource, service: NodeId): Promise<string[]> {
-  return findCorruptDataFiles(await readLogTail(logs, service));
+  return findCorruptFilesInAuxServiceLog(await readLogTail(logs, service));
 }
 
 const ERROR_EXTRACTORS: Record<keyof NodeLogErrors, (lines: readonly LogLine[]) => string | null> = {

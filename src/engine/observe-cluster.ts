@@ -1,36 +1,36 @@
-import { listDisplacedNodes } from "../cluster/foreign-listeners.ts";
+import { listNodesWithAddressTaken } from "../cluster/foreign-listeners.ts";
 import { collectSnapshot } from "../cluster/collect-snapshot.ts";
-import { getActivePause } from "../cluster/failover-pause.ts";
+import { getActiveFailoverPause } from "../cluster/failover-pause.ts";
 import { LOADING_STATE } from "../cluster/redis-status.ts";
 import type {
-  PauseStatus,
+  FailoverPauseStatus,
   RedisStatus,
-  RuntimeStatus,
+  ProcessAndStoredState,
   SentinelStatus,
   Snapshot,
 } from "../cluster/snapshot.ts";
-import type { RestoreStatus, PasswordRotationStatus } from "../cluster/maintenance-status.ts";
+import type { UncommittedRestoreStatus, PasswordRotationStatus } from "../cluster/maintenance-status.ts";
 import { describeMissingMaster } from "../cluster/cluster-view.ts";
 import { describeError, VedetteError } from "../base/errors.ts";
 import type { ConnectionPool } from "../redis/connection-pool.ts";
 import { scanLostWrites } from "../state/lost-writes-store.ts";
 import {
   APPLICATION_OVERLOAD_RECORD,
-  ARCHIVE_RECORD,
+  AOF_ARCHIVE_POSITION_RECORD,
   DISMISSED_FINDINGS_RECORD,
   EXTERNAL_MASTER_RECORD,
-  KEY_COUNTS_RECORD,
-  PAUSE_RECORD,
+  KEY_COUNT_BASELINE_RECORD,
+  FAILOVER_PAUSE_RECORD,
   getScheduledRunRecord,
   SCRIPTS_DISABLED_RECORD,
-  FAILED_DELIVERIES_RECORD,
+  FAILED_ALERT_DELIVERIES_RECORD,
 } from "../state/state-records.ts";
-import { readLegacyAccessStatus } from "../state/legacy-access-record.ts";
+import { readOldPortsAndUsersKeptOpen } from "../state/legacy-access-record.ts";
 import { RESTORE_RECORD } from "../state/restore-record.ts";
-import { ROTATION_RECORD } from "../state/rotation-record.ts";
+import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";
 import type { ClusterNode } from "../config/topology.ts";
 import { getQueryTimeoutMs, SLOW_QUERY_TIMEOUT_MS, requireNode, type Context } from "./context.ts";
-import { addLogErrors } from "./log-reasons.ts";
+import { addNodeLogErrorsToSnapshot } from "./log-reasons.ts";
 
 /**
  * Observes the entire cluster once and returns a snapshot. Nodes that are down do not cause an error. For a
@@ -38,7 +38,7 @@ import { addLogErrors } from "./log-reasons.ts";
  * @param pool keeps connections for the next observation; connecting is half of an observation's cost
  */
 export async function observeCluster(ctx: Context, pool = ctx.pool): Promise<Snapshot> {
-  return addLogErrors(ctx.runtime, await observeWithoutLogs(ctx, pool));
+  return addNodeLogErrorsToSnapshot(ctx.runtime, await observeWithoutLogs(ctx, pool));
 }
 
 /**
@@ -53,7 +53,7 @@ export async function observeWithoutLogs(ctx: Context, pool = ctx.pool): Promise
   const snapshot = await addLoadProgress(ctx, observed);
   // A node that started between the process inspection and its reply appears to be a foreign process, so
   // observe again to confirm.
-  return listDisplacedNodes(snapshot).length === 0
+  return listNodesWithAddressTaken(snapshot).length === 0
     ? snapshot
     : addForeignPortOwners(ctx, await observeOnce(ctx, pool));
 }
@@ -143,7 +143,7 @@ async function observeOnce(
   });
 }
 
-async function collectRuntimeFacts(ctx: Context): Promise<RuntimeStatus> {
+async function collectRuntimeFacts(ctx: Context): Promise<ProcessAndStoredState> {
   const { runtime } = ctx;
   const { dropped, ...facts } = await awaitAllProperties({
     processes: runtime.inspect(),
@@ -158,21 +158,21 @@ async function collectRuntimeFacts(ctx: Context): Promise<RuntimeStatus> {
     scriptBlock: runtime.store.read(SCRIPTS_DISABLED_RECORD),
     overloads: runtime.store.read(APPLICATION_OVERLOAD_RECORD),
     externalMaster: runtime.store.read(EXTERNAL_MASTER_RECORD),
-    legacyAccess: readLegacyAccessStatus(runtime.store),
+    legacyAccess: readOldPortsAndUsersKeptOpen(runtime.store),
     dropped: scanLostWrites(runtime.store),
     backup: runtime.store.read(getScheduledRunRecord("backup")),
     prune: runtime.store.read(getScheduledRunRecord("prune")),
     drill: runtime.store.read(getScheduledRunRecord("drill")),
-    archive: runtime.store.read(ARCHIVE_RECORD),
-    keyBaseline: runtime.store.read(KEY_COUNTS_RECORD),
-    alertDeliveryFailures: runtime.store.read(FAILED_DELIVERIES_RECORD),
+    archive: runtime.store.read(AOF_ARCHIVE_POSITION_RECORD),
+    keyBaseline: runtime.store.read(KEY_COUNT_BASELINE_RECORD),
+    alertDeliveryFailures: runtime.store.read(FAILED_ALERT_DELIVERIES_RECORD),
     dismissed: runtime.store.read(DISMISSED_FINDINGS_RECORD),
   });
   return { ...facts, lostWrites: dropped.entries, unreadableLostWrites: dropped.unreadable };
 }
 
-async function readActivePause({ runtime, clock }: Context): Promise<PauseStatus | null> {
-  return getActivePause(await runtime.store.read(PAUSE_RECORD), clock.now());
+async function readActivePause({ runtime, clock }: Context): Promise<FailoverPauseStatus | null> {
+  return getActiveFailoverPause(await runtime.store.read(FAILOVER_PAUSE_RECORD), clock.now());
 }
 
 /** Like `Promise.all`, but for an object of promises. */
@@ -185,7 +185,7 @@ async function awaitAllProperties<T extends Record<string, Promise<unknown>>>(
   return Object.fromEntries(entries) as { [K in keyof T]: Awaited<T[K]> };
 }
 
-async function readRestoreStatus({ runtime }: Context): Promise<RestoreStatus | null> {
+async function readRestoreStatus({ runtime }: Context): Promise<UncommittedRestoreStatus | null> {
   try {
     const record = await runtime.store.read(RESTORE_RECORD);
     return record === null ? null : { source: record.source, isComplete: record.phase === "done" };
@@ -200,7 +200,7 @@ async function readRestoreStatus({ runtime }: Context): Promise<RestoreStatus | 
  */
 async function readRotationStatus({ runtime }: Context): Promise<PasswordRotationStatus | null> {
   try {
-    return await runtime.store.read(ROTATION_RECORD);
+    return await runtime.store.read(PASSWORD_ROTATION_RECORD);
   } catch {
     return { users: [], since: null };
   }

@@ -51,7 +51,10 @@ export interface Operation<Request, Plan extends object, Result extends object, 
  * Returns a confirmation prompt that lists an operation's impacts, or null if there are none.
  * @param costs the impacts as clauses, starting in lowercase and without a final period
  */
-export function createImpactPrompt(costs: readonly string[], question: string): ConfirmationPrompt | null {
+export function createImpactConfirmationPrompt(
+  costs: readonly string[],
+  question: string,
+): ConfirmationPrompt | null {
   if (costs.length === 0) return null;
   const sentences = costs.map((cost) => `${cost.charAt(0).toUpperCase()}${cost.slice(1)}.`);
   return { text: [...sentences, question].join(" "), answer: "yes" };

@@ -1,10 +1,14 @@
 import { pollUntil } from "../base/clock.ts";
-import { checkPreconditions, type OperationIntent } from "../cluster/check-preconditions.ts";
+import { checkPreconditions, type OperationToCheck } from "../cluster/check-preconditions.ts";
 import { checkClusterIsManaged } from "../cluster/preconditions.ts";
-import { isWritableMaster, createClusterView, type OperationRefusal } from "../cluster/cluster-view.ts";
+import {
+  isWritableMaster,
+  createSnapshotWithTopology,
+  type OperationRefusal,
+} from "../cluster/cluster-view.ts";
 import {
   getForeignListenerHint,
-  listDisplacedNodes,
+  listNodesWithAddressTaken,
   describeForeignListeners,
 } from "../cluster/foreign-listeners.ts";
 import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
@@ -13,13 +17,13 @@ import type { ConfChange } from "../render/redis/conf-merge.ts";
 import { needsAccessMigration } from "../runtimes/access-settings.ts";
 import { UsageError, VedetteError, createRefusalError } from "../base/errors.ts";
 import { APPLY_LIVE_ADVICE } from "../config/drift-advice.ts";
-import { canKeepLegacyAccess, describeExposure } from "../config/exposure.ts";
+import { canKeepLegacyAccess, describeNetworkExposure } from "../config/exposure.ts";
 import { listAllNodes, type NodeId, type RedisNode } from "../config/topology.ts";
-import { loadEffectiveContext, requireNode, type Context } from "./context.ts";
+import { loadContextForRunningNodes, requireNode, type Context } from "./context.ts";
 import { observeCluster } from "./observe-cluster.ts";
 import { LEGACY_ACCESS_RECORD } from "../state/legacy-access-record.ts";
 import { RESTORE_RECORD } from "../state/restore-record.ts";
-import { ROTATION_RECORD } from "../state/rotation-record.ts";
+import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";
 
 /**
  * Throws `PreconditionError` with the reason and a remediation if `intent` is not allowed in the observed
@@ -28,7 +32,7 @@ import { ROTATION_RECORD } from "../state/rotation-record.ts";
 export function assertOperationAllowed(
   ctx: Context,
   snapshot: Snapshot,
-  intent: OperationIntent,
+  intent: OperationToCheck,
   activity: string,
 ): void {
   throwIfRefused(checkPreconditions(ctx.topology, snapshot, intent), activity);
@@ -36,10 +40,13 @@ export function assertOperationAllowed(
 
 /**
  * Throws if a different cluster is listening on this cluster's addresses. Use it in operations that have no
- * `OperationIntent`, or that would otherwise wait first.
+ * `OperationToCheck`, or that would otherwise wait first.
  */
 export async function assertManagedCluster(ctx: Context, activity: string): Promise<void> {
-  throwIfRefused(checkClusterIsManaged(createClusterView(ctx.topology, await observeCluster(ctx))), activity);
+  throwIfRefused(
+    checkClusterIsManaged(createSnapshotWithTopology(ctx.topology, await observeCluster(ctx))),
+    activity,
+  );
 }
 
 /**
@@ -57,9 +64,13 @@ function throwIfRefused(refusal: OperationRefusal | null, activity: string): voi
  * Throws if there is no managed process to stop but a foreign process listens on the configured addresses;
  * the error names its owner. Running managed nodes may always be stopped.
  */
-export function assertManagedForStop({ topology }: Context, snapshot: Snapshot, only?: NodeId): void {
+export function assertStopTargetsManagedNodes(
+  { topology }: Context,
+  snapshot: Snapshot,
+  only?: NodeId,
+): void {
   const isTarget = ({ node }: { node: NodeId }) => only === undefined || node === only;
-  const foreign = listDisplacedNodes(snapshot).filter(isTarget);
+  const foreign = listNodesWithAddressTaken(snapshot).filter(isTarget);
   const isRunning = [...snapshot.nodes, ...snapshot.sentinels]
     .filter(isTarget)
     .some(({ pid }) => pid !== null);
@@ -74,7 +85,7 @@ export function assertManagedForStop({ topology }: Context, snapshot: Snapshot, 
  * it cannot report its data until it listens.
  */
 export async function observeBeforeStop(ctx: Context): Promise<Snapshot> {
-  const running = await loadEffectiveContext(ctx);
+  const running = await loadContextForRunningNodes(ctx);
   let snapshot = await observeCluster(running);
   const areAllListening = async () => {
     if (snapshot.nodes.every(({ reason }) => reason !== NOT_LISTENING_YET_REASON)) return true;
@@ -137,7 +148,9 @@ export async function assertNewPortsFree(ctx: Context): Promise<void> {
   // the supervisor holds these ports and will release them
   const forwarders = (await ctx.runtime.store.read(LEGACY_ACCESS_RECORD))?.forwarders ?? [];
   const ownPorts = new Set(
-    [...listAllNodes((await loadEffectiveContext(ctx)).topology), ...forwarders].map(({ port }) => port),
+    [...listAllNodes((await loadContextForRunningNodes(ctx)).topology), ...forwarders].map(
+      ({ port }) => port,
+    ),
   );
   const moved = listAllNodes(ctx.topology).filter(({ port }) => !ownPorts.has(port));
   await assertNoResourceConflicts(
@@ -156,7 +169,7 @@ export async function assertLegacyAccessUnchanged({ runtime, topology }: Context
   const legacyAccess = await runtime.store.read(LEGACY_ACCESS_RECORD);
   if (legacyAccess === null || legacyAccess.isClosing || canKeepLegacyAccess(topology, legacyAccess)) return;
   throw new UsageError(
-    `starting cluster ${topology.name}: the previous ports or users of an access migration are still enabled, but vedette.yaml now has different access settings (${describeExposure(topology)}); nothing was changed`,
+    `starting cluster ${topology.name}: the previous ports or users of an access migration are still enabled, but vedette.yaml now has different access settings (${describeNetworkExposure(topology)}); nothing was changed`,
     { next: "undo the edit, run `vedette up --commit`, then repeat the edit" },
   );
 }
@@ -209,7 +222,7 @@ export async function assertAccessSettingsUnchanged(
   running: readonly NodeId[],
 ): Promise<void> {
   const { runtime } = ctx;
-  if ((await runtime.store.read(ROTATION_RECORD)) !== null) return;
+  if ((await runtime.store.read(PASSWORD_ROTATION_RECORD)) !== null) return;
   const pending = running.map(async (id) => [id, await runtime.getPendingChanges(id)] as const);
   await assertAccessSettingsMatch(ctx, activity, new Map(await Promise.all(pending)));
 }
@@ -226,7 +239,7 @@ export function withoutOwnOperation(snapshot: Snapshot): Snapshot {
  * Returns the Redis node that a majority of the Sentinels reports as master, and throws if there is none.
  * Call it after `assertOperationAllowed` has accepted the snapshot.
  */
-export function requireSnapshotMaster(ctx: Context, snapshot: Snapshot, activity: string): RedisNode {
+export function requireMajorityMasterNode(ctx: Context, snapshot: Snapshot, activity: string): RedisNode {
   const id = snapshot.master?.node ?? null;
   const node = id === null ? null : requireNode(ctx.topology, id);
   if (node?.kind === "redis") return node;

@@ -1,17 +1,17 @@
-import { withNode, type Context } from "./context.ts";
+import { withNodeConnection, type Context } from "./context.ts";
 import {
   awaitAuxServices,
   prepareAuxServices,
-  releaseProxy,
+  resumeNormalProxyRouting,
   reloadAuxService,
   startAuxService,
 } from "./actions/aux-service-steps.ts";
 import {
   reconcileSentinelTiming,
-  expirePauseNow,
+  expireFailoverPauseNow,
   raiseDownAfter,
   startPauseTimer,
-  endExpiredPause,
+  endExpiredFailoverPause,
   getPostPauseFailoverTimeoutMs,
 } from "./actions/pause-timing.ts";
 import { killBlockingScript, persistBeforeStop } from "./actions/persist-before-stop.ts";
@@ -21,7 +21,7 @@ import { reconfigureNodes } from "./actions/reconfigure.ts";
 import {
   setNodeConfig,
   setSentinelOption,
-  setNodeUsers,
+  setNodeAclUsers,
   reloadNodeCertificate,
 } from "./actions/node-settings.ts";
 import { waitForReplicaSync, waitForNodeStart, waitForCondition } from "./wait-for.ts";
@@ -29,7 +29,7 @@ import { withProgressReports } from "./actions/wait-reporter.ts";
 import { resetSentinel } from "./actions/reset-sentinel-step.ts";
 import { shortenInfoPeriod, applyTimingToAllSentinels } from "./actions/sentinel-periods.ts";
 import { formatResourceName, type StepKind, type StepOf } from "./steps.ts";
-import { PAUSE_RECORD } from "../state/state-records.ts";
+import { FAILOVER_PAUSE_RECORD } from "../state/state-records.ts";
 
 /** The function that executes each of the given kinds of step. */
 export type StepExecutors<Kinds extends StepKind = StepKind> = {
@@ -108,18 +108,18 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   "reload-aux-service": async (ctx, step) => reloadAuxService(ctx, step.node),
   "drain-proxy": async (ctx) => ctx.runtime.auxServices.drainProxy(),
   "hold-proxy": async (ctx) => ctx.runtime.auxServices.holdProxy(),
-  "release-proxy": releaseProxy,
+  "release-proxy": resumeNormalProxyRouting,
   "await-aux-services": async (ctx, step) => awaitAuxServices(ctx, step.timeoutMs),
   "shorten-info-period": shortenInfoPeriod,
   "set-periods": applyTimingToAllSentinels,
   "set-replicaof": async (ctx, step) => setReplicationSource(ctx, step.node, step.master),
   "set-down-after": async (ctx) => reconcileSentinelTiming(ctx, "vedette up"),
-  "record-pause": async (ctx, step) => ctx.runtime.store.write(PAUSE_RECORD, step.record),
+  "record-pause": async (ctx, step) => ctx.runtime.store.write(FAILOVER_PAUSE_RECORD, step.record),
   "start-pause-timer": startPauseTimer,
   "raise-down-after": async (ctx, step) => raiseDownAfter(ctx, step.ms),
-  "expire-pause": expirePauseNow,
+  "expire-pause": expireFailoverPauseNow,
   "end-pause": async (ctx) =>
-    endExpiredPause(ctx, "vedette resume", getPostPauseFailoverTimeoutMs(ctx.topology)),
+    endExpiredFailoverPause(ctx, "vedette resume", getPostPauseFailoverTimeoutMs(ctx.topology)),
   "reset-sentinel": async (ctx, step) => resetSentinel(ctx, step.node),
   sleep: async (ctx, step) => ctx.clock.sleep(step.ms),
   "set-aside": async (ctx, step) => {
@@ -139,7 +139,7 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   "renew-certificates": async (ctx) => ctx.runtime.renewCertificates(),
   "reload-certificate": async (ctx, step) => reloadNodeCertificate(ctx, step.node),
   "set-users": async (ctx, step) => {
-    for (const node of step.nodes) await setNodeUsers(ctx, node);
+    for (const node of step.nodes) await setNodeAclUsers(ctx, node);
   },
   "mark-config-applied": async (ctx, step) => ctx.runtime.markConfigApplied(step.node),
   "start-nodes": async (ctx, step) =>
@@ -152,7 +152,7 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   },
   // The flush reaches the replicas through replication.
   flush: async (ctx, { node, databases }) => {
-    await withNode(ctx, node, (redis) => redis.call("FLUSHALL", "ASYNC"), FLUSH_TIMEOUT_MS);
+    await withNodeConnection(ctx, node, (redis) => redis.call("FLUSHALL", "ASYNC"), FLUSH_TIMEOUT_MS);
     ctx.report(`deleted all keys in ${databases.join(", ")} on ${node}`);
   },
 };

@@ -2,7 +2,7 @@ import * as z from "zod";
 import { describeError, VedetteError } from "../base/errors.ts";
 import type { Lease, ClusterStore, StateRecord } from "../state/cluster-store.ts";
 import type { Context } from "./context.ts";
-import { endExpiredPause } from "./actions/pause-timing.ts";
+import { endExpiredFailoverPause } from "./actions/pause-timing.ts";
 import { coreStepExecutors, type StepExecutors } from "./step-executors.ts";
 import { isWaitOnlyStep, describeStep, type Step, type StepKind, type StepOf } from "./steps.ts";
 
@@ -34,7 +34,8 @@ export async function runSteps(
   const deletesState = steps.some((step) => step.do === "delete");
   reportInterruptedOperation(ctx, await store.read(JOURNAL_RECORD));
   // The first operation after an expired pause restores the Sentinel settings that the pause changed.
-  if (operation !== "pause" && operation !== "resume") await endExpiredPause(ctx, `vedette ${operation}`);
+  if (operation !== "pause" && operation !== "resume")
+    await endExpiredFailoverPause(ctx, `vedette ${operation}`);
   const journal: Journal = {
     operation,
     token: lease.token,

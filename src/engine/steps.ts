@@ -1,5 +1,5 @@
 import type { Address } from "../cluster/snapshot.ts";
-import type { PauseRecord } from "../state/state-records.ts";
+import type { FailoverPauseRecord } from "../state/state-records.ts";
 import type { LegacyAccess } from "../state/legacy-access-record.ts";
 import type { InitialMaster, StopMode } from "../runtimes/node-host.ts";
 import type { OwnedResource, DesiredNodeState } from "../runtimes/runtime.ts";
@@ -54,7 +54,7 @@ export type Step =
   | { do: "shorten-info-period" }
   | { do: "set-periods" }
   | { do: "set-down-after" }
-  | { do: "record-pause"; record: PauseRecord }
+  | { do: "record-pause"; record: FailoverPauseRecord }
   | { do: "start-pause-timer" }
   | { do: "raise-down-after"; ms: number }
   | { do: "expire-pause" }

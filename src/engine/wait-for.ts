@@ -1,7 +1,7 @@
 import { evaluateFindings } from "../cluster/evaluate-findings.ts";
 import { doesMentionNode, summarizeConvergenceWait, listConvergenceIssues } from "../cluster/convergence.ts";
 import type { RedisStatus, Snapshot, SentinelStatus } from "../cluster/snapshot.ts";
-import { isDataLoadFailure, classifyFailure } from "../cluster/failure-cause.ts";
+import { isDataLoadFailure, classifyNodeError } from "../cluster/failure-cause.ts";
 import { VedetteError } from "../base/errors.ts";
 import { awaitCluster } from "./actions/await-cluster.ts";
 import { requireNode, type Context } from "./context.ts";
@@ -87,7 +87,7 @@ function suggestRemediations(
  */
 function isWaitFutile({ nodes, sentinels }: Snapshot, missing: readonly string[]): boolean {
   const isFailing = ({ isInBackoff, state, reason }: RedisStatus) =>
-    isInBackoff || (state === "down" && isDataLoadFailure(classifyFailure(reason)));
+    isInBackoff || (state === "down" && isDataLoadFailure(classifyNodeError(reason)));
   const failing = [...nodes.filter(isFailing), ...sentinels.filter(({ isInBackoff }) => isInBackoff)];
   const names = failing.map(({ node }) => node);
   return nodes.every(isFailing) || missing.every((line) => doesMentionNode(line, names));

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, wr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { compareFiles, createFileIfAbsent, writeFiles } from "./write-files.ts";
+import { compareRenderedFilesToDisk, createFileIfAbsent, writeChangedRenderedFiles } from "./write-files.ts";
 
 let dir: string;
 beforeEach(() => {
@@ -18,11 +18,11 @@ const bundle = [
 describe("writing generated files", () => {
   it("writes only new and changed files, reports their status, and leaves other files alone", () => {
     const config = join(dir, "config");
-    expect(writeFiles(config, bundle).map(({ status }) => status)).toEqual(["new", "new"]);
+    expect(writeChangedRenderedFiles(config, bundle).map(({ status }) => status)).toEqual(["new", "new"]);
     writeFileSync(join(config, "a.conf"), "edited\n");
     writeFileSync(join(config, "mine.txt"), "mine\n");
     const originalInode = statSync(join(config, "b.conf")).ino;
-    expect(writeFiles(config, bundle)).toEqual([
+    expect(writeChangedRenderedFiles(config, bundle)).toEqual([
       { path: "a.conf", status: "changed" },
       { path: "b.conf", status: "unchanged" },
     ]);
@@ -32,13 +32,16 @@ describe("writing generated files", () => {
   });
 
   it("writes nothing when only comparing", () => {
-    expect(compareFiles(join(dir, "config"), bundle).map(({ status }) => status)).toEqual(["new", "new"]);
+    expect(compareRenderedFilesToDisk(join(dir, "config"), bundle).map(({ status }) => status)).toEqual([
+      "new",
+      "new",
+    ]);
     expect(readdirSync(dir)).toEqual([]);
   });
 
   it("names the path when a directory is in the place of a file", () => {
     mkdirSync(join(dir, "a.conf"));
-    expect(() => writeFiles(dir, bundle)).toThrow(`reading ${join(dir, "a.conf")}`);
+    expect(() => writeChangedRenderedFiles(dir, bundle)).toThrow(`reading ${join(dir, "a.conf")}`);
   });
 });
 

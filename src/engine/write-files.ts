@@ -10,14 +10,17 @@ import type { RenderedFile } from "../render/monitoring/monitoring-files.ts";
  */
 const PUBLIC_FILE_MODE = 0o644;
 
-export interface WrittenFile {
+export interface RenderedFileDiffStatus {
   /** The path relative to the output directory. */
   path: string;
   status: "new" | "changed" | "unchanged";
 }
 
 /** Compares rendered files with those in `directory`, without writing anything. */
-export function compareFiles(directory: string, files: readonly RenderedFile[]): WrittenFile[] {
+export function compareRenderedFilesToDisk(
+  directory: string,
+  files: readonly RenderedFile[],
+): RenderedFileDiffStatus[] {
   return files.map(({ path, content }) => {
     const existing = readTextIfExists(join(directory, path));
     return { path, status: existing === null ? "new" : existing === content ? "unchanged" : "changed" };
@@ -28,8 +31,11 @@ export function compareFiles(directory: string, files: readonly RenderedFile[]):
  * Atomically writes each file that is new or changed, and returns the comparison. Other files in the
  * directory are not touched.
  */
-export function writeFiles(directory: string, files: readonly RenderedFile[]): WrittenFile[] {
-  const compared = compareFiles(directory, files);
+export function writeChangedRenderedFiles(
+  directory: string,
+  files: readonly RenderedFile[],
+): RenderedFileDiffStatus[] {
+  const compared = compareRenderedFilesToDisk(directory, files);
   for (const [index, { path, content }] of files.entries()) {
     if (compared[index]?.status !== "unchanged") writePublicFileAtomic(join(directory, path), content);
   }

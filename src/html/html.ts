@@ -122,7 +122,7 @@ export function renderHtmlDocument(title: string, body: Html, head: Html | null 
 export const LIVE_UPDATE_SCRIPT_TAG: Html = html`<script src="/live.js" defer></script>`;
 
 /** Renders a console page for a form or a message, without live updates. */
-export function renderPlainPage(title: string, content: Html, head: Html | null = null): Html {
+export function renderStaticConsolePage(title: string, content: Html, head: Html | null = null): Html {
   return renderHtmlDocument(
     title,
     html`<body>

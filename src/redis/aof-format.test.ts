@@ -1,6 +1,6 @@
 import { Readable } from "node:stream";
 import { describe, expect, it } from "vitest";
-import { parseAofManifest, AofScanner, findFirstCommandAfter } from "./aof-format.ts";
+import { parseAofManifest, AofScanner, findAofOffsetAfterTime } from "./aof-format.ts";
 
 const encodeCommand = (...argv: string[]) =>
   `*${argv.length}\r\n${argv.map((arg) => `$${Buffer.byteLength(arg)}\r\n${arg}\r\n`).join("")}`;
@@ -55,7 +55,7 @@ describe("AOF scanner", () => {
 
   it("finds the first command after a given second, and ignores annotations inside values", async () => {
     const find = (second: number, aof = text) =>
-      findFirstCommandAfter(Readable.from([Buffer.from(aof)]), second);
+      findAofOffsetAfterTime(Readable.from([Buffer.from(aof)]), second);
     expect(await find(99)).toBe(text.indexOf("*3"));
     expect(await find(100)).toBe(text.lastIndexOf("*2"));
     expect(await find(101)).toBeNull();

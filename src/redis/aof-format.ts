@@ -8,7 +8,7 @@ const ANNOTATION_PREFIX = 0x23; // #
 const MAX_LINE_BYTES = 1_024;
 
 /** A command in an append-only file or in a replication stream, which has the same format. */
-export interface ScannedCommand {
+export interface ScannedAofCommand {
   /** The command name and arguments, each truncated to `AofCommandListener.maxArgBytes` bytes. */
   argv: Buffer[];
   /** The command's byte range, relative to the start of the scanned input. */
@@ -21,14 +21,14 @@ export interface ScannedCommand {
 }
 
 /** Returns the name of a scanned command in lowercase. */
-export function getCommandName({ argv: [name] }: Pick<ScannedCommand, "argv">): string {
+export function getCommandName({ argv: [name] }: Pick<ScannedAofCommand, "argv">): string {
   return name?.toString("latin1").toLowerCase() ?? "";
 }
 
 /** Receives each scanned command, with at most `AofCommandListener.maxArgBytes` bytes of each argument. */
 export interface AofCommandListener {
   maxArgBytes: number;
-  onCommand(command: ScannedCommand): void;
+  onCommand(command: ScannedAofCommand): void;
 }
 
 /**
@@ -148,7 +148,7 @@ export class AofScanner {
  * own RDB base.
  * @throws if the bytes before that command are not in the format of an append-only file
  */
-export async function findFirstCommandAfter(
+export async function findAofOffsetAfterTime(
   chunks: AsyncIterable<Buffer>,
   second: number,
 ): Promise<number | null> {

@@ -11,7 +11,7 @@ type KeySpec =
   | { first: number; countAt: number; step: number };
 
 /** A server's description of one command or subcommand. */
-export interface CommandInfo {
+export interface RedisCommandInfo {
   /** The original name in lowercase, such as `set` or `xgroup|create`. */
   name: string;
   flags: readonly string[];
@@ -19,11 +19,11 @@ export interface CommandInfo {
   categories: readonly string[];
   /** Null if the key positions depend on keywords or are unknown (`SORT ... STORE`). */
   keySpecs: readonly KeySpec[] | null;
-  subcommands: CommandTable;
+  subcommands: RedisCommandTable;
 }
 
 /** Commands by the lowercase name that a client sends. */
-export type CommandTable = ReadonlyMap<string, CommandInfo>;
+export type RedisCommandTable = ReadonlyMap<string, RedisCommandInfo>;
 
 const stringsSchema = z.array(z.string());
 /**
@@ -40,11 +40,11 @@ const fieldsSchema = z.array(z.unknown());
  *
  * @param directives the server's configuration. `COMMAND` reports original names, but an AOF contains the names from `rename-command`.
  */
-export async function readCommandTable(
+export async function readRedisCommandTable(
   redis: RedisConnection,
   directives: readonly ConfLine[] = [],
-): Promise<CommandTable> {
-  const table = parseCommandTable(await redis.call("COMMAND"), directives);
+): Promise<RedisCommandTable> {
+  const table = parseRedisCommandTable(await redis.call("COMMAND"), directives);
   if (table.size > 0) return table;
   throw new VedetteError(
     `reading the command table of ${redis.host}:${redis.port}: COMMAND returned no commands`,
@@ -52,8 +52,11 @@ export async function readCommandTable(
 }
 
 /** Parses the RESP2 reply of `COMMAND`. An entry with an unexpected shape is omitted, so that command is unknown. */
-export function parseCommandTable(reply: unknown, directives: readonly ConfLine[] = []): CommandTable {
-  const table = new Map<string, CommandInfo>();
+export function parseRedisCommandTable(
+  reply: unknown,
+  directives: readonly ConfLine[] = [],
+): RedisCommandTable {
+  const table = new Map<string, RedisCommandInfo>();
   for (const item of fieldsSchema.safeParse(reply).data ?? []) {
     const entry = commandEntrySchema.safeParse(item).data;
     if (entry === undefined) continue;
@@ -61,7 +64,7 @@ export function parseCommandTable(reply: unknown, directives: readonly ConfLine[
     const name = fullName.toLowerCase();
     const fixedSpecs = first > 0 && step > 0 ? [{ first, last, step }] : [];
     const keySpecs = flags.includes("movablekeys") ? parseMovableKeySpecs(flags, specs) : fixedSpecs;
-    const info = { name, flags, categories, keySpecs, subcommands: parseCommandTable(subcommands) };
+    const info = { name, flags, categories, keySpecs, subcommands: parseRedisCommandTable(subcommands) };
     table.set(name.slice(name.indexOf("|") + 1), info);
   }
   for (const { name, args } of directives) {
@@ -100,15 +103,18 @@ function getField(reply: unknown, name: string): unknown {
 }
 
 /** Returns the description of the command or subcommand in `argv`, or null if the server does not know it. */
-export function findCommand(table: CommandTable, argv: readonly Buffer[]): CommandInfo | null {
-  const lookUp = (names: CommandTable, position: number) =>
+export function findRedisCommandInfo(
+  table: RedisCommandTable,
+  argv: readonly Buffer[],
+): RedisCommandInfo | null {
+  const lookUp = (names: RedisCommandTable, position: number) =>
     names.get(argv[position]?.toString("latin1").toLowerCase() ?? "") ?? null;
   const command = lookUp(table, 0);
   return command === null || command.subcommands.size === 0 ? command : lookUp(command.subcommands, 1);
 }
 
 /** Returns the keys in `argv`, or null if their positions are unknown. */
-export function findCommandKeys({ keySpecs }: CommandInfo, argv: readonly Buffer[]): Buffer[] | null {
+export function findCommandKeys({ keySpecs }: RedisCommandInfo, argv: readonly Buffer[]): Buffer[] | null {
   if (keySpecs === null) return null;
   return keySpecs.flatMap((spec) => {
     const { first, step } = spec;
@@ -126,7 +132,7 @@ export function findCommandKeys({ keySpecs }: CommandInfo, argv: readonly Buffer
  * The flags are wrong for this purpose in two cases: `PFCOUNT` is read-only but is propagated when it updates
  * its cache, and `MIGRATE` is a write but connects to another host.
  */
-export function isDataWrite({ name, flags, categories }: CommandInfo): boolean {
+export function isDataWrite({ name, flags, categories }: RedisCommandInfo): boolean {
   if (name === "migrate" || flags.includes("admin") || categories.includes("@scripting")) return false;
   return flags.includes("write") || name === "pfcount";
 }

@@ -8,7 +8,7 @@ import {
   extractUnsolicitedError,
   RedisError,
 } from "./redis-error.ts";
-import { assertTrustedListener } from "./socket-owner.ts";
+import { assertTrustedSocketOwner } from "./socket-owner.ts";
 import { SocketConnector, type ConnectionTarget } from "./socket-connector.ts";
 import { parseInfo, type ParsedInfo } from "./info.ts";
 
@@ -126,7 +126,7 @@ export async function connect(options: ConnectOptions): Promise<RedisConnection>
   try {
     await connection.open();
     if (options.background) redis.stream.unref();
-    if (options.password || options.alwaysCheckOwner) await assertTrustedListener(redis.stream, options);
+    if (options.password || options.alwaysCheckOwner) await assertTrustedSocketOwner(redis.stream, options);
     if (options.password) await authenticate(connection, options.password, options.username ?? null);
     return connection;
   } catch (error) {

@@ -3,7 +3,7 @@ import { connect as connectPlain, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { VedetteError } from "../base/errors.ts";
 import type { ConnectOptions } from "./connection.ts";
-import { assertTrustedListener } from "./socket-owner.ts";
+import { assertTrustedSocketOwner } from "./socket-owner.ts";
 
 /** The maximum size of a reply line during the replication handshake, in bytes. */
 const MAX_HANDSHAKE_LINE_BYTES = 64 * 1024;
@@ -51,7 +51,7 @@ export async function* readReplicationBacklog(
   let remainingBytes = until - from;
   try {
     await once(socket, options.tls ? "secureConnect" : "connect");
-    if (options.password) await assertTrustedListener(socket, options);
+    if (options.password) await assertTrustedSocketOwner(socket, options);
     sendNextCommand();
     for await (const chunk of socket as AsyncIterable<Buffer>) {
       let rest = chunk;

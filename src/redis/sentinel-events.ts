@@ -5,7 +5,7 @@ import { parseReportedHost } from "../config/names-and-addresses.ts";
  * and the channel is the event's name.
  */
 
-export interface EventAddress {
+export interface SentinelEventAddress {
   host: string;
   port: number;
 }
@@ -16,8 +16,8 @@ export type SentinelEvent =
       channel: "+switch-master";
       /** The master's name. */
       name: string;
-      from: EventAddress;
-      to: EventAddress;
+      from: SentinelEventAddress;
+      to: SentinelEventAddress;
       raw: string;
     }
   | {
@@ -34,9 +34,9 @@ export type SentinelEvent =
       channel: string;
       instance: "master" | "replica" | "sentinel";
       name: string;
-      address: EventAddress;
+      address: SentinelEventAddress;
       /** The master that the instance belongs to. For a master, this is the instance itself. */
-      master: { name: string; address: EventAddress };
+      master: { name: string; address: SentinelEventAddress };
       /** The text after the addresses, such as `#quorum 2/2`. */
       detail: string | null;
       raw: string;
@@ -114,7 +114,10 @@ function isInstanceType(type: string): type is keyof typeof INSTANCE_TYPES {
   return Object.hasOwn(INSTANCE_TYPES, type);
 }
 
-function parseEventAddress(reportedHost: string | undefined, port: string | undefined): EventAddress | null {
+function parseEventAddress(
+  reportedHost: string | undefined,
+  port: string | undefined,
+): SentinelEventAddress | null {
   const host = parseReportedHost(reportedHost);
   if (host === null || port === undefined || !/^\d{1,5}$/.test(port)) return null;
   return { host, port: Number(port) };

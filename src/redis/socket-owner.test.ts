@@ -8,7 +8,7 @@ import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest";
 import { FakeRedis } from "../../test/support/fake-redis.ts";
 import { issueCertificate, createCertificateAuthority } from "../certificates/certificate-authority.ts";
 import { connect } from "./connection.ts";
-import { readSocketTable, findServerUid, findUidInTables, type TcpEndpoint } from "./socket-owner.ts";
+import { readSocketTable, findServerUid, findUidInSocketTables, type TcpEndpoint } from "./socket-owner.ts";
 import { readReplicationBacklog } from "./replication-stream.ts";
 
 const uid = process.getuid?.() ?? 0;
@@ -164,7 +164,9 @@ it.each<[string, string, string[], number | null]>([
 ])("resolves the peer's owner for %s", (_, host, rows, user) => {
   const head =
     "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode";
-  expect(findUidInTables(Buffer.from([head, ...rows].join("\n")), clientAt(host), serverAt(host))).toBe(user);
+  expect(findUidInSocketTables(Buffer.from([head, ...rows].join("\n")), clientAt(host), serverAt(host))).toBe(
+    user,
+  );
 });
 
 it("finds the owner among 50,000 other connections to the same port", () => {
@@ -177,7 +179,7 @@ it("finds the owner among 50,000 other connections to the same port", () => {
   const tables = Buffer.from(
     [...others, formatRow(`${V4}:18EB`, `${V4}:9C40`, "01", TRUSTED_UID, 5)].join("\n"),
   );
-  expect(findUidInTables(tables, clientAt("127.0.0.1"), serverAt("127.0.0.1"))).toBe(TRUSTED_UID);
+  expect(findUidInSocketTables(tables, clientAt("127.0.0.1"), serverAt("127.0.0.1"))).toBe(TRUSTED_UID);
 });
 
 it("does not stop reading the socket table in the middle of a row", () => {

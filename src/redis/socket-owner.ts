@@ -11,7 +11,7 @@ import { RedisError } from "./redis-error.ts";
  *
  * @throws `RedisError` of the kind `foreign-listener`
  */
-export async function assertTrustedListener(
+export async function assertTrustedSocketOwner(
   stream: unknown,
   { host, port, trustedUids }: { host: string; port: number; trustedUids?: readonly number[] },
 ): Promise<void> {
@@ -59,11 +59,11 @@ async function findPeerUid({
   const client = { address: localAddress, port: localPort };
   const server = { address: remoteAddress, port: remotePort };
   const hasPeerRow: StopCondition = (table, page) =>
-    page.includes(`:${formatHexPort(localPort)} `) && findUidInTables(table, client, server) !== null;
+    page.includes(`:${formatHexPort(localPort)} `) && findUidInSocketTables(table, client, server) !== null;
   const v4 = await readIpv4Table(hasPeerRow);
   return (
-    findUidInTables(v4, client, server) ??
-    findUidInTables(Buffer.concat([v4, await readIpv6Table(hasPeerRow)]), client, server)
+    findUidInSocketTables(v4, client, server) ??
+    findUidInSocketTables(Buffer.concat([v4, await readIpv6Table(hasPeerRow)]), client, server)
   );
 }
 
@@ -175,7 +175,11 @@ const WILDCARDS = ["0.0.0.0", "::"];
  *
  * @param tables the contents of /proc/net/tcp and tcp6
  */
-export function findUidInTables(tables: Buffer, client: TcpEndpoint, server: TcpEndpoint): number | null {
+export function findUidInSocketTables(
+  tables: Buffer,
+  client: TcpEndpoint,
+  server: TcpEndpoint,
+): number | null {
   const rows = findSocketLines(tables, formatHexPort(server.port), formatHexPort(client.port)).flatMap(
     (line) => parseSocketRow(line) ?? [],
   );

@@ -3,11 +3,11 @@ import type { Topology } from "../config/topology.ts";
 import { listMonitoringServices } from "../config/aux-services.ts";
 import {
   renderMonitoringServiceFiles,
-  getLocalGrafanaLayout,
+  getLocalGrafanaAddressesAndPaths,
   type RenderedFile,
 } from "./monitoring/monitoring-files.ts";
 import { LOCAL_PROMETHEUS_TARGETS } from "./monitoring/prometheus-config.ts";
-import { renderProxyFiles, getLocalProxyLayout } from "./proxy/proxy-files.ts";
+import { renderProxyFiles, getLocalProxyAddressesAndPaths } from "./proxy/proxy-files.ts";
 import { renderRedisConf } from "./redis/redis-conf.ts";
 import { renderSentinelConf } from "./redis/sentinel-conf.ts";
 
@@ -15,7 +15,7 @@ import { renderSentinelConf } from "./redis/sentinel-conf.ts";
  * Renders all files that `vedette render` writes for the local runtime: nodes, Sentinels, the proxy and
  * monitoring.
  */
-export async function renderLocalFiles(topology: Topology): Promise<RenderedFile[]> {
+export async function renderLocalRuntimeConfigFiles(topology: Topology): Promise<RenderedFile[]> {
   return [
     ...renderNodeConfigFiles(topology),
     ...renderLocalProxyFiles(topology),
@@ -56,7 +56,7 @@ export async function renderMonitoringFiles(topology: Topology): Promise<Rendere
     resolveSecretUrl: (file: string) => ({ url_file: file }),
     resolveHttpProxy: () => ({}),
     // Use paths relative to Grafana's working directory. Only `vedette up` knows the absolute location.
-    grafana: getLocalGrafanaLayout(monitoring, "", null),
+    grafana: getLocalGrafanaAddressesAndPaths(monitoring, "", null),
   };
   const files = listMonitoringServices(topology).map(async ({ kind }) => {
     const serviceFiles = await renderMonitoringServiceFiles(topology, monitoring, kind, view);
@@ -76,5 +76,5 @@ export async function renderMonitoringFiles(topology: Topology): Promise<Rendere
  * file.
  */
 function renderLocalProxyFiles(topology: Topology): RenderedFile[] {
-  return renderProxyFiles(topology, getLocalProxyLayout(topology.security.tls, ""));
+  return renderProxyFiles(topology, getLocalProxyAddressesAndPaths(topology.security.tls, ""));
 }

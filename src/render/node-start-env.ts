@@ -52,7 +52,7 @@ export const CONTAINER_PID_FILE = "/tmp/node.pid";
  * The restart delay for a node in a container, in seconds. Docker and the kubelet restart a dead master
  * immediately, and a supervisor on a busy host needs this time to set a restart hold or request a failover.
  */
-export const RESTART_GRACE_SECONDS = "1";
+export const CONTAINER_RESTART_DELAY_SECONDS = "1";
 
 /**
  * Returns the environment for `assets/node-start.sh` in a container or pod. `topology` and `node` must have
@@ -152,7 +152,7 @@ export function getLocalConnectHost(node: ClusterNode): string {
 }
 
 /** Returns whether the content of a hold file (null if there is none) is in effect at `nowMs`. Mirrors `is_hold_active` in assets/node-start.sh. */
-export function isHoldActive(line: string | null, nowMs: number): boolean {
+export function isRestartHoldActive(line: string | null, nowMs: number): boolean {
   const remainingMs = Number.parseInt(line ?? "", 10) * 1000 - nowMs;
   // A restart hold never lasts an hour, so a larger value means that the clock was set back.
   return remainingMs > 0 && remainingMs < 3_600_000;

@@ -21,7 +21,7 @@ export interface EffectiveAccess {
  *
  * @param candidates the candidate passwords to compare with the hashes in the configuration
  */
-export function findOperatorLogin(
+export function findVedetteCredentials(
   conf: string,
   candidates: readonly string[],
 ): Pick<ConnectionCredentials, "username" | "password"> {

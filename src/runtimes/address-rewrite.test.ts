@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { parseTopology } from "../config/load-topology.ts";
 import { listAllNodes } from "../config/topology.ts";
-import { parseReplicaOf, computeReachedEpoch, parseSentinelRecord } from "./node-records.ts";
+import { parseReplicaOf, computeReachedEpoch, parseSentinelOnDiskState } from "./node-records.ts";
 import {
   hasOutdatedAddresses,
   rewriteNodeAddresses,
@@ -31,7 +31,7 @@ it("updates a Sentinel's node addresses and keeps its epoch", () => {
       { conf: SENTINEL_CONF, startRecord: null },
       listAddresses(6379),
     ).conf ?? "";
-  expect(parseSentinelRecord("a", "mymaster", rewritten)).toMatchObject({
+  expect(parseSentinelOnDiskState("a", "mymaster", rewritten)).toMatchObject({
     master: { host: "127.0.0.1", port: 6381 },
     epoch: 3,
   });
@@ -78,7 +78,7 @@ it("does not confuse a removed node with the node that now has its address", () 
       listAddresses(6379),
     ).conf ?? "";
   expect(rewrite(6379).match(/known-replica.*/g)).toEqual(["known-replica mymaster 127.0.0.1 6382"]);
-  expect(parseSentinelRecord("a", "mymaster", rewrite(6382)).master?.host).toBe("redis-slave-3.invalid");
+  expect(parseSentinelOnDiskState("a", "mymaster", rewrite(6382)).master?.host).toBe("redis-slave-3.invalid");
 });
 
 it("removes duplicates, and the master as its own replica, from a Sentinel that knows both addresses", () => {

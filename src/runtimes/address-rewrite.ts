@@ -1,6 +1,6 @@
 import type { Address } from "../cluster/snapshot.ts";
 import { listAllNodes, findNode, type NodeId, type Topology } from "../config/topology.ts";
-import { parseReplicaOf, formatEpochRecord, computeReachedEpoch } from "./node-records.ts";
+import { parseReplicaOf, formatEpochOnlyStartRecord, computeReachedEpoch } from "./node-records.ts";
 
 /** A node ID with the address by which the other nodes know it. */
 export interface NodeAddress extends Address {
@@ -106,7 +106,7 @@ function rewriteAddressLine(topology: Topology, line: string, known: readonly No
  */
 export function toEpochOnlyStartRecord(conf: string, startRecord: string): string {
   const epoch = computeReachedEpoch(startRecord, parseReplicaOf(conf));
-  return epoch === null ? startRecord : formatEpochRecord(epoch);
+  return epoch === null ? startRecord : formatEpochOnlyStartRecord(epoch);
 }
 
 function parseAddressComments(conf: string): NodeAddress[] {

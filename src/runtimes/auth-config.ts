@@ -34,7 +34,7 @@ export function renderAuthLines(
 }
 
 /** All users that the topology defines for a node, including those in `redis.config.user`. Each is its name, then its rules. */
-export function listTopologyUsers(
+export function listTopologyAclUsers(
   topology: Topology,
   node: ClusterNode,
   secrets: AcceptedPasswords,

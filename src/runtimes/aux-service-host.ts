@@ -3,7 +3,7 @@ import type { AuxServiceKind } from "../config/aux-services.ts";
 import type { NodeId } from "../config/topology.ts";
 
 /** A configuration change that a running auxiliary service has not applied yet. */
-export interface AuxServiceChange {
+export interface PendingAuxServiceChange {
   id: NodeId;
   action: "reload" | "restart";
   /** The reason why the service could not listen after a restart: another process uses its new port. */
@@ -19,7 +19,7 @@ export interface AuxServiceHost {
   /** Returns the process status of every auxiliary service in the topology. */
   inspect(): Promise<AuxServiceStatus[]>;
   /** Returns the changes that require a running auxiliary service to reload or restart. */
-  getPendingChanges(): Promise<AuxServiceChange[]>;
+  getPendingChanges(): Promise<PendingAuxServiceChange[]>;
   /** Updates the services' files to match the topology. Running services are not affected. */
   prepare(): Promise<void>;
   /** Starts an auxiliary service unless it is already running. Call `AuxServiceHost.prepare` first. */
@@ -27,7 +27,7 @@ export interface AuxServiceHost {
   /** Makes a running auxiliary service reload its configuration. */
   reload(id: NodeId): Promise<void>;
   /** Returns the action that makes a running auxiliary service pick up new passwords and certificates. */
-  getRenewalAction(kind: AuxServiceKind): AuxServiceChange["action"];
+  getRenewalAction(kind: AuxServiceKind): PendingAuxServiceChange["action"];
   /**
    * Makes the proxy stop accepting connections and keep the existing ones for a few seconds, regardless of
    * the Sentinels' state. A new proxy may be started meanwhile. Does nothing if the runtime cannot run two

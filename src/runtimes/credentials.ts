@@ -25,7 +25,7 @@ export type AcceptedPasswords = Pick<Secrets, "passwords" | "alternatePasswords"
 export const NO_SECRETS: Secrets = { passwords: null, alternatePasswords: {}, tls: null };
 
 /** Returns the username, password and TLS options with which a user connects. */
-export function getUserAccess(
+export function getUserConnectionCredentials(
   { security }: Topology,
   { passwords, tls, owners }: Secrets,
   user: AclUser,

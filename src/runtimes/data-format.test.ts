@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { detectDataFormat } from "./data-format.ts";
+import { detectOnDiskDataFormat } from "./data-format.ts";
 
 const AOF = 'dir "/data"\nappendonly yes\n';
 const DIR = "/data/appendonlydir";
@@ -46,7 +46,7 @@ it.each([
 ])(
   "detects the data format for configuration %j and files %j",
   (conf, files: Record<string, string>, expected) => {
-    const found = detectDataFormat(conf, { readHead: (path) => files[path] ?? "" });
+    const found = detectOnDiskDataFormat(conf, { readHead: (path) => files[path] ?? "" });
     if (expected === null) expect(found).toBeNull();
     else expect(found).toMatchObject(expected);
   },

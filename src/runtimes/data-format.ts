@@ -11,7 +11,7 @@ export const FILE_HEAD_BYTES = 1_024;
  * The on-disk format of a node's data. A server that does not support the format exits or does not find the
  * data.
  */
-export interface DataFormat {
+export interface OnDiskDataFormat {
   /** The first nine bytes of the RDB file, such as `REDIS0012`. Null if the data has no RDB part. */
   rdbHeader: string | null;
   /**
@@ -27,10 +27,10 @@ export interface DataFormat {
  *
  * @param lastConf the configuration that the node last ran with
  */
-export function detectDataFormat(
+export function detectOnDiskDataFormat(
   lastConf: string,
   { readHead }: Pick<DataFileProbes, "readHead">,
-): DataFormat | null {
+): OnDiskDataFormat | null {
   const { path, aofName } = getDataLocation(parseRedisConf(lastConf));
   if (aofName === null) return parseDataFormat(readHead(path), false);
   const manifest = readHead(`${path}/${aofName}.manifest`);
@@ -41,7 +41,7 @@ export function detectDataFormat(
   return parseDataFormat(base === undefined ? "" : readHead(`${path}/${base}`), true);
 }
 
-function parseDataFormat(header: string, isMultiPartAof: boolean): DataFormat | null {
+function parseDataFormat(header: string, isMultiPartAof: boolean): OnDiskDataFormat | null {
   if (header === "" && !isMultiPartAof) return null;
   const [, rdbHeader = null] = /^(REDIS\d{4}|VALKEY\d{3})/.exec(header) ?? [];
   const [, serverVersion = null] = /^.{9}\xfa.(?:redis|valkey)-ver.([\d.]+)/s.exec(header) ?? [];

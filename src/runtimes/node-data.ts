@@ -29,7 +29,7 @@ export interface DataFile {
 }
 
 /** Access to the data files of Redis nodes. Methods that modify the data fail while the node is running. */
-export interface NodeData {
+export interface NodeDataFileManager {
   getDiskUsage(node: NodeId): Promise<DataDiskUsage>;
   /** Moves all of a node's data to a directory that the node does not read, and returns that location. */
   setAside(node: NodeId, stamp: number): Promise<string>;
@@ -56,14 +56,14 @@ export interface NodeData {
    * Hard-links a file into the node's `held/WORK` directory, so that it survives deletion by the server and
    * still reflects later appends. Does nothing if the link exists.
    */
-  pinFile(node: NodeId, task: PinningTask, path: string): Promise<void>;
+  pinFile(node: NodeId, task: HardLinkOwnerTask, path: string): Promise<void>;
   /**
    * Hard-links the manifest of an AOF directory, and all files that it lists, into the node's `held/WORK`
    * directory. Adds `prefix` to their names and replaces existing links with the same names.
    */
-  pinAofFiles(node: NodeId, task: PinningTask, dir: string, prefix: string): Promise<void>;
+  pinAofFiles(node: NodeId, task: HardLinkOwnerTask, dir: string, prefix: string): Promise<void>;
   /** Removes the given hard links of a task, or all of them if `names` is null. */
-  unpinFiles(node: NodeId, task: PinningTask, names: readonly string[] | null): Promise<void>;
+  unpinFiles(node: NodeId, task: HardLinkOwnerTask, names: readonly string[] | null): Promise<void>;
   /**
    * Returns the configuration that a data node or Sentinel starts with, including its own rewrites. Returns
    * null if there is none yet.
@@ -74,10 +74,10 @@ export interface NodeData {
 }
 
 /** The tasks that pin a node's files with hard links. Each task has its own directory. */
-export type PinningTask = "archive" | "backup" | "lost-writes";
+export type HardLinkOwnerTask = "archive" | "backup" | "lost-writes";
 
 /** Returns the directory of a task's hard links, relative to the data directory. */
-export function getPinnedFilesDir(task: PinningTask): string {
+export function getTaskHardLinkDir(task: HardLinkOwnerTask): string {
   return `held/${task}`;
 }
 
@@ -86,7 +86,7 @@ const rejectNoDataAccess = async (): Promise<never> => {
 };
 
 /** The data access of runtimes that reach nodes only over the network. Every method rejects. */
-export const NO_DATA_ACCESS: NodeData = {
+export const NO_DATA_FILE_MANAGER: NodeDataFileManager = {
   getDiskUsage: rejectNoDataAccess,
   setAside: rejectNoDataAccess,
   linkAside: rejectNoDataAccess,

@@ -1,7 +1,7 @@
 import type { AcceptedPasswords } from "./credentials.ts";
 import { renderContainerNodeConf } from "../render/compose/docker-config-files.ts";
 import { applyConfChanges, type ConfChange } from "../render/redis/conf-merge.ts";
-import { toContainerView, CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../config/container-view.ts";
+import { toInContainerTopology, CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../config/container-view.ts";
 import {
   findNode,
   type ClusterNode,
@@ -10,24 +10,24 @@ import {
   type Topology,
 } from "../config/topology.ts";
 import {
-  formatEpochRecord,
-  buildRedisRecord,
-  parseSentinelRecord,
-  createEmptyRedisRecord,
-  createEmptySentinelRecord,
-  type RedisRecord,
-  type NodeRecords,
+  formatEpochOnlyStartRecord,
+  buildRedisOnDiskState,
+  parseSentinelOnDiskState,
+  createEmptyRedisOnDiskState,
+  createEmptySentinelOnDiskState,
+  type RedisOnDiskState,
+  type ClusterOnDiskState,
 } from "./node-records.ts";
 import { rewriteNodeAddresses, type PersistedNodeState, type NodeAddress } from "./address-rewrite.ts";
-import { applyTemporaryOverrides, type TemporaryOverrides } from "./temporary-overrides.ts";
+import { applyTemporaryConfigOverrides, type TemporaryConfigOverrides } from "./temporary-overrides.ts";
 import type { InitialMaster } from "./node-host.ts";
 import {
-  buildResetConfig,
-  buildUpdatedConfig,
+  buildConfigWithRoleReset,
+  buildUpdatedWorkingConfig,
   previewNextConfig,
   listPendingConfChanges,
-  buildWorkingTemplate,
-  type WorkingCopy,
+  buildWorkingConfigTemplate,
+  type WorkingConfig,
 } from "./working-config.ts";
 
 /** The contents of small files in one directory, by file name. */
@@ -36,7 +36,7 @@ export type FileContents = Map<string, string>;
 /**
  * Access to a node's disk, whether or not the node is running. Paths are absolute, as seen in its container.
  */
-export interface NodeDisk {
+export interface NodeDiskAccess {
   /** Returns the contents of the files in `names` that exist. */
   readFiles(dir: string, names: readonly string[]): Promise<FileContents>;
   /** Writes files to a directory, each atomically. An empty file is treated as missing. */
@@ -48,7 +48,7 @@ export interface NodeDisk {
 }
 
 /** Runs `work` on a node's disk. Returns null if the disk is not accessible. */
-type WithNodeDisk = <T>(node: ClusterNode, work: (disk: NodeDisk) => Promise<T>) => Promise<T | null>;
+type WithNodeDisk = <T>(node: ClusterNode, work: (disk: NodeDiskAccess) => Promise<T>) => Promise<T | null>;
 
 const DATA_ID_PATH = `${CONTAINER_DATA_DIR}/vedette-data-id`;
 
@@ -62,7 +62,7 @@ const VOLUME_PROBE_STUBS = { resolvePath: (path: string) => path, containsComman
  * Manages the configuration and start records that containerized nodes keep on their disks next to their
  * data.
  */
-export class NodeFiles {
+export class ContainerNodeConfigFiles {
   constructor(
     private readonly topology: Topology,
     private readonly secrets: AcceptedPasswords,
@@ -72,15 +72,15 @@ export class NodeFiles {
   async readRecords(
     withDisk: WithNodeDisk,
     lastAddresses: readonly NodeAddress[],
-  ): Promise<Omit<NodeRecords, "positions">> {
+  ): Promise<Omit<ClusterOnDiskState, "positions">> {
     const readRedis = async (node: RedisNode) =>
       (await withDisk(node, (disk) => this.readRedisRecord(disk, node, lastAddresses))) ??
-      createEmptyRedisRecord(node.id);
+      createEmptyRedisOnDiskState(node.id);
     const readSentinel = async (node: SentinelNode) => {
       const files = await withDisk(node, (disk) => readNodeFiles(disk, node));
-      if (files === null) return createEmptySentinelRecord(node.id);
+      if (files === null) return createEmptySentinelOnDiskState(node.id);
       const { conf } = rewriteNodeAddresses(this.topology, toPersistedState(node, files), lastAddresses);
-      return parseSentinelRecord(node.id, this.topology.name, conf);
+      return parseSentinelOnDiskState(node.id, this.topology.name, conf);
     };
     const [redis, sentinels] = await Promise.all([
       Promise.all(this.topology.redis.nodes.map(readRedis)),
@@ -90,10 +90,10 @@ export class NodeFiles {
   }
 
   private async readRedisRecord(
-    disk: NodeDisk,
+    disk: NodeDiskAccess,
     node: RedisNode,
     lastAddresses: readonly NodeAddress[],
-  ): Promise<RedisRecord> {
+  ): Promise<RedisOnDiskState> {
     const [files, dataId] = await Promise.all([readNodeFiles(disk, node, "started"), this.readDataId(disk)]);
     const containerNode = { ...node, dataDir: CONTAINER_DATA_DIR };
     const next = previewNextConfig(toWorkingCopy(node, files), this.renderTemplate(node));
@@ -113,7 +113,7 @@ export class NodeFiles {
       const missing: (() => Promise<unknown>)[] = [];
       const size = (path: string) => sizes.get(path) ?? (missing.push(() => load.size(path)), 0);
       const head = (path: string) => heads.get(path) ?? (missing.push(() => load.head(path)), "");
-      const record = buildRedisRecord(containerNode, {
+      const record = buildRedisOnDiskState(containerNode, {
         ...known,
         ...VOLUME_PROBE_STUBS,
         getSize: size,
@@ -127,7 +127,7 @@ export class NodeFiles {
 
   /** Updates the addresses of other nodes in a stopped node's files to match the topology. */
   async updateAddresses(
-    disk: NodeDisk,
+    disk: NodeDiskAccess,
     node: ClusterNode,
     lastAddresses: readonly NodeAddress[],
   ): Promise<void> {
@@ -137,35 +137,39 @@ export class NodeFiles {
   }
 
   /** Returns the ID of the data set that the node holds, or null. */
-  async readDataId(disk: NodeDisk): Promise<string | null> {
+  async readDataId(disk: NodeDiskAccess): Promise<string | null> {
     return emptyToNull(await disk.readHead(DATA_ID_PATH));
   }
 
-  async readWorkingCopy(disk: Pick<NodeDisk, "readFiles">, node: ClusterNode): Promise<WorkingCopy> {
+  async readWorkingCopy(disk: Pick<NodeDiskAccess, "readFiles">, node: ClusterNode): Promise<WorkingConfig> {
     return toWorkingCopy(node, await readNodeFiles(disk, node));
   }
 
-  getPendingChanges(copy: WorkingCopy, node: ClusterNode): ConfChange[] {
+  getPendingChanges(copy: WorkingConfig, node: ClusterNode): ConfChange[] {
     return listPendingConfChanges(copy, this.renderTemplate(node));
   }
 
   /** Creates the node's working configuration, or applies the topology's changes to it. */
   async updateWorkingCopy(
-    { disk, node, copy }: { disk: Pick<NodeDisk, "write">; node: ClusterNode; copy: WorkingCopy },
+    { disk, node, copy }: { disk: Pick<NodeDiskAccess, "write">; node: ClusterNode; copy: WorkingConfig },
     initialMaster: InitialMaster | null,
-    overrides: TemporaryOverrides,
+    overrides: TemporaryConfigOverrides,
   ): Promise<void> {
     const template = this.renderTemplate(node);
-    const live = buildUpdatedConfig(this.topology, node, copy, template, initialMaster);
-    const desired = applyTemporaryOverrides(this.topology, node, live, overrides);
+    const live = buildUpdatedWorkingConfig(this.topology, node, copy, template, initialMaster);
+    const desired = applyTemporaryConfigOverrides(this.topology, node, live, overrides);
     if (desired === copy.live && template === copy.appliedTemplate) return;
     await writeNodeFiles(disk, { [getConfFileName(node)]: desired, [getRenderedFileName(node)]: template });
   }
 
   /** Resets the node's recorded role and epochs so that it starts with the given initial master. */
-  async setInitialMaster(disk: NodeDisk, node: ClusterNode, initialMaster: InitialMaster): Promise<void> {
+  async setInitialMaster(
+    disk: NodeDiskAccess,
+    node: ClusterNode,
+    initialMaster: InitialMaster,
+  ): Promise<void> {
     const template = this.renderTemplate(node);
-    const live = buildResetConfig(
+    const live = buildConfigWithRoleReset(
       this.topology,
       node,
       await this.readWorkingCopy(disk, node),
@@ -177,7 +181,7 @@ export class NodeFiles {
   }
 
   /** Records that the running node has applied `changes` (default: all pending changes). */
-  async markApplied(disk: NodeDisk, node: ClusterNode, changes?: readonly ConfChange[]): Promise<void> {
+  async markApplied(disk: NodeDiskAccess, node: ClusterNode, changes?: readonly ConfChange[]): Promise<void> {
     if (changes === undefined)
       return writeNodeFiles(disk, { [getRenderedFileName(node)]: this.renderTemplate(node) });
     const { appliedTemplate } = await this.readWorkingCopy(disk, node);
@@ -186,19 +190,19 @@ export class NodeFiles {
   }
 
   /** Resets the records of the last start. Files in a volume cannot be deleted, and an empty start record would count as damaged. */
-  async resetStartRecords(disk: NodeDisk): Promise<void> {
-    await writeNodeFiles(disk, { started: formatEpochRecord(0), sentinels: "" });
+  async resetStartRecords(disk: NodeDiskAccess): Promise<void> {
+    await writeNodeFiles(disk, { started: formatEpochOnlyStartRecord(0), sentinels: "" });
   }
 
   private renderTemplate(node: ClusterNode): string {
-    const view = toContainerView(this.topology);
+    const view = toInContainerTopology(this.topology);
     const rendered = renderContainerNodeConf(view, findNode(view, node.id) ?? node);
-    return buildWorkingTemplate(this.topology, node, rendered, [], this.secrets);
+    return buildWorkingConfigTemplate(this.topology, node, rendered, [], this.secrets);
   }
 }
 
 function readNodeFiles(
-  disk: Pick<NodeDisk, "readFiles">,
+  disk: Pick<NodeDiskAccess, "readFiles">,
   node: ClusterNode,
   ...extraNames: string[]
 ): Promise<FileContents> {
@@ -210,12 +214,15 @@ function readNodeFiles(
 }
 
 /** Writes the files in order and skips those whose content is null. */
-function writeNodeFiles(disk: Pick<NodeDisk, "write">, files: Record<string, string | null>): Promise<void> {
+function writeNodeFiles(
+  disk: Pick<NodeDiskAccess, "write">,
+  files: Record<string, string | null>,
+): Promise<void> {
   const entries = Object.entries(files).filter((entry): entry is [string, string] => entry[1] !== null);
   return disk.write(CONTAINER_NODE_DIR, new Map(entries));
 }
 
-function toWorkingCopy(node: ClusterNode, files: FileContents): WorkingCopy {
+function toWorkingCopy(node: ClusterNode, files: FileContents): WorkingConfig {
   return {
     live: emptyToNull(files.get(getConfFileName(node))),
     appliedTemplate: emptyToNull(files.get(getRenderedFileName(node))),

@@ -1,7 +1,7 @@
 import type { NodeProcess, Progress } from "../cluster/snapshot.ts";
 import type { ConfChange } from "../render/redis/conf-merge.ts";
 import type { NodeId } from "../config/topology.ts";
-import type { NodeRecords } from "./node-records.ts";
+import type { ClusterOnDiskState } from "./node-records.ts";
 import { VedetteError } from "../base/errors.ts";
 
 /**
@@ -84,7 +84,7 @@ export interface NodeHost {
    */
   persistsOnShutdown(node: NodeId): Promise<boolean>;
   /** Reads the roles that data nodes and Sentinels have recorded on disk. */
-  readRecords(): Promise<NodeRecords>;
+  readRecords(): Promise<ClusterOnDiskState>;
   /**
    * Returns the ID of the data set that each Redis node holds, as in its record. This method is called often.
    */

@@ -1,19 +1,23 @@
 import type { Address } from "../cluster/snapshot.ts";
-import { detectDataFormat, type DataFormat } from "./data-format.ts";
-import { findOrphanedData, type OrphanedData, type DataFileProbes } from "./orphaned-data.ts";
+import { detectOnDiskDataFormat, type OnDiskDataFormat } from "./data-format.ts";
+import {
+  findDataOrphaningSettingChange,
+  type DataOrphaningSettingChange,
+  type DataFileProbes,
+} from "./orphaned-data.ts";
 import { getDirectiveValue, type NodeId, type RedisNode } from "../config/topology.ts";
 
 /**
  * The cluster state that is persisted on disk and can be read while the cluster is down. It excludes live
  * replication offsets, because they restart at 1.
  */
-export interface NodeRecords {
-  redis: RedisRecord[];
-  sentinels: SentinelRecord[];
+export interface ClusterOnDiskState {
+  redis: RedisOnDiskState[];
+  sentinels: SentinelOnDiskState[];
   positions: ReplicationPositions | null;
 }
 
-export interface RedisRecord {
+export interface RedisOnDiskState {
   node: NodeId;
   /** False if the node has never been prepared or its state was wiped. */
   hasConfig: boolean;
@@ -21,9 +25,9 @@ export interface RedisRecord {
   replicaOf: Address | null;
   hasData: boolean;
   /** Data that the node has written but would not load with its current settings. */
-  orphanedData: OrphanedData | null;
+  orphanedData: DataOrphaningSettingChange | null;
   /** The format of the node's data, or null if it has none. */
-  format: DataFormat | null;
+  format: OnDiskDataFormat | null;
   /**
    * The ID of the data set in the node's directory, which changes after a wipe. Null before the first start.
    */
@@ -35,7 +39,7 @@ export interface RedisRecord {
   epoch: number | null;
 }
 
-export interface SentinelRecord {
+export interface SentinelOnDiskState {
   node: NodeId;
   hasConfig: boolean;
   master: Address | null;
@@ -66,7 +70,7 @@ export interface ReplicationPosition {
 }
 
 /** The contents of the files in a Redis node's directories. A missing file is null. */
-export interface RedisFiles extends DataFileProbes {
+export interface RedisNodeFileContents extends DataFileProbes {
   conf: string | null;
   /** The configuration that the node would start with now. Null if `conf` is null. */
   nextConf: string | null;
@@ -75,18 +79,19 @@ export interface RedisFiles extends DataFileProbes {
 }
 
 /** Builds a Redis node's record of its role and data from its files. */
-export function buildRedisRecord(
+export function buildRedisOnDiskState(
   node: RedisNode,
-  { conf, nextConf, startRecord, dataId, ...probes }: RedisFiles,
-): RedisRecord {
+  { conf, nextConf, startRecord, dataId, ...probes }: RedisNodeFileContents,
+): RedisOnDiskState {
   const replicaOf = conf === null ? null : parseReplicaOf(conf);
   return {
     node: node.id,
     hasConfig: conf !== null,
     replicaOf,
     hasData: listDataFileNames(node).some((name) => probes.getSize(`${node.dataDir}/${name}`) > 0),
-    orphanedData: conf === null || nextConf === null ? null : findOrphanedData(conf, nextConf, probes),
-    format: conf === null ? null : detectDataFormat(conf, probes),
+    orphanedData:
+      conf === null || nextConf === null ? null : findDataOrphaningSettingChange(conf, nextConf, probes),
+    format: conf === null ? null : detectOnDiskDataFormat(conf, probes),
     dataId: dataId?.trim() || null,
     epoch: computeReachedEpoch(startRecord, replicaOf),
   };
@@ -95,7 +100,11 @@ export function buildRedisRecord(
 /**
  * Parses the master and config epoch from a Sentinel's rewritten configuration. `cluster` is the master name.
  */
-export function parseSentinelRecord(node: NodeId, cluster: string, conf: string | null): SentinelRecord {
+export function parseSentinelOnDiskState(
+  node: NodeId,
+  cluster: string,
+  conf: string | null,
+): SentinelOnDiskState {
   const monitor = /^sentinel monitor (\S+) (\S+) (\d+) \d+/m.exec(stripQuotes(conf ?? ""));
   const epoch = /^sentinel config-epoch \S+ (\d+)/m.exec(stripQuotes(conf ?? ""));
   const host = monitor?.[2];
@@ -108,7 +117,7 @@ export function parseSentinelRecord(node: NodeId, cluster: string, conf: string 
 }
 
 /** Returns the record of a Redis node that has no files. */
-export function createEmptyRedisRecord(node: NodeId): RedisRecord {
+export function createEmptyRedisOnDiskState(node: NodeId): RedisOnDiskState {
   return {
     node,
     hasConfig: false,
@@ -122,14 +131,14 @@ export function createEmptyRedisRecord(node: NodeId): RedisRecord {
 }
 
 /** Returns the record of a Sentinel that has no files. */
-export function createEmptySentinelRecord(node: NodeId): SentinelRecord {
+export function createEmptySentinelOnDiskState(node: NodeId): SentinelOnDiskState {
   return { node, hasConfig: false, master: null, epoch: 0 };
 }
 
 const START_RECORD_PATTERN = /^(0|[1-9]\d*) (master|forced|replica)(?: (\S+) (\d+))? *\n/;
 
 /** Formats a start record that holds an epoch and no role, so that it is valid with any configuration. */
-export function formatEpochRecord(epoch: number): string {
+export function formatEpochOnlyStartRecord(epoch: number): string {
   return `${epoch} forced \n`;
 }
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { affectsDataLoading, findOrphanedData } from "./orphaned-data.ts";
+import { affectsDataLoading, findDataOrphaningSettingChange } from "./orphaned-data.ts";
 
 const AOF = "/old/appendonlydir";
 const RDB = "/old/dump.rdb";
@@ -8,7 +8,7 @@ const AOF_CONF = 'dir "/old"\nappendonly yes';
 
 /** Returns the orphaned data of a node that ran with `last`, has `files`, and starts with `next`. */
 function findOrphaned(last: string, next: string, files: readonly string[] = [AOF, RDB]) {
-  return findOrphanedData(last, next, {
+  return findDataOrphaningSettingChange(last, next, {
     getSize: (path) => (files.includes(path) ? 1 : 0),
     resolvePath: (path) => path.replace(/^\/link\//, "/old/"),
     containsCommand: (path, command) => path === AOF && command === "flushall",

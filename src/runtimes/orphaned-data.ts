@@ -3,7 +3,7 @@ import type { ConfChange } from "../render/redis/conf-merge.ts";
 import { parseRedisConf, type ConfLine } from "../config/conf-parser.ts";
 
 /** A setting change after which a node would not load the data that it has written. */
-export interface OrphanedData {
+export interface DataOrphaningSettingChange {
   /** The name of the directive in `redis.conf`. */
   setting: keyof DataSettings | "rename-command";
   oldValue: string;
@@ -60,15 +60,18 @@ export function affectsDataLoading(changes: readonly ConfChange[]): boolean {
  * @param lastConf the configuration that the node last ran with, including its own rewrites
  * @param nextConf the configuration that it would start with
  */
-export function findOrphanedData(
+export function findDataOrphaningSettingChange(
   lastConf: string,
   nextConf: string,
   { getSize, resolvePath, containsCommand }: Omit<DataFileProbes, "readHead">,
-): OrphanedData | null {
+): DataOrphaningSettingChange | null {
   const [before, after] = [parseRedisConf(lastConf), parseRedisConf(nextConf)];
   const [oldSettings, newSettings] = [parseDataSettings(before), parseDataSettings(after)];
   const [from, to] = [resolveDataPath(oldSettings), resolveDataPath(newSettings)];
-  const buildResult = (setting: keyof DataSettings, move: OrphanedData["move"] = null): OrphanedData => ({
+  const buildResult = (
+    setting: keyof DataSettings,
+    move: DataOrphaningSettingChange["move"] = null,
+  ): DataOrphaningSettingChange => ({
     setting,
     oldValue: oldSettings[setting],
     newValue: newSettings[setting],

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { removeTree } from "../state/state-files.ts";
-import { readProcessProgress } from "./process-progress.ts";
+import { readLoadOrSaveProgress } from "./process-progress.ts";
 
 /**
  * Starts a process that opens descriptor 9 with `redirection`, in a data directory that has two AOF parts of
@@ -32,7 +32,7 @@ it.skipIf(process.platform !== "linux")(
   "reports how far a process has loaded or saved its data",
   async () => {
     const measureProgress = async (redirection: string) =>
-      readProcessProgress(await spawnWithDescriptor(redirection));
+      readLoadOrSaveProgress(await spawnWithDescriptor(redirection));
     const load = { work: "load", unit: "bytes" };
     expect(await measureProgress(`<dump.rdb${READ_40}`)).toEqual({ ...load, done: 40, total: 100 });
     expect(await measureProgress(`<appendonlydir/appendonly.aof.1.base.rdb${READ_40}`)).toEqual({
@@ -52,7 +52,7 @@ it.skipIf(process.platform !== "linux")(
 
 it("returns null for a process that is neither loading nor saving, or does not exist", async () => {
   expect(
-    readProcessProgress(await spawnWithDescriptor(">>appendonlydir/appendonly.aof.1.incr.aof")),
+    readLoadOrSaveProgress(await spawnWithDescriptor(">>appendonlydir/appendonly.aof.1.incr.aof")),
   ).toBeNull();
-  expect(readProcessProgress(2 ** 30)).toBeNull();
+  expect(readLoadOrSaveProgress(2 ** 30)).toBeNull();
 });

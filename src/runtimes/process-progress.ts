@@ -16,7 +16,7 @@ const O_RDONLY = 0;
  * Returns null if the process is doing neither or is stopped (SIGSTOP), and if the information is unavailable
  * (not Linux, or another user's process).
  */
-export function readProcessProgress(pid: number): Progress | null {
+export function readLoadOrSaveProgress(pid: number): Progress | null {
   return tryOrNull(() => {
     if (/^State:\s*T/m.test(readFileSync(`/proc/${pid}/status`, "utf8"))) return null;
     const files = readdirSync(`/proc/${pid}/fd`).map((fd) => tryOrNull(() => readFdProgress(pid, fd)));

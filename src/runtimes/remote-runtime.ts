@@ -1,14 +1,14 @@
 import type { ConfChange } from "../render/redis/conf-merge.ts";
 import type { NodeId } from "../config/topology.ts";
 import { NO_AUX_SERVICES } from "./aux-service-host.ts";
-import type { EnvironmentInfo, OwnedResource } from "./runtime.ts";
-import { ControlPlane } from "./host/control-plane.ts";
+import type { BinariesAndContainersInfo, OwnedResource } from "./runtime.ts";
+import { ControlHostRuntimeBase } from "./host/control-plane.ts";
 
 /**
  * The base class for runtimes whose node processes, ports and files are not on this host. There are no local
  * conflicts or resources to clean up, and process progress is unavailable.
  */
-export abstract class RemoteRuntime extends ControlPlane {
+export abstract class RemoteRuntime extends ControlHostRuntimeBase {
   readonly isLocal = false;
   readonly accessMigration = null;
   readonly auxServices = NO_AUX_SERVICES;
@@ -53,7 +53,7 @@ export abstract class RemoteRuntime extends ControlPlane {
     return [];
   }
 
-  async getEnvironmentInfo(): Promise<EnvironmentInfo> {
+  async getEnvironmentInfo(): Promise<BinariesAndContainersInfo> {
     return { binaries: [], docker: null };
   }
 

@@ -4,10 +4,10 @@ import type { ClusterNode, NodeId } from "../config/topology.ts";
 import type { AclUser } from "../config/acl-users.ts";
 import type { ClusterStore, Lease, LeaseWaitOptions } from "../state/cluster-store.ts";
 import type { AuxServiceHost } from "./aux-service-host.ts";
-import type { NodeData } from "./node-data.ts";
+import type { NodeDataFileManager } from "./node-data.ts";
 import type { NodeHost } from "./node-host.ts";
-import type { ClusterOrigin } from "../state/backup-origin.ts";
-import type { ValidationSandbox } from "./validation-sandbox.ts";
+import type { OwnBackupOrigin } from "../state/backup-origin.ts";
+import type { ConfigValidationSandbox } from "./validation-sandbox.ts";
 import type { EffectiveAccess } from "./access-settings.ts";
 import type { CertificateInfo } from "../certificates/pem.ts";
 
@@ -53,7 +53,7 @@ export interface BinaryInvocation {
  * The changes that a running node has not applied yet, and its effective access settings until then (see
  * `Runtime.getEffectiveAccess`).
  */
-export interface PendingMigration {
+export interface PendingAccessMigration {
   changes: ConfChange[];
   effectiveAccess: EffectiveAccess | null;
 }
@@ -72,7 +72,7 @@ export interface RecoveryProcess {
 }
 
 /** Updates the persisted state of nodes that change their addresses or access settings while running. */
-export interface AccessMigrationHost {
+export interface RuntimeAccessMigrator {
   /**
    * Returns the reason why the running nodes cannot migrate, as the end of a sentence, or null if they can.
    */
@@ -83,11 +83,11 @@ export interface AccessMigrationHost {
    */
   startRecoveryProcess(options: { supervisor: boolean; commit?: boolean }): RecoveryProcess;
   /**
-   * Preloads the results of `AccessMigrationHost.getPendingMigration`, because the later steps are
+   * Preloads the results of `RuntimeAccessMigrator.getPendingMigration`, because the later steps are
    * time-critical.
    */
   prefetch(nodes: readonly NodeId[]): Promise<void>;
-  getPendingMigration(node: NodeId): Promise<PendingMigration>;
+  getPendingMigration(node: NodeId): Promise<PendingAccessMigration>;
   /**
    * Prepares a node for its master's new address, so that its next start does not mistake the change for a
    * failover. Call it before reconfiguring the node.
@@ -122,7 +122,7 @@ export interface Runtime extends NodeHost {
   /** The auxiliary services, such as exporters and Prometheus. */
   readonly auxServices: AuxServiceHost;
   /** The data files of the Redis nodes. */
-  readonly data: NodeData;
+  readonly data: NodeDataFileManager;
   /** The lease, state records and history, shared by all processes that work on the cluster. */
   readonly store: ClusterStore;
   /**
@@ -138,7 +138,7 @@ export interface Runtime extends NodeHost {
    */
   startsFromAof(node: NodeId): Promise<boolean>;
   /** Support for access migrations. Null if this runtime does not reconfigure nodes. */
-  readonly accessMigration: AccessMigrationHost | null;
+  readonly accessMigration: RuntimeAccessMigrator | null;
   /** Returns the status of the cluster's supervisor, based on its lock. */
   getSupervisorStatus(): Promise<SupervisorStatus>;
   /**
@@ -155,11 +155,11 @@ export interface Runtime extends NodeHost {
    * Returns the sandbox in which configurations are validated before nodes receive them. Throws with
    * installation instructions if no server is available.
    */
-  getValidationSandbox(): Promise<ValidationSandbox>;
+  getValidationSandbox(): Promise<ConfigValidationSandbox>;
   /** Records which nodes should be running. The supervisor restarts only those. */
   setDesiredState(desired: Partial<Record<NodeId, DesiredNodeState>>): Promise<void>;
   /** Returns the origin that identifies this cluster's backups, or null if the cluster was never started. */
-  getOrigin(): Promise<ClusterOrigin | null>;
+  getOrigin(): Promise<OwnBackupOrigin | null>;
   /**
    * Starts a separate process that resumes failover when the recorded pause expires, unless that has already
    * been done. The process exits when the pause record is deleted.
@@ -210,7 +210,7 @@ export interface Runtime extends NodeHost {
    */
   getHealthCheckCommands(): Promise<ReadonlyMap<NodeId, readonly string[] | null>>;
   /** Returns the nodes' binaries and their versions, or the Docker engine and its containers. */
-  getEnvironmentInfo(): Promise<EnvironmentInfo>;
+  getEnvironmentInfo(): Promise<BinariesAndContainersInfo>;
   /** Returns the log files of a node, oldest first. */
   listLogFiles(node: NodeId): Promise<string[]>;
 }
@@ -229,7 +229,7 @@ export interface CertificateStatus extends CertificateInfo {
  * The binaries and containers that run the nodes and auxiliary services. The values are JSON for display
  * only, and their structure may vary between Docker versions.
  */
-export interface EnvironmentInfo {
+export interface BinariesAndContainersInfo {
   binaries: BinaryInfo[];
   /** Null if the nodes run as plain processes. */
   docker: { engine: Record<string, unknown>; containers: Record<string, unknown>[] } | null;

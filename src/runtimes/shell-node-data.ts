@@ -3,7 +3,12 @@ import { text } from "node:stream/consumers";
 import { VedetteError } from "../base/errors.ts";
 import { CONTAINER_DATA_DIR } from "../config/container-view.ts";
 import type { NodeId } from "../config/topology.ts";
-import { getPinnedFilesDir, type DataFile, type DataDiskUsage, type PinningTask } from "./node-data.ts";
+import {
+  getTaskHardLinkDir,
+  type DataFile,
+  type DataDiskUsage,
+  type HardLinkOwnerTask,
+} from "./node-data.ts";
 
 /**
  * Runs a shell script in a node's container as the server's user and streams its stdout. If the script fails,
@@ -20,10 +25,10 @@ export interface ShellVolume {
 }
 
 /**
- * The part of `NodeData` that containers and pods share. It inspects and moves data with a shell that has the
+ * The part of `NodeDataFileManager` that containers and pods share. It inspects and moves data with a shell that has the
  * data at `/data`. The node's records in `/data/vedette` are not data and are never moved.
  */
-export abstract class ShellNodeData {
+export abstract class ShellNodeDataFileManager {
   /** Returns a shell in the container of a running server. */
   protected abstract getShell(id: NodeId): ContainerShell;
   /** Returns the node's volume, which is also accessible while the server is stopped. */
@@ -95,23 +100,23 @@ export abstract class ShellNodeData {
     return this.getShell(id)(`reading ${path}`, script, [`${CONTAINER_DATA_DIR}/${path}`]);
   }
 
-  async pinFile(id: NodeId, task: PinningTask, path: string): Promise<void> {
+  async pinFile(id: NodeId, task: HardLinkOwnerTask, path: string): Promise<void> {
     const script = 'mkdir -p -m 700 "$2" && { [ -e "$2/${1##*/}" ] || ln "$1" "$2/"; }';
-    const paths = [`${CONTAINER_DATA_DIR}/${path}`, `${CONTAINER_DATA_DIR}/${getPinnedFilesDir(task)}`];
+    const paths = [`${CONTAINER_DATA_DIR}/${path}`, `${CONTAINER_DATA_DIR}/${getTaskHardLinkDir(task)}`];
     await text(await this.getShell(id)(`hard-linking ${path}`, script, paths));
   }
 
-  async pinAofFiles(id: NodeId, task: PinningTask, from: string, prefix: string): Promise<void> {
+  async pinAofFiles(id: NodeId, task: HardLinkOwnerTask, from: string, prefix: string): Promise<void> {
     const paths = [
       `${CONTAINER_DATA_DIR}/${from}`,
-      `${CONTAINER_DATA_DIR}/${getPinnedFilesDir(task)}`,
+      `${CONTAINER_DATA_DIR}/${getTaskHardLinkDir(task)}`,
       prefix,
     ];
     await text(await this.getShell(id)(`hard-linking the files in ${from}`, PIN_AOF_FILES_SCRIPT, paths));
   }
 
-  async unpinFiles(id: NodeId, task: PinningTask, names: readonly string[] | null): Promise<void> {
-    const dir = `${CONTAINER_DATA_DIR}/${getPinnedFilesDir(task)}`;
+  async unpinFiles(id: NodeId, task: HardLinkOwnerTask, names: readonly string[] | null): Promise<void> {
+    const dir = `${CONTAINER_DATA_DIR}/${getTaskHardLinkDir(task)}`;
     const paths = names === null ? [dir] : names.map((name) => `${dir}/${name}`);
     if (paths.length === 0) return;
     await text(await this.getShell(id)("removing hard links", 'rm -rf -- "$@"', paths));

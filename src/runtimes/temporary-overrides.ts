@@ -2,13 +2,13 @@ import { getEffectiveDownAfterMs, withDownAfter } from "../render/redis/down-aft
 import type { ClusterNode, Topology } from "../config/topology.ts";
 import type { ClusterStore } from "../state/cluster-store.ts";
 import {
-  DATA_NODE_BLOCK_RECORD,
-  PAUSE_RECORD,
+  APP_USER_DATA_NODE_BLOCK_RECORD,
+  FAILOVER_PAUSE_RECORD,
   SCRIPTS_DISABLED_RECORD,
-  SENTINEL_BLOCK_RECORD,
-  type DataNodeBlock,
-  type PauseRecord,
-  type SentinelBlock,
+  APP_USER_SENTINEL_BLOCK_RECORD,
+  type AppUserBlockOnDataNodes,
+  type FailoverPauseRecord,
+  type AppUserBlockOnSentinels,
 } from "../state/state-records.ts";
 import { LEGACY_ACCESS_RECORD, withLegacyUsers, type LegacyAccess } from "../state/legacy-access-record.ts";
 
@@ -16,14 +16,14 @@ import { LEGACY_ACCESS_RECORD, withLegacyUsers, type LegacyAccess } from "../sta
  * Temporary state that overrides the topology. It is not part of the configuration templates, so that it is
  * not mistaken for a topology change.
  */
-export interface TemporaryOverrides {
+export interface TemporaryConfigOverrides {
   /** The current time (Unix ms). */
   now: number;
-  pause: PauseRecord | null;
+  pause: FailoverPauseRecord | null;
   /** Set while the application user is blocked on the Sentinels. */
-  sentinelBlock: SentinelBlock | null;
+  sentinelBlock: AppUserBlockOnSentinels | null;
   /** Set while the application user is blocked on data nodes. */
-  dataNodeBlock: DataNodeBlock | null;
+  dataNodeBlock: AppUserBlockOnDataNodes | null;
   /** True if the application user may not run scripts. */
   scriptsDisabled: boolean;
   /** The legacy access that clients may still use. */
@@ -44,7 +44,7 @@ export const DENY_SCRIPTING_RULE = "-@scripting";
 
 export const PING_PERIOD_DIRECTIVE = "repl-ping-replica-period";
 /** The ping period, in seconds, that is set on the old master during a switchover. */
-export const SUSPENDED_PING_PERIOD = "3600";
+export const SWITCHOVER_PING_PERIOD_SECONDS = "3600";
 
 /**
  * Restores the ping period of a node that exited during a switchover, after a Sentinel had rewritten its
@@ -53,19 +53,22 @@ export const SUSPENDED_PING_PERIOD = "3600";
 function restorePingPeriod({ directives }: ClusterNode, conf: string): string {
   const configured = directives.findLast(({ name }) => name === PING_PERIOD_DIRECTIVE)?.args[0];
   const line = configured === undefined ? "" : `${PING_PERIOD_DIRECTIVE} ${configured}\n`;
-  return conf.replace(new RegExp(`^${PING_PERIOD_DIRECTIVE} ${SUSPENDED_PING_PERIOD}\\n`, "m"), line);
+  return conf.replace(
+    new RegExp(`^${PING_PERIOD_DIRECTIVE} ${SWITCHOVER_PING_PERIOD_SECONDS}\\n`, "m"),
+    line,
+  );
 }
 
 /** Reads the temporary overrides from the cluster's state records. `now` is in Unix ms. */
-export async function readTemporaryOverrides(
+export async function readTemporaryConfigOverrides(
   store: Pick<ClusterStore, "read">,
   now: number,
-): Promise<TemporaryOverrides> {
+): Promise<TemporaryConfigOverrides> {
   return {
     now,
-    pause: await store.read(PAUSE_RECORD),
-    sentinelBlock: await store.read(SENTINEL_BLOCK_RECORD),
-    dataNodeBlock: await store.read(DATA_NODE_BLOCK_RECORD),
+    pause: await store.read(FAILOVER_PAUSE_RECORD),
+    sentinelBlock: await store.read(APP_USER_SENTINEL_BLOCK_RECORD),
+    dataNodeBlock: await store.read(APP_USER_DATA_NODE_BLOCK_RECORD),
     scriptsDisabled: (await store.read(SCRIPTS_DISABLED_RECORD)) !== null,
     legacyAccess: await store.read(LEGACY_ACCESS_RECORD),
   };
@@ -75,17 +78,17 @@ export async function readTemporaryOverrides(
  * Applies the current temporary overrides to the configuration of a node that is about to start. The node may
  * have been down when an override began or ended, or the configured value may have been changed manually.
  */
-export function applyTemporaryOverrides(
+export function applyTemporaryConfigOverrides(
   topology: Topology,
   node: ClusterNode,
   text: string,
-  overrides: TemporaryOverrides,
+  overrides: TemporaryConfigOverrides,
 ): string {
   const { name, security, sentinel } = topology;
   const { id, kind } = node;
   const conf = withLegacyUsers(restorePingPeriod(node, text), node, overrides.legacyAccess);
   const appUserPrefix = `user ${security.application.name} `;
-  const isBlockActive = (record: DataNodeBlock | SentinelBlock | null) => {
+  const isBlockActive = (record: AppUserBlockOnDataNodes | AppUserBlockOnSentinels | null) => {
     const ageMs = overrides.now - (record?.since ?? -Infinity);
     return ageMs >= 0 && ageMs <= MAX_BLOCK_AGE_MS;
   };

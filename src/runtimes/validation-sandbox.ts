@@ -12,7 +12,7 @@ export type SandboxFiles = ReadonlyMap<string, string>;
  * A sandbox for testing configurations. It runs the nodes' own server binary without their ports, network or
  * data.
  */
-export interface ValidationSandbox {
+export interface ConfigValidationSandbox {
   /** The topology as processes in the sandbox see it. */
   view: Topology;
   /** Uniquely identifies the server build. */
@@ -36,7 +36,7 @@ const MAX_CACHE_ENTRIES = 1_000;
  * The cache of successful results, shared by all clusters of this user. It has one file per key in the XDG
  * cache directory and can be deleted at any time.
  */
-export const validationCache: Pick<ValidationSandbox, "readCache" | "writeCache"> = {
+export const configValidationCache: Pick<ConfigValidationSandbox, "readCache" | "writeCache"> = {
   readCache: (key) => tryOrNull(() => readFileSync(join(getCacheDir(), key), "utf8")),
   writeCache(key, result) {
     const dir = getCacheDir();

@@ -7,7 +7,7 @@ import type { Topology } from "../config/topology.ts";
  * data, so their files can be hard-linked into it. Leftovers of a killed run are deleted first, so the caller
  * must hold the given lock.
  */
-export async function withWorkDir<T>(
+export async function withPrivateTempDir<T>(
   { stateDir }: Topology,
   lock: "backup" | "archive",
   work: (dir: string) => Promise<T>,

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { parseTopology } from "../config/load-topology.ts";
-import { buildUpdatedConfig } from "./working-config.ts";
+import { buildUpdatedWorkingConfig } from "./working-config.ts";
 
 const { topology } = parseTopology("", "/srv/app/vedette.yaml", "vedette.yaml");
 const [sentinel] = topology.sentinel.nodes;
@@ -10,7 +10,7 @@ it("restores the monitored master and keeps the ID of a Sentinel after SENTINEL 
   const removed = "port 26379\nsentinel myid 0123456789abcdef\nsentinel known-sentinel x\n";
   const initialMaster = { master: { host: "127.0.0.1", port: 6380 }, epoch: 4 };
   if (sentinel === undefined) throw new Error("the default topology has Sentinels");
-  const text = buildUpdatedConfig(
+  const text = buildUpdatedWorkingConfig(
     topology,
     sentinel,
     { live: removed, appliedTemplate: TEMPLATE },
@@ -22,7 +22,7 @@ it("restores the monitored master and keeps the ID of a Sentinel after SENTINEL 
   expect(text).toContain("sentinel myid 0123456789abcdef\n");
   const monitoring = `${removed}sentinel monitor ${topology.name} 127.0.0.1 6381 2\n`;
   expect(
-    buildUpdatedConfig(
+    buildUpdatedWorkingConfig(
       topology,
       sentinel,
       { live: monitoring, appliedTemplate: TEMPLATE },
@@ -36,7 +36,7 @@ it("repoints a Sentinel that monitors an external server only if the initial mas
   if (sentinel === undefined) throw new Error("the default topology has Sentinels");
   const live = `sentinel myid 89ab\nsentinel monitor ${topology.name} 10.0.0.9 6379 2\n`;
   const update = (host: string) =>
-    buildUpdatedConfig(topology, sentinel, { live, appliedTemplate: TEMPLATE }, TEMPLATE, {
+    buildUpdatedWorkingConfig(topology, sentinel, { live, appliedTemplate: TEMPLATE }, TEMPLATE, {
       master: { host, port: 6379 },
       epoch: 5,
     });
@@ -51,7 +51,7 @@ it("applies template changes to directives that Valkey renamed and restores thei
   const live =
     'commandlog-slow-execution-max-len 128\ncommandlog-execution-slower-than 10\nprimaryauth "old"\n';
   const template = "slowlog-max-len 256\nslowlog-log-slower-than 10\n";
-  const lines = buildUpdatedConfig(
+  const lines = buildUpdatedWorkingConfig(
     topology,
     node,
     { live, appliedTemplate: installed },
@@ -68,7 +68,7 @@ it("restores the dir directive of a node whose data directory was deleted while 
   const [node] = topology.redis.nodes;
   const template = "port 6379\ndir /srv/data\n";
   const update = (live: string) =>
-    buildUpdatedConfig(topology, node, { live, appliedTemplate: template }, template, null);
+    buildUpdatedWorkingConfig(topology, node, { live, appliedTemplate: template }, template, null);
   expect(update("port 6379\n")).toBe(template);
   expect(update('port 6379\ndir "/srv/data"\n')).toBe('port 6379\ndir "/srv/data"\n');
 });

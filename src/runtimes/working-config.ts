@@ -4,7 +4,7 @@ import { formatConfLine } from "../render/redis/conf-syntax.ts";
 import { applyConfChanges, diffConfTemplates, type ConfChange } from "../render/redis/conf-merge.ts";
 import { findNodeByAddress, type ClusterNode, type Topology } from "../config/topology.ts";
 import { renderAuthLines } from "./auth-config.ts";
-import { parseSentinelRecord } from "./node-records.ts";
+import { parseSentinelOnDiskState } from "./node-records.ts";
 import type { InitialMaster } from "./node-host.ts";
 import { restoreAccessSettings } from "./access-settings.ts";
 
@@ -12,18 +12,18 @@ import { restoreAccessSettings } from "./access-settings.ts";
  * A node's working configuration (`live`), which Redis or Sentinel rewrites, and the template that was last
  * applied to it.
  */
-export interface WorkingCopy {
+export interface WorkingConfig {
   live: string | null;
   appliedTemplate: string | null;
 }
 
-export const EMPTY_WORKING_COPY: WorkingCopy = { live: null, appliedTemplate: null };
+export const EMPTY_WORKING_CONFIG: WorkingConfig = { live: null, appliedTemplate: null };
 
 /**
  * Returns a rendered configuration with the runtime's own directives and the authentication directives
  * appended.
  */
-export function buildWorkingTemplate(
+export function buildWorkingConfigTemplate(
   topology: Topology,
   node: ClusterNode,
   rendered: string,
@@ -36,7 +36,7 @@ export function buildWorkingTemplate(
 
 /** Returns the changes in `template` since it was last applied. Returns none if there is no working copy. */
 export function listPendingConfChanges(
-  { live, appliedTemplate }: WorkingCopy,
+  { live, appliedTemplate }: WorkingConfig,
   template: string,
 ): ConfChange[] {
   return live === null || appliedTemplate === null ? [] : diffConfTemplates(appliedTemplate, template);
@@ -46,7 +46,7 @@ export function listPendingConfChanges(
  * Returns the working copy's text with all pending template changes applied, or null if there is no working
  * copy.
  */
-export function previewNextConfig(copy: WorkingCopy, template: string): string | null {
+export function previewNextConfig(copy: WorkingConfig, template: string): string | null {
   const changes = listPendingConfChanges(copy, template);
   return copy.live === null || changes.length === 0 ? copy.live : applyConfChanges(copy.live, changes);
 }
@@ -57,10 +57,10 @@ export function previewNextConfig(copy: WorkingCopy, template: string): string |
  *
  * @throws {VedetteError} if there is neither a working copy nor an initial master
  */
-export function buildUpdatedConfig(
+export function buildUpdatedWorkingConfig(
   topology: Topology,
   node: ClusterNode,
-  copy: WorkingCopy,
+  copy: WorkingConfig,
   template: string,
   initialMaster: InitialMaster | null,
 ): string {
@@ -76,17 +76,17 @@ export function buildUpdatedConfig(
     );
   }
   if (initialMaster === null) throw createMissingConfigError(node);
-  return buildResetConfig(topology, node, copy, template, initialMaster);
+  return buildConfigWithRoleReset(topology, node, copy, template, initialMaster);
 }
 
 /**
  * Returns the working copy's text with its role, epochs and known Sentinels reset, so that the node starts
  * with the given initial master. A Redis node keeps all other settings.
  */
-export function buildResetConfig(
+export function buildConfigWithRoleReset(
   topology: Topology,
   node: ClusterNode,
-  copy: WorkingCopy,
+  copy: WorkingConfig,
   template: string,
   initialMaster: InitialMaster,
 ): string {
@@ -108,7 +108,7 @@ function isMasterOverridden(
   conf: string,
   initialMaster: InitialMaster | null,
 ): boolean {
-  const { master } = parseSentinelRecord(node.id, topology.name, node.kind === "sentinel" ? conf : null);
+  const { master } = parseSentinelOnDiskState(node.id, topology.name, node.kind === "sentinel" ? conf : null);
   const isManaged = (address: InitialMaster["master"]) =>
     findNodeByAddress(topology, address.host, address.port) !== null;
   return master !== null && !isManaged(master) && initialMaster !== null && isManaged(initialMaster.master);

@@ -17,7 +17,7 @@ export const BackupOrigin = z.object({
 });
 export type BackupOrigin = z.infer<typeof BackupOrigin>;
 
-export interface ClusterOrigin extends BackupOrigin {
+export interface OwnBackupOrigin extends BackupOrigin {
   /**
    * False if the state directory is a copy of another cluster's. Its history then describes the original
    * cluster.

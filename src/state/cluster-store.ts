@@ -1,6 +1,6 @@
 import type * as z from "zod";
 import type { HistoryEvent } from "./history-file.ts";
-import type { OperationKind, OperationStatus } from "../cluster/snapshot.ts";
+import type { OperationKind, RunningOperationStatus } from "../cluster/snapshot.ts";
 
 /** An exclusive lock on the cluster. `token` increases with every acquisition. */
 export interface Lock {
@@ -70,7 +70,7 @@ export interface ClusterStore {
    */
   acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease>;
   /** Returns the operation that currently holds the lease, or null. */
-  getOperation(): Promise<OperationStatus | null>;
+  getOperation(): Promise<RunningOperationStatus | null>;
   /**
    * Acquires the lock of a task that runs alongside operations, or throws an error that names the holder.
    * Such tasks do not take the lease, because a long backup must not prevent the supervisor from restarting

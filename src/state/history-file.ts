@@ -5,7 +5,7 @@ import type { NodeId } from "../config/topology.ts";
 import { tryParseJson, withOpenFile, readBytesAt } from "../base/file-reads.ts";
 
 /** A replica that Sentinel could promote, as last observed before the selection. Unknown values are null. */
-export interface HistoryCandidate {
+export interface RecordedPromotionCandidate {
   node: NodeId;
   /**
    * The `replica-priority`. Sentinel prefers the lowest value above 0 and never promotes a replica with 0.
@@ -61,7 +61,7 @@ export interface HistoryEvent {
   /** When a failover was requested from a Sentinel (Unix ms). */
   requestedAt?: number;
   /** The replicas that could be promoted, as last observed before the promotion. */
-  candidates?: HistoryCandidate[];
+  candidates?: RecordedPromotionCandidate[];
   /** For a failover, set if an operator had explicitly stopped the old master. */
   onRequest?: true;
   /** The initiator, such as `vedette up` or `supervisor`. */

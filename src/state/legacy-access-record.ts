@@ -1,8 +1,8 @@
 import * as z from "zod";
-import type { LegacyEndpoint, LegacyAccessStatus } from "../cluster/maintenance-status.ts";
+import type { ForwardedOldNodeAddress, OldPortsAndUsersKeptOpen } from "../cluster/maintenance-status.ts";
 import { formatConfLine } from "../render/redis/conf-syntax.ts";
 import { parseDirectiveName } from "../render/redis/conf-merge.ts";
-import { describeExposure, hasAnonymousUser } from "../config/exposure.ts";
+import { describeNetworkExposure, hasAnonymousUser } from "../config/exposure.ts";
 import { listAllNodes, type ClusterNode, type Topology } from "../config/topology.ts";
 import { CLIENT_CERT_MODES } from "../config/settings/security-settings.ts";
 import type { ClusterStore, StateRecord } from "./cluster-store.ts";
@@ -16,7 +16,7 @@ const tlsSettingsSchema = z.object({
   dir: z.string(),
 });
 
-const portForwarderSchema: z.ZodType<LegacyEndpoint> = z.object({
+const portForwarderSchema: z.ZodType<ForwardedOldNodeAddress> = z.object({
   node: z.string(),
   host: z.string(),
   port: z.number(),
@@ -28,7 +28,7 @@ const legacyAccessSchema = z.object({
   /** When the legacy access began (Unix ms). */
   since: z.number(),
   forwarders: z.array(portForwarderSchema),
-  /** The result of `describeExposure` for the topology against which the legacy access was checked. */
+  /** The result of `describeNetworkExposure` for the topology against which the legacy access was checked. */
   exposure: z.string().optional(),
   /** The users that can still authenticate with their previous settings, regardless of the topology. */
   users: z.object({ redis: z.array(aclUserSchema), sentinel: z.array(aclUserSchema) }),
@@ -62,13 +62,15 @@ export const ACCESS_MIGRATION_RECORD: StateRecord<{ to: string }> = {
 /** Describes a topology's node addresses and access settings as one string. */
 export function describeAccessSettings(topology: Topology): string {
   const addresses = listAllNodes(topology).map(({ id, host, port }) => `${id} ${host}:${port}`);
-  return `${addresses.join(", ")}; ${describeExposure(topology)}`;
+  return `${addresses.join(", ")}; ${describeNetworkExposure(topology)}`;
 }
 
 /**
  * The clients that the supervisor has observed using legacy access, and when it last observed one (Unix ms).
  */
-export const LEGACY_CLIENTS_RECORD: StateRecord<Pick<LegacyAccessStatus, "clients" | "lastUsedAt">> = {
+export const LEGACY_ACCESS_CLIENTS_RECORD: StateRecord<
+  Pick<OldPortsAndUsersKeptOpen, "clients" | "lastUsedAt">
+> = {
   name: "run/legacy-clients",
   schema: z.object({ clients: z.array(z.string()), lastUsedAt: z.number() }),
 };
@@ -82,7 +84,7 @@ export function toClosingLegacyAccess(legacyAccess: LegacyAccess | null): Legacy
 }
 
 /** Returns true if a port forwarder's clients use TLS while the nodes use plaintext, or the reverse. */
-export function needsTlsTranslation({ isPlaintext, tls }: LegacyEndpoint): boolean {
+export function needsTlsTranslation({ isPlaintext, tls }: ForwardedOldNodeAddress): boolean {
   return isPlaintext || tls !== undefined;
 }
 
@@ -95,9 +97,9 @@ export function listLegacyUsers(legacyAccess: LegacyAccess | null, kind: Cluster
  * Reads the status of the legacy access, including its observed clients. Returns null if there is no legacy
  * access.
  */
-export async function readLegacyAccessStatus(
+export async function readOldPortsAndUsersKeptOpen(
   store: Pick<ClusterStore, "read">,
-): Promise<LegacyAccessStatus | null> {
+): Promise<OldPortsAndUsersKeptOpen | null> {
   const legacyAccess = await store.read(LEGACY_ACCESS_RECORD);
   if (legacyAccess === null) return null;
   const { since, forwarders } = legacyAccess;
@@ -107,7 +109,7 @@ export async function readLegacyAccessStatus(
     hasUsers: legacyAccess.users.redis.length + legacyAccess.users.sentinel.length > 0,
     hasAnonymousUser: hasAnonymousUser(legacyAccess.users.redis),
     isClosing: legacyAccess.isClosing === true,
-    ...((await store.read(LEGACY_CLIENTS_RECORD)) ?? { clients: [], lastUsedAt: since }),
+    ...((await store.read(LEGACY_ACCESS_CLIENTS_RECORD)) ?? { clients: [], lastUsedAt: since }),
   };
 }
 

@@ -5,7 +5,7 @@ import type { ClusterStore } from "./cluster-store.ts";
 import {
   saveLostWrites,
   markDivergenceHandled,
-  getSavedStreamBlob,
+  getSavedReplicationStreamBlob,
   scanLostWrites,
   type DivergencePoint,
 } from "./lost-writes-store.ts";
@@ -42,11 +42,11 @@ it("lists entries oldest first and reports an unreadable entry", async () => {
 it("keeps an old master's stream until its divergence point is marked as handled", async () => {
   const store = createMemoryStore();
   const divergence = { epoch: 1, from: "a" } as DivergencePoint;
-  await getSavedStreamBlob(store, divergence).write(Readable.from([Buffer.from("*")]));
+  await getSavedReplicationStreamBlob(store, divergence).write(Readable.from([Buffer.from("*")]));
   await expect(markDivergenceHandled({ ...store, update: rejectWithIoError }, divergence)).rejects.toThrow(
     "input/output",
   );
-  expect(await getSavedStreamBlob(store, divergence).exists()).toBe(true);
+  expect(await getSavedReplicationStreamBlob(store, divergence).exists()).toBe(true);
   await markDivergenceHandled(store, divergence);
-  expect(await getSavedStreamBlob(store, divergence).exists()).toBe(false);
+  expect(await getSavedReplicationStreamBlob(store, divergence).exists()).toBe(false);
 });

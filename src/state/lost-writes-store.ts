@@ -158,7 +158,7 @@ export function updateDivergencePoints(
   );
 }
 
-export interface LostWritesScan {
+export interface LostWritesStoreScan {
   /** The readable entries, oldest first. */
   entries: LostWrites[];
   unreadable: UnreadableLostWrites[];
@@ -168,8 +168,8 @@ export interface LostWritesScan {
  * Reads all lost-writes entries. Reports corrupt or unreadable ones instead of throwing, because every
  * observation calls this function.
  */
-export async function scanLostWrites(store: ClusterStore): Promise<LostWritesScan> {
-  const { entries, unreadable }: LostWritesScan = { entries: [], unreadable: [] };
+export async function scanLostWrites(store: ClusterStore): Promise<LostWritesStoreScan> {
+  const { entries, unreadable }: LostWritesStoreScan = { entries: [], unreadable: [] };
   for (const id of await store.listRecords(LOST_WRITES_FOLDER)) {
     const node = /^\d{8}-\d{6}-([\w-]+)$/.exec(id)?.[1];
     if (node === undefined) continue;
@@ -235,13 +235,16 @@ export async function markDivergenceHandled(store: ClusterStore, divergence: Div
   );
   // Delete the stream last. A retry that found no stream would overwrite the saved entry with one that says
   // nothing was saved.
-  await getSavedStreamBlob(store, divergence).delete();
+  await getSavedReplicationStreamBlob(store, divergence).delete();
 }
 
 /**
  * Returns the blob that holds the in-memory replication stream of an old master without AOF until it is
  * processed.
  */
-export function getSavedStreamBlob(store: ClusterStore, { epoch, from }: DivergencePoint): StoredBlob {
+export function getSavedReplicationStreamBlob(
+  store: ClusterStore,
+  { epoch, from }: DivergencePoint,
+): StoredBlob {
   return store.getBlob(`${LOST_WRITES_FOLDER}/${epoch}.${from}.stream`);
 }

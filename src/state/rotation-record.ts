@@ -9,22 +9,22 @@ import type { StateRecord } from "./cluster-store.ts";
  * - `use`: the new passwords become current, and all Vedette components switch to them
  * - `retire`: the old passwords are removed as soon as no client needs them
  */
-export const ROTATION_PHASES = ["accept", "use", "retire"] as const;
+export const PASSWORD_ROTATION_PHASES = ["accept", "use", "retire"] as const;
 
 const rotationRecordSchema = z.object({
   schema: z.literal(1),
   users: z.array(z.enum(ACL_USERS)),
-  phase: z.enum(ROTATION_PHASES),
+  phase: z.enum(PASSWORD_ROTATION_PHASES),
   /** When the new passwords became current (Unix ms), or null until then. */
   since: z.number().nullable(),
   /** Set if the rotation revokes the access of an adopted server, whose sessions must be closed too. */
   endsAdoption: z.literal(true).optional(),
 });
 
-export type RotationRecord = z.infer<typeof rotationRecordSchema>;
+export type PasswordRotationRecord = z.infer<typeof rotationRecordSchema>;
 
 /** The password rotation that is in progress. */
-export const ROTATION_RECORD: StateRecord<RotationRecord> = {
+export const PASSWORD_ROTATION_RECORD: StateRecord<PasswordRotationRecord> = {
   name: "rotation",
   schema: rotationRecordSchema,
   critical: {

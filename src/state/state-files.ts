@@ -73,7 +73,7 @@ export function replaceFileIfChanged(path: string, content: string): void {
  *
  * Does not create the directory, so that a directory just deleted by `clean` does not reappear.
  */
-export function replaceAdvisoryJson(path: string, value: unknown): void {
+export function replaceJsonWithoutFsync(path: string, value: unknown): void {
   const options = { mode: PRIVATE_FILE_MODE, fsync: false };
   withFileErrorAdvice(`writing ${path}`, () =>
     writeFileAtomic.sync(path, `${JSON.stringify(value)}\n`, options),
@@ -135,7 +135,7 @@ export function createFileExclusively(path: string, content: string): boolean {
  * Atomically replaces a world-readable file, for a container that runs as another user. The private parent
  * directories keep other host users out.
  */
-export function replaceSharedFile(path: string, content: string): void {
+export function replaceWorldReadableFile(path: string, content: string): void {
   createPrivateDir(dirname(path));
   withFileErrorAdvice(`writing ${path}`, () =>
     writeFileAtomic.sync(path, content, { mode: SHARED_FILE_MODE }),

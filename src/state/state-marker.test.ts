@@ -22,8 +22,8 @@ import {
   getPreviousStateDir,
   listChangedAddresses,
   getBackupOrigin,
-  STATE_SCHEMA,
-  writeStateMarker,
+  STATE_FORMAT_VERSION,
+  writeStateDirMarker,
 } from "./state-marker.ts";
 
 let base: string;
@@ -49,17 +49,17 @@ describe("a state directory", () => {
   it("accepts any configuration file until it is claimed, and is created by the claim", () => {
     expect(() => openState(createTopology("a.yaml"))).not.toThrow();
     expect(existsSync(createTopology().stateDir)).toBe(false);
-    writeStateMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
+    writeStateDirMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
     expect(() => openState(createTopology("a.yaml"))).not.toThrow();
   });
 
   it("treats vedette.yml and vedette.yaml as the same file", () => {
-    writeStateMarker(createTopology("vedette.yml"), getStatePaths(createTopology()));
+    writeStateDirMarker(createTopology("vedette.yml"), getStatePaths(createTopology()));
     expect(() => openState(createTopology("vedette.yaml"))).not.toThrow();
   });
 
   it("rejects another configuration file and names both files", () => {
-    writeStateMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
+    writeStateDirMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
     expect(() => openState(createTopology("b.yaml"))).toThrow(UsageError);
     expect(() => openState(createTopology("b.yaml"))).toThrow(
       `belongs to the configuration file ${base}/a.yaml, not to ${base}/b.yaml`,
@@ -67,13 +67,13 @@ describe("a state directory", () => {
   });
 
   it("treats the built-in defaults as the file that `init` would write", () => {
-    writeStateMarker(createTopology(null), getStatePaths(createTopology()));
+    writeStateDirMarker(createTopology(null), getStatePaths(createTopology()));
     expect(() => openState(createTopology("vedette.yaml"))).not.toThrow();
     expect(() => openState(createTopology("other.yaml"))).toThrow(`${base}/vedette.yaml`);
   });
 
   it("can be moved together with its configuration file", () => {
-    writeStateMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
+    writeStateDirMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
     renameSync(base, `${base} 2`);
     expect(() => openState(createTopology("a.yaml", `${base} 2`))).not.toThrow();
   });
@@ -83,7 +83,7 @@ describe("a state directory", () => {
       ...createTopology("a.yaml", dir),
       stateDir: `${base} state`,
     });
-    writeStateMarker(withExternalState(base), getStatePaths(withExternalState(base)));
+    writeStateDirMarker(withExternalState(base), getStatePaths(withExternalState(base)));
     symlinkSync(base, `${base} link`);
     expect(() => openState(withExternalState(`${base} link`))).not.toThrow();
     mkdirSync(`${base} other`);
@@ -93,7 +93,7 @@ describe("a state directory", () => {
   });
 
   it("reports its previous path after a move", () => {
-    writeStateMarker(createTopology(), getStatePaths(createTopology()));
+    writeStateDirMarker(createTopology(), getStatePaths(createTopology()));
     expect(getPreviousStateDir(getStatePaths(createTopology()))).toBeNull();
     renameSync(base, `${base} 2`);
     expect(getPreviousStateDir(getStatePaths(createTopology(null, `${base} 2`)))).toBe(
@@ -105,17 +105,17 @@ describe("a state directory", () => {
     const getId = (dir: string) =>
       getBackupOrigin(createTopology(null, dir), getStatePaths(createTopology(null, dir)))?.id;
     expect(getId(base)).toBeUndefined();
-    writeStateMarker(createTopology(), getStatePaths(createTopology()));
+    writeStateDirMarker(createTopology(), getStatePaths(createTopology()));
     const id = getId(base);
     expect(id).toMatch(/^[0-9a-f-]{36}$/);
     const [moved, copy] = [`${base} 2`, `${base} 3`];
     renameSync(base, moved);
     expect(getId(moved)).toBe(id);
-    writeStateMarker(createTopology(null, moved), getStatePaths(createTopology(null, moved)));
+    writeStateDirMarker(createTopology(null, moved), getStatePaths(createTopology(null, moved)));
     cpSync(moved, copy, { recursive: true });
     expect([getId(moved), getId(copy)]).toEqual([id, undefined]);
     for (const dir of [copy, moved, copy])
-      writeStateMarker(createTopology(null, dir), getStatePaths(createTopology(null, dir)));
+      writeStateDirMarker(createTopology(null, dir), getStatePaths(createTopology(null, dir)));
     const copyId = getId(copy);
     expect([getId(moved), copyId]).toEqual([id, expect.not.stringMatching(id ?? "")]);
     rmSync(moved, { recursive: true });
@@ -123,7 +123,7 @@ describe("a state directory", () => {
   });
 
   it("accepts any configuration file if the marker is corrupt", () => {
-    writeStateMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
+    writeStateDirMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
     writeFileSync(getStatePaths(createTopology()).marker, "{");
     expect(() => openState(createTopology("b.yaml"))).not.toThrow();
   });
@@ -133,7 +133,7 @@ describe("changed addresses", () => {
   it("lists nodes whose address differs from the one that the Sentinels learned", () => {
     const before = createTopology();
     expect(listChangedAddresses(before, getStatePaths(before))).toEqual([]);
-    writeStateMarker(before, getStatePaths(before));
+    writeStateDirMarker(before, getStatePaths(before));
     expect(listChangedAddresses(before, getStatePaths(before))).toEqual([]);
     const after = createTopology();
     after.redis.nodes[1]!.port = 7000;
@@ -149,7 +149,7 @@ describe("changed addresses", () => {
       const plain = createTopology();
       return { ...plain, runtime: "docker" as const, docker: { ...plain.docker, subnet } };
     };
-    writeStateMarker(withSubnet("172.28.0.0/24"), getStatePaths(createTopology()));
+    writeStateDirMarker(withSubnet("172.28.0.0/24"), getStatePaths(createTopology()));
     expect(listChangedAddresses(withSubnet("172.28.0.0/24"), getStatePaths(createTopology()))).toEqual([]);
     expect(listChangedAddresses(withSubnet("172.28.0.0/20"), getStatePaths(createTopology()))).toEqual([
       "docker.subnet 172.28.0.0/24 → 172.28.0.0/20",
@@ -158,7 +158,7 @@ describe("changed addresses", () => {
 
   it("ignores nodes that were added or removed", () => {
     const before = createTopology();
-    writeStateMarker(before, getStatePaths(before));
+    writeStateDirMarker(before, getStatePaths(before));
     const after = createTopology();
     after.redis.nodes[3]!.id = "redis-slave-4";
     expect(listChangedAddresses(after, getStatePaths(after))).toEqual([]);
@@ -184,7 +184,7 @@ describe("the schema of a state directory", () => {
 
   it("is recorded in the marker", () => {
     const paths = getStatePaths(createTopology());
-    writeStateMarker(createTopology(), paths);
+    writeStateDirMarker(createTopology(), paths);
     expect(JSON.parse(readFileSync(paths.marker, "utf8"))).toMatchObject({ schema: 2 });
   });
 
@@ -201,7 +201,9 @@ describe("the schema of a state directory", () => {
   });
 
   it("is refused if it is later, even if the marker has no other known field", () => {
-    expect(openWithMarker({ schema: STATE_SCHEMA + 1 }).message).toContain("a later version of Vedette");
+    expect(openWithMarker({ schema: STATE_FORMAT_VERSION + 1 }).message).toContain(
+      "a later version of Vedette",
+    );
   });
 
   it("requires `vedette clean` for the migration if the data is outside the state directory", () => {

@@ -5,13 +5,13 @@ import { basename, dirname, join, relative } from "node:path";
 import * as z from "zod";
 import { UsageError } from "../base/errors.ts";
 import { listAllNodes, usesBridgeNetwork, type Topology } from "../config/topology.ts";
-import type { ClusterOrigin } from "./backup-origin.ts";
+import type { OwnBackupOrigin } from "./backup-origin.ts";
 import { createPrivateDir, readJson, replaceJson } from "./state-files.ts";
 import { getTlsFiles, type TlsFiles } from "../config/settings/security-settings.ts";
 import type { StatePaths } from "./state-paths.ts";
 
 /** The version of the state directory's format. Increase it whenever a state file is renamed or changes incompatibly. */
-export const STATE_SCHEMA = 2;
+export const STATE_FORMAT_VERSION = 2;
 
 /**
  * The contents of `cluster.json`, which ties a state directory to one configuration file and records how the
@@ -20,8 +20,8 @@ export const STATE_SCHEMA = 2;
  * The file's path is stored relative to the directory, so both can be moved together. The built-in defaults
  * count as the `vedette.yaml` that `vedette init` would write.
  */
-export interface StateMarker {
-  schema: typeof STATE_SCHEMA;
+export interface StateDirMarker {
+  schema: typeof STATE_FORMAT_VERSION;
   /** Unique cluster ID, independent of the name and location. Absent in older markers. */
   id?: string;
   /**
@@ -56,18 +56,18 @@ export interface StateMarker {
 }
 
 /** Reads the state marker (`cluster.json`). Returns null if it is missing or invalid. */
-export function readStateMarker(paths: StatePaths): StateMarker | null {
+export function readStateDirMarker(paths: StatePaths): StateDirMarker | null {
   const value = readJson(paths.marker);
-  return isStateMarker(value) ? value : null;
+  return isStateDirMarker(value) ? value : null;
 }
 
 /**
  * Records the cluster's identity, addresses and access settings in the state marker.
  * @param mayBeCopy true if the runtime has its own evidence that the directory may be a copy
  */
-export function writeStateMarker(topology: Topology, paths: StatePaths, mayBeCopy = false): void {
+export function writeStateDirMarker(topology: Topology, paths: StatePaths, mayBeCopy = false): void {
   createPrivateDir(paths.root);
-  const before = readStateMarker(paths);
+  const before = readStateDirMarker(paths);
   const copyId = mayBeCopy || isCopy(before, paths) ? randomUUID() : before?.copyId;
   const nodes = listAllNodes(topology).map(({ id, host, port, connectAddress, bind }) => ({
     id,
@@ -77,7 +77,7 @@ export function writeStateMarker(topology: Topology, paths: StatePaths, mayBeCop
     bind,
   }));
   replaceJson(paths.marker, {
-    schema: STATE_SCHEMA,
+    schema: STATE_FORMAT_VERSION,
     id: before?.id ?? randomUUID(),
     ...(copyId !== undefined && { copyId }),
     name: topology.name,
@@ -89,15 +89,15 @@ export function writeStateMarker(topology: Topology, paths: StatePaths, mayBeCop
     ...(usesBridgeNetwork(topology) && { subnet: topology.docker.subnet }),
     security: formatAccessSettings(topology),
     tls: topology.security.tls && getTlsFiles(topology.security.tls, "client"),
-  } satisfies StateMarker);
+  } satisfies StateDirMarker);
 }
 
 /**
  * Returns the identity under which this cluster's backups are stored. Null until the first `up`, which also
  * applies to a copied state directory.
  */
-export function getBackupOrigin({ baseDir }: Topology, paths: StatePaths): ClusterOrigin | null {
-  const marker = readStateMarker(paths);
+export function getBackupOrigin({ baseDir }: Topology, paths: StatePaths): OwnBackupOrigin | null {
+  const marker = readStateDirMarker(paths);
   const id = marker?.copyId ?? marker?.id;
   if (id === undefined || isCopy(marker, paths)) return null;
   return {
@@ -109,10 +109,10 @@ export function getBackupOrigin({ baseDir }: Topology, paths: StatePaths): Clust
 }
 
 /** Returns true if this state directory is a copy of one that still exists. */
-function isCopy(marker: StateMarker | null, paths: StatePaths): boolean {
+function isCopy(marker: StateDirMarker | null, paths: StatePaths): boolean {
   if (marker?.root === undefined || marker.root === resolveRealPath(paths.root)) return false;
   const other = { ...paths, marker: join(marker.root, "cluster.json") };
-  const original = readStateMarker(other);
+  const original = readStateDirMarker(other);
   if (original === null || original.id !== marker.id || original.copyId !== marker.copyId) return false;
   // The same directory may be mounted at two paths.
   const [here, there] = [statSync(paths.marker), statSync(other.marker)];
@@ -124,9 +124,9 @@ function isCopy(marker: StateMarker | null, paths: StatePaths): boolean {
  * different node names, or is writable by other users.
  */
 export function assertStateDirUsable(topology: Topology, paths: StatePaths): void {
-  assertStateSchemaSupported(topology, paths);
+  assertStateFormatSupported(topology, paths);
   assertNotWritableByOthers(paths.root);
-  const marker = readStateMarker(paths);
+  const marker = readStateDirMarker(paths);
   if (marker !== null) assertSameNodeNames(topology, marker);
   if (marker === null || marker.topology === getRelativeConfigFile(topology, paths)) return;
   const owner = join(resolveRealPath(paths.root), marker.topology);
@@ -148,16 +148,16 @@ export function assertStateDirUsable(topology: Topology, paths: StatePaths): voi
  * @param marker the parsed contents of `cluster.json`; a missing or corrupt marker passes the check
  * @throws {UsageError} if an earlier or later version of Vedette wrote the marker
  */
-export function assertStateSchemaSupported(
+export function assertStateFormatSupported(
   topology: Topology,
   paths: StatePaths,
   marker: unknown = readJson(paths.marker),
 ): void {
   const { schema, runtime = topology.runtime } = markerVersionSchema.safeParse(marker).data ?? {};
-  if (schema === undefined || schema === STATE_SCHEMA) return;
+  if (schema === undefined || schema === STATE_FORMAT_VERSION) return;
   throw new UsageError(
-    `opening ${paths.root}: ${schema < STATE_SCHEMA ? "an earlier" : "a later"} version of Vedette wrote this ` +
-      `state directory (schema ${schema}; this version supports only schema ${STATE_SCHEMA}). It was not changed. ` +
+    `opening ${paths.root}: ${schema < STATE_FORMAT_VERSION ? "an earlier" : "a later"} version of Vedette wrote this ` +
+      `state directory (schema ${schema}; this version supports only schema ${STATE_FORMAT_VERSION}). It was not changed. ` +
       `The RDB and AOF files are in ${describeDataLocation(topology, runtime)}`,
     { next: describeDataMigration(topology, runtime) },
   );
@@ -184,7 +184,7 @@ function describeDataMigration({ stateDir, redis }: Topology, runtime: string): 
 }
 
 /** Throws if all Redis nodes were renamed, because neither their processes nor their data would be found. */
-function assertSameNodeNames({ redis, name }: Topology, { nodes }: StateMarker): void {
+function assertSameNodeNames({ redis, name }: Topology, { nodes }: StateDirMarker): void {
   if (nodes.length === 0 || nodes.some(({ id }) => redis.nodes.some((node) => node.id === id))) return;
   const recordedNames = nodes.map(({ id }) => id).join(", ");
   throw new UsageError(
@@ -216,8 +216,8 @@ function assertNotWritableByOthers(dir: string): void {
  */
 export function findAbandonedStateDir(topology: Topology, paths: StatePaths): string | null {
   const defaultDir = join(topology.baseDir, ".vedette", topology.name);
-  if (readStateMarker(paths) !== null || defaultDir === paths.root) return null;
-  const marker = readStateMarker({ ...paths, marker: join(defaultDir, "cluster.json") });
+  if (readStateDirMarker(paths) !== null || defaultDir === paths.root) return null;
+  const marker = readStateDirMarker({ ...paths, marker: join(defaultDir, "cluster.json") });
   if (marker === null) return null;
   const file = join(resolveRealPath(defaultDir), marker.topology);
   return file === normalizeYamlExtension(resolveRealPath(getConfigFile(topology))) ? defaultDir : null;
@@ -225,7 +225,7 @@ export function findAbandonedStateDir(topology: Topology, paths: StatePaths): st
 
 /** Returns the path of the state directory at the last `up` if it has moved since; otherwise null. */
 export function getPreviousStateDir(paths: StatePaths): string | null {
-  const root = readStateMarker(paths)?.root;
+  const root = readStateDirMarker(paths)?.root;
   return root === undefined || root === resolveRealPath(paths.root) ? null : root;
 }
 
@@ -255,7 +255,7 @@ export function isInsideDir(path: string, dir: string): boolean {
  * definition has changed.
  */
 export function listChangedAddresses(topology: Topology, paths: StatePaths): string[] {
-  const marker = readStateMarker(paths);
+  const marker = readStateDirMarker(paths);
   const known = new Map((marker?.nodes ?? []).map((node) => [node.id, node]));
   const nodes = listAllNodes(topology).flatMap((node) => {
     const before = known.get(node.id);
@@ -277,7 +277,7 @@ export function listChangedAddresses(topology: Topology, paths: StatePaths): str
  */
 export function describeSecurityDrift(topology: Topology, paths: StatePaths): string | null {
   const [recorded, configured] = [
-    readStateMarker(paths)?.security ?? formatAccessSettings(topology),
+    readStateDirMarker(paths)?.security ?? formatAccessSettings(topology),
     formatAccessSettings(topology),
   ];
   return recorded === configured
@@ -312,6 +312,6 @@ const markerVersionSchema = z.object({ schema: z.number(), runtime: z.string().o
 const minimalMarkerSchema = z.object({ topology: z.string(), nodes: z.array(z.unknown()) });
 
 /** Returns true if `value` has the minimal fields of a state marker. */
-export function isStateMarker(value: unknown): value is StateMarker {
+export function isStateDirMarker(value: unknown): value is StateDirMarker {
   return minimalMarkerSchema.safeParse(value).success;
 }

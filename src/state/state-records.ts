@@ -4,7 +4,7 @@ import type {
   KeyCountBaseline,
   OverloadEvent,
   ScheduledTaskStatus,
-  ScriptBlockStatus,
+  ScriptingDisabledStatus,
   AlertDeliveryFailures,
 } from "../cluster/maintenance-status.ts";
 import type { StateRecord } from "./cluster-store.ts";
@@ -27,10 +27,13 @@ const pauseRecordSchema = z.object({
   /** True if the pause was ended early on request, by lowering `until`. */
   endedEarly: z.boolean().optional(),
 });
-export type PauseRecord = z.infer<typeof pauseRecordSchema>;
+export type FailoverPauseRecord = z.infer<typeof pauseRecordSchema>;
 
 /** The current pause. An expired pause stays recorded until its changes are reverted. */
-export const PAUSE_RECORD: StateRecord<PauseRecord> = { name: "run/pause", schema: pauseRecordSchema };
+export const FAILOVER_PAUSE_RECORD: StateRecord<FailoverPauseRecord> = {
+  name: "run/pause",
+  schema: pauseRecordSchema,
+};
 
 const sentinelBlockSchema = z.object({
   /** When the block began (Unix ms). */
@@ -38,13 +41,13 @@ const sentinelBlockSchema = z.object({
   /** The Sentinels on which the application user may be disabled. */
   sentinels: z.array(z.string()),
 });
-export type SentinelBlock = z.infer<typeof sentinelBlockSchema>;
+export type AppUserBlockOnSentinels = z.infer<typeof sentinelBlockSchema>;
 
 /**
  * Records that the application user is temporarily blocked on the Sentinels. It is written before the first
  * Sentinel is changed, so that the next supervisor can lift the block if this one dies.
  */
-export const SENTINEL_BLOCK_RECORD: StateRecord<SentinelBlock> = {
+export const APP_USER_SENTINEL_BLOCK_RECORD: StateRecord<AppUserBlockOnSentinels> = {
   name: "run/sentinel-block",
   schema: sentinelBlockSchema,
 };
@@ -55,13 +58,13 @@ const dataNodeBlockSchema = z.object({
   /** The data nodes on which the application user may be disabled. */
   nodes: z.array(z.string()),
 });
-export type DataNodeBlock = z.infer<typeof dataNodeBlockSchema>;
+export type AppUserBlockOnDataNodes = z.infer<typeof dataNodeBlockSchema>;
 
 /**
  * Records that the application user is temporarily blocked on data nodes that were killed because the
  * application made all of them unresponsive. It is written before the first node is killed.
  */
-export const DATA_NODE_BLOCK_RECORD: StateRecord<DataNodeBlock> = {
+export const APP_USER_DATA_NODE_BLOCK_RECORD: StateRecord<AppUserBlockOnDataNodes> = {
   name: "run/node-block",
   schema: dataNodeBlockSchema,
 };
@@ -70,7 +73,7 @@ export const DATA_NODE_BLOCK_RECORD: StateRecord<DataNodeBlock> = {
  * Records that scripting was disabled for the application user after repeated endless scripts: since when
  * (Unix ms), and how many scripts were killed. Only an operator enables it again.
  */
-export const SCRIPTS_DISABLED_RECORD: StateRecord<ScriptBlockStatus> = {
+export const SCRIPTS_DISABLED_RECORD: StateRecord<ScriptingDisabledStatus> = {
   name: "run/scripts-disabled",
   schema: z.object({ since: z.number(), killedScripts: z.number() }),
 };
@@ -97,7 +100,7 @@ const grantedAccessSchema = z.object({
   /** The server's existing users that were given Vedette's password in addition to their own. */
   shared: z.array(z.string()).default([]),
 });
-export type GrantedAccess = z.infer<typeof grantedAccessSchema>;
+export type AccessGrantedOnExternalServer = z.infer<typeof grantedAccessSchema>;
 
 const errorCountersSchema = z.object({
   runId: z.string(),
@@ -106,7 +109,7 @@ const errorCountersSchema = z.object({
   /** A call count that only CONFIG RESETSTAT lowers. */
   markerCalls: z.number(),
 });
-export type ErrorCounters = z.infer<typeof errorCountersSchema>;
+export type ReplicationErrorCounters = z.infer<typeof errorCountersSchema>;
 
 /** A Sentinel or replica of the external master, as specified by the operator. */
 const PEER_FIELDS = {
@@ -225,7 +228,7 @@ const archivePositionSchema = z.object({
   /** For a promoted master, its previous replication ID and the offset up to which that ID is valid. */
   before: z.object({ replId: z.string(), offset: z.number() }).nullable(),
 });
-export type ArchivePosition = z.infer<typeof archivePositionSchema>;
+export type AofArchivePosition = z.infer<typeof archivePositionSchema>;
 
 const archiveStateSchema = z.object({
   node: z.string().nullable(),
@@ -242,7 +245,7 @@ const archiveStateSchema = z.object({
  * The progress of the AOF archive, written after every poll for new data. If the record is missing, a new
  * chain starts.
  */
-export const ARCHIVE_RECORD: StateRecord<z.infer<typeof archiveStateSchema>> = {
+export const AOF_ARCHIVE_POSITION_RECORD: StateRecord<z.infer<typeof archiveStateSchema>> = {
   name: "run/archive",
   schema: archiveStateSchema,
 };
@@ -252,7 +255,7 @@ const keyCountsSchema = z.record(z.string(), z.number());
 /**
  * The key counts of the last backup before a key-count drop, or of the latest backup if there was no drop.
  */
-export const KEY_COUNTS_RECORD: StateRecord<KeyCountBaseline> = {
+export const KEY_COUNT_BASELINE_RECORD: StateRecord<KeyCountBaseline> = {
   name: "run/keys",
   schema: z.object({
     id: z.string().nullable(),
@@ -266,7 +269,7 @@ export const KEY_COUNTS_RECORD: StateRecord<KeyCountBaseline> = {
 };
 
 /** The Alertmanager notification channels that the supervisor has observed failing. */
-export const FAILED_DELIVERIES_RECORD: StateRecord<AlertDeliveryFailures> = {
+export const FAILED_ALERT_DELIVERIES_RECORD: StateRecord<AlertDeliveryFailures> = {
   name: "run/undelivered",
   schema: z.object({ receivers: z.array(z.object({ id: z.string(), reason: z.string().nullable() })) }),
 };
@@ -287,7 +290,7 @@ export const DISMISSED_FINDINGS_RECORD: StateRecord<Record<string, FindingDismis
 };
 
 /** The other clusters whose backups this cluster has imported. */
-export const IMPORTED_ORIGINS_RECORD: StateRecord<ImportedOrigin[]> = {
+export const IMPORTED_BACKUP_ORIGINS_RECORD: StateRecord<ImportedOrigin[]> = {
   name: "imported",
   schema: z.array(ImportedOrigin),
 };

@@ -1,5 +1,5 @@
 import { getActiveOperation } from "../cluster/cluster-view.ts";
-import { canReplaceMaster } from "../cluster/failover-readiness.ts";
+import { canSentinelsReplaceMaster } from "../cluster/failover-readiness.ts";
 import type { NodeProcess, Snapshot } from "../cluster/snapshot.ts";
 import { describeError } from "../base/errors.ts";
 import type { Context } from "../engine/context.ts";
@@ -31,7 +31,7 @@ export interface CrashLoopUpdate {
 }
 
 /** Provides details about how a process exited. Each method returns null if they are unknown. */
-export interface ExitInfoSource {
+export interface ProcessExitDescriber {
   /** Describes the exit code or signal. */
   describeExit(node: NodeId, pid: number | null): string | null;
   /** Returns the exit reason from the process's log. */
@@ -68,7 +68,7 @@ export class ProcessRestarter {
   constructor(
     private readonly ctx: Context,
     private readonly events: ProcessRestarterEvents,
-    private readonly exitInfo: ExitInfoSource,
+    private readonly exitInfo: ProcessExitDescriber,
     private readonly processes: StartableProcesses = ctx.runtime,
   ) {}
 
@@ -162,7 +162,7 @@ export class ProcessRestarter {
       crashLoopRetries: watched.crashLoop?.tries ?? null,
       limit: { restarts: supervisor.restarts, windowMs: supervisor.windowMs },
       isMaster: snapshot?.master?.node === node,
-      replaceable: snapshot !== null && canReplaceMaster(this.ctx.topology, snapshot, node),
+      replaceable: snapshot !== null && canSentinelsReplaceMaster(this.ctx.topology, snapshot, node),
       failoverWaitMs: sentinel.downAfterMs + 2 * sentinel.failoverTimeoutMs,
     });
     if (clock.monotonic() >= at) return this.withLeaseIfStopped(node, () => this.restart(node, watched));

@@ -1,4 +1,4 @@
-import { isDataLoadFailure, classifyFailure } from "../cluster/failure-cause.ts";
+import { isDataLoadFailure, classifyNodeError } from "../cluster/failure-cause.ts";
 
 /**
  * The inputs of the policy that decides when an exited node is restarted.
@@ -55,7 +55,7 @@ export function decideRestart(facts: RestartPolicyInput): RestartDecision {
   const backoffMs =
     crashLoopReason === null
       ? getRestartBackoffMs(recent)
-      : isDataLoadFailure(classifyFailure(exitReason))
+      : isDataLoadFailure(classifyNodeError(exitReason))
         ? MAX_CRASH_LOOP_DELAY_MS
         : getCrashLoopDelayMs(crashLoopRetries ?? 0);
   const failoverWaitMs = facts.isMaster && facts.replaceable ? facts.failoverWaitMs : 0;
@@ -66,7 +66,7 @@ function getCrashLoopReason(
   { exitReason, crashLoopRetries, limit }: RestartPolicyInput,
   recent: number,
 ): string | null {
-  if (exitReason !== null && isDataLoadFailure(classifyFailure(exitReason))) return exitReason;
+  if (exitReason !== null && isDataLoadFailure(classifyNodeError(exitReason))) return exitReason;
   if (crashLoopRetries === null && recent < limit.restarts) return null;
   const frequency =
     crashLoopRetries === null || crashLoopRetries === 0

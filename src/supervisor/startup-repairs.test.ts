@@ -1,6 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { createClusterBuilder, buildDefaultCluster } from "../../test/support/cluster-builder.ts";
-import { findStartupRepairs, trackRepairs, type PendingRepair } from "./startup-repairs.ts";
+import {
+  findSafeStartConfigReverts,
+  trackSafeStartConfigReverts,
+  type PendingSafeStartConfigRevert,
+} from "./startup-repairs.ts";
 
 describe("a leftover fence", () => {
   const fenced = () =>
@@ -10,7 +14,7 @@ describe("a leftover fence", () => {
 
   it("is lifted when the Sentinels confirm the master", () => {
     const { topology, snapshot } = fenced().sentinels(3);
-    expect(findStartupRepairs(topology, snapshot)).toMatchObject([
+    expect(findSafeStartConfigReverts(topology, snapshot)).toMatchObject([
       {
         node: "redis-master",
         settings: ["min-replicas-to-write", "1", "min-replicas-max-lag", "10"],
@@ -52,26 +56,26 @@ describe("a leftover fence", () => {
       fenced().sentinels(3).reportedMaster({ host: "h", port: 1, node: "redis-slave-1" }),
     ],
   ])("stays in place %s", (_, { topology, snapshot }) => {
-    expect(findStartupRepairs(topology, snapshot)).toEqual([]);
+    expect(findSafeStartConfigReverts(topology, snapshot)).toEqual([]);
   });
 
   it("stays in place while the node has a restart hold", () => {
     const { topology, snapshot } = fenced().sentinels(3);
-    expect(findStartupRepairs(topology, snapshot, ["redis-master"])).toEqual([]);
+    expect(findSafeStartConfigReverts(topology, snapshot, ["redis-master"])).toEqual([]);
   });
 
   it("is lifted even if one Sentinel cannot reach the master", () => {
     const { topology, snapshot } = fenced()
       .sentinels(2)
       .sentinel("s", { flags: ["master", "s_down"] });
-    expect(findStartupRepairs(topology, snapshot)).toHaveLength(1);
+    expect(findSafeStartConfigReverts(topology, snapshot)).toHaveLength(1);
   });
 
   it("is lifted if a minority of the Sentinels is down, or if there is only one Sentinel", () => {
     const minority = fenced().sentinels(2).sentinelDown("c");
-    expect(findStartupRepairs(minority.topology, minority.snapshot)).toHaveLength(1);
+    expect(findSafeStartConfigReverts(minority.topology, minority.snapshot)).toHaveLength(1);
     const one = fenced().sentinels(1);
-    expect(findStartupRepairs(one.topology, one.snapshot)).toHaveLength(1);
+    expect(findSafeStartConfigReverts(one.topology, one.snapshot)).toHaveLength(1);
   });
 });
 
@@ -81,7 +85,7 @@ describe("a leftover replica priority of 0", () => {
       .master("redis-master")
       .replica("redis-slave-1", { priority: 0 }, { configuredPriority: 50 })
       .sentinels(3);
-    expect(findStartupRepairs(topology, snapshot)).toMatchObject([
+    expect(findSafeStartConfigReverts(topology, snapshot)).toMatchObject([
       { node: "redis-slave-1", settings: expect.arrayContaining(["replica-priority", "50"]) },
     ]);
   });
@@ -94,23 +98,29 @@ describe("a leftover replica priority of 0", () => {
       .replica("redis-slave-3", { priority: 0 }, { configuredPriority: 0 })
       .replica("redis-slave-4", { priority: 0, state: "loading" })
       .sentinels(3);
-    expect(findStartupRepairs(topology, snapshot)).toEqual([]);
-    expect(findStartupRepairs(buildDefaultCluster().topology, buildDefaultCluster().snapshot)).toEqual([]);
+    expect(findSafeStartConfigReverts(topology, snapshot)).toEqual([]);
+    expect(
+      findSafeStartConfigReverts(buildDefaultCluster().topology, buildDefaultCluster().snapshot),
+    ).toEqual([]);
   });
 });
 
-describe("trackRepairs", () => {
+describe("trackSafeStartConfigReverts", () => {
   type Observed = ReturnType<typeof createClusterBuilder>;
   const fenced = (runId = "first") =>
     createClusterBuilder().master("redis-master", { fenced: true, runId }).replica("redis-slave-1");
 
   /** Observes once per second and returns the first second at which a repair is due. */
   function firstDueSecond(observe: (second: number) => Observed): number | null {
-    let before: PendingRepair[] = [];
+    let before: PendingSafeStartConfigRevert[] = [];
     for (let second = 0; second < 60; second++) {
       const { topology, snapshot } = observe(second);
       const time = { startedAt: second * 1000, finishedAt: second * 1000 };
-      const { pending, due } = trackRepairs(before, findStartupRepairs(topology, snapshot), time);
+      const { pending, due } = trackSafeStartConfigReverts(
+        before,
+        findSafeStartConfigReverts(topology, snapshot),
+        time,
+      );
       if (due.length > 0) return second;
       before = pending;
     }

@@ -7,7 +7,7 @@ import { getSentinelMajority, type NodeId, type RedisNode, type Topology } from 
  * The start script's helper normally reverts them, and the supervisor does so if that helper died. Both set
  * the same values, so running both is harmless.
  */
-export interface StartupRepair {
+export interface SafeStartConfigRevert {
   node: NodeId;
   /** Alternating names and values for CONFIG SET. */
   settings: string[];
@@ -19,7 +19,7 @@ export interface StartupRepair {
 }
 
 /** A repair with the monotonic time (ms) at which it was first observed. */
-export interface PendingRepair extends StartupRepair {
+export interface PendingSafeStartConfigRevert extends SafeStartConfigRevert {
   since: number;
 }
 
@@ -30,14 +30,14 @@ export interface PendingRepair extends StartupRepair {
 const FENCE_DELAY_MS = { allReachable: 3_000, someUnreachable: 15_000 };
 
 /**
- * Returns the repairs that a snapshot calls for, skipping nodes with a restart hold. `trackRepairs` decides
+ * Returns the repairs that a snapshot calls for, skipping nodes with a restart hold. `trackSafeStartConfigReverts` decides
  * when each is due.
  */
-export function findStartupRepairs(
+export function findSafeStartConfigReverts(
   topology: Topology,
   snapshot: Snapshot,
   heldNodes: readonly NodeId[] = [],
-): StartupRepair[] {
+): SafeStartConfigRevert[] {
   return snapshot.nodes.flatMap((status) => {
     const node = topology.redis.nodes.find((each) => each.id === status.node);
     if (node === undefined || status.state !== "up" || heldNodes.includes(node.id)) return [];
@@ -53,12 +53,12 @@ export function findStartupRepairs(
  *
  * @param observation monotonic times (ms); the delay counts from the end of the first observation to the start of the last
  */
-export function trackRepairs(
-  before: readonly PendingRepair[],
-  needed: readonly StartupRepair[],
+export function trackSafeStartConfigReverts(
+  before: readonly PendingSafeStartConfigRevert[],
+  needed: readonly SafeStartConfigRevert[],
   observation: { startedAt: number; finishedAt: number },
-): { pending: PendingRepair[]; due: StartupRepair[] } {
-  const getFirstObservedAt = ({ node, reason, generation }: StartupRepair) =>
+): { pending: PendingSafeStartConfigRevert[]; due: SafeStartConfigRevert[] } {
+  const getFirstObservedAt = ({ node, reason, generation }: SafeStartConfigRevert) =>
     before.find((each) => each.node === node && each.reason === reason && each.generation === generation)
       ?.since;
   return {
@@ -77,7 +77,7 @@ function planFenceRepair(
   node: RedisNode,
   status: RedisStatus,
   snapshot: Snapshot,
-): StartupRepair[] {
+): SafeStartConfigRevert[] {
   if (!status.fenced || snapshot.master?.node !== node.id) return [];
   const reachable = snapshot.sentinels.filter((each) => each.up);
   const isStable = reachable.every(
@@ -103,7 +103,7 @@ function planFenceRepair(
   ];
 }
 
-function planPriorityRepair(node: RedisNode, status: RedisStatus): StartupRepair[] {
+function planPriorityRepair(node: RedisNode, status: RedisStatus): SafeStartConfigRevert[] {
   if (status.link !== "up" || status.priority !== 0 || node.priority === 0) return [];
   const settings = ["replica-priority", String(node.priority), ...getMinReplicasSettings(node)];
   return [

@@ -6,7 +6,7 @@ import { requireNode, type Context } from "../engine/context.ts";
 import { observeCluster } from "../engine/observe-cluster.ts";
 import { DEFAULT_FAILOVER_CAUSE } from "../features/history/failover-reasons.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
-import { createRepairingAuxServiceHost } from "../engine/actions/aux-service-steps.ts";
+import { createSelfRepairingAuxLauncher } from "../engine/actions/aux-service-steps.ts";
 import { concludeAbandonedSwitchover } from "../features/failover/switchover/conclude-switchover.ts";
 import { shortenInfoPeriod } from "../engine/actions/sentinel-periods.ts";
 import { readAuxServiceExitReason, readNodeExitReason } from "../engine/log-reasons.ts";
@@ -15,8 +15,8 @@ import { findNodeByAddress, type NodeId } from "../config/topology.ts";
 import {
   needsFreshestReplica,
   findFreshestReplicas,
-  updatePositions,
-  havePositionsChanged,
+  updateReplicationPositions,
+  haveReplicationPositionsChanged,
 } from "../features/failover/replication-positions.ts";
 import { WakeableSleep } from "../engine/wakeable-sleep.ts";
 import { setNodeConfig } from "./live-config.ts";
@@ -24,14 +24,17 @@ import {
   FailoverListener,
   type FailoverListenerEvents,
 } from "../features/failover/crash/failover-listener.ts";
-import { reconcilePause, SentinelTimingReconciler } from "../features/failover/sentinel-timing-reconciler.ts";
-import { LostWritesRecorder } from "../features/lost-writes/lost-writes-recorder.ts";
-import { MasterWatcher } from "../features/failover/crash/master-watcher.ts";
 import {
-  findStartupRepairs,
-  trackRepairs,
-  type PendingRepair,
-  type StartupRepair,
+  reconcileFailoverPause,
+  SentinelTimingReconciler,
+} from "../features/failover/sentinel-timing-reconciler.ts";
+import { LostWritesRecorder } from "../features/lost-writes/lost-writes-recorder.ts";
+import { MasterProcessExitWatcher } from "../features/failover/crash/master-watcher.ts";
+import {
+  findSafeStartConfigReverts,
+  trackSafeStartConfigReverts,
+  type PendingSafeStartConfigRevert,
+  type SafeStartConfigRevert,
 } from "./startup-repairs.ts";
 import type { PropagatedFailover } from "../features/failover/crash/failover-propagator.ts";
 import { ProcessRestarter, type CrashLoopUpdate } from "./process-restarter.ts";
@@ -41,7 +44,7 @@ import {
 } from "../features/failover/master-change-detector.ts";
 
 /** What the supervisor needs from its environment in addition to the `Runtime` interface. */
-export interface SupervisorEnvironment {
+export interface SupervisorHostCallbacks {
   /** Returns false once this supervisor no longer holds the supervisor lock and must stop. */
   holdsLock(): boolean;
   describeExit(node: NodeId, pid: number | null): string | null;
@@ -79,7 +82,7 @@ const TILT_THRESHOLD_MS = 3_000;
 export class Supervisor {
   private readonly nodeRestarter: ProcessRestarter;
   private readonly auxServiceRestarter: ProcessRestarter;
-  private readonly masterWatcher: MasterWatcher;
+  private readonly masterWatcher: MasterProcessExitWatcher;
   private readonly timing: SentinelTimingReconciler;
   private readonly failoverListener: FailoverListener;
   /** The sleep between two passes, which events can interrupt. */
@@ -88,7 +91,7 @@ export class Supervisor {
   private readonly masterChanges: MasterChangeDetector;
   private readonly lostWrites: LostWritesRecorder;
   private snapshot: Snapshot | null = null;
-  private pendingRepairs: PendingRepair[] = [];
+  private pendingRepairs: PendingSafeStartConfigRevert[] = [];
   private positions: ReplicationPositions | null;
   private lastPassAt: number;
   private lastObservedAt = -Infinity;
@@ -98,12 +101,12 @@ export class Supervisor {
 
   constructor(
     private readonly ctx: Context,
-    private readonly environment: SupervisorEnvironment,
+    private readonly environment: SupervisorHostCallbacks,
   ) {
     this.positions = environment.readPositions();
     this.lastPassAt = ctx.clock.monotonic();
     this.passSleep = new WakeableSleep(ctx.clock);
-    this.masterWatcher = new MasterWatcher(ctx);
+    this.masterWatcher = new MasterProcessExitWatcher(ctx);
     this.timing = new SentinelTimingReconciler(ctx);
     this.masterChanges = new MasterChangeDetector(ctx.runtime.store);
     this.lostWrites = new LostWritesRecorder(ctx, this.positions);
@@ -125,7 +128,7 @@ export class Supervisor {
       ctx,
       this.createRestarterCallbacks(),
       auxServiceExits,
-      createRepairingAuxServiceHost(ctx),
+      createSelfRepairingAuxLauncher(ctx),
     );
   }
 
@@ -178,7 +181,7 @@ export class Supervisor {
       if (tilted || pids !== this.lastPids || now - this.lastObservedAt >= this.observeIntervalMs)
         await this.observeAndReconcile(processes, tilted);
       this.lastPids = pids;
-      const canAct = (await reconcilePause(this.ctx)) === null && !tilted && this.snapshot !== null;
+      const canAct = (await reconcileFailoverPause(this.ctx)) === null && !tilted && this.snapshot !== null;
       await this.nodeRestarter.runPass(processes, this.snapshot, canAct);
       const auxServices =
         this.snapshot?.auxServices.filter((each) => (each.unavailableReason ?? each.portConflict) === null) ??
@@ -272,8 +275,8 @@ export class Supervisor {
   }
 
   private async recordPositions(snapshot: Snapshot): Promise<void> {
-    const next = updatePositions(this.positions, snapshot, await this.ctx.runtime.readDataIds());
-    if (havePositionsChanged(this.positions, next)) this.environment.writePositions(next);
+    const next = updateReplicationPositions(this.positions, snapshot, await this.ctx.runtime.readDataIds());
+    if (haveReplicationPositionsChanged(this.positions, next)) this.environment.writePositions(next);
     this.positions = next;
   }
 
@@ -281,7 +284,7 @@ export class Supervisor {
     snapshot: Snapshot,
     startedAt: number,
     tilted: boolean,
-  ): Promise<StartupRepair[]> {
+  ): Promise<SafeStartConfigRevert[]> {
     const { topology, runtime, clock } = this.ctx;
     const held: NodeId[] = [];
     for (const { node, fenced } of snapshot.nodes) {
@@ -291,12 +294,16 @@ export class Supervisor {
     // Time during which the supervisor was suspended does not count toward a repair's delay.
     const before = tilted ? [] : this.pendingRepairs;
     const observation = { startedAt, finishedAt: clock.monotonic() };
-    const { pending, due } = trackRepairs(before, findStartupRepairs(topology, snapshot, held), observation);
+    const { pending, due } = trackSafeStartConfigReverts(
+      before,
+      findSafeStartConfigReverts(topology, snapshot, held),
+      observation,
+    );
     this.pendingRepairs = pending;
     return due;
   }
 
-  private async applyRepair(repair: StartupRepair): Promise<void> {
+  private async applyRepair(repair: SafeStartConfigRevert): Promise<void> {
     await setNodeConfig(this.ctx, repair.node, repair.settings);
     this.ctx.report(`${repair.node}: set ${repair.settings.join(" ")}: ${repair.reason}`);
   }

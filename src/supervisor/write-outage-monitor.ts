@@ -7,7 +7,7 @@ import {
 } from "../features/diagnostics/status/write-availability.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import { WRITE_OUTAGE_RECORD, type WriteOutage } from "../state/state-records.ts";
-import { BackgroundTask } from "../engine/background-task.ts";
+import { NonOverlappingTaskRunner } from "../engine/background-task.ts";
 
 /**
  * Maximum gap between observations of the same outage, in ms. After a longer gap, the outage counts as ended
@@ -63,7 +63,7 @@ export class WriteOutageMonitor {
   private outage: WriteOutage | null | undefined;
   private firstFailure: { at: number; reason: string } | null = null;
   private hasSucceeded = false;
-  private readonly task = new BackgroundTask((reason) =>
+  private readonly task = new NonOverlappingTaskRunner((reason) =>
     this.ctx.report(`could not record write availability: ${reason}`),
   );
 

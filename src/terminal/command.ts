@@ -23,7 +23,7 @@ type CommandGroup =
   | "Security"
   | "Configuration";
 
-export interface CommandSpec {
+export interface CliCommandSpec {
   /**
    * The command name and its arguments, such as `start <node>`. A two-word name declares a subcommand, such
    * as `config show`.
@@ -47,8 +47,8 @@ export interface CommandSpec {
 /** Assigns commands to one heading of the help output. */
 export function defineCommandGroup(
   group: CommandGroup,
-  commands: readonly Omit<CommandSpec, "group">[],
-): CommandSpec[] {
+  commands: readonly Omit<CliCommandSpec, "group">[],
+): CliCommandSpec[] {
   return commands.map((command) => ({ ...command, group }));
 }
 
@@ -60,7 +60,7 @@ export const DRY_RUN_OPTION = ["--dry-run", "show the steps without changing any
  * Thrown when a command opens a Kubernetes cluster from outside, where its nodes are unreachable. The CLI
  * catches it and runs the command through kubectl.
  */
-export class RemoteExecutionRequired extends Error {
+export class KubectlExecutionRequired extends Error {
   constructor(readonly topology: Topology) {
     super(`cluster ${topology.name} runs on Kubernetes`);
   }

@@ -1,4 +1,4 @@
-import { listDisplacedNodes, describeForeignListeners } from "../cluster/foreign-listeners.ts";
+import { listNodesWithAddressTaken, describeForeignListeners } from "../cluster/foreign-listeners.ts";
 import type { Context } from "../engine/context.ts";
 import { observeCluster } from "../engine/observe-cluster.ts";
 import type { Io } from "./io.ts";
@@ -8,7 +8,7 @@ import type { Io } from "./io.ts";
  * display the reply of any server at those addresses.
  */
 export async function warnAboutForeignNodes(io: Io, ctx: Context): Promise<void> {
-  const foreign = listDisplacedNodes(await observeCluster(ctx));
+  const foreign = listNodesWithAddressTaken(await observeCluster(ctx));
   if (foreign.length > 0)
     io.log(`warning: found servers that do not belong to this cluster: ${describeForeignListeners(foreign)}`);
 }

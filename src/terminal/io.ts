@@ -143,7 +143,7 @@ export function writeOutputFile(io: Io, file: string, text: string): void {
 export async function runAsProcess(command: (argv: string[], io: Io) => Promise<number>): Promise<void> {
   // A closed pipe (`vedette restart | head`) or a dropped SSH connection must not leave a cluster half
   // restarted, so commands that finish on their own keep running. Commands that run until interrupted exit on
-  // these errors through `createStopSignal`.
+  // these errors through `createStopAbortSignal`.
   for (const stream of [process.stdout, process.stderr]) {
     stream.on("error", (error) => {
       if (!["EPIPE", "EIO"].includes(getErrorCode(error) ?? "")) throw error;
@@ -163,7 +163,7 @@ export async function runAsProcess(command: (argv: string[], io: Io) => Promise<
  * @param activity the activity to name in the error message
  * @param cleanupMessage the message that describes the cleanup to the user
  */
-export function createInterruptSignal(
+export function createInterruptAbortSignal(
   io: Io,
   activity: string,
   cleanupMessage = "cleaning up, please wait",
@@ -182,7 +182,7 @@ export function createInterruptSignal(
  * Returns a signal that aborts on Ctrl-C, SIGTERM, SIGHUP or a closed stdout
  * (`vedette logs --follow | head`). For commands that run until interrupted and then exit successfully.
  */
-export function createStopSignal(): AbortSignal {
+export function createStopAbortSignal(): AbortSignal {
   const controller = new AbortController();
   for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(name, () => controller.abort());
   process.stdout.once("error", () => controller.abort());

@@ -1,21 +1,21 @@
-import { loadEffectiveContext, createContext, type Context } from "../engine/context.ts";
+import { loadContextForRunningNodes, createContext, type Context } from "../engine/context.ts";
 import { VedetteError } from "../base/errors.ts";
 import type { Secrets } from "../runtimes/credentials.ts";
 import { ensureSecrets, readSecrets, readAvailableSecrets } from "../runtimes/host/cluster-secrets.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateDirUsable } from "../state/state-marker.ts";
-import { PARTIAL_MIGRATION_MESSAGE } from "../config/drift-advice.ts";
-import { isInPod, loadTopology } from "../config/load-topology.ts";
+import { PARTIAL_ACCESS_MIGRATION_MESSAGE } from "../config/drift-advice.ts";
+import { isInSupervisorPod, loadTopology } from "../config/load-topology.ts";
 import type { ResolvedTopology, Topology } from "../config/topology.ts";
 import type { Io } from "./io.ts";
 import {
   loadTopologyWithRuntime,
   openRuntime,
   parseRuntimeKind,
-  type ManagedRuntime,
+  type SupervisableRuntime,
 } from "./open-runtime.ts";
 import type { CliOptions } from "./options.ts";
-import { RemoteExecutionRequired } from "./command.ts";
+import { KubectlExecutionRequired } from "./command.ts";
 
 /**
  * Loads the topology from the configuration file that the options select. Throws one error that lists all
@@ -46,7 +46,7 @@ export function openContext(
  *
  * @param warnUnreadable receives a warning for each unreadable password
  */
-export function openLenientContext(
+export function openPasswordOptionalContext(
   io: Io,
   options: CliOptions,
   warn: (line: string) => void = () => {},
@@ -57,7 +57,7 @@ export function openLenientContext(
 }
 
 /**
- * Creates a context for read-only commands, like `openLenientContext`. Uses the addresses that the cluster is
+ * Creates a context for read-only commands, like `openPasswordOptionalContext`. Uses the addresses that the cluster is
  * running with, even if the configuration file has changed since or an access migration has moved only some
  * of the nodes.
  */
@@ -66,7 +66,7 @@ export async function openReadOnlyContext(
   options: CliOptions,
   warn?: (line: string) => void,
 ): Promise<CliContext> {
-  return withRunningAddresses(openLenientContext(io, options, warn));
+  return withRunningAddresses(openPasswordOptionalContext(io, options, warn));
 }
 
 /**
@@ -75,11 +75,11 @@ export async function openReadOnlyContext(
  * because the user may still be editing it.
  */
 export function createContextReloader(io: Io, options: CliOptions): () => Promise<CliContext> {
-  let ctx = openLenientContext(io, options);
+  let ctx = openPasswordOptionalContext(io, options);
   let isFirst = true;
   return async () => {
     try {
-      if (!isFirst) ctx = openLenientContext(io, options, undefined, () => {});
+      if (!isFirst) ctx = openPasswordOptionalContext(io, options, undefined, () => {});
     } catch (error) {
       if (!(error instanceof VedetteError)) throw error;
     }
@@ -91,8 +91,8 @@ export function createContextReloader(io: Io, options: CliOptions): () => Promis
 async function withRunningAddresses(ctx: CliContext): Promise<CliContext> {
   const unapplied = await ctx.runtime.describeAddressDrift();
   // During an access migration the Sentinels are stopped, and only some nodes are at their new addresses.
-  if (unapplied === null || unapplied.includes(PARTIAL_MIGRATION_MESSAGE)) return ctx;
-  return { ...(await loadEffectiveContext(ctx)), runtime: ctx.runtime, unapplied };
+  if (unapplied === null || unapplied.includes(PARTIAL_ACCESS_MIGRATION_MESSAGE)) return ctx;
+  return { ...(await loadContextForRunningNodes(ctx)), runtime: ctx.runtime, unapplied };
 }
 
 /**
@@ -111,11 +111,11 @@ export async function openContextForStart(
 
 function resolveTopology(options: CliOptions, warn: (line: string) => void): Topology {
   const { topology } = loadTopologyWithRuntime(options.file ?? null, options.runtime, warn);
-  if (topology.runtime === "kubernetes" && !isInPod()) throw new RemoteExecutionRequired(topology);
+  if (topology.runtime === "kubernetes" && !isInSupervisorPod()) throw new KubectlExecutionRequired(topology);
   return topology;
 }
 
-export type CliContext = Context & { runtime: ManagedRuntime };
+export type CliContext = Context & { runtime: SupervisableRuntime };
 
 /**
  * Creates a context for a given topology, which does not have to come from a configuration file. Reads the

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import { UsageError } from "../base/errors.ts";
-import { STATE_SCHEMA } from "../state/state-marker.ts";
+import { STATE_FORMAT_VERSION } from "../state/state-marker.ts";
 import { loadTopologyWithRuntime } from "./open-runtime.ts";
 
 let dir: string;
@@ -20,7 +20,7 @@ function writeRuntimeConfig(runtime: string | null): void {
 }
 
 /** Writes the `cluster.json` that `up` creates. */
-function markStartedWith(runtime: string, schema: number = STATE_SCHEMA): void {
+function markStartedWith(runtime: string, schema: number = STATE_FORMAT_VERSION): void {
   mkdirSync(join(dir, ".vedette/mymaster"), { recursive: true });
   writeFileSync(
     join(dir, ".vedette/mymaster/cluster.json"),

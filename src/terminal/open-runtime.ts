@@ -4,16 +4,16 @@ import { KubernetesRuntime } from "../runtimes/kubernetes/kubernetes-runtime.ts"
 import { LocalRuntime } from "../runtimes/local/local-runtime.ts";
 import { UsageError } from "../base/errors.ts";
 import type { Secrets } from "../runtimes/credentials.ts";
-import type { ControlPlane } from "../runtimes/host/control-plane.ts";
-import type { SupervisorRuntimeInfo } from "../runtimes/host/supervisor-files.ts";
+import type { ControlHostRuntimeBase } from "../runtimes/host/control-plane.ts";
+import type { RuntimePathsAndExitReasons } from "../runtimes/host/supervisor-files.ts";
 import { getStatePaths } from "../state/state-paths.ts";
-import { assertStateSchemaSupported, readStateMarker } from "../state/state-marker.ts";
-import { assertStateDirReserved } from "../runtimes/host/reserved-path.ts";
+import { assertStateFormatSupported, readStateDirMarker } from "../state/state-marker.ts";
+import { assertStateDirNotHijackable } from "../runtimes/host/reserved-path.ts";
 import { POD_NAMESPACE_ENV, loadTopology } from "../config/load-topology.ts";
 import type { ResolvedTopology, RuntimeKind, Topology } from "../config/topology.ts";
 import { RUNTIME_KINDS } from "../config/settings/cluster-settings.ts";
 
-export type ManagedRuntime = Runtime & ControlPlane & SupervisorRuntimeInfo;
+export type SupervisableRuntime = Runtime & ControlHostRuntimeBase & RuntimePathsAndExitReasons;
 
 /**
  * Creates the runtime (local, Docker or Kubernetes) for a topology, including access to its state directory.
@@ -22,7 +22,7 @@ export function openRuntime(
   topology: Topology,
   secrets: Secrets,
   report: (line: string) => void,
-): ManagedRuntime {
+): SupervisableRuntime {
   switch (topology.runtime) {
     case "docker":
       return new DockerRuntime(topology, secrets, report);
@@ -50,10 +50,10 @@ export function loadTopologyWithRuntime(
   const resolved = loadTopology(file, process.cwd(), requested);
   const { topology } = resolved;
   const paths = getStatePaths(topology);
-  assertStateSchemaSupported(topology, paths);
-  const startedWith = readStateMarker(paths)?.runtime;
+  assertStateFormatSupported(topology, paths);
+  const startedWith = readStateDirMarker(paths)?.runtime;
   // A cluster on Kubernetes keeps its state in the supervisor's pod.
-  if (topology.runtime !== "kubernetes" || startedWith !== undefined) assertStateDirReserved(topology);
+  if (topology.runtime !== "kubernetes" || startedWith !== undefined) assertStateDirNotHijackable(topology);
   if (startedWith === undefined || startedWith === topology.runtime) return resolved;
   if (requested !== undefined) throw createRuntimeMismatchError(topology, startedWith);
   if (resolved.origins.get("runtime")?.from === "file")

@@ -33,7 +33,7 @@ function renderMonitoringLines(auxServices: readonly AuxServiceStatus[], colors:
 }
 
 /** The paths of the login password files for Grafana and Alertmanager. */
-export type PasswordFiles = Partial<Record<"grafana" | "alertmanager", string>>;
+export type MonitoringPasswordFiles = Partial<Record<"grafana" | "alertmanager", string>>;
 
 /**
  * Renders the auxiliary services' URLs for the summary of `vedette up`, with the reason for each service that
@@ -41,14 +41,14 @@ export type PasswordFiles = Partial<Record<"grafana" | "alertmanager", string>>;
  */
 export function renderAuxServiceUrls(
   { auxServices, supervisor }: Pick<Snapshot, "auxServices" | "supervisor">,
-  passwords: PasswordFiles,
+  passwords: MonitoringPasswordFiles,
 ): string[] {
   const others = auxServices.filter(({ kind }) => kind !== "exporter");
   const absent = others.filter((service) => (service.unavailableReason ?? service.portConflict) !== null);
   const blocked = auxServices.find(
     ({ kind, portConflict: reason }) => kind === "exporter" && reason !== null,
   )?.portConflict;
-  const formatPasswordHint = (kind: keyof PasswordFiles) =>
+  const formatPasswordHint = (kind: keyof MonitoringPasswordFiles) =>
     passwords[kind] == null ? "" : `, password in ${passwords[kind]}`;
   return [
     ...others.filter(isUp).map((service) => {

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { connect } from "../../src/redis/connection.ts";
-import { SENTINEL_BLOCK_RECORD } from "../../src/state/state-records.ts";
+import { APP_USER_SENTINEL_BLOCK_RECORD } from "../../src/state/state-records.ts";
 import { getConnectTarget, type SentinelNode } from "../../src/config/topology.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
 import { startCommandFlood } from "../support/command-flood.ts";
@@ -31,7 +31,7 @@ async function canAppReachAllSentinels(cluster: LiveCluster): Promise<boolean> {
 }
 
 async function isAppUnblocked({ runtime }: LiveCluster): Promise<boolean> {
-  return (await runtime.store.read(SENTINEL_BLOCK_RECORD)) === null;
+  return (await runtime.store.read(APP_USER_SENTINEL_BLOCK_RECORD)) === null;
 }
 
 /**
@@ -75,7 +75,7 @@ it("unblocks the application user when the supervisor that blocked it has been r
   await cluster.waitForConvergence();
   await cluster.runtime.stopSupervisor(10_000);
   const { nodes } = cluster.topology.sentinel;
-  await cluster.runtime.store.write(SENTINEL_BLOCK_RECORD, {
+  await cluster.runtime.store.write(APP_USER_SENTINEL_BLOCK_RECORD, {
     since: Date.now(),
     sentinels: nodes.map(({ id }) => id),
   });

@@ -6,7 +6,7 @@ import { issueCertificate } from "../../src/certificates/certificate-authority.t
 import { pollUntil } from "../../src/base/clock.ts";
 import { requirePrometheus } from "../../src/features/monitoring/prometheus-api.ts";
 import { stopNode } from "../../src/features/lifecycle/node-operations.ts";
-import { withNode } from "../../src/engine/context.ts";
+import { withNodeConnection } from "../../src/engine/context.ts";
 import { saveLostWrites } from "../../src/state/lost-writes-store.ts";
 import type { AlertName } from "../../src/config/settings/alert-defaults.ts";
 import type { NodeId, RedisNode } from "../../src/config/topology.ts";
@@ -20,7 +20,7 @@ import {
   waitForAlertsToResolve,
   createMonitoredCluster,
 } from "../support/monitored-cluster.ts";
-import { KEY_COUNTS_RECORD, getScheduledRunRecord } from "../../src/state/state-records.ts";
+import { KEY_COUNT_BASELINE_RECORD, getScheduledRunRecord } from "../../src/state/state-records.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -233,7 +233,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       // Write in small batches: the replication backlog grows with each write and counts as used memory, up to
       // its configured size.
       const fill = (count: number, bytes: number) =>
-        withNode(cluster.ctx, getNode(id), async (redis) => {
+        withNodeConnection(cluster.ctx, getNode(id), async (redis) => {
           for (let i = 0; i < count; i++) await redis.call("SET", `fill:${keys++}`, "x".repeat(bytes));
         });
       const cacheMissScript = "for i=1,200 do redis.call('GET','none:'..i) end";
@@ -383,8 +383,8 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       };
       await verifyAlertCycle(
         ["VedetteKeyCountDrop"],
-        () => cluster.runtime.store.write(KEY_COUNTS_RECORD, keyCountRecord),
-        () => cluster.runtime.store.write(KEY_COUNTS_RECORD, { ...keyCountRecord, keys: {} }),
+        () => cluster.runtime.store.write(KEY_COUNT_BASELINE_RECORD, keyCountRecord),
+        () => cluster.runtime.store.write(KEY_COUNT_BASELINE_RECORD, { ...keyCountRecord, keys: {} }),
       );
     });
 

@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
-import { listReplicationToolHosts, listStaleSentinelEntries } from "../../src/cluster/sentinel-entries.ts";
+import { listRedisCliReplicaHosts, listStaleSentinelEntries } from "../../src/cluster/sentinel-entries.ts";
 import { AofScanner } from "../../src/redis/aof-format.ts";
 import { scanBacklog } from "../../src/features/lost-writes/record-divergence.ts";
 import { switchover } from "../../src/features/failover/switchover/switchover.ts";
@@ -47,7 +47,7 @@ it("leaves no extra replica in the Sentinel's list after reading the master's ba
   await cluster.call(node, "SET", "large", "x".repeat(100_000));
   await reading;
   const { sentinels } = await cluster.observe();
-  expect(sentinels.flatMap(listReplicationToolHosts)).toEqual([]);
+  expect(sentinels.flatMap(listRedisCliReplicaHosts)).toEqual([]);
   expect(sentinels.flatMap((each) => listStaleSentinelEntries(cluster.topology, 1, each))).toEqual([]);
 });
 

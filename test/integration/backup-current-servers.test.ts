@@ -3,10 +3,10 @@ import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { listRecoveryWindows } from "../../src/features/backup/archive/archive-chain.ts";
-import { readChainCatalog } from "../../src/features/backup/archive/chain-store.ts";
-import { loadBackupOwner } from "../../src/features/backup/catalog/backup-ownership.ts";
+import { readAofChainCatalog } from "../../src/features/backup/archive/chain-store.ts";
+import { loadBackupOwnerIdentity } from "../../src/features/backup/catalog/backup-ownership.ts";
 import type { BackupManifest } from "../../src/features/backup/backup-manifest.ts";
-import { DirectoryStore } from "../../src/features/backup/store/directory-store.ts";
+import { DirectoryBackupStore } from "../../src/features/backup/store/directory-store.ts";
 import { readAllTypes, writeAllTypes, type CommandClient } from "../support/all-types.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { CURRENT_SERVERS, REDIS_8 } from "../support/current-servers.ts";
@@ -117,9 +117,9 @@ for (const server of CURRENT_SERVERS)
       await waitForReplication();
       const isArchived = async () => {
         await runOnStore("backup", "archive");
-        const { own } = await readChainCatalog(
-          new DirectoryStore(storeDir),
-          await loadBackupOwner(cluster.ctx),
+        const { own } = await readAofChainCatalog(
+          new DirectoryBackupStore(storeDir),
+          await loadBackupOwnerIdentity(cluster.ctx),
         );
         return listRecoveryWindows(own).some(({ until: end }) => end > time + 1_000);
       };

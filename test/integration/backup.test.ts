@@ -21,12 +21,12 @@ import { pollUntil } from "../../src/base/clock.ts";
 import { VedetteError } from "../../src/base/errors.ts";
 import { createBackup as backupWith } from "../../src/features/backup/create-backup.ts";
 import { deleteBackupsOperation } from "../../src/features/backup/catalog/delete-backups.ts";
-import { loadBackupOwner } from "../../src/features/backup/catalog/backup-ownership.ts";
+import { loadBackupOwnerIdentity } from "../../src/features/backup/catalog/backup-ownership.ts";
 import { pruneBackupsOperation } from "../../src/features/backup/catalog/retention.ts";
 import type { BackupRequest } from "../../src/features/backup/store-snapshot.ts";
 import { sumKeyCounts, type BackupManifest } from "../../src/features/backup/backup-manifest.ts";
 import { withScratchServer } from "../../src/features/backup/verification/scratch-server.ts";
-import { DirectoryStore } from "../../src/features/backup/store/directory-store.ts";
+import { DirectoryBackupStore } from "../../src/features/backup/store/directory-store.ts";
 import { verifyBackups } from "../../src/features/backup/verify-backups.ts";
 import type { Context } from "../../src/engine/context.ts";
 import { readHistoryFile } from "../../src/state/history-file.ts";
@@ -50,7 +50,7 @@ beforeEach(async () => {
 
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-const createStore = () => new DirectoryStore(dir);
+const createStore = () => new DirectoryBackupStore(dir);
 const takeBackup = (ctx: Context, signal: AbortSignal, request: Partial<BackupRequest> = {}) =>
   backupWith(ctx, { store: createStore(), from: null, full: false, ...request }, signal);
 const neverAborted = new AbortController().signal;
@@ -544,7 +544,7 @@ describe("backup commands", () => {
    */
   async function expectLastGoodIsKept(older: string): Promise<void> {
     const { ctx } = cluster;
-    const repository = { store: createStore(), owner: await loadBackupOwner(ctx) };
+    const repository = { store: createStore(), owner: await loadBackupOwnerIdentity(ctx) };
     const request = { ...repository, ids: [older], force: false, decisions: [] };
     const { plan } = await deleteBackupsOperation.propose(ctx, request, true);
     const newer = join(

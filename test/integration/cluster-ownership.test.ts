@@ -14,7 +14,7 @@ import { afterAll, beforeEach, describe, expect, it } from "vitest";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { reserveTestPorts, LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
-import { PAUSE_RECORD } from "../../src/state/state-records.ts";
+import { FAILOVER_PAUSE_RECORD } from "../../src/state/state-records.ts";
 
 // Two directories have the same `vedette.yaml`, as happens when both use the default ports.
 describe("when another directory's cluster runs at the same addresses", () => {
@@ -91,7 +91,7 @@ describe("when another directory's cluster runs at the same addresses", () => {
   it("clean deletes only this directory's state and leaves the other cluster running", async () => {
     const otherCluster = LiveCluster.open(otherDir);
     await otherCluster.runtime.bindStateDir(); // simulate an earlier `up` and `pause` while the running cluster was down
-    await otherCluster.runtime.store.write(PAUSE_RECORD, {
+    await otherCluster.runtime.store.write(FAILOVER_PAUSE_RECORD, {
       id: "p",
       by: "ann",
       reason: "",

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { systemClock, pollUntil } from "../../src/base/clock.ts";
 import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
 import { collectSnapshot } from "../../src/cluster/collect-snapshot.ts";
-import type { RuntimeStatus, Snapshot } from "../../src/cluster/snapshot.ts";
+import type { ProcessAndStoredState, Snapshot } from "../../src/cluster/snapshot.ts";
 import { connect } from "../../src/redis/connection.ts";
 import type { ClusterNode, Topology } from "../../src/config/topology.ts";
 import { createClusterBuilder } from "../support/cluster-builder.ts";
@@ -92,7 +92,7 @@ function createTopology(
   return topology;
 }
 
-function getRuntimeFacts(): RuntimeStatus {
+function getRuntimeFacts(): ProcessAndStoredState {
   const processes = [...running].map(([node, child]) => ({
     node,
     state: "running" as const,

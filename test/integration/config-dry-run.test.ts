@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import { runConfigDryRun } from "../../src/features/configuration/dry-run/config-dry-run.ts";
-import { createLocalSandbox } from "../../src/runtimes/local/local-sandbox.ts";
-import type { ValidationSandbox } from "../../src/runtimes/validation-sandbox.ts";
+import { createLocalValidationSandbox } from "../../src/runtimes/local/local-sandbox.ts";
+import type { ConfigValidationSandbox } from "../../src/runtimes/validation-sandbox.ts";
 import { requireRedisBinaries } from "../../src/runtimes/host/binaries.ts";
 import { removeTree } from "../../src/state/state-files.ts";
 import { readSecrets } from "../../src/runtimes/host/cluster-secrets.ts";
@@ -28,10 +28,13 @@ function writeFixture(name: string, text: string, mode = 0o600): string {
  */
 async function findProblems(
   yaml: string,
-  overrides: Partial<ValidationSandbox> = { readCache: () => null },
+  overrides: Partial<ConfigValidationSandbox> = { readCache: () => null },
 ): Promise<string[]> {
   const { topology } = parseTopology(yaml.replaceAll("DIR", dir), join(dir, "vedette.yaml"), "vedette.yaml");
-  const sandbox = { ...createLocalSandbox(topology, requireRedisBinaries(process.env)), ...overrides };
+  const sandbox = {
+    ...createLocalValidationSandbox(topology, requireRedisBinaries(process.env)),
+    ...overrides,
+  };
   const problems = await runConfigDryRun({ topology, secrets: readSecrets(topology) }, sandbox);
   return problems.map((problem) =>
     formatConfigProblem(problem)
@@ -70,8 +73,8 @@ describe("valid configuration", () => {
   it("is tested without binding the cluster's ports, running user scripts or leaving files behind", async () => {
     let files: readonly string[] = [];
     const { topology } = parseTopology("", join(dir, "vedette.yaml"), "vedette.yaml");
-    const sandbox = createLocalSandbox(topology, requireRedisBinaries(process.env));
-    const play: ValidationSandbox["run"] = async (sandboxFiles) => {
+    const sandbox = createLocalValidationSandbox(topology, requireRedisBinaries(process.env));
+    const play: ConfigValidationSandbox["run"] = async (sandboxFiles) => {
       files = [...sandboxFiles].filter(([name]) => name.endsWith("/conf")).map(([, text]) => text);
       return sandbox.run(sandboxFiles);
     };
@@ -184,8 +187,8 @@ it("caches a passed dry run until the configuration or a file that it refers to 
   const cache = new Map<string, string>();
   let runCount = 0;
   const { topology } = parseTopology("", join(dir, "vedette.yaml"), "vedette.yaml");
-  const localSandbox = createLocalSandbox(topology, requireRedisBinaries(process.env));
-  const sandbox: Partial<ValidationSandbox> = {
+  const localSandbox = createLocalValidationSandbox(topology, requireRedisBinaries(process.env));
+  const sandbox: Partial<ConfigValidationSandbox> = {
     readCache: (key) => cache.get(key) ?? null,
     writeCache: (key, value) => cache.set(key, value),
     run: async (files) => ((runCount += 1), localSandbox.run(files)),

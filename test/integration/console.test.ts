@@ -1,7 +1,7 @@
 import { request } from "node:http";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { deriveLinkToken, CliJobRunner } from "../../src/console/console-dependencies.ts";
+import { deriveShareLinkToken, CliJobRunner } from "../../src/console/console-dependencies.ts";
 import { pollUntil } from "../../src/base/clock.ts";
 import { getConsolePassword, resetConsolePassword } from "../../src/runtimes/host/aux-service-secrets.ts";
 import { getProcessIdentity } from "../../src/state/process-identity.ts";
@@ -338,7 +338,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
   it("shows no buttons and refuses jobs for a read-only link", async () => {
     const server = getProcessIdentity((await inspectConsole())?.pid ?? 0)!;
     await page.goto(
-      `${getConsoleUrl()}/share/${deriveLinkToken(getConsolePassword(getCluster().topology.stateDir), server)}`,
+      `${getConsoleUrl()}/share/${deriveShareLinkToken(getConsolePassword(getCluster().topology.stateDir), server)}`,
     );
     await waitForHeading("Writes OK");
     await page.goto(getConsoleUrl());

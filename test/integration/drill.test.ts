@@ -7,7 +7,7 @@ import { requireNode } from "../../src/engine/context.ts";
 import { runDrill } from "../../src/features/drills/run-drill.ts";
 import { PartitionFault } from "../../src/features/drills/partition-fault.ts";
 import { DRILL_SCENARIOS } from "../../src/features/drills/drill-scenarios.ts";
-import type { ScenarioId } from "../../src/features/drills/drill-scenario.ts";
+import type { DrillScenarioId } from "../../src/features/drills/drill-scenario.ts";
 import { runDrillSuite } from "../../src/features/drills/drill-suite.ts";
 import { parseClientList } from "../../src/engine/parse-diagnostics.ts";
 import { connect } from "../../src/redis/connection.ts";
@@ -129,7 +129,7 @@ describe("drill cleanup and preconditions", () => {
     await expectDrillCleanedUp(cluster);
   });
 
-  it.each<ScenarioId>(["hang", "partition", "full-restart"])(
+  it.each<DrillScenarioId>(["hang", "partition", "full-restart"])(
     "reverts its faults when interrupted (%s)",
     async (id) => {
       await interruptDrillAtFault(cluster, id);

@@ -4,7 +4,7 @@ import { pollUntil } from "../../src/base/clock.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { readHistoryFile } from "../../src/state/history-file.ts";
 import { requestFailover } from "../../src/engine/actions/promotion/request-failover.ts";
-import { restartNode, stopOperation } from "../../src/features/lifecycle/node-operations.ts";
+import { restartNode, stopNodeOperation } from "../../src/features/lifecycle/node-operations.ts";
 import {
   LiveCluster,
   LONG_DOWN_AFTER_YAML,
@@ -86,7 +86,7 @@ describe("fast failover when the master exits", () => {
 
   it("refuses to stop the new master with a plan that was created while it was a replica", async () => {
     const master = await cluster.getMaster();
-    const propose = (node: string) => stopOperation.propose(cluster.ctx, { node, force: true }, true);
+    const propose = (node: string) => stopNodeOperation.propose(cluster.ctx, { node, force: true }, true);
     const plans = new Map(
       await Promise.all(cluster.listDataNodeIds().map(async (node) => [node, await propose(node)] as const)),
     );
@@ -95,7 +95,7 @@ describe("fast failover when the master exits", () => {
     const { plan, question } = plans.get(node)!;
     expect(question).toBeNull();
     await expect(
-      stopOperation.run(cluster.ctx, { node, force: true }, plan, new AbortController().signal),
+      stopNodeOperation.run(cluster.ctx, { node, force: true }, plan, new AbortController().signal),
     ).rejects.toThrow(`stopping ${node}: the node has become the master since the command started`);
     expect(await cluster.call(node, "PING")).toBe("PONG");
   });

@@ -1,7 +1,7 @@
 import type { ChildProcess } from "node:child_process";
 import { afterEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
-import type { FailoverRecord } from "../../src/features/history/failover-history.ts";
+import type { ReconstructedFailover } from "../../src/features/history/failover-history.ts";
 import { runVedetteSync, spawnVedette } from "../support/cli.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../support/live-cluster.ts";
 
@@ -12,11 +12,11 @@ afterEach(async () => {
   await cluster.destroy();
 });
 
-function readFailovers(): FailoverRecord[] {
+function readFailovers(): ReconstructedFailover[] {
   const { out, err, code } = runVedetteSync(cluster.dir, "history", "--failovers", "--json");
   expect(err).toBe("");
   expect(code).toBe(0);
-  const parsed: { schema: number; failovers: FailoverRecord[] } = JSON.parse(out);
+  const parsed: { schema: number; failovers: ReconstructedFailover[] } = JSON.parse(out);
   expect(parsed.schema).toBe(2);
   return parsed.failovers;
 }
@@ -174,8 +174,8 @@ describe("vedette history --events", () => {
 
 /** Asserts that the named failover phases all occurred, in this order. */
 function expectPhasesInOrder(
-  failover: FailoverRecord | undefined,
-  phases: (keyof FailoverRecord["durationsMs"])[],
+  failover: ReconstructedFailover | undefined,
+  phases: (keyof ReconstructedFailover["durationsMs"])[],
 ): void {
   const times = phases.map((name) => failover?.durationsMs[name]);
   expect(times, JSON.stringify(failover)).not.toContain(null);

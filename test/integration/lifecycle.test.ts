@@ -22,7 +22,7 @@ import type { Readable } from "node:stream";
 import { afterEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { Finding } from "../../src/cluster/finding.ts";
-import { withNode } from "../../src/engine/context.ts";
+import { withNodeConnection } from "../../src/engine/context.ts";
 import { getProcessIdentity } from "../../src/state/process-identity.ts";
 import {
   waitForHealthSuccess,
@@ -431,7 +431,7 @@ describe("password authentication", () => {
     const up = await runVedetteInProcess(cluster.dir, "up");
     expect(up.code, up.err).toBe(0);
     for (const node of [...cluster.topology.redis.nodes, ...cluster.topology.sentinel.nodes]) {
-      const anonymousPing = withNode({ ...cluster.ctx, access: NO_CREDENTIALS }, node, (redis) =>
+      const anonymousPing = withNodeConnection({ ...cluster.ctx, access: NO_CREDENTIALS }, node, (redis) =>
         redis.call("PING"),
       );
       await expect(anonymousPing, node.id).rejects.toThrow(/NOAUTH/);
@@ -450,14 +450,16 @@ describe("password authentication", () => {
     const authenticatedCtx = { ...cluster.ctx, access: createPasswordAccess(secret) };
     const replica = cluster.topology.redis.nodes[1];
     if (replica === undefined) throw new Error("the cluster has no replica");
-    await withNode(authenticatedCtx, replica, (redis) =>
+    await withNodeConnection(authenticatedCtx, replica, (redis) =>
       redis.call("CONFIG", "SET", "requirepass", "another"),
     );
     const health = await runVedetteInProcess(cluster.dir, "health");
     expect(health.code).toBe(1);
     expect(health.out).toContain("NODE_AUTH");
-    await withNode({ ...authenticatedCtx, access: createPasswordAccess("another") }, replica, (redis) =>
-      redis.call("CONFIG", "SET", "requirepass", secret),
+    await withNodeConnection(
+      { ...authenticatedCtx, access: createPasswordAccess("another") },
+      replica,
+      (redis) => redis.call("CONFIG", "SET", "requirepass", secret),
     );
     chmodSync(secretFile, 0o644);
     const withExposedFile = await runVedetteInProcess(cluster.dir, "status");

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
-import { withNode } from "../../src/engine/context.ts";
+import { withNodeConnection } from "../../src/engine/context.ts";
 import type { RedisConnection } from "../../src/redis/connection.ts";
 import { readLostWrites } from "../../src/state/lost-writes-store.ts";
 import { readAllTypes, writeAllTypes } from "../support/all-types.ts";
@@ -20,7 +20,7 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
   const runLostWrites = (...args: string[]) =>
     runVedetteInProcess(cluster.dir, "lost-writes", ...args, "--yes");
   const withMaster = async <T>(use: RedisCallback<T>) =>
-    withNode(cluster.ctx, await cluster.getMaster(), use, 20_000);
+    withNodeConnection(cluster.ctx, await cluster.getMaster(), use, 20_000);
 
   beforeEach(async () => {
     cluster = getCluster();
@@ -37,7 +37,7 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
     const oldMaster = await cluster.getMaster();
     for (const id of cluster.listDataNodeIds())
       if (id !== oldMaster) await cluster.call(id, "REPLICAOF", "127.0.0.1", "1");
-    const result = await withNode(cluster.ctx, oldMaster, write, 20_000);
+    const result = await withNodeConnection(cluster.ctx, oldMaster, write, 20_000);
     const isFlushed = async () =>
       /^aof_buffer_length:0/m.test(String(await cluster.call(oldMaster, "INFO", "persistence")));
     expect(await pollUntil(isFlushed, { timeoutMs: 10_000 })).toBe(true);

@@ -3,13 +3,13 @@ import { join } from "node:path";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
-import { requireNode, withNode } from "../../src/engine/context.ts";
+import { requireNode, withNodeConnection } from "../../src/engine/context.ts";
 import { checkDroppedClientWrites } from "../../src/features/drills/run-drill.ts";
 import { collectLostWrites } from "../../src/features/lost-writes/collect-lost-writes.ts";
 import { replayLostWritesOperation } from "../../src/features/lost-writes/replay-lost-writes.ts";
 import { connect } from "../../src/redis/connection.ts";
 import { readLostWrites, readDivergencePoints } from "../../src/state/lost-writes-store.ts";
-import type { NodeData } from "../../src/runtimes/node-data.ts";
+import type { NodeDataFileManager } from "../../src/runtimes/node-data.ts";
 import { LostWritesRecorder } from "../../src/features/lost-writes/lost-writes-recorder.ts";
 import { getConnectTarget, type NodeId } from "../../src/config/topology.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
@@ -217,7 +217,7 @@ describe("lost writes with the AOF enabled", () => {
     local ends = now() + 4
     while now() < ends do end
     return redis.call('SET', KEYS[1], 'yes')`;
-    await withNode(
+    await withNodeConnection(
       getCluster().ctx,
       node,
       // the connection may close first
@@ -256,7 +256,10 @@ describe("lost writes with the AOF enabled", () => {
 
   it("reports when a drill cannot determine which writes it lost", async () => {
     const { ctx, runtime } = getCluster();
-    const measureDropped = async (list: NodeData["list"], oldMaster: NodeId | null = "redis-master") => {
+    const measureDropped = async (
+      list: NodeDataFileManager["list"],
+      oldMaster: NodeId | null = "redis-master",
+    ) => {
       let waited = false;
       const clock = {
         ...ctx.clock,
@@ -318,7 +321,7 @@ describe("lost writes with the AOF disabled", () => {
   it("reads the unreplicated writes of a hung master from its memory before it becomes a replica", async () => {
     await getCluster().waitForConvergence();
     const oldMaster = await getCluster().getMaster();
-    await withNode(getCluster().ctx, requireNode(getCluster().topology, oldMaster), (redis) =>
+    await withNodeConnection(getCluster().ctx, requireNode(getCluster().topology, oldMaster), (redis) =>
       redis.callPipelined([
         ["SELECT", 3],
         ["SET", "elsewhere", "1"],

@@ -6,9 +6,9 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { AuxServiceStatus } from "../../src/cluster/snapshot.ts";
 import { readHistoryFile } from "../../src/state/history-file.ts";
-import { withNode } from "../../src/engine/context.ts";
+import { withNodeConnection } from "../../src/engine/context.ts";
 import { requirePrometheus } from "../../src/features/monitoring/prometheus-api.ts";
-import { collectKeyMetrics } from "../../src/features/monitoring/key-metrics.ts";
+import { collectMetricsSummary } from "../../src/features/monitoring/key-metrics.ts";
 import { switchover } from "../../src/features/failover/switchover/switchover.ts";
 import { buildAlertRules } from "../../src/render/monitoring/alert-rules.ts";
 import {
@@ -41,7 +41,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
   afterAll(async () => cluster?.destroy());
 
   async function generateTraffic(): Promise<void> {
-    await withNode(
+    await withNodeConnection(
       cluster.ctx,
       await cluster.getMaster(),
       async (redis) => {
@@ -186,7 +186,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
   });
 
   it("reports key metrics from Prometheus that match the nodes", async () => {
-    const metrics = await collectKeyMetrics(cluster.ctx);
+    const metrics = await collectMetricsSummary(cluster.ctx);
     expect(metrics.source).toBe("prometheus");
     const snapshot = await cluster.observe();
     expect(metrics.nodes.map(({ node, role }) => [node, role])).toEqual(

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
-import { ROTATION_RECORD, type RotationRecord } from "../../src/state/rotation-record.ts";
+import { PASSWORD_ROTATION_RECORD, type PasswordRotationRecord } from "../../src/state/rotation-record.ts";
 import { connect } from "../../src/redis/connection.ts";
 import type { ConnectionCredentials } from "../../src/redis/access.ts";
 import { listAllNodes, getConnectTarget, type ClusterNode } from "../../src/config/topology.ts";
@@ -53,7 +53,7 @@ async function tryAuthenticate(
 }
 
 /** Kills a rotation as soon as it reaches the given phase, and asserts that `rotate --commit` completes it. */
-async function expectFinishAfterKill(phase: RotationRecord["phase"]): Promise<void> {
+async function expectFinishAfterKill(phase: PasswordRotationRecord["phase"]): Promise<void> {
   await startSecuredCluster("{ auth: acl }");
   const old = readAccessByUser();
   const child = spawn(process.execPath, [resolve("dist/vedette.js"), "rotate", "password"], {
@@ -62,11 +62,11 @@ async function expectFinishAfterKill(phase: RotationRecord["phase"]): Promise<vo
   });
   const exited = once(child, "exit");
   const hasReachedPhaseOrExited = async () =>
-    (await cluster.runtime.store.read(ROTATION_RECORD))?.phase === phase || child.exitCode !== null;
+    (await cluster.runtime.store.read(PASSWORD_ROTATION_RECORD))?.phase === phase || child.exitCode !== null;
   expect(await pollUntil(hasReachedPhaseOrExited, { timeoutMs: 20_000, intervalMs: 1 })).toBe(true);
   child.kill("SIGKILL");
   await exited;
-  expect((await cluster.runtime.store.read(ROTATION_RECORD))?.phase).toBe(phase);
+  expect((await cluster.runtime.store.read(PASSWORD_ROTATION_RECORD))?.phase).toBe(phase);
   // The supervisor started before the rotation. A node that it restarts now must accept both passwords, like
   // all other nodes.
   cluster = reopenCluster();
@@ -161,7 +161,7 @@ describe("password rotation for Vedette's internal users", () => {
         code: 1,
         err: expect.stringContaining("redis-slave-1 is not responding"),
       });
-      expect(await cluster.runtime.store.read(ROTATION_RECORD)).toBeNull();
+      expect(await cluster.runtime.store.read(PASSWORD_ROTATION_RECORD)).toBeNull();
       expect(run("rotate", "password", "--user", "unknown-user")).toMatchObject({
         code: 2,
         err: expect.stringContaining("specify one of these users: app, operator"),

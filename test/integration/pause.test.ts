@@ -9,7 +9,7 @@ import { runVedetteSync, runVedetteInProcess, spawnVedette } from "../support/cl
 import { LiveCluster, SHORT_DOWN_AFTER_YAML, THREE_REPLICAS_YAML } from "../support/live-cluster.ts";
 import { useHealthySharedCluster } from "../support/shared-cluster.ts";
 import { itExtended } from "../support/extended-tests.ts";
-import { PAUSE_RECORD } from "../../src/state/state-records.ts";
+import { FAILOVER_PAUSE_RECORD } from "../../src/state/state-records.ts";
 import type { ClusterStore } from "../../src/state/cluster-store.ts";
 
 let cluster: LiveCluster;
@@ -148,7 +148,7 @@ describe("pause without a supervisor", () => {
     let resumeEntryCount = 0;
     const { store } = cluster.runtime;
     const write: ClusterStore["write"] = async (record, value) => {
-      if (record.name === PAUSE_RECORD.name && value === null)
+      if (record.name === FAILOVER_PAUSE_RECORD.name && value === null)
         resumeEntryCount = readHistoryEntries("resume").length;
       await store.write(record, value);
     };
@@ -183,10 +183,10 @@ describe("pause without a supervisor", () => {
 
     it("ends a pause that was recorded by a clock two hours ahead", async () => {
       await pauseFailover(cluster.ctx, createPauseRequest(HALF_HOUR_MS));
-      const record = await cluster.runtime.store.read(PAUSE_RECORD);
+      const record = await cluster.runtime.store.read(FAILOVER_PAUSE_RECORD);
       if (record === null) throw new Error("the pause is not recorded");
       const clockSkewMs = 4 * HALF_HOUR_MS;
-      await cluster.runtime.store.write(PAUSE_RECORD, {
+      await cluster.runtime.store.write(FAILOVER_PAUSE_RECORD, {
         ...record,
         since: record.since + clockSkewMs,
         until: record.until + clockSkewMs,
@@ -266,7 +266,7 @@ async function overrideDownAfter(ms: string): Promise<void> {
 
 async function recordPauseWithoutTimer(forMs: number): Promise<void> {
   const now = Date.now();
-  await cluster.runtime.store.write(PAUSE_RECORD, {
+  await cluster.runtime.store.write(FAILOVER_PAUSE_RECORD, {
     id: "x",
     by: "ann",
     reason: "",

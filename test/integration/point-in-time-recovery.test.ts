@@ -6,17 +6,17 @@ import { pollUntil } from "../../src/base/clock.ts";
 import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
 import { archiveAof } from "../../src/features/backup/archive/archive-aof.ts";
 import { listRecoveryWindows, type ArchiveChain } from "../../src/features/backup/archive/archive-chain.ts";
-import { readChainCatalog } from "../../src/features/backup/archive/chain-store.ts";
+import { readAofChainCatalog } from "../../src/features/backup/archive/chain-store.ts";
 import { createBackup } from "../../src/features/backup/create-backup.ts";
-import { loadBackupOwner } from "../../src/features/backup/catalog/backup-ownership.ts";
-import { DirectoryStore } from "../../src/features/backup/store/directory-store.ts";
-import { getPinnedFilesDir } from "../../src/runtimes/node-data.ts";
+import { loadBackupOwnerIdentity } from "../../src/features/backup/catalog/backup-ownership.ts";
+import { DirectoryBackupStore } from "../../src/features/backup/store/directory-store.ts";
+import { getTaskHardLinkDir } from "../../src/runtimes/node-data.ts";
 import { runVedetteSync, runVedetteInProcess } from "../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { waitFor } from "../support/wait-timeout.ts";
-import { ARCHIVE_RECORD } from "../../src/state/state-records.ts";
+import { AOF_ARCHIVE_POSITION_RECORD } from "../../src/state/state-records.ts";
 
 const getUnixTime = () => Math.floor(Date.now() / 1000);
 const formatTime = (time: number) => `${new Date(time * 1000).toISOString().slice(0, 19)}Z`;
@@ -45,7 +45,9 @@ describe("archiving by the supervisor", () => {
 
   const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
   const getArchiveEnd = async () =>
-    Math.floor(((await cluster.runtime.store.read(ARCHIVE_RECORD))?.restorableUntil ?? 0) / 1000);
+    Math.floor(
+      ((await cluster.runtime.store.read(AOF_ARCHIVE_POSITION_RECORD))?.restorableUntil ?? 0) / 1000,
+    );
   const waitUntilArchived = (time: number) =>
     pollUntil(async () => (await getArchiveEnd()) >= time, { timeoutMs: 30_000 });
   const listReplicatedKeys = async () => {
@@ -126,12 +128,12 @@ describe("archiving by the supervisor", () => {
 
 describe("AOF archive", () => {
   let cluster: LiveCluster;
-  let store: DirectoryStore;
+  let store: DirectoryBackupStore;
   let testIndex = 0;
   const neverAborted = new AbortController().signal;
   const runArchiver = () => archiveAof(cluster.ctx, store, neverAborted);
   const listChains = async (): Promise<ArchiveChain[]> =>
-    (await readChainCatalog(store, await loadBackupOwner(cluster.ctx))).own;
+    (await readAofChainCatalog(store, await loadBackupOwnerIdentity(cluster.ctx))).own;
 
   const shared = useSharedCluster(async () => {
     const identity = await generateIdentity();
@@ -145,11 +147,11 @@ describe("AOF archive", () => {
   /** Each test starts with a new archive and an empty cluster. */
   beforeEach(async () => {
     cluster = shared();
-    store = new DirectoryStore(join(cluster.dir, `archive-${testIndex++}`));
+    store = new DirectoryBackupStore(join(cluster.dir, `archive-${testIndex++}`));
     await cluster.waitForConvergence();
     await cluster.call(await cluster.getMaster(), "FLUSHALL");
     await cluster.waitForConvergence();
-    await cluster.runtime.store.write(ARCHIVE_RECORD, null);
+    await cluster.runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, null);
   });
 
   const restore = (time: number, ...extraArgs: string[]) =>
@@ -244,7 +246,7 @@ describe("AOF archive", () => {
       );
     const nodesWithHardLinks = cluster
       .listDataNodeIds()
-      .filter((node) => existsSync(join(getDataDir(node), getPinnedFilesDir("archive"))));
+      .filter((node) => existsSync(join(getDataDir(node), getTaskHardLinkDir("archive"))));
     expect(nodesWithHardLinks).toEqual([first.node]);
   });
 
@@ -265,7 +267,7 @@ describe("AOF archive", () => {
     symlinkSync(outsideFile, join(store.location, `${chain}.json`));
     expect((await runArchiver()).chain).not.toBe(chain);
     expect(readFileSync(outsideFile, "utf8")).toBe("theirs");
-    const { unreadable } = await readChainCatalog(store, await loadBackupOwner(cluster.ctx));
+    const { unreadable } = await readAofChainCatalog(store, await loadBackupOwnerIdentity(cluster.ctx));
     expect(unreadable).toEqual([
       { id: "chain-1", reason: "the manifest refers to a file that does not belong to this archive chain" },
     ]);

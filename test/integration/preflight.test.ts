@@ -2,7 +2,7 @@ import { appendFileSync, chmodSync, existsSync, mkdirSync, readFileSync, writeFi
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
-import { awaitInitialSync } from "../../src/features/adopt/initial-sync.ts";
+import { awaitAdoptionInitialSync } from "../../src/features/adopt/initial-sync.ts";
 import { connect } from "../../src/redis/connection.ts";
 import { formatPasswordHashRule } from "../../src/runtimes/auth-config.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../src/state/state-records.ts";
@@ -196,7 +196,7 @@ itExtended("the initial sync does not time out while the source saves its RDB to
   await waitForText(() => source.call("INFO", "replication"), "wait_bgsave");
   const externalMaster = await cluster.runtime.store.read(EXTERNAL_MASTER_RECORD);
   if (externalMaster === null) throw new Error("the adoption is not recorded");
-  await awaitInitialSync(cluster.ctx, externalMaster, 0, 6_000);
+  await awaitAdoptionInitialSync(cluster.ctx, externalMaster, 0, 6_000);
   expect((await adopting).code).toBe(0);
 });
 

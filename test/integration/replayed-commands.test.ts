@@ -5,10 +5,10 @@ import { beforeEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { archiveAof } from "../../src/features/backup/archive/archive-aof.ts";
 import { formatArchiveTime } from "../../src/features/backup/archive/archive-chain.ts";
-import { readChainCatalog, writeChain } from "../../src/features/backup/archive/chain-store.ts";
-import { loadBackupOwner } from "../../src/features/backup/catalog/backup-ownership.ts";
-import { DirectoryStore } from "../../src/features/backup/store/directory-store.ts";
-import { withNode } from "../../src/engine/context.ts";
+import { readAofChainCatalog, writeAofChainManifest } from "../../src/features/backup/archive/chain-store.ts";
+import { loadBackupOwnerIdentity } from "../../src/features/backup/catalog/backup-ownership.ts";
+import { DirectoryBackupStore } from "../../src/features/backup/store/directory-store.ts";
+import { withNodeConnection } from "../../src/engine/context.ts";
 import type { RedisConnection } from "../../src/redis/connection.ts";
 import { encodeRespCommand } from "../../src/redis/replication-stream.ts";
 import { getLostCommandsBlob, saveKeyDigests, saveLostWrites } from "../../src/state/lost-writes-store.ts";
@@ -35,7 +35,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
   let cluster: LiveCluster;
   const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
   const onMaster = async <T>(use: (redis: RedisConnection) => Promise<T>) =>
-    withNode(cluster.ctx, await cluster.getMaster(), use, 20_000);
+    withNodeConnection(cluster.ctx, await cluster.getMaster(), use, 20_000);
   const call = (command: string, ...args: string[]) => onMaster((redis) => redis.call(command, ...args));
 
   beforeEach(async () => {
@@ -156,16 +156,16 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
   });
 
   test("restore --to-time --dry-run refuses an archive segment that contains a script", async () => {
-    const store = new DirectoryStore(cluster.topology.backup.dir);
+    const store = new DirectoryBackupStore(cluster.topology.backup.dir);
     await archiveAof(cluster.ctx, store, new AbortController().signal);
-    const [chain] = (await readChainCatalog(store, await loadBackupOwner(cluster.ctx))).own;
+    const [chain] = (await readAofChainCatalog(store, await loadBackupOwnerIdentity(cluster.ctx))).own;
     if (chain === undefined) throw new Error("the archive has no chain");
     const content = toAof(SCRIPT);
     const [file, bytes] = [`${chain.id}.999999.aof`, content.length];
     writeFileSync(join(store.location, file), content);
     const sha256 = createHash("sha256").update(content).digest("hex");
     const segment = { file, aof: "x", start: 0, end: bytes, bytes, sha256, firstTime: null, lastTime: null };
-    await writeChain(store, { ...chain, segments: [segment], until: chain.from + 1_000 });
+    await writeAofChainManifest(store, { ...chain, segments: [segment], until: chain.from + 1_000 });
     expect(await run("restore", "--to-time", formatArchiveTime(chain.from), "--dry-run")).toMatchObject({
       code: 1,
       err: expect.stringContaining("contains the command EVAL"),

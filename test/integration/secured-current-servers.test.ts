@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { withNode } from "../../src/engine/context.ts";
+import { withNodeConnection } from "../../src/engine/context.ts";
 import { runConfigDryRun } from "../../src/features/configuration/dry-run/config-dry-run.ts";
-import { createLocalSandbox } from "../../src/runtimes/local/local-sandbox.ts";
-import type { ValidationSandbox } from "../../src/runtimes/validation-sandbox.ts";
+import { createLocalValidationSandbox } from "../../src/runtimes/local/local-sandbox.ts";
+import type { ConfigValidationSandbox } from "../../src/runtimes/validation-sandbox.ts";
 import { requireRedisBinaries, getEnvWithBinariesPath } from "../../src/runtimes/host/binaries.ts";
 import { NO_SECRETS } from "../../src/runtimes/credentials.ts";
 import { parseTopology } from "../../src/config/load-topology.ts";
@@ -45,7 +45,7 @@ for (const server of CURRENT_SERVERS)
     };
 
     const asApplication = <T>(node: string, use: (client: CommandClient) => Promise<T>) =>
-      withNode({ ...cluster.ctx, access: cluster.ctx.getAccess("application") }, node, use, 10_000);
+      withNodeConnection({ ...cluster.ctx, access: cluster.ctx.getAccess("application") }, node, use, 10_000);
 
     /** Writes every type on the master, and returns the content once all replicas have it. */
     const writeAndReplicate = async (prefix: string) => {
@@ -125,13 +125,13 @@ it.skipIf(VALKEY_9.isSkipped)("the config dry run fails when a replica cannot sy
   const yaml = `${VALKEY_9.yaml}security: { auth: acl }\nredis: { config: { ${DUAL_CHANNEL} } }`;
   const { topology } = parseTopology(yaml, join(process.cwd(), "vedette.yaml"), "vedette.yaml");
   const sandbox = {
-    ...createLocalSandbox(topology, requireRedisBinaries(getEnvWithBinariesPath(topology))),
+    ...createLocalValidationSandbox(topology, requireRedisBinaries(getEnvWithBinariesPath(topology))),
     readCache: () => null,
     writeCache: () => {},
   };
   expect(await runConfigDryRun({ topology, secrets: NO_SECRETS }, sandbox)).toEqual([]);
 
-  const runWithoutSync: ValidationSandbox["run"] = (files) =>
+  const runWithoutSync: ConfigValidationSandbox["run"] = (files) =>
     sandbox.run(new Map([...files].map(([name, text]) => [name, text.replaceAll(" +sync", "")])));
   expect(
     await runConfigDryRun({ topology, secrets: NO_SECRETS }, { ...sandbox, run: runWithoutSync }),

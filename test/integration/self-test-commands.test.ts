@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeEach, describe, expect, it } from "vitest";
 import { createBackup } from "../../src/features/backup/create-backup.ts";
-import { DirectoryStore } from "../../src/features/backup/store/directory-store.ts";
+import { DirectoryBackupStore } from "../../src/features/backup/store/directory-store.ts";
 import type { ProcessFault } from "../../src/features/drills/drill-scenario.ts";
 import { runBenchmark } from "../../src/features/drills/benchmark/benchmark.ts";
 import { parseBenchmarkSettings } from "../../src/features/drills/benchmark/benchmark-plan.ts";
@@ -364,7 +364,7 @@ function getBenchmarkCommandLines(): string {
 }
 
 it("backup authenticates with the password", async () => {
-  const store = new DirectoryStore(cluster.topology.backup.dir);
+  const store = new DirectoryBackupStore(cluster.topology.backup.dir);
   const manifest = await createBackup(cluster.ctx, { store, from: null, full: false }, neverAborted);
   expect(manifest.verified).toMatchObject({ ok: true, keys: { db0: 10 } });
 });

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
-import { StickyClients } from "../../src/features/drills/sticky-clients.ts";
+import { FixedAddressWriters } from "../../src/features/drills/sticky-clients.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
@@ -26,7 +26,7 @@ async function withStickyClients(
   await cluster().waitForConvergence();
   const oldMaster = await cluster().getMaster();
   const node = topology.redis.nodes.find(({ id }) => id === oldMaster) ?? topology.redis.nodes[0];
-  const clients = new StickyClients(ctx, node, "sticky", CLIENTS);
+  const clients = new FixedAddressWriters(ctx, node, "sticky", CLIENTS);
   const stopClients = new AbortController();
   const writing = clients.run(stopClients.signal);
   let since = Infinity;

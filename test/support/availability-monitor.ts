@@ -5,7 +5,7 @@ import type { Context } from "../../src/engine/context.ts";
 import { observeCluster } from "../../src/engine/observe-cluster.ts";
 import {
   probeWriteAvailability,
-  evaluateServingChecks,
+  evaluateClientFacingChecks,
 } from "../../src/features/diagnostics/status/write-availability.ts";
 import { ConnectionPool } from "../../src/redis/connection-pool.ts";
 import { createSilentIo } from "./cli.ts";
@@ -59,9 +59,10 @@ export class AvailabilityMonitor {
       const opened = await open();
       const ctx = { ...opened, pool: this.getPool(opened.access) };
       const snapshot = await observeCluster(ctx);
-      const isServing = evaluateServingChecks(snapshot, await probeWriteAvailability(ctx, snapshot)).every(
-        ({ ok }) => ok,
-      );
+      const isServing = evaluateClientFacingChecks(
+        snapshot,
+        await probeWriteAvailability(ctx, snapshot),
+      ).every(({ ok }) => ok);
       if (!isServing) failingSince ??= startedAt;
       this.longestOutageMs = Math.max(
         this.longestOutageMs,

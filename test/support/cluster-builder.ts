@@ -5,15 +5,15 @@ import type {
   AuxServiceStatus,
   NodeProcess,
   OperationKind,
-  OperationStatus,
-  PauseStatus,
+  RunningOperationStatus,
+  FailoverPauseStatus,
   RedisStatus,
   SentinelStatus,
   Snapshot,
   SupervisorStatus,
 } from "../../src/cluster/snapshot.ts";
 import type { Directive, RedisNode, SentinelNode, Topology } from "../../src/config/topology.ts";
-import { AUX_SERVICE_IMAGES, ENGINE_IMAGES, NODE_IMAGE } from "../../src/config/settings/default-images.ts";
+import { AUX_SERVICE_IMAGES, ENGINE_IMAGES, NODEJS_IMAGE } from "../../src/config/settings/default-images.ts";
 
 /**
  * Returns an empty builder for topology and snapshot fixtures, for example
@@ -57,8 +57,8 @@ class ClusterBuilder {
     pid: 900,
     startedAt: FIXTURE_NOW - 3_600_000,
   };
-  private operationStatus: OperationStatus | null = null;
-  private pauseStatus: PauseStatus | null = null;
+  private operationStatus: RunningOperationStatus | null = null;
+  private pauseStatus: FailoverPauseStatus | null = null;
   private masterOverride: Snapshot["master"] | undefined;
   private readonly foreignReplicas: SentinelStatus["replicas"] = [];
 
@@ -196,7 +196,7 @@ class ClusterBuilder {
         storageClass: null,
         storage: "8Gi",
         supervisorStorage: "8Gi",
-        image: NODE_IMAGE,
+        image: NODEJS_IMAGE,
         vedetteImage: null,
         usersSecret: null,
         tlsSecret: null,

@@ -1,4 +1,4 @@
-import { parseCommandTable } from "../../src/redis/command-table.ts";
+import { parseRedisCommandTable } from "../../src/redis/command-table.ts";
 import { parseRedisConf } from "../../src/config/conf-parser.ts";
 
 /**
@@ -77,5 +77,5 @@ const COMMAND_REPLY = [
 
 /** Returns a small command table for unit tests. `conf` can contain `rename-command` lines. */
 export function createCommandTable(conf = "") {
-  return parseCommandTable(COMMAND_REPLY, parseRedisConf(conf));
+  return parseRedisCommandTable(COMMAND_REPLY, parseRedisConf(conf));
 }

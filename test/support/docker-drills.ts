@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeEach, describe, expect, it } from "vitest";
-import { findScenarioSkipReason, type ScenarioId } from "../../src/features/drills/drill-scenario.ts";
+import { findScenarioSkipReason, type DrillScenarioId } from "../../src/features/drills/drill-scenario.ts";
 import { DRILL_SCENARIOS } from "../../src/features/drills/drill-scenarios.ts";
 import { parseTopology } from "../../src/config/load-topology.ts";
 import { startDockerCluster, setUpDockerEngine, dockerSkipReason } from "./docker-setup.ts";
@@ -17,7 +17,7 @@ const { topology } = parseTopology("runtime: docker\n", "/vedette.yaml", "vedett
 const environment = { hasSupervisor: true, hasSmallDisk: false, isDisposable: false };
 
 /** The IDs of all drill scenarios that apply to a cluster in Docker. */
-export const DOCKER_SCENARIO_IDS: readonly ScenarioId[] = DRILL_SCENARIOS.filter(
+export const DOCKER_SCENARIO_IDS: readonly DrillScenarioId[] = DRILL_SCENARIOS.filter(
   (scenario) => findScenarioSkipReason(scenario, topology, environment) === null,
 ).map(({ id }) => id);
 
@@ -28,7 +28,7 @@ const DRILL_YAML =
  * Defines tests that run these drill scenarios on one password-protected cluster in Docker. The image uses
  * Valkey's binary names, but they wrap the host's Redis.
  */
-export function defineDockerDrillTests(ids: readonly ScenarioId[]): void {
+export function defineDockerDrillTests(ids: readonly DrillScenarioId[]): void {
   describe.skipIf(dockerSkipReason !== null)(
     `drills in Docker with Valkey and a password (${dockerSkipReason ?? "Docker"})`,
     () => {

@@ -2,7 +2,7 @@ import { pollUntil } from "../../src/base/clock.ts";
 import type { Diagnosis } from "../../src/features/diagnostics/doctor/diagnosis.ts";
 import type { Context } from "../../src/engine/context.ts";
 import type { DiagnosticsOptions } from "../../src/features/diagnostics/doctor/collect/collect-diagnostics.ts";
-import { collectDiagnoses, applyRemedies } from "../../src/features/diagnostics/doctor/doctor.ts";
+import { collectDiagnoses, applyDoctorFixes } from "../../src/features/diagnostics/doctor/doctor.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
@@ -97,7 +97,7 @@ export class DoctorHarness {
   /** Applies the finding's remedy, as `doctor --fix` would. Throws if the finding has none. */
   async applyRemedy({ fix }: Diagnosis): Promise<void> {
     if (fix === null) throw new Error("the finding has no automatic fix");
-    await applyRemedies(this.cluster.ctx, [fix]);
+    await applyDoctorFixes(this.cluster.ctx, [fix]);
   }
 
   /**

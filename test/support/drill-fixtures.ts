@@ -1,12 +1,12 @@
-import type { DrillRun } from "../../src/features/drills/drill-results.ts";
-import type { DrillSuite } from "../../src/features/drills/drill-suite.ts";
+import type { DrillRunResult } from "../../src/features/drills/drill-results.ts";
+import type { DrillSuiteResult } from "../../src/features/drills/drill-suite.ts";
 import { summarizeDrillRuns } from "../../src/features/drills/drill-metrics.ts";
 
 /** An XSS payload for testing that names and messages are escaped. */
 export const XSS_PAYLOAD = `<script>alert("x")</script>'&`;
 
 /** Returns the result of a successful `kill` drill, with optional overrides. */
-export function createDrillRunFixture(overrides: Partial<DrillRun> = {}): DrillRun {
+export function createDrillRunFixture(overrides: Partial<DrillRunResult> = {}): DrillRunResult {
   return {
     scenario: "kill",
     ok: true,
@@ -91,7 +91,10 @@ export function createDrillRunFixture(overrides: Partial<DrillRun> = {}): DrillR
  * Returns a drill suite result with the given runs of the `kill` scenario. If `skipped` is set, adds a
  * scenario that was skipped for that reason.
  */
-export function createDrillSuiteFixture(runs: DrillRun[], skipReason: string | null = null): DrillSuite {
+export function createDrillSuiteFixture(
+  runs: DrillRunResult[],
+  skipReason: string | null = null,
+): DrillSuiteResult {
   const killScenario = {
     id: "kill" as const,
     title: "The master is killed",

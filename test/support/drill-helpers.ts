@@ -2,13 +2,13 @@ import { existsSync, readFileSync } from "node:fs";
 import { expect } from "vitest";
 import { VedetteError } from "../../src/base/errors.ts";
 import { runDrill } from "../../src/features/drills/run-drill.ts";
-import type { DrillEvent, DrillRun } from "../../src/features/drills/drill-results.ts";
-import type { DrillScenario, ScenarioId } from "../../src/features/drills/drill-scenario.ts";
+import type { DrillEvent, DrillRunResult } from "../../src/features/drills/drill-results.ts";
+import type { DrillScenario, DrillScenarioId } from "../../src/features/drills/drill-scenario.ts";
 import { findDrillScenario } from "../../src/features/drills/drill-scenarios.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
 /** Returns the drill scenario with this ID, or throws if there is none. */
-export function requireDrillScenario(id: ScenarioId): DrillScenario {
+export function requireDrillScenario(id: DrillScenarioId): DrillScenario {
   const scenario = findDrillScenario(id);
   if (scenario === null) throw new Error(`unknown scenario ${id}`);
   return scenario;
@@ -17,10 +17,10 @@ export function requireDrillScenario(id: ScenarioId): DrillScenario {
 /** Runs a drill scenario once, asserts that it injected its fault, and returns the result. */
 export async function runDrillScenario(
   cluster: LiveCluster,
-  id: ScenarioId,
+  id: DrillScenarioId,
   requiredReplicas = 0,
   onEvent: (event: DrillEvent) => void = () => {},
-): Promise<DrillRun> {
+): Promise<DrillRunResult> {
   const events: DrillEvent[] = [];
   const request = { scenario: requireDrillScenario(id), run: 0, requiredReplicas };
   const recordEvent = (event: DrillEvent) => {
@@ -34,7 +34,7 @@ export async function runDrillScenario(
 }
 
 /** Starts a drill, aborts it at its first event (the fault injection), and asserts that it rejects. */
-export async function interruptDrillAtFault(cluster: LiveCluster, id: ScenarioId): Promise<void> {
+export async function interruptDrillAtFault(cluster: LiveCluster, id: DrillScenarioId): Promise<void> {
   const controller = new AbortController();
   const request = { scenario: requireDrillScenario(id), run: 0, requiredReplicas: 0 };
   const abort = () => controller.abort(new VedetteError("interrupted by the test"));

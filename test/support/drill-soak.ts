@@ -1,6 +1,6 @@
 import { findScenarioSkipReason, type DrillScenario } from "../../src/features/drills/drill-scenario.ts";
 import { runDrill } from "../../src/features/drills/run-drill.ts";
-import type { DrillRun } from "../../src/features/drills/drill-results.ts";
+import type { DrillRunResult } from "../../src/features/drills/drill-results.ts";
 import { DRILL_SCENARIOS } from "../../src/features/drills/drill-scenarios.ts";
 import { getMinReplicasToWrite } from "../../src/config/settings/durability.ts";
 import { LiveCluster } from "./live-cluster.ts";
@@ -76,7 +76,7 @@ async function runAndVerifyDrill(
   cluster: LiveCluster,
   scenario: DrillScenario,
   index: number,
-): Promise<DrillRun> {
+): Promise<DrillRunResult> {
   const { durability, redis } = cluster.topology;
   await cluster.waitForConvergence();
   const requiredReplicas =
@@ -93,13 +93,13 @@ async function runAndVerifyDrill(
   return run;
 }
 
-function recordRun(result: DrillSoakResult, { scenario, writes }: DrillRun): void {
+function recordRun(result: DrillSoakResult, { scenario, writes }: DrillRunResult): void {
   result.runs[scenario] = (result.runs[scenario] ?? 0) + 1;
   result.acknowledged += writes.acknowledged;
   if (writes.lost) result.lost[scenario] = (result.lost[scenario] ?? 0) + writes.lost;
 }
 
-function describeRun({ before, after, writes, durationMs, promoted }: DrillRun): string {
+function describeRun({ before, after, writes, durationMs, promoted }: DrillRunResult): string {
   const outcome = promoted.length === 0 ? "no promotion" : `${before.master} → ${after.master}`;
   return `${outcome}, gap ${Math.round(writes.gapMs ?? 0)} ms, ${writes.lost} of ${writes.acknowledged} lost, ${durationMs} ms`;
 }

@@ -2,9 +2,9 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { pollUntil } from "../../src/base/clock.ts";
-import { requireNode, withNode } from "../../src/engine/context.ts";
+import { requireNode, withNodeConnection } from "../../src/engine/context.ts";
 import { getMaxPersistenceDelayMs } from "../../src/features/drills/drill-workload.ts";
-import { readStoredCommands } from "../../src/features/lost-writes/stored-commands.ts";
+import { readLostWriteCommands } from "../../src/features/lost-writes/stored-commands.ts";
 import { connect, type RedisArgument, type RedisConnection } from "../../src/redis/connection.ts";
 import { readLostWrites, readDivergencePoints } from "../../src/state/lost-writes-store.ts";
 import type { NodeId } from "../../src/config/topology.ts";
@@ -308,7 +308,7 @@ class DurabilitySoak {
       async () => {
         const { master } = await this.cluster.waitForConvergence(RECOVERY_TIMEOUT_MS);
         const node = requireNode(this.cluster.topology, master?.node ?? "");
-        return withNode(
+        return withNodeConnection(
           this.cluster.ctx,
           node,
           (redis) => redis.callPipelined(commands),
@@ -325,7 +325,7 @@ class DurabilitySoak {
     const { store } = this.cluster.runtime;
     const captured = new Set<number>();
     for (const entry of await readLostWrites(store))
-      for await (const { argv } of readStoredCommands(store, entry, 64))
+      for await (const { argv } of readLostWriteCommands(store, entry, 64))
         captured.add(Number(String(argv[1]).slice(2)));
     return captured;
   }

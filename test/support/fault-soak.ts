@@ -1,8 +1,8 @@
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { StickyClients } from "../../src/features/drills/sticky-clients.ts";
-import { findSplitBrainWrites, type MasterSwitch } from "../../src/features/drills/drill-metrics.ts";
+import { FixedAddressWriters } from "../../src/features/drills/sticky-clients.ts";
+import { findSplitBrainWrites, type SwitchMasterEvent } from "../../src/features/drills/drill-metrics.ts";
 import { findNodeByAddress, type NodeId } from "../../src/config/topology.ts";
 import { LOW_MAXCLIENTS_YAML, reserveTestPorts, LiveCluster, THREE_REPLICAS_YAML } from "./live-cluster.ts";
 import { WriteProber } from "./write-prober.ts";
@@ -187,7 +187,7 @@ class FaultSoakRunner {
   private async measureStaleMasterWrites(master: NodeId, work: () => Promise<void>) {
     const { ctx, topology } = this.cluster;
     const node = topology.redis.nodes.find(({ id }) => id === master) ?? topology.redis.nodes[0];
-    const switches: MasterSwitch[] = [];
+    const switches: SwitchMasterEvent[] = [];
     const stop = await watchSentinels(ctx, ({ sentinel, at, event }) => {
       if (event.kind === "switch-master")
         switches.push({
@@ -196,7 +196,7 @@ class FaultSoakRunner {
           to: findNodeByAddress(topology, event.to.host, event.to.port)?.id ?? "",
         });
     });
-    const sticky = new StickyClients(ctx, node, "sticky", STICKY_CLIENTS);
+    const sticky = new FixedAddressWriters(ctx, node, "sticky", STICKY_CLIENTS);
     const controller = new AbortController();
     const writing = sticky.run(controller.signal);
     const prober = new WriteProber(this.cluster).start();

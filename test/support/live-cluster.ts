@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { pollUntil } from "../../src/base/clock.ts";
 import { listConvergenceIssues } from "../../src/cluster/convergence.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
-import { createContext, requireNode, withNode, type Context } from "../../src/engine/context.ts";
+import { createContext, requireNode, withNodeConnection, type Context } from "../../src/engine/context.ts";
 import { observeCluster } from "../../src/engine/observe-cluster.ts";
 import { shortenInfoPeriod } from "../../src/engine/actions/sentinel-periods.ts";
 import { bringClusterUp } from "../../src/features/lifecycle/up.ts";
 import { ConnectionPool } from "../../src/redis/connection-pool.ts";
-import { openRuntime, type ManagedRuntime } from "../../src/terminal/open-runtime.ts";
+import { openRuntime, type SupervisableRuntime } from "../../src/terminal/open-runtime.ts";
 import { reservePorts } from "../../src/runtimes/local/port-reservation.ts";
 import { listContainerAuxServices } from "../../src/config/aux-services.ts";
 import { LocalRuntime } from "../../src/runtimes/local/local-runtime.ts";
@@ -83,7 +83,7 @@ export class LiveCluster {
   private constructor(
     readonly dir: string,
     readonly topology: Topology,
-    readonly runtime: ManagedRuntime,
+    readonly runtime: SupervisableRuntime,
     readonly ctx: Context,
     readonly messages: string[],
   ) {}
@@ -232,7 +232,7 @@ export class LiveCluster {
   async writeReplicated(key: string, value: string): Promise<void> {
     const master = requireNode(this.topology, await this.getMaster());
     const replicas = this.topology.redis.nodes.length - 1;
-    const [setReply, ackCount] = await withNode(
+    const [setReply, ackCount] = await withNodeConnection(
       this.ctx,
       master,
       (redis) =>
@@ -298,7 +298,7 @@ export class LiveCluster {
     // Skip the port ownership check: a test knows which process listens there, and the check costs as much as
     // the rest of the call.
     const { trustedUids: _, ...access } = this.ctx.access;
-    return withNode({ ...this.ctx, access }, node, (redis) => redis.call(command, ...args), 3_000);
+    return withNodeConnection({ ...this.ctx, access }, node, (redis) => redis.call(command, ...args), 3_000);
   }
 
   /** Kills the nodes with SIGKILL and waits until their processes have exited. */

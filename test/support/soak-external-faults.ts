@@ -5,7 +5,7 @@ import { pollUntil } from "../../src/base/clock.ts";
 import { checkPreconditions } from "../../src/cluster/check-preconditions.ts";
 import { isAtMaxClients } from "../../src/cluster/failure-cause.ts";
 import type { SentinelStatus } from "../../src/cluster/snapshot.ts";
-import { requireNode, withNode } from "../../src/engine/context.ts";
+import { requireNode, withNodeConnection } from "../../src/engine/context.ts";
 import { resetSentinels } from "../../src/features/failover/reset-sentinels.ts";
 import { switchover } from "../../src/features/failover/switchover/switchover.ts";
 import type { NodeId, SentinelNode } from "../../src/config/topology.ts";
@@ -121,7 +121,7 @@ class ConnectionFlood {
  * the child process that sent the data exits after the replica's first ACK (replconfCommand).
  */
 async function waitForReplication(cluster: LiveCluster, master: NodeId, count: number): Promise<void> {
-  const replies = await withNode(cluster.ctx, requireNode(cluster.topology, master), (redis) =>
+  const replies = await withNodeConnection(cluster.ctx, requireNode(cluster.topology, master), (redis) =>
     redis.callPipelined(
       [
         ["SET", "everywhere", "1"],

@@ -3,7 +3,7 @@ import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { pollUntil } from "../../src/base/clock.ts";
 import { issueCertificate } from "../../src/certificates/certificate-authority.ts";
-import { requireNode, withNode } from "../../src/engine/context.ts";
+import { requireNode, withNodeConnection } from "../../src/engine/context.ts";
 import { isProxyRoutingToMaster, getProxyWriteAddress } from "../../src/engine/proxy-probe.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import { getTlsFiles } from "../../src/config/settings/security-settings.ts";
@@ -124,7 +124,7 @@ function createExpiredCertFault(cluster: LiveCluster, master: NodeId): SoakFault
       const expired = await issueCertificate(caKeyPair, { name: "old", hosts: ["127.0.0.1"], ...validity });
       writeFileSync(key, expired.key);
       writeFileSync(cert, expired.cert);
-      await withNode(cluster.ctx, requireNode(cluster.topology, id), (redis) =>
+      await withNodeConnection(cluster.ctx, requireNode(cluster.topology, id), (redis) =>
         redis.call("CONFIG", "SET", "tls-cert-file", cert),
       );
       await cluster.runtime.injectFault(master, "kill");

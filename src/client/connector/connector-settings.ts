@@ -1,5 +1,5 @@
 import type { ConnectionOptions } from "node:tls";
-import type { EventAddress } from "../../redis/sentinel-events.ts";
+import type { SentinelEventAddress } from "../../redis/sentinel-events.ts";
 
 /**
  * The settings of `sentinelConnector`. Access to the Redis nodes is configured with the usual ioredis
@@ -65,7 +65,7 @@ export function parseNodeConnectSettings(options: unknown): NodeConnectSettings 
  * Translates an address that the Sentinels report to the one at which this client can reach the node. An
  * unmapped address is returned unchanged.
  */
-export function applyNatMap(address: EventAddress, natMap: NatMap | undefined): EventAddress {
+export function applyNatMap(address: SentinelEventAddress, natMap: NatMap | undefined): SentinelEventAddress {
   const key = `${address.host}:${address.port}`;
   const mapped = typeof natMap === "function" ? natMap(key) : natMap?.[key];
   return mapped ?? address;

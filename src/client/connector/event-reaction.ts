@@ -1,11 +1,11 @@
-import type { EventAddress, SentinelEvent } from "../../redis/sentinel-events.ts";
+import type { SentinelEventAddress, SentinelEvent } from "../../redis/sentinel-events.ts";
 
 /** The action that a client takes in response to a Sentinel event. */
 export type SentinelEventReaction =
   /** Sentinel has selected this replica. Leave the old master and wait for the promotion. */
-  | { do: "await"; replica: EventAddress }
+  | { do: "await"; replica: SentinelEventAddress }
   /** Sentinel reports a new master. Connect to it. */
-  | { do: "move"; master: EventAddress }
+  | { do: "move"; master: SentinelEventAddress }
   /** The failover was aborted because the replica was not promoted in time. Stop waiting for it. */
   | { do: "cancel" }
   /** The master may have changed, but the event does not include its address. Query the Sentinels. */

@@ -2,7 +2,7 @@ import { Socket } from "node:net";
 import { AbstractConnector } from "ioredis";
 import { systemClock } from "../../base/clock.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
-import type { EventAddress, SentinelEvent } from "../../redis/sentinel-events.ts";
+import type { SentinelEventAddress, SentinelEvent } from "../../redis/sentinel-events.ts";
 import {
   querySentinelViews,
   listSentinelConnectOptions,
@@ -57,7 +57,7 @@ const SUBSCRIPTION_LINGER_MS = 1_000;
 
 interface MasterConnection {
   /** The address that the Sentinels report, before NAT mapping. */
-  address: EventAddress;
+  address: SentinelEventAddress;
   socket: Socket;
 }
 
@@ -82,7 +82,7 @@ export class FailoverConnector extends AbstractConnector {
   /** Aborts the master search that is in progress, if any. */
   private search: AbortController | null = null;
   /** The address of the connected node, as the Sentinels report it. */
-  private currentMaster: EventAddress | null = null;
+  private currentMaster: SentinelEventAddress | null = null;
   private wasConnected = false;
   /** When the Sentinels were last queried to verify the connected node (monotonic ms). */
   private lastRecheckAt = -Infinity;
@@ -97,7 +97,7 @@ export class FailoverConnector extends AbstractConnector {
    * The node that is expected to become master, usually from a Sentinel event, and when that expectation
    * expires (monotonic ms).
    */
-  private expectedMaster: { address: EventAddress; expiresAt: number } | null = null;
+  private expectedMaster: { address: SentinelEventAddress; expiresAt: number } | null = null;
   private wake: () => void = () => {};
 
   constructor(
@@ -216,7 +216,7 @@ export class FailoverConnector extends AbstractConnector {
     return { address, socket: await openNodeSocket(target, this.access, this.timeoutMs) };
   }
 
-  private async queryMasterAddress(): Promise<EventAddress | string | null> {
+  private async queryMasterAddress(): Promise<SentinelEventAddress | string | null> {
     const { views, failures } = await querySentinelViews(this.settings);
     const promoted = findPromotingReplica(views);
     if (promoted !== null) this.expectMaster(promoted);
@@ -277,14 +277,14 @@ export class FailoverConnector extends AbstractConnector {
    * Records that a node is, or is about to become, the master. Immediately drops a connection to any other
    * node.
    */
-  private expectMaster(address: EventAddress): void {
+  private expectMaster(address: SentinelEventAddress): void {
     const previous = this.getExpectedMaster();
     this.expectedMaster = { address, expiresAt: systemClock.monotonic() + EXPECTED_MASTER_TTL_MS };
     if (this.currentMaster !== null && !isSameAddress(this.currentMaster, address)) this.dropConnection();
     if (!isSameAddress(previous, address)) this.wake();
   }
 
-  private getExpectedMaster(): EventAddress | null {
+  private getExpectedMaster(): SentinelEventAddress | null {
     return this.expectedMaster !== null && systemClock.monotonic() < this.expectedMaster.expiresAt
       ? this.expectedMaster.address
       : null;

@@ -1,4 +1,4 @@
-import type { EventAddress } from "../../redis/sentinel-events.ts";
+import type { SentinelEventAddress } from "../../redis/sentinel-events.ts";
 import {
   parseMasterAddress,
   parseSentinelMaster,
@@ -15,11 +15,11 @@ import { isSameAddress } from "../../config/names-and-addresses.ts";
 
 /** One Sentinel's view of the master. */
 export interface SentinelMasterView {
-  master: EventAddress;
+  master: SentinelEventAddress;
   /** The config epoch, or -1 if the Sentinel did not report it. */
   epoch: number;
   /** The replica that this Sentinel is currently promoting as failover leader, if any. */
-  promoting: EventAddress | null;
+  promoting: SentinelEventAddress | null;
 }
 
 /**
@@ -28,7 +28,7 @@ export interface SentinelMasterView {
  */
 export function toSentinelMasterView(
   master: SentinelMaster | null,
-  addressByName: EventAddress | null,
+  addressByName: SentinelEventAddress | null,
   replicas: readonly SentinelReplica[],
 ): SentinelMasterView | null {
   const monitoredAddress =
@@ -50,7 +50,7 @@ export function toSentinelMasterView(
  * because a Sentinel that was disconnected reports an outdated master. Ties are broken by vote count, then by
  * the order of the views.
  */
-export function chooseMasterByEpoch(views: readonly SentinelMasterView[]): EventAddress | null {
+export function chooseMasterByEpoch(views: readonly SentinelMasterView[]): SentinelEventAddress | null {
   const highestEpoch = Math.max(...views.map(({ epoch }) => epoch));
   const latest = views.filter(({ epoch }) => epoch === highestEpoch);
   const countVotes = (view: SentinelMasterView) =>
@@ -60,7 +60,7 @@ export function chooseMasterByEpoch(views: readonly SentinelMasterView[]): Event
 }
 
 /** Returns the replica that a failover leader is currently promoting, or null. */
-export function findPromotingReplica(views: readonly SentinelMasterView[]): EventAddress | null {
+export function findPromotingReplica(views: readonly SentinelMasterView[]): SentinelEventAddress | null {
   return views.find(({ promoting }) => promoting !== null)?.promoting ?? null;
 }
 
@@ -68,7 +68,7 @@ export function findPromotingReplica(views: readonly SentinelMasterView[]): Even
  * Returns true if more than half of all Sentinels report `address` as master at the highest reported epoch.
  */
 export function isConfirmedByMajority(
-  address: EventAddress,
+  address: SentinelEventAddress,
   views: readonly SentinelMasterView[],
   sentinelCount: number,
 ): boolean {

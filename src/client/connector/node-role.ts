@@ -1,7 +1,7 @@
 import { connect as connectPlain, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { withConnection } from "../../redis/connection.ts";
-import type { EventAddress } from "../../redis/sentinel-events.ts";
+import type { SentinelEventAddress } from "../../redis/sentinel-events.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { NodeConnectSettings } from "./connector-settings.ts";
 import { RequestCoalescer } from "./request-coalescer.ts";
@@ -13,7 +13,7 @@ import { RequestCoalescer } from "./request-coalescer.ts";
 export type ReportedRole = "master" | "replica" | "hidden";
 
 interface RoleQuery {
-  address: EventAddress;
+  address: SentinelEventAddress;
   access: NodeConnectSettings;
   timeoutMs: number;
 }
@@ -29,7 +29,7 @@ const roleQueries = new RequestCoalescer(fetchRole, "in-flight");
  * @throws `RedisError` if the node is unreachable
  */
 export function queryNodeRole(
-  address: EventAddress,
+  address: SentinelEventAddress,
   access: NodeConnectSettings,
   timeoutMs: number,
 ): Promise<ReportedRole> {
@@ -54,7 +54,7 @@ async function fetchRole({ address, access, timeoutMs }: RoleQuery): Promise<Rep
  * timeout.
  */
 export function openNodeSocket(
-  address: EventAddress,
+  address: SentinelEventAddress,
   access: NodeConnectSettings,
   timeoutMs: number,
 ): Promise<Socket> {

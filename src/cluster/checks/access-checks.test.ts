@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
-import type { LegacyAccessStatus } from "../maintenance-status.ts";
+import type { OldPortsAndUsersKeptOpen } from "../maintenance-status.ts";
 
 it("reports a single finding when all nodes and Sentinels reject the password", () => {
   const { topology, snapshot } = buildDefaultCluster();
@@ -28,7 +28,10 @@ it("reports a single finding when all nodes and Sentinels reject the password", 
   expect(evaluateFindings(topology, oneAccepting).length).toBeGreaterThan(1);
 });
 
-function listAccessFindings(legacy: Partial<LegacyAccessStatus>, builder = buildDefaultCluster()): string[] {
+function listAccessFindings(
+  legacy: Partial<OldPortsAndUsersKeptOpen>,
+  builder = buildDefaultCluster(),
+): string[] {
   const { topology, snapshot } = builder;
   const nodes = snapshot.nodes.map((node, i) => ({ ...node, allowsAnonymous: i === 0 }));
   const flags = { hasUsers: true, hasAnonymousUser: true, isClosing: false };

@@ -1,9 +1,9 @@
 import { createFinding, type Finding } from "../finding.ts";
-import type { ClusterView } from "../cluster-view.ts";
-import type { LegacyEndpoint } from "../maintenance-status.ts";
+import type { SnapshotWithTopology } from "../cluster-view.ts";
+import type { ForwardedOldNodeAddress } from "../maintenance-status.ts";
 
 /** Reports nodes and Sentinels that accept clients without a password although authentication is enabled. */
-export function checkAnonymousAccess(view: ClusterView): Finding[] {
+export function checkAnonymousAccess(view: SnapshotWithTopology): Finding[] {
   const { nodes, sentinels, legacyAccess } = view.snapshot;
   // Anonymous access is expected while legacy access is enabled, which has its own finding.
   if (legacyAccess?.hasAnonymousUser && !isClosingInterrupted(view)) return [];
@@ -21,7 +21,10 @@ export function checkAnonymousAccess(view: ClusterView): Finding[] {
  * Reports that the supervisor has blocked the application from running scripts. An operator must fix the
  * script and lift the block.
  */
-export function checkScriptBlock({ topology, snapshot: { scriptBlock } }: ClusterView): Finding | null {
+export function checkScriptingDisabled({
+  topology,
+  snapshot: { scriptBlock },
+}: SnapshotWithTopology): Finding | null {
   if (!scriptBlock) return null;
   const { since, killedScripts } = scriptBlock;
   return createFinding("SCRIPTS_DISABLED", "error", null, {
@@ -34,7 +37,7 @@ export function checkScriptBlock({ topology, snapshot: { scriptBlock } }: Cluste
  * Returns one finding if all running nodes and Sentinels reject the password. It replaces all other checks,
  * because nothing else can be observed.
  */
-export function checkClusterWideAuthFailure(view: ClusterView): Finding | null {
+export function checkClusterWideAuthFailure(view: SnapshotWithTopology): Finding | null {
   const running = listRunningServers(view);
   if (running.length < 2 || !running.every(({ authError }) => authError)) return null;
   return createFinding("NODE_AUTH", "error", null, {
@@ -49,7 +52,7 @@ export function checkClusterWideAuthFailure(view: ClusterView): Finding | null {
  * If all nodes do, they must restart together: a single node with the new password could not replicate with
  * the others.
  */
-export function getPasswordMismatchHint(view: ClusterView, node: string): string {
+export function getPasswordMismatchHint(view: SnapshotWithTopology, node: string): string {
   const running = listRunningServers(view);
   const isClusterWide =
     running.length > 1 && running.every(({ authError, allowsAnonymous }) => authError || allowsAnonymous);
@@ -61,7 +64,7 @@ export function getPasswordMismatchHint(view: ClusterView, node: string): string
 const RESTART_ALL_HINT =
   "restore the password that the cluster was started with, or run vedette restart --all-at-once to apply the configured password to all nodes";
 
-function listRunningServers({ snapshot: { nodes, sentinels } }: ClusterView) {
+function listRunningServers({ snapshot: { nodes, sentinels } }: SnapshotWithTopology) {
   return [...nodes, ...sentinels].filter(({ pid, authError }) => pid !== null || authError);
 }
 
@@ -69,7 +72,7 @@ function listRunningServers({ snapshot: { nodes, sentinels } }: ClusterView) {
  * Reports that legacy access from before a change of addresses, users or TLS is still enabled, as a reminder
  * to disable it.
  */
-export function checkLegacyAccess(view: ClusterView): Finding | null {
+export function checkLegacyAccess(view: SnapshotWithTopology): Finding | null {
   const { legacyAccess, observedAt } = view.snapshot;
   if (!legacyAccess) return null;
   if (isClosingInterrupted(view))
@@ -96,13 +99,13 @@ export function checkLegacyAccess(view: ClusterView): Finding | null {
 }
 
 /** Returns true if disabling legacy access has started and no running `vedette up` is completing it. */
-function isClosingInterrupted({ snapshot: { legacyAccess, operation } }: ClusterView): boolean {
+function isClosingInterrupted({ snapshot: { legacyAccess, operation } }: SnapshotWithTopology): boolean {
   return (
     legacyAccess?.isClosing === true && operation?.kind !== "change" && operation?.kind !== "access-migration"
   );
 }
 
-function describeLegacyAccess(endpoints: readonly LegacyEndpoint[]): string {
+function describeLegacyAccess(endpoints: readonly ForwardedOldNodeAddress[]): string {
   if (endpoints.some(({ isPlaintext }) => isPlaintext)) return "without TLS";
   if (endpoints.some(({ tls }) => tls !== undefined)) return "with TLS";
   return endpoints.length > 0 ? "to the previous addresses" : "as the previous users";

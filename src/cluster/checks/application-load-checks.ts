@@ -4,7 +4,7 @@ import { createFinding, type Finding } from "../finding.ts";
 import { areSentinelsStalled } from "../failover-readiness.ts";
 import type { RedisStatus } from "../snapshot.ts";
 import type { OverloadEvent } from "../maintenance-status.ts";
-import { getActiveOperation, type ClusterView } from "../cluster-view.ts";
+import { getActiveOperation, type SnapshotWithTopology } from "../cluster-view.ts";
 
 /** The script cache size above which a node is reported (bytes). Far more than a normal application needs. */
 const SCRIPT_CACHE_LIMIT_BYTES = 64 * 1024 * 1024;
@@ -48,11 +48,14 @@ export function hasLargeScriptCache({ scriptBytes }: RedisStatus): boolean {
  * Reports the conditions that the supervisor acts on only with `supervisor.restrictApplication: on`. All are errors, so that
  * VedetteFindingError alerts the operator.
  */
-export function checkApplicationLoad(view: ClusterView): Finding[] {
+export function checkApplicationOverload(view: SnapshotWithTopology): Finding[] {
   return [...checkRecordedOverloads(view), ...checkScriptCaches(view), ...checkSentinelLoad(view)];
 }
 
-function checkRecordedOverloads({ topology, snapshot: { overloads, observedAt } }: ClusterView): Finding[] {
+function checkRecordedOverloads({
+  topology,
+  snapshot: { overloads, observedAt },
+}: SnapshotWithTopology): Finding[] {
   // The absolute value keeps a record from staying visible after the clock is set back.
   const recent = (overloads ?? []).filter(({ at }) => Math.abs(observedAt - at) < OVERLOAD_VISIBLE_MS);
   return recent.map((event) =>
@@ -63,7 +66,7 @@ function checkRecordedOverloads({ topology, snapshot: { overloads, observedAt } 
   );
 }
 
-function checkScriptCaches({ topology, snapshot }: ClusterView): Finding[] {
+function checkScriptCaches({ topology, snapshot }: SnapshotWithTopology): Finding[] {
   return snapshot.nodes.filter(hasLargeScriptCache).map(({ node, scriptBytes }) =>
     createFinding("APPLICATION_OVERLOAD", "error", node, {
       message: `${node} caches ${formatBytes(scriptBytes ?? 0)} of Lua scripts (limit ${formatBytes(SCRIPT_CACHE_LIMIT_BYTES)}), which count toward maxmemory`,
@@ -75,7 +78,7 @@ function checkScriptCaches({ topology, snapshot }: ClusterView): Finding[] {
   );
 }
 
-function checkSentinelLoad({ topology, snapshot }: ClusterView): Finding[] {
+function checkSentinelLoad({ topology, snapshot }: SnapshotWithTopology): Finding[] {
   const isExpected = getActiveOperation(snapshot.operation) !== null || snapshot.pause !== null;
   const hasOtherCause = snapshot.sentinels.some(
     ({ authError, foreignListener }) => authError || foreignListener !== null,

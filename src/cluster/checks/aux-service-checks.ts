@@ -2,7 +2,7 @@ import { listAuxServices, getAuxServiceUrl } from "../../config/aux-services.ts"
 import type { Topology } from "../../config/topology.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { AuxServiceStatus, Snapshot, SupervisorStatus } from "../snapshot.ts";
-import { formatList, type ClusterView } from "../cluster-view.ts";
+import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import { formatReasonSuffix } from "./remediation-hints.ts";
 import { describeCrashLoop, classifyAuxServiceOutage } from "./availability-checks.ts";
 import { listAlertChannels } from "../../config/settings/monitoring-settings.ts";
@@ -13,7 +13,7 @@ import { listAlertChannels } from "../../config/settings/monitoring-settings.ts"
  * A monitoring service that is down is at most a warning: clients are unaffected, but the next failure would
  * go unreported. A proxy that is down is an error, because its clients lose access.
  */
-export function checkAuxServices({ topology, snapshot }: ClusterView): Finding[] {
+export function checkAuxServices({ topology, snapshot }: SnapshotWithTopology): Finding[] {
   const allStopped = snapshot.auxServices.filter((service) => service.state === "stopped");
   const stopped = allStopped.filter(({ kind }) => kind !== "proxy");
   const expected = stopped.filter((service) => service.shouldRun && service.unavailableReason === null);
@@ -161,7 +161,7 @@ function formatServiceList(services: readonly AuxServiceStatus[]): string {
 export function checkAlertDelivery({
   topology,
   snapshot: { alertDeliveryFailures },
-}: ClusterView): Finding | null {
+}: SnapshotWithTopology): Finding | null {
   const settings = topology.monitoring?.alertmanager ?? null;
   if (settings === null || !alertDeliveryFailures) return null;
   const receivers = listAlertChannels(settings);

@@ -9,18 +9,18 @@ import type {
   RedisStatus,
   SentinelStatus,
 } from "../snapshot.ts";
-import type { ClusterView } from "../cluster-view.ts";
+import type { SnapshotWithTopology } from "../cluster-view.ts";
 import { getPasswordMismatchHint } from "./access-checks.ts";
 import { formatProgressPercent } from "../node-progress.ts";
 import { isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
-import { formatReasonSuffix, getExitHint, getWaitingNodeHint } from "./remediation-hints.ts";
+import { formatReasonSuffix, getNodeExitHint, getSafeStartWaitHint } from "./remediation-hints.ts";
 import { createMaxClientsFinding } from "./client-limit-checks.ts";
 
 /**
  * Returns the finding that explains why a data node is not up, or null if it is up. A master that is down or
  * unreachable is left to `MASTER_DOWN`.
  */
-export function checkNodeAvailability(view: ClusterView, node: RedisStatus): Finding | null {
+export function checkNodeAvailability(view: SnapshotWithTopology, node: RedisStatus): Finding | null {
   const isMaster = view.master?.node === node.node;
   if (node.authError) return createAuthFailureFinding(view, node, "NODE_AUTH");
   if (isAtMaxClients(node)) return createMaxClientsFinding(view, node.node);
@@ -34,7 +34,7 @@ export function checkNodeAvailability(view: ClusterView, node: RedisStatus): Fin
 }
 
 /** Returns the finding that explains why a Sentinel does not reply. */
-export function createSentinelDownFinding(view: ClusterView, sentinel: SentinelStatus): Finding {
+export function createSentinelDownFinding(view: SnapshotWithTopology, sentinel: SentinelStatus): Finding {
   if (sentinel.authError) return createAuthFailureFinding(view, sentinel, "SENTINEL_AUTH");
   if (isAtMaxClients(sentinel)) return createMaxClientsFinding(view, sentinel.node);
   if (sentinel.isInBackoff) return createCrashLoopFinding(view, sentinel);
@@ -43,7 +43,7 @@ export function createSentinelDownFinding(view: ClusterView, sentinel: SentinelS
 }
 
 function createAuthFailureFinding(
-  view: ClusterView,
+  view: SnapshotWithTopology,
   { node, reason }: RedisStatus | SentinelStatus,
   code: FindingCode,
 ): Finding {
@@ -64,23 +64,23 @@ function formatProgressSuffix(progress: Progress | null): string {
   return progress === null || progress.total === null ? "" : ` (${formatProgressPercent(progress)})`;
 }
 
-function createCrashLoopFinding(view: ClusterView, status: RedisStatus | SentinelStatus): Finding {
+function createCrashLoopFinding(view: SnapshotWithTopology, status: RedisStatus | SentinelStatus): Finding {
   const { node } = status;
   return createFinding("NODE_CRASH_LOOP", "error", node, {
     message: describeCrashLoop(status, view.snapshot),
-    action: getExitHint(view, status) ?? `vedette logs ${node}, then vedette start ${node}`,
+    action: getNodeExitHint(view, status) ?? `vedette logs ${node}, then vedette start ${node}`,
   });
 }
 
-function createWaitingFinding(view: ClusterView, status: RedisStatus): Finding {
+function createWaitingFinding(view: SnapshotWithTopology, status: RedisStatus): Finding {
   const { node, reason } = status;
   return createFinding("NODE_WAITING", "warning", node, {
     message: `${node} is waiting until it can start safely${formatReasonSuffix(reason)}`,
-    action: getWaitingNodeHint(view, status),
+    action: getSafeStartWaitHint(view, status),
   });
 }
 
-function createUnreachableFinding(view: ClusterView, status: RedisStatus): Finding {
+function createUnreachableFinding(view: SnapshotWithTopology, status: RedisStatus): Finding {
   const { node, reason, pid } = status;
   const label = pid === null ? node : `${node} (process ${pid})`;
   const message = `${label} is not responding${formatReasonSuffix(reason)}`;
@@ -91,7 +91,7 @@ function createUnreachableFinding(view: ClusterView, status: RedisStatus): Findi
     message,
     action: isBusyWithScript
       ? `vedette restart ${node}; this kills the script, or the server process if the script has already written data`
-      : (getExitHint(view, status) ?? `vedette logs ${node}, then vedette restart ${node}`),
+      : (getNodeExitHint(view, status) ?? `vedette logs ${node}, then vedette restart ${node}`),
   });
 }
 
@@ -111,7 +111,7 @@ function createSentinelHungFinding({ node, reason, pid }: SentinelStatus): Findi
  * @param stoppedReason the reason to show if the node is not supposed to be running
  */
 function createNotRunningFinding(
-  view: ClusterView,
+  view: SnapshotWithTopology,
   status: RedisStatus | SentinelStatus,
   code: FindingCode,
   stoppedReason: string,
@@ -123,7 +123,7 @@ function createNotRunningFinding(
   return createFinding(code, "warning", node, {
     message: `${node} is not running${reasonSuffix}${willBeRestarted ? "; the supervisor will restart it" : ""}`,
     action:
-      getExitHint(view, status) ??
+      getNodeExitHint(view, status) ??
       (willBeRestarted ? `vedette logs ${node}` : shouldRun ? "vedette up" : `vedette start ${node}`),
   });
 }
@@ -138,7 +138,7 @@ type CodeAndSeverity = Pick<Finding, "code" | "severity">;
 export function checkRecentCrashLoops({
   topology,
   snapshot: { nodes, sentinels, auxServices },
-}: ClusterView): Finding[] {
+}: SnapshotWithTopology): Finding[] {
   const checkProcess = (
     { node, pid, crashLoop }: ProcessSummary,
     classification: CodeAndSeverity,

@@ -1,13 +1,13 @@
 import { formatS3Url } from "../../config/s3-url.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import { detectMasterKeyCountDrop } from "../key-count-drop.ts";
-import type { ClusterView } from "../cluster-view.ts";
+import type { SnapshotWithTopology } from "../cluster-view.ts";
 
 /**
  * Reports key-count drops, failed scheduled backups, pruning and restore drills, and an AOF archive that has
  * fallen behind.
  */
-export function checkBackups(view: ClusterView): Finding[] {
+export function checkBackups(view: SnapshotWithTopology): Finding[] {
   return [
     checkKeyCountDrop(view),
     checkScheduledBackup(view),
@@ -21,7 +21,7 @@ export function checkBackups(view: ClusterView): Finding[] {
  * Reports a large drop in the key count. Deletions reach the replicas and all later backups, so an operator
  * must notice while an earlier backup still exists.
  */
-function checkKeyCountDrop({ topology, snapshot }: ClusterView): Finding | null {
+function checkKeyCountDrop({ topology, snapshot }: SnapshotWithTopology): Finding | null {
   const { keyBaseline } = snapshot;
   const currentDrop = detectMasterKeyCountDrop(snapshot);
   if (!keyBaseline || (currentDrop === null && keyBaseline.drop === null)) return null;
@@ -45,7 +45,7 @@ function checkKeyCountDrop({ topology, snapshot }: ClusterView): Finding | null 
  * Reports that the last scheduled backup failed. A successful manual backup does not clear this, because it
  * may use different credentials.
  */
-function checkScheduledBackup({ topology, snapshot: { backup } }: ClusterView): Finding | null {
+function checkScheduledBackup({ topology, snapshot: { backup } }: SnapshotWithTopology): Finding | null {
   if (!backup?.error || topology.backup.schedule === null) return null;
   return createFinding("BACKUP_FAILED", "warning", null, {
     message: `the scheduled backup at ${new Date(backup.at).toISOString()} failed: ${backup.error}`,
@@ -56,7 +56,7 @@ function checkScheduledBackup({ topology, snapshot: { backup } }: ClusterView): 
 /**
  * Reports that pruning old backups failed. This is a separate finding because the backup itself succeeded.
  */
-function checkBackupPruning({ topology, snapshot: { prune } }: ClusterView): Finding | null {
+function checkBackupPruning({ topology, snapshot: { prune } }: SnapshotWithTopology): Finding | null {
   if (!prune?.error || topology.backup.schedule === null) return null;
   return createFinding("PRUNE_FAILED", "warning", null, {
     message: `pruning old backups failed at ${new Date(prune.at).toISOString()}: ${prune.error}`,
@@ -79,7 +79,7 @@ const MAX_ARCHIVE_LAG_INTERVALS = 3;
 function checkArchiveLag({
   topology,
   snapshot: { archive, observedAt, operation },
-}: ClusterView): Finding | null {
+}: SnapshotWithTopology): Finding | null {
   const { pointInTime, archiveIntervalMs } = topology.backup;
   if (!pointInTime || !archive || operation !== null) return null;
   const maxLagMs = Math.max(MAX_ARCHIVE_LAG_INTERVALS * archiveIntervalMs, MIN_ARCHIVE_LAG_LIMIT_MS);
@@ -96,7 +96,7 @@ function checkArchiveLag({
   });
 }
 
-function checkRestoreDrill({ topology, snapshot: { drill } }: ClusterView): Finding | null {
+function checkRestoreDrill({ topology, snapshot: { drill } }: SnapshotWithTopology): Finding | null {
   if (!drill?.error || topology.backup.drill === null) return null;
   return createFinding("DRILL_FAILED", "warning", null, {
     message: `the restore drill at ${new Date(drill.at).toISOString()} failed: ${drill.error}`,

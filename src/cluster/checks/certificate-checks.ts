@@ -1,6 +1,6 @@
 import { describeTlsFileLocation, type TlsSettings } from "../../config/settings/security-settings.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import type { ClusterView } from "../cluster-view.ts";
+import type { SnapshotWithTopology } from "../cluster-view.ts";
 import { DAY_MS } from "../../base/units.ts";
 
 /**
@@ -21,7 +21,7 @@ const EXPIRED_ERROR_PATTERN = /certificate has expired/;
  * Reports certificates that have expired or will soon. After expiry, no client can connect, including
  * replicas and Sentinels.
  */
-export function checkCertificateExpiry({ topology, snapshot }: ClusterView): Finding[] {
+export function checkCertificateExpiry({ topology, snapshot }: SnapshotWithTopology): Finding[] {
   const { nodes, sentinels, observedAt } = snapshot;
   const { tls } = topology.security;
   if (tls === null) return [];
@@ -48,7 +48,7 @@ export function checkCertificateExpiry({ topology, snapshot }: ClusterView): Fin
  * Returns one finding if the certificates of all running nodes and Sentinels have expired. It replaces the
  * per-node findings and their consequences.
  */
-export function checkAllCertificatesExpired({ topology, snapshot }: ClusterView): Finding | null {
+export function checkAllCertificatesExpired({ topology, snapshot }: SnapshotWithTopology): Finding | null {
   const { tls } = topology.security;
   const running = [...snapshot.nodes, ...snapshot.sentinels].filter(({ pid }) => pid !== null);
   const areAllExpired = running.every(({ reason }) => EXPIRED_ERROR_PATTERN.test(reason ?? ""));

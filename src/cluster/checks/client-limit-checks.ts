@@ -1,6 +1,6 @@
 import { findNode, getDirectiveValue, type NodeId, type Topology } from "../../config/topology.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import type { ClusterView } from "../cluster-view.ts";
+import type { SnapshotWithTopology } from "../cluster-view.ts";
 
 /**
  * The fraction of `maxclients` above which a node is reported. The remaining slots fill quickly when a
@@ -9,7 +9,7 @@ import type { ClusterView } from "../cluster-view.ts";
 const CLIENT_WARNING_FRACTION = 0.8;
 
 /** Reports data nodes and Sentinels that are close to `maxclients`. */
-export function checkClientCounts({ topology, snapshot }: ClusterView): Finding[] {
+export function checkClientCounts({ topology, snapshot }: SnapshotWithTopology): Finding[] {
   return [...snapshot.nodes, ...snapshot.sentinels].flatMap(({ node, clients, maxClients }) => {
     if (clients === null || maxClients === null || clients <= maxClients * CLIENT_WARNING_FRACTION) return [];
     return createFinding("CLIENT_LIMIT_NEAR", "warning", node, {
@@ -23,7 +23,7 @@ export function checkClientCounts({ topology, snapshot }: ClusterView): Finding[
  * Creates the finding for a node that has reached `maxclients`. It still serves existing connections,
  * including those of Sentinels and replicas, so no failover occurs.
  */
-export function createMaxClientsFinding({ topology }: ClusterView, id: string): Finding {
+export function createMaxClientsFinding({ topology }: SnapshotWithTopology, id: string): Finding {
   const node = findNode(topology, id);
   const maxClients = node === null ? undefined : getDirectiveValue(node, "maxclients");
   return createFinding("CLIENT_LIMIT_REACHED", "error", id, {

@@ -1,7 +1,12 @@
 import prettyBytes from "pretty-bytes";
 import { createFinding, type Finding } from "../finding.ts";
 import type { RedisStatus } from "../snapshot.ts";
-import { findRedisNodeConfig, formatNodeOrAddress, isSameNode, type ClusterView } from "../cluster-view.ts";
+import {
+  findRedisNodeConfig,
+  formatNodeOrAddress,
+  isSameNode,
+  type SnapshotWithTopology,
+} from "../cluster-view.ts";
 import { formatReasonSuffix, getLinkDownHint, getDiskWriteHint } from "./remediation-hints.ts";
 import { formatBytes } from "../../base/units.ts";
 import { getDirectiveValue } from "../../config/topology.ts";
@@ -18,7 +23,7 @@ const LINK_STARTUP_GRACE_SECONDS = 5;
 const MEMORY_WARNING_FRACTION = 0.9;
 
 /** Checks the availability, replication, memory and persistence of each data node. */
-export function checkDataNodes(view: ClusterView): Finding[] {
+export function checkDataNodes(view: SnapshotWithTopology): Finding[] {
   return view.snapshot.nodes.flatMap((node) => {
     const liveFindings =
       node.state === "up"
@@ -34,7 +39,7 @@ export function checkDataNodes(view: ClusterView): Finding[] {
 /**
  * Checks a replica's replication state. Returns only the first problem, because it explains the later ones.
  */
-function checkReplica(view: ClusterView, node: RedisStatus): Finding | null {
+function checkReplica(view: SnapshotWithTopology, node: RedisStatus): Finding | null {
   if (node.role !== "replica" || node.node === view.master?.node) return null;
   if (view.isFailingOver) return null;
   const wrongSource = checkReplicaSource(view, node);
@@ -46,7 +51,7 @@ function checkReplica(view: ClusterView, node: RedisStatus): Finding | null {
 }
 
 function checkReplicaSource(
-  { topology, snapshot: { master } }: ClusterView,
+  { topology, snapshot: { master } }: SnapshotWithTopology,
   node: RedisStatus,
 ): Finding | null {
   if (master === null || node.replicaOf === null || isSameNode(topology, node.replicaOf, master)) return null;
@@ -57,7 +62,7 @@ function checkReplicaSource(
 }
 
 function createLinkDownFinding(
-  { master }: ClusterView,
+  { master }: SnapshotWithTopology,
   { node, lagSeconds, uptimeSeconds, logErrors }: RedisStatus,
 ): Finding {
   const defaultAction =
@@ -90,7 +95,7 @@ function checkReplicaLag({ node, lagBytes, lagSeconds }: RedisStatus): Finding |
  * Reports a synced replica that still has priority 0. Safe start sets priority 0 until the initial sync
  * completes and should then restore the configured value.
  */
-function checkReplicaPriority(view: ClusterView, node: RedisStatus): Finding | null {
+function checkReplicaPriority(view: SnapshotWithTopology, node: RedisStatus): Finding | null {
   const priority = findRedisNodeConfig(view, node.node)?.priority ?? 0;
   if (node.priority !== 0 || priority === 0) return null;
   return createFinding("REPLICA_NOT_PROMOTABLE", "warning", node.node, {
@@ -137,7 +142,7 @@ function isOutOfMemory(status: RedisStatus, policy: string | null): boolean {
  * Reports a master that is near `maxmemory`; replicas ignore that limit. A full cache that evicts keys is
  * normal and only `info`.
  */
-function checkMemoryUsage(view: ClusterView, status: RedisStatus): Finding | null {
+function checkMemoryUsage(view: SnapshotWithTopology, status: RedisStatus): Finding | null {
   const { node, role, memoryBytes, maxMemoryBytes } = status;
   if (role !== "master" || memoryBytes === null || maxMemoryBytes === null || maxMemoryBytes === 0)
     return null;
@@ -162,7 +167,7 @@ function checkMemoryUsage(view: ClusterView, status: RedisStatus): Finding | nul
 }
 
 /** Returns the node's configured `maxmemory-policy`, or the Redis default `noeviction`. */
-export function getConfiguredEvictionPolicy(view: ClusterView, node: string): string {
+export function getConfiguredEvictionPolicy(view: SnapshotWithTopology, node: string): string {
   return (
     getDirectiveValue(findRedisNodeConfig(view, node) ?? { directives: [] }, "maxmemory-policy") ??
     "noeviction"
@@ -187,7 +192,10 @@ function checkLastSave({ node, persistence, logErrors }: RedisStatus): Finding |
  * newer RDB exists. Replicas that are not in sync are skipped, because Redis disables AOF during a full
  * resync (readSyncBulkPayload in replication.c).
  */
-function checkAofEnabled(view: ClusterView, { node, role, link, persistence }: RedisStatus): Finding | null {
+function checkAofEnabled(
+  view: SnapshotWithTopology,
+  { node, role, link, persistence }: RedisStatus,
+): Finding | null {
   const isAofConfigured = findRedisNodeConfig(view, node)?.appendOnly === true;
   if (!isAofConfigured || persistence === null || persistence.aofEnabled) return null;
   if (role !== "master" && link !== "up") return null;

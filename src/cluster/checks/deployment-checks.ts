@@ -1,15 +1,15 @@
 import { formatRelease } from "../version-compatibility.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import { getSentinelMajority, isPersistenceDisabled } from "../../config/topology.ts";
-import { describePause } from "../failover-pause.ts";
-import { formatList, type ClusterView } from "../cluster-view.ts";
+import { describeFailoverPause } from "../failover-pause.ts";
+import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import { getConfiguredEvictionPolicy } from "./data-node-checks.ts";
 
 /**
  * Reports deployment properties that are worth knowing even if they are intended, such as node placement and
  * disabled persistence. All are `info`, except a stopped supervisor and mixed versions.
  */
-export function checkDeployment(view: ClusterView): Finding[] {
+export function checkDeploymentBestPractices(view: SnapshotWithTopology): Finding[] {
   return [
     checkSupervisorRunning(view),
     checkFailoverPause(view),
@@ -24,7 +24,7 @@ export function checkDeployment(view: ClusterView): Finding[] {
   ].filter((each) => each !== null);
 }
 
-function checkSupervisorRunning({ snapshot }: ClusterView): Finding | null {
+function checkSupervisorRunning({ snapshot }: SnapshotWithTopology): Finding | null {
   if (snapshot.supervisor.running) return null;
   return createFinding("SUPERVISOR_DOWN", "warning", null, {
     message:
@@ -37,10 +37,10 @@ function checkSupervisorRunning({ snapshot }: ClusterView): Finding | null {
  * Reports a failover pause as `info`. The user requested it and it expires on its own, so it must not fail
  * health checks during maintenance.
  */
-function checkFailoverPause({ snapshot: { pause, observedAt } }: ClusterView): Finding | null {
+function checkFailoverPause({ snapshot: { pause, observedAt } }: SnapshotWithTopology): Finding | null {
   if (pause === null) return null;
   return createFinding("PAUSED", "info", null, {
-    message: `${describePause(pause, observedAt)}; automatic failover and restarts are disabled during the pause`,
+    message: `${describeFailoverPause(pause, observedAt)}; automatic failover and restarts are disabled during the pause`,
     action: "vedette resume, when the maintenance is complete",
   });
 }
@@ -49,7 +49,7 @@ function checkFailoverPause({ snapshot: { pause, observedAt } }: ClusterView): F
  * Reports data nodes that run different versions. A replica that is older than its master may be unable to
  * load the master's data.
  */
-function checkMixedVersions({ snapshot }: ClusterView): Finding | null {
+function checkMixedVersions({ snapshot }: SnapshotWithTopology): Finding | null {
   const byVersion = new Map<string, string[]>();
   for (const { node, product, version } of snapshot.nodes) {
     const release = formatRelease({ product, version });
@@ -63,7 +63,7 @@ function checkMixedVersions({ snapshot }: ClusterView): Finding | null {
   });
 }
 
-function checkSingleHost({ topology, snapshot: { hostByNode } }: ClusterView): Finding | null {
+function checkSingleHost({ topology, snapshot: { hostByNode } }: SnapshotWithTopology): Finding | null {
   const [first, ...others] = topology.redis.nodes.map(({ id, host }) => hostByNode?.get(id) ?? host);
   if (others.length === 0 || others.some((host) => host !== first)) return null;
   return createFinding("ONE_HOST", "info", null, {
@@ -76,7 +76,10 @@ function checkSingleHost({ topology, snapshot: { hostByNode } }: ClusterView): F
  * Reports a host whose loss would leave no Sentinel majority to promote the replicas on other hosts. Only
  * `info`, because it is unavoidable with two hosts.
  */
-function checkSentinelPlacement({ topology, snapshot: { hostByNode } }: ClusterView): Finding | null {
+function checkSentinelPlacement({
+  topology,
+  snapshot: { hostByNode },
+}: SnapshotWithTopology): Finding | null {
   const { nodes } = topology.sentinel;
   const sharedHost = [...new Set(hostByNode?.values())].find((host) => {
     const remaining = nodes.filter(({ id }) => hostByNode?.get(id) !== host).length;
@@ -99,7 +102,10 @@ const getRelocationHint = (node = "") =>
  * Kubernetes spreads pods only as far as there are hosts: with the default four nodes on three hosts, two
  * share a host.
  */
-function checkDataNodePlacement({ topology, snapshot: { hostByNode } }: ClusterView): Finding | null {
+function checkDataNodePlacement({
+  topology,
+  snapshot: { hostByNode },
+}: SnapshotWithTopology): Finding | null {
   const { nodes } = topology.redis;
   const needed = Math.max(...nodes.map(({ minReplicas }) => minReplicas.toWrite));
   const listNodesOn = (host: string) =>
@@ -125,7 +131,7 @@ function checkDataNodePlacement({ topology, snapshot: { hostByNode } }: ClusterV
   });
 }
 
-function checkSentinelCount({ topology }: ClusterView): Finding | null {
+function checkSentinelCount({ topology }: SnapshotWithTopology): Finding | null {
   const count = topology.sentinel.nodes.length;
   if (count >= 3) return null;
   return createFinding("FEW_SENTINELS", "info", null, {
@@ -134,7 +140,7 @@ function checkSentinelCount({ topology }: ClusterView): Finding | null {
   });
 }
 
-function checkReplicaCount({ topology }: ClusterView): Finding | null {
+function checkReplicaCount({ topology }: SnapshotWithTopology): Finding | null {
   if (topology.redis.nodes.length > 1) return null;
   return createFinding("NO_REPLICAS", "info", null, {
     message: "the cluster has no replicas, so no failover is possible if the master fails",
@@ -142,7 +148,7 @@ function checkReplicaCount({ topology }: ClusterView): Finding | null {
   });
 }
 
-function checkAllKeysEviction(view: ClusterView): Finding | null {
+function checkAllKeysEviction(view: SnapshotWithTopology): Finding | null {
   const evicting = view.topology.redis.nodes.filter((node) =>
     getConfiguredEvictionPolicy(view, node.id).startsWith("allkeys-"),
   );
@@ -156,7 +162,7 @@ function checkAllKeysEviction(view: ClusterView): Finding | null {
   });
 }
 
-function checkPersistenceEnabled({ topology }: ClusterView): Finding | null {
+function checkPersistenceEnabled({ topology }: SnapshotWithTopology): Finding | null {
   const nonPersistent = topology.redis.nodes.filter(isPersistenceDisabled).map((node) => node.id);
   if (nonPersistent.length === 0) return null;
   return createFinding("PERSISTENCE_OFF", "info", null, {

@@ -3,7 +3,7 @@ import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { findStaleSentinelEntries } from "../../features/failover/plan-sentinel-reset.ts";
 import { checkPreconditions } from "../check-preconditions.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
-import { canReplaceMaster } from "../failover-readiness.ts";
+import { canSentinelsReplaceMaster } from "../failover-readiness.ts";
 
 type ClusterBuilder = ReturnType<typeof buildDefaultCluster>;
 
@@ -43,7 +43,7 @@ it("refuses a failover even if the unmanaged replica reports its link as down", 
     expect(getRefusalReason(builder, operation)).toMatch(
       /10.0.0.9:6379 is not a node of this cluster, but the Sentinels may promote it/,
     );
-  expect(canReplaceMaster(builder.topology, builder.snapshot, "redis-master")).toBe(false);
+  expect(canSentinelsReplaceMaster(builder.topology, builder.snapshot, "redis-master")).toBe(false);
 });
 
 it("reports an unmanaged replica that is down as a stale entry", () => {

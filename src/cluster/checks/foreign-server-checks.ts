@@ -1,14 +1,14 @@
 import { createFinding, type Finding } from "../finding.ts";
 import {
   getForeignListenerHint,
-  listDisplacedNodes,
+  listNodesWithAddressTaken,
   describeForeignListeners,
   canHaveLeakedPasswords,
 } from "../foreign-listeners.ts";
 import type { Address, RedisStatus, SentinelStatus } from "../snapshot.ts";
-import { isSameNode, formatList, type ClusterView } from "../cluster-view.ts";
-import { getDriftAdvice } from "../../config/drift-advice.ts";
-import { listForeignSentinels, listReplicationToolHosts, listForeignReplicas } from "../sentinel-entries.ts";
+import { isSameNode, formatList, type SnapshotWithTopology } from "../cluster-view.ts";
+import { getAddressOrAccessDriftAdvice } from "../../config/drift-advice.ts";
+import { listForeignSentinels, listRedisCliReplicaHosts, listForeignReplicas } from "../sentinel-entries.ts";
 import type { Topology } from "../../config/topology.ts";
 import { isExternalMaster } from "../external-master.ts";
 
@@ -16,8 +16,8 @@ import { isExternalMaster } from "../external-master.ts";
  * Reports foreign processes that listen on node addresses. The affected node is down, or will fail at its
  * next start.
  */
-export function checkForeignListeners(view: ClusterView): Finding[] {
-  const displaced = listDisplacedNodes(view.snapshot);
+export function checkForeignListeners(view: SnapshotWithTopology): Finding[] {
+  const displaced = listNodesWithAddressTaken(view.snapshot);
   const [first, another] = displaced;
   if (first === undefined) return [];
   const isMistakenForReplica = view.masterUp && displaced.some((each) => isListedAsReplica(view, each));
@@ -43,7 +43,7 @@ export function checkForeignListeners(view: ClusterView): Finding[] {
  * `REPLICAOF` to any server that listens there (sentinelRefreshInstanceInfo).
  */
 function isListedAsReplica(
-  { topology, reachableSentinels }: ClusterView,
+  { topology, reachableSentinels }: SnapshotWithTopology,
   other: RedisStatus | SentinelStatus,
 ): boolean {
   return reachableSentinels.some(({ replicas }) =>
@@ -55,11 +55,13 @@ function isListedAsReplica(
  * Reports that the running nodes do not match the configured addresses or access settings. No other check is
  * meaningful then, because queries reach the wrong node or are rejected.
  */
-export function checkAddressMismatch({ snapshot: { addressMismatch } }: ClusterView): Finding | null {
+export function checkAddressMismatch({
+  snapshot: { addressMismatch },
+}: SnapshotWithTopology): Finding | null {
   if (addressMismatch == null) return null;
   return createFinding("ADDRESS_MISMATCH", "error", null, {
     message: addressMismatch,
-    action: getDriftAdvice(addressMismatch),
+    action: getAddressOrAccessDriftAdvice(addressMismatch),
   });
 }
 
@@ -67,11 +69,13 @@ export function checkAddressMismatch({ snapshot: { addressMismatch } }: ClusterV
  * Reports changes to the configuration file that have not been applied. The cluster keeps serving with its
  * previous settings.
  */
-export function checkUnappliedChanges({ snapshot: { unappliedChanges } }: ClusterView): Finding | null {
+export function checkUnappliedChanges({
+  snapshot: { unappliedChanges },
+}: SnapshotWithTopology): Finding | null {
   if (unappliedChanges == null) return null;
   return createFinding("CONFIG_NOT_APPLIED", "info", null, {
     message: unappliedChanges,
-    action: getDriftAdvice(unappliedChanges),
+    action: getAddressOrAccessDriftAdvice(unappliedChanges),
   });
 }
 
@@ -83,7 +87,7 @@ export function checkForeignSentinels({
   topology,
   reachableSentinels,
   snapshot: { externalMaster },
-}: ClusterView): Finding[] {
+}: SnapshotWithTopology): Finding[] {
   const all = reachableSentinels.flatMap((sentinel) => listForeignSentinels(topology, sentinel));
   const isAdopted = (address: Address) =>
     externalMaster?.sentinels?.some((known) => isSameNode(topology, address, known));
@@ -102,7 +106,7 @@ type ReplicaEntry = SentinelStatus["replicas"][number];
  * Reports unmanaged servers that replicate from the master. Sentinel treats them like any other replica and
  * may promote one.
  */
-export function checkForeignReplicas(view: ClusterView): Finding[] {
+export function checkForeignReplicas(view: SnapshotWithTopology): Finding[] {
   const { topology, reachableSentinels, snapshot } = view;
   const all = reachableSentinels
     .flatMap((sentinel) => listForeignReplicas(topology, sentinel))
@@ -116,7 +120,7 @@ export function checkForeignReplicas(view: ClusterView): Finding[] {
 }
 
 function checkReplicationTools(sentinels: readonly SentinelStatus[]): Finding | null {
-  const hosts = new Set(sentinels.flatMap(listReplicationToolHosts));
+  const hosts = new Set(sentinels.flatMap(listRedisCliReplicaHosts));
   if (hosts.size === 0) return null;
   return createFinding("FOREIGN_REPLICA", "info", null, {
     message: `a tool on ${formatList([...hosts])} replicates or has replicated from the master; it announces no port and is never promoted`,
@@ -155,7 +159,7 @@ export function getPreventPromotionHint({ security }: Topology, { host, port }: 
  * Returns the command that replaces an unmanaged master without its cooperation. Its most recent writes may
  * be lost.
  */
-export function getForcedFailoverCommand({ topology, reachableSentinels }: ClusterView): string {
+export function getForcedFailoverCommand({ topology, reachableSentinels }: SnapshotWithTopology): string {
   const sentinel = reachableSentinels[0]?.node ?? topology.sentinel.nodes[0].id;
   return `vedette connect ${sentinel} -- SENTINEL FAILOVER ${topology.name}`;
 }
@@ -164,7 +168,7 @@ export function getForcedFailoverCommand({ topology, reachableSentinels }: Clust
  * Returns the lowest priority above 0 among the managed replicas and `others`, which is the one that Sentinel
  * prefers (sentinelSelectSlave).
  */
-function getBestPriority({ snapshot }: ClusterView, others: readonly ReplicaEntry[]): number {
+function getBestPriority({ snapshot }: SnapshotWithTopology, others: readonly ReplicaEntry[]): number {
   const managed = snapshot.nodes.filter(({ role }) => role === "replica");
   const priorities = [...managed, ...others].map(({ priority }) => priority ?? 0);
   return Math.min(...priorities.filter((priority) => priority > 0));

@@ -1,7 +1,7 @@
 import prettyBytes from "pretty-bytes";
 import { createFinding, type Finding } from "../finding.ts";
 import type { LostWritesStatus, UnreadableLostWrites } from "../maintenance-status.ts";
-import type { ClusterView } from "../cluster-view.ts";
+import type { SnapshotWithTopology } from "../cluster-view.ts";
 
 /** Formats the amount of lost writes, for example `1 write (80 B)`. */
 export function formatLostWriteAmount({
@@ -35,10 +35,10 @@ export function describeLostWrites(
  */
 export function checkLostWrites({
   snapshot: { lostWrites = [], unreadableLostWrites = [] },
-}: ClusterView): Finding[] {
+}: SnapshotWithTopology): Finding[] {
   return [
     ...lostWrites.map(createLostWritesFinding),
-    ...unreadableLostWrites.map(createUnreadableRecordFinding),
+    ...unreadableLostWrites.map(createUnreadableLostWritesFinding),
   ];
 }
 
@@ -59,7 +59,7 @@ function createLostWritesFinding(lost: LostWritesStatus): Finding {
  * Creates the finding for lost writes whose record is unreadable. They cannot be replayed, because the record
  * is needed to determine which keys have changed since.
  */
-export function createUnreadableRecordFinding({ id, node, reason }: UnreadableLostWrites): Finding {
+export function createUnreadableLostWritesFinding({ id, node, reason }: UnreadableLostWrites): Finding {
   return createFinding("WRITES_DROPPED", "warning", node, {
     message: `a failover lost writes from ${node}, and they cannot be shown or replayed: ${reason}`,
     action: `make that file readable; if it is corrupt, run vedette lost-writes ${id} with --export FILE to save the writes or --delete to delete them`,

@@ -3,17 +3,22 @@ import { createFinding, type Finding } from "../finding.ts";
 import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
 import { checkInterruptedAdoption, isExternalMaster } from "../external-master.ts";
 import { isFlaggedUnreachable } from "../sentinel-entries.ts";
-import { describePause } from "../failover-pause.ts";
+import { describeFailoverPause } from "../failover-pause.ts";
 import { isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
 import { selectFailoverCandidate } from "../failover-candidates.ts";
-import { listLinkedReplicas } from "../preconditions.ts";
-import { findRedisNodeConfig, formatList, formatNodeOrAddress, type ClusterView } from "../cluster-view.ts";
+import { listConnectedReplicas } from "../preconditions.ts";
+import {
+  findRedisNodeConfig,
+  formatList,
+  formatNodeOrAddress,
+  type SnapshotWithTopology,
+} from "../cluster-view.ts";
 import { findFailoverBlocker } from "../failover-readiness.ts";
-import { getExitHint, getWaitingNodeHint } from "./remediation-hints.ts";
+import { getNodeExitHint, getSafeStartWaitHint } from "./remediation-hints.ts";
 import { getForcedFailoverCommand } from "./foreign-server-checks.ts";
 
 /** Checks that there is exactly one master, that the Sentinels report it, and that it accepts writes. */
-export function checkMaster(view: ClusterView): Finding[] {
+export function checkMaster(view: SnapshotWithTopology): Finding[] {
   return [
     checkMasterMajority(view),
     checkUnmanagedMaster(view),
@@ -36,7 +41,7 @@ function checkMasterMajority({
   snapshot,
   reachableSentinels,
   isFailingOver,
-}: ClusterView): Finding | null {
+}: SnapshotWithTopology): Finding | null {
   if (snapshot.master !== null || isFailingOver || snapshot.quorum.reachable < snapshot.quorum.needed)
     return null;
   const reports = reachableSentinels.map(
@@ -50,11 +55,11 @@ function checkMasterMajority({
   });
 }
 
-function checkUnmanagedMaster(view: ClusterView): Finding | null {
+function checkUnmanagedMaster(view: SnapshotWithTopology): Finding | null {
   const { master } = view.snapshot;
   if (master === null || master.node !== null || isExternalMaster(view.snapshot, master)) return null;
   // Fall back to any linked replica: one that the Sentinels have not polled yet becomes eligible shortly.
-  const candidate = selectFailoverCandidate(view) ?? listLinkedReplicas(view)[0]?.node ?? null;
+  const candidate = selectFailoverCandidate(view) ?? listConnectedReplicas(view)[0]?.node ?? null;
   return createFinding("MASTER_UNKNOWN", "error", null, {
     message: `the Sentinels report ${master.host}:${master.port} as master, which is not a node of this cluster`,
     action:
@@ -67,7 +72,7 @@ function checkUnmanagedMaster(view: ClusterView): Finding | null {
 }
 
 /** Reports the stage of an adoption. The finding is expected until the external server is decommissioned. */
-function checkAdoption({ topology, snapshot, reachableSentinels }: ClusterView): Finding | null {
+function checkAdoption({ topology, snapshot, reachableSentinels }: SnapshotWithTopology): Finding | null {
   const { externalMaster, master } = snapshot;
   if (!externalMaster) return null;
   const server = `${externalMaster.host}:${externalMaster.port}`;
@@ -114,7 +119,7 @@ function checkAdoption({ topology, snapshot, reachableSentinels }: ClusterView):
  * Reports a master that is down and whether a failover will follow. A master that rejects the password, has
  * reached `maxclients` or is loading has its own finding.
  */
-function checkMasterDown(view: ClusterView): Finding | null {
+function checkMasterDown(view: SnapshotWithTopology): Finding | null {
   const { master, masterUp, isFailingOver, topology, snapshot } = view;
   if (master === null || masterUp || master.authError || isAtMaxClients(master)) return null;
   const downAfterText = prettyMs(topology.sentinel.downAfterMs);
@@ -131,13 +136,13 @@ function checkMasterDown(view: ClusterView): Finding | null {
       ? `the Sentinels will promote a replica after the master has been unreachable for ${downAfterText}`
       : pause === null
         ? `no failover is possible: ${blocker}`
-        : `no replica will be promoted: ${describePause(pause, snapshot.observedAt)}`;
+        : `no replica will be promoted: ${describeFailoverPause(pause, snapshot.observedAt)}`;
   return createFinding("MASTER_DOWN", "error", master.node, {
     message: `the master ${master.node} ${describeDownState(master)}; ${forecast}`,
     action:
       willFailOver || isInProgress
         ? "vedette status --watch"
-        : (getExitHint(view, master) ??
+        : (getNodeExitHint(view, master) ??
           `${getMasterRecoveryHint(view, master)}${pause === null ? "" : ", or vedette resume"}`),
   });
 }
@@ -146,10 +151,10 @@ function checkMasterDown(view: ClusterView): Finding | null {
  * Returns the command that brings the master back. `start` does nothing for a node that hangs or waits in
  * safe start, because its process is already running.
  */
-function getMasterRecoveryHint(view: ClusterView, status: RedisStatus): string {
+function getMasterRecoveryHint(view: SnapshotWithTopology, status: RedisStatus): string {
   const { node, state, reason } = status;
   if (reason === NOT_LISTENING_YET_REASON) return "vedette status --watch";
-  if (state === "waiting") return getWaitingNodeHint(view, status);
+  if (state === "waiting") return getSafeStartWaitHint(view, status);
   return `vedette ${state === "unreachable" ? "restart" : "start"} ${node}`;
 }
 
@@ -167,7 +172,7 @@ function describeDownState({ state, reason }: RedisStatus): string {
  * Reports that the node that the Sentinels return to clients is a replica and rejects writes. This happens
  * when older configuration files are restored after a failover.
  */
-function checkMasterRole({ master, topology, isFailingOver }: ClusterView): Finding | null {
+function checkMasterRole({ master, topology, isFailingOver }: SnapshotWithTopology): Finding | null {
   if (master === null || master.role !== "replica" || isFailingOver) return null;
   const sourceName =
     master.replicaOf === null ? "another node" : formatNodeOrAddress(topology, master.replicaOf);
@@ -181,7 +186,7 @@ function checkMasterRole({ master, topology, isFailingOver }: ClusterView): Find
  * Reports writable masters other than the one that the Sentinels report. Fenced masters accept no writes and
  * have their own finding.
  */
-function checkStaleMasters(view: ClusterView): Finding[] {
+function checkStaleMasters(view: SnapshotWithTopology): Finding[] {
   const { snapshot, master, isFailingOver } = view;
   const writable = snapshot.nodes.filter((node) => node.role === "master" && !node.fenced);
   const stale = writable.filter((node) => node.node !== master?.node);
@@ -194,7 +199,7 @@ function checkStaleMasters(view: ClusterView): Finding[] {
 }
 
 function createTwoMastersFinding(
-  { master }: ClusterView,
+  { master }: SnapshotWithTopology,
   node: RedisStatus,
   writable: RedisStatus[],
 ): Finding {
@@ -212,7 +217,7 @@ function createTwoMastersFinding(
   });
 }
 
-function createStaleMasterFinding({ snapshot, topology }: ClusterView, node: RedisStatus): Finding {
+function createStaleMasterFinding({ snapshot, topology }: SnapshotWithTopology, node: RedisStatus): Finding {
   const reportedMaster =
     snapshot.master === null ? "no master" : formatNodeOrAddress(topology, snapshot.master);
   return createFinding("STALE_MASTER", "error", node.node, {
@@ -221,7 +226,7 @@ function createStaleMasterFinding({ snapshot, topology }: ClusterView, node: Red
   });
 }
 
-function checkFencedMasters({ snapshot, master }: ClusterView): Finding[] {
+function checkFencedMasters({ snapshot, master }: SnapshotWithTopology): Finding[] {
   return snapshot.nodes
     .filter((node) => node.fenced)
     .map((node) =>
@@ -236,7 +241,7 @@ function checkFencedMasters({ snapshot, master }: ClusterView): Finding[] {
  * Reports a master that replies `NOREPLICAS` to every write because `min-replicas-to-write` is not met. A
  * connected replica that hangs does not count toward the minimum.
  */
-function checkMinReplicas(view: ClusterView): Finding | null {
+function checkMinReplicas(view: SnapshotWithTopology): Finding | null {
   const { master, snapshot } = view;
   if (master === null || master.minReplicas === null || master.fenced) return null;
   const { toWrite, good } = master.minReplicas;
@@ -255,7 +260,10 @@ function checkMinReplicas(view: ClusterView): Finding | null {
   });
 }
 
-function checkFailoverInProgress({ isFailingOver, reachableSentinels }: ClusterView): Finding | null {
+function checkFailoverInProgress({
+  isFailingOver,
+  reachableSentinels,
+}: SnapshotWithTopology): Finding | null {
   if (!isFailingOver) return null;
   const leaders = reachableSentinels
     .filter(({ flags }) => flags.includes("failover_in_progress"))

@@ -3,20 +3,20 @@ import { shellQuoteIfNeeded } from "../../base/shell-quote.ts";
 import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../config/container-view.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import { getDirectiveValue, type RedisNode, type Topology } from "../../config/topology.ts";
-import { canReplaceMaster } from "../failover-readiness.ts";
+import { canSentinelsReplaceMaster } from "../failover-readiness.ts";
 import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
-import { classifyFailure, isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
-import { findRedisNodeConfig, type ClusterView } from "../cluster-view.ts";
+import { classifyNodeError, isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
+import { findRedisNodeConfig, type SnapshotWithTopology } from "../cluster-view.ts";
 
 /**
  * Returns the suggested fix for a node that exited, based on the error in its log. Returns null if the cause
  * is not recognized.
  */
-export function getExitHint(
-  view: ClusterView,
+export function getNodeExitHint(
+  view: SnapshotWithTopology,
   { node, port, logErrors }: RedisStatus | SentinelStatus,
 ): string | null {
-  switch (classifyFailure(logErrors.exit)) {
+  switch (classifyNodeError(logErrors.exit)) {
     case "newer data":
     case "missing module":
     case "too few databases":
@@ -41,7 +41,7 @@ export function getExitHint(
  * Returns null if the cause is not recognized.
  */
 export function getLinkDownHint(node: string, master: string, logError: string | undefined): string | null {
-  if (classifyFailure(logError) === "wrong password")
+  if (classifyNodeError(logError) === "wrong password")
     return `vedette restart ${node}, so that it authenticates with the password configured in vedette.yaml`;
   // A master that cannot write to disk returns this error to all clients, including its replicas.
   const isMasterError = /\b(?:from master|MASTER aborted|MISCONF)\b/.test(logError ?? "");
@@ -75,7 +75,7 @@ function getConnectivityHint(node: string, master: string, logError: string): st
  */
 export function getDiskWriteHint(node: string, logError: string | undefined): string | null {
   const retryStep = `then run vedette connect ${node} -- BGSAVE`; // otherwise Redis retries only at the next `save` point
-  switch (classifyFailure(logError)) {
+  switch (classifyNodeError(logError)) {
     case "full disk":
       return `free up space on the data disk of ${node}, ${retryStep}`;
     case "permission denied":
@@ -89,12 +89,12 @@ export function getDiskWriteHint(node: string, logError: string | undefined): st
  * Returns the suggested fix for intact data that this server cannot load. The fix must never replace that
  * data.
  */
-function getIncompatibleDataHint({ topology }: ClusterView, logError: string): string {
+function getIncompatibleDataHint({ topology }: SnapshotWithTopology, logError: string): string {
   const restartStep = "then run vedette up; the data is intact";
   const [, module] = /(?:module|module type) '([^']+)'/.exec(logError) ?? [];
-  if (classifyFailure(logError) === "missing module")
+  if (classifyNodeError(logError) === "missing module")
     return `load the module that provides ${module ?? "the stored data types"} (loadmodule under redis.config), ${restartStep}`;
-  if (classifyFailure(logError) === "too few databases")
+  if (classifyNodeError(logError) === "too few databases")
     return `set redis.config.databases back to its previous value, ${restartStep}`;
   const [, command] = /^Unknown command '([^']*)'/.exec(logError) ?? [];
   const upgradeStep =
@@ -109,7 +109,7 @@ function getIncompatibleDataHint({ topology }: ClusterView, logError: string): s
 /**
  * Returns the suggested fix for corrupt data. Prefers a reinit from another node, because that loses nothing.
  */
-function getCorruptDataHint(view: ClusterView, id: string, logError: string): string | null {
+function getCorruptDataHint(view: SnapshotWithTopology, id: string, logError: string): string | null {
   const { topology, snapshot, master, masterUp } = view;
   const node = findRedisNodeConfig(view, id);
   if (node === null) return null;
@@ -117,7 +117,7 @@ function getCorruptDataHint(view: ClusterView, id: string, logError: string): st
   const isOnlyNode = topology.redis.nodes.length === 1;
   if (!isOnlyNode && master?.node !== id)
     return masterUp ? reinit : `when a master is available again, run ${reinit}`;
-  if (!isOnlyNode && canReplaceMaster(topology, snapshot, id))
+  if (!isOnlyNode && canSentinelsReplaceMaster(topology, snapshot, id))
     return `vedette status --watch; when another node is master, run ${reinit}`;
   return getFileRepairHint(view, node, logError);
 }
@@ -128,7 +128,7 @@ function getCorruptDataHint(view: ClusterView, id: string, logError: string): st
  * An AOF starts with an RDB base file, which cannot be repaired by truncation. Every suggestion copies the
  * files first, because they may be the only copy of the data.
  */
-function getFileRepairHint({ topology }: ClusterView, node: RedisNode, logError: string): string {
+function getFileRepairHint({ topology }: SnapshotWithTopology, node: RedisNode, logError: string): string {
   const dataDir = topology.runtime === "local" ? node.dataDir : CONTAINER_DATA_DIR;
   // A pod whose server cannot start has no container in which to run the repair.
   if (topology.runtime === "kubernetes" || !node.appendOnly || /\bRDB\b|base/.test(logError))
@@ -154,7 +154,7 @@ function buildAofRepairCommand(topology: Topology, node: RedisNode, dir: string,
 }
 
 /** Returns the location of the configuration file that the server reads and rewrites. */
-function describeServerConfPath({ topology }: ClusterView, id: string): string {
+function describeServerConfPath({ topology }: SnapshotWithTopology, id: string): string {
   const kind = topology.sentinel.nodes.some((node) => node.id === id) ? "sentinel" : "redis";
   return topology.runtime === "local"
     ? `${topology.stateDir}/${kind}/${id}/${kind}.conf`
@@ -170,7 +170,7 @@ export function formatReasonSuffix(reason: string | null | undefined): string {
  * Returns the commands that restore the quorum: a restart of each hung Sentinel, or `vedette up` if none
  * hangs.
  */
-export function getQuorumHint({ snapshot }: ClusterView): string {
+export function getQuorumHint({ snapshot }: SnapshotWithTopology): string {
   const hung = snapshot.sentinels.filter(isHung).map(({ node }) => node);
   return hung.length === 0 ? "vedette up" : hung.map((id) => `vedette restart ${id}`).join(", then ");
 }
@@ -186,7 +186,7 @@ function isHung(sentinel: SentinelStatus): boolean {
  * Returns the suggested fix for a node that safe start is holding back. A plain `vedette start` would do
  * nothing, because its process is already running.
  */
-export function getWaitingNodeHint(view: ClusterView, { node, reason }: RedisStatus): string {
+export function getSafeStartWaitHint(view: SnapshotWithTopology, { node, reason }: RedisStatus): string {
   const { quorum } = view.snapshot;
   if (quorum.reachable < quorum.needed)
     return `${getQuorumHint(view)}; the node continues starting automatically when the Sentinels respond`;

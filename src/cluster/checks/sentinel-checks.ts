@@ -4,12 +4,12 @@ import { createFinding, type Finding } from "../finding.ts";
 import { isExternalMaster } from "../external-master.ts";
 import type { SentinelStatus } from "../snapshot.ts";
 import { listStaleSentinelEntries } from "../sentinel-entries.ts";
-import { formatList, formatNodeOrAddress, isSameNode, type ClusterView } from "../cluster-view.ts";
+import { formatList, formatNodeOrAddress, isSameNode, type SnapshotWithTopology } from "../cluster-view.ts";
 import { getQuorumHint } from "./remediation-hints.ts";
 import { createSentinelDownFinding } from "./availability-checks.ts";
 
 /** Checks that the Sentinels have a quorum, agree on the master, and have an accurate view of the cluster. */
-export function checkSentinels(view: ClusterView): Finding[] {
+export function checkSentinels(view: SnapshotWithTopology): Finding[] {
   return [
     ...checkSentinelQuorum(view),
     checkSentinelAgreement(view),
@@ -19,7 +19,7 @@ export function checkSentinels(view: ClusterView): Finding[] {
   ].filter((each) => each !== null);
 }
 
-function checkSentinelQuorum(view: ClusterView): Finding[] {
+function checkSentinelQuorum(view: SnapshotWithTopology): Finding[] {
   const { snapshot, reachableSentinels } = view;
   const { needed, reachable: count } = snapshot.quorum;
   if (count < needed) {
@@ -40,7 +40,7 @@ function checkSentinelQuorum(view: ClusterView): Finding[] {
  * Returns a message suffix if the last known master is not up. Without a quorum there may be no agreed
  * master, but a remaining Sentinel still knows the last one.
  */
-function describeLastMasterDown({ snapshot, reachableSentinels }: ClusterView): string {
+function describeLastMasterDown({ snapshot, reachableSentinels }: SnapshotWithTopology): string {
   const lastMaster = reachableSentinels.find(({ masterNode }) => masterNode !== null)?.masterNode;
   const status = snapshot.nodes.find(({ node }) => node === lastMaster);
   return status === undefined || status.state === "up"
@@ -57,7 +57,7 @@ function checkSentinelAgreement({
   snapshot,
   reachableSentinels,
   isFailingOver,
-}: ClusterView): Finding | null {
+}: SnapshotWithTopology): Finding | null {
   const { master, epoch } = snapshot;
   if (master === null || isFailingOver) return null;
   const dissenting = reachableSentinels.filter(
@@ -80,7 +80,7 @@ function checkSentinelAgreement({
  * Checks one reachable Sentinel's view of the cluster. A Sentinel that does not monitor the master gets only
  * that finding.
  */
-function checkReachableSentinel(view: ClusterView, sentinel: SentinelStatus): (Finding | null)[] {
+function checkReachableSentinel(view: SnapshotWithTopology, sentinel: SentinelStatus): (Finding | null)[] {
   if (sentinel.master === null) return [createNotMonitoringFinding(view, sentinel)];
   return [
     checkTilt(view, sentinel),
@@ -92,14 +92,17 @@ function checkReachableSentinel(view: ClusterView, sentinel: SentinelStatus): (F
   ];
 }
 
-function createNotMonitoringFinding({ topology }: ClusterView, { node }: SentinelStatus): Finding {
+function createNotMonitoringFinding({ topology }: SnapshotWithTopology, { node }: SentinelStatus): Finding {
   return createFinding("SENTINEL_NOT_MONITORING", "error", node, {
     message: `${node} is running but does not monitor a master named ${topology.name}`,
     action: `vedette restart ${node}`,
   });
 }
 
-function checkTilt({ topology }: ClusterView, { node, tilt: isInTilt }: SentinelStatus): Finding | null {
+function checkTilt(
+  { topology }: SnapshotWithTopology,
+  { node, tilt: isInTilt }: SentinelStatus,
+): Finding | null {
   if (!isInTilt) return null;
   return createFinding("SENTINEL_TILT", "warning", node, {
     message: `${node} is in TILT mode because its clock jumped or its process stalled; it takes no action for ${topology.sentinel.periods.tilt / 1000} s`,
@@ -111,7 +114,7 @@ function checkTilt({ topology }: ClusterView, { node, tilt: isInTilt }: Sentinel
  * Reports a Sentinel that considers a node down although Vedette can reach it. Typical causes are wrong
  * credentials or an address that the Sentinel cannot reach.
  */
-function checkFalseDownFlags(view: ClusterView, sentinel: SentinelStatus): Finding | null {
+function checkFalseDownFlags(view: SnapshotWithTopology, sentinel: SentinelStatus): Finding | null {
   const { snapshot, topology, isFailingOver } = view;
   if (isFailingOver) return null;
   const upNodes = snapshot.nodes.filter((node) => node.state === "up");
@@ -129,7 +132,7 @@ function checkFalseDownFlags(view: ClusterView, sentinel: SentinelStatus): Findi
 
 /** Reports replicas that a Sentinel has not discovered and therefore could not promote. */
 function checkReplicaDiscovery(
-  { snapshot, topology }: ClusterView,
+  { snapshot, topology }: SnapshotWithTopology,
   sentinel: SentinelStatus,
 ): Finding | null {
   const missing = snapshot.nodes.filter(
@@ -148,7 +151,7 @@ function checkReplicaDiscovery(
 }
 
 function checkPeerDiscovery(
-  { topology, reachableSentinels }: ClusterView,
+  { topology, reachableSentinels }: SnapshotWithTopology,
   sentinel: SentinelStatus,
 ): Finding | null {
   const { node, otherSentinels } = sentinel;
@@ -172,7 +175,10 @@ function checkPeerDiscovery(
  * Reports a quorum that was changed with `SENTINEL SET`. Failovers use that value instead of the one in the
  * configuration file.
  */
-function checkQuorumSetting({ topology }: ClusterView, { node, quorum }: SentinelStatus): Finding | null {
+function checkQuorumSetting(
+  { topology }: SnapshotWithTopology,
+  { node, quorum }: SentinelStatus,
+): Finding | null {
   const expected = topology.sentinel.quorum;
   if (quorum == null || quorum === expected) return null;
   return createFinding("SENTINEL_QUORUM", "warning", node, {
@@ -188,7 +194,10 @@ function checkQuorumSetting({ topology }: ClusterView, { node, quorum }: Sentine
  * An adopted server is skipped because it has its own finding. Right after a failover, its link appears down
  * until the Sentinel polls it.
  */
-function checkStaleEntries({ topology, snapshot }: ClusterView, sentinel: SentinelStatus): Finding | null {
+function checkStaleEntries(
+  { topology, snapshot }: SnapshotWithTopology,
+  sentinel: SentinelStatus,
+): Finding | null {
   const replicas = sentinel.replicas.filter((each) => !isExternalMaster(snapshot, each));
   const stale = listStaleSentinelEntries(topology, snapshot.sentinels.length, { ...sentinel, replicas });
   if (stale.length === 0) return null;

@@ -2,15 +2,19 @@ import prettyMs from "pretty-ms";
 import type { Topology } from "../../config/topology.ts";
 import type { SentinelPeriods } from "../../config/settings/failover-profiles.ts";
 import { createFinding, type Finding } from "../finding.ts";
-import { getDesiredSentinelTiming, planSentinelTimingSteps } from "../sentinel-timing.ts";
+import { getDesiredSentinelTiming, planSentinelTimingChanges } from "../sentinel-timing.ts";
 import type { SentinelStatus } from "../snapshot.ts";
-import { formatList, type ClusterView } from "../cluster-view.ts";
+import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 
 /**
  * Reports Sentinels whose periods or down-after differ from the topology because they were restarted, changed
  * manually, or run a version that is too old.
  */
-export function checkSentinelTiming({ topology, snapshot, reachableSentinels }: ClusterView): Finding[] {
+export function checkSentinelTiming({
+  topology,
+  snapshot,
+  reachableSentinels,
+}: SnapshotWithTopology): Finding[] {
   // Operations change the periods temporarily and restore them afterwards.
   if (snapshot.operation !== null) return [];
   const action = snapshot.supervisor.running ? "vedette status --watch" : "vedette up";
@@ -34,7 +38,7 @@ function checkTimingSupported(desired: Topology["sentinel"], { node, periods, do
 }
 
 function checkTimingDrift(desired: Topology["sentinel"], sentinel: SentinelStatus, action: string) {
-  if (planSentinelTimingSteps(desired, sentinel).length === 0) return null;
+  if (planSentinelTimingChanges(desired, sentinel).length === 0) return null;
   const { node, periods, downAfterMs } = sentinel;
   const differences = [
     describeDifference("down-after", downAfterMs, desired.downAfterMs),
@@ -103,7 +107,7 @@ export function isSentinelClockSetBack(sentinel: SentinelStatus): boolean {
  * Reports Sentinels whose clock was set back. Such a Sentinel sends no PINGs and would not detect a hung
  * master.
  */
-export function checkSentinelClocks({ reachableSentinels, snapshot }: ClusterView): Finding[] {
+export function checkSentinelClocks({ reachableSentinels, snapshot }: SnapshotWithTopology): Finding[] {
   return reachableSentinels.filter(isSentinelClockSetBack).map((sentinel) => {
     const jumpMs = getClockSetBackMs(sentinel);
     const amountText = jumpMs === 0 ? "" : ` by ${prettyMs(jumpMs, { unitCount: 2 })}`;

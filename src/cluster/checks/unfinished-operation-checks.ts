@@ -1,5 +1,5 @@
 import { createFinding, type Finding } from "../finding.ts";
-import { formatList, type ClusterView } from "../cluster-view.ts";
+import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 
 /**
  * Reports a restore that is incomplete or not yet committed.
@@ -7,7 +7,9 @@ import { formatList, type ClusterView } from "../cluster-view.ts";
  * An incomplete restore is an error, because nodes hold inconsistent data. An uncommitted one is `info`: the
  * previous data uses disk space until the user commits or rolls back.
  */
-export function checkUnfinishedRestore({ snapshot: { restore, operation } }: ClusterView): Finding | null {
+export function checkUnfinishedRestore({
+  snapshot: { restore, operation },
+}: SnapshotWithTopology): Finding | null {
   if (!restore) return null;
   const { source, isComplete } = restore;
   if (isComplete)
@@ -29,7 +31,9 @@ export function checkUnfinishedRestore({ snapshot: { restore, operation } }: Clu
  * Reports a password rotation that has not been finished, because an old password that is still valid is
  * easily forgotten.
  */
-export function checkUnfinishedRotation({ snapshot: { rotation, operation } }: ClusterView): Finding | null {
+export function checkUnfinishedPasswordRotation({
+  snapshot: { rotation, operation },
+}: SnapshotWithTopology): Finding | null {
   if (!rotation || operation?.kind === "rotate") return null;
   const since =
     rotation.since === null ? "" : ` (rotation started at ${new Date(rotation.since).toISOString()})`;

@@ -7,11 +7,11 @@ import {
 } from "../topology.ts";
 import { parseBindEntry, isIpAddress, isLoopback, isWildcardAddress } from "../names-and-addresses.ts";
 import { isInSubnet } from "../docker-subnet.ts";
-import { getNodeSettingKey, type RuleContext } from "./validation-rule.ts";
+import { getNodeSettingKey, type ValidationRuleContext } from "./validation-rule.ts";
 
 /** Reports an error if consecutive port numbering gives a node a port above 65535. */
 
-export function checkPortRange(topology: Topology, { problems, getSourceKey }: RuleContext): void {
+export function checkPortRange(topology: Topology, { problems, getSourceKey }: ValidationRuleContext): void {
   for (const nodes of [topology.redis.nodes, topology.sentinel.nodes]) {
     const outOfRange = nodes.find((node) => node.port > 65_535);
     if (outOfRange === undefined) continue;
@@ -26,7 +26,7 @@ export function checkPortRange(topology: Topology, { problems, getSourceKey }: R
 }
 
 /** Reports an error if two nodes use the same port on overlapping addresses. */
-export function checkPortConflicts(topology: Topology, { problems, getSourceKey }: RuleContext): void {
+export function checkPortConflicts(topology: Topology, { problems, getSourceKey }: ValidationRuleContext): void {
   if (topology.runtime === "kubernetes") return; // Each pod has its own ports.
   const nodes = listAllNodes(topology);
   nodes.forEach((node, i) => {
@@ -68,7 +68,7 @@ function hasPortConflict(a: ClusterNode, b: ClusterNode): boolean {
  * Reports an error if two data nodes have the same `unixsocket` or `tls-port`. This easily happens when the
  * directive is set for all nodes, and two processes cannot listen on one socket.
  */
-export function checkSocketConflicts(topology: Topology, { problems }: RuleContext): void {
+export function checkSocketConflicts(topology: Topology, { problems }: ValidationRuleContext): void {
   for (const name of ["unixsocket", "tls-port"]) {
     const nodeByValue = new Map<string, RedisNode>();
     for (const node of topology.redis.nodes) {
@@ -93,7 +93,7 @@ export function checkSocketConflicts(topology: Topology, { problems }: RuleConte
  */
 export function checkExposedNodesRequireAuth(
   topology: Topology,
-  { problems, oncePerKey, getSourceKey }: RuleContext,
+  { problems, oncePerKey, getSourceKey }: ValidationRuleContext,
 ): void {
   if (topology.security.auth !== "off" || problems.hasError("security")) return;
   for (const node of listAllNodes(topology)) {
@@ -119,7 +119,7 @@ function hasContainerAddress(topology: Topology, { host }: ClusterNode): boolean
  */
 export function checkWildcardAddresses(
   topology: Topology,
-  { problems, oncePerKey, getSourceKey }: RuleContext,
+  { problems, oncePerKey, getSourceKey }: ValidationRuleContext,
 ): void {
   if (problems.hasError("announce")) return;
   for (const node of listAllNodes(topology)) {
@@ -136,7 +136,7 @@ export function checkWildcardAddresses(
  * Reports an error if a node announces a non-loopback IP address but binds only loopback. Gives advice if it
  * announces loopback while other nodes do not.
  */
-export function checkAnnouncedAddresses(topology: Topology, { oncePerKey, getSourceKey }: RuleContext): void {
+export function checkAnnouncedAddresses(topology: Topology, { oncePerKey, getSourceKey }: ValidationRuleContext): void {
   // Skip nodes in a container network: they listen on an assigned address that does not appear in `bind`.
   const nodes = listAllNodes(topology).filter((node) => !hasContainerAddress(topology, node));
   const hasNonLoopbackNode = nodes.some((node) => !isLoopback(node.host));

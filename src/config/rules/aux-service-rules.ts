@@ -4,7 +4,7 @@ import { listMonitoringServices } from "../aux-services.ts";
 import { CONSOLE_ID, isConsoleOnLoopback } from "../settings/console-settings.ts";
 import { PROXY_ID, listProxyPorts } from "../settings/proxy-settings.ts";
 import { formatDuration } from "../../base/units.ts";
-import type { RuleContext, ValidationRule } from "./validation-rule.ts";
+import type { ValidationRuleContext, ValidationRule } from "./validation-rule.ts";
 import { parseBindEntry, isLoopback } from "../names-and-addresses.ts";
 
 /** A port on which an auxiliary service or the supervisor listens, with the key that configures it. */
@@ -44,7 +44,7 @@ function listListeners(topology: Topology): Listener[] {
  * Reports an error if the port of an auxiliary service or of the supervisor is above 65535 or conflicts with
  * another port of the cluster.
  */
-export function checkAuxServicePorts(topology: Topology, { problems, oncePerKey }: RuleContext): void {
+export function checkAuxServicePorts(topology: Topology, { problems, oncePerKey }: ValidationRuleContext): void {
   if (["monitoring", "proxy", "console"].some((key) => problems.hasError(key))) return;
   const usedPorts = new Map(listAllNodes(topology).map(({ id, port }) => [port, id]));
   for (const { service, port, key } of listListeners(topology)) {
@@ -73,7 +73,7 @@ const SCRAPE_INTERVAL_RANGE_MS = { min: 250, max: 60_000 };
 const MAX_RETENTION_MS = 3650 * 86_400_000;
 
 /** Reports an error if the Prometheus scrape interval or retention is out of range. */
-export function checkPrometheusDurations({ monitoring }: Topology, { problems }: RuleContext): void {
+export function checkPrometheusDurations({ monitoring }: Topology, { problems }: ValidationRuleContext): void {
   const prometheus = monitoring?.prometheus ?? null;
   if (prometheus === null) return;
   const { scrapeMs, retentionMs } = prometheus;
@@ -89,7 +89,7 @@ export function checkPrometheusDurations({ monitoring }: Topology, { problems }:
 }
 
 /** Reports an error if Alertmanager is enabled without a webhook, email or Slack receiver. */
-export function checkAlertmanagerHasReceiver({ monitoring }: Topology, { problems }: RuleContext): void {
+export function checkAlertmanagerHasReceiver({ monitoring }: Topology, { problems }: ValidationRuleContext): void {
   const settings = monitoring?.alertmanager;
   if (
     settings == null ||
@@ -104,9 +104,9 @@ export function checkAlertmanagerHasReceiver({ monitoring }: Topology, { problem
 }
 
 /** Reports an error if the file enables Alertmanager or Grafana while Prometheus is off. */
-export function checkPrometheusDependents(
+export function checkAddOnsRequirePrometheus(
   { monitoring, runtime }: Topology,
-  { problems }: RuleContext,
+  { problems }: ValidationRuleContext,
 ): void {
   if (monitoring === null || monitoring.prometheus !== null || runtime === "kubernetes") return;
   for (const part of ["alertmanager", "grafana"] as const) {
@@ -120,7 +120,7 @@ export function checkPrometheusDependents(
  * Reports an error if a threshold is set on an alert that has none, or if a ratio threshold is greater than
  * 1.
  */
-export function checkAlertThresholds({ monitoring }: Topology, { problems }: RuleContext): void {
+export function checkAlertThresholds({ monitoring }: Topology, { problems }: ValidationRuleContext): void {
   for (const name of ALERT_NAMES) {
     const key = `monitoring.alerts.${name}.threshold`;
     if (!problems.positions.keys.has(key)) continue;

@@ -1,6 +1,6 @@
 import path from "node:path";
 import type { RedisNode, Topology } from "../topology.ts";
-import { getNodeSettingKey, type RuleContext } from "./validation-rule.ts";
+import { getNodeSettingKey, type ValidationRuleContext } from "./validation-rule.ts";
 import { pluralize } from "../../base/units.ts";
 
 /**
@@ -8,7 +8,7 @@ import { pluralize } from "../../base/units.ts";
  * accepted.
  */
 
-export function checkMinReplicasAttainable(topology: Topology, { problems, oncePerKey }: RuleContext): void {
+export function checkMinReplicasAttainable(topology: Topology, { problems, oncePerKey }: ValidationRuleContext): void {
   if (problems.hasError("redis.replicas")) return;
   const replicas = topology.redis.nodes.length - 1;
   for (const node of topology.redis.nodes) {
@@ -27,7 +27,7 @@ export function checkMinReplicasAttainable(topology: Topology, { problems, onceP
  * Reports an error if `rename-command` differs between data nodes. A replica drops a replicated command that
  * it does not know, and reports this only in its log.
  */
-export function checkRenamedCommandsMatch(topology: Topology, { problems }: RuleContext): void {
+export function checkRenamedCommandsMatch(topology: Topology, { problems }: ValidationRuleContext): void {
   const listRenames = ({ directives }: RedisNode) =>
     directives.filter(({ name }) => name === "rename-command");
   const serializeRenames = (node: RedisNode) => JSON.stringify(listRenames(node).map(({ args }) => args));
@@ -52,7 +52,7 @@ export function checkRenamedCommandsMatch(topology: Topology, { problems }: Rule
  * Reports an error if two nodes share a data directory, or if `vedette clean` would delete backups or other
  * files along with the state or data directories.
  */
-export function checkDirectoryOverlap(topology: Topology, { problems, getSourceKey }: RuleContext): void {
+export function checkDirectoryOverlap(topology: Topology, { problems, getSourceKey }: ValidationRuleContext): void {
   const { stateDir, backup, baseDir } = topology;
   if (isWithin(backup.dir, stateDir)) {
     const hint = "`vedette clean` deletes that directory, so store backups outside it";
@@ -82,7 +82,7 @@ function isWithin(inner: string, outer: string): boolean {
 /**
  * Gives advice if a data node has neither an AOF nor save points, so that it restarts empty after a crash.
  */
-export function checkPersistenceEnabled(topology: Topology, { problems }: RuleContext): void {
+export function checkPersistenceEnabled(topology: Topology, { problems }: ValidationRuleContext): void {
   const nonPersistent = topology.redis.nodes.filter(
     (node) =>
       !node.appendOnly &&
@@ -96,7 +96,7 @@ export function checkPersistenceEnabled(topology: Topology, { problems }: RuleCo
 }
 
 /** Gives advice if a production cluster evicts keys only because that is the default policy. */
-export function checkProductionEvictionPolicy(topology: Topology, { problems }: RuleContext): void {
+export function checkProductionEvictionPolicy(topology: Topology, { problems }: ValidationRuleContext): void {
   if (!topology.production) return;
   const directive = topology.redis.nodes[0].directives.find(({ name }) => name === "maxmemory-policy");
   const policy = directive?.args[0] ?? "";
@@ -114,7 +114,7 @@ const MIN_ARCHIVE_INTERVAL_MS = 1_000;
  * Reports an error if point-in-time recovery is enabled without its prerequisites: an AOF with timestamps and
  * an RDB preamble on every node, and an archive interval of at least one second.
  */
-export function checkPointInTimePrerequisites(topology: Topology, { problems }: RuleContext): void {
+export function checkPointInTimePrerequisites(topology: Topology, { problems }: ValidationRuleContext): void {
   const { pointInTime, archiveIntervalMs } = topology.backup;
   if (!pointInTime) return;
   if (archiveIntervalMs < MIN_ARCHIVE_INTERVAL_MS)
@@ -150,7 +150,7 @@ export function checkPointInTimePrerequisites(topology: Topology, { problems }: 
  * Gives advice if dual-channel replication is enabled. Valkey 9.1 writes RDB version 11 for a dual-channel
  * sync, and that version cannot store hash field TTLs.
  */
-export function checkDualChannelReplication(topology: Topology, { oncePerKey }: RuleContext): void {
+export function checkDualChannelReplication(topology: Topology, { oncePerKey }: ValidationRuleContext): void {
   for (const { name, args, origin } of topology.redis.nodes.flatMap(({ directives }) => directives)) {
     if (name !== "dual-channel-replication-enabled" || args[0] !== "yes" || origin.from !== "file") continue;
     oncePerKey.info(origin.key, "makes every full resync fail on Valkey 9.1 while any hash field has a TTL", {

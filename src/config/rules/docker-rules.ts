@@ -1,7 +1,7 @@
 import { getDefaultMemoryLimit } from "../settings/container-settings.ts";
 import { listAllNodes, usesBridgeNetwork, getMaxMemory, type Topology } from "../topology.ts";
 import { formatSize } from "../../base/units.ts";
-import { getNodeSettingKey, listConfiguredDirectives, type RuleContext } from "./validation-rule.ts";
+import { getNodeSettingKey, listConfiguredDirectives, type ValidationRuleContext } from "./validation-rule.ts";
 
 /** Validation rules for clusters that run in Docker containers. */
 
@@ -9,7 +9,7 @@ import { getNodeSettingKey, listConfiguredDirectives, type RuleContext } from ".
  * Reports an error if the container memory limit is too close to `maxmemory`. Redis must reach its own limit
  * first, because the kernel kills it at the container's limit.
  */
-export function checkContainerMemoryLimit(topology: Topology, { problems }: RuleContext): void {
+export function checkContainerMemoryLimit(topology: Topology, { problems }: ValidationRuleContext): void {
   const { memoryBytes } = topology.resources;
   if (topology.runtime !== "docker" || memoryBytes === null || problems.hasError("resources.memory")) return;
   const constrained = topology.redis.nodes.find((node) => {
@@ -39,7 +39,7 @@ const MIN_MEMORY_LIMIT_RATIO = 1.25;
  * Reports an error if the cluster name does not start with a letter or digit, which Docker requires of the
  * container, volume and network names derived from it.
  */
-export function checkDockerClusterName({ runtime, name }: Topology, { problems }: RuleContext): void {
+export function checkDockerClusterName({ runtime, name }: Topology, { problems }: ValidationRuleContext): void {
   if (runtime !== "docker" || /^[a-zA-Z0-9]/.test(name)) return;
   problems.error("name", "must start with a letter or digit with runtime: docker", {
     found: name,
@@ -50,7 +50,7 @@ export function checkDockerClusterName({ runtime, name }: Topology, { problems }
 /**
  * Reports an error if a data directory is configured with `runtime: docker`, which stores data in volumes.
  */
-export function checkNoDataDirInDocker(topology: Topology, { problems }: RuleContext): void {
+export function checkNoDataDirInDocker(topology: Topology, { problems }: ValidationRuleContext): void {
   if (topology.runtime !== "docker") return;
   const keys = ["redis.dataDir", ...topology.redis.nodes.map((node) => getNodeSettingKey(node, "dataDir"))];
   for (const key of keys.filter((each) => problems.positions.keys.has(each))) {
@@ -64,7 +64,7 @@ export function checkNoDataDirInDocker(topology: Topology, { problems }: RuleCon
  * Reports an error if the file enables protected mode on a bridge network without authentication. Redis would
  * then accept connections only from its own container.
  */
-export function checkDockerProtectedMode(topology: Topology, { oncePerKey }: RuleContext): void {
+export function checkDockerProtectedMode(topology: Topology, { oncePerKey }: ValidationRuleContext): void {
   if (!usesBridgeNetwork(topology) || topology.security.auth !== "off") return;
   for (const { directives } of listAllNodes(topology)) {
     const { args, origin } = directives.findLast(({ name }) => name === "protected-mode") ?? {};
@@ -89,7 +89,7 @@ const FILE_DIRECTIVES = new Set([
  * Gives advice if a directive names a file with `runtime: docker`, because the path refers to the container
  * and not to the host.
  */
-export function checkContainerFilePaths(topology: Topology, { oncePerKey }: RuleContext): void {
+export function checkContainerFilePaths(topology: Topology, { oncePerKey }: ValidationRuleContext): void {
   if (topology.runtime !== "docker") return;
   for (const { name, args, key } of listConfiguredDirectives(topology)) {
     if (!FILE_DIRECTIVES.has(name === "sentinel" ? (args[0] ?? "") : name)) continue;

@@ -1,11 +1,11 @@
 import { getMinDownAfterMs } from "../settings/failover-profiles.ts";
 import { getSentinelMajority, type Topology } from "../topology.ts";
 import { formatDuration, parseSize } from "../../base/units.ts";
-import { listConfiguredDirectives, findDirectiveKey, type RuleContext } from "./validation-rule.ts";
+import { listConfiguredDirectives, findConfigKeyForDirective, type ValidationRuleContext } from "./validation-rule.ts";
 
 /** Reports an error if the quorum exceeds the number of Sentinels, so that no failover could start. */
 
-export function checkQuorumAttainable(topology: Topology, { problems }: RuleContext): void {
+export function checkQuorumAttainable(topology: Topology, { problems }: ValidationRuleContext): void {
   if (problems.hasError("sentinel.quorum", "sentinel.count")) return;
   const { quorum, nodes } = topology.sentinel;
   if (quorum <= nodes.length) return;
@@ -19,7 +19,7 @@ export function checkQuorumAttainable(topology: Topology, { problems }: RuleCont
  * Gives advice if there are fewer than three Sentinels, if their number is even, or if the quorum is not
  * exactly a majority.
  */
-export function checkSentinelCountAndQuorum(topology: Topology, { problems }: RuleContext): void {
+export function checkSentinelCountAndQuorum(topology: Topology, { problems }: ValidationRuleContext): void {
   if (problems.hasError("sentinel.quorum", "sentinel.count")) return;
   const { quorum, nodes } = topology.sentinel;
   const count = nodes.length;
@@ -47,7 +47,7 @@ export function checkSentinelCountAndQuorum(topology: Topology, { problems }: Ru
  * Reports an error if every replica has priority 0. Gives advice if there are no replicas or if their
  * priorities differ.
  */
-export function checkPromotableReplicas(topology: Topology, { problems }: RuleContext): void {
+export function checkPromotableReplicas(topology: Topology, { problems }: ValidationRuleContext): void {
   if (problems.hasError("redis.replicas")) return;
   const [, ...replicas] = topology.redis.nodes;
   const [first] = replicas;
@@ -57,7 +57,7 @@ export function checkPromotableReplicas(topology: Topology, { problems }: RuleCo
   }
   if (replicas.every((node) => node.priority === 0)) {
     const key =
-      findDirectiveKey(first, first.hidden ? "replica-announced" : "replica-priority") ?? "redis.config";
+      findConfigKeyForDirective(first, first.hidden ? "replica-announced" : "replica-priority") ?? "redis.config";
     const setting = first.hidden ? "replica-announced: no" : "replica-priority 0";
     problems.error(key, `${setting} is set on every replica, so no replica can be promoted`, {
       hint: "remove it from at least one replica",
@@ -86,7 +86,7 @@ const IDLE_CLIENT_BYTES = 64 * 1024;
  * Reports an error if `maxclients` or `maxmemory-clients` is too low for the cluster's own connections. Redis
  * rejects any client over the limit, including a Sentinel that needs to promote the node.
  */
-export function checkClientLimits(topology: Topology, { oncePerKey }: RuleContext): void {
+export function checkClientLimits(topology: Topology, { oncePerKey }: ValidationRuleContext): void {
   const minimum = 2 * topology.sentinel.nodes.length + topology.redis.nodes.length + VEDETTE_CONNECTIONS;
   const limits: [name: string, tooLow: (value: string) => boolean, hint: string][] = [
     ["maxclients", (value) => Number(value) < minimum, "the Redis default is 10000"],
@@ -115,7 +115,7 @@ function isBelow(size: string, minimum: number): boolean {
  * Reports an error if down-after is too short for the ping period. Sentinel would then mark a healthy new
  * master as down and fail over again.
  */
-export function checkMinDownAfter(topology: Topology, { problems }: RuleContext): void {
+export function checkMinDownAfter(topology: Topology, { problems }: ValidationRuleContext): void {
   if (problems.hasError("sentinel.downAfter", "sentinel.periods.ping")) return;
   const { downAfterMs, periods } = topology.sentinel;
   const minimum = getMinDownAfterMs(periods.ping);
@@ -133,7 +133,7 @@ export function checkMinDownAfter(topology: Topology, { problems }: RuleContext)
  * down, the INFO period is at most 1 s. If all replicas are rejected, the failover aborts with
  * `no-good-slave` and is retried only after twice the failover timeout.
  */
-export function checkMinPingPeriod(topology: Topology, { problems }: RuleContext): void {
+export function checkMinPingPeriod(topology: Topology, { problems }: ValidationRuleContext): void {
   if (problems.hasError("sentinel.periods")) return;
   const { ping, info } = topology.sentinel.periods;
   const minimum = Math.min(info, 1000) + 400;
@@ -148,7 +148,7 @@ export function checkMinPingPeriod(topology: Topology, { problems }: RuleContext
  * Gives advice if the failover timeout exceeds one minute, because a failed attempt is retried only after
  * twice that time.
  */
-export function checkFailoverTimeoutLength(topology: Topology, { problems }: RuleContext): void {
+export function checkFailoverTimeoutLength(topology: Topology, { problems }: ValidationRuleContext): void {
   const { failoverTimeoutMs } = topology.sentinel;
   if (failoverTimeoutMs <= 60_000) return;
   const retryDelay = formatDuration(2 * failoverTimeoutMs);

@@ -1,11 +1,11 @@
 import { isValidKubernetesPrefix } from "../settings/kubernetes-settings.ts";
 import { listAllNodes, type Topology } from "../topology.ts";
 import { formatDuration } from "../../base/units.ts";
-import { getNodeSettingKey, type RuleContext } from "./validation-rule.ts";
+import { getNodeSettingKey, type ValidationRuleContext } from "./validation-rule.ts";
 
 /** Reports an error if the cluster name is not a valid prefix for Kubernetes object names. */
 
-export function checkKubernetesClusterName({ runtime, name }: Topology, { problems }: RuleContext): void {
+export function checkKubernetesClusterName({ runtime, name }: Topology, { problems }: ValidationRuleContext): void {
   if (runtime !== "kubernetes" || isValidKubernetesPrefix(name)) return;
   problems.error("name", "must be at most 41 lowercase letters, digits and dashes on Kubernetes", {
     found: name,
@@ -32,7 +32,7 @@ const HOST_ONLY_KEYS: Record<string, string> = {
 };
 
 /** Reports an error for each key that refers to the host and so has no meaning on Kubernetes. */
-export function checkHostOnlyKeys(topology: Topology, { problems }: RuleContext): void {
+export function checkNoHostSettingsOnKubernetes(topology: Topology, { problems }: ValidationRuleContext): void {
   if (topology.runtime !== "kubernetes") return;
   const perNodeKeys = listAllNodes(topology).flatMap((node) =>
     ["bind", "announce", "dataDir"].map(
@@ -47,7 +47,7 @@ export function checkHostOnlyKeys(topology: Topology, { problems }: RuleContext)
 /** Reports an error for each feature that is not supported on Kubernetes, instead of ignoring it. */
 export function checkKubernetesFeatureSupport(
   { runtime, kubernetes, security, monitoring, proxy, console: consoleSettings }: Topology,
-  { problems }: RuleContext,
+  { problems }: ValidationRuleContext,
 ): void {
   if (runtime !== "kubernetes") return;
   const reportUnsupported = (key: string, hint: string) =>
@@ -84,7 +84,7 @@ const PARTITION_DETECTION_MS = 5_000;
  */
 export function checkKubernetesDownAfter(
   { runtime, sentinel }: Topology,
-  { problems, getSourceKey }: RuleContext,
+  { problems, getSourceKey }: ValidationRuleContext,
 ): void {
   if (runtime !== "kubernetes" || sentinel.downAfterMs >= PARTITION_DETECTION_MS) return;
   const text = `a master on a partitioned Kubernetes node accepts writes for up to ${formatDuration(PARTITION_DETECTION_MS)}, and a failover can complete sooner; those writes are dropped and saved for \`vedette lost-writes\``;

@@ -1,20 +1,20 @@
 import { listAllNodes, type ClusterNode, type Topology } from "../topology.ts";
-import type { ProblemCollector } from "../config-problems.ts";
+import type { ConfigProblemCollector } from "../config-problems.ts";
 
 /**
  * A validation rule that checks settings against each other. It reports an `error` if the configuration would
  * lose data, block the cluster or fail to start, and an `info` if it is valid but may be unintended.
  */
-export type ValidationRule = (topology: Topology, report: RuleContext) => void;
+export type ValidationRule = (topology: Topology, report: ValidationRuleContext) => void;
 
 /** The helpers with which a validation rule reports problems. */
-export interface RuleContext {
-  problems: ProblemCollector;
+export interface ValidationRuleContext {
+  problems: ConfigProblemCollector;
   /**
    * Reports only a rule's first problem for each key, because one key often applies the same setting to many
    * nodes.
    */
-  oncePerKey: Pick<ProblemCollector, "error" | "info">;
+  oncePerKey: Pick<ConfigProblemCollector, "error" | "info">;
   /**
    * Maps a setting to the key in the file that it came from, such as `redis.nodes.redis-slave-1.port` →
    * `redis.port`.
@@ -40,7 +40,7 @@ export function listConfiguredDirectives(
  * Returns the key in the configuration file that sets this directive for a node, or null if the file does not
  * set it.
  */
-export function findDirectiveKey({ directives }: ClusterNode, name: string): string | null {
+export function findConfigKeyForDirective({ directives }: ClusterNode, name: string): string | null {
   const origin = directives.find((directive) => directive.name === name)?.origin;
   return origin?.from === "file" ? origin.key : null;
 }

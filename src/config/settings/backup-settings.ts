@@ -8,15 +8,15 @@ import {
   fileKey,
   booleanKey,
   optionalKey,
-  plainKey,
+  unconvertedConfigKey,
   requiredKey,
   integerKey,
   type ConfigKey,
 } from "../config-keys.ts";
 import type { DirectiveSet } from "./tuning-profiles.ts";
 import { parseS3Url, formatS3Url, type S3Settings } from "../s3-url.ts";
-import { defineSection, type ResolvedValues } from "./config-sections.ts";
-import { mustError, stringSchema, booleanSchema } from "../value-schemas.ts";
+import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
+import { zodRequirementError, stringSchema, booleanSchema } from "../value-schemas.ts";
 import { tryOrNull } from "../../base/errors.ts";
 
 export const BACKUP_COMPRESSIONS = ["gzip", "none"] as const;
@@ -54,7 +54,7 @@ function isTimeZone(name: string): boolean {
 const createRecipientsSchema = () =>
   z.array(
     stringSchema("an age public key that starts with age1", /^age1[0-9a-z]+$/),
-    mustError("be a list of age recipients"),
+    zodRequirementError("be a list of age recipients"),
   );
 
 const s3Section = defineSection(
@@ -69,7 +69,7 @@ const s3Section = defineSection(
       (endpoint) => endpoint ?? "Amazon S3",
     ),
     region: nullableKey(
-      () => z.string(mustError("be a region such as eu-central-1")),
+      () => z.string(zodRequirementError("be a region such as eu-central-1")),
       "The bucket's region, such as eu-central-1",
       (region) => region ?? "from the environment",
     ),
@@ -93,14 +93,14 @@ const s3Key: ConfigKey<S3Settings | null> = {
     value === null ? [[path, "none"]] : s3Section.toRows({ ...value, url: formatS3Url(value) }, path),
 };
 
-export type BackupSettings = ResolvedValues<typeof BACKUP_KEYS>;
+export type BackupSettings = ResolvedConfigValues<typeof BACKUP_KEYS>;
 
 const BACKUP_KEYS = {
   dir: directoryKey("backups", "The directory in which backups are stored"),
   /** An S3 bucket to use instead of `backup.dir`. */
   s3: s3Key,
   compression: enumKey(BACKUP_COMPRESSIONS, "gzip"),
-  recipients: plainKey<string[]>(
+  recipients: unconvertedConfigKey<string[]>(
     createRecipientsSchema,
     [],
     "The age public keys for which backups are encrypted; default: no encryption",

@@ -1,6 +1,6 @@
 import * as z from "zod";
 import { BACKUP_SECTION } from "./backup-settings.ts";
-import { CONSOLE_KEY } from "./console-settings.ts";
+import { CONSOLE_SECTION } from "./console-settings.ts";
 import { IMAGES_SECTION, RESOURCES_SECTION } from "./container-settings.ts";
 import { DOCKER_SECTION } from "./docker-settings.ts";
 import { DURABILITY_LEVELS } from "./durability.ts";
@@ -13,18 +13,18 @@ import {
   durationKey,
   fileKey,
   onOffKey,
-  plainKey,
+  unconvertedConfigKey,
   sizeKey,
   integerKey,
 } from "../config-keys.ts";
-import { KUBERNETES_KEY } from "./kubernetes-settings.ts";
-import { MONITORING_KEY } from "./monitoring-settings.ts";
+import { KUBERNETES_SECTION } from "./kubernetes-settings.ts";
+import { MONITORING_SECTION } from "./monitoring-settings.ts";
 import { CLUSTER_NAME_PATTERN, NAMING_SCHEMES } from "../names-and-addresses.ts";
 import { WORKLOAD_PROFILES, NODE_SIZES } from "./tuning-profiles.ts";
-import { PROXY_KEY } from "./proxy-settings.ts";
-import { defineSection, type ResolvedValues } from "./config-sections.ts";
-import { SECURITY_KEY } from "./security-keys.ts";
-import { hostSchema, mustError, enumSchema, stringSchema, booleanSchema } from "../value-schemas.ts";
+import { PROXY_SECTION } from "./proxy-settings.ts";
+import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
+import { SECURITY_SECTION } from "./security-keys.ts";
+import { hostSchema, zodRequirementError, enumSchema, stringSchema, booleanSchema } from "../value-schemas.ts";
 
 export const RUNTIME_KINDS = ["local", "docker", "kubernetes"] as const;
 
@@ -38,19 +38,19 @@ function profilesSchema() {
   const profileSchema = enumSchema(WORKLOAD_PROFILES);
   return z.union(
     [profileSchema, z.array(profileSchema)],
-    mustError(`be one of ${WORKLOAD_PROFILES.join(", ")}, or a list of them`),
+    zodRequirementError(`be one of ${WORKLOAD_PROFILES.join(", ")}, or a list of them`),
   );
 }
 
 /** The top-level keys of the configuration file, except `redis` and `sentinel`. */
 const KEYS = {
-  name: plainKey(clusterNameSchema, "mymaster", "The cluster name, which is also the Sentinel master name"),
+  name: unconvertedConfigKey(clusterNameSchema, "mymaster", "The cluster name, which is also the Sentinel master name"),
   naming: enumKey(
     NAMING_SCHEMES,
     "roles",
     "How data nodes are named: redis-master and redis-slave-1 (roles), or redis-1 and redis-2 (numbered)",
   ),
-  runtime: plainKey<(typeof RUNTIME_KINDS)[number]>(
+  runtime: unconvertedConfigKey<(typeof RUNTIME_KINDS)[number]>(
     () => enumSchema(RUNTIME_KINDS),
     "local",
     "Where the nodes run: as processes on this host (local), in containers on this host (docker), or as pods (kubernetes)",
@@ -63,8 +63,8 @@ const KEYS = {
   images: IMAGES_SECTION,
   resources: RESOURCES_SECTION,
   docker: DOCKER_SECTION,
-  kubernetes: KUBERNETES_KEY,
-  production: plainKey(booleanSchema, false, "Require the cluster name to be typed to confirm a drill"),
+  kubernetes: KUBERNETES_SECTION,
+  production: unconvertedConfigKey(booleanSchema, false, "Require the cluster name to be typed to confirm a drill"),
   failover: defineSection(
     {
       /** The profile that supplies the `sentinel` settings that the file does not set. */
@@ -81,7 +81,7 @@ const KEYS = {
       propagate: onOffKey("on", "Send a Sentinel's failover decision to the other Sentinels immediately"),
     },
     "Failure detection and failover",
-    mustError("be a mapping such as { detection: fast, onCrash: on, propagate: on }"),
+    zodRequirementError("be a mapping such as { detection: fast, onCrash: on, propagate: on }"),
   ),
   durability: enumKey(DURABILITY_LEVELS, "async", "How well acknowledged writes are protected against failures"),
   stateDir: directoryKey(".vedette", "The directory for data, logs and generated configuration files"),
@@ -90,7 +90,7 @@ const KEYS = {
   size: nullableKey(() => enumSchema(NODE_SIZES), "A preset for the maxmemory of each node"),
   bind: addressListKey("127.0.0.1", "The addresses that every node listens on"),
   announce: nullableKey(hostSchema, "The address that other nodes, Sentinels and clients use to reach the nodes"),
-  security: SECURITY_KEY,
+  security: SECURITY_SECTION,
   supervisor: defineSection({
     restarts: integerKey(
       0,
@@ -122,11 +122,11 @@ const KEYS = {
     },
     "The limits that a drill must meet to pass",
   ),
-  proxy: PROXY_KEY,
-  console: CONSOLE_KEY,
-  monitoring: MONITORING_KEY,
+  proxy: PROXY_SECTION,
+  console: CONSOLE_SECTION,
+  monitoring: MONITORING_SECTION,
 };
 
-export type ClusterSettings = ResolvedValues<typeof KEYS>;
+export type ClusterSettings = ResolvedConfigValues<typeof KEYS>;
 
 export const ROOT_SECTION = defineSection(KEYS);

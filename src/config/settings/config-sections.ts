@@ -1,11 +1,11 @@
 import * as z from "zod";
-import type { ConfigKey, SettingRow } from "../config-keys.ts";
-import { withDescription, MAPPING_ERROR, mustError } from "../value-schemas.ts";
+import type { ConfigKey, ConfigKeyValuePair } from "../config-keys.ts";
+import { withDescription, YAML_MAPPING_REQUIRED_ERROR, zodRequirementError } from "../value-schemas.ts";
 
 type KeyTable = Record<string, ConfigKey<unknown>>;
 
 /** The resolved values of a table of configuration keys, by field name. */
-export type ResolvedValues<Of extends KeyTable> = {
+export type ResolvedConfigValues<Of extends KeyTable> = {
   [Field in keyof Of]: ReturnType<Of[Field]["read"]>;
 };
 
@@ -14,7 +14,7 @@ export interface ConfigSection<Value> extends ConfigKey<Value> {
   /** Builds the schema of the section's mapping, optionally for only the keys that pass a filter. */
   createMappingSchema(isIncluded?: (name: string) => boolean): z.ZodObject;
   /** Returns display rows for only the fields that are present in `value`. */
-  toRows(value: Partial<Value>, path: string): SettingRow[];
+  toRows(value: Partial<Value>, path: string): ConfigKeyValuePair[];
 }
 
 /**
@@ -26,8 +26,8 @@ export interface ConfigSection<Value> extends ConfigKey<Value> {
 export function defineSection<Of extends KeyTable>(
   keys: Of,
   description?: string,
-  mappingError = MAPPING_ERROR,
-): ConfigSection<ResolvedValues<Of>> {
+  mappingError = YAML_MAPPING_REQUIRED_ERROR,
+): ConfigSection<ResolvedConfigValues<Of>> {
   const entries = Object.entries(keys).map(([field, key]) => ({ field, key, name: key.name ?? field }));
   const joinKeyPath = (path: string, name: string) => (path === "" ? name : `${path}.${name}`);
   const createMappingSchema = (isIncluded: (name: string) => boolean = () => true) => {
@@ -46,7 +46,7 @@ export function defineSection<Of extends KeyTable>(
           field,
           key.read(rawValues[name], joinKeyPath(path, name), values),
         ]),
-      ) as ResolvedValues<Of>;
+      ) as ResolvedConfigValues<Of>;
     },
     toRows: (value, path) =>
       entries.flatMap(({ field, key, name }) =>
@@ -56,13 +56,13 @@ export function defineSection<Of extends KeyTable>(
 }
 
 /** Defines a section that can also be written as `on` or `off`. It resolves to null when it is off. */
-export function switchableSection<Value>(
+export function onOffConfigSection<Value>(
   inner: ConfigSection<Value>,
   defaultState: "on" | "off",
   description?: string,
 ): ConfigKey<Value | null> {
   const createUnionSchema = () =>
-    z.union([z.enum(["on", "off"]), inner.createMappingSchema()], mustError("be on, off or a mapping"));
+    z.union([z.enum(["on", "off"]), inner.createMappingSchema()], zodRequirementError("be on, off or a mapping"));
   return {
     createSchema: () => withDescription(createUnionSchema(), description).nullish(),
     read(raw, path, values) {
@@ -75,11 +75,11 @@ export function switchableSection<Value>(
 }
 
 /** Adds an `on` row to the `vedette config show` output of a switchable section when it is enabled. */
-export function withEnabledRow<Value>(inner: ConfigKey<Value | null>): ConfigKey<Value | null> {
+export function withOnRowInConfigShow<Value>(inner: ConfigKey<Value | null>): ConfigKey<Value | null> {
   return {
     ...inner,
     toRows: (value, path) => [
-      ...(value === null ? [] : [[path, "on"] satisfies SettingRow]),
+      ...(value === null ? [] : [[path, "on"] satisfies ConfigKeyValuePair]),
       ...inner.toRows(value, path),
     ],
   };

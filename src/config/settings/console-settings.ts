@@ -1,6 +1,6 @@
 import { keyWithDefault, portKey } from "../config-keys.ts";
 import { getLocalConnectHost, isLoopback } from "../names-and-addresses.ts";
-import { defineSection, withEnabledRow, switchableSection, type ResolvedValues } from "./config-sections.ts";
+import { defineSection, withOnRowInConfigShow, onOffConfigSection, type ResolvedConfigValues } from "./config-sections.ts";
 import { hostSchema } from "../value-schemas.ts";
 
 const KEYS = {
@@ -12,10 +12,10 @@ const KEYS = {
   port: portKey(6500, "The port that the console listens on"),
 };
 
-export type ConsoleSettings = ResolvedValues<typeof KEYS>;
+export type ConsoleSettings = ResolvedConfigValues<typeof KEYS>;
 
-export const CONSOLE_KEY = withEnabledRow(
-  switchableSection(defineSection(KEYS), "on", "The web console, which shows the cluster status; default: on"),
+export const CONSOLE_SECTION = withOnRowInConfigShow(
+  onOffConfigSection(defineSection(KEYS), "on", "The web console, which shows the cluster status; default: on"),
 );
 
 /** The process name of the web console. */

@@ -1,10 +1,10 @@
 import * as z from "zod";
 import { AUX_SERVICE_IMAGES, ENGINE_IMAGES } from "./default-images.ts";
-import { defineKey, optionalKey, plainKey, type ConfigKey } from "../config-keys.ts";
-import { defineSection, type ResolvedValues } from "./config-sections.ts";
+import { defineConfigKey, optionalKey, unconvertedConfigKey, type ConfigKey } from "../config-keys.ts";
+import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
 import type { ServerEngine } from "./docker-settings.ts";
-import type { ValueResolver } from "../value-resolver.ts";
-import { mustError, sizeSchema, stringSchema } from "../value-schemas.ts";
+import type { ConfigValueResolver } from "../value-resolver.ts";
+import { zodRequirementError, sizeSchema, stringSchema } from "../value-schemas.ts";
 import { formatSize } from "../../base/units.ts";
 
 /** Placeholder for the Redis image when its default is derived from `docker.engine`. */
@@ -12,7 +12,7 @@ const IMAGE_FROM_ENGINE = "";
 
 function imageKey(fallback: string, service: string): ConfigKey<string> {
   const pattern = /^[a-z0-9][a-z0-9._/:-]*:[A-Za-z0-9_][\w.-]{0,127}(?:@sha256:[0-9a-f]{64})?$/;
-  return plainKey(
+  return unconvertedConfigKey(
     () => stringSchema(`an image name with a tag, such as ${ENGINE_IMAGES.redis}`, pattern),
     fallback,
     `The image for ${service}`,
@@ -29,7 +29,7 @@ const IMAGE_KEYS = {
 };
 
 /** The container images for Docker and Kubernetes. */
-export type ImageSettings = ResolvedValues<typeof IMAGE_KEYS>;
+export type ImageSettings = ResolvedConfigValues<typeof IMAGE_KEYS>;
 
 export const IMAGES_SECTION = defineSection(
   IMAGE_KEYS,
@@ -40,7 +40,7 @@ export const IMAGES_SECTION = defineSection(
 export function withDefaultRedisImage(
   images: ImageSettings,
   engine: ServerEngine,
-  values: ValueResolver,
+  values: ConfigValueResolver,
 ): ImageSettings {
   if (images.redis !== IMAGE_FROM_ENGINE) return images;
   values.origins.set("images.redis", { from: "derived", reason: `docker.engine ${engine}` });
@@ -48,7 +48,7 @@ export function withDefaultRedisImage(
 }
 
 function cpuCountSchema() {
-  const message = mustError("be a number of CPU cores, such as 0.5 or 2");
+  const message = zodRequirementError("be a number of CPU cores, such as 0.5 or 2");
   return z.number(message).min(0.01, message).max(1024, message);
 }
 
@@ -56,7 +56,7 @@ const RESOURCE_KEYS = {
   /** The memory limit of each Redis container, in bytes. If null, `getDefaultMemoryLimit` computes it. */
   memoryBytes: {
     name: "memory",
-    ...defineKey(
+    ...defineConfigKey(
       sizeSchema,
       "The memory limit of each Redis container; default: twice maxmemory plus 128mb",
       (raw, path, values) => (raw === undefined ? null : values.resolveSize(path, raw, 0)),
@@ -67,7 +67,7 @@ const RESOURCE_KEYS = {
 };
 
 /** The resource limits of each Redis container on Docker and Kubernetes. */
-export type ResourceSettings = ResolvedValues<typeof RESOURCE_KEYS>;
+export type ResourceSettings = ResolvedConfigValues<typeof RESOURCE_KEYS>;
 
 export const RESOURCES_SECTION = defineSection(
   RESOURCE_KEYS,

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { enumKey, plainKey } from "../config-keys.ts";
+import { enumKey, unconvertedConfigKey } from "../config-keys.ts";
 import { defineSection } from "./config-sections.ts";
 import { isValidClusterSubnet, normalizeSubnet } from "../docker-subnet.ts";
 
@@ -21,7 +21,7 @@ function subnetSchema() {
 const KEYS = {
   /** `bridge` gives each node a fixed address in a dedicated network. `host` uses the host's network. */
   network: enumKey(["bridge", "host"], "bridge", "A dedicated Docker network (bridge), or the host's network (host, Linux only)"),
-  subnet: plainKey(
+  subnet: unconvertedConfigKey(
     subnetSchema,
     "172.28.0.0/24",
     "The subnet of the bridge network (a larger one, such as /20, allows more containers); default: 172.28.0.0/24",

@@ -51,6 +51,6 @@ const MIN_START_DOWN_AFTER_MS = 1500;
  * Returns the down-after to store in sentinel.conf, in ms. It must be safe with the built-in ping period,
  * because `SENTINEL SET` persists across restarts and `SENTINEL DEBUG` does not.
  */
-export function getStartDownAfterMs(downAfterMs: number): number {
+export function getSentinelConfDownAfterMs(downAfterMs: number): number {
   return Math.max(MIN_START_DOWN_AFTER_MS, downAfterMs);
 }

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { ProblemCollector, TopologyError } from "../config-problems.ts";
+import { ConfigProblemCollector, TopologyError } from "../config-problems.ts";
 import { parseTopology } from "../load-topology.ts";
 import { resolveTopology } from "../resolve-topology.ts";
 
@@ -29,7 +29,7 @@ it("uses the Service IPs from a pod's environment instead of DNS", () => {
     ["REDIS_0", "REDIS_1", "SENTINEL_0"].map((id, n) => [`CACHE_${id}_SERVICE_HOST`, `10.96.0.${n + 1}`]),
   );
   const raw = { name: "cache", redis: { replicas: 1 }, sentinel: { count: 1 } };
-  const sources = { baseDir: "/state", problems: new ProblemCollector("x"), read: () => "" };
+  const sources = { baseDir: "/state", problems: new ConfigProblemCollector("x"), read: () => "" };
   const { resolved, errors } = resolveTopology(raw, null, sources, "kubernetes", env);
   expect(errors).toEqual([]);
   const { redis, sentinel } = resolved.topology;

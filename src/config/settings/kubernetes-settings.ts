@@ -1,9 +1,9 @@
 import * as z from "zod";
-import { NODE_IMAGE } from "./default-images.ts";
-import { onOffKey, optionalKey, plainKey, nullableKey, keyWithDefault, type ConfigKey } from "../config-keys.ts";
-import { defineSection, type ResolvedValues } from "./config-sections.ts";
-import { MAPPING_ERROR, mustError, stringSchema } from "../value-schemas.ts";
-import type { ValueResolver } from "../value-resolver.ts";
+import { NODEJS_IMAGE } from "./default-images.ts";
+import { onOffKey, optionalKey, unconvertedConfigKey, nullableKey, keyWithDefault, type ConfigKey } from "../config-keys.ts";
+import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
+import { YAML_MAPPING_REQUIRED_ERROR, zodRequirementError, stringSchema } from "../value-schemas.ts";
+import type { ConfigValueResolver } from "../value-resolver.ts";
 
 /** Matches a DNS label, the format of many Kubernetes object names. */
 const DNS_LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
@@ -13,7 +13,7 @@ const QUANTITY = /^[1-9]\d*(?:\.\d+)?[KMGT]i?$/;
 
 const imageSchema = () =>
   stringSchema(
-    `an image name with a tag, such as ${NODE_IMAGE}`,
+    `an image name with a tag, such as ${NODEJS_IMAGE}`,
     /^[^\s:]+(?::\d+\/[^\s:]+)?:[\w.-]+$/,
   );
 
@@ -31,12 +31,12 @@ export const RESERVED_POD_LABELS =
   /^(?:app\.kubernetes\.io\/(?:name|instance|component|managed-by)|vedette\.io\/.*)$/;
 
 function labelsSchema() {
-  const message = mustError("be a mapping of label names to strings");
+  const message = zodRequirementError("be a mapping of label names to strings");
   const hasNoReservedLabel = (labels: object) =>
     !Object.keys(labels).some((name) => RESERVED_POD_LABELS.test(name));
   return z
     .record(z.string(), z.string(message), message)
-    .refine(hasNoReservedLabel, mustError("not contain labels that Vedette uses in pod selectors"));
+    .refine(hasNoReservedLabel, zodRequirementError("not contain labels that Vedette uses in pod selectors"));
 }
 
 /**
@@ -45,25 +45,25 @@ function labelsSchema() {
  */
 function resourcesSchema() {
   const amountsSchema = () =>
-    z.record(z.string(), z.union([z.string(), z.number()]), MAPPING_ERROR).optional();
+    z.record(z.string(), z.union([z.string(), z.number()]), YAML_MAPPING_REQUIRED_ERROR).optional();
   return z.strictObject(
     { requests: amountsSchema(), limits: amountsSchema() },
-    mustError("be a mapping with requests and limits"),
+    zodRequirementError("be a mapping with requests and limits"),
   );
 }
 
 function podSchedulingSchema() {
   const listSchema = () =>
-    z.array(z.record(z.string(), z.unknown()), mustError("be a list of mappings")).optional();
+    z.array(z.record(z.string(), z.unknown()), zodRequirementError("be a list of mappings")).optional();
   return z.strictObject(
     {
-      nodeSelector: z.record(z.string(), z.string(), MAPPING_ERROR).optional(),
+      nodeSelector: z.record(z.string(), z.string(), YAML_MAPPING_REQUIRED_ERROR).optional(),
       tolerations: listSchema(),
       topologySpreadConstraints: listSchema(),
       imagePullSecrets: listSchema(),
       priorityClassName: z.string().optional(),
     },
-    MAPPING_ERROR,
+    YAML_MAPPING_REQUIRED_ERROR,
   );
 }
 
@@ -91,7 +91,7 @@ const KEYS = {
     "8Gi",
     "The volume size of the supervisor pod, where backups are created and stored",
   ),
-  image: keyWithDefault(imageSchema, NODE_IMAGE, "The Node.js image that runs Vedette"),
+  image: keyWithDefault(imageSchema, NODEJS_IMAGE, "The Node.js image that runs Vedette"),
   vedetteImage: optionalKey(
     imageSchema,
     "none (Vedette is deployed with the Kubernetes objects)",
@@ -113,15 +113,15 @@ const KEYS = {
     "The Kubernetes requests and limits of each data node; default: derived from maxmemory",
     (value) => (value === null ? "derived from maxmemory" : formatJson(value)),
   ),
-  labels: plainKey<Record<string, string>>(labelsSchema, {}, "Additional labels for all objects", formatJson),
+  labels: unconvertedConfigKey<Record<string, string>>(labelsSchema, {}, "Additional labels for all objects", formatJson),
   networkPolicy: onOffKey("off", 'Allow only pods with the label NAME-client: "true" to connect to the nodes'),
   pods: nullableKey(podSchedulingSchema, "Additional fields for the spec of all pods", formatJson),
 };
 
 /** The settings for running a cluster on Kubernetes. The top-level `images` and `resources` also apply. */
-export type KubernetesSettings = ResolvedValues<typeof KEYS>;
+export type KubernetesSettings = ResolvedConfigValues<typeof KEYS>;
 
-export const KUBERNETES_KEY: ConfigKey<KubernetesSettings> = defineSection(
+export const KUBERNETES_SECTION: ConfigKey<KubernetesSettings> = defineSection(
   KEYS,
   "Settings for runtime: kubernetes",
 );
@@ -151,7 +151,7 @@ export function getKubernetesObjectName(cluster: string, suffix: string): string
  *
  * @param env the environment of a container in the cluster's namespace
  */
-export function getServiceHost(
+export function getKubernetesServiceHost(
   cluster: string,
   node: string,
   env: Readonly<Record<string, string | undefined>>,
@@ -176,7 +176,7 @@ const SENTINEL_PERIODS_MS = {
  * monitoring is off because Kubernetes clusters usually have their own. Also disables the console and
  * shortens the Sentinel periods.
  */
-export function applyKubernetesDefaults(hasSecurity: boolean, values: ValueResolver): void {
+export function applyKubernetesDefaults(hasSecurity: boolean, values: ConfigValueResolver): void {
   const monitoringDefaults = {
     monitoring: "off",
     "monitoring.prometheus": "off",

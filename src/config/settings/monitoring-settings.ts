@@ -5,7 +5,7 @@ import {
   keyWithDefault,
   durationKey,
   fileKey,
-  defineKey,
+  defineConfigKey,
   portKey,
   requiredKey,
   sizeKey,
@@ -14,11 +14,11 @@ import {
 import {
   optionalSection,
   defineSection,
-  withEnabledRow,
-  switchableSection,
-  type ResolvedValues,
+  withOnRowInConfigShow,
+  onOffConfigSection,
+  type ResolvedConfigValues,
 } from "./config-sections.ts";
-import { mustError, stringSchema } from "../value-schemas.ts";
+import { zodRequirementError, stringSchema } from "../value-schemas.ts";
 import { formatDuration } from "../../base/units.ts";
 
 import * as shapes from "../value-schemas.ts";
@@ -38,19 +38,19 @@ const GRAFANA_KEYS = {
   port: portKey(3001, "The Grafana port"),
   passwordFile: fileKey("A file with the Grafana admin password; by default a password is generated", "generated"),
 };
-export type GrafanaSettings = ResolvedValues<typeof GRAFANA_KEYS>;
+export type GrafanaSettings = ResolvedConfigValues<typeof GRAFANA_KEYS>;
 
 const emailSchema = () => stringSchema("an email address", /^\S+@\S+$/);
 const smarthostSchema = () =>
   stringSchema("an address in the form host:port", /^[^\s:]\S*:\d+$/).refine(
     (host) => Number(host.split(":").at(-1)) <= 65_535,
-    mustError("have a port no higher than 65535"),
+    zodRequirementError("have a port no higher than 65535"),
   );
 const httpUrlSchema = () => {
   const description = "an http:// or https:// URL";
   return stringSchema(description, /^https?:\/\/\S+$/).refine(
     (url) => URL.canParse(url),
-    mustError(`be ${description}`),
+    zodRequirementError(`be ${description}`),
   );
 };
 
@@ -81,10 +81,10 @@ const ALERTMANAGER_KEYS = {
     }),
   ),
 };
-export type AlertmanagerSettings = ResolvedValues<typeof ALERTMANAGER_KEYS>;
+export type AlertmanagerSettings = ResolvedConfigValues<typeof ALERTMANAGER_KEYS>;
 
 const alertmanagerKey: ConfigKey<AlertmanagerSettings | null> = {
-  ...switchableSection(defineSection(ALERTMANAGER_KEYS), "off"),
+  ...onOffConfigSection(defineSection(ALERTMANAGER_KEYS), "off"),
   toRows: (value, path) =>
     value === null
       ? [[path, "off"]]
@@ -104,19 +104,19 @@ function describeWebhook({ webhook, webhookFile }: AlertmanagerSettings): string
 }
 
 function alertKey({ forMs, threshold }: AlertDefault) {
-  const thresholdKey = defineKey<number, number | null>(
-    () => z.number(mustError("be a number")).positive(mustError("be greater than 0")),
+  const thresholdKey = defineConfigKey<number, number | null>(
+    () => z.number(zodRequirementError("be a number")).positive(zodRequirementError("be greater than 0")),
     "The threshold at which the alert fires",
     (raw, path, values) => (threshold === null ? null : values.resolve(path, raw, threshold)),
   );
-  const forKey = defineKey<string, number>(
+  const forKey = defineConfigKey<string, number>(
     shapes.durationSchema,
     "How long the condition must hold before the alert fires",
     (raw, path, values) =>
       raw === "0s" ? values.resolve(path, 0, forMs) : values.resolveDuration(path, raw, forMs),
     formatDuration,
   );
-  return switchableSection(
+  return onOffConfigSection(
     defineSection({
       forMs: { ...forKey, name: "for" },
       threshold: threshold === null ? { ...thresholdKey, toRows: () => [] } : thresholdKey,
@@ -137,14 +137,14 @@ function portSectionKey(name: string, fallback: number, description: string): Co
 }
 
 function timeScaleSchema() {
-  const message = mustError("be a number from 0.01 to 10");
+  const message = zodRequirementError("be a number from 0.01 to 10");
   return z.number(message).min(0.01, message).max(10, message);
 }
 
 const KEYS = {
   exporterPort: portSectionKey("exporters", 9121, "The port of the first exporter (the others use the following ports)"),
-  prometheus: switchableSection(prometheusSection, "on"),
-  grafana: switchableSection(defineSection(GRAFANA_KEYS), "on"),
+  prometheus: onOffConfigSection(prometheusSection, "on"),
+  grafana: onOffConfigSection(defineSection(GRAFANA_KEYS), "on"),
   alertmanager: alertmanagerKey,
   supervisorPort: portSectionKey("supervisor", 9120, "The port of the supervisor's metrics endpoint"),
   alerts: defineSection(
@@ -167,10 +167,10 @@ const KEYS = {
 };
 
 /** The settings of the monitoring stack: exporters, Prometheus, Grafana and Alertmanager. */
-export type MonitoringSettings = ResolvedValues<typeof KEYS>;
+export type MonitoringSettings = ResolvedConfigValues<typeof KEYS>;
 
-export const MONITORING_KEY = withEnabledRow(
-  switchableSection(defineSection(KEYS), "on", "The monitoring services; default: on"),
+export const MONITORING_SECTION = withOnRowInConfigShow(
+  onOffConfigSection(defineSection(KEYS), "on", "The monitoring services; default: on"),
 );
 
 /** Returns the absolute paths of the files that hold Alertmanager's credentials. */

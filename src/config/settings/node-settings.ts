@@ -1,20 +1,20 @@
 import * as z from "zod";
-import { nullableKey, durationKey, defineKey, portKey, integerKey } from "../config-keys.ts";
-import { defineSection, type ResolvedValues } from "./config-sections.ts";
+import { nullableKey, durationKey, defineConfigKey, portKey, integerKey } from "../config-keys.ts";
+import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
 import * as shapes from "../value-schemas.ts";
-import { MAPPING_ERROR, mustError } from "../value-schemas.ts";
+import { YAML_MAPPING_REQUIRED_ERROR, zodRequirementError } from "../value-schemas.ts";
 
 /** Returns the schema of a `config` mapping from directive names to values. */
 
 function directivesSchema(id: string, fileName: string) {
-  const message = mustError("be a string, a number, true or false, or a list of them");
+  const message = zodRequirementError("be a string, a number, true or false, or a list of them");
   const scalar = z.union([z.string(), z.number(), z.boolean()], message);
   const value = z.union(
-    [scalar, z.array(scalar, message).min(1, mustError("not be an empty list"))],
+    [scalar, z.array(scalar, message).min(1, zodRequirementError("not be an empty list"))],
     message,
   );
   return z
-    .record(z.string(), value, mustError("be a mapping of directives to values"))
+    .record(z.string(), value, zodRequirementError("be a mapping of directives to values"))
     .meta({
       id,
       description: `Any ${fileName} directive. Use a list to repeat a directive where Redis allows it.`,
@@ -39,19 +39,19 @@ function createNodeShape(config: typeof redisConfigSchema) {
 
 function redisNodesSchema() {
   const dataDir = shapes.pathSchema("a directory").describe("The directory for this node's RDB and AOF files").optional();
-  const node = z.strictObject({ ...createNodeShape(redisConfigSchema), dataDir }, MAPPING_ERROR);
-  return z.record(z.string(), node.nullable(), MAPPING_ERROR).describe("Overrides for individual data nodes").nullable();
+  const node = z.strictObject({ ...createNodeShape(redisConfigSchema), dataDir }, YAML_MAPPING_REQUIRED_ERROR);
+  return z.record(z.string(), node.nullable(), YAML_MAPPING_REQUIRED_ERROR).describe("Overrides for individual data nodes").nullable();
 }
 
 function sentinelNodesSchema() {
-  const node = z.strictObject(createNodeShape(sentinelConfigSchema), MAPPING_ERROR);
-  return z.record(z.string(), node.nullable(), MAPPING_ERROR).describe("Overrides for individual Sentinels").nullable();
+  const node = z.strictObject(createNodeShape(sentinelConfigSchema), YAML_MAPPING_REQUIRED_ERROR);
+  return z.record(z.string(), node.nullable(), YAML_MAPPING_REQUIRED_ERROR).describe("Overrides for individual Sentinels").nullable();
 }
 
 const REDIS_KEYS = {
   replicas: integerKey(0, 99, 3, "The number of replicas, not counting the master"),
   port: portKey(6379, "The port of the initial master (the replicas use the following ports)"),
-  dataDir: defineKey(
+  dataDir: defineConfigKey(
     () => shapes.pathSchema("a directory"),
     "The base directory for data; each node uses dataDir/NODE",
     (raw, path, values) => values.resolveOptionalPath(path, raw),
@@ -88,10 +88,10 @@ const SENTINEL_KEYS = {
 };
 
 export const REDIS_SECTION = defineSection(REDIS_KEYS);
-export type RedisSettings = ResolvedValues<typeof REDIS_KEYS>;
+export type RedisSettings = ResolvedConfigValues<typeof REDIS_KEYS>;
 
 export const SENTINEL_SECTION = defineSection(SENTINEL_KEYS);
-export type SentinelSettings = ResolvedValues<typeof SENTINEL_KEYS>;
+export type SentinelSettings = ResolvedConfigValues<typeof SENTINEL_KEYS>;
 
 /** The settings that can be overridden for an individual data node or Sentinel. */
-export type NodeSettings = z.infer<z.ZodObject<ReturnType<typeof createNodeShape>>>;
+export type PerNodeOverrides = z.infer<z.ZodObject<ReturnType<typeof createNodeShape>>>;

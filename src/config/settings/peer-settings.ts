@@ -1,6 +1,6 @@
 import { listAllNodes, type Topology } from "../topology.ts";
 import { isIpAddress } from "../names-and-addresses.ts";
-import type { ProblemCollector } from "../config-problems.ts";
+import type { ConfigProblemCollector } from "../config-problems.ts";
 import { formatTypoSuggestion } from "../../base/typo-suggestions.ts";
 import type { SettingOrigin } from "../value-resolver.ts";
 
@@ -45,7 +45,7 @@ export function checkNodeNames(
   kind: "redis" | "sentinel",
   ids: string[],
   nodes: Record<string, unknown>,
-  problems: ProblemCollector,
+  problems: ConfigProblemCollector,
 ): void {
   if (problems.hasError(kind === "redis" ? "redis.replicas" : "sentinel.count")) return;
   const otherKindPattern = kind === "redis" ? /^redis-sentinel-/ : /^redis-(?:master$|slave-|\d+$)/;

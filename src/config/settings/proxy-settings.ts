@@ -1,6 +1,6 @@
 import { addressListKey, durationKey, portKey, portOrOffKey } from "../config-keys.ts";
 import { getLocalConnectHost } from "../names-and-addresses.ts";
-import { defineSection, withEnabledRow, switchableSection, type ResolvedValues } from "./config-sections.ts";
+import { defineSection, withOnRowInConfigShow, onOffConfigSection, type ResolvedConfigValues } from "./config-sections.ts";
 
 const LOOPBACK = "127.0.0.1";
 
@@ -19,10 +19,10 @@ const KEYS = {
   checkIntervalMs: durationKey("checkInterval", "500ms", "The interval between health checks of each node and Sentinel"),
 };
 
-export type ProxySettings = ResolvedValues<typeof KEYS>;
+export type ProxySettings = ResolvedConfigValues<typeof KEYS>;
 
-export const PROXY_KEY = withEnabledRow(
-  switchableSection(
+export const PROXY_SECTION = withOnRowInConfigShow(
+  onOffConfigSection(
     defineSection(KEYS),
     "off",
     "A proxy that gives clients without Sentinel support a fixed address for the master; default: off",

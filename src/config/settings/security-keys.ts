@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import * as z from "zod";
-import { nullableKey, keyWithDefault, fileKey, plainKey, type ConfigKey, type SettingRow } from "../config-keys.ts";
-import type { ProblemCollector } from "../config-problems.ts";
-import { optionalSection, defineSection, switchableSection, type ResolvedValues } from "./config-sections.ts";
+import { nullableKey, keyWithDefault, fileKey, unconvertedConfigKey, type ConfigKey, type ConfigKeyValuePair } from "../config-keys.ts";
+import type { ConfigProblemCollector } from "../config-problems.ts";
+import { optionalSection, defineSection, onOffConfigSection, type ResolvedConfigValues } from "./config-sections.ts";
 import {
   AUTH_MODES,
   CLIENT_CERT_MODES,
@@ -13,9 +13,9 @@ import {
   type SecuritySettings,
   type TlsSettings,
 } from "./security-settings.ts";
-import { mustError, enumSchema, onOffSchema, stringSchema } from "../value-schemas.ts";
+import { zodRequirementError, enumSchema, onOffSchema, stringSchema } from "../value-schemas.ts";
 import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE } from "../acl-users.ts";
-import type { ValueResolver } from "../value-resolver.ts";
+import type { ConfigValueResolver } from "../value-resolver.ts";
 
 /** The settings that `security: on` and `security: off` expand to. */
 const SHORTHANDS = {
@@ -24,8 +24,8 @@ const SHORTHANDS = {
 } as const;
 
 function stringListKey(description: string, pattern: RegExp, fallback: string[]): ConfigKey<string[]> {
-  return plainKey(
-    () => z.array(stringSchema(description, pattern), mustError(`be a list in which each item is ${description}`)),
+  return unconvertedConfigKey(
+    () => z.array(stringSchema(description, pattern), zodRequirementError(`be a list in which each item is ${description}`)),
     fallback,
     undefined,
     (items) => items.join(" "),
@@ -33,7 +33,7 @@ function stringListKey(description: string, pattern: RegExp, fallback: string[])
 }
 
 function commandSchema() {
-  const message = mustError("be a command");
+  const message = zodRequirementError("be a command");
   return z.string(message).min(1, message);
 }
 
@@ -96,16 +96,16 @@ const KEYS = {
 };
 
 const securitySection = defineSection(KEYS);
-type SecurityInput = ResolvedValues<typeof KEYS>;
+type SecurityInput = ResolvedConfigValues<typeof KEYS>;
 
-const switchableSecurity = switchableSection(
+const switchableSecurity = onOffConfigSection(
   securitySection,
   "off",
   "Authentication and encryption (on enables ACL users and TLS; see docs/security.md); default: off",
 );
 
 /** The `security` key. The paths of generated secrets that it returns are relative to the state directory. */
-export const SECURITY_KEY: ConfigKey<SecuritySettings> = {
+export const SECURITY_SECTION: ConfigKey<SecuritySettings> = {
   createSchema: () => switchableSecurity.createSchema(),
   read: readSecurity,
   toRows: listSecurityRows,
@@ -115,7 +115,7 @@ export const SECURITY_KEY: ConfigKey<SecuritySettings> = {
  * Resolves the `security` section. Setting a password source enables authentication, and enabling
  * authentication without a source generates a password.
  */
-function readSecurity(raw: unknown, _path: string, values: ValueResolver): SecuritySettings {
+function readSecurity(raw: unknown, _path: string, values: ConfigValueResolver): SecuritySettings {
   const { problems } = values;
   const shorthand = raw === "on" || raw === "off" ? SHORTHANDS[raw] : null;
   const origin = shorthand === null ? undefined : values.getFileOrigin("security");
@@ -168,7 +168,7 @@ function getPasswordSource({
 function resolveTlsSettings(
   settings: SecurityInput,
   isEnabled: boolean,
-  problems: ProblemCollector,
+  problems: ConfigProblemCollector,
 ): TlsSettings | null {
   const providedFiles = resolveProvidedFiles(settings, problems);
   if (isEnabled)
@@ -193,7 +193,7 @@ function resolveTlsSettings(
 function resolveClientCertMode(
   configured: ClientCertMode | null,
   providedFiles: TlsSettings["providedFiles"],
-  problems: ProblemCollector,
+  problems: ConfigProblemCollector,
 ): ClientCertMode {
   if (providedFiles === null) return configured ?? "optional";
   if (configured === "optional")
@@ -205,7 +205,7 @@ function resolveClientCertMode(
 
 function resolveProvidedFiles(
   { certificates }: SecurityInput,
-  problems: ProblemCollector,
+  problems: ConfigProblemCollector,
 ): TlsSettings["providedFiles"] {
   if (certificates === null) return null;
   const { ca, cert, key } = certificates;
@@ -218,15 +218,15 @@ function resolveProvidedFiles(
 }
 
 /** Returns the `vedette config show` rows for authentication and TLS. */
-function listSecurityRows({ auth, password, application: rules, tls }: SecuritySettings): SettingRow[] {
+function listSecurityRows({ auth, password, application: rules, tls }: SecuritySettings): ConfigKeyValuePair[] {
   const providedFiles = Object.entries(tls?.providedFiles ?? {});
   return [
     ["security.auth", auth],
     [getPasswordKey(password), describeSecretSource(password)],
     ...(auth === "acl" ? applicationSection.toRows(rules, "security.application") : []),
     ["security.tls", tls === null ? "off" : "on"],
-    ...(tls === null ? [] : [["security.clientCertificates", tls.clients] satisfies SettingRow]),
-    ...providedFiles.map(([part, path]): SettingRow => [`security.certificates.${part}`, path]),
+    ...(tls === null ? [] : [["security.clientCertificates", tls.clients] satisfies ConfigKeyValuePair]),
+    ...providedFiles.map(([part, path]): ConfigKeyValuePair => [`security.certificates.${part}`, path]),
   ];
 }
 

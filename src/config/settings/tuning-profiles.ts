@@ -100,7 +100,7 @@ function formatLines(lines: string[][]): string {
  * Returns the default directives of every data node, before sizes, profiles and user settings apply. They
  * appear in redis.conf in this order.
  */
-export function getRedisDefaults(replicas: number): DirectiveSet {
+export function getDefaultRedisDirectives(replicas: number): DirectiveSet {
   return {
     "protected-mode": [["yes"]],
     loglevel: [["notice"]],

@@ -59,7 +59,7 @@ async function repairAndStart(ctx: Context, id: NodeId): Promise<{ pid: number; 
 /**
  * Returns the auxiliary service host for the process restarter. Its `start` first moves corrupted data aside.
  */
-export function createRepairingAuxServiceHost(ctx: Context): Pick<AuxServiceHost, "inspect" | "start"> {
+export function createSelfRepairingAuxLauncher(ctx: Context): Pick<AuxServiceHost, "inspect" | "start"> {
   return { inspect: () => ctx.runtime.auxServices.inspect(), start: (id) => repairAndStart(ctx, id) };
 }
 
@@ -75,7 +75,7 @@ export async function reloadAuxService(ctx: Context, id: NodeId): Promise<void> 
  * Returns the proxy to normal operation after it was held while no Sentinel was running. Reloads it, or
  * starts it if it is not running.
  */
-export async function releaseProxy(ctx: Context): Promise<void> {
+export async function resumeNormalProxyRouting(ctx: Context): Promise<void> {
   await prepareAuxServices(ctx);
   await ((await isProxyRunning(ctx)) ? reloadAuxService(ctx, PROXY_ID) : startAuxService(ctx, PROXY_ID));
 }
@@ -100,7 +100,7 @@ export async function applyProxyOverrides(ctx: Context): Promise<void> {
     return;
   await prepareAuxServices(ctx); // first, because the supervisor may start the next proxy process
   await auxServices.drainProxy();
-  await releaseProxy(ctx);
+  await resumeNormalProxyRouting(ctx);
   await awaitAuxServices(ctx, PROXY_READY_TIMEOUT_MS);
 }
 

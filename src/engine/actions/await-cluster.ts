@@ -1,9 +1,9 @@
-import { ProgressTracker, listNodeTasks } from "../../cluster/node-progress.ts";
+import { NodeProgressStallTracker, listLoadSyncSaveProgress } from "../../cluster/node-progress.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { ConnectionPool } from "../../redis/connection-pool.ts";
 import type { Context } from "../context.ts";
 import { observeCluster } from "../observe-cluster.ts";
-import { WaitReporter } from "./wait-reporter.ts";
+import { WaitProgressReporter } from "./wait-reporter.ts";
 import { pollLastValue } from "../../base/clock.ts";
 
 export interface AwaitClusterOptions {
@@ -44,11 +44,11 @@ export async function awaitCluster(
   const { clock } = ctx;
   const { stallTimeoutMs, signal, shouldGiveUp, reportProgress = false, summarize } = options;
   const pool = ctx.pool ?? new ConnectionPool();
-  const pace = new ProgressTracker();
-  const reporter = reportProgress ? new WaitReporter(ctx, pace) : null;
+  const pace = new NodeProgressStallTracker();
+  const reporter = reportProgress ? new WaitProgressReporter(ctx, pace) : null;
   const observeOnce = async () => {
     const snapshot = await observeCluster(ctx, pool);
-    const working = listNodeTasks(snapshot);
+    const working = listLoadSyncSaveProgress(snapshot);
     pace.record(clock.monotonic(), working);
     const missing = options.missing(snapshot);
     reporter?.update(missing, working, summarize?.(snapshot) ?? null);

@@ -1,8 +1,8 @@
-import { sortChangesToAvoidEviction } from "../../cluster/eviction.ts";
+import { sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { NodeId, ClusterNode } from "../../config/topology.ts";
-import { requireNode, withNode, queryNode, type Context } from "../context.ts";
-import { listTopologyUsers } from "../../runtimes/auth-config.ts";
+import { requireNode, withNodeConnection, queryNode, type Context } from "../context.ts";
+import { listTopologyAclUsers } from "../../runtimes/auth-config.ts";
 import { DENY_SCRIPTING_RULE } from "../../runtimes/temporary-overrides.ts";
 import { SCRIPTS_DISABLED_RECORD } from "../../state/state-records.ts";
 import { TLS_AUTH_CLIENTS_VALUES } from "../../render/redis/conf-layout.ts";
@@ -17,10 +17,10 @@ export async function setNodeConfig(
   id: NodeId,
   desired: readonly (readonly [name: string, value: string])[],
 ): Promise<void> {
-  const settings = sortChangesToAvoidEviction(desired, (setting) => setting.join(" "));
+  const settings = sortConfigSetsToAvoidEviction(desired, (setting) => setting.join(" "));
   const node = requireNode(ctx.topology, id);
   const refused = new Map<string, string>();
-  await withNode(ctx, node, async (redis) => {
+  await withNodeConnection(ctx, node, async (redis) => {
     const replies = await redis.callPipelined(
       settings.map((setting) => ["CONFIG", "SET", ...setting] as const),
     );
@@ -53,10 +53,10 @@ export async function setSentinelOption(
  * Sets the configured users' passwords and rules on one node. Other users and existing connections are not
  * affected.
  */
-export async function setNodeUsers(ctx: Context, id: NodeId): Promise<void> {
+export async function setNodeAclUsers(ctx: Context, id: NodeId): Promise<void> {
   const node = requireNode(ctx.topology, id);
-  const users = listTopologyUsers(ctx.topology, node, ctx.secrets);
-  await withNode(ctx, node, async (redis) => {
+  const users = listTopologyAclUsers(ctx.topology, node, ctx.secrets);
+  await withNodeConnection(ctx, node, async (redis) => {
     for (const user of users) await redis.call(...buildSetUserCommand(user));
     if (node.kind === "redis" && (await ctx.runtime.store.read(SCRIPTS_DISABLED_RECORD)) !== null)
       await redis.call("ACL", "SETUSER", ctx.topology.security.application.name, DENY_SCRIPTING_RULE);
@@ -81,7 +81,7 @@ export function buildSetUserCommand([name = "", ...rules]: readonly string[]): [
  */
 export async function reloadNodeCertificate(ctx: Context, id: NodeId): Promise<void> {
   const { tls } = ctx.topology.security;
-  await withNode(ctx, id, async (redis) => {
+  await withNodeConnection(ctx, id, async (redis) => {
     // A node started with older settings may still require client certificates, but the new certificate may
     // be valid for server use only.
     if (tls?.providedFiles != null)

@@ -1,12 +1,12 @@
 import { pollLastValue } from "../../base/clock.ts";
-import { getResumeDownAfterMs } from "../../cluster/failover-pause.ts";
+import { getPostPauseDownAfterMs } from "../../cluster/failover-pause.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
-import { isWindowActive } from "../../base/time-window.ts";
+import { isTimeWindowActive } from "../../base/time-window.ts";
 import type { NodeId, Topology, SentinelNode } from "../../config/topology.ts";
-import { appendHistory, withNode, type Context } from "../context.ts";
+import { appendHistory, withNodeConnection, type Context } from "../context.ts";
 import { observeCluster } from "../observe-cluster.ts";
 import { applyTimingToAllSentinels, setSentinelTiming } from "./sentinel-periods.ts";
-import { PAUSE_RECORD, type PauseRecord } from "../../state/state-records.ts";
+import { FAILOVER_PAUSE_RECORD, type FailoverPauseRecord } from "../../state/state-records.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { parseSentinelMaster } from "../../redis/sentinel-replies.ts";
 
@@ -19,12 +19,12 @@ import { parseSentinelMaster } from "../../redis/sentinel-replies.ts";
  * @param retryForMs how long to retry; 0 makes a single attempt
  * @returns the work that remains, one sentence each
  */
-export async function endExpiredPause(ctx: Context, by: string, retryForMs = 0): Promise<string[]> {
+export async function endExpiredFailoverPause(ctx: Context, by: string, retryForMs = 0): Promise<string[]> {
   let lastReported = "";
   const attempt = async () => {
-    const record = await ctx.runtime.store.read(PAUSE_RECORD);
+    const record = await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD);
     const remaining =
-      record === null || isWindowActive(record, ctx.clock.now())
+      record === null || isTimeWindowActive(record, ctx.clock.now())
         ? []
         : await restorePauseSettings(ctx, record, by);
     if (remaining[0] !== undefined && remaining[0] !== lastReported)
@@ -43,12 +43,16 @@ export function getPostPauseFailoverTimeoutMs({ sentinel }: Topology): number {
   return sentinel.downAfterMs + 3 * sentinel.failoverTimeoutMs + 10_000;
 }
 
-async function restorePauseSettings(ctx: Context, record: PauseRecord, by: string): Promise<string[]> {
+async function restorePauseSettings(
+  ctx: Context,
+  record: FailoverPauseRecord,
+  by: string,
+): Promise<string[]> {
   const snapshot = await observeCluster(ctx);
   // negative if the clock was set back, in which case the real value is unknown
   const expiredForMs = ctx.clock.now() - record.until;
   const mayWaitForFailover = expiredForMs >= 0 && expiredForMs < getPostPauseFailoverTimeoutMs(ctx.topology);
-  const interimDownAfterMs = mayWaitForFailover ? getResumeDownAfterMs(ctx.topology, snapshot) : null;
+  const interimDownAfterMs = mayWaitForFailover ? getPostPauseDownAfterMs(ctx.topology, snapshot) : null;
   if (interimDownAfterMs !== null) {
     await setDownAfter(ctx, interimDownAfterMs);
     return ["the master failed during the failover pause; waiting for the Sentinels to promote a replica"];
@@ -68,7 +72,7 @@ async function restorePauseSettings(ctx: Context, record: PauseRecord, by: strin
   const cause = record.endedEarly === true ? "ended on request" : "the pause expired";
   await appendHistory(ctx, { kind: "resume", cause, by });
   // Delete the record last: callers wait for its deletion and then expect the history entry.
-  await ctx.runtime.store.write(PAUSE_RECORD, null);
+  await ctx.runtime.store.write(FAILOVER_PAUSE_RECORD, null);
   return [];
 }
 
@@ -77,7 +81,7 @@ async function restorePauseSettings(ctx: Context, record: PauseRecord, by: strin
  * Unreachable Sentinels do not cause an error.
  */
 export async function reconcileSentinelTiming(ctx: Context, by: string): Promise<void> {
-  await endExpiredPause(ctx, by);
+  await endExpiredFailoverPause(ctx, by);
   await applyTimingToAllSentinels(ctx);
 }
 
@@ -113,11 +117,11 @@ export async function raiseDownAfter(ctx: Context, ms: number): Promise<void> {
 }
 
 /** Marks the recorded pause as expired now, so that any process may restore the Sentinel timing. */
-export async function expirePauseNow(ctx: Context): Promise<void> {
-  const record = await ctx.runtime.store.read(PAUSE_RECORD);
+export async function expireFailoverPauseNow(ctx: Context): Promise<void> {
+  const record = await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD);
   const now = ctx.clock.now();
-  if (record !== null && isWindowActive(record, now))
-    await ctx.runtime.store.write(PAUSE_RECORD, { ...record, until: now, endedEarly: true });
+  if (record !== null && isTimeWindowActive(record, now))
+    await ctx.runtime.store.write(FAILOVER_PAUSE_RECORD, { ...record, until: now, endedEarly: true });
 }
 
 /**
@@ -127,7 +131,7 @@ export async function expirePauseNow(ctx: Context): Promise<void> {
 export function setDownAfter(ctx: Context, ms: number): Promise<SentinelUpdateFailure[]> {
   const { sentinel, name } = ctx.topology;
   return updateSentinels(sentinel.nodes, (node) =>
-    withNode(ctx, node, (redis) => setDownAfterOnSentinel(redis, name, ms)),
+    withNodeConnection(ctx, node, (redis) => setDownAfterOnSentinel(redis, name, ms)),
   );
 }
 

@@ -3,7 +3,7 @@ import { VedetteError } from "../../base/errors.ts";
 import { queryInfo, type RedisConnection } from "../../redis/connection.ts";
 import { getPersistenceInfo, type PersistenceInfo } from "../../redis/info.ts";
 import { findNode, type NodeId } from "../../config/topology.ts";
-import { loadEffectiveContext, withNode, type Context } from "../context.ts";
+import { loadContextForRunningNodes, withNodeConnection, type Context } from "../context.ts";
 import { withProgressReports } from "./wait-reporter.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 
@@ -25,8 +25,8 @@ export async function persistBeforeStop(ctx: Context, id: NodeId): Promise<void>
   const process = (await ctx.runtime.inspect()).find((each) => each.node === id);
   if (process?.state !== "running") return; // stopped or waiting to start, so it has no data in memory
   const loadsAof = await ctx.runtime.startsFromAof(id);
-  const running = await loadEffectiveContext(ctx);
-  await withNode(running, id, async (redis) => {
+  const running = await loadContextForRunningNodes(ctx);
+  await withNodeConnection(running, id, async (redis) => {
     const info = await queryPersistenceInfo(redis);
     if (info.loading === true) return; // it has not accepted any writes yet
     if (loadsAof) await prepareAofForShutdown(ctx, redis, id, info);
@@ -125,9 +125,9 @@ async function queryPersistenceInfo(redis: RedisConnection): Promise<Persistence
  */
 export async function killBlockingScript(ctx: Context, id: NodeId): Promise<boolean> {
   if (findNode(ctx.topology, id)?.kind !== "redis") return true;
-  const running = await loadEffectiveContext(ctx);
+  const running = await loadContextForRunningNodes(ctx);
   try {
-    return await withNode(running, id, async (redis) => {
+    return await withNodeConnection(running, id, async (redis) => {
       const [pingReply] = await redis.callPipelined([["PING"]]);
       if (!(pingReply instanceof RedisError) || pingReply.reply !== "BUSY") return true;
       const [killReply] = await redis.callPipelined([["SCRIPT", "KILL"]]);

@@ -1,14 +1,14 @@
-import { sortChangesToAvoidEviction } from "../../cluster/eviction.ts";
-import { getActivePause } from "../../cluster/failover-pause.ts";
+import { sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
+import { getActiveFailoverPause } from "../../cluster/failover-pause.ts";
 import { describeError } from "../../base/errors.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { parseRedisConf } from "../../config/conf-parser.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { isSensitiveDirective } from "../../config/reserved-directives.ts";
-import { requireNode, withNode, type Context } from "../context.ts";
+import { requireNode, withNodeConnection, type Context } from "../context.ts";
 import { persistNodeConfig, buildSetUserCommand } from "./node-settings.ts";
-import { PAUSE_RECORD } from "../../state/state-records.ts";
+import { FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
 
 /** The directives that `SENTINEL SET` can change on a running Sentinel, mapped to their option names. */
 const SENTINEL_SET_OPTIONS = new Map([
@@ -47,9 +47,13 @@ async function reconfigureNode(ctx: Context, id: NodeId, results: ConfigChangeRe
   const node = requireNode(ctx.topology, id);
   const changes = await ctx.runtime.getPendingChanges(id);
   const applied: ConfChange[] = [];
-  const paused = getActivePause(await ctx.runtime.store.read(PAUSE_RECORD), ctx.clock.now()) !== null;
-  await withNode(ctx, node, async (redis) => {
-    for (const change of sortChangesToAvoidEviction(changes, ({ name, to }) => `${name} ${to.join(" ")}`)) {
+  const paused =
+    getActiveFailoverPause(await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD), ctx.clock.now()) !== null;
+  await withNodeConnection(ctx, node, async (redis) => {
+    for (const change of sortConfigSetsToAvoidEviction(
+      changes,
+      ({ name, to }) => `${name} ${to.join(" ")}`,
+    )) {
       const restartReason = await applyChangeLive(redis, node.kind, ctx.topology.name, change, paused);
       results.push({ node: id, change, restartReason });
       if (restartReason === null) applied.push(change);

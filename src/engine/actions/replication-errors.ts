@@ -1,6 +1,6 @@
 import type { RedisConnection } from "../../redis/connection.ts";
 import { parseInfo, getServerInfo, type ParsedInfo } from "../../redis/info.ts";
-import { EXTERNAL_MASTER_RECORD, type ErrorCounters } from "../../state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD, type ReplicationErrorCounters } from "../../state/state-records.ts";
 import type { Context } from "../context.ts";
 
 /**
@@ -10,7 +10,7 @@ import type { Context } from "../context.ts";
  * A replica that rejects a command from its master advances its offset anyway and only increments
  * `unexpected_error_replies` (`afterErrorReply` in networking.c).
  */
-export function parseErrorCounters(info: ParsedInfo): ErrorCounters | null {
+export function parseReplicationErrorCounters(info: ParsedInfo): ReplicationErrorCounters | null {
   const { runId } = getServerInfo(info);
   const rejected = info.get("stats")?.get("unexpected_error_replies") ?? "";
   const marker = /^calls=(\d+)/.exec(info.get("commandstats")?.get("cmdstat_lolwut") ?? "")?.[1] ?? "0";
@@ -24,17 +24,22 @@ export function parseErrorCounters(info: ParsedInfo): ErrorCounters | null {
  * `INFO` does not report a `CONFIG RESETSTAT`. So this first runs `LOLWUT`, which applications do not use:
  * its call count disappears if the statistics are reset.
  */
-export async function readErrorBaseline(redis: RedisConnection): Promise<ErrorCounters | null> {
+export async function readReplicationErrorBaseline(
+  redis: RedisConnection,
+): Promise<ReplicationErrorCounters | null> {
   const [, info] = await redis.callPipelined([
     ["LOLWUT", "VERSION", "1"],
     ["INFO", "everything"],
   ]);
-  return parseErrorCounters(parseInfo(String(info)));
+  return parseReplicationErrorCounters(parseInfo(String(info)));
 }
 
 /** Records a new baseline just before the adopted server is demoted, so that an earlier restart does not prevent a rollback. */
-export async function renewErrorBaseline({ runtime }: Context, redis: RedisConnection): Promise<void> {
-  const errorBaseline = await readErrorBaseline(redis);
+export async function renewReplicationErrorBaseline(
+  { runtime }: Context,
+  redis: RedisConnection,
+): Promise<void> {
+  const errorBaseline = await readReplicationErrorBaseline(redis);
   const externalMaster = await runtime.store.read(EXTERNAL_MASTER_RECORD);
   if (externalMaster !== null)
     await runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, errorBaseline });

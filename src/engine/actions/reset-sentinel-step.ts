@@ -2,7 +2,7 @@ import { checkPreconditions } from "../../cluster/check-preconditions.ts";
 import { VedetteError } from "../../base/errors.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { withoutOwnOperation } from "../preconditions.ts";
-import { withNode, type Context } from "../context.ts";
+import { withNodeConnection, type Context } from "../context.ts";
 import { observeCluster } from "../observe-cluster.ts";
 
 /**
@@ -21,7 +21,7 @@ export async function resetSentinel(ctx: Context, id: NodeId): Promise<void> {
       },
     );
   }
-  await withNode(ctx, id, async (redis) => {
+  await withNodeConnection(ctx, id, async (redis) => {
     await redis.call("SENTINEL", "RESET", ctx.topology.name);
     // A Sentinel rewrites its configuration file only when it discovers a new instance. Without this, its
     // next start could load the stale entries again.

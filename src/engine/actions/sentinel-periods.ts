@@ -1,18 +1,18 @@
 import { pollUntil } from "../../base/clock.ts";
 import { RedisError } from "../../redis/redis-error.ts";
-import { isWindowActive } from "../../base/time-window.ts";
+import { isTimeWindowActive } from "../../base/time-window.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { parseSentinelMaster, parseSentinelPeriods } from "../../redis/sentinel-replies.ts";
 import type { SentinelNode, Topology } from "../../config/topology.ts";
-import { withNode, type Context } from "../context.ts";
+import { withNodeConnection, type Context } from "../context.ts";
 import {
   toSentinelDebugArgs,
   getDesiredSentinelTiming,
-  planSentinelTimingSteps,
+  planSentinelTimingChanges,
   type SentinelTimingStatus,
-  type SentinelTimingStep,
+  type SentinelTimingChange,
 } from "../../cluster/sentinel-timing.ts";
-import { PAUSE_RECORD } from "../../state/state-records.ts";
+import { FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
 
 /**
  * The `INFO` period during startup. With Sentinel's default of 10 s, every outstanding poll would delay the
@@ -38,7 +38,7 @@ export async function shortenInfoPeriod(ctx: Context): Promise<void> {
   // Leave the other periods unchanged, because the effective down-after time may be too short for their
   // configured values.
   const shorten = (node: SentinelNode) =>
-    withNode(ctx, node, (redis) => sendSentinelDebug(redis, ["info-period", String(info)]));
+    withNodeConnection(ctx, node, (redis) => sendSentinelDebug(redis, ["info-period", String(info)]));
   await Promise.allSettled(ctx.topology.sentinel.nodes.map(shorten));
 }
 
@@ -66,11 +66,11 @@ async function applyTimingWithRetry(ctx: Context, node: SentinelNode): Promise<v
  * @returns the applied changes, in order
  * @throws {RedisError} if the Sentinel does not reply
  */
-export async function applySentinelTiming(ctx: Context, node: SentinelNode): Promise<SentinelTimingStep[]> {
-  const pause = await ctx.runtime.store.read(PAUSE_RECORD);
-  // Leave an expired pause to `endExpiredPause`, which restores the timing in a specific order because the
+export async function applySentinelTiming(ctx: Context, node: SentinelNode): Promise<SentinelTimingChange[]> {
+  const pause = await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD);
+  // Leave an expired pause to `endExpiredFailoverPause`, which restores the timing in a specific order because the
   // master may have failed during the pause.
-  if (pause !== null && !isWindowActive(pause, ctx.clock.now())) return [];
+  if (pause !== null && !isTimeWindowActive(pause, ctx.clock.now())) return [];
   return setSentinelTiming(
     ctx,
     node,
@@ -83,11 +83,11 @@ export async function setSentinelTiming(
   ctx: Context,
   node: SentinelNode,
   desired: Topology["sentinel"],
-): Promise<SentinelTimingStep[]> {
-  return withNode(ctx, node, async (redis) => {
-    const applied: SentinelTimingStep[] = [];
+): Promise<SentinelTimingChange[]> {
+  return withNodeConnection(ctx, node, async (redis) => {
+    const applied: SentinelTimingChange[] = [];
     for (let round = 0; round < MAX_TIMING_ROUNDS; round += 1) {
-      const steps = planSentinelTimingSteps(desired, await queryTiming(ctx, redis));
+      const steps = planSentinelTimingChanges(desired, await queryTiming(ctx, redis));
       if (steps.length === 0) break;
       for (const step of steps) await applyTimingStep(ctx, redis, step);
       applied.push(...steps);
@@ -110,7 +110,7 @@ async function queryTiming(ctx: Context, redis: RedisConnection): Promise<Sentin
 async function applyTimingStep(
   ctx: Context,
   redis: RedisConnection,
-  step: SentinelTimingStep,
+  step: SentinelTimingChange,
 ): Promise<void> {
   if (step.set === "periods") await sendSentinelDebug(redis, toSentinelDebugArgs(step.periods));
   else await redis.call("SENTINEL", "SET", ctx.topology.name, "down-after-milliseconds", step.ms);

@@ -1,14 +1,17 @@
 import { expect, it } from "vitest";
-import { ProgressTracker, type NodeTask } from "../../cluster/node-progress.ts";
-import { WaitReporter } from "./wait-reporter.ts";
+import { NodeProgressStallTracker, type LoadSyncSaveProgress } from "../../cluster/node-progress.ts";
+import { WaitProgressReporter } from "./wait-reporter.ts";
 
 /** Returns the lines reported for a series of observations that are 0.5 s apart. */
 function getReportedLines(observations: readonly { missing: string[]; done?: number }[]): string[] {
   const lines: string[] = [];
   let now = 0;
   const clock = { now: () => now, monotonic: () => now, sleep: async () => {} };
-  const pace = new ProgressTracker();
-  const reporter = new WaitReporter({ clock, report: (line) => lines.push(`${now / 1000} s ${line}`) }, pace);
+  const pace = new NodeProgressStallTracker();
+  const reporter = new WaitProgressReporter(
+    { clock, report: (line) => lines.push(`${now / 1000} s ${line}`) },
+    pace,
+  );
   for (const { missing, done } of observations) {
     now += 500;
     const working = done === undefined ? [] : [createSyncProgress(done)];
@@ -18,7 +21,7 @@ function getReportedLines(observations: readonly { missing: string[]; done?: num
   return lines;
 }
 
-const createSyncProgress = (done: number): NodeTask => ({
+const createSyncProgress = (done: number): LoadSyncSaveProgress => ({
   node: "a",
   progress: { work: "sync", done, total: 1000, unit: "bytes" },
 });
@@ -46,7 +49,10 @@ it("reports the summary instead of the individual conditions", () => {
   const lines: string[] = [];
   let now = 0;
   const clock = { now: () => now, monotonic: () => now, sleep: async () => {} };
-  const reporter = new WaitReporter({ clock, report: (line) => lines.push(line) }, new ProgressTracker());
+  const reporter = new WaitProgressReporter(
+    { clock, report: (line) => lines.push(line) },
+    new NodeProgressStallTracker(),
+  );
   for (; now < 4_000; now += 500)
     reporter.update(["a is not eligible for promotion yet", "b is lagging"], [], "2 replicas to sync");
   expect(lines).toEqual(["waiting for 2 replicas to sync"]);

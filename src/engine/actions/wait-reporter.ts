@@ -1,4 +1,8 @@
-import { ProgressTracker, describeNodeTask, type NodeTask } from "../../cluster/node-progress.ts";
+import {
+  NodeProgressStallTracker,
+  describeLoadSyncSaveProgress,
+  type LoadSyncSaveProgress,
+} from "../../cluster/node-progress.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../context.ts";
 
@@ -9,13 +13,13 @@ const PROGRESS_INTERVAL_MS = 10_000;
 const POLL_INTERVAL_MS = 500;
 
 /** Reports what an operation is waiting for whenever that changes, and periodically reports its progress. */
-export class WaitReporter {
+export class WaitProgressReporter {
   private lastTopic = "";
   private lastReportAt: number;
 
   constructor(
     private readonly ctx: Pick<Context, "clock" | "report">,
-    private readonly pace: ProgressTracker,
+    private readonly pace: NodeProgressStallTracker,
   ) {
     this.lastReportAt = ctx.clock.monotonic();
   }
@@ -26,7 +30,11 @@ export class WaitReporter {
    * @param working the nodes that are loading, syncing or saving, which may be the cause
    * @param summary a summary to report instead of the conditions
    */
-  update(missing: readonly string[], working: readonly NodeTask[], summary: string | null = null): void {
+  update(
+    missing: readonly string[],
+    working: readonly LoadSyncSaveProgress[],
+    summary: string | null = null,
+  ): void {
     const now = this.ctx.clock.monotonic();
     const slowest = working.find((each) => this.pace.getElapsedMs(now, each) >= MIN_REPORT_INTERVAL_MS);
     const [first] = missing;
@@ -39,7 +47,9 @@ export class WaitReporter {
     this.lastReportAt = now;
     const more = missing.length > 1 ? ` (and ${missing.length - 1} more)` : "";
     if (slowest !== undefined)
-      this.ctx.report(`waiting: ${describeNodeTask(slowest, this.pace.getRatePerSecond(now, slowest))}`);
+      this.ctx.report(
+        `waiting: ${describeLoadSyncSaveProgress(slowest, this.pace.getRatePerSecond(now, slowest))}`,
+      );
     else this.ctx.report(summary === null ? `waiting: ${first}${more}` : `waiting for ${summary}`);
   }
 }
@@ -70,8 +80,8 @@ async function reportUntilAborted(
   fallbackMessage: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const pace = new ProgressTracker();
-  const reporter = new WaitReporter(ctx, pace);
+  const pace = new NodeProgressStallTracker();
+  const reporter = new WaitProgressReporter(ctx, pace);
   for (;;) {
     await ctx.clock.sleep(POLL_INTERVAL_MS, signal);
     if (signal.aborted) return;

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { formatPasswordHashRule } from "../../runtimes/auth-config.ts";
 import { ACL_USERS } from "../../config/acl-users.ts";
-import { planAccessGrant, buildGrantCommands, buildRevokeCommands } from "./access-grants.ts";
+import { planExternalAclGrant, buildAclGrantCommands, buildAclRevokeCommands } from "./access-grants.ts";
 
 const hash = (password: string) => formatPasswordHashRule(password).slice(1);
 const clusterUsers = ACL_USERS.map((name) => ({
@@ -20,9 +20,9 @@ function createFakeServer(passwords: Record<string, string>): RedisConnection {
 }
 
 it("creates all users on a server that has none of them, and deletes them on revocation", async () => {
-  const grant = await planAccessGrant(createFakeServer({ shop: "x" }), "old", clusterUsers);
+  const grant = await planExternalAclGrant(createFakeServer({ shop: "x" }), "old", clusterUsers);
   expect(grant).toEqual({ users: [...ACL_USERS], shared: [] });
-  expect(buildGrantCommands(clusterUsers, grant)[0]).toEqual([
+  expect(buildAclGrantCommands(clusterUsers, grant)[0]).toEqual([
     "ACL",
     "SETUSER",
     "operator",
@@ -31,7 +31,7 @@ it("creates all users on a server that has none of them, and deletes them on rev
     formatPasswordHashRule("cluster password of operator"),
     "+@all",
   ]);
-  expect(buildRevokeCommands(clusterUsers, grant)).toEqual([["ACL", "DELUSER", ...ACL_USERS]]);
+  expect(buildAclRevokeCommands(clusterUsers, grant)).toEqual([["ACL", "DELUSER", ...ACL_USERS]]);
 });
 
 it("adds a temporary second password to the existing users of another Vedette cluster", async () => {
@@ -39,16 +39,16 @@ it("adds a temporary second password to the existing users of another Vedette cl
     ACL_USERS.map((name) => [name, `existing password of ${name}`]),
   );
   const server = createFakeServer({ ...existingPasswords, application: "cluster password of application" });
-  const grant = await planAccessGrant(server, "old", clusterUsers);
+  const grant = await planExternalAclGrant(server, "old", clusterUsers);
   // A user that already has the same password is not changed.
   expect(grant).toEqual({ users: [], shared: ACL_USERS.filter((name) => name !== "application") });
-  expect(buildGrantCommands(clusterUsers, grant)).toContainEqual([
+  expect(buildAclGrantCommands(clusterUsers, grant)).toContainEqual([
     "ACL",
     "SETUSER",
     "backup",
     formatPasswordHashRule("cluster password of backup"),
   ]);
-  expect(buildRevokeCommands(clusterUsers, grant)).toContainEqual([
+  expect(buildAclRevokeCommands(clusterUsers, grant)).toContainEqual([
     "ACL",
     "SETUSER",
     "backup",
@@ -57,7 +57,7 @@ it("adds a temporary second password to the existing users of another Vedette cl
 });
 
 it("refuses a server on which an unrelated user has the name of a cluster user", async () => {
-  await expect(planAccessGrant(createFakeServer({ backup: "x" }), "old", clusterUsers)).rejects.toThrow(
+  await expect(planExternalAclGrant(createFakeServer({ backup: "x" }), "old", clusterUsers)).rejects.toThrow(
     "old already has an ACL user named backup",
   );
 });

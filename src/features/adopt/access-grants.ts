@@ -1,7 +1,7 @@
 import { VedetteError } from "../../base/errors.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { renderAuthLines } from "../../runtimes/auth-config.ts";
-import type { GrantedAccess } from "../../state/state-records.ts";
+import type { AccessGrantedOnExternalServer } from "../../state/state-records.ts";
 import type { ConfLine } from "../../config/conf-parser.ts";
 import { ACL_USERS, type AclUser } from "../../config/acl-users.ts";
 import type { Context } from "../../engine/context.ts";
@@ -28,11 +28,11 @@ const INTERNAL_USERS: readonly AclUser[] = ACL_USERS.filter((user) => user !== "
  * get a second one.
  * @throws VedetteError if a name is taken by an unrelated user, whose permissions are unknown
  */
-export async function planAccessGrant(
+export async function planExternalAclGrant(
   redis: RedisConnection,
   server: string,
   users: readonly ConfLine[],
-): Promise<GrantedAccess> {
+): Promise<AccessGrantedOnExternalServer> {
   if (users.length === 0) return { users: [], shared: [] };
   const names = users.map(getUserName);
   const existing = ((await redis.call("ACL", "USERS")) as unknown[]).map(String);
@@ -57,7 +57,10 @@ export async function planAccessGrant(
 }
 
 /** Returns the `ACL SETUSER` commands that apply an access grant. They contain password hashes only. */
-export function buildGrantCommands(users: readonly ConfLine[], grant: GrantedAccess): string[][] {
+export function buildAclGrantCommands(
+  users: readonly ConfLine[],
+  grant: AccessGrantedOnExternalServer,
+): string[][] {
   return users.flatMap(({ args: [user = "", ...rules] }) => {
     if (grant.users.includes(user)) return [["ACL", "SETUSER", user, "reset", ...rules]];
     return grant.shared.includes(user) ? [["ACL", "SETUSER", user, ...rules.filter(isHash)]] : [];
@@ -68,7 +71,10 @@ export function buildGrantCommands(users: readonly ConfLine[], grant: GrantedAcc
  * Returns the ACL commands that revoke an access grant. `ACL DELUSER` comes last, because it closes the
  * current connection if that belongs to a deleted user.
  */
-export function buildRevokeCommands(users: readonly ConfLine[], grant: GrantedAccess): string[][] {
+export function buildAclRevokeCommands(
+  users: readonly ConfLine[],
+  grant: AccessGrantedOnExternalServer,
+): string[][] {
   const shared = users.filter((line) => grant.shared.includes(getUserName(line)));
   return [
     ...shared.map((line) => [

@@ -1,6 +1,6 @@
 import prettyBytes from "pretty-bytes";
 import { adoptOperation, type AdoptResult, type AdoptRequest } from "./adopt.ts";
-import { formatAdoptionReport } from "./adoption-report.ts";
+import { formatAdoptionWarnings } from "./adoption-report.ts";
 import { parseAddressList } from "./adoption-peers.ts";
 import { formatKeyCount } from "./adoption-preconditions.ts";
 import type { AdoptPlan } from "./plan-adopt.ts";
@@ -62,7 +62,7 @@ export async function runAdoptCommand(invocation: Invocation): Promise<number> {
         ...(plan.preflight === undefined ? [] : [formatPreflight(plan.preflight)]),
         ...(options.dryRun === true ? [renderAdoptPlan(plan, action, colors)] : []),
       ].join("\n"),
-    result: (result) => [renderAdoptResult(result, action), ...formatAdoptionReport(result)].join("\n"),
+    result: (result) => [renderAdoptResult(result, action), ...formatAdoptionWarnings(result)].join("\n"),
     hasFailed: ({ problems }) => problems.length > 0,
   });
   return reportPreflightRefusal(invocation, ctx.topology.name, command);

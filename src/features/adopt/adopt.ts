@@ -1,5 +1,5 @@
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
-import { getMasterName, type OperationRefusal } from "../../cluster/cluster-view.ts";
+import { getReportedMasterIdOrAddress, type OperationRefusal } from "../../cluster/cluster-view.ts";
 import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
@@ -25,17 +25,17 @@ import {
 } from "../../engine/preconditions.ts";
 import { assertDataSetFits } from "../backup/restore/assert-capacity.ts";
 import { runSteps } from "../../engine/step-runner.ts";
-import { createImpactPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
-import { appendAdoptionReport, type AdoptionReport } from "./adoption-report.ts";
+import { createImpactConfirmationPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
+import { appendAdoptionWarningsToError, type AdoptionWarningsAndProblems } from "./adoption-report.ts";
 import {
   commitAdoption,
   rollBackAdoption,
   proposeAdoptionRollback,
   proposeAdoptionCommit,
   getRepointMasterSteps,
-  type AdoptionOutcome,
+  type AdoptionStageResult,
 } from "./adoption-rollback.ts";
-import { awaitInitialSync, countFullResyncs, InitialSyncError } from "./initial-sync.ts";
+import { awaitAdoptionInitialSync, countFullResyncs, AdoptionInitialSyncError } from "./initial-sync.ts";
 import { readOldReplicaStates } from "./old-replicas.ts";
 import {
   planSentinelAccessGrants,
@@ -45,16 +45,16 @@ import {
   restoreOldSentinelAuth,
 } from "./old-sentinels.ts";
 import {
-  checkPeersNamed,
-  checkSentinelsAnnounced,
+  checkAdoptionPeersAllowlisted,
+  checkNamedSentinelsSendHello,
   hasAddress,
   type SentinelHello,
-  type AdoptionPeers,
+  type AdoptedSentinelsAndReplicas,
 } from "./adoption-peers.ts";
 import {
-  assertNoRotation,
-  beginRevocation,
-  completeRevocation,
+  assertNoPasswordRotation,
+  beginRevokingExternalAccess,
+  finishRevokingExternalAccess,
   saveUnmanagedUsers,
 } from "./revoke-access.ts";
 import {
@@ -68,9 +68,9 @@ import {
   recordExternalMaster,
   resolveServerAddress,
   type AdoptionKeyCounts,
-  type ExternalCredentials,
+  type ExternalMasterCredentials,
 } from "./external-master.ts";
-import { planAccessGrant, listUsersToGrant } from "./access-grants.ts";
+import { planExternalAclGrant, listUsersToGrant } from "./access-grants.ts";
 import {
   formatKeyCount,
   formatHostPort,
@@ -87,16 +87,16 @@ export interface AdoptRequest {
   do: "copy" | "rollback" | "commit";
   /** The server to adopt, as `HOST:PORT`. Null unless the action is `copy`. */
   server: string | null;
-  login: ExternalCredentials;
+  login: ExternalMasterCredentials;
   /** The old server's Sentinels and replicas, as named by the operator. No other address receives a password. */
-  peers: AdoptionPeers;
+  peers: AdoptedSentinelsAndReplicas;
   /** Returns a context with the current secrets: ending an adoption rotates the internal passwords. */
   reopen: () => Context;
   /** The names given to `--accept`. */
   accept?: readonly string[];
 }
 
-export interface AdoptResult extends AdoptionReport {
+export interface AdoptResult extends AdoptionWarningsAndProblems {
   /** The current master: a node, or `HOST:PORT` of the old server. */
   master: string | null;
   server: string;
@@ -128,21 +128,21 @@ export const adoptOperation: Operation<AdoptRequest, AdoptPlan, AdoptResult> = {
       request.do === "commit" ? commitAdoption(ctx, request.login) : withLease(ctx, "adopt", "change", work);
     const outcome = await running.catch(async (error: unknown) => {
       // A server that failed to join has received passwords, too.
-      const report = await completeRevocation(request.reopen).catch((cause: unknown) => ({
+      const report = await finishRevokingExternalAccess(request.reopen).catch((cause: unknown) => ({
         problems: [`${describeError(cause)}; run vedette rotate --commit`],
         warnings: [],
       }));
-      throw appendAdoptionReport(error, report);
+      throw appendAdoptionWarningsToError(error, report);
     });
     const revoked = await applyProxyOverrides(ctx)
-      .then(() => completeRevocation(request.reopen))
+      .then(() => finishRevokingExternalAccess(request.reopen))
       .catch((error: unknown) => {
         // The old server's record may already be deleted, so no later command could report its problems.
-        throw appendAdoptionReport(error, outcome);
+        throw appendAdoptionWarningsToError(error, outcome);
       });
     const seconds = Math.round((ctx.clock.monotonic() - startedAt) / 100) / 10;
     return {
-      master: getMasterName(await observeCluster(request.reopen())),
+      master: getReportedMasterIdOrAddress(await observeCluster(request.reopen())),
       server,
       keys: outcome.keys,
       seconds,
@@ -172,7 +172,10 @@ async function proposeCopy(ctx: Context, request: AdoptRequest): Promise<Proposa
       ...(preflight && { preflight }),
       steps,
     },
-    question: createImpactPrompt(preflight === null ? [] : listPreflightWarnings(preflight), text) ?? {
+    question: createImpactConfirmationPrompt(
+      preflight === null ? [] : listPreflightWarnings(preflight),
+      text,
+    ) ?? {
       text,
       answer: "yes",
     },
@@ -191,7 +194,7 @@ async function assertAdoptable(
   if (recorded !== null && (recorded.isSynced || formatHostPort(recorded) !== formatHostPort(server))) {
     const old = formatHostPort(recorded);
     const [state, next] =
-      getMasterName(snapshot) === old
+      getReportedMasterIdOrAddress(snapshot) === old
         ? [
             "is already the master, and all nodes replicate from it",
             "run `vedette switchover` to promote a cluster node to master",
@@ -209,7 +212,7 @@ async function assertAdoptable(
   if (recorded === null)
     assertOperationAllowed(ctx, snapshot, { operation: "switchover", to: null, lastMoveAt: null }, activity);
   else await assertManagedCluster(ctx, activity);
-  await assertNoRotation(ctx, activity);
+  await assertNoPasswordRotation(ctx, activity);
   // Ending the adoption rewrites all users, which would lock out clients that still use the previous ones.
   if (listLegacyUsers(await ctx.runtime.store.read(LEGACY_ACCESS_RECORD), "redis").length > 0)
     throw createRefusalError(
@@ -241,7 +244,7 @@ async function assertAdoptable(
   try {
     const preflight = await preflightAdoption(ctx, snapshot, redis, request.accept ?? []);
     // A user that has the name of one of the cluster's users can be neither declared nor accepted, so that refusal comes first.
-    await planAccessGrant(redis, formatHostPort(server), listUsersToGrant(ctx, "redis"));
+    await planExternalAclGrant(redis, formatHostPort(server), listUsersToGrant(ctx, "redis"));
     assertPreflightPassed(activity, preflight);
     return { ...inspection, replicas, preflight };
   } finally {
@@ -257,8 +260,8 @@ async function assertAdoptable(
 async function confirmPeers(
   ctx: Context,
   server: Address,
-  { sentinels, replicas }: AdoptionPeers,
-  namedPeers: AdoptionPeers,
+  { sentinels, replicas }: AdoptedSentinelsAndReplicas,
+  namedPeers: AdoptedSentinelsAndReplicas,
   request: AdoptRequest,
 ): Promise<Address[]> {
   const assertNone = (refusal: OperationRefusal | null) => {
@@ -268,13 +271,13 @@ async function confirmPeers(
   // Port 0 indicates a tool such as `redis-cli --rdb`, to which Sentinel never connects.
   const filterForeign = (all: readonly Address[]) =>
     all.filter(({ host, port }) => port > 0 && findNodeByAddress(ctx.topology, host, port) === null);
-  assertNone(checkPeersNamed({ sentinels, replicas: filterForeign(replicas) }, namedPeers));
-  assertNone(checkSentinelsAnnounced(sentinels, request.peers.sentinels));
+  assertNone(checkAdoptionPeersAllowlisted({ sentinels, replicas: filterForeign(replicas) }, namedPeers));
+  assertNone(checkNamedSentinelsSendHello(sentinels, request.peers.sentinels));
   const all = filterForeign([
     ...replicas,
     ...(await listMonitoredReplicas(ctx, sentinels, server, request.login)),
   ]);
-  assertNone(checkPeersNamed({ sentinels, replicas: all }, namedPeers));
+  assertNone(checkAdoptionPeersAllowlisted({ sentinels, replicas: all }, namedPeers));
   return [...new Map(all.map((each) => [formatHostPort(each), each])).values()];
 }
 
@@ -287,7 +290,7 @@ type SourceInspection = ExternalMasterStatus & { sentinels: SentinelHello[]; rep
 async function inspectAdoptionSource(
   ctx: Context,
   server: Address,
-  login: ExternalCredentials,
+  login: ExternalMasterCredentials,
   namedSentinels: readonly Address[],
   activity: string,
 ): Promise<SourceInspection> {
@@ -323,7 +326,11 @@ async function inspectAdoptionSource(
   }
 }
 
-async function startAdoption(ctx: Context, request: AdoptRequest, lease: Lease): Promise<AdoptionOutcome> {
+async function startAdoption(
+  ctx: Context,
+  request: AdoptRequest,
+  lease: Lease,
+): Promise<AdoptionStageResult> {
   const server = await resolveServerAddress(request.server ?? "");
   const snapshot = withoutOwnOperation(await observeCluster(ctx));
   const { sentinels, replicas } = await assertAdoptable(ctx, snapshot, server, request);
@@ -350,7 +357,7 @@ async function startAdoption(ctx: Context, request: AdoptRequest, lease: Lease):
       // refused them may refuse this too.
       await restoreOldSentinelAuth(ctx, externalMaster, request.login).catch(() => {});
       await restoreExternalMasterSettings(ctx, redis, externalMaster).catch(() => {});
-      const report = await beginRevocation(ctx).then(
+      const report = await beginRevokingExternalAccess(ctx).then(
         (warnings) => ({ problems: [], warnings }),
         (cause: unknown) => ({
           problems: [`${describeError(cause)}; run vedette rotate password`],
@@ -358,7 +365,7 @@ async function startAdoption(ctx: Context, request: AdoptRequest, lease: Lease):
         }),
       );
       await deleteExternalMasterRecords(ctx);
-      throw appendAdoptionReport(error, report);
+      throw appendAdoptionWarningsToError(error, report);
     }
   } finally {
     redis.close();
@@ -371,13 +378,14 @@ async function startAdoption(ctx: Context, request: AdoptRequest, lease: Lease):
       beforeStep: async (step) => {
         if (step.do === "await" && step.condition === "settled")
           await lease.whileWaiting(() =>
-            awaitInitialSync(ctx, externalMaster, baseline, step.stallTimeoutMs),
+            awaitAdoptionInitialSync(ctx, externalMaster, baseline, step.stallTimeoutMs),
           );
       },
     });
     await store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, isSynced: true, isRollingBack: false });
   } catch (error) {
-    if (error instanceof InitialSyncError) throw await rollBackFailedSync(ctx, lease, request.login, error);
+    if (error instanceof AdoptionInitialSyncError)
+      throw await rollBackFailedSync(ctx, lease, request.login, error);
     throw new VedetteError(describeError(error), {
       cause: error,
       next: "run the same command again to resume, or run `vedette adopt --rollback` to restore the server's original state",
@@ -389,9 +397,9 @@ async function startAdoption(ctx: Context, request: AdoptRequest, lease: Lease):
 /** Reads the state that a rollback restores. A peer that is already recorded keeps its record, because the adoption has changed it since. */
 async function readPeerStates(
   ctx: Context,
-  peers: AdoptionPeers,
+  peers: AdoptedSentinelsAndReplicas,
   recorded: ExternalMaster | null,
-  login: ExternalCredentials,
+  login: ExternalMasterCredentials,
 ): Promise<Pick<ExternalMaster, "sentinels" | "replicas">> {
   const [sentinels, replicas] = [recorded?.sentinels ?? [], recorded?.replicas ?? []];
   const newSentinels = peers.sentinels.filter((each) => !hasAddress(sentinels, each));
@@ -406,13 +414,13 @@ async function readPeerStates(
 async function rollBackFailedSync(
   ctx: Context,
   lease: Lease,
-  login: ExternalCredentials,
-  cause: InitialSyncError,
+  login: ExternalMasterCredentials,
+  cause: AdoptionInitialSyncError,
 ): Promise<unknown> {
   try {
     const report = await rollBackAdoption(ctx, lease, login, true);
     const message = `${cause.message}; the adoption was rolled back`;
-    return appendAdoptionReport(new VedetteError(message, { cause, next: cause.next }), report);
+    return appendAdoptionWarningsToError(new VedetteError(message, { cause, next: cause.next }), report);
   } catch (error) {
     return new VedetteError(`${cause.message}; the rollback failed`, {
       cause: error,

@@ -1,20 +1,22 @@
 import { expect, it } from "vitest";
 import { parseInfo } from "../../redis/info.ts";
-import type { ErrorCounters } from "../../state/state-records.ts";
-import { parseErrorCounters } from "../../engine/actions/replication-errors.ts";
-import { findKeyCountMismatch, findRejectedWrites } from "./adoption-divergence.ts";
+import type { ReplicationErrorCounters } from "../../state/state-records.ts";
+import { parseReplicationErrorCounters } from "../../engine/actions/replication-errors.ts";
+import { findKeyCountMismatch, findRejectedReplicatedWrites } from "./adoption-divergence.ts";
 
-const BASELINE: ErrorCounters = { runId: "a", rejected: 2, markerCalls: 1 };
+const BASELINE: ReplicationErrorCounters = { runId: "a", rejected: 2, markerCalls: 1 };
 
 it("allows a rollback if the error count is unchanged since the server was the master", () => {
-  expect(findRejectedWrites(BASELINE, BASELINE)).toBeNull();
+  expect(findRejectedReplicatedWrites(BASELINE, BASELINE)).toBeNull();
 });
 
 it("refuses a rollback if the server has rejected replicated commands", () => {
-  expect(findRejectedWrites(BASELINE, { ...BASELINE, rejected: 5 })).toContain("has rejected 3 replicated");
+  expect(findRejectedReplicatedWrites(BASELINE, { ...BASELINE, rejected: 5 })).toContain(
+    "has rejected 3 replicated",
+  );
 });
 
-it.each<[string, ErrorCounters | null, ErrorCounters | null]>([
+it.each<[string, ReplicationErrorCounters | null, ReplicationErrorCounters | null]>([
   ["there is no baseline", null, BASELINE],
   ["the server reports no counters", BASELINE, null],
   ["the server has restarted", BASELINE, { ...BASELINE, runId: "b" }],
@@ -22,13 +24,13 @@ it.each<[string, ErrorCounters | null, ErrorCounters | null]>([
   ["the error count has dropped", BASELINE, { ...BASELINE, rejected: 0 }],
   ["a reset cannot be detected", { ...BASELINE, markerCalls: 0 }, { ...BASELINE, markerCalls: 0 }],
 ])("refuses a rollback as unknown if %s", (_, baseline, current) => {
-  expect(findRejectedWrites(baseline, current)).toContain("unknown");
+  expect(findRejectedReplicatedWrites(baseline, current)).toContain("unknown");
 });
 
 it("does not read a missing error counter as zero", () => {
   const info = "# Server\nrun_id:a\n# Commandstats\ncmdstat_lolwut:calls=1,usec=3\n# Stats\n";
-  expect(parseErrorCounters(parseInfo(info))).toBeNull();
-  expect(parseErrorCounters(parseInfo(`${info}unexpected_error_replies:2\n`))).toEqual(BASELINE);
+  expect(parseReplicationErrorCounters(parseInfo(info))).toBeNull();
+  expect(parseReplicationErrorCounters(parseInfo(`${info}unexpected_error_replies:2\n`))).toEqual(BASELINE);
 });
 
 it("compares the key counts of every database on either side", () => {

@@ -1,4 +1,4 @@
-import type { ErrorCounters } from "../../state/state-records.ts";
+import type { ReplicationErrorCounters } from "../../state/state-records.ts";
 
 /**
  * Returns the reason why the old server may lack writes although its replication offset equals the master's,
@@ -6,9 +6,9 @@ import type { ErrorCounters } from "../../state/state-records.ts";
  * @param baseline its counters when it was last the master
  * @param current its current counters
  */
-export function findRejectedWrites(
-  baseline: ErrorCounters | null,
-  current: ErrorCounters | null,
+export function findRejectedReplicatedWrites(
+  baseline: ReplicationErrorCounters | null,
+  current: ReplicationErrorCounters | null,
 ): string | null {
   const describeUnknown = (reason: string) =>
     `${reason}, so it is unknown whether the old server has applied every replicated write`;

@@ -1,6 +1,11 @@
 import { expect, it } from "vitest";
 import { UsageError } from "../../base/errors.ts";
-import { checkPeersNamed, checkSentinelsAnnounced, parseAddressList, parseHello } from "./adoption-peers.ts";
+import {
+  checkAdoptionPeersAllowlisted,
+  checkNamedSentinelsSendHello,
+  parseAddressList,
+  parseSentinelHello,
+} from "./adoption-peers.ts";
 
 const REAL = { host: "10.0.0.6", port: 26379 };
 const FORGED = { host: "10.6.6.6", port: 26379 };
@@ -19,7 +24,7 @@ it.each(["", "host", "host:0", "host:65536", "a b:1"])("rejects the address %j a
 });
 
 it("parses a hello message", () => {
-  expect(parseHello("10.0.0.6,26379,id,9,shop,10.0.0.5,6379,7")).toEqual({
+  expect(parseSentinelHello("10.0.0.6,26379,id,9,shop,10.0.0.5,6379,7")).toEqual({
     ...REAL,
     master: "shop",
     epoch: 7,
@@ -32,11 +37,11 @@ it.each([
   "10.0.0.6,26379,id,9,shop,10.0.0.5,6379,1e99",
   "a\nb,26379,id,9,shop,10.0.0.5,6379,7",
 ])("ignores the malformed hello message %j", (message) => {
-  expect(parseHello(message)).toBeNull();
+  expect(parseSentinelHello(message)).toBeNull();
 });
 
 it("refuses an unnamed Sentinel without putting its address into the advice", () => {
-  const refusal = checkPeersNamed(
+  const refusal = checkAdoptionPeersAllowlisted(
     { sentinels: [REAL, FORGED], replicas: [] },
     { sentinels: [REAL], replicas: [] },
   );
@@ -47,11 +52,13 @@ it("refuses an unnamed Sentinel without putting its address into the advice", ()
 
 it("accepts an address only in the role for which it was named", () => {
   const named = { sentinels: [REAL], replicas: [] };
-  expect(checkPeersNamed(named, named)).toBeNull();
-  expect(checkPeersNamed({ sentinels: [], replicas: [REAL] }, named)?.next).toContain("--replicas");
+  expect(checkAdoptionPeersAllowlisted(named, named)).toBeNull();
+  expect(checkAdoptionPeersAllowlisted({ sentinels: [], replicas: [REAL] }, named)?.next).toContain(
+    "--replicas",
+  );
 });
 
 it("refuses a named Sentinel that does not announce itself", () => {
-  expect(checkSentinelsAnnounced([REAL], [REAL])).toBeNull();
-  expect(checkSentinelsAnnounced([REAL], [REAL, FORGED])?.reason).toContain("10.6.6.6:26379");
+  expect(checkNamedSentinelsSendHello([REAL], [REAL])).toBeNull();
+  expect(checkNamedSentinelsSendHello([REAL], [REAL, FORGED])?.reason).toContain("10.6.6.6:26379");
 });

@@ -5,7 +5,7 @@ import { isSameAddress, parseReportedHost } from "../../config/names-and-address
 import { formatHostPort } from "./adoption-preconditions.ts";
 
 /** The Sentinels and replicas of the server that is being adopted. */
-export interface AdoptionPeers {
+export interface AdoptedSentinelsAndReplicas {
   sentinels: readonly Address[];
   replicas: readonly Address[];
 }
@@ -38,7 +38,7 @@ export function parseAddressList(option: string, text: string | undefined): Addr
 }
 
 /** Parses a message on `__sentinel__:hello` (sentinelSendHello); null if it is malformed. */
-export function parseHello(message: string): SentinelHello | null {
+export function parseSentinelHello(message: string): SentinelHello | null {
   // ip, port, run id, current epoch, master name, master ip, master port, config epoch
   const fields = message.split(",");
   const [host, port, , , master = "", , , epoch = ""] = fields;
@@ -66,7 +66,10 @@ export function hasAddress(list: readonly Address[], address: Address): boolean 
  *
  * @param reported the addresses that the server and its Sentinels report, without the cluster's own nodes
  */
-export function checkPeersNamed(reported: AdoptionPeers, named: AdoptionPeers): OperationRefusal | null {
+export function checkAdoptionPeersAllowlisted(
+  reported: AdoptedSentinelsAndReplicas,
+  named: AdoptedSentinelsAndReplicas,
+): OperationRefusal | null {
   const unnamed = (["sentinels", "replicas"] as const)
     .map((kind) => ({
       kind,
@@ -86,7 +89,7 @@ export function checkPeersNamed(reported: AdoptionPeers, named: AdoptionPeers): 
 }
 
 /** Refuses a named Sentinel that sends no hello messages: a mistyped address must not receive a password. */
-export function checkSentinelsAnnounced(
+export function checkNamedSentinelsSendHello(
   announced: readonly Address[],
   named: readonly Address[],
 ): OperationRefusal | null {

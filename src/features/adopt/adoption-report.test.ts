@@ -1,12 +1,15 @@
 import { expect, it } from "vitest";
 import { describeError, VedetteError } from "../../base/errors.ts";
-import { appendAdoptionReport } from "./adoption-report.ts";
+import { appendAdoptionWarningsToError } from "./adoption-report.ts";
 
 const error = new VedetteError("the sync failed", { cause: new Error("timeout"), next: "retry" });
 
 it("keeps the error's cause and advice, and lists each warning and problem once", () => {
-  const rolledBack = appendAdoptionReport(error, { problems: ["restore a"], warnings: ["rotate b"] });
-  const revoked = appendAdoptionReport(rolledBack, { problems: ["stop c"], warnings: [] });
+  const rolledBack = appendAdoptionWarningsToError(error, {
+    problems: ["restore a"],
+    warnings: ["rotate b"],
+  });
+  const revoked = appendAdoptionWarningsToError(rolledBack, { problems: ["stop c"], warnings: [] });
   expect(describeError(revoked).split("\n  ")).toEqual([
     "the sync failed: timeout",
     "warning: rotate b",
@@ -17,5 +20,5 @@ it("keeps the error's cause and advice, and lists each warning and problem once"
 });
 
 it("leaves the error unchanged if the report is empty", () => {
-  expect(appendAdoptionReport(error, { problems: [], warnings: [] })).toBe(error);
+  expect(appendAdoptionWarningsToError(error, { problems: [], warnings: [] })).toBe(error);
 });

@@ -1,14 +1,14 @@
 import { describeError, VedetteError } from "../../base/errors.ts";
 
 /** The problems and warnings to report when an adoption is finished or rolled back. */
-export interface AdoptionReport {
+export interface AdoptionWarningsAndProblems {
   /** Messages about state that could not be restored or secured. Any entry makes the command fail. */
   problems: string[];
   warnings: string[];
 }
 
 /** Formats an adoption report as one line for each warning and problem. */
-export function formatAdoptionReport({ problems, warnings }: AdoptionReport): string[] {
+export function formatAdoptionWarnings({ problems, warnings }: AdoptionWarningsAndProblems): string[] {
   return [
     ...warnings.map((warning) => `warning: ${warning}`),
     ...problems.map((problem) => `action required: ${problem}`),
@@ -20,8 +20,8 @@ export function formatAdoptionReport({ problems, warnings }: AdoptionReport): st
  * used instead, because `--json` discards its output.
  * @returns `error` itself if the report is empty
  */
-export function appendAdoptionReport(error: unknown, report: AdoptionReport): unknown {
-  const lines = formatAdoptionReport(report);
+export function appendAdoptionWarningsToError(error: unknown, report: AdoptionWarningsAndProblems): unknown {
+  const lines = formatAdoptionWarnings(report);
   if (lines.length === 0) return error;
   const next = error instanceof VedetteError ? error.next : null;
   return new VedetteError([describeError(error), ...lines].join("\n  "), { cause: error, next });

@@ -14,8 +14,8 @@ import {
 } from "../../state/state-records.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";
-import { parseErrorCounters } from "../../engine/actions/replication-errors.ts";
-import { requireNode, withLease, withNode, queryNode, type Context } from "../../engine/context.ts";
+import { parseReplicationErrorCounters } from "../../engine/actions/replication-errors.ts";
+import { requireNode, withLease, withNodeConnection, queryNode, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { planMasterReassignment, type AdoptPlan } from "./plan-adopt.ts";
 import { computeRestoreEpoch } from "../backup/restore/plan-restore.ts";
@@ -27,17 +27,21 @@ import {
 import { resetSentinels } from "../failover/reset-sentinels.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
-import { createImpactPrompt, type Proposal } from "../../engine/operation.ts";
-import { findKeyCountMismatch, findRejectedWrites } from "./adoption-divergence.ts";
-import type { AdoptionReport } from "./adoption-report.ts";
+import { createImpactConfirmationPrompt, type Proposal } from "../../engine/operation.ts";
+import { findKeyCountMismatch, findRejectedReplicatedWrites } from "./adoption-divergence.ts";
+import type { AdoptionWarningsAndProblems } from "./adoption-report.ts";
 import { restoreOldReplicas } from "./old-replicas.ts";
 import {
-  waitForOldMaster,
+  waitForOldSentinelsToFailBack,
   retireOldSentinels,
   resetOldSentinels,
   restoreOldSentinelAuth,
 } from "./old-sentinels.ts";
-import { assertNoRotation, beginRevocation, previewUserReset } from "./revoke-access.ts";
+import {
+  assertNoPasswordRotation,
+  beginRevokingExternalAccess,
+  previewPostAdoptionAclReset,
+} from "./revoke-access.ts";
 import {
   connectToExternalServer,
   countAdoptionKeys,
@@ -45,7 +49,7 @@ import {
   connectWithClusterCredentials,
   deleteExternalMasterRecords,
   type AdoptionKeyCounts,
-  type ExternalCredentials,
+  type ExternalMasterCredentials,
 } from "./external-master.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
 
@@ -54,7 +58,7 @@ const WRITE_PAUSE_MS = 30_000;
 const CATCH_UP_TIMEOUT_MS = 5_000;
 
 /** The result of one stage of an adoption. */
-export interface AdoptionOutcome extends AdoptionReport {
+export interface AdoptionStageResult extends AdoptionWarningsAndProblems {
   keys: AdoptionKeyCounts | null;
 }
 
@@ -73,7 +77,10 @@ export async function proposeAdoptionRollback(ctx: Context): Promise<Proposal<Ad
     snapshot,
     detaches ? selectMasterAfterDetach(ctx, snapshot) : externalMaster,
   );
-  const question = createImpactPrompt(detaches ? await previewUserReset(ctx) : [], text) ?? {
+  const question = createImpactConfirmationPrompt(
+    detaches ? await previewPostAdoptionAclReset(ctx) : [],
+    text,
+  ) ?? {
     text,
     answer: "yes",
   };
@@ -88,9 +95,9 @@ export async function proposeAdoptionRollback(ctx: Context): Promise<Proposal<Ad
 export async function rollBackAdoption(
   ctx: Context,
   lease: Lease,
-  providedLogin: ExternalCredentials,
+  providedLogin: ExternalMasterCredentials,
   confirmedDetach?: boolean,
-): Promise<AdoptionOutcome> {
+): Promise<AdoptionStageResult> {
   const { externalMaster, snapshot, detaches } = await determineRollbackStage(ctx);
   if (detaches !== (confirmedDetach ?? detaches))
     throw createRefusalError(
@@ -110,14 +117,14 @@ export async function rollBackAdoption(
     // Wait for the Sentinels first: one that still reports a cluster node as master would attach the replicas
     // to it again.
     problems.push(
-      ...(await waitForOldMaster(ctx, externalMaster, login)),
+      ...(await waitForOldSentinelsToFailBack(ctx, externalMaster, login)),
       ...(await restoreOldReplicas(externalMaster, login, false)),
     );
     return { keys: await countAdoptionKeys(ctx, externalMaster), problems, warnings: [] };
   }
   const steps = await getRepointMasterSteps(ctx, snapshot, selectMasterAfterDetach(ctx, snapshot));
   const detachedIndex = steps.findIndex((step) => step.do === "set-initial-master");
-  const problems = await waitForOldMaster(ctx, externalMaster, login);
+  const problems = await waitForOldSentinelsToFailBack(ctx, externalMaster, login);
   // this is the first change, because it may be refused
   problems.push(...(await restoreOldSentinelAuth(ctx, externalMaster, login)));
   await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, isRollingBack: true });
@@ -133,7 +140,7 @@ export async function rollBackAdoption(
   // subscribed to the cluster's nodes would adopt it.
   problems.push(...(await resetOldSentinels(ctx, externalMaster, login)));
   await runSteps(ctx, "adopt --rollback", lease, steps.slice(detachedIndex));
-  const warnings = await beginRevocation(ctx);
+  const warnings = await beginRevokingExternalAccess(ctx);
   if (externalMaster.sentinels.length > 0 && ctx.secrets.passwords !== null)
     warnings.push(
       "the old Sentinels now use the credentials that were passed to `vedette adopt`, because Sentinel does not reveal its auth-pass; if they used a different password before, restore it with SENTINEL SET",
@@ -148,7 +155,7 @@ export async function rollBackAdoption(
  */
 async function saveOriginalConfig(
   externalMaster: ExternalMaster,
-  login: ExternalCredentials,
+  login: ExternalMasterCredentials,
 ): Promise<string[]> {
   try {
     const redis = await connectToExternalServer(externalMaster, login);
@@ -199,7 +206,7 @@ async function determineRollbackStage(
     );
   if (leaves) {
     await assertManagedCluster(ctx, activity);
-    await assertNoRotation(ctx, activity);
+    await assertNoPasswordRotation(ctx, activity);
   } else {
     await assertNoRejectedWrites(ctx, externalMaster);
     assertOperationAllowed(ctx, snapshot, { operation: "switchover", to: null, lastMoveAt: null }, activity);
@@ -214,7 +221,10 @@ async function determineRollbackStage(
 async function assertNoRejectedWrites(ctx: Context, externalMaster: ExternalMaster): Promise<void> {
   const redis = await connectWithClusterCredentials(ctx, externalMaster);
   const info = await queryInfo(redis, "everything").finally(() => redis.close());
-  const reason = findRejectedWrites(externalMaster.errorBaseline ?? null, parseErrorCounters(info));
+  const reason = findRejectedReplicatedWrites(
+    externalMaster.errorBaseline ?? null,
+    parseReplicationErrorCounters(info),
+  );
   if (reason !== null) throw createDivergedError(externalMaster, reason);
 }
 
@@ -265,7 +275,7 @@ async function promoteOldServer(
   const node = requireNode(ctx.topology, master?.node ?? "");
   const redis = await connectWithClusterCredentials(ctx, externalMaster);
   try {
-    const [paused, info] = await withNode(ctx, node, (connection) =>
+    const [paused, info] = await withNodeConnection(ctx, node, (connection) =>
       connection.callPipelined([["CLIENT", "PAUSE", WRITE_PAUSE_MS, "WRITE"], ["INFO"]]),
     );
     if (paused !== "OK") throw paused;
@@ -313,7 +323,7 @@ async function assertSameData(
     );
   const info = await queryInfo(redis, "everything");
   const reason =
-    findRejectedWrites(externalMaster.errorBaseline ?? null, parseErrorCounters(info)) ??
+    findRejectedReplicatedWrites(externalMaster.errorBaseline ?? null, parseReplicationErrorCounters(info)) ??
     findKeyCountMismatch(getKeyspaceInfo(pausedInfo), getKeyspaceInfo(info));
   if (reason !== null) throw createDivergedError(externalMaster, reason);
 }
@@ -329,8 +339,11 @@ async function hasReachedOffset(redis: RedisConnection, offset: number): Promise
 export async function proposeAdoptionCommit(ctx: Context): Promise<Proposal<AdoptPlan>> {
   const externalMaster = await requireExternalMaster(ctx);
   await assertOldServerStopped(ctx, externalMaster);
-  await assertNoRotation(ctx, `committing the adoption of ${formatHostPort(externalMaster)}`);
-  const question = createImpactPrompt(await previewUserReset(ctx), "Finish the adoption?");
+  await assertNoPasswordRotation(ctx, `committing the adoption of ${formatHostPort(externalMaster)}`);
+  const question = createImpactConfirmationPrompt(
+    await previewPostAdoptionAclReset(ctx),
+    "Finish the adoption?",
+  );
   return { plan: { server: formatHostPort(externalMaster), keys: null, bytes: null, steps: [] }, question };
 }
 
@@ -340,18 +353,18 @@ export async function proposeAdoptionCommit(ctx: Context): Promise<Proposal<Adop
  */
 export async function commitAdoption(
   ctx: Context,
-  providedLogin: ExternalCredentials,
-): Promise<AdoptionOutcome> {
+  providedLogin: ExternalMasterCredentials,
+): Promise<AdoptionStageResult> {
   const externalMaster = await requireExternalMaster(ctx);
   await assertOldServerStopped(ctx, externalMaster);
-  await assertNoRotation(ctx, `committing the adoption of ${formatHostPort(externalMaster)}`);
+  await assertNoPasswordRotation(ctx, `committing the adoption of ${formatHostPort(externalMaster)}`);
   await retireOldSentinels(ctx, externalMaster, await resolveLogin(ctx, providedLogin));
   // A reset may be refused, so the record is deleted only afterwards and the command can be repeated.
   // Reset each Sentinel as soon as the previous one has rediscovered its peers: until then, entries for
   // stopped old Sentinels may prevent a failover majority.
   // Reset all of them: a forged peer that still answers is not stale, and would receive the rotated password.
   await resetSentinels(ctx, { all: true, spacingMs: 0 });
-  const warnings = await withLease(ctx, "adopt --commit", "change", () => beginRevocation(ctx));
+  const warnings = await withLease(ctx, "adopt --commit", "change", () => beginRevokingExternalAccess(ctx));
   await deleteExternalMasterRecords(ctx);
   return { keys: null, problems: [], warnings };
 }
@@ -383,8 +396,8 @@ async function assertOldServerStopped(ctx: Context, externalMaster: ExternalMast
  */
 async function resolveLogin(
   { runtime }: Context,
-  providedLogin: ExternalCredentials,
-): Promise<ExternalCredentials> {
+  providedLogin: ExternalMasterCredentials,
+): Promise<ExternalMasterCredentials> {
   return providedLogin.password === null
     ? ((await runtime.store.read(EXTERNAL_MASTER_LOGIN_RECORD)) ?? providedLogin)
     : providedLogin;

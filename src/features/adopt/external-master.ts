@@ -12,13 +12,13 @@ import {
   type ExternalMaster,
 } from "../../state/state-records.ts";
 import { isIpAddress } from "../../config/names-and-addresses.ts";
-import { readErrorBaseline } from "../../engine/actions/replication-errors.ts";
-import { QUERY_TIMEOUT_MS, withExternalMasterOwner, type Context } from "../../engine/context.ts";
+import { readReplicationErrorBaseline } from "../../engine/actions/replication-errors.ts";
+import { QUERY_TIMEOUT_MS, trustExternalMasterOsUser, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import {
-  planAccessGrant,
-  buildGrantCommands,
-  buildRevokeCommands,
+  planExternalAclGrant,
+  buildAclGrantCommands,
+  buildAclRevokeCommands,
   callAllOrThrow,
   listUsersToGrant,
 } from "./access-grants.ts";
@@ -26,7 +26,7 @@ import { formatHostPort, type ExternalMasterStatus } from "./adoption-preconditi
 import { sumKeyCounts } from "../backup/backup-manifest.ts";
 
 /** The credentials for the external master. */
-export type ExternalCredentials = Pick<ConnectionCredentials, "username" | "password">;
+export type ExternalMasterCredentials = Pick<ConnectionCredentials, "username" | "password">;
 
 /**
  * Parses `HOST:PORT` and resolves a host name to an IPv4 address, because replicas and Sentinels report IP
@@ -71,7 +71,7 @@ export async function isAddressOf(
  */
 export function connectToExternalServer(
   { host, port, owner }: Address & { owner?: number | null | undefined },
-  { username, password }: ExternalCredentials,
+  { username, password }: ExternalMasterCredentials,
 ): Promise<RedisConnection> {
   const owners = owner == null ? {} : { trustedUids: [owner] };
   return connect({ host, port, username, password, ...owners, timeoutMs: 3 * QUERY_TIMEOUT_MS });
@@ -85,7 +85,7 @@ export async function connectWithClusterCredentials(
   ctx: Context,
   externalMaster: ExternalMaster,
 ): Promise<RedisConnection> {
-  const { access } = await withExternalMasterOwner(ctx);
+  const { access } = await trustExternalMasterOsUser(ctx);
   return connect({
     ...access,
     host: externalMaster.host,
@@ -119,9 +119,9 @@ export async function recordExternalMaster(
   redis: RedisConnection,
   server: Address,
   peers: Pick<ExternalMaster, "sentinels" | "replicas">,
-  login: ExternalCredentials,
+  login: ExternalMasterCredentials,
 ): Promise<ExternalMaster> {
-  const grant = await planAccessGrant(redis, formatHostPort(server), listUsersToGrant(ctx, "redis"));
+  const grant = await planExternalAclGrant(redis, formatHostPort(server), listUsersToGrant(ctx, "redis"));
   const externalMaster: ExternalMaster = {
     ...server,
     ...grant,
@@ -130,7 +130,7 @@ export async function recordExternalMaster(
     owner: await findServerUid(server),
     isSynced: false,
     ...peers,
-    errorBaseline: await readErrorBaseline(redis),
+    errorBaseline: await readReplicationErrorBaseline(redis),
   };
   const { store } = ctx.runtime;
   const masteruser = (await getConfigValue(redis, "masteruser")) ?? "";
@@ -166,7 +166,7 @@ export async function grantAccessOnExternalMaster(
   const lines = renderAuthLines(ctx.topology, ctx.topology.redis.nodes[0], ctx.secrets);
   const settings = lines.filter(({ name }) => name === "masteruser" || name === "masterauth");
   await callAllOrThrow(redis, [
-    ...buildGrantCommands(listUsersToGrant(ctx, "redis"), externalMaster),
+    ...buildAclGrantCommands(listUsersToGrant(ctx, "redis"), externalMaster),
     ...settings.map(({ name, args: [value = ""] }) => ["CONFIG", "SET", name, value]),
     // The server is kept only for rollback, so Sentinel must never promote it.
     ["CONFIG", "SET", "replica-priority", "0"],
@@ -184,7 +184,7 @@ export async function restoreExternalMasterSettings(
     ["CONFIG", "SET", "replica-priority", externalMaster.priority],
     ["CONFIG", "SET", "masteruser", original?.masteruser ?? ""],
     ["CONFIG", "SET", "masterauth", original?.masterauth ?? ""],
-    ...buildRevokeCommands(listUsersToGrant(ctx, "redis"), externalMaster),
+    ...buildAclRevokeCommands(listUsersToGrant(ctx, "redis"), externalMaster),
   ]);
 }
 

@@ -19,7 +19,7 @@ const POLL_INTERVAL_MS = 500;
  * Thrown when the nodes cannot synchronize with the adopted server. They keep retrying until they are
  * detached from it.
  */
-export class InitialSyncError extends VedetteError {}
+export class AdoptionInitialSyncError extends VedetteError {}
 
 /** Returns how many full resyncs the adopted server has served since it started. */
 export async function countFullResyncs(ctx: Context, externalMaster: ExternalMaster): Promise<number> {
@@ -46,9 +46,9 @@ async function readSourceSyncStatus(
  * Waits until every node replicates from the adopted server.
  * @param baseline the result of `countFullResyncs` before the nodes were attached
  * @param timeoutMs how long the synchronization may make no progress
- * @throws {InitialSyncError} after the timeout, or after three full resyncs per node
+ * @throws {AdoptionInitialSyncError} after the timeout, or after three full resyncs per node
  */
-export async function awaitInitialSync(
+export async function awaitAdoptionInitialSync(
   ctx: Context,
   externalMaster: ExternalMaster,
   baseline: number,
@@ -79,7 +79,7 @@ export async function awaitInitialSync(
   await polling;
   if (missing.length === 0) return;
   const nodes = listUnsynchronized(snapshot);
-  throw new InitialSyncError(
+  throw new AdoptionInitialSyncError(
     `${nodes.join(", ")} did not synchronize with ${formatHostPort(externalMaster)} in ${resyncs} full resyncs (limit: ${limit})`,
     {
       next: `find the cause with vedette logs ${nodes[0]} and in the server's log, then run vedette adopt again`,

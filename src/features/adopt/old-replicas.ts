@@ -5,7 +5,7 @@ import { getReplicationInfo } from "../../redis/info.ts";
 import { findServerUid } from "../../redis/socket-owner.ts";
 import type { ExternalMaster } from "../../state/state-records.ts";
 import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";
-import { connectToExternalServer, isAddressOf, type ExternalCredentials } from "./external-master.ts";
+import { connectToExternalServer, isAddressOf, type ExternalMasterCredentials } from "./external-master.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
 
 type OldReplica = NonNullable<ExternalMaster["replicas"]>[number];
@@ -13,7 +13,7 @@ type OldReplica = NonNullable<ExternalMaster["replicas"]>[number];
 /** Reads what a rollback must restore on each replica of the old server. The priority is null if the replica cannot be queried. */
 export function readOldReplicaStates(
   replicas: readonly Address[],
-  login: ExternalCredentials,
+  login: ExternalMasterCredentials,
 ): Promise<OldReplica[]> {
   return Promise.all(
     replicas.map(async ({ host, port }) => {
@@ -35,7 +35,7 @@ export function readOldReplicaStates(
  */
 export async function restoreOldReplicas(
   externalMaster: ExternalMaster,
-  login: ExternalCredentials,
+  login: ExternalMasterCredentials,
   isFinal: boolean,
 ): Promise<string[]> {
   const problems: string[] = [];
@@ -77,7 +77,7 @@ async function restoreReplica(
 
 async function withReplica<T>(
   replica: Omit<OldReplica, "priority">,
-  login: ExternalCredentials,
+  login: ExternalMasterCredentials,
   use: (redis: RedisConnection) => Promise<T>,
 ): Promise<T> {
   const redis = await connectToExternalServer(replica, login);

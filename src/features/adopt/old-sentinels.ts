@@ -7,12 +7,12 @@ import { RedisError } from "../../redis/redis-error.ts";
 import { parseMasterAddress, parseSentinelReplicas } from "../../redis/sentinel-replies.ts";
 import { EXTERNAL_MASTER_LOGIN_RECORD, type ExternalMaster } from "../../state/state-records.ts";
 import type { Context } from "../../engine/context.ts";
-import { parseHello, type SentinelHello } from "./adoption-peers.ts";
-import { connectToExternalServer, isAddressOf, type ExternalCredentials } from "./external-master.ts";
+import { parseSentinelHello, type SentinelHello } from "./adoption-peers.ts";
+import { connectToExternalServer, isAddressOf, type ExternalMasterCredentials } from "./external-master.ts";
 import {
-  planAccessGrant,
-  buildGrantCommands,
-  buildRevokeCommands,
+  planExternalAclGrant,
+  buildAclGrantCommands,
+  buildAclRevokeCommands,
   callAllOrThrow,
   listUsersToGrant,
 } from "./access-grants.ts";
@@ -42,7 +42,7 @@ export async function discoverSentinels(
   const hellos = new Map<string, SentinelHello>();
   if (subscriberCount === 0) return [];
   await redis.subscribe(HELLO_CHANNEL, (message) => {
-    const hello = parseHello(message);
+    const hello = parseSentinelHello(message);
     if (hello !== null) hellos.set(formatHostPort(hello), hello);
   });
   const isComplete = async () =>
@@ -62,7 +62,7 @@ export async function listMonitoredReplicas(
   { topology }: Context,
   sentinels: readonly Address[],
   server: Address,
-  login: ExternalCredentials,
+  login: ExternalMasterCredentials,
 ): Promise<Address[]> {
   const replicas: Address[] = [];
   for (const sentinel of sentinels) {
@@ -94,10 +94,10 @@ async function readSentinelView(
  *
  * @returns one message for each Sentinel that reports another master or cannot be queried
  */
-export async function waitForOldMaster(
+export async function waitForOldSentinelsToFailBack(
   ctx: Context,
   externalMaster: ExternalMaster,
-  login: ExternalCredentials,
+  login: ExternalMasterCredentials,
 ): Promise<string[]> {
   const { name } = ctx.topology;
   const check = async (redis: RedisConnection) => {
@@ -130,13 +130,13 @@ export async function waitForOldMaster(
 export async function planSentinelAccessGrants(
   ctx: Context,
   sentinels: readonly Address[],
-  login: ExternalCredentials,
+  login: ExternalMasterCredentials,
 ): Promise<ExternalMaster["sentinels"]> {
   const users = listUsersToGrant(ctx, "sentinel");
   const grants: ExternalMaster["sentinels"] = [];
   for (const { host, port } of sentinels)
     await withOldSentinel({ host, port }, login, async (redis) => {
-      const grant = await planAccessGrant(redis, formatHostPort({ host, port }), users).catch(
+      const grant = await planExternalAclGrant(redis, formatHostPort({ host, port }), users).catch(
         (error: unknown) => {
           // Sentinel has no ACL users before 6.2.
           if (/unknown command/i.test(describeError(error))) return { users: [], shared: [] };
@@ -159,14 +159,14 @@ export async function planSentinelAccessGrants(
 export async function grantAccessOnOldSentinels(
   ctx: Context,
   sentinels: ExternalMaster["sentinels"],
-  login: ExternalCredentials,
+  login: ExternalMasterCredentials,
 ): Promise<void> {
   const { topology, secrets } = ctx;
   if (secrets.passwords === null) return;
   const user = topology.security.auth === "acl" ? "sentinel" : "";
   for (const sentinel of sentinels)
     await withOldSentinel(sentinel, login, async (redis) => {
-      await callAllOrThrow(redis, buildGrantCommands(listUsersToGrant(ctx, "sentinel"), sentinel));
+      await callAllOrThrow(redis, buildAclGrantCommands(listUsersToGrant(ctx, "sentinel"), sentinel));
       await redis.call("SENTINEL", "SET", topology.name, "auth-user", user);
       await redis.call("SENTINEL", "SET", topology.name, "auth-pass", secrets.passwords?.sentinel ?? "");
     });
@@ -182,7 +182,7 @@ export async function grantAccessOnOldSentinels(
 export async function restoreOldSentinelAuth(
   ctx: Context,
   { sentinels }: ExternalMaster,
-  login: ExternalCredentials,
+  login: ExternalMasterCredentials,
 ): Promise<string[]> {
   const problems: string[] = [];
   if (ctx.secrets.passwords === null) return problems;
@@ -193,7 +193,7 @@ export async function restoreOldSentinelAuth(
       await callAllOrThrow(redis, [
         ["SENTINEL", "SET", name, "auth-user", original?.username ?? ""],
         ["SENTINEL", "SET", name, "auth-pass", original?.password ?? ""],
-        ...buildRevokeCommands(listUsersToGrant(ctx, "sentinel"), sentinel),
+        ...buildAclRevokeCommands(listUsersToGrant(ctx, "sentinel"), sentinel),
         ["SENTINEL", "FLUSHCONFIG"],
       ]);
     }).catch((error: unknown) => {
@@ -214,7 +214,7 @@ export async function restoreOldSentinelAuth(
 export async function resetOldSentinels(
   ctx: Context,
   { sentinels }: ExternalMaster,
-  login: ExternalCredentials,
+  login: ExternalMasterCredentials,
 ): Promise<string[]> {
   const { name } = ctx.topology;
   const problems: string[] = [];
@@ -247,13 +247,13 @@ export async function resetOldSentinels(
 export async function retireOldSentinels(
   ctx: Context,
   { sentinels }: Pick<ExternalMaster, "sentinels">,
-  login: ExternalCredentials,
+  login: ExternalMasterCredentials,
 ): Promise<void> {
   const { topology, report } = ctx;
   const { name } = topology;
   for (const sentinel of sentinels)
     await withOldSentinel(sentinel, login, async (redis) => {
-      await callAllOrThrow(redis, buildRevokeCommands(listUsersToGrant(ctx, "sentinel"), sentinel));
+      await callAllOrThrow(redis, buildAclRevokeCommands(listUsersToGrant(ctx, "sentinel"), sentinel));
       await redis.call("SENTINEL", "REMOVE", name).catch((error: unknown) => {
         // An earlier run has already removed the master.
         if (!describeError(error).includes("No such master")) throw error;
@@ -271,7 +271,7 @@ function isAuthFailure(error: unknown): boolean {
 
 async function withOldSentinel<T>(
   sentinel: Parameters<typeof connectToExternalServer>[0],
-  login: ExternalCredentials,
+  login: ExternalMasterCredentials,
   use: (redis: RedisConnection) => Promise<T>,
 ): Promise<T> {
   try {

@@ -1,25 +1,25 @@
 import * as z from "zod";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
-import { listTopologyUsers, formatPasswordHashRule } from "../../runtimes/auth-config.ts";
+import { listTopologyAclUsers, formatPasswordHashRule } from "../../runtimes/auth-config.ts";
 import type { Lease, StateRecord } from "../../state/cluster-store.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../state/state-records.ts";
-import { ROTATION_RECORD, type RotationRecord } from "../../state/rotation-record.ts";
+import { PASSWORD_ROTATION_RECORD, type PasswordRotationRecord } from "../../state/rotation-record.ts";
 import { listAllNodes, findNodeByAddress, type ClusterNode } from "../../config/topology.ts";
 import type { AclUser } from "../../config/acl-users.ts";
-import { setNodeUsers, buildSetUserCommand } from "../../engine/actions/node-settings.ts";
-import { queryNode, withNode, type Context } from "../../engine/context.ts";
+import { setNodeAclUsers, buildSetUserCommand } from "../../engine/actions/node-settings.ts";
+import { queryNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import {
-  beginInternalRotation,
-  completeInternalRotation,
-  commitRotationOperation,
-  type RotationOptions,
-  type RotationState,
+  beginInternalPasswordRotation,
+  completeInternalPasswordRotation,
+  commitPasswordRotationOperation,
+  type PasswordRotationOptions,
+  type PasswordRotationOutcome,
 } from "../security/password-rotation.ts";
-import { createImpactPrompt, type Operation } from "../../engine/operation.ts";
-import type { AdoptionReport } from "./adoption-report.ts";
-import { parseAclList, planUserReset, type UserReset } from "./user-reset.ts";
+import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
+import type { AdoptionWarningsAndProblems } from "./adoption-report.ts";
+import { parseAclList, planPostAdoptionAclReset, type PostAdoptionAclReset } from "./user-reset.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
 import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 
@@ -42,8 +42,8 @@ const SAVED_USERS_RECORD: StateRecord<Record<string, string[][]>> = {
 const USERS_TO_DISCONNECT: readonly AclUser[] = ["operator", "sentinel", "backup"];
 
 /** Throws if a password rotation is in progress, because ending an adoption starts another rotation. */
-export async function assertNoRotation({ runtime }: Context, action: string): Promise<void> {
-  if ((await runtime.store.read(ROTATION_RECORD)) !== null)
+export async function assertNoPasswordRotation({ runtime }: Context, action: string): Promise<void> {
+  if ((await runtime.store.read(PASSWORD_ROTATION_RECORD)) !== null)
     throw createRefusalError(
       `${action}: a password rotation is in progress`,
       "run `vedette rotate --commit`, then retry",
@@ -73,11 +73,11 @@ export async function saveUnmanagedUsers(ctx: Context): Promise<void> {
  * a crash, either the adoption or the rotation is then reported as unfinished.
  * @returns warnings for the operator
  */
-export async function beginRevocation(ctx: Context): Promise<string[]> {
+export async function beginRevokingExternalAccess(ctx: Context): Promise<string[]> {
   const { auth, application } = ctx.topology.security;
   const warnings = await resetUsers(ctx);
   if (auth === "acl") {
-    await beginInternalRotation(ctx);
+    await beginInternalPasswordRotation(ctx);
     const command = `vedette rotate password --user ${application.name}`;
     return [
       ...warnings,
@@ -89,18 +89,20 @@ export async function beginRevocation(ctx: Context): Promise<string[]> {
 }
 
 /**
- * Runs the password rotation that `beginRevocation` has recorded, if any.
+ * Runs the password rotation that `beginRevokingExternalAccess` has recorded, if any.
  *
  * Call it without holding the lease, and after the proxy has stopped health-checking the external master,
  * which would otherwise receive a new password.
  * @param reopen returns a context with the current secrets
  */
-export async function completeRevocation(reopen: () => Context): Promise<AdoptionReport> {
+export async function finishRevokingExternalAccess(
+  reopen: () => Context,
+): Promise<AdoptionWarningsAndProblems> {
   const initial = reopen();
   const { store } = initial.runtime;
-  const report: AdoptionReport = { problems: [], warnings: [] };
+  const report: AdoptionWarningsAndProblems = { problems: [], warnings: [] };
   if (!(await isRevocationDue(initial))) return report;
-  const rotation = await store.read(ROTATION_RECORD);
+  const rotation = await store.read(PASSWORD_ROTATION_RECORD);
   const afterRetire = async (lease: Lease) => {
     const ctx = reopen();
     // The old passwords were valid until now, and revoking a password does not close the connections that
@@ -113,7 +115,7 @@ export async function completeRevocation(reopen: () => Context): Promise<Adoptio
     report.problems = await findForeignAddresses(ctx);
   };
   if (rotation?.endsAdoption === true)
-    await completeInternalRotation(rotation, { reloadContext: reopen, afterRetire });
+    await completeInternalPasswordRotation(rotation, { reloadContext: reopen, afterRetire });
   await store.write(SAVED_USERS_RECORD, null);
   return report;
 }
@@ -123,23 +125,26 @@ export async function completeRevocation(reopen: () => Context): Promise<Adoptio
  * external master's remaining access.
  */
 export const commitRotationOrRevocationOperation: Operation<
-  RotationOptions,
-  RotationRecord,
-  { state: RotationState } & AdoptionReport
+  PasswordRotationOptions,
+  PasswordRotationRecord,
+  { state: PasswordRotationOutcome } & AdoptionWarningsAndProblems
 > = {
   propose: async (ctx, request, isShown) => {
-    const { plan } = await commitRotationOperation.propose(ctx, request, isShown);
+    const { plan } = await commitPasswordRotationOperation.propose(ctx, request, isShown);
     const isRevocation = plan.endsAdoption === true && (await isRevocationDue(ctx));
     return {
       plan,
-      question: createImpactPrompt(isRevocation ? await previewUserReset(ctx) : [], "Finish the rotation?"),
+      question: createImpactConfirmationPrompt(
+        isRevocation ? await previewPostAdoptionAclReset(ctx) : [],
+        "Finish the rotation?",
+      ),
     };
   },
   run: async (ctx, request, record, signal) => {
     if (record.endsAdoption === true && (await isRevocationDue(ctx)))
-      return { state: "finished", ...(await completeRevocation(request.reloadContext)) };
+      return { state: "finished", ...(await finishRevokingExternalAccess(request.reloadContext)) };
     return {
-      ...(await commitRotationOperation.run(ctx, request, record, signal)),
+      ...(await commitPasswordRotationOperation.run(ctx, request, record, signal)),
       problems: [],
       warnings: [],
     };
@@ -157,14 +162,14 @@ async function isRevocationDue({ runtime: { store } }: Context): Promise<boolean
 }
 
 function listManagedUsers({ topology, secrets }: Context, node: ClusterNode): string[] {
-  return listTopologyUsers(topology, node, secrets).map(([name = ""]) => name);
+  return listTopologyAclUsers(topology, node, secrets).map(([name = ""]) => name);
 }
 
 /**
  * Describes the users that ending the adoption would remove or restore, for the confirmation prompt. Skips
  * unreachable nodes.
  */
-export async function previewUserReset(ctx: Context): Promise<string[]> {
+export async function previewPostAdoptionAclReset(ctx: Context): Promise<string[]> {
   const resets = await Promise.all(
     listAllNodes(ctx.topology).map((node) => readUserReset(ctx, node).catch(() => null)),
   );
@@ -178,7 +183,7 @@ export async function previewUserReset(ctx: Context): Promise<string[]> {
   ];
 }
 
-async function readUserReset(ctx: Context, node: ClusterNode): Promise<UserReset> {
+async function readUserReset(ctx: Context, node: ClusterNode): Promise<PostAdoptionAclReset> {
   const saved = (await ctx.runtime.store.read(SAVED_USERS_RECORD))?.[node.id] ?? [];
   const password = ctx.secrets.passwords?.application;
   // Without `auth: acl`, Vedette authenticates as `default`, and the topology has no `user` directive for it.
@@ -191,7 +196,7 @@ async function readUserReset(ctx: Context, node: ClusterNode): Promise<UserReset
     "+@all",
   ];
   const current = parseAclList(await queryNode(ctx, node, "ACL", "LIST"));
-  return planUserReset(current, listManagedUsers(ctx, node), [...saved, defaultUser]);
+  return planPostAdoptionAclReset(current, listManagedUsers(ctx, node), [...saved, defaultUser]);
 }
 
 /**
@@ -205,7 +210,7 @@ async function resetUsers(ctx: Context): Promise<string[]> {
       const { remove, restore } = await readUserReset(ctx, node);
       if (remove.length > 0) await queryNode(ctx, node, "ACL", "DELUSER", ...remove);
       for (const user of restore) await queryNode(ctx, node, ...buildSetUserCommand(user));
-      await setNodeUsers(ctx, node.id);
+      await setNodeAclUsers(ctx, node.id);
       for (const name of remove)
         warnings.add(`removed the user ${name}, which was created during the adoption`);
       for (const [name] of restore)
@@ -222,7 +227,7 @@ async function resetUsers(ctx: Context): Promise<string[]> {
 
 async function disconnectInternalUsers(ctx: Context, node: ClusterNode): Promise<void> {
   const users = USERS_TO_DISCONNECT.filter((user) => listManagedUsers(ctx, node).includes(user));
-  await withNode(ctx, node, async (redis) => {
+  await withNodeConnection(ctx, node, async (redis) => {
     for (const user of users) await redis.call("CLIENT", "KILL", "USER", user);
   });
 }

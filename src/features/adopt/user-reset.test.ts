@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseAclList, planUserReset } from "./user-reset.ts";
+import { parseAclList, planPostAdoptionAclReset } from "./user-reset.ts";
 
 const SAVED = parseAclList(["user own on #1 ~* +get", "user deleted on #2 +get"]);
 
@@ -9,7 +9,7 @@ it("removes new users, restores changed users, and does not recreate deleted use
     "user own on #1 #4 ~* +get",
     "user thief on nopass +@all",
   ]);
-  expect(planUserReset(current, ["operator"], SAVED)).toEqual({
+  expect(planPostAdoptionAclReset(current, ["operator"], SAVED)).toEqual({
     remove: ["thief"],
     restore: [["own", "on", "#1", "~*", "+get"]],
   });
@@ -17,5 +17,5 @@ it("removes new users, restores changed users, and does not recreate deleted use
 
 it("ignores a user that differs only in flags that the server adds", () => {
   const current = parseAclList(["user own on sanitize-payload #1 ~* alldbs +get"]);
-  expect(planUserReset(current, [], SAVED)).toEqual({ remove: [], restore: [] });
+  expect(planPostAdoptionAclReset(current, [], SAVED)).toEqual({ remove: [], restore: [] });
 });

@@ -1,5 +1,5 @@
 /** The changes that return one node's ACL users to their state before an adoption. */
-export interface UserReset {
+export interface PostAdoptionAclReset {
   /** Users that were created during the adoption. */
   remove: string[];
   /** Users that were changed during the adoption: the name, then the rules to restore. */
@@ -22,12 +22,12 @@ export function parseAclList(reply: unknown): string[][] {
  * @param managed names of the topology's users, which are rewritten separately
  * @param expected the other users that may exist, in the format of `parseAclList`
  */
-export function planUserReset(
+export function planPostAdoptionAclReset(
   current: readonly string[][],
   managed: readonly string[],
   expected: readonly string[][],
-): UserReset {
-  const reset: UserReset = { remove: [], restore: [] };
+): PostAdoptionAclReset {
+  const reset: PostAdoptionAclReset = { remove: [], restore: [] };
   const normalize = (user: readonly string[]) => user.filter((rule) => !NEUTRAL_FLAGS.has(rule)).join(" ");
   for (const user of current) {
     const [name = ""] = user;

@@ -1,16 +1,16 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Topology } from "../../config/topology.ts";
-import type { ManagedRuntime } from "../../terminal/open-runtime.ts";
+import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
-import { ARCHIVE_RECORD } from "../../state/state-records.ts";
-import { BackgroundTask } from "../../engine/background-task.ts";
+import { AOF_ARCHIVE_POSITION_RECORD } from "../../state/state-records.ts";
+import { NonOverlappingTaskRunner } from "../../engine/background-task.ts";
 
 /**
  * A supervisor task that runs `vedette backup archive` at the configured interval. The command runs in a
  * detached process, so it continues if the supervisor exits.
  */
-export class ArchiveTask {
-  private readonly archiveJob = new BackgroundTask((reason) =>
+export class PeriodicAofArchiver {
+  private readonly archiveJob = new NonOverlappingTaskRunner((reason) =>
     this.log(`could not update the AOF archive: ${reason}`),
   );
   /** When the last run started, in ms since the Unix epoch. */
@@ -20,7 +20,7 @@ export class ArchiveTask {
 
   constructor(
     private readonly topology: Topology,
-    private readonly runtime: ManagedRuntime,
+    private readonly runtime: SupervisableRuntime,
     private readonly log: (line: string) => void,
   ) {}
 
@@ -47,6 +47,6 @@ export class ArchiveTask {
   private async disableArchive(): Promise<void> {
     for (const { id } of this.topology.redis.nodes)
       await this.runtime.data.unpinFiles(id, "archive", null).catch(() => {});
-    await this.runtime.store.write(ARCHIVE_RECORD, null);
+    await this.runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, null);
   }
 }

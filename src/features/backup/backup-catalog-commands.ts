@@ -1,14 +1,14 @@
-import { readChainCatalog, summarizeChain as keptOfChain } from "./archive/chain-store.ts";
+import { readAofChainCatalog, getAofChainOwnershipFields as keptOfChain } from "./archive/chain-store.ts";
 import { importBackupsOperation } from "./catalog/import-backups.ts";
 import {
   readBackupCatalog,
-  summarizeBackup,
+  getBackupOwnershipFields,
   findBackup,
   includeHiddenBackup,
 } from "./catalog/backup-catalog.ts";
 import { assertBackupsDeleted, deleteBackupsOperation } from "./catalog/delete-backups.ts";
-import { releaseBackupsOperation } from "./catalog/key-drop-pinning.ts";
-import { groupByOrigin, toForeignBackupsJson } from "./catalog/backup-ownership.ts";
+import { unpinBackupsOperation } from "./catalog/key-drop-pinning.ts";
+import { groupBackupsByOriginCluster, toForeignBackupsJson } from "./catalog/backup-ownership.ts";
 import {
   listPrunableBackups,
   evaluateRetention,
@@ -17,12 +17,12 @@ import {
 } from "./catalog/retention.ts";
 import { toBackupListJson } from "./backup-manifest.ts";
 import { toArchiveJson } from "./archive/archive-chain.ts";
-import { tryIncludeHidden } from "./store/backup-store.ts";
+import { tryIncludeHiddenBackups } from "./store/backup-store.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
 import { openBackupContext } from "./open-backups.ts";
-import { renderArchiveRanges } from "./render-archive.ts";
+import { renderRestorableTimeRanges } from "./render-archive.ts";
 import {
   renderBackupTable,
   renderHiddenBackupsNotice,
@@ -40,15 +40,15 @@ import { pluralize } from "../../base/units.ts";
 export async function runBackupListCommand({ io, options }: Invocation): Promise<number> {
   const { ctx, owner, ...opened } = await openBackupContext(io, options);
   const store =
-    options.skipHidden === true ? opened.store : await tryIncludeHidden(opened.store, "", ctx.report);
+    options.skipHidden === true ? opened.store : await tryIncludeHiddenBackups(opened.store, "", ctx.report);
   const { backups, others, unreadable, orphanedFiles, hidden } = await readBackupCatalog(store, owner);
   const visibleBackups = backups.filter(({ id }) => !hidden.has(id));
   const hiddenBackups = backups.filter(({ id }) => hidden.has(id));
-  const { own, ...archiveCatalog } = await readChainCatalog(store, owner);
+  const { own, ...archiveCatalog } = await readAofChainCatalog(store, owner);
   const chains = own.filter(({ id }) => !archiveCatalog.hidden.has(id));
   const hiddenChains = own.filter(({ id }) => archiveCatalog.hidden.has(id));
-  const foreignBackups = groupByOrigin([
-    ...others.map(summarizeBackup),
+  const foreignBackups = groupBackupsByOriginCluster([
+    ...others.map(getBackupOwnershipFields),
     ...archiveCatalog.others.map(keptOfChain),
   ]);
   if (options.json)
@@ -71,8 +71,8 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
         [...unreadable, ...archiveCatalog.unreadable],
         hidden,
       ) +
-        renderArchiveRanges(chains) +
-        renderArchiveRanges(hiddenChains, "behind delete markers") +
+        renderRestorableTimeRanges(chains) +
+        renderRestorableTimeRanges(hiddenChains, "behind delete markers") +
         renderForeignBackupsSection(foreignBackups, now),
     );
     if (hiddenBackups.length > 0)
@@ -146,7 +146,7 @@ export async function runBackupReleaseCommand(invocation: Invocation): Promise<n
   const { io, args: ids, options } = invocation;
   const { ctx, store, owner } = await openBackupContext(io, options);
   const request = { store, owner, ids };
-  return runOperationInCli(invocation, ctx, releaseBackupsOperation, request, {
+  return runOperationInCli(invocation, ctx, unpinBackupsOperation, request, {
     result: ({ released }) =>
       `released ${released.join(", ")}: the normal retention policy now applies; run \`vedette backup prune\` to see what it would delete`,
   });
@@ -157,7 +157,7 @@ export async function runBackupImportCommand(invocation: Invocation): Promise<nu
   const { io, args, options } = invocation;
   const [name = ""] = args;
   const { ctx, store, owner } = await openBackupContext(io, options);
-  const request = { store: await tryIncludeHidden(store, "", ctx.report), owner, name };
+  const request = { store: await tryIncludeHiddenBackups(store, "", ctx.report), owner, name };
   return runOperationInCli(invocation, ctx, importBackupsOperation, request, {
     plan: ({ group }) => renderForeignBackupsTable([group], ctx.clock.now()),
     result: ({ group }) =>

@@ -12,11 +12,11 @@ import { triggerScheduledBackup, recordScheduledBackupSuccess } from "./schedule
 import { verifyBackups } from "./verify-backups.ts";
 import { resolvePackageFile } from "../../runtimes/host/package-files.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { createInterruptSignal, printJson } from "../../terminal/io.ts";
+import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
 import { openLowPriorityBackupContext } from "./open-backups.ts";
 import { openContext, loadTopologyFromOptions } from "../../terminal/open-context.ts";
 import { renderBackupResult, toDisplayPath, renderBackupTable } from "./render-backups.ts";
-import { renderBackupSchedules } from "./render-backup-schedules.ts";
+import { renderBackupCronAndSystemdUnits } from "./render-backup-schedules.ts";
 import { ProgressBar } from "../../terminal/progress-bar.ts";
 import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
 
@@ -35,7 +35,7 @@ async function requestScheduledBackup({ io, options }: Invocation): Promise<numb
   const ctx = openContext(io, options);
   const result = await triggerScheduledBackup(
     ctx,
-    createInterruptSignal(io, `backing up ${ctx.topology.name}`),
+    createInterruptAbortSignal(io, `backing up ${ctx.topology.name}`),
   );
   if (options.json) printJson(io, { schema: 1, at: result.at, error: result.error });
   else
@@ -50,7 +50,9 @@ export async function runBackupCommand(invocation: Invocation): Promise<number> 
   const { io, options } = invocation;
   if (options.cron === true) {
     const { topology } = loadTopologyFromOptions(options);
-    io.out(renderBackupSchedules(topology, process.execPath, resolvePackageFile("dist/vedette.js")));
+    io.out(
+      renderBackupCronAndSystemdUnits(topology, process.execPath, resolvePackageFile("dist/vedette.js")),
+    );
     return 0;
   }
   if (options.scheduled === true) return requestScheduledBackup(invocation);
@@ -60,7 +62,7 @@ export async function runBackupCommand(invocation: Invocation): Promise<number> 
     progressBar.clear();
     ctx.report(text);
   };
-  const signal = createInterruptSignal(io, `backing up ${ctx.topology.name}`);
+  const signal = createInterruptAbortSignal(io, `backing up ${ctx.topology.name}`);
   const request = { store, from: options.from ?? null, full: options.full === true };
   try {
     const manifest = await createBackup({ ...ctx, report }, request, signal, (progress) => {
@@ -90,7 +92,7 @@ export async function runBackupVerifyCommand({ io, args, options }: Invocation):
   else for (const id of args) backups.push(await findBackup({ store, owner }, id, `verifying ${id}`));
   const identities = readAgeIdentities(topology, options.identity ?? null);
   const request = { store, backups, identities, full: options.full === true };
-  const verified = await verifyBackups(ctx, request, createInterruptSignal(io, "verifying backups"));
+  const verified = await verifyBackups(ctx, request, createInterruptAbortSignal(io, "verifying backups"));
   const unreadable = catalog?.unreadable ?? [];
   if (options.json) printJson(io, { ...toBackupListJson(verified, store.location), unreadable });
   else io.out(renderBackupTable(verified, store.location, ctx.clock.now(), io.colors, unreadable));

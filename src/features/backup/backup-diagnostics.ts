@@ -1,7 +1,7 @@
-import type { BackupDiagnostics, BackupStatus } from "../../cluster/diagnostic-data.ts";
+import type { BackupDiagnostics, BackupDiagnosticsEntry } from "../../cluster/diagnostic-data.ts";
 import { describeError } from "../../base/errors.ts";
 import { readBackupCatalog, isFutureBackup } from "./catalog/backup-catalog.ts";
-import { loadBackupOwner } from "./catalog/backup-ownership.ts";
+import { loadBackupOwnerIdentity } from "./catalog/backup-ownership.ts";
 import { hasPassedVerification, type BackupManifest } from "./backup-manifest.ts";
 import { getLongestScheduleInterval } from "./scheduled-backup.ts";
 import { openBackupStore } from "./store/open-store.ts";
@@ -15,7 +15,7 @@ export async function collectBackupDiagnostics(ctx: Context): Promise<BackupDiag
   const { topology, clock } = ctx;
   try {
     const store = await openBackupStore(topology, null, topology.baseDir);
-    const owner = await loadBackupOwner(ctx);
+    const owner = await loadBackupOwnerIdentity(ctx);
     const { backups: all } = await readBackupCatalog(store, owner);
     const backups = all.filter((each) => !isFutureBackup(owner, each));
     const good = backups.find((each) => hasPassedVerification(each));
@@ -34,7 +34,7 @@ export async function collectBackupDiagnostics(ctx: Context): Promise<BackupDiag
   }
 }
 
-function toBackupStatus(manifest: BackupManifest | undefined): BackupStatus | null {
+function toBackupStatus(manifest: BackupManifest | undefined): BackupDiagnosticsEntry | null {
   if (manifest === undefined) return null;
   return {
     time: Date.parse(manifest.time),

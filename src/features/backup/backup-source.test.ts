@@ -4,7 +4,7 @@ import {
   createUnreachableStatus,
   buildDefaultCluster,
 } from "../../../test/support/cluster-builder.ts";
-import { getRequestedBackupSource, chooseBackupSource } from "./backup-source.ts";
+import { getRequestedBackupSourceNode, chooseBackupSourceNode } from "./backup-source.ts";
 
 describe("backup source selection", () => {
   it("chooses the connected replica with the least lag", () => {
@@ -15,7 +15,7 @@ describe("backup source selection", () => {
       .replica("redis-slave-3", { lagBytes: 0, link: "down" })
       .replica("redis-slave-4", { lagBytes: null })
       .sentinels(3);
-    expect(chooseBackupSource(fixture.snapshot)).toMatchObject({
+    expect(chooseBackupSourceNode(fixture.snapshot)).toMatchObject({
       node: "redis-slave-2",
       role: "replica",
       lagBytes: 7,
@@ -27,7 +27,7 @@ describe("backup source selection", () => {
       .master("redis-master")
       .replica("redis-slave-1", { lagBytes: null })
       .sentinels(3);
-    expect(chooseBackupSource(fixture.snapshot)?.node).toBe("redis-slave-1");
+    expect(chooseBackupSourceNode(fixture.snapshot)?.node).toBe("redis-slave-1");
   });
 
   it("chooses the master and gives the reason when no replica is connected", () => {
@@ -35,7 +35,7 @@ describe("backup source selection", () => {
       .master("redis-master")
       .replica("redis-slave-1", { link: "sync" })
       .sentinels(3);
-    expect(chooseBackupSource(fixture.snapshot)).toMatchObject({
+    expect(chooseBackupSourceNode(fixture.snapshot)).toMatchObject({
       node: "redis-master",
       role: "master",
       reason: "the master, because no replica is connected",
@@ -48,15 +48,15 @@ describe("backup source selection", () => {
       .replica("redis-slave-1", { lagBytes: 9 })
       .replica("redis-slave-2", { link: "down" })
       .sentinels(3);
-    expect(getRequestedBackupSource(fixture.snapshot, "redis-master")).toMatchObject({
+    expect(getRequestedBackupSourceNode(fixture.snapshot, "redis-master")).toMatchObject({
       role: "master",
       reason: "requested with --from",
     });
-    expect(getRequestedBackupSource(fixture.snapshot, "redis-slave-1")).toMatchObject({
+    expect(getRequestedBackupSourceNode(fixture.snapshot, "redis-slave-1")).toMatchObject({
       role: "replica",
       lagBytes: 9,
     });
-    expect(getRequestedBackupSource(fixture.snapshot, "redis-slave-2")).toBeNull();
+    expect(getRequestedBackupSourceNode(fixture.snapshot, "redis-slave-2")).toBeNull();
   });
 
   it("returns null only when neither a replica nor the master is available", () => {
@@ -64,8 +64,8 @@ describe("backup source selection", () => {
       .master("redis-master", createUnreachableStatus("down"))
       .down("redis-slave-1")
       .sentinels(3);
-    expect(chooseBackupSource(fixture.snapshot)).toBeNull();
-    expect(chooseBackupSource(buildDefaultCluster().reportedMaster(null).down("x").snapshot)?.role).toBe(
+    expect(chooseBackupSourceNode(fixture.snapshot)).toBeNull();
+    expect(chooseBackupSourceNode(buildDefaultCluster().reportedMaster(null).down("x").snapshot)?.role).toBe(
       "replica",
     );
   });

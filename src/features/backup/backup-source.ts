@@ -2,7 +2,7 @@ import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 
 /** The node from which a backup is taken, and the reason for choosing it. */
-export interface BackupSource {
+export interface BackupSourceNode {
   node: NodeId;
   role: "master" | "replica";
   lagBytes: number | null;
@@ -15,7 +15,7 @@ export interface BackupSource {
  * Falls back to the master only if there is no such replica, because forking and saving there affects every
  * client. Returns null if neither is available.
  */
-export function chooseBackupSource(snapshot: Snapshot): BackupSource | null {
+export function chooseBackupSourceNode(snapshot: Snapshot): BackupSourceNode | null {
   const getLag = ({ lagBytes }: RedisStatus) => lagBytes ?? Number.MAX_SAFE_INTEGER;
   const connected = snapshot.nodes.filter(
     (node) => node.state === "up" && node.role === "replica" && node.link === "up",
@@ -32,14 +32,14 @@ export function chooseBackupSource(snapshot: Snapshot): BackupSource | null {
  * Returns the requested node as the backup source, or null if it cannot currently provide a complete data
  * set.
  */
-export function getRequestedBackupSource(snapshot: Snapshot, id: NodeId): BackupSource | null {
+export function getRequestedBackupSourceNode(snapshot: Snapshot, id: NodeId): BackupSourceNode | null {
   const node = snapshot.nodes.find((each) => each.node === id);
   if (node?.state !== "up" || node.role === null) return null;
   if (node.role === "replica" && node.link !== "up") return null;
   return toBackupSource(node, node.role, "requested with --from");
 }
 
-function toBackupSource(node: RedisStatus, role: "master" | "replica", reason: string): BackupSource {
+function toBackupSource(node: RedisStatus, role: "master" | "replica", reason: string): BackupSourceNode {
   return { node: node.node, role, lagBytes: role === "master" ? 0 : node.lagBytes, reason };
 }
 

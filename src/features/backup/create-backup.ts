@@ -15,12 +15,12 @@ import {
 } from "./store-snapshot.ts";
 import type { BackupProgress } from "./rdb-snapshot.ts";
 import { pinBackupsOnKeyDrop } from "./catalog/key-drop-pinning.ts";
-import { formatOriginName, getClusterOrigin } from "./catalog/backup-ownership.ts";
+import { formatOriginName, getClusterBackupOrigin } from "./catalog/backup-ownership.ts";
 import { sumKeyCounts, serializeManifest, type BackupManifest } from "./backup-manifest.ts";
 import { verifyNewBackup, type NewBackupVerification } from "./verification/verify-new-backup.ts";
 import { assertSpaceForBackup } from "./free-space.ts";
-import { withWorkDir } from "../../runtimes/work-dir.ts";
-import { getRequestedBackupSource, chooseBackupSource } from "./backup-source.ts";
+import { withPrivateTempDir } from "../../runtimes/work-dir.ts";
+import { getRequestedBackupSourceNode, chooseBackupSourceNode } from "./backup-source.ts";
 import type { BackupStore } from "./store/backup-store.ts";
 
 /**
@@ -51,9 +51,9 @@ export async function createBackup(
   const { node, source } = resolveSourceNode(ctx, snapshot, request.from, action);
   ctx.report(`backing up from ${source.node}: ${source.reason}`);
   return withTaskLock(ctx, "backup", async () => {
-    const origin = await getClusterOrigin(ctx);
+    const origin = await getClusterBackupOrigin(ctx);
     await request.store.prepare(formatOriginName({ cluster: ctx.topology.name, origin }));
-    return withWorkDir(ctx.topology, "backup", async (dir) => {
+    return withPrivateTempDir(ctx.topology, "backup", async (dir) => {
       const rdb = join(dir, "dump.rdb");
       const { epoch } = snapshot;
       const job = { ctx, action, origin, node, source, epoch, request, rdb, signal, onProgress };
@@ -68,7 +68,8 @@ export async function createBackup(
 
 function resolveSourceNode(ctx: Context, snapshot: ClusterSnapshot, from: NodeId | null, action: string) {
   if (from !== null) requireNode(ctx.topology, from);
-  const source = from === null ? chooseBackupSource(snapshot) : getRequestedBackupSource(snapshot, from);
+  const source =
+    from === null ? chooseBackupSourceNode(snapshot) : getRequestedBackupSourceNode(snapshot, from);
   const node = source === null ? null : requireNode(ctx.topology, source.node);
   if (source !== null && node?.kind === "redis") return { node, source };
   const reason =

@@ -3,7 +3,7 @@ import prettyBytes from "pretty-bytes";
 import { VedetteError } from "../../base/errors.ts";
 import { getMemoryInfo } from "../../redis/info.ts";
 import type { RedisNode } from "../../config/topology.ts";
-import { withNode, type Context } from "../../engine/context.ts";
+import { withNodeConnection, type Context } from "../../engine/context.ts";
 import type { BackupStore } from "./store/backup-store.ts";
 import { queryInfo } from "../../redis/connection.ts";
 
@@ -20,7 +20,7 @@ export async function assertSpaceForBackup(
   store: BackupStore,
   action: string,
 ): Promise<void> {
-  const info = await withNode(ctx, node, (redis) => queryInfo(redis, "memory"));
+  const info = await withNodeConnection(ctx, node, (redis) => queryInfo(redis, "memory"));
   const needed = getMemoryInfo(info).usedBytes ?? 0;
   assertFreeSpace(
     action,

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import type { KeyCountBaseline } from "../../cluster/maintenance-status.ts";
-import { KeyCountTask } from "./key-count-task.ts";
+import { KeyCountDropMonitor } from "./key-count-task.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 
 it("records a key count drop once, after two consecutive observations outside an operation", async () => {
@@ -10,7 +10,7 @@ it("records a key count drop once, after two consecutive observations outside an
   const store = createMemoryStore({
     write: async (_, record) => void records.push(record as KeyCountBaseline),
   });
-  const task = new KeyCountTask({ store }, () => {});
+  const task = new KeyCountDropMonitor({ store }, () => {});
   const keysKept = {
     id: "dump-1",
     location: "",

@@ -2,14 +2,14 @@ import { detectMasterKeyCountDrop } from "../../cluster/key-count-drop.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { KeyCountBaseline } from "../../cluster/maintenance-status.ts";
 import { describeError } from "../../base/errors.ts";
-import { KEY_COUNTS_RECORD } from "../../state/state-records.ts";
+import { KEY_COUNT_BASELINE_RECORD } from "../../state/state-records.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
 
 /**
  * A supervisor task that records a large drop in the key count. New keys could hide the drop by the time of
  * the next backup, and the last backup that has the lost keys would then be pruned.
  */
-export class KeyCountTask {
+export class KeyCountDropMonitor {
   /**
    * The time of the key count record for which a drop was seen once. A drop must be seen twice, because a
    * Vedette command that deletes keys on purpose updates the record a moment later.
@@ -35,7 +35,7 @@ export class KeyCountTask {
     const { store } = this.runtime;
     const nodeField = master?.node == null ? {} : { node: master.node };
     store
-      .write(KEY_COUNTS_RECORD, { ...keyBaseline, drop: { time: observedAt, keys: drop.actual } })
+      .write(KEY_COUNT_BASELINE_RECORD, { ...keyBaseline, drop: { time: observedAt, keys: drop.actual } })
       .then(() =>
         store.appendEvent({ time: observedAt, kind: "flush", ...nodeField, cause, by: "supervisor" }),
       )

@@ -1,6 +1,6 @@
 import type { Context } from "../../engine/context.ts";
 import type { BackupRepository } from "./catalog/backup-catalog.ts";
-import { loadBackupOwner } from "./catalog/backup-ownership.ts";
+import { loadBackupOwnerIdentity } from "./catalog/backup-ownership.ts";
 import { openBackupStore } from "./store/open-store.ts";
 import type { Io } from "../../terminal/io.ts";
 import { openContext } from "../../terminal/open-context.ts";
@@ -13,7 +13,7 @@ export async function openBackupContext(
 ): Promise<BackupRepository & { ctx: Context }> {
   const ctx = openContext(io, options);
   const store = await openBackupStore(ctx.topology, options.to ?? null, process.cwd());
-  return { ctx, store, owner: await loadBackupOwner(ctx) };
+  return { ctx, store, owner: await loadBackupOwnerIdentity(ctx) };
 }
 
 /**

@@ -10,7 +10,7 @@ import {
   type ParsedInfo,
 } from "../../redis/info.ts";
 import { getConnectTarget, type RedisNode } from "../../config/topology.ts";
-import { withNode, type Context } from "../../engine/context.ts";
+import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { pickRandomKeys, parseKeySample, buildKeyDigestCommand } from "./verification/key-digest.ts";
 import { sumKeyCounts, type ExpectedContents, type KeyCounts, type SampledKey } from "./backup-manifest.ts";
 import { pollIndefinitely } from "../../base/clock.ts";
@@ -23,7 +23,7 @@ const RETRY_INTERVAL_MS = 500;
 /** The number of keys that are sampled inside the transaction. Each takes a few microseconds. */
 const SAMPLE_COUNT = 100;
 
-export interface RdbSnapshot {
+export interface RdbSnapshotMetadata {
   expected: ExpectedContents;
   /** The time of the snapshot on the source's clock (Unix time in ms). */
   time: number;
@@ -43,7 +43,7 @@ export interface BackupProgress {
 }
 
 /** The node that runs `BGSAVE`, and the context of the backup that requests it. */
-export interface SaveJob {
+export interface BackgroundSaveRequest {
   ctx: Context;
   action: string;
   node: RedisNode;
@@ -52,7 +52,7 @@ export interface SaveJob {
 }
 
 export interface BackgroundSave {
-  snapshot: RdbSnapshot;
+  snapshot: RdbSnapshotMetadata;
   /** Resolves when the RDB file is complete; rejects if it could not be written. */
   finished: Promise<void>;
 }
@@ -64,7 +64,7 @@ export interface BackgroundSave {
  * would only be scheduled (bgsaveCommand), and `redis-cli --rdb` does not report when its snapshot starts.
  * The RDB file contains its own replication offset, which reveals any write in between.
  */
-export async function startBackgroundSave(job: SaveJob): Promise<BackgroundSave> {
+export async function startBackgroundSave(job: BackgroundSaveRequest): Promise<BackgroundSave> {
   const { ctx, node, signal } = job;
   const { file, databases } = await readSaveSettings(ctx, node);
   const redis = await connect({
@@ -92,16 +92,18 @@ export async function startBackgroundSave(job: SaveJob): Promise<BackgroundSave>
 async function readSaveSettings(
   ctx: Context,
   node: RedisNode,
-): Promise<Pick<RdbSnapshot, "file" | "databases">> {
+): Promise<Pick<RdbSnapshotMetadata, "file" | "databases">> {
   const querySettings = (redis: RedisConnection) =>
     redis.callPipelined([
       ["CONFIG", "GET", "dbfilename"],
       ["CONFIG", "GET", "databases"],
     ]);
-  const [file, databases] = (await withNode(ctx, node, querySettings, REPLY_TIMEOUT_MS)).map((reply) => {
-    if (reply instanceof Error) throw reply;
-    return (reply as string[])[1] ?? "";
-  });
+  const [file, databases] = (await withNodeConnection(ctx, node, querySettings, REPLY_TIMEOUT_MS)).map(
+    (reply) => {
+      if (reply instanceof Error) throw reply;
+      return (reply as string[])[1] ?? "";
+    },
+  );
   return { file: file ?? "", databases: Number(databases) };
 }
 
@@ -130,10 +132,10 @@ async function chooseSamples(ctx: Context, redis: RedisConnection): Promise<Map<
  * running.
  */
 async function tryStartSave(
-  { action, signal }: SaveJob,
+  { action, signal }: BackgroundSaveRequest,
   redis: RedisConnection,
   sampled: Map<number, string[]>,
-): Promise<Omit<RdbSnapshot, "file" | "databases"> | null> {
+): Promise<Omit<RdbSnapshotMetadata, "file" | "databases"> | null> {
   signal.throwIfAborted();
   const fieldTtls = sumKeyCounts(parseKeyCounts(await queryInfo(redis, "keyspace")).hashesWithFieldTtls) > 0;
   const queries = [...sampled].flatMap(([db, keys]) => [
@@ -212,7 +214,7 @@ function parseTimeReply(time: unknown): number {
 }
 
 async function waitForSave(
-  { node, action, signal, onProgress }: SaveJob,
+  { node, action, signal, onProgress }: BackgroundSaveRequest,
   redis: RedisConnection,
 ): Promise<void> {
   for (;;) {

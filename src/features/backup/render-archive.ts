@@ -1,6 +1,6 @@
-import type { ArchiveResult } from "./archive/archive-aof.ts";
+import type { AofArchiveRunResult } from "./archive/archive-aof.ts";
 import {
-  getChainBytes,
+  getAofChainBytes,
   formatArchiveTime,
   listRecoveryWindows,
   type ArchiveChain,
@@ -10,7 +10,14 @@ import { formatBytes } from "../../base/units.ts";
 /**
  * Renders the result of `vedette backup archive`: the bytes added and the time range that can be restored.
  */
-export function renderArchiveResult({ chain, node, from, until, addedBytes, bytes }: ArchiveResult): string {
+export function renderAofArchiveResult({
+  chain,
+  node,
+  from,
+  until,
+  addedBytes,
+  bytes,
+}: AofArchiveRunResult): string {
   return [
     `archive ${chain} from ${node}: ${formatBytes(addedBytes)} added, ${formatBytes(bytes)} in total`,
     `\`vedette restore --to-time TIME\` can restore any time from ${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
@@ -21,12 +28,15 @@ export function renderArchiveResult({ chain, node, from, until, addedBytes, byte
  * Renders the restorable time ranges for `vedette backup list`. Returns an empty string if there is no
  * archive.
  */
-export function renderArchiveRanges(chains: readonly ArchiveChain[], location = "in the archive"): string {
+export function renderRestorableTimeRanges(
+  chains: readonly ArchiveChain[],
+  location = "in the archive",
+): string {
   if (chains.length === 0) return "";
   const ranges = listRecoveryWindows(chains).map(
     ({ from, until }) => `  ${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
   );
-  const bytes = chains.reduce((sum, chain) => sum + getChainBytes(chain), 0);
+  const bytes = chains.reduce((sum, chain) => sum + getAofChainBytes(chain), 0);
   return [
     "",
     `time ranges available to restore --to-time (${formatBytes(bytes)} ${location}):`,

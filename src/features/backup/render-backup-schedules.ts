@@ -7,7 +7,11 @@ const NIGHTLY_CRON = "0 2 * * *";
  * Renders a crontab line and systemd units that run backups, for users who prefer those to the supervisor's
  * scheduler.
  */
-export function renderBackupSchedules(topology: Topology, nodePath: string, cliPath: string): string {
+export function renderBackupCronAndSystemdUnits(
+  topology: Topology,
+  nodePath: string,
+  cliPath: string,
+): string {
   const { baseDir, backup, name, file } = topology;
   const fileArgs = file === null ? [] : ["-f", file];
   const toShellCommand = (...command: string[]) =>

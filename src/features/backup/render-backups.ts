@@ -4,7 +4,7 @@ import { isPinnedByKeyDrop } from "./catalog/key-drop-pinning.ts";
 import { isFutureTimestamp } from "./catalog/future-timestamp.ts";
 import type { UnreadableManifest } from "./catalog/read-manifests.ts";
 import type { ForeignBackupGroup } from "./catalog/backup-ownership.ts";
-import type { RetentionDecision } from "./catalog/retention.ts";
+import type { BackupKeepReasons } from "./catalog/retention.ts";
 import {
   sumKeyCounts,
   formatTotalKeys,
@@ -145,7 +145,7 @@ export function renderBackupManifest(
 
 /** Renders the table for `vedette backup prune`: why each backup is kept, or that it can be deleted. */
 export function renderRetentionTable(
-  decisions: readonly RetentionDecision[],
+  decisions: readonly BackupKeepReasons[],
   location: string,
   now: number,
   colors: Colors,

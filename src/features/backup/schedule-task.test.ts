@@ -2,8 +2,8 @@ import { setImmediate as immediate } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { pollUntil } from "../../base/clock.ts";
-import type { ManagedRuntime } from "../../terminal/open-runtime.ts";
-import { ScheduleTask } from "./schedule-task.ts";
+import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
+import { ScheduledJobLauncher } from "./schedule-task.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 
 const { topology, snapshot } = buildDefaultCluster();
@@ -18,7 +18,7 @@ async function runDueBackup(failing: string): Promise<{ records: Map<string, unk
   const runtime = {
     paths: { logs: "/nowhere" },
     store: createMemoryStore({}, records),
-  } as unknown as ManagedRuntime;
+  } as unknown as SupervisableRuntime;
   const commands: string[] = [];
   const run = async (_topology: unknown, _log: string, ...command: string[]) => {
     commands.push(command.join(" "));
@@ -26,7 +26,12 @@ async function runDueBackup(failing: string): Promise<{ records: Map<string, unk
   };
   const backup = { ...topology.backup, schedule: "0 2 * * *", jitterMs: 0 };
   const lines: string[] = [];
-  const schedule = new ScheduleTask({ ...topology, backup }, runtime, (line) => lines.push(line), run);
+  const schedule = new ScheduledJobLauncher(
+    { ...topology, backup },
+    runtime,
+    (line) => lines.push(line),
+    run,
+  );
   // A job must not start during another operation, where it would be refused and reported as failed.
   const up = { name: "up", kind: "change", pid: 1, since: 0, token: 1, isWaiting: false } as const;
   schedule.onObservation({ ...snapshot, operation: up });

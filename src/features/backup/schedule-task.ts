@@ -2,8 +2,12 @@ import { getActiveOperation } from "../../cluster/cluster-view.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
 import { describeError } from "../../base/errors.ts";
-import type { ManagedRuntime } from "../../terminal/open-runtime.ts";
-import { planScheduledRun, createScheduleRecord, type CronSchedule } from "../../engine/cron-schedule.ts";
+import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
+import {
+  planScheduledRun,
+  createInitialScheduleState,
+  type CronSchedule,
+} from "../../engine/cron-schedule.ts";
 import type { Topology } from "../../config/topology.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
 import { getScheduledRunRecord, type ScheduledTask } from "../../state/state-records.ts";
@@ -34,14 +38,14 @@ function listScheduledJobs({ name, backup }: Topology): ScheduledJob[] {
  * A supervisor task that runs scheduled jobs when they are due. Each job runs in a separate process, so that
  * reading and compressing a backup does not delay failure detection.
  */
-export class ScheduleTask {
+export class ScheduledJobLauncher {
   private readonly jobs: ScheduledJob[];
   private readonly busy = new Set<ScheduledTask>();
   private lastCheckedAt = -Infinity;
 
   constructor(
     private readonly topology: Topology,
-    private readonly runtime: ManagedRuntime,
+    private readonly runtime: SupervisableRuntime,
     private readonly log: (line: string) => void,
     private readonly runCommand: typeof runDetachedCliCommand = runDetachedCliCommand,
   ) {
@@ -67,7 +71,7 @@ export class ScheduleTask {
     const { runtime } = this;
     const previous = await runtime.store.read(getScheduledRunRecord(kind));
     if (previous === null)
-      return runtime.store.write(getScheduledRunRecord(kind), createScheduleRecord(schedule, now));
+      return runtime.store.write(getScheduledRunRecord(kind), createInitialScheduleState(schedule, now));
     const started = planScheduledRun(schedule, previous, now);
     if (started === null) return;
     await runtime.store.write(getScheduledRunRecord(kind), started);

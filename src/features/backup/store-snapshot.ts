@@ -9,12 +9,12 @@ import {
   getEncodingSuffix,
 } from "./encoding/backup-encoding.ts";
 import { isStoreNameTaken, type BackupStore } from "./store/backup-store.ts";
-import { startBackgroundSave, type RdbSnapshot, type SaveJob } from "./rdb-snapshot.ts";
-import { getPinnedFilesDir } from "../../runtimes/node-data.ts";
+import { startBackgroundSave, type RdbSnapshotMetadata, type BackgroundSaveRequest } from "./rdb-snapshot.ts";
+import { getTaskHardLinkDir } from "../../runtimes/node-data.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import type { BackupOrigin } from "../../state/backup-origin.ts";
-import type { BackupSource } from "./backup-source.ts";
+import type { BackupSourceNode } from "./backup-source.ts";
 
 export interface BackupRequest {
   store: BackupStore;
@@ -27,10 +27,10 @@ export interface BackupRequest {
 }
 
 /** The state of a backup in progress. */
-export interface BackupJob extends SaveJob {
+export interface BackupJob extends BackgroundSaveRequest {
   /** The cluster's identity; null if the cluster was started by a version that did not assign one. */
   origin: BackupOrigin | null;
-  source: BackupSource;
+  source: BackupSourceNode;
   epoch: number | null;
   request: BackupRequest;
   /** The path of the local copy of the RDB file, in a private working directory. */
@@ -41,7 +41,7 @@ export interface BackupJob extends SaveJob {
 type StoredBackupData = Pick<BackupManifest, "id" | "file" | "bytes" | "sha256" | "rdb">;
 
 export interface StoredSnapshot {
-  snapshot: RdbSnapshot;
+  snapshot: RdbSnapshotMetadata;
   stored: StoredBackupData;
   durationsMs: { snapshot: number; store: number };
 }
@@ -154,7 +154,7 @@ async function linkRdbFile(
     try {
       if (name !== null) {
         await data.pinFile(node, "backup", name);
-        return `${getPinnedFilesDir("backup")}/${name}`;
+        return `${getTaskHardLinkDir("backup")}/${name}`;
       }
     } catch (error) {
       // The file was renamed after it was listed.

@@ -8,10 +8,10 @@ import {
   type BackupVerification,
 } from "./backup-manifest.ts";
 import type { BackupStore } from "./store/backup-store.ts";
-import { withWorkDir } from "../../runtimes/work-dir.ts";
+import { withPrivateTempDir } from "../../runtimes/work-dir.ts";
 import { DamagedBackupError, fetchRdb, type FetchRdbRequest } from "./verification/fetch-rdb.ts";
 import { isComparableDigest, verifyRdb } from "./verification/verify-rdb.ts";
-import { createMissingIdentityError } from "./encoding/backup-encoding.ts";
+import { createMissingAgeIdentityError } from "./encoding/backup-encoding.ts";
 
 export interface VerifyBackupsRequest {
   store: BackupStore;
@@ -35,14 +35,14 @@ export async function verifyBackups(
 ): Promise<BackupManifest[]> {
   const undecryptable =
     identities.length > 0 ? undefined : backups.find(({ encryption }) => encryption !== null);
-  if (undecryptable !== undefined) throw createMissingIdentityError(`verifying ${undecryptable.id}`);
+  if (undecryptable !== undefined) throw createMissingAgeIdentityError(`verifying ${undecryptable.id}`);
   return withTaskLock(ctx, "backup", async () => {
     const results: BackupManifest[] = [];
     for (const manifest of backups) {
       const fetch = { store, manifest, identities, action: `verifying ${manifest.id}`, signal };
       const verify = (dir: string) => verifyStored(ctx, fetch, join(dir, "dump.rdb"), full);
       try {
-        results.push(await withWorkDir(ctx.topology, "backup", verify));
+        results.push(await withPrivateTempDir(ctx.topology, "backup", verify));
       } catch (error) {
         if (signal.aborted || backups.length === 1) throw error;
         ctx.report(describeError(error));

@@ -1,16 +1,16 @@
 import { basename } from "node:path";
 import { UsageError, VedetteError, describeError } from "../../base/errors.ts";
 import { runConfigDryRun } from "./dry-run/config-dry-run.ts";
-import { createDockerSandbox } from "../../runtimes/docker/docker-sandbox.ts";
+import { createDockerValidationSandbox } from "../../runtimes/docker/docker-sandbox.ts";
 import { DockerEngine, resolveDockerSocket } from "../../runtimes/docker/docker-engine.ts";
-import { createLocalSandbox } from "../../runtimes/local/local-sandbox.ts";
+import { createLocalValidationSandbox } from "../../runtimes/local/local-sandbox.ts";
 import type { Secrets } from "../../runtimes/credentials.ts";
-import type { ValidationSandbox } from "../../runtimes/validation-sandbox.ts";
+import type { ConfigValidationSandbox } from "../../runtimes/validation-sandbox.ts";
 import { requireRedisBinaries, getEnvWithBinariesPath } from "../../runtimes/host/binaries.ts";
 import { checkUserCertificates } from "../../runtimes/host/user-certificates.ts";
 import { readSecrets } from "../../runtimes/host/cluster-secrets.ts";
 import { UntrustedBinariesError } from "../../runtimes/host/trusted-binaries.ts";
-import { checkTopology, formatDisplayPath } from "../../config/load-topology.ts";
+import { loadTopologyWithProblems, formatDisplayPath } from "../../config/load-topology.ts";
 import type { ResolvedTopology, Topology } from "../../config/topology.ts";
 import {
   formatConfigProblem,
@@ -41,7 +41,7 @@ async function validateConfig(
 ): Promise<ResolvedTopology | { problems: readonly ConfigProblem[] }> {
   const { file = null, runtime } = options;
   const runtimeKind = runtime === undefined ? undefined : parseRuntimeKind(runtime);
-  const { resolved, errors } = checkTopology(file, process.cwd(), runtimeKind);
+  const { resolved, errors } = loadTopologyWithProblems(file, process.cwd(), runtimeKind);
   const dryRunProblems = resolved === null ? [] : await dryRunConfig(resolved);
   if (resolved !== null && errors.length === 0 && dryRunProblems.every(({ level }) => level === "info"))
     return { ...resolved, advice: [...resolved.advice, ...dryRunProblems] };
@@ -95,7 +95,7 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
       hint: next,
     };
   });
-  let sandbox: ValidationSandbox;
+  let sandbox: ConfigValidationSandbox;
   try {
     sandbox = await openValidationSandbox(topology);
   } catch (error) {
@@ -111,8 +111,8 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
   return [...problems, ...(await runConfigDryRun({ topology, secrets }, sandbox))];
 }
 
-async function openValidationSandbox(topology: Topology): Promise<ValidationSandbox> {
+async function openValidationSandbox(topology: Topology): Promise<ConfigValidationSandbox> {
   if (topology.runtime === "docker")
-    return createDockerSandbox(new DockerEngine(resolveDockerSocket(process.env)), topology);
-  return createLocalSandbox(topology, requireRedisBinaries(getEnvWithBinariesPath(topology)));
+    return createDockerValidationSandbox(new DockerEngine(resolveDockerSocket(process.env)), topology);
+  return createLocalValidationSandbox(topology, requireRedisBinaries(getEnvWithBinariesPath(topology)));
 }

@@ -15,16 +15,16 @@ import {
   type SentinelNode,
   type Topology,
 } from "../../config/topology.ts";
-import { QUERY_TIMEOUT_MS, withNode, type Context } from "../../engine/context.ts";
+import { QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../engine/context.ts";
 import { withConnection } from "../../redis/connection.ts";
 
-export type AddressRole = "master" | "replica" | "sentinel";
+export type AdvertisedAddressRole = "master" | "replica" | "sentinel";
 
 /** An address that Sentinels advertise to clients, and the result of probing it from this host. */
-export interface AddressStatus extends Address {
+export interface AdvertisedAddressProbe extends Address {
   /** The node at this address, or null if the address is not in the topology. */
   node: NodeId | null;
-  role: AddressRole;
+  role: AdvertisedAddressRole;
   advertisedBy: NodeId[];
   /** Time to connect and receive a reply to PING, in ms, or null if the probe failed. */
   pingMs: number | null;
@@ -36,21 +36,21 @@ export interface AddressStatus extends Address {
   fallbackAddress: Address | null;
 }
 
-export interface AddressReport {
+export interface AdvertisedAddressReport {
   /** For each Sentinel, the address at which it was queried and the error if it did not reply. */
   sentinels: { node: NodeId; address: Address; error: string | null }[];
-  addresses: AddressStatus[];
+  addresses: AdvertisedAddressProbe[];
 }
 
 interface AdvertisedAddress extends Address {
-  role: AddressRole;
+  role: AdvertisedAddressRole;
   sentinel: NodeId;
 }
 
 /**
  * Queries every Sentinel for the addresses that it gives to clients, and probes each address from this host.
  */
-export async function probeAdvertisedAddresses(ctx: Context): Promise<AddressReport> {
+export async function probeAdvertisedAddresses(ctx: Context): Promise<AdvertisedAddressReport> {
   const replies = await Promise.all(
     ctx.topology.sentinel.nodes.map((node) => querySentinelAddresses(ctx, node)),
   );
@@ -68,7 +68,7 @@ export async function probeAdvertisedAddresses(ctx: Context): Promise<AddressRep
  */
 export function getRequiredNatMap(
   topology: Topology,
-  { addresses }: AddressReport,
+  { addresses }: AdvertisedAddressReport,
 ): Record<string, Address> | null {
   if (addresses.every(({ fallbackAddress }) => fallbackAddress === null)) return null;
   return createNatMap(topology);
@@ -78,7 +78,7 @@ async function querySentinelAddresses(ctx: Context, node: SentinelNode) {
   const { name } = ctx.topology;
   const sentinel = { node: node.id, address: node.connectAddress };
   try {
-    const [master, replicas, peers] = await withNode(ctx, node, (redis) =>
+    const [master, replicas, peers] = await withNodeConnection(ctx, node, (redis) =>
       redis.callPipelined([
         ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name],
         ["SENTINEL", "REPLICAS", name],
@@ -86,7 +86,7 @@ async function querySentinelAddresses(ctx: Context, node: SentinelNode) {
       ]),
     );
     const masterAddress = parseMasterAddress(master);
-    const toAdvertised = (role: AddressRole, { host, port }: Address): AdvertisedAddress => ({
+    const toAdvertised = (role: AdvertisedAddressRole, { host, port }: Address): AdvertisedAddress => ({
       role,
       host,
       port,
@@ -110,7 +110,7 @@ async function probeAddress(
   ctx: Context,
   { host, port, role }: AdvertisedAddress,
   advertised: readonly AdvertisedAddress[],
-): Promise<AddressStatus> {
+): Promise<AdvertisedAddressProbe> {
   const node = findNodeByAddress(ctx.topology, host, port);
   const probe = await ping(ctx, { host, port });
   const matching = advertised.filter(

@@ -3,13 +3,13 @@ import { toConnectInfoJson, fetchConnectInfo, type ConnectInfo } from "./connect
 import { CLIENT_SNIPPETS } from "./snippets/client-snippets.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
-import { openLenientContext } from "../../terminal/open-context.ts";
+import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { getConnectInfoWarnings, renderConnectInfo } from "./render-connect-info.ts";
 
 /** Implements `vedette connect-info`: prints client connection settings, or example code with `--client`. */
 export async function runConnectInfoCommand({ io, options }: Invocation): Promise<number> {
   const client = options.client === undefined ? null : requireClientGuide(options.client);
-  const info: ConnectInfo = await fetchConnectInfo(openLenientContext(io, options));
+  const info: ConnectInfo = await fetchConnectInfo(openPasswordOptionalContext(io, options));
   if (options.json) {
     printJson(io, toConnectInfoJson(info, client));
     return 0;

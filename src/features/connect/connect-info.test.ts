@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { parseTopology } from "../../config/load-topology.ts";
-import type { AddressReport, AddressStatus } from "./advertised-addresses.ts";
+import type { AdvertisedAddressReport, AdvertisedAddressProbe } from "./advertised-addresses.ts";
 import { resolveClientAddresses } from "./connect-info.ts";
 
 const { topology } = parseTopology(
@@ -18,8 +18,8 @@ if (master === undefined || replica === undefined) throw new Error("expected two
 
 const createAddressStatus = (
   { id, host, port }: typeof master,
-  overrides: Partial<AddressStatus>,
-): AddressStatus => ({
+  overrides: Partial<AdvertisedAddressProbe>,
+): AdvertisedAddressProbe => ({
   host,
   port,
   node: id,
@@ -30,7 +30,7 @@ const createAddressStatus = (
   fallbackAddress: null,
   ...overrides,
 });
-const createSentinelResults = (error: string | null): AddressReport["sentinels"] =>
+const createSentinelResults = (error: string | null): AdvertisedAddressReport["sentinels"] =>
   topology.sentinel.nodes.map(({ id, connectAddress }) => ({ node: id, address: connectAddress, error }));
 
 describe("client addresses", () => {

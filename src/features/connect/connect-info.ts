@@ -8,7 +8,11 @@ import {
 import { findNodeByAddress, type Topology } from "../../config/topology.ts";
 import { getProxyHost } from "../../config/settings/proxy-settings.ts";
 import { CLIENT_SNIPPETS } from "./snippets/client-snippets.ts";
-import { probeAdvertisedAddresses, getRequiredNatMap, type AddressReport } from "./advertised-addresses.ts";
+import {
+  probeAdvertisedAddresses,
+  getRequiredNatMap,
+  type AdvertisedAddressReport,
+} from "./advertised-addresses.ts";
 import type { Context } from "../../engine/context.ts";
 
 export interface ConnectInfo {
@@ -54,7 +58,7 @@ function getProxyAddresses({ proxy }: Topology): ConnectInfo["proxy"] {
  * Determines the Sentinel addresses, the master address and the NAT mappings that a client on this host must
  * use, based on the probe results.
  */
-export function resolveClientAddresses(topology: Topology, report: AddressReport): ClientAddresses {
+export function resolveClientAddresses(topology: Topology, report: AdvertisedAddressReport): ClientAddresses {
   const defaults = getInitialClientAddresses(topology);
   if (report.sentinels.every(({ error }) => error !== null)) return { ...defaults, master: null };
   const needsNat = getRequiredNatMap(topology, report) !== null;

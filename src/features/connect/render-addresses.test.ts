@@ -1,5 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { getRequiredNatMap, type AddressReport, type AddressStatus } from "./advertised-addresses.ts";
+import {
+  getRequiredNatMap,
+  type AdvertisedAddressReport,
+  type AdvertisedAddressProbe,
+} from "./advertised-addresses.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { renderAddresses } from "./render-addresses.ts";
 import { NO_COLORS } from "../../terminal/colors.ts";
@@ -16,7 +20,7 @@ const sentinels = topology.sentinel.nodes.map(({ id, connectAddress }) => ({
   error: null,
 }));
 
-const createAddressStatus = (overrides: Partial<AddressStatus>): AddressStatus => ({
+const createAddressStatus = (overrides: Partial<AdvertisedAddressProbe>): AdvertisedAddressProbe => ({
   host: "172.28.0.10",
   port: 6379,
   node: "redis-master",
@@ -30,7 +34,7 @@ const createAddressStatus = (overrides: Partial<AddressStatus>): AddressStatus =
 const replica = { host: "172.28.0.11", port: 6380, node: "redis-slave-1", role: "replica" } as const;
 const unreachable = { pingMs: null, error: "PING 172.28.0.11:6380: timed out after 1000 ms" };
 
-const ADDRESS_LISTS: Record<string, AddressReport> = {
+const ADDRESS_LISTS: Record<string, AdvertisedAddressReport> = {
   reached: { sentinels, addresses: [createAddressStatus({}), createAddressStatus(replica)] },
   unknown: {
     sentinels: sentinels.map((sentinel) => ({ ...sentinel, error: "connection refused" })),
@@ -76,9 +80,9 @@ describe("vedette addresses output", () => {
   );
 
   it("builds a NAT map for every node only if some address needs translation", () => {
-    expect(getRequiredNatMap(topology, ADDRESS_LISTS["reached"] as AddressReport)).toBeNull();
-    expect(getRequiredNatMap(topology, ADDRESS_LISTS["unreached"] as AddressReport)).toBeNull();
-    const map = getRequiredNatMap(topology, ADDRESS_LISTS["translated"] as AddressReport);
+    expect(getRequiredNatMap(topology, ADDRESS_LISTS["reached"] as AdvertisedAddressReport)).toBeNull();
+    expect(getRequiredNatMap(topology, ADDRESS_LISTS["unreached"] as AdvertisedAddressReport)).toBeNull();
+    const map = getRequiredNatMap(topology, ADDRESS_LISTS["translated"] as AdvertisedAddressReport);
     expect(map).toMatchObject({ "172.28.0.11:6380": { host: "127.0.0.1", port: 6380 } });
     expect(Object.keys(map ?? {})).toHaveLength(5);
   });

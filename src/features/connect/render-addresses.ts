@@ -1,5 +1,9 @@
 import { inspect } from "node:util";
-import { getRequiredNatMap, type AddressReport, type AddressStatus } from "./advertised-addresses.ts";
+import {
+  getRequiredNatMap,
+  type AdvertisedAddressReport,
+  type AdvertisedAddressProbe,
+} from "./advertised-addresses.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { renderTable } from "../../terminal/table.ts";
@@ -11,7 +15,11 @@ const INSPECT_OPTIONS = { depth: 4, compact: 1, breakLength: 80 };
  * Renders `vedette addresses`: the addresses that the Sentinels announce to clients, and whether each is
  * reachable from this host.
  */
-export function renderAddresses(topology: Topology, addressList: AddressReport, colors: Colors): string {
+export function renderAddresses(
+  topology: Topology,
+  addressList: AdvertisedAddressReport,
+  colors: Colors,
+): string {
   const sentinelRows = addressList.sentinels.map(({ node, address, error }) => [
     node,
     `${address.host}:${address.port}`,
@@ -35,14 +43,17 @@ export function renderAddresses(topology: Topology, addressList: AddressReport, 
   ].join("\n");
 }
 
-function formatReachability({ pingMs, error, fallbackAddress }: AddressStatus, colors: Colors): string {
+function formatReachability(
+  { pingMs, error, fallbackAddress }: AdvertisedAddressProbe,
+  colors: Colors,
+): string {
   if (pingMs !== null) return colors.green(`reachable (${pingMs.toFixed(1)} ms)`);
   if (fallbackAddress !== null)
     return colors.yellow(`reachable only at ${fallbackAddress.host}:${fallbackAddress.port}`);
   return colors.red(error ?? "unreachable");
 }
 
-function renderAddressAdvice(topology: Topology, addressList: AddressReport): string[] {
+function renderAddressAdvice(topology: Topology, addressList: AdvertisedAddressReport): string[] {
   if (addressList.addresses.length === 0)
     return [
       "No Sentinel announces an address, so clients cannot find the master. Run `vedette status` to see why.",

@@ -1,6 +1,6 @@
 import { pollUntil } from "../../base/clock.ts";
 import { describeError } from "../../base/errors.ts";
-import { getAlertForMs, getScrapeIntervalMs } from "../../render/monitoring/rule-timing.ts";
+import { getAlertPendingDurationMs, getScrapeIntervalMs } from "../../render/monitoring/rule-timing.ts";
 import type { AlertName } from "../../config/settings/alert-defaults.ts";
 import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
 import { fetchClusterAlerts, requirePrometheus, type ActiveAlert } from "../monitoring/prometheus-api.ts";
@@ -33,7 +33,7 @@ const MARGIN_MS = 2_000;
 const ALERT_CLEAR_TIMEOUT_MS = 8_000;
 
 /** Watches for the alert that a drill's scenario expects. */
-export class AlertWatcher {
+export class DrillAlertWatcher {
   /** Alert instances that were active before the fault, and so are not evidence of it. */
   private readonly preexisting = new Set<string>();
   private firedAt: number | null = null;
@@ -55,9 +55,9 @@ export class AlertWatcher {
     alert: AlertName | null,
     onFire: (text: string) => void,
     signal: AbortSignal,
-  ): Promise<AlertWatcher | null> {
+  ): Promise<DrillAlertWatcher | null> {
     if (alert === null) return null;
-    const watcher = new AlertWatcher(
+    const watcher = new DrillAlertWatcher(
       ctx,
       alert,
       findUncheckableReason(alert, ctx.topology.monitoring),
@@ -163,7 +163,7 @@ function getAlertDelayMs(alert: AlertName, monitoring: MonitoringSettings | null
   const settings = monitoring?.alerts[alert];
   if (monitoring === null || settings == null) return 0;
   const thresholdMs = alert === "RedisReplicaUnresponsive" ? (settings.threshold ?? 0) * 1000 : 0;
-  return getAlertForMs(monitoring, settings.forMs) + thresholdMs;
+  return getAlertPendingDurationMs(monitoring, settings.forMs) + thresholdMs;
 }
 
 function getMarginMs(monitoring: MonitoringSettings | null): number {

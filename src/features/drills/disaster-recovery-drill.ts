@@ -2,12 +2,12 @@ import { VedetteError } from "../../base/errors.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import { listAllNodes } from "../../config/topology.ts";
 import { createBackup } from "../backup/create-backup.ts";
-import { loadBackupOwner } from "../backup/catalog/backup-ownership.ts";
+import { loadBackupOwnerIdentity } from "../backup/catalog/backup-ownership.ts";
 import { hasPassedVerification } from "../backup/backup-manifest.ts";
 import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
-import { DirectoryStore } from "../backup/store/directory-store.ts";
-import { withWorkDir } from "../../runtimes/work-dir.ts";
-import { requireNode, withNode, type Context } from "../../engine/context.ts";
+import { DirectoryBackupStore } from "../backup/store/directory-store.ts";
+import { withPrivateTempDir } from "../../runtimes/work-dir.ts";
+import { requireNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { prepareRestoreSource } from "../backup/restore/prepare-restore-source.ts";
 import { planRestore, executeRestore } from "../backup/restore/restore.ts";
@@ -57,11 +57,11 @@ export class DisasterRecoveryDrill {
     const { signal, lease } = this.operation;
     if (backupId === null) throw new VedetteError("restoring: no backup was created");
     const action = `restoring ${backupId}`;
-    await withWorkDir(ctx.topology, "backup", async (dir) => {
+    await withPrivateTempDir(ctx.topology, "backup", async (dir) => {
       const source = await prepareRestoreSource({
         ctx,
         store: this.createStore(),
-        owner: await loadBackupOwner(ctx),
+        owner: await loadBackupOwnerIdentity(ctx),
         source: backupId,
         identities: readAgeIdentities(ctx.topology),
         keepExpired: false,
@@ -80,8 +80,8 @@ export class DisasterRecoveryDrill {
     await deletePreRestoreData(ctx);
   }
 
-  private createStore(): DirectoryStore {
-    return new DirectoryStore(this.ctx.topology.backup.dir);
+  private createStore(): DirectoryBackupStore {
+    return new DirectoryBackupStore(this.ctx.topology.backup.dir);
   }
 
   /**
@@ -93,7 +93,7 @@ export class DisasterRecoveryDrill {
     const master = (await observeCluster(this.ctx)).master?.node;
     if (master == null) return;
     const replicas = topology.redis.nodes.length - 1;
-    await withNode(this.ctx, requireNode(topology, master), (redis) =>
+    await withNodeConnection(this.ctx, requireNode(topology, master), (redis) =>
       redis.callWithTimeout(2 * CATCH_UP_TIMEOUT_MS, "WAIT", replicas, CATCH_UP_TIMEOUT_MS),
     );
   }

@@ -1,22 +1,22 @@
 import { describe, expect, it } from "vitest";
 import {
   findLongestWriteGap,
-  toRoleTimelineRecord,
+  toNodeRolePeriods,
   countUnexplainedLostWrites,
   listPromotedNodes,
   findSplitBrainWrites,
   countByReason,
   computeThroughput,
-  computeMetricRange,
+  computeMetricMedianAndRange,
 } from "./drill-metrics.ts";
-import type { ScenarioId } from "./drill-scenario.ts";
+import type { DrillScenarioId } from "./drill-scenario.ts";
 import { findDrillScenario } from "./drill-scenarios.ts";
-import { hasPassedDrillChecks, evaluateDrillChecks, type DrillEvidence } from "./drill-checks.ts";
+import { hasPassedDrillChecks, evaluateDrillChecks, type DrillMeasurements } from "./drill-checks.ts";
 
 const SLO = { writeGapMs: 10_000, lostWrites: 0 };
 
 /** The evidence of a clean failover. */
-const CLEAN_FAILOVER: DrillEvidence = {
+const CLEAN_FAILOVER: DrillMeasurements = {
   completed: true,
   promoted: ["b"],
   promotedDuringFault: [],
@@ -42,7 +42,7 @@ const CLEAN_FAILOVER: DrillEvidence = {
   alert: null,
 };
 
-function listFailedChecks(id: ScenarioId, change: Partial<DrillEvidence> = {}, slo = SLO): string[] {
+function listFailedChecks(id: DrillScenarioId, change: Partial<DrillMeasurements> = {}, slo = SLO): string[] {
   const scenario = findDrillScenario(id);
   if (scenario === null) throw new Error(`no scenario ${id}`);
   const checks = evaluateDrillChecks(scenario, slo, { ...CLEAN_FAILOVER, ...change });
@@ -51,7 +51,7 @@ function listFailedChecks(id: ScenarioId, change: Partial<DrillEvidence> = {}, s
   return failed;
 }
 
-const withWrites = (change: Partial<DrillEvidence["writes"]>) => ({
+const withWrites = (change: Partial<DrillMeasurements["writes"]>) => ({
   writes: { ...CLEAN_FAILOVER.writes, ...change },
 });
 const withAlert = (
@@ -74,7 +74,7 @@ const withLostWrites = (count: number, { onDisk = 0, replicated = count } = {}) 
 const masterUnchanged = { promoted: [], after: { master: "a", epoch: 0 } };
 
 describe("drill checks", () => {
-  it.each<[what: string, id: ScenarioId, change: Partial<DrillEvidence>, failed: string[]]>([
+  it.each<[what: string, id: DrillScenarioId, change: Partial<DrillMeasurements>, failed: string[]]>([
     ["a clean failover", "kill", {}, []],
     ["a missing promotion", "kill", { promoted: [] }, ["promotions"]],
     ["an alert that does not fire", "kill", withAlert({ state: "not-fired", needsMs: 30_000 }), ["alert"]],
@@ -247,12 +247,10 @@ describe("drill metrics", () => {
       { at: 10, state: "master" as const },
       { at: 25, state: "down" as const },
     ];
-    expect(toRoleTimelineRecord({ id: "a", kind: "redis" }, periods, { to: 40, zeroAt: 20 }).periods).toEqual(
-      [
-        { fromMs: -10, toMs: 5, state: "master" },
-        { fromMs: 5, toMs: 20, state: "down" },
-      ],
-    );
+    expect(toNodeRolePeriods({ id: "a", kind: "redis" }, periods, { to: 40, zeroAt: 20 }).periods).toEqual([
+      { fromMs: -10, toMs: 5, state: "master" },
+      { fromMs: 5, toMs: 20, state: "down" },
+    ]);
   });
 
   it("sorts failure reasons by frequency", () => {
@@ -262,12 +260,12 @@ describe("drill metrics", () => {
     ]);
   });
 
-  it.each<[number[], ReturnType<typeof computeMetricRange>]>([
+  it.each<[number[], ReturnType<typeof computeMetricMedianAndRange>]>([
     [[], null],
     [[3], { median: 3, min: 3, max: 3, runs: 1 }],
     [[9, 1, 4], { median: 4, min: 1, max: 9, runs: 3 }],
     [[9, 1, 4, 2], { median: 3, min: 1, max: 9, runs: 4 }],
   ])("computes the median and range of %j", (values, expected) => {
-    expect(computeMetricRange(values)).toEqual(expected);
+    expect(computeMetricMedianAndRange(values)).toEqual(expected);
   });
 });

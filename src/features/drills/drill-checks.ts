@@ -1,10 +1,10 @@
 import type { Topology } from "../../config/topology.ts";
-import type { DrillCheck, DrillRun } from "./drill-results.ts";
-import type { DrillExpectations, MetricCheckMode, DrillScenario } from "./drill-scenario.ts";
+import type { DrillCheck, DrillRunResult } from "./drill-results.ts";
+import type { DrillExpectations, DrillMetricCheckMode, DrillScenario } from "./drill-scenario.ts";
 
 /** The measurements from which a drill run's checks are evaluated. */
-export type DrillEvidence = Pick<
-  DrillRun,
+export type DrillMeasurements = Pick<
+  DrillRunResult,
   "promoted" | "promotedDuringFault" | "writes" | "secondMaster" | "nodes" | "missing" | "after" | "alert"
 > & {
   /** True if every step of the scenario finished without a timeout. */
@@ -15,7 +15,7 @@ export type DrillEvidence = Pick<
 export function evaluateDrillChecks(
   scenario: DrillScenario,
   slo: Topology["slo"],
-  evidence: DrillEvidence,
+  evidence: DrillMeasurements,
 ): DrillCheck[] {
   const { expects } = scenario;
   return [
@@ -35,7 +35,7 @@ export function hasPassedDrillChecks(checks: readonly DrillCheck[]): boolean {
   return checks.every((check) => check.ok !== false);
 }
 
-function checkRecovered({ completed, writes, after }: DrillEvidence): DrillCheck {
+function checkRecovered({ completed, writes, after }: DrillMeasurements): DrillCheck {
   const ok = completed && writes.gapMs !== null && after.master !== null;
   const reason = completed
     ? "no write was acknowledged after the fault"
@@ -51,7 +51,7 @@ function checkRecovered({ completed, writes, after }: DrillEvidence): DrillCheck
 
 function checkPromotions(
   { expects }: DrillScenario,
-  { promoted: names, promotedDuringFault }: DrillEvidence,
+  { promoted: names, promotedDuringFault }: DrillMeasurements,
 ): DrillCheck {
   const { promotions } = expects;
   const check = {
@@ -67,7 +67,11 @@ function checkPromotions(
   return { ...check, expected: promotions === 0 ? "none" : "exactly 1", ok: names.length === promotions };
 }
 
-function checkWriteGap(slo: Topology["slo"], mode: MetricCheckMode, { writes }: DrillEvidence): DrillCheck {
+function checkWriteGap(
+  slo: Topology["slo"],
+  mode: DrillMetricCheckMode,
+  { writes }: DrillMeasurements,
+): DrillCheck {
   const { gapMs } = writes;
   return {
     id: "writeGap",
@@ -81,7 +85,7 @@ function checkWriteGap(slo: Topology["slo"], mode: MetricCheckMode, { writes }: 
 function checkLostWrites(
   { expects }: DrillScenario,
   slo: Topology["slo"],
-  { writes }: DrillEvidence,
+  { writes }: DrillMeasurements,
 ): DrillCheck {
   const { lost, lostOnDisk, lostReplicated, acknowledged, confirmedBy } = writes;
   const check = { id: "lostWrites", description: "acknowledged writes lost" } as const;
@@ -113,7 +117,7 @@ function checkLostWrites(
 
 function checkSplitBrain(
   mode: DrillExpectations["secondMaster"],
-  { secondMaster: splitBrain }: DrillEvidence,
+  { secondMaster: splitBrain }: DrillMeasurements,
 ): DrillCheck {
   const { writes, nodes, ms } = splitBrain;
   const check = {
@@ -129,7 +133,7 @@ function checkSplitBrain(
   return { ...check, expected: "none", ok: writes === 0 };
 }
 
-function checkReplicasMatch({ nodes, after, writes }: DrillEvidence): DrillCheck {
+function checkReplicasMatch({ nodes, after, writes }: DrillMeasurements): DrillCheck {
   const diverged = nodes.filter(({ node, missing }) => node !== after.master && missing !== writes.lost);
   return {
     id: "replicas",
@@ -140,7 +144,7 @@ function checkReplicasMatch({ nodes, after, writes }: DrillEvidence): DrillCheck
   };
 }
 
-function checkClusterHealthy({ missing }: DrillEvidence): DrillCheck {
+function checkClusterHealthy({ missing }: DrillMeasurements): DrillCheck {
   return {
     id: "healthy",
     description: "the cluster is healthy again",
@@ -154,7 +158,7 @@ function checkClusterHealthy({ missing }: DrillEvidence): DrillCheck {
  * Checks that the expected alert fired. A missing alert is a failure, because operators would not notice the
  * fault.
  */
-function checkAlertFired({ alert: status }: DrillEvidence): DrillCheck[] {
+function checkAlertFired({ alert: status }: DrillMeasurements): DrillCheck[] {
   if (status === null) return [];
   const check = { id: "alert", description: `alert ${status.name}` } as const;
   if (status.state === "unknown")

@@ -8,13 +8,13 @@ import {
   createDrillOperation,
   appendSandboxDrillHistory,
   type DrillRequest,
-  type DrillSuite,
+  type DrillSuiteResult,
   type DrillSuiteListener,
 } from "./drill-suite.ts";
 import type { Topology } from "../../config/topology.ts";
 import { runOperationInCli, type OperationPresenter } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { createInterruptSignal, printJson, writeOutputFile, type Io } from "../../terminal/io.ts";
+import { createInterruptAbortSignal, printJson, writeOutputFile, type Io } from "../../terminal/io.ts";
 import { openContext } from "../../terminal/open-context.ts";
 import type { CliOptions } from "../../terminal/options.ts";
 import {
@@ -25,7 +25,7 @@ import {
   renderDrillTitle,
   renderScenarioList,
 } from "./render-drill.ts";
-import type { EventNameLookup } from "../history/render-events.ts";
+import type { EventNodeNameLookup } from "../history/render-events.ts";
 import { startDrillSandbox } from "./sandbox.ts";
 import { VERSION } from "../../base/version.ts";
 
@@ -45,7 +45,7 @@ export async function runDrillCommand(invocation: Invocation): Promise<number> {
   // Keep progress enabled: it goes to stderr and does not interfere with JSON on stdout.
   const ctx = openContext(io, { ...options, json: false });
   if (request.through === "proxy") requireProxy(ctx.topology);
-  const createSignal = () => createInterruptSignal(io, `running drills on ${ctx.topology.name}`);
+  const createSignal = () => createInterruptAbortSignal(io, `running drills on ${ctx.topology.name}`);
   if (options.sandbox !== true)
     return runDrills(invocation, ctx, { ...request, sandboxEnvironment: null }, { createSignal });
   const signal = createSignal();
@@ -76,11 +76,11 @@ async function runDrills(
   invocation: Invocation,
   ctx: Context,
   request: DrillRequest,
-  interruption: Pick<OperationPresenter<object, DrillSuite>, "createSignal" | "signal">,
+  interruption: Pick<OperationPresenter<object, DrillSuiteResult>, "createSignal" | "signal">,
   original: Context | null = null,
 ): Promise<number> {
   const { io, options } = invocation;
-  let names: EventNameLookup = { topology: ctx.topology, voters: new Map() };
+  let names: EventNodeNameLookup = { topology: ctx.topology, voters: new Map() };
   const operation = createDrillOperation((voters) => {
     names = { ...names, voters };
     return createDrillListener(io, names, request.runs, options);
@@ -102,7 +102,7 @@ async function runDrills(
 /** Creates the listener that prints the live timeline of each drill run, followed by its result table. */
 function createDrillListener(
   io: Io,
-  names: EventNameLookup,
+  names: EventNodeNameLookup,
   runs: number,
   { json: target }: CliOptions,
 ): DrillSuiteListener {
@@ -119,8 +119,8 @@ function createDrillListener(
 /** Writes the JSON and HTML reports that `--json` and `--report` request. */
 async function writeDrillReports(
   io: Io,
-  suite: DrillSuite,
-  names: EventNameLookup,
+  suite: DrillSuiteResult,
+  names: EventNodeNameLookup,
   { json: target, report }: CliOptions,
 ) {
   if (typeof target === "string" && target !== "-")

@@ -2,10 +2,10 @@ import type { Address } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { roundToTenths } from "./failover-timings.ts";
 import type { AcceptedWrite } from "./role-timeline.ts";
-import type { RoleTimelineRecord, SplitBrainWrites, DrillThroughput, DrillRun } from "./drill-results.ts";
-import type { RecordedWrite } from "./drill-writer.ts";
+import type { NodeRolePeriods, SplitBrainWrites, DrillThroughput, DrillRunResult } from "./drill-results.ts";
+import type { AcknowledgedWriteWithKey } from "./drill-writer.ts";
 import { isSameAddress } from "../../config/names-and-addresses.ts";
-import type { ObservedRole } from "../history/role-timeline.ts";
+import type { DrillNodeState } from "../history/role-timeline.ts";
 
 /** Computes a drill run's metrics from its recorded events. Input times are on the monotonic clock, in ms. */
 
@@ -36,7 +36,7 @@ const REPLICATION_WINDOW_MS = 1_000;
 /** The maximum delay between recording a fault and the fault taking effect, in ms. */
 const FAULT_DELAY_MS = 250;
 
-type LostWrite = Pick<RecordedWrite, "at" | "sentAt" | "master">;
+type LostWrite = Pick<AcknowledgedWriteWithKey, "at" | "sentAt" | "master">;
 
 /**
  * Counts the lost writes that asynchronous replication does not explain. It explains only those that the old
@@ -56,7 +56,7 @@ export function countUnexplainedLostWrites(
 }
 
 /** One Sentinel's announcement of a new master (`+switch-master`). */
-export interface MasterSwitch {
+export interface SwitchMasterEvent {
   sentinel: NodeId;
   at: number;
   to: NodeId;
@@ -67,7 +67,7 @@ export interface MasterSwitch {
  * may have been down.
  */
 export function listPromotedNodes(
-  switches: readonly MasterSwitch[],
+  switches: readonly SwitchMasterEvent[],
   before: NodeId,
   after: NodeId | null,
 ): NodeId[] {
@@ -91,7 +91,7 @@ const ANNOUNCEMENT_DELAY_MS = 2_000;
  */
 export function findSplitBrainWrites(
   accepted: readonly AcceptedWrite[],
-  switches: readonly MasterSwitch[],
+  switches: readonly SwitchMasterEvent[],
 ): SplitBrainWrites {
   const replaced = new Map<NodeId, number>();
   const splitBrainWrites: AcceptedWrite[] = [];
@@ -151,11 +151,11 @@ export function computeThroughput(
 }
 
 /** Converts a node's role changes to periods with start and end times relative to the fault. */
-export function toRoleTimelineRecord(
+export function toNodeRolePeriods(
   node: { id: NodeId; kind: "redis" | "sentinel" },
-  periods: readonly { at: number; state: ObservedRole }[],
+  periods: readonly { at: number; state: DrillNodeState }[],
   span: { to: number; zeroAt: number },
-): RoleTimelineRecord {
+): NodeRolePeriods {
   return {
     node: node.id,
     kind: node.kind,
@@ -175,7 +175,7 @@ export function countByReason(reasons: readonly string[]): Record<string, number
 }
 
 /** The median, minimum and maximum of a metric over several runs. */
-export interface MetricRange {
+export interface MetricMedianAndRange {
   median: number;
   min: number;
   max: number;
@@ -190,7 +190,7 @@ export interface MetricRange {
 const defineMetric = <Id extends string>(
   id: Id,
   name: string,
-  getValue: (run: DrillRun) => number | null,
+  getValue: (run: DrillRunResult) => number | null,
 ) => ({
   id,
   name,
@@ -229,7 +229,7 @@ export const DRILL_METRICS = [
 ];
 
 export type DrillMetricId = (typeof DRILL_METRICS)[number]["id"];
-export type DrillMetricSummary = Partial<Record<DrillMetricId, MetricRange | null>>;
+export type DrillMetricSummary = Partial<Record<DrillMetricId, MetricMedianAndRange | null>>;
 
 /** Formats a metric's value. A metric whose ID has the suffix `Ms` is a duration and gets a unit. */
 export function formatDrillMetric(id: DrillMetricId, value: number): string {
@@ -238,7 +238,7 @@ export function formatDrillMetric(id: DrillMetricId, value: number): string {
 }
 
 /** Returns the name and formatted value of each metric that a run has. */
-export function listDrillMetricRows(run: DrillRun): [string, string][] {
+export function listDrillMetricRows(run: DrillRunResult): [string, string][] {
   return DRILL_METRICS.flatMap(({ id, name, getValue }) => {
     const value = getValue(run);
     return value === null ? [] : [[name, formatDrillMetric(id, value)]];
@@ -267,17 +267,17 @@ export function formatMetricMedian(id: DrillMetricId, summary: DrillMetricSummar
 }
 
 /** Computes the median and range of each metric over all runs of a scenario. */
-export function summarizeDrillRuns(runs: readonly DrillRun[]): DrillMetricSummary {
+export function summarizeDrillRuns(runs: readonly DrillRunResult[]): DrillMetricSummary {
   return Object.fromEntries(
     DRILL_METRICS.map(({ id, getValue }) => [
       id,
-      computeMetricRange(runs.flatMap((run) => getValue(run) ?? [])),
+      computeMetricMedianAndRange(runs.flatMap((run) => getValue(run) ?? [])),
     ]),
   );
 }
 
 /** Returns the median, minimum and maximum of the values, or null if there are none. */
-export function computeMetricRange(values: readonly number[]): MetricRange | null {
+export function computeMetricMedianAndRange(values: readonly number[]): MetricMedianAndRange | null {
   const sorted = values.toSorted((a, b) => a - b);
   const [min] = sorted;
   const max = sorted.at(-1);

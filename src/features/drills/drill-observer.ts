@@ -13,13 +13,13 @@ import {
 import { getProxyWriteAddress } from "../../engine/proxy-probe.ts";
 import { TEST_KEY_PREFIX } from "./test-replication.ts";
 import { roundToTenths } from "./failover-timings.ts";
-import type { MasterSwitch } from "./drill-metrics.ts";
+import type { SwitchMasterEvent } from "./drill-metrics.ts";
 import { MasterAddressPoller } from "./master-address-poller.ts";
-import { RoleTimeline, type AcceptedWrite } from "./role-timeline.ts";
+import { NodeRoleRecorder, type AcceptedWrite } from "./role-timeline.ts";
 import type { DrillEvent, DrillClientRouting } from "./drill-results.ts";
-import { StickyClients } from "./sticky-clients.ts";
+import { FixedAddressWriters } from "./sticky-clients.ts";
 import { DrillWorkload } from "./drill-workload.ts";
-import { createProxyRoute, createSentinelRoute } from "./drill-writer.ts";
+import { createProxyDiscoveryStrategy, createSentinelDiscoveryStrategy } from "./drill-writer.ts";
 
 /** The time without an acknowledged write that counts as an outage, in ms. */
 const OUTAGE_THRESHOLD_MS = 200;
@@ -50,8 +50,8 @@ export interface DrillObserverOptions {
 export class DrillObserver {
   readonly masterPoller: MasterAddressPoller;
   readonly workload: DrillWorkload;
-  readonly timelines: RoleTimeline[];
-  private readonly sticky: StickyClients;
+  readonly timelines: NodeRoleRecorder[];
+  private readonly sticky: FixedAddressWriters;
   readonly sentinelEvents: ReceivedSentinelEvent[] = [];
   readonly events: { at: number; event: Omit<DrillEvent, "ms"> }[] = [];
   /** The time of the first fault on the monotonic clock, in ms. Timeline times are relative to it. */
@@ -72,14 +72,19 @@ export class DrillObserver {
     const listMasterCandidates = () => this.masterPoller.listCandidates();
     const route =
       proxy === null
-        ? createSentinelRoute(topology, listMasterCandidates)
-        : createProxyRoute(topology, proxy);
+        ? createSentinelDiscoveryStrategy(topology, listMasterCandidates)
+        : createProxyDiscoveryStrategy(topology, proxy);
     const prefix = `${TEST_KEY_PREFIX}${keyNamespace}:${randomUUID().slice(0, 8)}:`;
     this.workload = new DrillWorkload(ctx, prefix, isDetailed, route, listAccessOptions, requiredReplicas);
-    this.sticky = new StickyClients(ctx, master, this.workload.roleKey, isDetailed ? STICKY_CLIENT_COUNT : 0);
+    this.sticky = new FixedAddressWriters(
+      ctx,
+      master,
+      this.workload.roleKey,
+      isDetailed ? STICKY_CLIENT_COUNT : 0,
+    );
     this.timelines = (isDetailed ? listAllNodes(topology) : []).map(
       (node) =>
-        new RoleTimeline(ctx, node, this.workload.roleKey, (id, state, at) =>
+        new NodeRoleRecorder(ctx, node, this.workload.roleKey, (id, state, at) =>
           this.recordEvent({ node: id, kind: "state", text: state, channel: null }, at),
         ),
     );
@@ -122,7 +127,7 @@ export class DrillObserver {
   }
 
   /** The master changes that the Sentinels have announced since the first fault. */
-  get switches(): MasterSwitch[] {
+  get switches(): SwitchMasterEvent[] {
     return this.sentinelEvents.flatMap(({ sentinel, at, event }) =>
       event.kind === "switch-master" && at >= this.firstFaultAt
         ? [{ sentinel, at, to: this.getNodeName(event.to) }]

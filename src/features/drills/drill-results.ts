@@ -1,9 +1,9 @@
 import type { AlertName } from "../../config/settings/alert-defaults.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { FailoverTimings } from "./failover-timings.ts";
-import type { ScenarioId } from "./drill-scenario.ts";
+import type { DrillScenarioId } from "./drill-scenario.ts";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
-import type { ObservedRole } from "../history/role-timeline.ts";
+import type { DrillNodeState } from "../history/role-timeline.ts";
 
 /** The types of a drill's results. All times are in ms since the fault, and negative before it. */
 
@@ -17,10 +17,10 @@ export interface SplitBrainWrites {
   ms: number;
 }
 
-export interface RoleTimelineRecord {
+export interface NodeRolePeriods {
   node: NodeId;
   kind: "redis" | "sentinel";
-  periods: { fromMs: number; toMs: number; state: ObservedRole }[];
+  periods: { fromMs: number; toMs: number; state: DrillNodeState }[];
 }
 
 /** How a drill's writing clients find the master: by querying the Sentinels, or through the proxy. */
@@ -85,7 +85,7 @@ export interface DrillThroughput {
 }
 
 /** The state of one node after a drill. */
-export interface NodeAudit extends Pick<RedisStatus, "node" | "role" | "link"> {
+export interface PostDrillNodeState extends Pick<RedisStatus, "node" | "role" | "link"> {
   /** The number of acknowledged writes that the node lacks; null if it could not be queried. */
   missing: number | null;
 }
@@ -116,8 +116,8 @@ export interface DrillCheck {
   ok: boolean | null;
 }
 
-export interface DrillRun {
-  scenario: ScenarioId;
+export interface DrillRunResult {
+  scenario: DrillScenarioId;
   ok: boolean;
   /** The start of the run (Unix time in ms). */
   startedAt: number;
@@ -132,7 +132,7 @@ export interface DrillRun {
   reads: DrillReadMetrics;
   /** Writes that a node accepted while another node was already master. */
   secondMaster: SplitBrainWrites;
-  nodes: NodeAudit[];
+  nodes: PostDrillNodeState[];
   /** The result for the expected alert; null if the scenario expects none. */
   alert: DrillAlertStatus | null;
   checks: DrillCheck[];
@@ -141,5 +141,5 @@ export interface DrillRun {
   caveat: string | null;
   events: DrillEvent[];
   throughput: DrillThroughput;
-  roleTimelines: RoleTimelineRecord[];
+  roleTimelines: NodeRolePeriods[];
 }

@@ -4,7 +4,7 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 
 /** Drill scenarios are defined as data, which the runner, the reports and the live tests all read. */
 
-export type ScenarioId =
+export type DrillScenarioId =
   | "kill"
   | "stop"
   | "hang"
@@ -37,7 +37,7 @@ export type DrillTarget =
 /**
  * A duration relative to the cluster's `down-after-milliseconds`: `downAfters` times that setting, plus `ms`.
  */
-export interface DrillDuration {
+export interface DownAfterRelativeDuration {
   downAfters: number;
   ms: number;
 }
@@ -69,16 +69,16 @@ export type DrillStep =
    */
   | { do: "await-other-master" }
   /** Observes for the given duration, to detect anything that must not happen. */
-  | { do: "observe"; span: DrillDuration };
+  | { do: "observe"; span: DownAfterRelativeDuration };
 
 /** A scenario's requirement on its environment. If it is not met, the scenario is skipped with the reason. */
-export type ScenarioRequirement = keyof typeof REQUIREMENT_CHECKS;
+export type DrillScenarioRequirement = keyof typeof REQUIREMENT_CHECKS;
 
 /**
  * Whether a metric is checked against its threshold, or is only reported, with the reason why it cannot fail
  * the drill.
  */
-export type MetricCheckMode = { check: true } | { check: false; reason: string };
+export type DrillMetricCheckMode = { check: true } | { check: false; reason: string };
 
 export interface DrillExpectations {
   /**
@@ -89,7 +89,7 @@ export interface DrillExpectations {
    */
   promotions: 0 | 1 | null | "healed";
   /** How to check the longest time without an acknowledged write. */
-  writeGap: MetricCheckMode;
+  writeGap: DrillMetricCheckMode;
   /**
    * How to check for lost acknowledged writes. The loss of a confirmed write always fails the drill.
    *
@@ -98,22 +98,22 @@ export interface DrillExpectations {
    * - `replicated`: counts only writes that the failed master had time to replicate; replication is
    *   asynchronous, so its last writes may be lost
    */
-  lostWrites: MetricCheckMode | { check: "on disk" | "replicated" | "backed up" };
+  lostWrites: DrillMetricCheckMode | { check: "on disk" | "replicated" | "backed up" };
   /**
    * How to check for writes that a node accepted while another node was already master.
    *
    * With `returning`, a node that returns as master may accept writes until it learns of the new master, for
    * at most `withinMs` on its own clock.
    */
-  secondMaster: MetricCheckMode | { check: "returning"; withinMs: number };
+  secondMaster: DrillMetricCheckMode | { check: "returning"; withinMs: number };
 }
 
 export interface DrillScenario {
-  id: ScenarioId;
+  id: DrillScenarioId;
   title: string;
   /** One or two sentences that explain to the user what the scenario demonstrates. */
   description: string;
-  requirements: readonly ScenarioRequirement[];
+  requirements: readonly DrillScenarioRequirement[];
   steps: readonly DrillStep[];
   expects: DrillExpectations;
   /**
@@ -131,7 +131,10 @@ export function createMasterFailureSteps(fault: ProcessFault): DrillStep[] {
 }
 
 /** Converts a drill duration to ms for the given `down-after-milliseconds`. */
-export function resolveDrillDurationMs({ downAfters, ms }: DrillDuration, downAfterMs: number): number {
+export function resolveDrillDurationMs(
+  { downAfters, ms }: DownAfterRelativeDuration,
+  downAfterMs: number,
+): number {
   return Math.max(0, Math.round(downAfters * downAfterMs + ms));
 }
 

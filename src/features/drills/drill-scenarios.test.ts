@@ -5,7 +5,7 @@ import {
   findScenarioSkipReason,
   assignDrillTargets,
   resolveDrillDurationMs,
-  type ScenarioId,
+  type DrillScenarioId,
 } from "./drill-scenario.ts";
 import { findClusterPeerClientIds } from "./partition-fault.ts";
 import { findDrillScenario, DRILL_SCENARIOS } from "./drill-scenarios.ts";
@@ -13,7 +13,7 @@ import { findDrillScenario, DRILL_SCENARIOS } from "./drill-scenarios.ts";
 const FULL_ENVIRONMENT = { hasSupervisor: true, hasSmallDisk: true, isDisposable: true };
 
 function getSkipReason(
-  id: ScenarioId,
+  id: DrillScenarioId,
   topology = buildDefaultCluster().topology,
   environment = FULL_ENVIRONMENT,
 ): string | null {
@@ -58,7 +58,7 @@ describe("drill scenarios", () => {
     expect(getSkipReason("unplugged", topology)).toBeNull();
   });
 
-  it.each<[ScenarioId, RegExp, () => string | null]>([
+  it.each<[DrillScenarioId, RegExp, () => string | null]>([
     [
       "kill",
       /no replica can be promoted/,

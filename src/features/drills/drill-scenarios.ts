@@ -1,13 +1,13 @@
 import {
   createMasterFailureSteps,
   type DrillExpectations,
-  type MetricCheckMode,
+  type DrillMetricCheckMode,
   type DrillScenario,
 } from "./drill-scenario.ts";
 
-const CHECKED: MetricCheckMode = { check: true };
+const CHECKED: DrillMetricCheckMode = { check: true };
 
-function createReportOnlyMode(reason: string): MetricCheckMode {
+function createReportOnlyMode(reason: string): DrillMetricCheckMode {
   return { check: false, reason };
 }
 

@@ -5,7 +5,7 @@ import { formatNodeOrAddress } from "../../cluster/cluster-view.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
 import type { NodeId, RedisNode } from "../../config/topology.ts";
-import { withNode, type Context } from "../../engine/context.ts";
+import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { awaitCluster } from "../../engine/actions/await-cluster.ts";
 import { shortenInfoPeriod, applyTimingToAllSentinels } from "../../engine/actions/sentinel-periods.ts";
@@ -34,7 +34,7 @@ export function getDrillFailoverTimeoutMs(ctx: Context): number {
 }
 
 /** The steps of a drill and the state of the cluster before them. */
-export interface FaultPlan {
+export interface DrillStepPlan {
   steps: readonly DrillStep[];
   before: Snapshot;
   master: RedisNode;
@@ -79,7 +79,7 @@ export class DrillStepRunner {
 
   constructor(
     private readonly ctx: Context,
-    private readonly plan: FaultPlan,
+    private readonly plan: DrillStepPlan,
     private readonly observer: DrillObserver,
     private readonly faults: FaultInjector,
     private readonly signal: AbortSignal,
@@ -264,7 +264,7 @@ export class DrillStepRunner {
 /** Returns true if the node replicates from `master` with its link up, and false if it is unreachable. */
 async function isReplicatingFrom(ctx: Context, node: RedisNode, master: Address): Promise<boolean> {
   try {
-    const info = await withNode(ctx, node, (redis) => queryInfo(redis, "replication"));
+    const info = await withNodeConnection(ctx, node, (redis) => queryInfo(redis, "replication"));
     const { linkUp, masterHost, masterPort } = getReplicationInfo(info);
     return linkUp === true && masterHost === master.host && masterPort === master.port;
   } catch {

@@ -9,17 +9,17 @@ import {
   findScenarioSkipReason,
   type DrillEnvironment,
   type DrillScenario,
-  type ScenarioId,
+  type DrillScenarioId,
 } from "./drill-scenario.ts";
 import { runDrill } from "./run-drill.ts";
 import { toHistoryDurations } from "./failover-timings.ts";
-import type { DrillEvent, DrillRun, DrillClientRouting } from "./drill-results.ts";
+import type { DrillEvent, DrillRunResult, DrillClientRouting } from "./drill-results.ts";
 import { summarizeDrillRuns, DRILL_METRICS, type DrillMetricSummary } from "./drill-metrics.ts";
 import { requireHealthyCluster } from "./drill-step-runner.ts";
 
 /** The results of all runs of one drill scenario. */
-export interface ScenarioResult {
-  id: ScenarioId;
+export interface DrillScenarioResult {
+  id: DrillScenarioId;
   title: string;
   description: string;
   /** Whether all runs passed; null if the scenario was skipped, with the reason in `skipped`. */
@@ -27,11 +27,11 @@ export interface ScenarioResult {
   skipped: string | null;
   /** Why a run could not be completed; null if all were. */
   failed: string | null;
-  runs: DrillRun[];
+  runs: DrillRunResult[];
   summary: DrillMetricSummary;
 }
 
-export interface DrillSuite {
+export interface DrillSuiteResult {
   cluster: string;
   sandbox: boolean;
   through: DrillClientRouting;
@@ -39,7 +39,7 @@ export interface DrillSuite {
   /** The start of the suite (Unix time in ms). */
   startedAt: number;
   slo: Topology["slo"];
-  scenarios: ScenarioResult[];
+  scenarios: DrillScenarioResult[];
 }
 
 export interface DrillSuiteRequest {
@@ -57,7 +57,7 @@ export interface DrillSuiteListener {
   onRunStart(scenario: DrillScenario, run: number): void;
   onSkip(scenario: DrillScenario, reason: string): void;
   onEvent(event: DrillEvent): void;
-  onRunFinish(scenario: DrillScenario, run: DrillRun): void;
+  onRunFinish(scenario: DrillScenario, run: DrillRunResult): void;
   onError(scenario: DrillScenario, reason: string): void;
 }
 
@@ -75,7 +75,7 @@ export interface DrillRequest extends Pick<DrillSuiteRequest, "scenarios" | "run
  */
 export function createDrillOperation(
   createListener: (voters: ReadonlyMap<string, NodeId>) => DrillSuiteListener,
-): Operation<DrillRequest, object, DrillSuite> {
+): Operation<DrillRequest, object, DrillSuiteResult> {
   return {
     propose: async ({ topology }, { scenarios, sandboxEnvironment }) => ({
       plan: {},
@@ -118,7 +118,7 @@ function getRequiredReplicas({ durability, redis }: Topology): number {
 }
 
 /** Returns the JSON output for a drill suite; see docs/json-output.md. */
-export function toDrillSuiteJson(suite: DrillSuite) {
+export function toDrillSuiteJson(suite: DrillSuiteResult) {
   return {
     schema: 1,
     ...suite,
@@ -147,10 +147,10 @@ export async function runDrillSuite(
   suiteRequest: DrillSuiteRequest,
   listener: DrillSuiteListener,
   signal: AbortSignal,
-): Promise<DrillSuite> {
+): Promise<DrillSuiteResult> {
   await assertManagedCluster(ctx, `running drills on ${ctx.topology.name}`);
   const startedAt = ctx.clock.now();
-  const scenarios: ScenarioResult[] = [];
+  const scenarios: DrillScenarioResult[] = [];
   let unhealthyReason: string | null = null;
   for (const scenario of suiteRequest.scenarios) {
     const skipped: string | null =
@@ -183,8 +183,8 @@ async function runScenario(
   { runs: count, requiredReplicas, through = "sentinels" }: DrillSuiteRequest,
   listener: DrillSuiteListener,
   signal: AbortSignal,
-): Promise<{ runs: DrillRun[]; failed: string | null }> {
-  const runs: DrillRun[] = [];
+): Promise<{ runs: DrillRunResult[]; failed: string | null }> {
+  const runs: DrillRunResult[] = [];
   for (let run = 0; run < count; run++) {
     listener.onRunStart(scenario, run);
     try {
@@ -214,9 +214,9 @@ async function findUnhealthyReason(ctx: Context, { id }: DrillScenario): Promise
 
 function createScenarioResult(
   { id, title, description }: DrillScenario,
-  runs: DrillRun[],
-  outcome: Pick<ScenarioResult, "ok" | "skipped" | "failed">,
-): ScenarioResult {
+  runs: DrillRunResult[],
+  outcome: Pick<DrillScenarioResult, "ok" | "skipped" | "failed">,
+): DrillScenarioResult {
   return { id, title, description, ...outcome, runs, summary: summarizeDrillRuns(runs) };
 }
 
@@ -224,7 +224,10 @@ function createScenarioResult(
  * Appends the results of sandbox drills to the real cluster's history, because the sandbox's history is
  * deleted with it.
  */
-export async function appendSandboxDrillHistory(ctx: Context, { scenarios }: DrillSuite): Promise<void> {
+export async function appendSandboxDrillHistory(
+  ctx: Context,
+  { scenarios }: DrillSuiteResult,
+): Promise<void> {
   for (const run of scenarios.flatMap(({ runs }) => runs)) {
     const { time, kind, cause, durationsMs, by } = toHistoryEntry(run, ctx.clock.now());
     await ctx.runtime.store.appendEvent({ time, kind, cause, durationsMs, by: `${by} --sandbox` });
@@ -232,7 +235,7 @@ export async function appendSandboxDrillHistory(ctx: Context, { scenarios }: Dri
 }
 
 /** Converts a drill run to a history entry. */
-function toHistoryEntry(run: DrillRun, time: number) {
+function toHistoryEntry(run: DrillRunResult, time: number) {
   const { lost, acknowledged } = run.writes;
   const verdict = run.ok ? "passed" : "FAILED";
   return {

@@ -5,7 +5,7 @@ import { systemClock, pollUntil, type Clock } from "../../base/clock.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
 import type { Context } from "../../engine/context.ts";
 import { DrillWorkload } from "./drill-workload.ts";
-import type { MasterRoute } from "./drill-writer.ts";
+import type { MasterDiscoveryStrategy } from "./drill-writer.ts";
 
 /**
  * Starts a one-writer workload against a fake master that gives every command the same reply after `slowMs`.
@@ -20,7 +20,7 @@ async function startWorkload(master: { reply: string; slowMs: number }, clock: C
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
   const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
-  const route: MasterRoute = {
+  const route: MasterDiscoveryStrategy = {
     listAddresses: () => [address],
     getConnectOptions: (_, access) => ({ ...address, ...access }),
     identifyMaster: async (redis) => (await redis.call("ROLE"), address),

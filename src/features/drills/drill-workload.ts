@@ -5,18 +5,18 @@ import type { Address } from "../../cluster/snapshot.ts";
 import { describeError, createRefusalError } from "../../base/errors.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import type { NodeId, RedisNode, Topology } from "../../config/topology.ts";
-import { withNode, type Context } from "../../engine/context.ts";
+import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
-import { StaleReader, type StalenessSample } from "./stale-reader.ts";
+import { ReadStalenessProbe, type StalenessSample } from "./stale-reader.ts";
 import {
   DRILL_WRITE_TIMEOUT_MS,
-  WriterConnection,
+  DrillWriterConnection,
   DrillWriter,
-  type MasterRoute,
+  type MasterDiscoveryStrategy,
   type AcknowledgedWrite,
   type FailedWrite,
-  type RecordedWrite,
-  type WriteVerification,
+  type AcknowledgedWriteWithKey,
+  type LostAndDuplicatedWrites,
 } from "./drill-writer.ts";
 
 /** The number of concurrent writers in a detailed drill. */
@@ -38,7 +38,7 @@ const WARM_UP_STALL_TIMEOUT_MS = 10_000;
 export class DrillWorkload {
   private readonly abortController = new AbortController();
   private readonly writers: DrillWriter[];
-  private readonly readers: StaleReader[];
+  private readonly readers: ReadStalenessProbe[];
   private loops: Promise<void>[] = [];
 
   constructor(
@@ -47,7 +47,7 @@ export class DrillWorkload {
     private readonly prefix: string,
     /** If false, runs a single writer and no readers. */
     isDetailed: boolean,
-    route: MasterRoute,
+    route: MasterDiscoveryStrategy,
     listAccessOptions: () => readonly ConnectionCredentials[],
     readonly requiredReplicas: number,
   ) {
@@ -57,12 +57,12 @@ export class DrillWorkload {
         new DrillWriter(
           ctx,
           `${prefix}writer-${i + 1}`,
-          new WriterConnection(route, listAccessOptions),
+          new DrillWriterConnection(route, listAccessOptions),
           requiredReplicas,
         ),
     );
     const readNodes = isDetailed ? ctx.topology.redis.nodes : [];
-    this.readers = readNodes.map((node) => new StaleReader(ctx, node, () => this.lastAcknowledged()));
+    this.readers = readNodes.map((node) => new ReadStalenessProbe(ctx, node, () => this.lastAcknowledged()));
   }
 
   get writerCount(): number {
@@ -136,7 +136,7 @@ export class DrillWorkload {
     return `Replies were slow before the fault, so the client timeout was raised from ${DRILL_WRITE_TIMEOUT_MS} ms to ${ms} ms. The write gap may be longer by the difference.`;
   }
 
-  lastAcknowledged(): RecordedWrite | null {
+  lastAcknowledged(): AcknowledgedWriteWithKey | null {
     const last = this.writers.map((writer) => writer.acknowledged.at(-1) ?? null);
     return last.reduce((newest, write) => ((write?.at ?? 0) > (newest?.at ?? 0) ? write : newest), null);
   }
@@ -155,7 +155,7 @@ export class DrillWorkload {
       .toSorted((a, b) => a.at - b.at);
   }
 
-  listAcknowledgedWrites(): RecordedWrite[] {
+  listAcknowledgedWrites(): AcknowledgedWriteWithKey[] {
     return this.writers.flatMap((writer) => writer.acknowledged);
   }
 
@@ -174,15 +174,15 @@ export class DrillWorkload {
    * Returns the acknowledged writes that a node lacks and the number that it applied twice, or null if the
    * node cannot be queried.
    */
-  async auditNode(id: NodeId): Promise<WriteVerification | null> {
+  async auditNode(id: NodeId): Promise<LostAndDuplicatedWrites | null> {
     const count = async (redis: RedisConnection) => {
-      const counts: WriteVerification[] = [];
+      const counts: LostAndDuplicatedWrites[] = [];
       for (const writer of this.writers) counts.push(await writer.verifyOn(redis));
       const duplicates = counts.reduce((sum, result) => sum + result.duplicates, 0);
       return { missing: counts.flatMap(({ missing }) => missing), duplicates };
     };
     try {
-      return await withNode(this.ctx, id, count, BATCH_TIMEOUT_MS);
+      return await withNodeConnection(this.ctx, id, count, BATCH_TIMEOUT_MS);
     } catch (error) {
       this.ctx.report(`the drill's writes could not be read back from ${id}: ${describeError(error)}`);
       return null;
@@ -197,7 +197,12 @@ export class DrillWorkload {
       try {
         const master = (await observeCluster(this.ctx)).master?.node ?? null;
         if (master === null) return false;
-        await withNode(this.ctx, master, (redis) => redis.call("UNLINK", ...keys), BATCH_TIMEOUT_MS);
+        await withNodeConnection(
+          this.ctx,
+          master,
+          (redis) => redis.call("UNLINK", ...keys),
+          BATCH_TIMEOUT_MS,
+        );
         return true;
       } catch (error) {
         reason = describeError(error);

@@ -18,7 +18,7 @@ export interface AcknowledgedWrite {
  * An acknowledged write, with the key that holds it and the time it was sent (`sentAt`, in ms on the
  * monotonic clock).
  */
-export type RecordedWrite = AcknowledgedWrite & { key: string; sentAt: number };
+export type AcknowledgedWriteWithKey = AcknowledgedWrite & { key: string; sentAt: number };
 
 /** A write attempt that was not acknowledged, with the error that the client received. */
 export interface FailedWrite {
@@ -35,8 +35,8 @@ export interface FailedWrite {
  * The acknowledged writes that are missing on a node, and the number of writes that it applied more than
  * once.
  */
-export interface WriteVerification {
-  missing: RecordedWrite[];
+export interface LostAndDuplicatedWrites {
+  missing: AcknowledgedWriteWithKey[];
   duplicates: number;
 }
 
@@ -56,14 +56,14 @@ const VERIFY_BATCH_SIZE = 500;
  * with a value above 1 was applied although the client received an error.
  */
 export class DrillWriter {
-  readonly acknowledged: RecordedWrite[] = [];
+  readonly acknowledged: AcknowledgedWriteWithKey[] = [];
   readonly failed: FailedWrite[] = [];
   private nextNumber = 1;
 
   constructor(
     private readonly ctx: Context,
     readonly key: string,
-    readonly connection: WriterConnection,
+    readonly connection: DrillWriterConnection,
     /**
      * Number of replicas that must confirm a write (`WAIT`) before it counts as acknowledged; 0 disables
      * `WAIT`.
@@ -83,8 +83,8 @@ export class DrillWriter {
   }
 
   /** Reads the acknowledged writes back from a node, and reports those that are missing or duplicated. */
-  async verifyOn(redis: RedisConnection): Promise<WriteVerification> {
-    const result: WriteVerification = { missing: [], duplicates: 0 };
+  async verifyOn(redis: RedisConnection): Promise<LostAndDuplicatedWrites> {
+    const result: LostAndDuplicatedWrites = { missing: [], duplicates: 0 };
     const writes = [...this.acknowledged];
     for (let start = 0; start < writes.length; start += VERIFY_BATCH_SIZE) {
       const batch = writes.slice(start, start + VERIFY_BATCH_SIZE);
@@ -156,7 +156,7 @@ export const DRILL_WRITE_TIMEOUT_MS = 250;
 const MAX_WRITE_TIMEOUT_MS = 2_000;
 
 /** A strategy by which a drill client discovers the master and connects to it. */
-export interface MasterRoute {
+export interface MasterDiscoveryStrategy {
   /** Returns the addresses to try, most likely first. */
   listAddresses(): Address[];
   getConnectOptions(address: Address, access: ConnectionCredentials): Omit<ConnectOptions, "timeoutMs">;
@@ -170,7 +170,10 @@ export interface MasterRoute {
  * Creates the route of a Sentinel-aware client, which connects directly to a node and confirms with `ROLE`
  * that it is the master.
  */
-export function createSentinelRoute(topology: Topology, listAddresses: () => Address[]): MasterRoute {
+export function createSentinelDiscoveryStrategy(
+  topology: Topology,
+  listAddresses: () => Address[],
+): MasterDiscoveryStrategy {
   return {
     listAddresses,
     getConnectOptions: (address, access) => ({
@@ -189,7 +192,10 @@ export function createSentinelRoute(topology: Topology, listAddresses: () => Add
  * Creates the route of a client that connects to the proxy and treats the server behind it as the master. The
  * proxy is responsible for closing connections after a failover.
  */
-export function createProxyRoute({ redis: { nodes } }: Topology, proxy: Address): MasterRoute {
+export function createProxyDiscoveryStrategy(
+  { redis: { nodes } }: Topology,
+  proxy: Address,
+): MasterDiscoveryStrategy {
   return {
     listAddresses: () => [proxy],
     getConnectOptions: (address, access) => ({ ...address, ...access }),
@@ -210,7 +216,7 @@ interface MasterConnection {
 }
 
 /** The single connection of a drill writer. After a disconnect, it rediscovers the master and reconnects. */
-export class WriterConnection {
+export class DrillWriterConnection {
   private current: MasterConnection | null = null;
   /**
    * The current timeout, in ms. It doubles with each timeout before the fault is injected: on a busy host,
@@ -226,7 +232,7 @@ export class WriterConnection {
   lastError: string | null = null;
 
   constructor(
-    private readonly route: MasterRoute,
+    private readonly route: MasterDiscoveryStrategy,
     /** Returns the access settings (authentication and TLS) to try, most likely first. */
     private readonly listAccessSettings: () => readonly ConnectionCredentials[],
   ) {}

@@ -1,8 +1,8 @@
 import type { Lease } from "../../state/cluster-store.ts";
 import type { AlertName } from "../../config/settings/alert-defaults.ts";
-import { withNode, type Context } from "../../engine/context.ts";
+import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { assertMemoryHeadroom } from "../../engine/memory-headroom.ts";
-import { AlertWatcher } from "./alert-watcher.ts";
+import { DrillAlertWatcher } from "./alert-watcher.ts";
 import {
   getSentinelFailoverTimings,
   measureWriteGap,
@@ -17,12 +17,12 @@ import {
   DrillStepRunner,
   getDrillFailoverTimeoutMs,
   listUnhealthyNodes,
-  type FaultPlan,
+  type DrillStepPlan,
   type DrillStepsOutcome,
 } from "./drill-step-runner.ts";
 
 /** The specification of one drill run on a cluster that has passed the preconditions. */
-export interface DrillSpec extends FaultPlan {
+export interface DrillSpec extends DrillStepPlan {
   /** The zero-based index of the run. Successive runs target different nodes. */
   run: number;
   observerOptions: DrillObserverOptions;
@@ -32,12 +32,12 @@ export interface DrillSpec extends FaultPlan {
 }
 
 /** The raw results of a drill run, after all clients and observers have stopped. */
-export interface DrillExecution extends DrillStepsOutcome {
+export interface RawDrillResults extends DrillStepsOutcome {
   spec: DrillSpec;
   timings: FailoverTimings;
   gap: WriteGap;
   observer: DrillObserver;
-  alert: AlertWatcher | null;
+  alert: DrillAlertWatcher | null;
   /** The start of the run (Unix time in ms). */
   startedAt: number;
   /** The start and finish of the run on the monotonic clock, in ms. */
@@ -60,7 +60,7 @@ export async function executeDrill<T>(
   spec: DrillSpec,
   onEvent: (event: DrillEvent) => void,
   signal: AbortSignal,
-  evaluate: (execution: DrillExecution) => Promise<T>,
+  evaluate: (execution: RawDrillResults) => Promise<T>,
 ): Promise<T> {
   const { before, master, run, lease } = spec;
   const [startedAt, monotonicStart] = [ctx.clock.now(), ctx.clock.monotonic()];
@@ -79,7 +79,7 @@ export async function executeDrill<T>(
   await assertMemoryForWorkload(ctx, observer.workload.writerCount, spec);
   const onAlertFired = (text: string) =>
     observer.recordEvent({ kind: "alert", node: null, text, channel: null });
-  const alert = await AlertWatcher.create(ctx, spec.alert, onAlertFired, signal);
+  const alert = await DrillAlertWatcher.create(ctx, spec.alert, onAlertFired, signal);
   await observer.start(alert === null ? [] : [alert]);
   try {
     const outcome = await new DrillStepRunner(ctx, spec, observer, faults, signal).run();
@@ -120,5 +120,7 @@ async function assertMemoryForWorkload(
   const unhealthy = listUnhealthyNodes(before);
   const next = "raise maxmemory or delete keys, then try again";
   for (const node of ctx.topology.redis.nodes.filter(({ id }) => !unhealthy.includes(id)))
-    await withNode(ctx, node, (redis) => assertMemoryHeadroom(redis, clients * CLIENT_BYTES, action, next));
+    await withNodeConnection(ctx, node, (redis) =>
+      assertMemoryHeadroom(redis, clients * CLIENT_BYTES, action, next),
+    );
 }

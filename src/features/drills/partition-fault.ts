@@ -5,7 +5,7 @@ import type { RedisConnection } from "../../redis/connection.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { RedisNode } from "../../config/topology.ts";
 import type { AclUser } from "../../config/acl-users.ts";
-import { QUERY_TIMEOUT_MS, withNode, type Context } from "../../engine/context.ts";
+import { QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../engine/context.ts";
 import { assertNoErrorReply, DEMOTION_CLIENT_NAME } from "../../engine/actions/promotion/pending-demotion.ts";
 import { parseClientList } from "../../engine/parse-diagnostics.ts";
 
@@ -86,7 +86,7 @@ export class PartitionFault {
     access: ConnectionCredentials,
     work: (redis: RedisConnection) => Promise<void>,
   ): Promise<void> {
-    await withNode({ ...this.ctx, access }, this.node, work, QUERY_TIMEOUT_MS);
+    await withNodeConnection({ ...this.ctx, access }, this.node, work, QUERY_TIMEOUT_MS);
   }
 }
 

@@ -1,16 +1,16 @@
-import type { DrillCheck, DrillRun, DrillEvent } from "./drill-results.ts";
+import type { DrillCheck, DrillRunResult, DrillEvent } from "./drill-results.ts";
 import type { DrillScenario } from "./drill-scenario.ts";
-import type { DrillSuite, ScenarioResult } from "./drill-suite.ts";
+import type { DrillSuiteResult, DrillScenarioResult } from "./drill-suite.ts";
 import { listDrillMetricRows, listMetricRangeRows, formatMetricMedian } from "./drill-metrics.ts";
 import { parseSentinelEvent } from "../../redis/sentinel-events.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import {
   describeSentinelEvent,
   renderSentinelEvent,
-  type EventNameLookup,
+  type EventNodeNameLookup,
 } from "../history/render-events.ts";
 import { alignRight, renderTable, TERMINAL_WIDTH, wrapText } from "../../terminal/table.ts";
-import type { ObservedRole } from "../history/role-timeline.ts";
+import type { DrillNodeState } from "../history/role-timeline.ts";
 
 /** Renders the available drill scenarios for `vedette drill --list`. */
 export function renderScenarioList(scenarios: readonly DrillScenario[], colors: Colors): string {
@@ -36,7 +36,7 @@ export function renderDrillTitle(
 }
 
 /** Renders the measurements and check results of one drill run. */
-export function renderDrillRun(run: DrillRun, colors: Colors): string {
+export function renderDrillRun(run: DrillRunResult, colors: Colors): string {
   return [
     "",
     ...renderTable(["METRIC", alignRight("MEASURED")], listDrillMetricRows(run)),
@@ -53,7 +53,7 @@ export function renderDrillRun(run: DrillRun, colors: Colors): string {
  * Renders the final summary of a drill: medians for repeated runs, an overview if several scenarios ran, and
  * the overall result.
  */
-export function renderDrillSuite(suite: DrillSuite, colors: Colors): string {
+export function renderDrillSuite(suite: DrillSuiteResult, colors: Colors): string {
   const repeated = suite.scenarios.filter((scenario) => scenario.runs.length > 1);
   const medians = repeated.flatMap((scenario) => renderRunStatistics(scenario, colors));
   const overview = suite.scenarios.length > 1 ? ["", ...renderOverview(suite, colors)] : [];
@@ -69,13 +69,13 @@ function renderChecks(results: readonly DrillCheck[], colors: Colors): string[] 
   });
 }
 
-function renderRunStatistics({ id, summary, runs }: ScenarioResult, colors: Colors): string[] {
+function renderRunStatistics({ id, summary, runs }: DrillScenarioResult, colors: Colors): string[] {
   const rows = listMetricRangeRows(summary).map((row) => [row.name, ...row.values, String(row.runs)]);
   const columns = ["METRIC", alignRight("MEDIAN"), alignRight("MIN"), alignRight("MAX"), alignRight("RUNS")];
   return ["", colors.bold(`${id}, ${runs.length} runs`), ...renderTable(columns, rows)];
 }
 
-function renderOverview({ scenarios }: DrillSuite, colors: Colors): string[] {
+function renderOverview({ scenarios }: DrillSuiteResult, colors: Colors): string[] {
   const columns = [
     "SCENARIO",
     "RESULT",
@@ -99,12 +99,12 @@ function renderOverview({ scenarios }: DrillSuite, colors: Colors): string[] {
   return [...renderTable(columns, rows), ...(skipped.length === 0 ? [] : ["", ...skipped])];
 }
 
-function formatScenarioResult({ ok, skipped }: ScenarioResult, colors: Colors): string {
+function formatScenarioResult({ ok, skipped }: DrillScenarioResult, colors: Colors): string {
   if (skipped !== null && ok === null) return colors.dim("skipped");
   return ok ? colors.green("passed") : colors.red("FAILED");
 }
 
-function formatSuiteResult({ scenarios, ok, cluster, slo }: DrillSuite, colors: Colors): string {
+function formatSuiteResult({ scenarios, ok, cluster, slo }: DrillSuiteResult, colors: Colors): string {
   const run = scenarios.filter((scenario) => scenario.ok !== null);
   const passed = run.filter((scenario) => scenario.ok).length;
   const limits = `write gap at most ${slo.writeGapMs / 1000} s, lost writes at most ${slo.lostWrites}`;
@@ -112,7 +112,7 @@ function formatSuiteResult({ scenarios, ok, cluster, slo }: DrillSuite, colors: 
   return ok ? colors.green(text) : colors.red(text);
 }
 
-const ROLE_DESCRIPTIONS: Record<ObservedRole, string> = {
+const ROLE_DESCRIPTIONS: Record<DrillNodeState, string> = {
   master: "is master and accepts writes",
   "rejecting-writes": "is master but does not accept writes",
   replica: "is a replica in sync",
@@ -125,7 +125,7 @@ const ROLE_DESCRIPTIONS: Record<ObservedRole, string> = {
 };
 
 /** Describes a drill event in plain text, without the node's name. */
-export function describeDrillEvent(names: EventNameLookup, event: DrillEvent): string {
+export function describeDrillEvent(names: EventNodeNameLookup, event: DrillEvent): string {
   if (event.kind === "state") return isObservedRole(event.text) ? ROLE_DESCRIPTIONS[event.text] : event.text;
   if (event.kind !== "sentinel") return event.text;
   const channel = event.channel ?? "";
@@ -133,7 +133,7 @@ export function describeDrillEvent(names: EventNameLookup, event: DrillEvent): s
 }
 
 /** Renders a drill event as one line: the ms since the first fault, the node, and the description. */
-export function renderDrillEvent(names: EventNameLookup, event: DrillEvent, colors: Colors): string {
+export function renderDrillEvent(names: EventNodeNameLookup, event: DrillEvent, colors: Colors): string {
   const { redis, sentinel } = names.topology;
   const width = Math.max(...[...redis.nodes, ...sentinel.nodes].map((node) => node.id.length));
   const text =
@@ -152,6 +152,6 @@ function colorizeEvent({ kind, text }: DrillEvent, description: string, colors: 
   return description;
 }
 
-function isObservedRole(text: string): text is ObservedRole {
+function isObservedRole(text: string): text is DrillNodeState {
   return text in ROLE_DESCRIPTIONS;
 }

@@ -2,12 +2,12 @@ import { pollUntil } from "../../base/clock.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import type { ClusterNode, RedisNode } from "../../config/topology.ts";
-import { withNode, type Context } from "../../engine/context.ts";
+import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import {
   assertNoErrorReply,
   buildDemotionCommands,
-  PendingDemotion,
+  FrozenMasterDemoter,
 } from "../../engine/actions/promotion/pending-demotion.ts";
 
 /**
@@ -47,7 +47,7 @@ export async function restartAfterExit(ctx: Context, node: ClusterNode): Promise
  */
 export async function resumeFrozenMaster(ctx: Context, oldMaster: RedisNode): Promise<void> {
   const currentMaster = await waitForMasterDecision(ctx, oldMaster);
-  const demotion = new PendingDemotion(ctx, oldMaster);
+  const demotion = new FrozenMasterDemoter(ctx, oldMaster);
   try {
     if (currentMaster !== null && currentMaster.node !== oldMaster.id)
       await queueDemotion(demotion, currentMaster);
@@ -62,7 +62,7 @@ export async function resumeFrozenMaster(ctx: Context, oldMaster: RedisNode): Pr
  * Queues a demotion command on the frozen master. Errors are ignored, because `demoteIfReplaced` demotes the
  * master again.
  */
-async function queueDemotion(demotion: PendingDemotion, master: Address): Promise<void> {
+async function queueDemotion(demotion: FrozenMasterDemoter, master: Address): Promise<void> {
   const queued = await demotion.demote(master).catch(() => null);
   queued?.applied.catch(() => {});
 }
@@ -76,7 +76,9 @@ export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Prom
   if (currentMaster === null || currentMaster.node === oldMaster.id) return;
   try {
     assertNoErrorReply(
-      await withNode(ctx, oldMaster, (redis) => redis.callPipelined(buildDemotionCommands(currentMaster))),
+      await withNodeConnection(ctx, oldMaster, (redis) =>
+        redis.callPipelined(buildDemotionCommands(currentMaster)),
+      ),
     );
   } catch (error) {
     ctx.report(

@@ -3,7 +3,7 @@ import { RedisError } from "../../redis/redis-error.ts";
 import type { ClusterNode, NodeId } from "../../config/topology.ts";
 import { connectNode, type Context } from "../../engine/context.ts";
 import type { Clock } from "../../base/clock.ts";
-import type { ObservedRole } from "../history/role-timeline.ts";
+import type { DrillNodeState } from "../history/role-timeline.ts";
 
 /** The interval and timeout for querying each node, in ms. */
 const POLL_INTERVAL_MS = 50;
@@ -13,14 +13,14 @@ const QUERY_TIMEOUT_MS = 300;
 export interface RolePeriod {
   /** The start of the period on the monotonic clock, in ms. */
   at: number;
-  state: ObservedRole;
+  state: DrillNodeState;
 }
 
 /**
  * Polls one node's role and records its changes. A node that reports the master role is tested with a write,
  * which detects split brain regardless of what the Sentinels report.
  */
-export class RoleTimeline {
+export class NodeRoleRecorder {
   readonly periods: RolePeriod[] = [];
   readonly accepted: AcceptedWrite[] = [];
   private redis: RedisConnection | null = null;
@@ -30,7 +30,7 @@ export class RoleTimeline {
     readonly node: ClusterNode,
     /** The key for the test writes. These writes are not part of the audit. */
     private readonly key: string,
-    private readonly onChange: (node: NodeId, state: ObservedRole, at: number) => void,
+    private readonly onChange: (node: NodeId, state: DrillNodeState, at: number) => void,
   ) {}
 
   async run(signal: AbortSignal): Promise<void> {
@@ -41,14 +41,14 @@ export class RoleTimeline {
     this.close();
   }
 
-  private recordState(state: ObservedRole): void {
+  private recordState(state: DrillNodeState): void {
     if (this.periods.at(-1)?.state === state) return;
     const at = this.ctx.clock.monotonic();
     this.periods.push({ at, state });
     this.onChange(this.node.id, state, at);
   }
 
-  private async readState(): Promise<ObservedRole> {
+  private async readState(): Promise<DrillNodeState> {
     const wasConnected = this.redis !== null;
     try {
       return await this.queryRole(await this.open());
@@ -66,7 +66,7 @@ export class RoleTimeline {
     return this.redis;
   }
 
-  private async queryRole(redis: RedisConnection): Promise<ObservedRole> {
+  private async queryRole(redis: RedisConnection): Promise<DrillNodeState> {
     if (this.node.kind === "sentinel") {
       await redis.call("PING");
       return "watching";
@@ -77,7 +77,7 @@ export class RoleTimeline {
     return role[3] === "connected" ? "replica" : "link-down";
   }
 
-  private async testWrite(redis: RedisConnection): Promise<ObservedRole> {
+  private async testWrite(redis: RedisConnection): Promise<DrillNodeState> {
     try {
       this.accepted.push(await writeWithServerTime(this.ctx.clock, redis, this.key, this.node.id));
       return "master";
@@ -93,7 +93,7 @@ export class RoleTimeline {
   }
 }
 
-function getStateFromError(error: unknown): ObservedRole {
+function getStateFromError(error: unknown): DrillNodeState {
   if (!(error instanceof RedisError)) return "down";
   if (error.kind === "timeout") return "unreachable";
   if (error.kind === "auth") return "locked";

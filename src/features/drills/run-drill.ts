@@ -1,18 +1,18 @@
 import { pollLastValue, pollUntil } from "../../base/clock.ts";
-import { describePause } from "../../cluster/failover-pause.ts";
+import { describeFailoverPause } from "../../cluster/failover-pause.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError, createRefusalError } from "../../base/errors.ts";
 import {
   assertOperationAllowed,
   withoutOwnOperation,
-  requireSnapshotMaster,
+  requireMajorityMasterNode,
 } from "../../engine/preconditions.ts";
-import { withLease, withNode, type Context } from "../../engine/context.ts";
+import { withLease, withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
-import { endExpiredPause } from "../../engine/actions/pause-timing.ts";
+import { endExpiredFailoverPause } from "../../engine/actions/pause-timing.ts";
 import { isProxyRoutingToMaster } from "../../engine/proxy-probe.ts";
 import {
-  toRoleTimelineRecord,
+  toNodeRolePeriods,
   findLongestWriteGap,
   countUnexplainedLostWrites,
   listPromotedNodes,
@@ -22,8 +22,8 @@ import {
 } from "./drill-metrics.ts";
 import type {
   DrillEvent,
-  DrillRun,
-  NodeAudit,
+  DrillRunResult,
+  PostDrillNodeState,
   DrillReadMetrics,
   DrillClientRouting,
   DrillWriteMetrics,
@@ -31,15 +31,15 @@ import type {
 } from "./drill-results.ts";
 import type { DrillScenario } from "./drill-scenario.ts";
 import type { DrillObserver } from "./drill-observer.ts";
-import { executeDrill, type DrillExecution } from "./execute-drill.ts";
+import { executeDrill, type RawDrillResults } from "./execute-drill.ts";
 import { requireHealthyCluster } from "./drill-step-runner.ts";
 import { hasPassedDrillChecks, evaluateDrillChecks } from "./drill-checks.ts";
 import { getMaxPersistenceDelayMs } from "./drill-workload.ts";
 import { formatLostWriteAmount } from "../../cluster/checks/lost-writes-checks.ts";
 import { readLostWrites } from "../../state/lost-writes-store.ts";
-import { NO_DATA_ACCESS } from "../../runtimes/node-data.ts";
+import { NO_DATA_FILE_MANAGER } from "../../runtimes/node-data.ts";
 import type { NodeId } from "../../config/topology.ts";
-import { collectLostWrites, hasUncollectedWrites } from "../lost-writes/collect-lost-writes.ts";
+import { collectLostWrites, hasUncollectedLostWrites } from "../lost-writes/collect-lost-writes.ts";
 
 export interface DrillRunRequest {
   scenario: DrillScenario;
@@ -78,7 +78,7 @@ export async function runDrill(
   { scenario, run, requiredReplicas, through = "sentinels" }: DrillRunRequest,
   onEvent: (event: DrillEvent) => void,
   signal: AbortSignal,
-): Promise<DrillRun> {
+): Promise<DrillRunResult> {
   const action = `drill ${scenario.id} on ${ctx.topology.name}`;
   return withLease(
     ctx,
@@ -86,14 +86,14 @@ export async function runDrill(
     // The supervisor must not interfere with a switchover, just as outside a drill.
     scenario.id === "switchover" ? "move-master" : "drill",
     async (lease) => {
-      await endExpiredPause(ctx, `vedette drill ${scenario.id}`);
+      await endExpiredFailoverPause(ctx, `vedette drill ${scenario.id}`);
       const timeoutMs = 2 * ctx.topology.sentinel.periods.info + HEALTH_TIMEOUT_MS;
       const before = withoutOwnOperation(await requireHealthyCluster(ctx, action, timeoutMs));
       assertNotPaused(before, action);
       if (through === "proxy") await assertProxyReachesMaster(ctx, action);
       if (scenario.requirements.includes("candidate"))
         assertOperationAllowed(ctx, before, { operation: "testFailover" }, action);
-      const master = requireSnapshotMaster(ctx, before, action);
+      const master = requireMajorityMasterNode(ctx, before, action);
       const observerOptions = { keyNamespace: "drill", isDetailed: true, requiredReplicas, through };
       const { steps, alert } = scenario;
       const spec = { steps, alert, before, master, action, run, lease, observerOptions };
@@ -108,7 +108,7 @@ export async function runDrill(
 function assertNotPaused({ pause, observedAt }: Snapshot, action: string): void {
   if (pause === null) return;
   throw createRefusalError(
-    `${action}: ${describePause(pause, observedAt)}`,
+    `${action}: ${describeFailoverPause(pause, observedAt)}`,
     "run `vedette resume` to end the pause",
   );
 }
@@ -127,9 +127,9 @@ async function assertProxyReachesMaster(ctx: Context, action: string): Promise<v
 async function buildDrillRun(
   ctx: Context,
   scenario: DrillScenario,
-  execution: DrillExecution,
+  execution: RawDrillResults,
   signal: AbortSignal,
-): Promise<DrillRun> {
+): Promise<DrillRunResult> {
   const { spec, observer, startedAt, monotonicStart, monotonicEnd, completed } = execution;
   const { before, master, action } = spec;
   const { lostAt, ...audited } = await auditNodes(ctx, execution);
@@ -159,7 +159,7 @@ async function buildDrillRun(
 /** Compares every node with the acknowledged writes and computes the metrics. */
 async function auditNodes(
   ctx: Context,
-  { spec, observer, faultAt, backedUpAt, missing, timings }: DrillExecution,
+  { spec, observer, faultAt, backedUpAt, missing, timings }: RawDrillResults,
 ) {
   const { master: oldMaster } = spec;
   const { workload } = observer;
@@ -168,7 +168,7 @@ async function auditNodes(
   const acknowledged = workload.listAcknowledgedWrites().map((write) => write.at);
   const onMaster = master === null ? null : await workload.auditNode(master);
   const nodes = await Promise.all(
-    finalSnapshot.nodes.map(async ({ node, role, link }): Promise<NodeAudit> => {
+    finalSnapshot.nodes.map(async ({ node, role, link }): Promise<PostDrillNodeState> => {
       const count = node === master ? onMaster : await workload.auditNode(node);
       return { node, role, link, missing: count?.missing.length ?? null };
     }),
@@ -227,7 +227,7 @@ function buildTimeline(
   from: number,
   to: number,
   lost: readonly number[],
-): Pick<DrillRun, "events" | "throughput" | "roleTimelines"> {
+): Pick<DrillRunResult, "events" | "throughput" | "roleTimelines"> {
   const { firstFaultAt, workload, timelines: roleTimelines } = observer;
   const acknowledged = workload.listAcknowledgedWrites().map((write) => write.at);
   const failed = workload.listFailedWrites().map((write) => write.at);
@@ -247,7 +247,7 @@ function buildTimeline(
       BUCKET_MS,
     ),
     roleTimelines: roleTimelines.map((roleTimeline) =>
-      toRoleTimelineRecord(roleTimeline.node, roleTimeline.periods, { to, zeroAt: firstFaultAt }),
+      toNodeRolePeriods(roleTimeline.node, roleTimeline.periods, { to, zeroAt: firstFaultAt }),
     ),
   };
 }
@@ -259,7 +259,7 @@ async function observeAfterCatchUp(ctx: Context, key: string): Promise<Snapshot>
   if (id === null) return snapshot;
   const replicas = snapshot.nodes.filter((node) => node.role === "replica" && node.state === "up").length;
   try {
-    await withNode(ctx, id, async (redis) => {
+    await withNodeConnection(ctx, id, async (redis) => {
       await redis.call("SET", key, "audit", "EX", 60);
       await redis.callWithTimeout(2 * CATCH_UP_TIMEOUT_MS, "WAIT", replicas, CATCH_UP_TIMEOUT_MS);
     });
@@ -288,11 +288,11 @@ export async function checkDroppedClientWrites(
   action: string,
   since: number,
 ): Promise<DrillCheck[]> {
-  if (ctx.runtime.data === NO_DATA_ACCESS) return [];
+  if (ctx.runtime.data === NO_DATA_FILE_MANAGER) return [];
   const collect = async () => {
     await collectLostWrites(ctx, action);
     // Collection skips a node that it could not observe, and a node whose divergence point is not yet known.
-    return oldMaster !== null && (await hasUncollectedWrites(ctx, oldMaster))
+    return oldMaster !== null && (await hasUncollectedLostWrites(ctx, oldMaster))
       ? `the files of ${oldMaster} have not been scanned for lost writes yet`
       : null;
   };

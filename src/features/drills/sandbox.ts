@@ -8,7 +8,7 @@ import { findAuxServiceBinary } from "../../runtimes/local/aux-service-binaries.
 import { reservePorts, type PortBlock } from "../../runtimes/local/port-reservation.ts";
 import { LocalRuntime } from "../../runtimes/local/local-runtime.ts";
 import { ensureSecrets, readSecrets } from "../../runtimes/host/cluster-secrets.ts";
-import { mountSmallDisk, TemporaryCluster } from "../../runtimes/local/temporary-cluster.ts";
+import { mountSmallTmpfs, TemporaryCluster } from "../../runtimes/local/temporary-cluster.ts";
 import { loadTopology } from "../../config/load-topology.ts";
 import type { Topology } from "../../config/topology.ts";
 import { countSandboxPorts, renderSandboxConfig } from "../../config/sandbox-config.ts";
@@ -89,5 +89,5 @@ async function createSandboxContext(
 }
 
 function tryMountSmallDisk({ dataDir }: { dataDir: string }): boolean {
-  return mountSmallDisk(dataDir, SMALL_DISK_MB);
+  return mountSmallTmpfs(dataDir, SMALL_DISK_MB);
 }

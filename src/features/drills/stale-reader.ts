@@ -1,10 +1,10 @@
 import type { RedisConnection } from "../../redis/connection.ts";
 import type { RedisNode } from "../../config/topology.ts";
 import { connectNode, type Context } from "../../engine/context.ts";
-import type { RecordedWrite } from "./drill-writer.ts";
+import type { AcknowledgedWriteWithKey } from "./drill-writer.ts";
 
 /** An acknowledged write and how long it took to become readable on a node. */
-export interface StalenessSample extends RecordedWrite {
+export interface StalenessSample extends AcknowledgedWriteWithKey {
   /**
    * The time from the acknowledgment until the write was readable or the reader gave up, in ms; 0 if the
    * first read found it.
@@ -19,7 +19,7 @@ const QUERY_TIMEOUT_MS = 300;
 const VISIBILITY_TIMEOUT_MS = 5_000;
 
 /** Repeatedly reads the newest acknowledged write from one node and records how stale the node was. */
-export class StaleReader {
+export class ReadStalenessProbe {
   readonly reads: StalenessSample[] = [];
   /** The number of reads that failed or got no reply. */
   unanswered = 0;
@@ -28,7 +28,7 @@ export class StaleReader {
   constructor(
     private readonly ctx: Context,
     private readonly node: RedisNode,
-    private readonly getNewestWrite: () => RecordedWrite | null,
+    private readonly getNewestWrite: () => AcknowledgedWriteWithKey | null,
   ) {}
 
   async run(signal: AbortSignal): Promise<void> {
@@ -40,7 +40,7 @@ export class StaleReader {
     this.close();
   }
 
-  private async measureStaleness(write: RecordedWrite, signal: AbortSignal): Promise<void> {
+  private async measureStaleness(write: AcknowledgedWriteWithKey, signal: AbortSignal): Promise<void> {
     const { clock } = this.ctx;
     let attempts = 0;
     for (;;) {
@@ -62,7 +62,7 @@ export class StaleReader {
   }
 
   /** Returns whether the node has the write, or null if the read fails. */
-  private async hasWrite({ key, number }: RecordedWrite): Promise<boolean | null> {
+  private async hasWrite({ key, number }: AcknowledgedWriteWithKey): Promise<boolean | null> {
     try {
       this.redis ??= await connectNode(this.ctx, this.node, QUERY_TIMEOUT_MS);
       return Number(await this.redis.call("HEXISTS", key, String(number))) === 1;

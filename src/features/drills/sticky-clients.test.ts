@@ -5,7 +5,7 @@ import { systemClock, MAX_TIMER_MS, type Clock } from "../../base/clock.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
 import { mapNodes } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
-import { StickyClients } from "./sticky-clients.ts";
+import { FixedAddressWriters } from "./sticky-clients.ts";
 
 /**
  * Returns how long each of three clients waits after its first write gets this reply, in ms, shortest first.
@@ -24,7 +24,7 @@ async function measurePausesAfter(reply: string | Error): Promise<number[]> {
     return systemClock.sleep(MAX_TIMER_MS, signal);
   };
   const ctx = { topology, clock: { ...systemClock, sleep }, access: NO_CREDENTIALS } as Context;
-  await new StickyClients(ctx, topology.redis.nodes[0], "key", 3).run(controller.signal);
+  await new FixedAddressWriters(ctx, topology.redis.nodes[0], "key", 3).run(controller.signal);
   return pauses.toSorted((a, b) => a - b);
 }
 

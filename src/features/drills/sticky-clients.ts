@@ -25,7 +25,7 @@ const CONNECT_TIMEOUT_MS = 300;
  *
  * These clients reveal any writes that a replaced master still accepts.
  */
-export class StickyClients {
+export class FixedAddressWriters {
   readonly accepted: AcceptedWrite[] = [];
 
   constructor(

@@ -6,7 +6,7 @@ import type { Invocation } from "../../terminal/command.ts";
 import { openContext } from "../../terminal/open-context.ts";
 import { renderDrillEvent } from "./render-drill.ts";
 import { renderFailoverTestPlan, renderFailoverTestResult } from "./render-failover-test.ts";
-import { createInterruptSignal } from "../../terminal/io.ts";
+import { createInterruptAbortSignal } from "../../terminal/io.ts";
 
 /**
  * Implements `vedette test-failover`: injects a fault into the master and reports the failover. Returns 1 if
@@ -26,7 +26,7 @@ export async function runTestFailoverCommand(invocation: Invocation): Promise<nu
   return runOperationInCli(invocation, ctx, operation, request, {
     plan: ({ master, fast }, colors) => renderFailoverTestPlan(master, fault, { downAfterMs, fast }, colors),
     result: renderFailoverTestResult,
-    createSignal: () => createInterruptSignal(io, `testing failover on ${topology.name}`),
+    createSignal: () => createInterruptAbortSignal(io, `testing failover on ${topology.name}`),
     hasFailed: ({ ok }) => !ok,
   });
 }

@@ -1,19 +1,19 @@
-import { getMasterName } from "../../cluster/cluster-view.ts";
+import { getReportedMasterIdOrAddress } from "../../cluster/cluster-view.ts";
 import { VedetteError } from "../../base/errors.ts";
 import type { NodeId } from "../../config/topology.ts";
-import { endExpiredPause } from "../../engine/actions/pause-timing.ts";
+import { endExpiredFailoverPause } from "../../engine/actions/pause-timing.ts";
 import { appendHistory, withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { fetchSentinelVoterIds } from "../history/sentinel-subscription.ts";
 import { listPromotionCandidates } from "../history/promotion-choice.ts";
 import {
   assertOperationAllowed,
-  requireSnapshotMaster,
+  requireMajorityMasterNode,
   withoutOwnOperation,
 } from "../../engine/preconditions.ts";
 import { toHistoryDurations, type FailoverTimings, type WriteGap } from "./failover-timings.ts";
 import type { Operation } from "../../engine/operation.ts";
-import { executeDrill, type DrillExecution } from "./execute-drill.ts";
+import { executeDrill, type RawDrillResults } from "./execute-drill.ts";
 import type { DrillEvent } from "./drill-results.ts";
 import { createMasterFailureSteps, type ProcessFault } from "./drill-scenario.ts";
 
@@ -59,7 +59,7 @@ export async function prepareFailoverTest(
   const snapshot = await observeCluster(ctx);
   assertOperationAllowed(ctx, snapshot, { operation: "testFailover" }, action);
   return {
-    master: requireSnapshotMaster(ctx, snapshot, action).id,
+    master: requireMajorityMasterNode(ctx, snapshot, action).id,
     voters: await fetchSentinelVoterIds(ctx),
   };
 }
@@ -121,10 +121,10 @@ export async function testFailover(
     "test-failover",
     "drill",
     async (lease) => {
-      await endExpiredPause(ctx, "vedette test-failover");
+      await endExpiredFailoverPause(ctx, "vedette test-failover");
       const before = withoutOwnOperation(await observeCluster(ctx));
       assertOperationAllowed(ctx, before, { operation: "testFailover" }, action);
-      const master = requireSnapshotMaster(ctx, before, action);
+      const master = requireMajorityMasterNode(ctx, before, action);
       if (master.id !== expectedMaster) {
         throw new VedetteError(
           `${action}: the master changed from ${expectedMaster} to ${master.id}; nothing was changed`,
@@ -151,12 +151,12 @@ export async function testFailover(
 async function buildTestResult(
   ctx: Context,
   fault: ProcessFault,
-  { spec, observer, completed, missing, timings, gap }: DrillExecution,
+  { spec, observer, completed, missing, timings, gap }: RawDrillResults,
 ): Promise<FailoverTestResult> {
   const { before, master: oldMaster } = spec;
   const { workload } = observer;
   const finalSnapshot = await observeCluster(ctx);
-  const after = getMasterName(finalSnapshot);
+  const after = getReportedMasterIdOrAddress(finalSnapshot);
   const node = finalSnapshot.master?.node ?? null;
   const moved = completed && after !== null && after !== oldMaster.id;
   const lost = node === null ? null : await workload.auditNode(node);
@@ -186,7 +186,7 @@ async function buildTestResult(
 async function appendFailoverHistory(
   ctx: Context,
   { after, before, epochAfter, fault, timings, writes }: FailoverTestResult,
-  { spec, startedAt, monotonicStart, faultAt }: DrillExecution,
+  { spec, startedAt, monotonicStart, faultAt }: RawDrillResults,
 ): Promise<void> {
   if (after === null) return;
   await appendHistory(ctx, {

@@ -3,8 +3,8 @@ import { pollUntil } from "../../base/clock.ts";
 import { describeError } from "../../base/errors.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import type { NodeId, RedisNode } from "../../config/topology.ts";
-import { assertOperationAllowed, requireSnapshotMaster } from "../../engine/preconditions.ts";
-import { QUERY_TIMEOUT_MS, withNode, connectNode, type Context } from "../../engine/context.ts";
+import { assertOperationAllowed, requireMajorityMasterNode } from "../../engine/preconditions.ts";
+import { QUERY_TIMEOUT_MS, withNodeConnection, connectNode, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { assertMemoryHeadroom } from "../../engine/memory-headroom.ts";
 import { DRILL_KEY_PREFIX } from "../lost-writes/written-keys.ts";
@@ -25,12 +25,12 @@ export interface ReplicationTestResult {
    * acknowledged, and the elapsed time.
    */
   wait: { requested: number; acknowledged: number; ms: number };
-  replicas: ReplicaRead[];
+  replicas: ReplicationTestRead[];
   /** True if the key's deletion was confirmed on every node that had it. */
   deleted: boolean;
 }
 
-export interface ReplicaRead {
+export interface ReplicationTestRead {
   node: NodeId;
   ok: boolean;
   /** The time from sending the write to the master until the value was read on this replica. */
@@ -51,10 +51,10 @@ export async function testReplication(ctx: Context): Promise<ReplicationTestResu
   const activity = `testing replication on ${ctx.topology.name}`;
   const snapshot = await observeCluster(ctx);
   assertOperationAllowed(ctx, snapshot, { operation: "testReplication" }, activity);
-  const master = requireSnapshotMaster(ctx, snapshot, activity);
+  const master = requireMajorityMasterNode(ctx, snapshot, activity);
   const linkedCount = snapshot.nodes.filter((node) => node.role === "replica" && node.link === "up").length;
   const replicas = ctx.topology.redis.nodes.filter((node) => node.id !== master.id);
-  return withNode(ctx, master, async (redis) => {
+  return withNodeConnection(ctx, master, async (redis) => {
     await assertMemoryHeadroom(
       redis,
       KEY_BYTES,
@@ -141,7 +141,7 @@ async function readBack(
   key: string,
   value: string,
   getElapsedMs: () => number,
-): Promise<ReplicaRead> {
+): Promise<ReplicationTestRead> {
   if (redis === null) return { node, ok: false, ms: null, reason: error };
   try {
     const found = await pollUntil(async () => (await redis.call("GET", key)) === value, {
@@ -166,7 +166,7 @@ async function deleteEverywhere(
   ctx: Context,
   master: RedisConnection,
   readers: readonly ReplicaReader[],
-  reads: readonly ReplicaRead[],
+  reads: readonly ReplicationTestRead[],
   key: string,
 ): Promise<boolean> {
   await master.call("UNLINK", key);

@@ -4,7 +4,7 @@ import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import {
   SWITCHOVER_RECORD,
-  type MasterMoveResult,
+  type MasterMoveMeasurements,
   type SwitchoverRecord,
 } from "./switchover/switchover-record.ts";
 import { getRequestedFailoverFlag, MasterChangeDetector } from "./master-change-detector.ts";
@@ -39,7 +39,7 @@ function storeSwitchover(change: Partial<SwitchoverRecord>): void {
   records.set(SWITCHOVER_RECORD.name, { ...base, state: "running", changed: [], moved: null, ...change });
 }
 
-const moved = { promoted: B, epoch: 1 } as MasterMoveResult;
+const moved = { promoted: B, epoch: 1 } as MasterMoveMeasurements;
 
 describe("detecting master changes", () => {
   it("reports a change that no other component records", async () => {

@@ -1,6 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { createClusterBuilder, buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { planSentinelReset, RESET_SPACING_MS, findStaleSentinelEntries } from "./plan-sentinel-reset.ts";
+import {
+  planSentinelReset,
+  SENTINEL_RESET_SPACING_MS,
+  findStaleSentinelEntries,
+} from "./plan-sentinel-reset.ts";
 
 const ADDRESS = "127.0.0.1";
 const peers = [26380, 26381].map((port) => ({ host: ADDRESS, port, up: true, lastPingReplyMs: 0 }));
@@ -42,7 +46,7 @@ describe("stale Sentinel entries", () => {
 
 describe("Sentinel reset plan", () => {
   it("waits for rediscovery and another 30 s before resetting the next Sentinel", () => {
-    const steps = planSentinelReset(["s1", "s2"], RESET_SPACING_MS);
+    const steps = planSentinelReset(["s1", "s2"], SENTINEL_RESET_SPACING_MS);
     expect(steps).toMatchObject([
       { do: "reset-sentinel", node: "s1" },
       { do: "await", condition: "rediscovered" },

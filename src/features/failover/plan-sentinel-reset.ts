@@ -1,6 +1,6 @@
 import type { SentinelStatus, Snapshot } from "../../cluster/snapshot.ts";
 import {
-  listReplicationToolHosts,
+  listRedisCliReplicaHosts,
   listStaleSentinelEntries,
   listForeignSentinels,
 } from "../../cluster/sentinel-entries.ts";
@@ -12,7 +12,7 @@ import type { Step } from "../../engine/steps.ts";
  * `INFO`, and no other Sentinels until their next hello message. Two resets at once could leave no majority
  * that is able to fail over.
  */
-export const RESET_SPACING_MS = 30_000;
+export const SENTINEL_RESET_SPACING_MS = 30_000;
 
 /**
  * How long to wait for a Sentinel to rediscover the cluster. It sends `INFO` every 10 s: the first round
@@ -36,7 +36,7 @@ export function findStaleSentinelEntries(topology: Topology, snapshot: Snapshot)
     ...listForeignSentinels(topology, status).map(
       ({ host, port }) => `the Sentinel ${host}:${port} (still running)`,
     ),
-    ...listReplicationToolHosts(status).map((host) => `a replication client at ${host} (no listening port)`),
+    ...listRedisCliReplicaHosts(status).map((host) => `a replication client at ${host} (no listening port)`),
   ];
   return snapshot.sentinels
     .filter((status) => status.up)

@@ -7,12 +7,12 @@ import {
 import type {
   ReplicationPositions,
   ReplicationPosition,
-  RedisRecord,
-  NodeRecords,
+  RedisOnDiskState,
+  ClusterOnDiskState,
 } from "../../runtimes/node-records.ts";
 import {
-  updatePositions,
-  havePositionsChanged,
+  updateReplicationPositions,
+  haveReplicationPositionsChanged,
   needsFreshestReplica,
   findFreshestReplicas,
 } from "./replication-positions.ts";
@@ -28,7 +28,7 @@ const before: ReplicationPositions = {
   },
 };
 
-describe("updatePositions", () => {
+describe("updateReplicationPositions", () => {
   it("records the master's AOF position, so that a later supervisor can find its last writes", () => {
     const { snapshot } = buildDefaultCluster();
     const appended = { bytes: 7, baseBytes: 5 };
@@ -40,7 +40,7 @@ describe("updatePositions", () => {
       aofSize: appended,
     };
     const nodes = snapshot.nodes.map((status) => ({ ...status, persistence }));
-    const positions = updatePositions(null, { ...snapshot, nodes }, {});
+    const positions = updateReplicationPositions(null, { ...snapshot, nodes }, {});
     expect(positions.nodes["redis-master"]).toMatchObject({ aofSize: appended });
     expect(positions.nodes["redis-slave-1"]).not.toHaveProperty("aofSize");
   });
@@ -50,7 +50,7 @@ describe("updatePositions", () => {
       .master("redis-master", { offset: 10, keys: { db0: 2, db5: 3 } })
       .replica("redis-slave-1", { offset: 9 })
       .sentinels(3, { epoch: 5 });
-    const positions = updatePositions(null, snapshot, createDataIds("redis-master"));
+    const positions = updateReplicationPositions(null, snapshot, createDataIds("redis-master"));
     expect(positions).toMatchObject({ at: FIXTURE_NOW, epoch: 5, master: "redis-master" });
     expect(positions.nodes["redis-master"]).toEqual({
       at: FIXTURE_NOW,
@@ -78,9 +78,9 @@ describe("updatePositions", () => {
     ["is a fenced master", createClusterBuilder().master("redis-slave-1", { fenced: true })],
   ])("keeps the previous position of a node that %s", (_, built) => {
     const { snapshot } = built.sentinels(3);
-    expect(updatePositions(before, snapshot, createDataIds("redis-slave-1")).nodes["redis-slave-1"]).toEqual(
-      before.nodes["redis-slave-1"],
-    );
+    expect(
+      updateReplicationPositions(before, snapshot, createDataIds("redis-slave-1")).nodes["redis-slave-1"],
+    ).toEqual(before.nodes["redis-slave-1"]);
   });
 
   it("never lowers the epoch, and keeps the last master if the Sentinels report none", () => {
@@ -88,24 +88,27 @@ describe("updatePositions", () => {
       .master("redis-slave-1")
       .sentinels(1, { epoch: 2 })
       .reportedMaster(null);
-    expect(updatePositions(before, snapshot, createDataIds())).toMatchObject({
+    expect(updateReplicationPositions(before, snapshot, createDataIds())).toMatchObject({
       epoch: 4,
       master: "redis-master",
     });
   });
 });
 
-describe("havePositionsChanged", () => {
+describe("haveReplicationPositionsChanged", () => {
   it("returns false if only the timestamps differ", () => {
     const [position] = Object.values(before.nodes);
     const later = { ...before, at: 99, nodes: { "redis-slave-1": { ...position!, at: 99 } } };
-    expect(havePositionsChanged(before, later)).toBe(false);
+    expect(haveReplicationPositionsChanged(before, later)).toBe(false);
     expect(
-      havePositionsChanged(before, { ...later, nodes: { "redis-slave-1": { ...position!, offset: 901 } } }),
+      haveReplicationPositionsChanged(before, {
+        ...later,
+        nodes: { "redis-slave-1": { ...position!, offset: 901 } },
+      }),
     ).toBe(true);
-    expect(havePositionsChanged(before, { ...later, epoch: 5 })).toBe(true);
-    expect(havePositionsChanged(before, { ...later, master: null })).toBe(true);
-    expect(havePositionsChanged(null, before)).toBe(true);
+    expect(haveReplicationPositionsChanged(before, { ...later, epoch: 5 })).toBe(true);
+    expect(haveReplicationPositionsChanged(before, { ...later, master: null })).toBe(true);
+    expect(haveReplicationPositionsChanged(null, before)).toBe(true);
   });
 });
 
@@ -141,8 +144,8 @@ const createPosition = (
  */
 function createRecords(
   nodes: Record<string, ReplicationPosition | undefined> = {},
-  recordOverrides: Record<string, Partial<RedisRecord>> = {},
-): NodeRecords {
+  recordOverrides: Record<string, Partial<RedisOnDiskState>> = {},
+): ClusterOnDiskState {
   const all = ["redis-master", "redis-slave-1", "redis-slave-2", "redis-slave-3"];
   const known: Record<string, ReplicationPosition | undefined> = {
     "redis-master": createPosition(120, { role: "master" }),
@@ -175,7 +178,7 @@ function createRecords(
 
 function selectFreshest(
   built: ReturnType<typeof createClusterBuilder>,
-  nodeRecords: NodeRecords = createRecords(),
+  nodeRecords: ClusterOnDiskState = createRecords(),
 ): string[] {
   const { topology, snapshot } = built;
   return needsFreshestReplica(topology, null, snapshot)

@@ -1,6 +1,10 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { isWritableMaster } from "../../cluster/cluster-view.ts";
-import type { ReplicationPosition, ReplicationPositions, NodeRecords } from "../../runtimes/node-records.ts";
+import type {
+  ReplicationPosition,
+  ReplicationPositions,
+  ClusterOnDiskState,
+} from "../../runtimes/node-records.ts";
 import { getSentinelMajority, type NodeId, type Topology } from "../../config/topology.ts";
 
 /**
@@ -9,7 +13,7 @@ import { getSentinelMajority, type NodeId, type Topology } from "../../config/to
  * Updates only a confirmed master and replicas whose link is up. A restarted node that has not synced reports
  * offset 1 regardless of its data, and must not overwrite its earlier position.
  */
-export function updatePositions(
+export function updateReplicationPositions(
   previous: ReplicationPositions | null,
   snapshot: Snapshot,
   dataIds: Readonly<Record<NodeId, string | null>>,
@@ -27,7 +31,7 @@ export function updatePositions(
  * Returns true if the positions differ in more than their timestamps, so that an idle cluster causes no
  * writes.
  */
-export function havePositionsChanged(
+export function haveReplicationPositionsChanged(
   previous: ReplicationPositions | null,
   next: ReplicationPositions,
 ): boolean {
@@ -70,7 +74,11 @@ function serializeWithoutTimes(positions: ReplicationPositions): string {
  * A last resort, used only if `needsFreshestReplica` is true. Live offsets are useless here, because they all
  * restart at 1.
  */
-export function findFreshestReplicas(topology: Topology, snapshot: Snapshot, records: NodeRecords): NodeId[] {
+export function findFreshestReplicas(
+  topology: Topology,
+  snapshot: Snapshot,
+  records: ClusterOnDiskState,
+): NodeId[] {
   const master = snapshot.master?.node ?? null;
   const { positions } = records;
   if (master === null || positions === null) return [];
@@ -120,7 +128,7 @@ function getMasterState({ master, nodes }: Snapshot): RedisStatus["state"] | nul
  * Returns true if the node still has the data set whose position was recorded. A wipe changes or removes the
  * data ID; being down does not.
  */
-function hasRecordedData(id: NodeId, records: NodeRecords, positions: ReplicationPositions): boolean {
+function hasRecordedData(id: NodeId, records: ClusterOnDiskState, positions: ReplicationPositions): boolean {
   const record = records.redis.find((each) => each.node === id);
   const dataId = positions.nodes[id]?.dataId ?? null;
   return record !== undefined && record.hasData && dataId !== null && record.dataId === dataId;

@@ -8,7 +8,7 @@ import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import {
   planSentinelReset,
-  RESET_SPACING_MS,
+  SENTINEL_RESET_SPACING_MS,
   findStaleSentinelEntries,
   type StaleSentinelEntries,
 } from "./plan-sentinel-reset.ts";
@@ -17,7 +17,7 @@ import type { NodeId } from "../../config/topology.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { Operation, ConfirmationPrompt } from "../../engine/operation.ts";
 
-export interface ResetRequest {
+export interface SentinelResetRequest {
   /** Resets every Sentinel, including those without stale entries. */
   all: boolean;
   spacingMs?: number;
@@ -31,7 +31,7 @@ export interface ResetRequest {
  */
 export async function previewSentinelReset(
   ctx: Context,
-  request: ResetRequest,
+  request: SentinelResetRequest,
 ): Promise<{ stale: StaleSentinelEntries[]; steps: Step[] }> {
   // Another cluster's Sentinels report no entries, which would look as if nothing were stale.
   await assertManagedCluster(ctx, `resetting the Sentinels of ${ctx.topology.name}`);
@@ -39,10 +39,10 @@ export async function previewSentinelReset(
   const candidates = stale.filter(({ entries }) => request.all || entries.length > 0).map(({ node }) => node);
   const nodes = candidates.filter((node) => request.only?.includes(node) !== false);
   if (nodes.length > 0) await assertResetAllowed(ctx);
-  return { stale, steps: planSentinelReset(nodes, request.spacingMs ?? RESET_SPACING_MS) };
+  return { stale, steps: planSentinelReset(nodes, request.spacingMs ?? SENTINEL_RESET_SPACING_MS) };
 }
 
-export interface ResetPlan {
+export interface SentinelResetPlan {
   stale: StaleSentinelEntries[];
   /** The Sentinels to reset, one at a time. */
   reset: NodeId[];
@@ -51,7 +51,11 @@ export interface ResetPlan {
   steps: Step[];
 }
 
-export const sentinelResetOperation: Operation<ResetRequest, ResetPlan, Omit<ResetPlan, "steps">> = {
+export const sentinelResetOperation: Operation<
+  SentinelResetRequest,
+  SentinelResetPlan,
+  Omit<SentinelResetPlan, "steps">
+> = {
   propose: async (ctx, request) => {
     const { stale, steps } = await previewSentinelReset(ctx, request);
     const nodes = steps.flatMap((step) => (step.do === "reset-sentinel" ? [step.node] : []));
@@ -72,7 +76,10 @@ export const sentinelResetOperation: Operation<ResetRequest, ResetPlan, Omit<Res
  * Resets Sentinels so that they forget removed replicas and Sentinels.
  * @returns the entries that remain because those servers still respond and were rediscovered
  */
-export async function resetSentinels(ctx: Context, request: ResetRequest): Promise<StaleSentinelEntries[]> {
+export async function resetSentinels(
+  ctx: Context,
+  request: SentinelResetRequest,
+): Promise<StaleSentinelEntries[]> {
   return withLease(ctx, "sentinel reset", "change", async (lease) => {
     const { steps } = await previewSentinelReset(ctx, request);
     if (steps.length > 0) await runSteps(ctx, "sentinel reset", lease, steps);

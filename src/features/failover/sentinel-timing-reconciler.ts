@@ -1,17 +1,17 @@
 import { isSentinelClockSetBack } from "../../cluster/checks/sentinel-timing-checks.ts";
-import type { SentinelStatus, Snapshot, PauseStatus } from "../../cluster/snapshot.ts";
+import type { SentinelStatus, Snapshot, FailoverPauseStatus } from "../../cluster/snapshot.ts";
 import { describeError } from "../../base/errors.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { applySentinelTiming } from "../../engine/actions/sentinel-periods.ts";
 import {
   getDesiredSentinelTiming,
-  describeTimingStep,
-  planSentinelTimingSteps,
+  describeSentinelTimingChange,
+  planSentinelTimingChanges,
 } from "../../cluster/sentinel-timing.ts";
 import type { NodeId, SentinelNode, Topology } from "../../config/topology.ts";
-import { getActivePause } from "../../cluster/failover-pause.ts";
-import { endExpiredPause } from "../../engine/actions/pause-timing.ts";
-import { PAUSE_RECORD } from "../../state/state-records.ts";
+import { getActiveFailoverPause } from "../../cluster/failover-pause.ts";
+import { endExpiredFailoverPause } from "../../engine/actions/pause-timing.ts";
+import { FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
 
 const STOP_TIMEOUT_MS = 10_000;
 
@@ -20,7 +20,7 @@ export function findSentinelsWithTimingDrift(topology: Topology, snapshot: Snaps
   return topology.sentinel.nodes.filter((node) => {
     const status = snapshot.sentinels.find((each) => each.node === node.id);
     const desired = getDesiredSentinelTiming(topology.sentinel, snapshot.pause, snapshot.observedAt);
-    return status !== undefined && status.up && planSentinelTimingSteps(desired, status).length > 0;
+    return status !== undefined && status.up && planSentinelTimingChanges(desired, status).length > 0;
   });
 }
 
@@ -79,7 +79,7 @@ export class SentinelTimingReconciler {
     try {
       const steps = await applySentinelTiming(this.ctx, node);
       this.failing.delete(node.id);
-      for (const step of steps) this.ctx.report(`${node.id}: ${describeTimingStep(step)}`);
+      for (const step of steps) this.ctx.report(`${node.id}: ${describeSentinelTimingChange(step)}`);
     } catch (error) {
       if (!this.failing.has(node.id))
         this.ctx.report(`${node.id}: could not apply the Sentinel timing settings: ${describeError(error)}`);
@@ -92,15 +92,15 @@ export class SentinelTimingReconciler {
  * Returns the active pause, or null. Ends an expired pause and restores its settings, unless an operation is
  * running, which does that itself.
  */
-export async function reconcilePause(ctx: Context): Promise<PauseStatus | null> {
+export async function reconcileFailoverPause(ctx: Context): Promise<FailoverPauseStatus | null> {
   const { runtime, clock } = ctx;
-  const record = await runtime.store.read(PAUSE_RECORD);
+  const record = await runtime.store.read(FAILOVER_PAUSE_RECORD);
   if (record === null) return null;
-  const activePause = getActivePause(record, clock.now());
+  const activePause = getActiveFailoverPause(record, clock.now());
   if (activePause !== null) return activePause;
   if ((await runtime.store.getOperation()) !== null) return null;
   try {
-    await withLease(ctx, "resume", "change", () => endExpiredPause(ctx, "supervisor"));
+    await withLease(ctx, "resume", "change", () => endExpiredFailoverPause(ctx, "supervisor"));
   } catch (error) {
     ctx.report(`could not end the expired failover pause yet: ${describeError(error)}`);
   }

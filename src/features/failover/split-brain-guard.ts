@@ -1,17 +1,17 @@
-import type { OperationStatus, Snapshot } from "../../cluster/snapshot.ts";
+import type { RunningOperationStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { QUERY_TIMEOUT_MS, type Context } from "../../engine/context.ts";
-import { PendingDemotion } from "../../engine/actions/promotion/pending-demotion.ts";
+import { FrozenMasterDemoter } from "../../engine/actions/promotion/pending-demotion.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { NodeId, SentinelNode, Topology } from "../../config/topology.ts";
 import {
-  applyMasterDecision,
+  applySentinelMajorityMaster,
   markMasterDemoted,
   listReplacedMasters,
   applySnapshotToMasterState,
   createStaleMasterState,
-  getMajorityDecision,
+  getSentinelMajorityMaster,
   type StaleMasterState,
-  type MasterDecision,
+  type SentinelMajorityMaster,
   type SentinelMasterReply,
 } from "./stale-masters.ts";
 import { queryNodeBatch, type ObserveOptions } from "../../cluster/batch-query.ts";
@@ -38,7 +38,7 @@ export interface SplitBrainGuardEvents {
    * Called when a replaced master has resumed or become reachable again, and now replicates from the new
    * master.
    */
-  onDemoted(node: NodeId, decision: MasterDecision): void;
+  onDemoted(node: NodeId, decision: SentinelMajorityMaster): void;
 }
 
 /**
@@ -50,20 +50,20 @@ export interface SplitBrainGuardEvents {
  */
 export class SplitBrainGuard {
   private state: StaleMasterState;
-  private readonly demotions: ReadonlyMap<NodeId, PendingDemotion>;
+  private readonly demotions: ReadonlyMap<NodeId, FrozenMasterDemoter>;
   /** The decision for which each node's demotion is in progress. */
-  private readonly demoting = new Map<NodeId, MasterDecision>();
+  private readonly demoting = new Map<NodeId, SentinelMajorityMaster>();
   /** The epoch of the last decision sent to each node. */
   private readonly sentEpochs = new Map<NodeId, number>();
   private closed = false;
 
   constructor(
     private readonly ctx: Context,
-    recorded: MasterDecision | null,
+    recorded: SentinelMajorityMaster | null,
     private readonly events: SplitBrainGuardEvents,
   ) {
     const { nodes } = ctx.topology.redis;
-    this.demotions = new Map(nodes.map((node) => [node.id, new PendingDemotion(ctx, node)]));
+    this.demotions = new Map(nodes.map((node) => [node.id, new FrozenMasterDemoter(ctx, node)]));
     this.state = createStaleMasterState([...this.demotions.keys()], recorded);
   }
 
@@ -78,7 +78,7 @@ export class SplitBrainGuard {
     // network partition.
     for (const id of undelivered) this.demotions.get(id)?.withdraw();
     for (const id of responsive) void this.demotions.get(id)?.prepare();
-    const decision = getMajorityDecision(this.ctx.topology, snapshot.sentinels);
+    const decision = getSentinelMajorityMaster(this.ctx.topology, snapshot.sentinels);
     if (decision !== null) this.enforceDecision(decision, snapshot.operation);
   }
 
@@ -94,8 +94,8 @@ export class SplitBrainGuard {
   }
 
   /** Records a decision and demotes every replaced master to a replica of the decided one. */
-  enforceDecision(decision: MasterDecision, operation: OperationStatus | null): void {
-    this.state = applyMasterDecision(this.state, decision);
+  enforceDecision(decision: SentinelMajorityMaster, operation: RunningOperationStatus | null): void {
+    this.state = applySentinelMajorityMaster(this.state, decision);
     // A switchover demotes the old master itself, after its last write is accounted for.
     if (operation?.kind === "move-master") return;
     for (const id of listReplacedMasters(this.state)) void this.demoteWithRetry(id);
@@ -136,7 +136,7 @@ export class SplitBrainGuard {
    */
   private async tryDemote(
     id: NodeId,
-    { master, epoch }: MasterDecision,
+    { master, epoch }: SentinelMajorityMaster,
     beforeDemotion: (() => Promise<void>) | null,
   ): Promise<RedisError | null> {
     const newMaster = this.ctx.topology.redis.nodes.find((node) => node.id === master);
@@ -170,11 +170,11 @@ export class SplitBrainGuard {
 async function queryMajorityDecision(
   topology: Topology,
   options: ObserveOptions,
-): Promise<MasterDecision | null> {
+): Promise<SentinelMajorityMaster | null> {
   const replies: SentinelMasterReply[] = [];
   const queries = topology.sentinel.nodes.map(async (node) => {
     replies.push(await querySentinelMaster(topology.name, node, options));
-    return getMajorityDecision(topology, replies) ?? Promise.reject(new Error("no majority yet"));
+    return getSentinelMajorityMaster(topology, replies) ?? Promise.reject(new Error("no majority yet"));
   });
   return Promise.any(queries).catch(() => null);
 }

@@ -2,12 +2,12 @@ import { describe, expect, it } from "vitest";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import {
-  applyMasterDecision,
+  applySentinelMajorityMaster,
   markMasterDemoted,
   listReplacedMasters,
   applySnapshotToMasterState,
   createStaleMasterState,
-  getMajorityDecision,
+  getSentinelMajorityMaster,
   type StaleMasterState,
 } from "./stale-masters.ts";
 
@@ -31,7 +31,8 @@ function buildNodes(changes: Record<string, Partial<RedisStatus>>): RedisStatus[
 
 function listReplacedAfter(initial: StaleMasterState, events: Event[]): string[] {
   const last = events.reduce((state, event) => {
-    if ("named" in event) return applyMasterDecision(state, { master: event.named, epoch: event.epoch });
+    if ("named" in event)
+      return applySentinelMajorityMaster(state, { master: event.named, epoch: event.epoch });
     if ("obeys" in event) return markMasterDemoted(state, event.obeys);
     const master = { ...built.getAddress(event.naming ?? A), node: event.naming ?? A };
     return applySnapshotToMasterState(state, {
@@ -167,6 +168,6 @@ describe("the Sentinels' majority decision", () => {
       { master: B, epoch: 2 },
     ],
   ])("%s", (_, replies, decision) => {
-    expect(getMajorityDecision(topology, replies)).toEqual(decision);
+    expect(getSentinelMajorityMaster(topology, replies)).toEqual(decision);
   });
 });

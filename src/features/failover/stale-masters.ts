@@ -10,7 +10,7 @@ import { findMajorityMaster } from "../../cluster/assemble-snapshot.ts";
  * knows about it. The epoch in which each was the legitimate master distinguishes the two.
  */
 export interface StaleMasterState {
-  latestDecision: MasterDecision | null;
+  latestDecision: SentinelMajorityMaster | null;
   /**
    * For each node, the latest decision's config epoch at the time that the node was last the legitimate
    * master, or was first observed as a master.
@@ -21,7 +21,7 @@ export interface StaleMasterState {
 /** Returns the state before the first observation, in which any node may be a frozen master. */
 export function createStaleMasterState(
   nodes: readonly NodeId[],
-  recorded: MasterDecision | null,
+  recorded: SentinelMajorityMaster | null,
 ): StaleMasterState {
   return {
     latestDecision: recorded,
@@ -55,7 +55,10 @@ export function applySnapshotToMasterState(
  * Updates the stale master state with a decision. Ignores a decision that is not newer than the recorded one;
  * an older one comes from Sentinels that lost their state.
  */
-export function applyMasterDecision(state: StaleMasterState, decision: MasterDecision): StaleMasterState {
+export function applySentinelMajorityMaster(
+  state: StaleMasterState,
+  decision: SentinelMajorityMaster,
+): StaleMasterState {
   if (!isNewerDecision(decision, state.latestDecision)) return state;
   return {
     latestDecision: decision,
@@ -81,7 +84,7 @@ export function listReplacedMasters({ latestDecision: latest, masterEpochs }: St
 /**
  * The managed node that a majority of the Sentinels reports as master, and the config epoch of that decision.
  */
-export interface MasterDecision {
+export interface SentinelMajorityMaster {
   master: NodeId;
   epoch: number;
 }
@@ -90,7 +93,7 @@ export interface MasterDecision {
  * Returns true if `decision` is newer than the other one. Every master change has a higher epoch than all
  * earlier ones.
  */
-function isNewerDecision(decision: MasterDecision, other: MasterDecision | null): boolean {
+function isNewerDecision(decision: SentinelMajorityMaster, other: SentinelMajorityMaster | null): boolean {
   return other === null || decision.epoch > other.epoch;
 }
 
@@ -104,10 +107,10 @@ export interface SentinelMasterReply {
  * Returns the master that a majority of the Sentinels reports. Returns null without a majority, or if any
  * Sentinel has a newer epoch, which the others are about to adopt.
  */
-export function getMajorityDecision(
+export function getSentinelMajorityMaster(
   topology: Topology,
   replies: readonly SentinelMasterReply[],
-): MasterDecision | null {
+): SentinelMajorityMaster | null {
   const reported = findMajorityMaster(topology, replies);
   if (reported?.node == null) return null;
   const agreeing = replies.filter(

@@ -6,7 +6,7 @@ import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
 import type { SentinelNode, Topology } from "../../config/topology.ts";
 import { createContext } from "../../engine/context.ts";
-import { EventStream } from "./event-stream.ts";
+import { ClusterEventStream } from "./event-stream.ts";
 
 let redis: FakeRedis;
 beforeEach(async () => {
@@ -33,6 +33,8 @@ it("closes all subscriptions when one log cannot be read, so that the command ca
   };
   const runtime: Partial<Runtime> = { listLogFiles: logFiles, store: createMemoryStore() };
   const ctx = createContext({ ...topology, sentinel } as Topology, runtime as Runtime, NO_SECRETS);
-  await expect(new EventStream(ctx).follow(new AbortController().signal, () => {})).rejects.toThrow("away");
+  await expect(new ClusterEventStream(ctx).follow(new AbortController().signal, () => {})).rejects.toThrow(
+    "away",
+  );
   await vi.waitFor(() => expect(redis.subscriberCount).toBe(0));
 });

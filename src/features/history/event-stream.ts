@@ -25,11 +25,11 @@ const HISTORY_POLL_INTERVAL_MS = 250;
 const REORDER_DELAY_MS = 400;
 
 /** The stream of all events of one cluster: the events of every Sentinel, and new history entries. */
-export class EventStream {
+export class ClusterEventStream {
   private readonly history: HistoryReader;
   /**
-   * Creation time of the stream (Unix ms). `EventStream.follow` delivers Sentinel events from this time on,
-   * and `EventStream.readRecent` returns earlier ones.
+   * Creation time of the stream (Unix ms). `ClusterEventStream.follow` delivers Sentinel events from this time on,
+   * and `ClusterEventStream.readRecent` returns earlier ones.
    */
   private readonly startedAt: number;
 
@@ -40,7 +40,7 @@ export class EventStream {
 
   /**
    * Returns the last `count` past events that pass the filter, oldest first. Call it once, before
-   * `EventStream.follow`.
+   * `ClusterEventStream.follow`.
    * @param shouldInclude the filter; it is called for each event in time order
    */
   async readRecent(count: number, shouldInclude: (event: ClusterEvent) => boolean): Promise<ClusterEvent[]> {
@@ -75,7 +75,7 @@ export class EventStream {
       await Promise.all([
         this.followHistory(stopSignal, enqueue),
         ...this.ctx.topology.sentinel.nodes.map((node) =>
-          new GaplessSubscription(this.ctx, node, this.startedAt, enqueue).run(stopSignal),
+          new GaplessSentinelSubscription(this.ctx, node, this.startedAt, enqueue).run(stopSignal),
         ),
         flush(),
       ]);
@@ -101,7 +101,7 @@ const RESUBSCRIBE_DELAY_MS = 250;
  * Delivers every event of one Sentinel exactly once. Events published while there was no subscription are
  * read from the Sentinel's log.
  */
-export class GaplessSubscription {
+export class GaplessSentinelSubscription {
   /**
    * Keys of the events received between subscribing and finishing the log read. The log may contain them too.
    * Null once the log has been read.

@@ -1,12 +1,12 @@
-import { EventStream } from "./event-stream.ts";
+import { ClusterEventStream } from "./event-stream.ts";
 import { formatEventJson, type ClusterEvent } from "./cluster-event.ts";
 import { fetchSentinelVoterIds } from "./sentinel-subscription.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { warnAboutForeignNodes } from "../../terminal/foreign-node-warning.ts";
-import { openLenientContext } from "../../terminal/open-context.ts";
+import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { createEventFormatter, createEventNoiseFilter } from "./render-events.ts";
 import { parseHistoryRange } from "./history-range.ts";
-import { createStopSignal } from "../../terminal/io.ts";
+import { createStopAbortSignal } from "../../terminal/io.ts";
 
 /**
  * Implements `vedette history --events`: prints past Sentinel and node events in time order, and new ones with
@@ -15,10 +15,10 @@ import { createStopSignal } from "../../terminal/io.ts";
 export async function runEventsCommand({ io, options }: Invocation): Promise<number> {
   const follow = options.follow === true;
   const { count, since } = parseHistoryRange(options, Date.now());
-  const ctx = openLenientContext(io, options);
+  const ctx = openPasswordOptionalContext(io, options);
   await warnAboutForeignNodes(io, ctx);
-  const signal = follow ? createStopSignal() : null;
-  const stream = new EventStream(ctx);
+  const signal = follow ? createStopAbortSignal() : null;
+  const stream = new ClusterEventStream(ctx);
   const names = { topology: ctx.topology, voters: await fetchSentinelVoterIds(ctx) };
   const format = options.json ? formatEventJson : createEventFormatter(names, io.colors);
   const isRelevant = options.json ? () => true : createEventNoiseFilter();

@@ -3,7 +3,7 @@ import type { HistoryEvent } from "../../state/history-file.ts";
 import type { SentinelFailoverLog } from "./failover-logs.ts";
 
 /** The records from different sources that describe the same failover. */
-export interface FailoverGroup {
+export interface CorrelatedFailoverRecords {
   from: NodeId | null;
   to: NodeId | null;
   epoch: number | null;
@@ -39,8 +39,8 @@ const EPOCH_MISMATCH_WINDOW_MS = 15_000;
 export function groupFailoverRecords(
   events: readonly HistoryEvent[],
   sentinelLogs: readonly SentinelFailoverLog[],
-): FailoverGroup[] {
-  const groups: FailoverGroup[] = [];
+): CorrelatedFailoverRecords[] {
+  const groups: CorrelatedFailoverRecords[] = [];
   const leaders = sentinelLogs.filter((each) => each.isLeader);
   for (const record of [...leaders, ...sentinelLogs.filter((each) => !each.isLeader)])
     addSentinelRecord(groups, record);
@@ -56,7 +56,11 @@ export function isMasterChange(event: HistoryEvent): event is HistoryEvent & { t
 }
 
 /** Appends and returns a group for a failover of which only the old and new master are known so far. */
-function addGroup(groups: FailoverGroup[], from: NodeId | null, to: NodeId): FailoverGroup {
+function addGroup(
+  groups: CorrelatedFailoverRecords[],
+  from: NodeId | null,
+  to: NodeId,
+): CorrelatedFailoverRecords {
   const group = {
     from,
     to,
@@ -70,7 +74,7 @@ function addGroup(groups: FailoverGroup[], from: NodeId | null, to: NodeId): Fai
   return group;
 }
 
-function addSentinelRecord(groups: FailoverGroup[], record: SentinelFailoverLog): void {
+function addSentinelRecord(groups: CorrelatedFailoverRecords[], record: SentinelFailoverLog): void {
   const { from, to, epoch, announcedAt } = record;
   const group =
     groups.find((each) => each.to === to && matchesEpochOrTime(each, { epoch, at: announcedAt })) ??
@@ -83,14 +87,14 @@ function addSentinelRecord(groups: FailoverGroup[], record: SentinelFailoverLog)
 }
 
 function matchesEpochOrTime(
-  group: FailoverGroup,
+  group: CorrelatedFailoverRecords,
   { epoch, at }: { epoch: number | null; at: number },
 ): boolean {
   if (group.epoch !== null && epoch !== null) return group.epoch === epoch;
   return Math.abs(group.announcedAt - at) <= SAME_FAILOVER_WINDOW_MS;
 }
 
-function isEpochMismatch(group: FailoverGroup, record: SentinelFailoverLog): boolean {
+function isEpochMismatch(group: CorrelatedFailoverRecords, record: SentinelFailoverLog): boolean {
   const hasLeader = group.sentinelLogs.some((each) => each.isLeader);
   return (
     hasLeader &&
@@ -103,7 +107,7 @@ function getEarliestTime({ downAt, requestedAt, attemptedAt, announcedAt }: Sent
   return Math.min(...[downAt, requestedAt, attemptedAt, announcedAt].filter((time) => time !== null));
 }
 
-function addHistoryEvent(groups: FailoverGroup[], event: HistoryEvent & { to: NodeId }): void {
+function addHistoryEvent(groups: CorrelatedFailoverRecords[], event: HistoryEvent & { to: NodeId }): void {
   const { to } = event;
   const at = event.faultAt ?? event.requestedAt ?? event.time;
   const epoch = event.epoch ?? null;

@@ -1,6 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { buildFailoverTimeline, reconstructFailovers, type FailoverRecord } from "./failover-history.ts";
+import {
+  buildFailoverTimeline,
+  reconstructFailovers,
+  type ReconstructedFailover,
+} from "./failover-history.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import { parseLogLine, type LogLine } from "../../runtimes/logs/log-lines.ts";
 
@@ -93,7 +97,7 @@ const crashLogs = {
 const NO_LOGS = { sentinels: [], nodes: [] };
 const reconstruct = (events: HistoryEvent[], logs: { sentinels: LogLine[]; nodes: LogLine[] }) =>
   reconstructFailovers(topology, { events, ...logs });
-const expectSingle = (result: FailoverRecord[]): FailoverRecord => {
+const expectSingle = (result: ReconstructedFailover[]): ReconstructedFailover => {
   expect(result).toHaveLength(1);
   const [failover] = result;
   if (failover === undefined) throw new Error("none");

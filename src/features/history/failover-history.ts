@@ -16,13 +16,13 @@ import {
 } from "./failover-times.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import type { LogLine } from "../../runtimes/logs/log-lines.ts";
-import { parseNodeLogEvents, parseSentinelFailovers } from "./failover-logs.ts";
+import { parseNodeFailoverLogEvents, parseSentinelFailovers } from "./failover-logs.ts";
 
 /**
  * A failover or switchover, reconstructed from all sources that recorded it. A field is null if no source
  * provides it.
  */
-export interface FailoverRecord {
+export interface ReconstructedFailover {
   kind: "failover" | "switchover";
   /** Start of the failover (Unix ms). */
   time: number;
@@ -56,8 +56,8 @@ export interface FailoverRecord {
 export function reconstructFailovers(
   topology: Topology,
   sources: { events: readonly HistoryEvent[]; sentinels: readonly LogLine[]; nodes: readonly LogLine[] },
-): FailoverRecord[] {
-  const allNodeEvents = parseNodeLogEvents(topology, sources.nodes);
+): ReconstructedFailover[] {
+  const allNodeEvents = parseNodeFailoverLogEvents(topology, sources.nodes);
   const groups = groupFailoverRecords(sources.events, parseSentinelFailovers(topology, sources.sentinels));
   return groups
     .map((group, i) => {
@@ -70,7 +70,10 @@ export function reconstructFailovers(
     .sort((a, b) => a.time - b.time);
 }
 
-function buildFailoverRecord(evidence: FailoverEvidence, history: readonly HistoryEvent[]): FailoverRecord {
+function buildFailoverRecord(
+  evidence: FailoverEvidence,
+  history: readonly HistoryEvent[],
+): ReconstructedFailover {
   const { kind, group } = evidence;
   const { from, to, epoch, sentinelLogs, events } = group;
   const leader = sentinelLogs.find((each) => each.isLeader);
@@ -120,7 +123,7 @@ function findWriteGapMs(events: readonly HistoryEvent[]): number | null {
  * Returns the details of a failover as label and text pairs: cause, replica selection, replication lag and
  * write gap. Omits unknown details.
  */
-export function describeFailoverDetails(failover: FailoverRecord): [string, string][] {
+export function describeFailoverDetails(failover: ReconstructedFailover): [string, string][] {
   const { promotion, writeGapMs } = failover;
   const lagBytes = promotion.behindBytes;
   const details: [string, string | null][] = [
@@ -135,7 +138,7 @@ export function describeFailoverDetails(failover: FailoverRecord): [string, stri
   return details.flatMap(([label, text]) => (text === null || text === "" ? [] : [[label, text]]));
 }
 
-function describeCauseAndInitiator({ cause, initiator, attempts, leader }: FailoverRecord): string {
+function describeCauseAndInitiator({ cause, initiator, attempts, leader }: ReconstructedFailover): string {
   const initiatorText =
     initiator === null || initiator === "sentinel"
       ? ""
@@ -154,7 +157,7 @@ const ORIGIN_LABELS = {
 };
 
 /** Returns the steps of a failover in chronological order, each with its time in ms since the start. */
-export function buildFailoverTimeline(failover: FailoverRecord): { ms: number; text: string }[] {
+export function buildFailoverTimeline(failover: ReconstructedFailover): { ms: number; text: string }[] {
   const { timeOrigin, durationsMs } = failover;
   const [from, to] = [failover.from ?? "the old master", failover.to ?? "the new master"];
   const labels: Record<keyof FailoverTimes, string> = {

@@ -175,7 +175,7 @@ function createPendingFailover(attempts: number): PendingFailover {
 }
 
 /** A failover-related event in the log of a data node. `time` is a Unix timestamp in ms. */
-export type NodeLogEvent = { node: NodeId; time: number } & NodeLogEventDetails;
+export type NodeFailoverLogEvent = { node: NodeId; time: number } & NodeLogEventDetails;
 
 type NodeLogEventDetails =
   | { kind: "promoted" }
@@ -202,10 +202,13 @@ const SYNC_FINISHED_PATTERN =
   /^(?:Successful partial resynchronization|(?:MASTER|PRIMARY) <-> REPLICA sync: Finished with success)/;
 
 /** Extracts the failover-related events from the log lines of all data nodes, oldest first. */
-export function parseNodeLogEvents(topology: Topology, lines: readonly LogLine[]): NodeLogEvent[] {
+export function parseNodeFailoverLogEvents(
+  topology: Topology,
+  lines: readonly LogLine[],
+): NodeFailoverLogEvent[] {
   const masterByNode = new Map<NodeId, NodeId>();
   return lines
-    .flatMap((line): NodeLogEvent[] => {
+    .flatMap((line): NodeFailoverLogEvent[] => {
       const { node, time, message } = line;
       const [, host, port] = CONNECTING_PATTERN.exec(message) ?? [];
       if (host !== undefined)

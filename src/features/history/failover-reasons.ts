@@ -1,7 +1,7 @@
 import type { NodeId } from "../../config/topology.ts";
-import type { HistoryCandidate, HistoryEvent } from "../../state/history-file.ts";
-import { explainPromotionChoice, type PromotionRule } from "./promotion-choice.ts";
-import type { FailoverGroup } from "./failover-correlation.ts";
+import type { RecordedPromotionCandidate, HistoryEvent } from "../../state/history-file.ts";
+import { findPromotionRuleMatch, type PromotionRule } from "./promotion-choice.ts";
+import type { CorrelatedFailoverRecords } from "./failover-correlation.ts";
 import type { FailoverEvidence } from "./failover-times.ts";
 
 /** Explains why a particular replica was promoted in a failover. */
@@ -11,7 +11,7 @@ export interface PromotionExplanation {
   reason: string | null;
   /** Approximate replication lag of the promoted replica behind the old master, in bytes. */
   behindBytes: number | null;
-  candidates: HistoryCandidate[] | null;
+  candidates: RecordedPromotionCandidate[] | null;
 }
 
 /** The cause that the supervisor records for a failover when it has no further information. */
@@ -25,7 +25,7 @@ export const DEFAULT_FAILOVER_CAUSE = "the Sentinels promoted a new master";
  *   request from outside Vedette, or null if no source records it
  */
 export function findFailoverInitiator(
-  { events, sentinelLogs }: FailoverGroup,
+  { events, sentinelLogs }: CorrelatedFailoverRecords,
   requestedAt: number | null,
   history: readonly HistoryEvent[],
 ): string | null {
@@ -48,7 +48,7 @@ function isFailoverRequest({ kind, requestedAt }: HistoryEvent): boolean {
  * what the Sentinels logged with the causes in the history.
  */
 export function describeFailoverCause(
-  { events, sentinelLogs, from }: FailoverGroup,
+  { events, sentinelLogs, from }: CorrelatedFailoverRecords,
   initiator: string | null,
 ): string {
   const recordedCauses = events.flatMap(({ cause }) =>
@@ -81,7 +81,7 @@ export function explainPromotion(
   const event =
     events.find((each) => isFailoverRequest(each) && listsNewMaster(each)) ?? events.find(listsNewMaster);
   const candidates = event?.candidates ?? inferCandidatesFromLogs(evidence, promotedAt);
-  const choice = candidates === null || to === null ? null : explainPromotionChoice(candidates, to);
+  const choice = candidates === null || to === null ? null : findPromotionRuleMatch(candidates, to);
   return {
     rule: choice?.rule ?? null,
     reason: choice?.reason ?? null,
@@ -97,7 +97,7 @@ export function explainPromotion(
 function inferCandidatesFromLogs(
   { topology, group, nodeEvents }: FailoverEvidence,
   promotedAt: number | null,
-): HistoryCandidate[] | null {
+): RecordedPromotionCandidate[] | null {
   const { from, to } = group;
   if (to === null || promotedAt === null) return null;
   const forkEvent = nodeEvents.findLast(
@@ -118,6 +118,6 @@ function inferCandidatesFromLogs(
   return [createOffsetOnlyCandidate(to, offset), ...others];
 }
 
-function createOffsetOnlyCandidate(node: NodeId, offset: number): HistoryCandidate {
+function createOffsetOnlyCandidate(node: NodeId, offset: number): RecordedPromotionCandidate {
   return { node, offset, priority: null, runId: null, linked: null, lagBytes: null };
 }

@@ -1,14 +1,14 @@
 import { getSentinelMajority, type NodeId, type Topology } from "../../config/topology.ts";
-import type { FailoverGroup } from "./failover-correlation.ts";
-import type { NodeLogEvent } from "./failover-logs.ts";
+import type { CorrelatedFailoverRecords } from "./failover-correlation.ts";
+import type { NodeFailoverLogEvent } from "./failover-logs.ts";
 
 /** All available records of one failover. */
 export interface FailoverEvidence {
   topology: Topology;
   kind: "failover" | "switchover";
-  group: FailoverGroup;
+  group: CorrelatedFailoverRecords;
   /** The events that the data nodes logged between the previous failover and the next one. */
-  nodeEvents: readonly NodeLogEvent[];
+  nodeEvents: readonly NodeFailoverLogEvent[];
 }
 
 /**
@@ -86,8 +86,8 @@ export function findFailoverStart(
 export function findPromotionEvent({
   group: { to, announcedAt },
   nodeEvents,
-}: FailoverEvidence): NodeLogEvent | null {
-  const isPromotion = ({ node, kind, time }: NodeLogEvent) =>
+}: FailoverEvidence): NodeFailoverLogEvent | null {
+  const isPromotion = ({ node, kind, time }: NodeFailoverLogEvent) =>
     node === to && kind === "promoted" && time <= announcedAt + TIMESTAMP_TOLERANCE_MS;
   return nodeEvents.findLast(isPromotion) ?? null;
 }

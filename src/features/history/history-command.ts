@@ -3,7 +3,7 @@ import { formatList } from "../../cluster/cluster-view.ts";
 import { readFailovers, findUnparsableSentinelLogs } from "./read-failovers.ts";
 import { isMasterChange } from "./failover-correlation.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { openLenientContext } from "../../terminal/open-context.ts";
+import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { renderFailoverHistory, renderHistoryTable } from "./render-history.ts";
 import {
   mergeHistoryEntries,
@@ -26,7 +26,7 @@ export async function runHistoryCommand(invocation: Invocation): Promise<number>
     return runEventsCommand(invocation);
   }
   const range = parseHistoryRange(options, Date.now());
-  const ctx = openLenientContext(io, options);
+  const ctx = openPasswordOptionalContext(io, options);
   const events = await ctx.runtime.store.readHistory();
   const failovers = await readFailovers(ctx, events, range.since);
   const unreadable = failovers.length === 0 ? await findUnparsableSentinelLogs(ctx) : [];

@@ -1,4 +1,4 @@
-import type { FailoverRecord } from "./failover-history.ts";
+import type { ReconstructedFailover } from "./failover-history.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import { listAuxServices } from "../../config/aux-services.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
@@ -8,11 +8,11 @@ import { omitFailoverOutages } from "./write-gaps.ts";
  * An entry shown by `vedette history`: either a failover reconstructed from several sources, or an event as
  * it was recorded.
  */
-export type HistoryEntry = { time: number } & ({ failover: FailoverRecord } | { event: HistoryEvent });
+export type HistoryEntry = { time: number } & ({ failover: ReconstructedFailover } | { event: HistoryEvent });
 
 /** Merges failovers and events into one list that starts at `since` (Unix ms), oldest first. */
 export function mergeHistoryEntries(
-  failovers: readonly FailoverRecord[],
+  failovers: readonly ReconstructedFailover[],
   events: readonly HistoryEvent[],
   since: number,
 ): HistoryEntry[] {
@@ -25,7 +25,7 @@ export function mergeHistoryEntries(
 }
 
 /** Returns the failovers and switchovers among the history entries. */
-export function extractFailovers(entries: readonly HistoryEntry[]): FailoverRecord[] {
+export function extractFailovers(entries: readonly HistoryEntry[]): ReconstructedFailover[] {
   return entries.flatMap((each) => ("failover" in each ? [each.failover] : []));
 }
 
@@ -94,7 +94,7 @@ function formatFailoverRow({
   cause,
   initiator,
   durationsMs,
-}: FailoverRecord): HistoryRow {
+}: ReconstructedFailover): HistoryRow {
   const { promoted, firstWrite, reconfigured } = durationsMs;
   const times: [string, number | null][] = [
     firstWrite === null ? ["new master after", promoted] : ["writable after", firstWrite],

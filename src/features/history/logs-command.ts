@@ -2,16 +2,16 @@ import { UsageError } from "../../base/errors.ts";
 import { formatLogLineJson, selectLogs, followLogs, tailMergedLogs, openLogs } from "./cluster-logs.ts";
 import type { LogLine } from "../../runtimes/logs/log-lines.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { openLenientContext } from "../../terminal/open-context.ts";
+import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { createLogFormatter } from "./render-logs.ts";
-import { createStopSignal } from "../../terminal/io.ts";
+import { createStopAbortSignal } from "../../terminal/io.ts";
 
 const DEFAULT_LINES = 50;
 
 /** Implements `vedette logs`: prints the nodes' logs merged by time, and new lines with `--follow`. */
 export async function runLogsCommand({ io, args, options }: Invocation): Promise<number> {
   const count = parseLineCount(options.lines);
-  const ctx = openLenientContext(io, options);
+  const ctx = openPasswordOptionalContext(io, options);
   const names = selectLogs(ctx.topology, args);
   const readers = openLogs(ctx, names);
   const format = options.json ? formatLogLineJson : createLogFormatter(names, io.colors);
@@ -19,7 +19,7 @@ export async function runLogsCommand({ io, args, options }: Invocation): Promise
     if (lines.length > 0) io.out(lines.map((line) => format(line)).join("\n"));
   };
   // Install the signal handlers before printing, because the reader may interrupt right after the first line.
-  const interrupted = options.follow ? createStopSignal() : null;
+  const interrupted = options.follow ? createStopAbortSignal() : null;
   const lines = await tailMergedLogs(readers, count);
   printLines(lines);
   if (interrupted !== null) await followLogs(ctx, readers, interrupted, printLines);

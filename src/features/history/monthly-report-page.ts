@@ -1,13 +1,13 @@
 import { html } from "hono/html";
-import { describeFailoverDetails, type FailoverRecord } from "./failover-history.ts";
+import { describeFailoverDetails, type ReconstructedFailover } from "./failover-history.ts";
 import {
-  getFailoverGapMs,
+  getFailoverWriteGapMs,
   describeWriteGaps,
   formatSpanDuration,
   findLongestGap,
   type WriteGap,
 } from "./write-gaps.ts";
-import { formatAvailability, type MonthlyReport } from "./monthly-report.ts";
+import { formatAvailability, type MonthlyAvailabilityReport } from "./monthly-report.ts";
 import { createWallClockAxis } from "../../html/chart-axis.ts";
 import { createWriteOutageSeries, renderRoleChart } from "./role-chart.ts";
 import {
@@ -21,7 +21,7 @@ import {
 import { formatDateAndMinute } from "../../base/time-format.ts";
 
 /** Renders the monthly availability report as a standalone HTML page to print or send. */
-export function renderMonthlyReport(month: MonthlyReport): Promise<string> {
+export function renderMonthlyAvailabilityReport(month: MonthlyAvailabilityReport): Promise<string> {
   const { cluster, span, coveredSpan, availability, gaps, roles } = month;
   const monthName = new Date(span.fromMs).toLocaleDateString("en-GB", { month: "long", year: "numeric" });
   const coversFullMonth = coveredSpan.fromMs <= span.fromMs && coveredSpan.toMs >= span.toMs;
@@ -62,7 +62,7 @@ export function renderMonthlyReport(month: MonthlyReport): Promise<string> {
   );
 }
 
-function renderFailoverRow(failover: FailoverRecord, gaps: readonly WriteGap[]): Html {
+function renderFailoverRow(failover: ReconstructedFailover, gaps: readonly WriteGap[]): Html {
   const ms = getOutageMs(failover, gaps);
   return renderTableRow(
     createStyledCell("when", formatDateAndMinute(failover.time)),
@@ -72,7 +72,7 @@ function renderFailoverRow(failover: FailoverRecord, gaps: readonly WriteGap[]):
   );
 }
 
-function renderDrillRow({ time, summary, ok }: MonthlyReport["drills"][number]): Html {
+function renderDrillRow({ time, summary, ok }: MonthlyAvailabilityReport["drills"][number]): Html {
   const badge = html`<span class="badge ${ok ? "good" : "bad"}">${ok ? "passed" : "failed"}</span>`;
   return renderTableRow(createStyledCell("when", formatDateAndMinute(time)), badge, summary);
 }
@@ -81,12 +81,18 @@ function renderDrillRow({ time, summary, ok }: MonthlyReport["drills"][number]):
  * Returns the duration in ms of the entire write outage around a failover. The failover itself may be only
  * its last part.
  */
-function getOutageMs(failover: FailoverRecord, gaps: readonly WriteGap[]): number | null {
+function getOutageMs(failover: ReconstructedFailover, gaps: readonly WriteGap[]): number | null {
   const outage = gaps.find(({ fromMs, toMs }) => fromMs <= failover.time && toMs >= failover.time);
-  return outage === undefined ? getFailoverGapMs(failover) : outage.toMs - outage.fromMs;
+  return outage === undefined ? getFailoverWriteGapMs(failover) : outage.toMs - outage.fromMs;
 }
 
-function renderSummaryTiles({ gaps, failovers, drills, backups, lostWrites }: MonthlyReport): Html {
+function renderSummaryTiles({
+  gaps,
+  failovers,
+  drills,
+  backups,
+  lostWrites,
+}: MonthlyAvailabilityReport): Html {
   const longestGap = findLongestGap(gaps);
   const unplanned = failovers.filter(({ kind }) => kind === "failover").length;
   const passed = drills.filter(({ ok }) => ok).length;

@@ -1,7 +1,12 @@
 import { expect, it } from "vitest";
 import { FIXTURE_NOW, buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
-import { buildMonthlyReport, formatMonth, parseMonthSpan, formatAvailability } from "./monthly-report.ts";
+import {
+  buildMonthlyAvailabilityReport,
+  formatMonth,
+  parseMonthSpan,
+  formatAvailability,
+} from "./monthly-report.ts";
 
 const { snapshot } = buildDefaultCluster();
 const month = parseMonthSpan(formatMonth(FIXTURE_NOW)) ?? { fromMs: 0, toMs: 0 };
@@ -35,7 +40,7 @@ it("excludes intentional shutdowns and events of other months from the report", 
     createEvent(7, { kind: "backup", cause: "deleted dump-0" }),
   ];
   const currentSnapshot = { ...snapshot, observedAt: month.fromMs + 11 * HOUR };
-  const report = buildMonthlyReport(currentSnapshot, history, [], month);
+  const report = buildMonthlyAvailabilityReport(currentSnapshot, history, [], month);
   expect(report).toMatchObject({
     availability: 0.9,
     stoppedMs: HOUR,
@@ -45,7 +50,7 @@ it("excludes intentional shutdowns and events of other months from the report", 
   expect(report.gaps.map(({ reason }) => reason)).toEqual(["redis-master was down"]);
   // A month before the start of the history has no availability.
   const before = { fromMs: month.fromMs - 900 * HOUR, toMs: month.fromMs - 200 * HOUR };
-  expect(buildMonthlyReport(currentSnapshot, history, [], before).availability).toBeNull();
+  expect(buildMonthlyAvailabilityReport(currentSnapshot, history, [], before).availability).toBeNull();
 });
 
 it("rounds availability down, so that an outage never shows as 100 %", () => {

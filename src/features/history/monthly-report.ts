@@ -1,12 +1,12 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import type { NodeId } from "../../config/topology.ts";
-import type { FailoverRecord } from "./failover-history.ts";
+import type { ReconstructedFailover } from "./failover-history.ts";
 import { sumSpanDurations, computeWriteGaps, findObservedOutages, type WriteGap } from "./write-gaps.ts";
 import { buildRoleTimelines, findShutdownPeriods, type StatePeriod, type TimeSpan } from "./role-timeline.ts";
 
 /** The availability report for one month, based on the history. */
-export interface MonthlyReport {
+export interface MonthlyAvailabilityReport {
   cluster: string;
   /** The month, such as `2026-12`. */
   month: string;
@@ -24,7 +24,7 @@ export interface MonthlyReport {
   gaps: WriteGap[];
   /** How long the cluster was stopped with `vedette down`, in ms. */
   stoppedMs: number;
-  failovers: FailoverRecord[];
+  failovers: ReconstructedFailover[];
   drills: { time: number; summary: string; ok: boolean }[];
   backups: { created: number; verified: number };
   /** Number of failovers that lost writes. */
@@ -53,12 +53,12 @@ export function formatMonth(time: number): string {
  * Builds the availability report for one month from the history.
  * @param span the time span of the month
  */
-export function buildMonthlyReport(
+export function buildMonthlyAvailabilityReport(
   snapshot: Snapshot,
   history: readonly HistoryEvent[],
-  failovers: readonly FailoverRecord[],
+  failovers: readonly ReconstructedFailover[],
   span: TimeSpan,
-): MonthlyReport {
+): MonthlyAvailabilityReport {
   const now = snapshot.observedAt;
   const historyStart = Math.min(now, ...history.map(({ time }) => time));
   const coveredSpan = { fromMs: Math.max(span.fromMs, historyStart), toMs: Math.min(span.toMs, now) };
@@ -116,7 +116,7 @@ export function formatAvailability(availability: number): string {
 }
 
 /** Returns the output of `vedette report --json`, as specified in docs/json-output.md. */
-export function toMonthlyReportJson(month: MonthlyReport) {
+export function toMonthlyAvailabilityReportJson(month: MonthlyAvailabilityReport) {
   const { cluster, coveredSpan, availability, gaps, stoppedMs, failovers, drills, backups, lostWrites } =
     month;
   const toIsoString = (time: number) => new Date(time).toISOString();

@@ -1,9 +1,12 @@
 import { describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import type { HistoryCandidate } from "../../state/history-file.ts";
-import { listPromotionCandidates, explainPromotionChoice } from "./promotion-choice.ts";
+import type { RecordedPromotionCandidate } from "../../state/history-file.ts";
+import { listPromotionCandidates, findPromotionRuleMatch } from "./promotion-choice.ts";
 
-const createCandidate = (node: string, overrides: Partial<HistoryCandidate> = {}): HistoryCandidate => ({
+const createCandidate = (
+  node: string,
+  overrides: Partial<RecordedPromotionCandidate> = {},
+): RecordedPromotionCandidate => ({
   node,
   priority: 100,
   offset: 5_000,
@@ -14,7 +17,7 @@ const createCandidate = (node: string, overrides: Partial<HistoryCandidate> = {}
 });
 
 describe("explanation of the replica selection", () => {
-  const cases: [string, HistoryCandidate[], string | null, string][] = [
+  const cases: [string, RecordedPromotionCandidate[], string | null, string][] = [
     [
       "selects the lowest priority value first",
       [createCandidate("redis-slave-1", { priority: 50, offset: 1 }), createCandidate("redis-slave-2")],
@@ -88,12 +91,12 @@ describe("explanation of the replica selection", () => {
     ],
   ];
   it.each(cases)("%s", (_, candidates, rule, reason) => {
-    expect(explainPromotionChoice(candidates, "redis-slave-1")).toEqual({ rule, reason });
-    expect(explainPromotionChoice(candidates.toReversed(), "redis-slave-1")).toEqual({ rule, reason });
+    expect(findPromotionRuleMatch(candidates, "redis-slave-1")).toEqual({ rule, reason });
+    expect(findPromotionRuleMatch(candidates.toReversed(), "redis-slave-1")).toEqual({ rule, reason });
   });
 
   it("returns null if the promoted replica is not among the candidates", () => {
-    expect(explainPromotionChoice([createCandidate("redis-slave-2")], "redis-slave-1")).toBeNull();
+    expect(findPromotionRuleMatch([createCandidate("redis-slave-2")], "redis-slave-1")).toBeNull();
   });
 });
 

@@ -1,10 +1,10 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
-import type { HistoryCandidate } from "../../state/history-file.ts";
+import type { RecordedPromotionCandidate } from "../../state/history-file.ts";
 import type { NodeId } from "../../config/topology.ts";
 
 export type PromotionRule = "only-one" | "priority" | "offset" | "run-id";
 
-export interface PromotionChoice {
+export interface PromotionRuleMatch {
   /**
    * The deciding rule of `sentinelSelectSlave` (sentinel.c), or null if the observed values do not explain
    * the selection.
@@ -25,7 +25,7 @@ export function listPromotionCandidates(
   from: NodeId,
   before: Snapshot | null,
   current: Snapshot,
-): HistoryCandidate[] {
+): RecordedPromotionCandidate[] {
   const oldMaster = before?.nodes.find((node) => node.node === from);
   return current.nodes
     .filter((node) => node.node !== from && node.state === "up" && node.role === "replica")
@@ -56,10 +56,10 @@ function computeLagBytes(oldMaster: RedisStatus | undefined, node: RedisStatus):
  * Determines which rule of `sentinelSelectSlave` (priority, then offset, then run ID) ranked the promoted
  * replica first. Returns null if it is not among the candidates.
  */
-export function explainPromotionChoice(
-  candidates: readonly HistoryCandidate[],
+export function findPromotionRuleMatch(
+  candidates: readonly RecordedPromotionCandidate[],
   chosen: NodeId,
-): PromotionChoice | null {
+): PromotionRuleMatch | null {
   const promoted = candidates.find((each) => each.node === chosen);
   if (promoted === undefined) return null;
   const [runnerUp, ...rest] = candidates
@@ -77,14 +77,17 @@ export function explainPromotionChoice(
   };
 }
 
-function explainOnlyCandidate(candidates: readonly HistoryCandidate[], chosen: NodeId): PromotionChoice {
+function explainOnlyCandidate(
+  candidates: readonly RecordedPromotionCandidate[],
+  chosen: NodeId,
+): PromotionRuleMatch {
   const ineligible = candidates.filter((each) => each.node !== chosen).map((each) => each.node);
   const others = ineligible.length === 0 ? "" : ` (priority 0: ${ineligible.join(", ")})`;
   return { rule: "only-one", reason: `the only replica eligible for promotion${others}` };
 }
 
 /** Orders candidates like `compareSlavesForPromotion` (sentinel.c). An unknown value counts as a tie. */
-function compareCandidates(a: HistoryCandidate, b: HistoryCandidate): number {
+function compareCandidates(a: RecordedPromotionCandidate, b: RecordedPromotionCandidate): number {
   return (
     compareNullable(a.priority, b.priority) ||
     compareNullable(b.offset, a.offset) ||
@@ -104,8 +107,8 @@ function compareRunIds(a: string | null, b: string | null): number {
 }
 
 function findDecidingRule(
-  chosen: HistoryCandidate,
-  runnerUp: HistoryCandidate,
+  chosen: RecordedPromotionCandidate,
+  runnerUp: RecordedPromotionCandidate,
 ): [PromotionRule | null, string] {
   if (compareNullable(chosen.priority, runnerUp.priority) !== 0)
     return [

@@ -2,7 +2,7 @@ import { LogReader } from "../../runtimes/logs/log-reader.ts";
 import type { NodeId, ClusterNode } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { searchLogs } from "./cluster-logs.ts";
-import { reconstructFailovers, type FailoverRecord } from "./failover-history.ts";
+import { reconstructFailovers, type ReconstructedFailover } from "./failover-history.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import { NODE_FAILOVER_LINE_PATTERN, SENTINEL_EVENT_LINE_PATTERN } from "./failover-logs.ts";
 
@@ -19,7 +19,7 @@ export async function readFailovers(
   ctx: Context,
   events: readonly HistoryEvent[],
   since: number,
-): Promise<FailoverRecord[]> {
+): Promise<ReconstructedFailover[]> {
   const { redis, sentinel } = ctx.topology;
   const readMatchingLines = (members: readonly ClusterNode[], pattern: RegExp) => {
     const ids = members.map(({ id }) => id);

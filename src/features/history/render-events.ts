@@ -13,7 +13,7 @@ import {
 
 /** Returns a function that formats a cluster event as one line: its time, source and description. */
 export function createEventFormatter(
-  names: EventNameLookup,
+  names: EventNodeNameLookup,
   colors: Colors,
 ): (event: ClusterEvent) => string {
   const formatNode = createNodeNameFormatter(
@@ -74,10 +74,10 @@ function describeHistoryEvent({ kind, node, from, to, epoch, cause }: HistoryEve
 }
 
 /**
- * The data needed to show node names in an event's description. `EventNameLookup.voters` maps the IDs that
+ * The data needed to show node names in an event's description. `EventNodeNameLookup.voters` maps the IDs that
  * Sentinels use in leader votes to their node names.
  */
-export interface EventNameLookup {
+export interface EventNodeNameLookup {
   topology: Topology;
   voters: ReadonlyMap<string, NodeId>;
 }
@@ -86,7 +86,11 @@ export interface EventNameLookup {
  * Renders a Sentinel event as a colored description, or as Sentinel's raw message if there is no description
  * for it.
  */
-export function renderSentinelEvent(names: EventNameLookup, event: SentinelEvent, colors: Colors): string {
+export function renderSentinelEvent(
+  names: EventNodeNameLookup,
+  event: SentinelEvent,
+  colors: Colors,
+): string {
   const description = describeSentinelEvent(names, event);
   return description === null
     ? colors.dim(`${event.channel} ${event.raw}`)
@@ -103,7 +107,7 @@ function colorizeByChannel(channel: string, text: string, colors: Colors): strin
  * Describes a Sentinel event in plain text. Returns null for an event without a description; the caller then
  * shows the raw message.
  */
-export function describeSentinelEvent(names: EventNameLookup, event: SentinelEvent): string | null {
+export function describeSentinelEvent(names: EventNodeNameLookup, event: SentinelEvent): string | null {
   const getNodeName = (address: Address) => formatNodeOrAddress(names.topology, address);
   switch (event.kind) {
     case "switch-master":
@@ -157,7 +161,7 @@ const INSTANCE_EVENT_TEXTS: Record<string, (node: string) => string> = {
 /**
  * Describes a leader vote, whose payload is `<id> <epoch>`, or a TILT event. Returns null for other events.
  */
-function describeVoteOrTilt({ voters }: EventNameLookup, { channel, raw }: SentinelEvent): string | null {
+function describeVoteOrTilt({ voters }: EventNodeNameLookup, { channel, raw }: SentinelEvent): string | null {
   const [id = "", epoch] = raw.split(" ");
   if (channel === "+tilt")
     return "entered TILT mode (its clock jumped or it was suspended) and takes no action";

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { formatEventJson, type ClusterEvent } from "./cluster-event.ts";
-import type { FailoverRecord } from "./failover-history.ts";
+import type { ReconstructedFailover } from "./failover-history.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { parseSentinelEvent } from "../../redis/sentinel-events.ts";
@@ -31,7 +31,7 @@ const EVENTS: HistoryEvent[] = [
   },
 ];
 
-const TEST_FAILOVER: FailoverRecord = {
+const TEST_FAILOVER: ReconstructedFailover = {
   kind: "failover",
   time: START_TIME + 60_010,
   timeOrigin: "fault",
@@ -67,7 +67,7 @@ const TEST_FAILOVER: FailoverRecord = {
   sources: ["supervisor", "vedette test-failover", "redis-sentinel-3", "redis-slave-1"],
 };
 
-const OBSERVED_FAILOVER: FailoverRecord = {
+const OBSERVED_FAILOVER: ReconstructedFailover = {
   ...TEST_FAILOVER,
   time: START_TIME + 300_000,
   timeOrigin: "noticed",

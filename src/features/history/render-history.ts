@@ -1,4 +1,8 @@
-import { describeFailoverDetails, buildFailoverTimeline, type FailoverRecord } from "./failover-history.ts";
+import {
+  describeFailoverDetails,
+  buildFailoverTimeline,
+  type ReconstructedFailover,
+} from "./failover-history.ts";
 import { formatHistoryRow, type HistoryEntry } from "./history-entries.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { renderTable, wrapText, TERMINAL_WIDTH } from "../../terminal/table.ts";
@@ -20,12 +24,12 @@ export function renderHistoryTable(entries: readonly HistoryEntry[], colors: Col
  * Renders `vedette history --failovers` with one block per failover, oldest first. Omits details that are
  * unknown.
  */
-export function renderFailoverHistory(failovers: readonly FailoverRecord[], colors: Colors): string {
+export function renderFailoverHistory(failovers: readonly ReconstructedFailover[], colors: Colors): string {
   if (failovers.length === 0) return "no failovers or switchovers found\n";
   return `${failovers.map((failover) => renderFailoverBlock(failover, colors)).join("\n\n")}\n`;
 }
 
-function renderFailoverBlock(failover: FailoverRecord, colors: Colors): string {
+function renderFailoverBlock(failover: ReconstructedFailover, colors: Colors): string {
   const { kind, time, from, to, epoch } = failover;
   const heading = colors.bold(`${kind} ${from ?? "?"} → ${to ?? "?"}`);
   const details = [

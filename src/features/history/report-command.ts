@@ -1,19 +1,19 @@
-import { renderMonthlyReport } from "./monthly-report-page.ts";
+import { renderMonthlyAvailabilityReport } from "./monthly-report-page.ts";
 import { UsageError } from "../../base/errors.ts";
 import { describeWriteGaps } from "./write-gaps.ts";
 import {
-  buildMonthlyReport,
-  toMonthlyReportJson,
+  buildMonthlyAvailabilityReport,
+  toMonthlyAvailabilityReportJson,
   formatMonth,
   parseMonthSpan,
   formatAvailability,
-  type MonthlyReport,
+  type MonthlyAvailabilityReport,
 } from "./monthly-report.ts";
 import { readFailovers } from "./read-failovers.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson, writeOutputFile } from "../../terminal/io.ts";
-import { openLenientContext } from "../../terminal/open-context.ts";
+import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { formatDateAndMinute } from "../../base/time-format.ts";
 
 /**
@@ -25,18 +25,19 @@ export async function runReportCommand({ io, args, options }: Invocation): Promi
   const range = parseMonthSpan(month);
   if (range === null)
     throw new UsageError(`reading ${month}: expected a month such as 2026-12 (default: the current month)`);
-  const ctx = openLenientContext(io, options);
+  const ctx = openPasswordOptionalContext(io, options);
   const [snapshot, history] = [await observeCluster(ctx), await ctx.runtime.store.readHistory()];
   const failovers = await readFailovers(ctx, history, range.fromMs);
-  const summary = buildMonthlyReport(snapshot, history, failovers, range);
-  if (options.output !== undefined) writeOutputFile(io, options.output, await renderMonthlyReport(summary));
-  if (options.json) printJson(io, toMonthlyReportJson(summary));
+  const summary = buildMonthlyAvailabilityReport(snapshot, history, failovers, range);
+  if (options.output !== undefined)
+    writeOutputFile(io, options.output, await renderMonthlyAvailabilityReport(summary));
+  if (options.json) printJson(io, toMonthlyAvailabilityReportJson(summary));
   else if (options.output === undefined) io.out(renderMonthSummary(summary));
   return 0;
 }
 
 /** Renders the monthly report as text. */
-function renderMonthSummary(month: MonthlyReport): string {
+function renderMonthSummary(month: MonthlyAvailabilityReport): string {
   const { cluster, availability, gaps, failovers, drills, backups, lostWrites, coveredSpan } = month;
   if (availability === null) return `no data is available for ${cluster} in ${month.month}`;
   const unplanned = failovers.filter(({ kind }) => kind === "failover").length;

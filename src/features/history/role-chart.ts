@@ -9,7 +9,7 @@ import {
 } from "../../html/chart-axis.ts";
 import type { Html } from "../../html/html.ts";
 import type { WriteGap } from "./write-gaps.ts";
-import type { ObservedRole } from "./role-timeline.ts";
+import type { DrillNodeState } from "./role-timeline.ts";
 
 const TOP = 8;
 const ROW_HEIGHT = 26;
@@ -21,7 +21,7 @@ const LABEL_CHAR_WIDTH = 7.5;
  * The state that a bar represents: a node's role, a write outage (`gap`) or an action on the cluster
  * (`event`).
  */
-type BarState = ObservedRole | "gap" | "event";
+type BarState = DrillNodeState | "gap" | "event";
 
 const STATE_LABELS: Record<BarState, string> = {
   master: "master",
@@ -37,14 +37,14 @@ const STATE_LABELS: Record<BarState, string> = {
   event: "operation",
 };
 
-export interface RoleSeries {
+export interface RoleChartSeries {
   node: string;
   /** The bars of the row. `tooltip` overrides the state's default tooltip text. */
   periods: readonly (StatePeriod<BarState> & { tooltip?: string })[];
 }
 
 /** Creates the chart series that shows when and why clients could not write. */
-export function createWriteOutageSeries(gaps: readonly WriteGap[]): RoleSeries {
+export function createWriteOutageSeries(gaps: readonly WriteGap[]): RoleChartSeries {
   return { node: "clients", periods: gaps.map((gap) => ({ ...gap, state: "gap", tooltip: gap.reason })) };
 }
 
@@ -53,7 +53,7 @@ export function createWriteOutageSeries(gaps: readonly WriteGap[]): RoleSeries {
  * @param markerTimes the times at which a vertical marker crosses all rows
  */
 export function renderRoleChart(
-  seriesList: readonly RoleSeries[],
+  seriesList: readonly RoleChartSeries[],
   axis: TimeAxis,
   markerTimes: readonly number[],
 ): Html {
@@ -72,7 +72,7 @@ export function renderRoleChart(
     ${renderRoleLegend(seriesList)}`;
 }
 
-function renderSeriesRow({ node, periods }: RoleSeries, axis: TimeAxis, y: number): Html {
+function renderSeriesRow({ node, periods }: RoleChartSeries, axis: TimeAxis, y: number): Html {
   const bars = periods
     .filter(({ toMs, fromMs }) => toMs >= axis.fromMs && fromMs <= axis.toMs)
     .map(({ fromMs, toMs, state, tooltip = STATE_LABELS[state] }) => {
@@ -98,7 +98,7 @@ function renderSeriesRow({ node, periods }: RoleSeries, axis: TimeAxis, y: numbe
     >${bars}`;
 }
 
-function renderRoleLegend(seriesList: readonly RoleSeries[]): Html {
+function renderRoleLegend(seriesList: readonly RoleChartSeries[]): Html {
   const used = new Set<string>(
     seriesList.flatMap((series) => series.periods.map((interval) => interval.state)),
   );

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { FIXTURE_NOW, buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
-import type { FailoverRecord } from "./failover-history.ts";
+import type { ReconstructedFailover } from "./failover-history.ts";
 import { computeWriteGaps } from "./write-gaps.ts";
 import { buildRoleTimelines, findShutdownPeriods } from "./role-timeline.ts";
 
@@ -77,7 +77,7 @@ it("shows all nodes as down while the cluster was stopped", () => {
 });
 
 const MINUTE_MS = 60_000;
-const createFailover = (ago: number, overrides: Partial<FailoverRecord> = {}) =>
+const createFailover = (ago: number, overrides: Partial<ReconstructedFailover> = {}) =>
   ({
     kind: "failover",
     time: FIXTURE_NOW - ago,
@@ -86,7 +86,7 @@ const createFailover = (ago: number, overrides: Partial<FailoverRecord> = {}) =>
     writeGapMs: null,
     durationsMs: { firstWrite: null, switched: 300, promoted: 200 },
     ...overrides,
-  }) as FailoverRecord;
+  }) as ReconstructedFailover;
 
 it("finds the write gaps of a failover and of a master that recovered without one", () => {
   const history = [

@@ -136,7 +136,7 @@ function mergeAdjacentPeriods(periods: readonly StatePeriod[]): StatePeriod[] {
  * - `locked`: rejects the cluster's password
  * - `unreachable`: the process runs but does not reply
  */
-export type ObservedRole =
+export type DrillNodeState =
   | "master"
   | "rejecting-writes"
   | "replica"

@@ -10,7 +10,7 @@ import type { Runtime } from "../../runtimes/runtime.ts";
 import type { SentinelNode } from "../../config/topology.ts";
 import { createContext, type Context } from "../../engine/context.ts";
 import type { ClusterEvent } from "./cluster-event.ts";
-import { GaplessSubscription } from "./event-stream.ts";
+import { GaplessSentinelSubscription } from "./event-stream.ts";
 import { SentinelSubscription } from "./sentinel-subscription.ts";
 
 const MASTER_DETAILS = "master mymaster 127.0.0.1 6379";
@@ -127,7 +127,7 @@ describe("gapless subscription", () => {
       await vi.waitFor(() => expect(received).toHaveLength(1));
       return [writeSentinelLog("+new-epoch", "+sdown", "+odown")];
     };
-    const running = new GaplessSubscription(
+    const running = new GaplessSentinelSubscription(
       createTestContext({ listLogFiles: logFiles }),
       node,
       startedAt,

@@ -55,7 +55,7 @@ export async function subscribeToSentinel(
 }
 
 /** The callbacks of a `SentinelSubscription`. */
-export interface SentinelListener {
+export interface SentinelSubscriptionCallbacks {
   onEvent(received: ReceivedSentinelEvent): void;
   /** Called when the subscription is established, including after each disconnect. */
   onSubscribed?(): Promise<void>;
@@ -81,12 +81,12 @@ export class SentinelSubscription {
   constructor(
     private readonly ctx: Context,
     private readonly node: SentinelNode,
-    private readonly listener: SentinelListener,
+    private readonly listener: SentinelSubscriptionCallbacks,
   ) {}
 
   /**
    * Subscribes unless already subscribed. If the Sentinel is unreachable, reports the reason to
-   * `SentinelListener.onLost` instead of throwing.
+   * `SentinelSubscriptionCallbacks.onLost` instead of throwing.
    */
   async open(): Promise<void> {
     if (this.isOpening || this.redis !== null) return;
@@ -119,7 +119,7 @@ export class SentinelSubscription {
 
   /**
    * Stays subscribed until `signal` aborts, and resubscribes `retryMs` after a disconnect. Propagates errors
-   * thrown by `SentinelListener.onSubscribed`.
+   * thrown by `SentinelSubscriptionCallbacks.onSubscribed`.
    */
   async run(signal: AbortSignal, retryMs: number): Promise<void> {
     try {

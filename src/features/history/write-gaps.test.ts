@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import type { HistoryEvent } from "../../state/history-file.ts";
-import type { FailoverRecord } from "./failover-history.ts";
+import type { ReconstructedFailover } from "./failover-history.ts";
 import { computeWriteGaps, findObservedOutages, omitFailoverOutages } from "./write-gaps.ts";
 
 const MINUTE_MS = 60_000;
@@ -48,7 +48,7 @@ it("merges an observed outage with the failover that ended it and reports other 
     to: "b",
     writeGapMs: 500,
     durationsMs: {},
-  } as FailoverRecord;
+  } as ReconstructedFailover;
   const roles = new Map([["b", [{ fromMs: 0, toMs: 60 * MINUTE_MS, state: "master" as const }]]]);
   const outageEvents = [
     writesStoppedAt(5 * MINUTE_MS),

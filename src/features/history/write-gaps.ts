@@ -1,6 +1,6 @@
 import prettyMs from "pretty-ms";
 import type { NodeId } from "../../config/topology.ts";
-import type { FailoverRecord } from "./failover-history.ts";
+import type { ReconstructedFailover } from "./failover-history.ts";
 import { isCommandCompletion, type StatePeriod, type TimeSpan } from "./role-timeline.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import { isMasterChange } from "./failover-correlation.ts";
@@ -71,7 +71,7 @@ export function omitFailoverOutages(history: readonly HistoryEvent[]): HistoryEv
  */
 export function computeWriteGaps(
   roles: ReadonlyMap<NodeId, readonly StatePeriod[]>,
-  failovers: readonly FailoverRecord[],
+  failovers: readonly ReconstructedFailover[],
   shutdowns: readonly TimeSpan[],
   observed: readonly WriteGap[],
 ): WriteGap[] {
@@ -116,13 +116,13 @@ function mergeOverlappingGaps(gaps: readonly WriteGap[]): WriteGap[] {
 }
 
 /** Returns how long clients could not write during a failover, in ms, or null if it is unknown. */
-export function getFailoverGapMs({ writeGapMs, durationsMs }: FailoverRecord): number | null {
+export function getFailoverWriteGapMs({ writeGapMs, durationsMs }: ReconstructedFailover): number | null {
   return writeGapMs ?? durationsMs.firstWrite ?? durationsMs.switched ?? durationsMs.promoted;
 }
 
-function toWriteGap(failover: FailoverRecord): WriteGap | null {
+function toWriteGap(failover: ReconstructedFailover): WriteGap | null {
   const { kind, time, from, to } = failover;
-  const ms = getFailoverGapMs(failover);
+  const ms = getFailoverWriteGapMs(failover);
   return ms === null
     ? null
     : { fromMs: time, toMs: time + ms, reason: `${kind} from ${from ?? "?"} to ${to ?? "?"}` };

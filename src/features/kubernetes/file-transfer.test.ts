@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
 import type { CliOptions } from "../../terminal/options.ts";
-import { rewriteArgsForPod, planFileTransfers } from "./file-transfer.ts";
+import { rewriteArgsForPod, planPodFileTransfers } from "./file-transfer.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "vedette-files-"));
 const [dump, key] = [join(dir, "dump.rdb.age"), join(dir, "key")];
@@ -12,7 +12,7 @@ afterAll(() => rmSync(dir, { recursive: true }));
 
 function rewriteForPod(line: string, options: CliOptions, ...args: string[]): string {
   const argv = line.split(" ");
-  return rewriteArgsForPod(argv, planFileTransfers(argv, { args, options }, "v")).join(" ");
+  return rewriteArgsForPod(argv, planPodFileTransfers(argv, { args, options }, "v")).join(" ");
 }
 
 it("maps local input and output files to pod paths with the same names", () => {

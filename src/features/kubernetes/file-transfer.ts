@@ -16,7 +16,7 @@ import { POD_SECRET_UPLOADS_DIR, POD_UPLOADS_DIR } from "../../render/kubernetes
 import { SUPERVISOR_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
 import { Kubectl } from "../../runtimes/kubernetes/kubectl.ts";
 import { getSupervisorPodName } from "../../runtimes/kubernetes/supervisor-pod.ts";
-import { runInSupervisorPod, type RemoteInvocation } from "./pod-exec.ts";
+import { runInSupervisorPod, type OutOfClusterInvocation } from "./pod-exec.ts";
 
 /**
  * A file on the user's host that a command line names. Input files are uploaded to the supervisor's pod
@@ -46,7 +46,7 @@ interface FileTransfer extends FileArgument {
   podDir: string;
 }
 
-type ParsedArguments = Pick<RemoteInvocation, "args" | "options">;
+type ParsedArguments = Pick<OutOfClusterInvocation, "args" | "options">;
 
 const isInputFile = ({ use }: FileArgument) => use === "dump" || use === "secret";
 
@@ -56,11 +56,11 @@ const isInputFile = ({ use }: FileArgument) => use === "dump" || use === "secret
  * (see pod-housekeeping.ts).
  */
 export async function runInPodWithFiles(
-  invocation: RemoteInvocation,
+  invocation: OutOfClusterInvocation,
   argv: readonly string[],
 ): Promise<number> {
   const transferId = randomBytes(6).toString("hex");
-  const transfers = planFileTransfers(argv, invocation, transferId);
+  const transfers = planPodFileTransfers(argv, invocation, transferId);
   if (transfers.length === 0) return runInSupervisorPod(invocation, argv);
   const pod = new PodFileCopier(invocation);
   const [filesDir, secretsDir] = [
@@ -100,7 +100,7 @@ export async function runInPodWithFiles(
  * @throws UsageError if an input file is missing or an output file is not writable. Outputs are checked up
  *   front because a drill takes minutes.
  */
-export function planFileTransfers(
+export function planPodFileTransfers(
   argv: readonly string[],
   parsed: ParsedArguments,
   transferId: string,
@@ -189,7 +189,7 @@ const SUPPORT_BUNDLE_NAME = /^vedette-support-[\w.-]+\.tar\.gz$/;
 class PodFileCopier {
   private readonly kubectl: Kubectl;
 
-  constructor(private readonly invocation: RemoteInvocation) {
+  constructor(private readonly invocation: OutOfClusterInvocation) {
     this.kubectl = new Kubectl(invocation.topology.kubernetes);
   }
 

@@ -1,7 +1,7 @@
 import { parseImageRelease } from "../../cluster/version-compatibility.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import {
-  assertChangeAllowed,
+  assertRollingUpdatePossible,
   removeSurplusPods,
   getDeployedImages,
   recordRollbackImage,
@@ -11,19 +11,19 @@ import { deployToKubernetes } from "../../runtimes/kubernetes/deploy.ts";
 import { runInSupervisorPod, succeedsInSupervisorPod } from "../../runtimes/kubernetes/supervisor-pod.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
-import { resolveUpgradeImage, prepareServerChange } from "../lifecycle/server-version.ts";
+import { resolveUpgradeImage, prepareServerVersionChange } from "../lifecycle/server-version.ts";
 import {
   assertPreflightPassed,
   buildPreflightReport,
   type PreflightReport,
 } from "../upgrade/preflight/preflight-report.ts";
-import { createImpactPrompt, type Operation } from "../../engine/operation.ts";
+import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
 
 /** The context of an operation that runs outside Kubernetes and reaches the cluster only through kubectl. */
 export type KubectlContext = Pick<Context, "topology" | "report">;
 
 /** How long to wait for the cluster to become healthy. Allows for a first start, including image pulls. */
-export const STARTUP_TIMEOUT = "10m";
+export const KUBERNETES_STARTUP_TIMEOUT = "10m";
 /** How long to wait for the Sentinels to catch up after a change. They poll replicas every ten seconds. */
 const SETTLE_TIMEOUT = "2m";
 
@@ -39,7 +39,7 @@ export async function startOnKubernetes(
 ): Promise<boolean> {
   const images = await getDeployedImages(topology);
   const pods = images?.podCount ?? 0;
-  await assertChangeAllowed(topology, images?.podCount ?? null);
+  await assertRollingUpdatePossible(topology, images?.podCount ?? null);
   await prepareImageUpgrade({ topology, report }, images, isRollback);
   if (pods > topology.redis.nodes.length) {
     await moveMasterToRetainedNode(topology, report);
@@ -50,7 +50,7 @@ export async function startOnKubernetes(
   }
   await deployToKubernetes(topology, report, () => startStoppedNodes(topology, report));
   report("waiting for all nodes to join the cluster");
-  await succeedsInSupervisorPod(topology, "health", "--serving", "--wait", STARTUP_TIMEOUT);
+  await succeedsInSupervisorPod(topology, "health", "--serving", "--wait", KUBERNETES_STARTUP_TIMEOUT);
   // makes the Sentinels forget nodes that were removed from the topology
   await succeedsInSupervisorPod(topology, "sentinel", "reset", "--yes");
   return succeedsInSupervisorPod(topology, "health", "--wait", SETTLE_TIMEOUT);
@@ -170,14 +170,17 @@ export const upgradePodsOperation: Operation<
   propose: async ({ topology }, request) => {
     const images = await requireRunningImages(topology);
     const [from, to] = [images.current, resolveTargetImage(topology, request, images)];
-    prepareServerChange(topology, to); // throws if the image name is invalid
+    prepareServerVersionChange(topology, to); // throws if the image name is invalid
     const preflight = checkImageChange(topology, images, to);
     const changeRisks = [
       "an older major or minor version may be unable to load data written by a newer one, so a rollback may require a backup (`vedette backup`)",
       ...(images.isRolledOut ? [] : [PODS_NOT_READY_RISK]),
     ];
     const costs = from === to ? [] : changeRisks;
-    const question = createImpactPrompt(costs, `Update all pods from ${from} to ${to}, one at a time?`);
+    const question = createImpactConfirmationPrompt(
+      costs,
+      `Update all pods from ${from} to ${to}, one at a time?`,
+    );
     return { plan: { images: { from, to }, costs, preflight }, question };
   },
   run: async (ctx, { rollback }, { images, costs, preflight }) => {
@@ -193,7 +196,7 @@ export const upgradePodsOperation: Operation<
       );
     if (current !== images.to && !isRolledOut && !costs.includes(PODS_NOT_READY_RISK))
       throw createRefusal(`the cluster changed after the upgrade was planned: ${PODS_NOT_READY_RISK}`);
-    const { topology, write } = prepareServerChange(ctx.topology, images.to);
+    const { topology, write } = prepareServerVersionChange(ctx.topology, images.to);
     if (images.to !== ctx.topology.images.redis) write();
     return { images, preflight, healthy: await startOnKubernetes({ ...ctx, topology }, rollback) };
   },

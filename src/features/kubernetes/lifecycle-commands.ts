@@ -1,4 +1,8 @@
-import { deleteObjectsOperation, stopPodsOperation, restartPodsOperation } from "./pod-operations.ts";
+import {
+  deleteKubernetesObjectsOperation,
+  stopPodsOperation,
+  restartPodsOperation,
+} from "./pod-operations.ts";
 import { startOnKubernetes, upgradePodsOperation, type KubectlContext } from "./kubernetes-up.ts";
 import { previewDeployChanges } from "../../runtimes/kubernetes/deploy.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
@@ -6,22 +10,26 @@ import { renderRestartResult, renderRestartPlan, parseRestartRequest } from "../
 import { assertSingleUpgradeTarget } from "../upgrade/upgrade-command.ts";
 import { printJson } from "../../terminal/io.ts";
 import { formatPreflight, reportPreflightRefusal } from "../upgrade/preflight/render-preflight.ts";
-import { runInSupervisorPod, createNotOnKubernetesError, type RemoteInvocation } from "./pod-exec.ts";
+import {
+  runInSupervisorPod,
+  createUnsupportedOnKubernetesError,
+  type OutOfClusterInvocation,
+} from "./pod-exec.ts";
 
 /**
  * Implements `vedette up` on Kubernetes: applies the cluster's objects and prints its status. Returns 1 if
  * the cluster does not become healthy.
  */
 
-export async function runKubernetesUpCommand(invocation: RemoteInvocation): Promise<number> {
+export async function runKubernetesUpCommand(invocation: OutOfClusterInvocation): Promise<number> {
   const { io, topology, options } = invocation;
   if (typeof options.forceMaster === "string")
-    throw createNotOnKubernetesError(
+    throw createUnsupportedOnKubernetesError(
       "up --force-master",
       `once the pods exist, run \`vedette start ${options.forceMaster} --force-master\``,
     );
   if (options.supervisor === false)
-    throw createNotOnKubernetesError(
+    throw createUnsupportedOnKubernetesError(
       "up --no-supervisor",
       "omit --no-supervisor: all commands run in the supervisor's pod",
     );
@@ -40,7 +48,7 @@ export async function runKubernetesUpCommand(invocation: RemoteInvocation): Prom
 }
 
 /** Implements `vedette upgrade` on Kubernetes: moves the pods to another Redis image. */
-export function runKubernetesUpgradeCommand(invocation: RemoteInvocation): Promise<number> {
+export function runKubernetesUpgradeCommand(invocation: OutOfClusterInvocation): Promise<number> {
   const { options } = invocation;
   assertSingleUpgradeTarget(options);
   const request = { to: options.to ?? null, rollback: options.rollback === true };
@@ -63,9 +71,12 @@ export function runKubernetesUpgradeCommand(invocation: RemoteInvocation): Promi
 }
 
 /** Implements `vedette restart` on Kubernetes: restarts one pod, or all pods in turn. */
-export function runKubernetesRestartCommand(invocation: RemoteInvocation): Promise<number> {
+export function runKubernetesRestartCommand(invocation: OutOfClusterInvocation): Promise<number> {
   if (invocation.options.allAtOnce === true)
-    throw createNotOnKubernetesError("restart --all-at-once", "run `vedette down`, then `vedette up`");
+    throw createUnsupportedOnKubernetesError(
+      "restart --all-at-once",
+      "run `vedette down`, then `vedette up`",
+    );
   return runOperationInCli(
     invocation,
     createRemoteContext(invocation),
@@ -82,9 +93,9 @@ export function runKubernetesRestartCommand(invocation: RemoteInvocation): Promi
 }
 
 /** Implements `vedette down` on Kubernetes: stops all pods and keeps their volumes. */
-export function runKubernetesDownCommand(invocation: RemoteInvocation): Promise<number> {
+export function runKubernetesDownCommand(invocation: OutOfClusterInvocation): Promise<number> {
   if (invocation.options.force === true)
-    throw createNotOnKubernetesError(
+    throw createUnsupportedOnKubernetesError(
       "down --force",
       "omit --force: Kubernetes kills pods that do not exit within their grace period",
     );
@@ -96,17 +107,23 @@ export function runKubernetesDownCommand(invocation: RemoteInvocation): Promise<
 }
 
 /** Implements `vedette clean` on Kubernetes: deletes all of the cluster's objects. */
-export function runKubernetesCleanCommand(invocation: RemoteInvocation): Promise<number> {
+export function runKubernetesCleanCommand(invocation: OutOfClusterInvocation): Promise<number> {
   const { name } = invocation.topology;
-  return runOperationInCli(invocation, createRemoteContext(invocation), deleteObjectsOperation, null, {
-    result: ({ deleted }) =>
-      deleted.length === 0
-        ? `no Kubernetes objects found for ${name}: nothing to delete`
-        : `${name} was deleted. To create a new cluster, run \`vedette up\``,
-  });
+  return runOperationInCli(
+    invocation,
+    createRemoteContext(invocation),
+    deleteKubernetesObjectsOperation,
+    null,
+    {
+      result: ({ deleted }) =>
+        deleted.length === 0
+          ? `no Kubernetes objects found for ${name}: nothing to delete`
+          : `${name} was deleted. To create a new cluster, run \`vedette up\``,
+    },
+  );
 }
 
-function createRemoteContext({ io, topology }: RemoteInvocation): KubectlContext {
+function createRemoteContext({ io, topology }: OutOfClusterInvocation): KubectlContext {
   return { topology, report: (line) => io.log(`  ${line} ...`) };
 }
 

@@ -7,7 +7,7 @@ import type { Topology } from "../../config/topology.ts";
 import type { Invocation } from "../../terminal/command.ts";
 
 /** A command for a Kubernetes cluster that was started outside the cluster, with the cluster's topology. */
-export interface RemoteInvocation extends Invocation {
+export interface OutOfClusterInvocation extends Invocation {
   topology: Topology;
 }
 
@@ -15,7 +15,7 @@ export interface RemoteInvocation extends Invocation {
  * Creates the error for an option that is not supported on Kubernetes and would otherwise be silently
  * ignored.
  */
-export function createNotOnKubernetesError(commandText: string, next: string): UsageError {
+export function createUnsupportedOnKubernetesError(commandText: string, next: string): UsageError {
   return new UsageError(`\`vedette ${commandText}\` is not supported on Kubernetes; nothing was changed`, {
     next,
   });
@@ -31,7 +31,7 @@ export function createNotOnKubernetesError(commandText: string, next: string): U
  *   terminal, where the command prompts and draws.
  */
 export async function runInSupervisorPod(
-  { io, topology }: RemoteInvocation,
+  { io, topology }: OutOfClusterInvocation,
   argv: readonly string[],
   wrapper: readonly string[] = [],
   rewriteLine?: (line: string) => string,

@@ -11,7 +11,7 @@ import {
   type ConfirmationPrompt,
   type Operation,
 } from "../../engine/operation.ts";
-import { STARTUP_TIMEOUT, type KubectlContext } from "./kubernetes-up.ts";
+import { KUBERNETES_STARTUP_TIMEOUT, type KubectlContext } from "./kubernetes-up.ts";
 
 interface PodRestartRequest {
   /** The node to restart, or null for all nodes. */
@@ -42,7 +42,7 @@ export const restartPodsOperation: Operation<
       action,
       "health",
       "--wait",
-      waitMs === null ? STARTUP_TIMEOUT : `${waitMs}ms`,
+      waitMs === null ? KUBERNETES_STARTUP_TIMEOUT : `${waitMs}ms`,
     );
     // Ignore the exit code: `sentinel-status` also fails if a master is known but the quorum is lost.
     const { stdout, stderr } = await tryRunInSupervisorPod(topology, action, "sentinel-status", "--json");
@@ -90,7 +90,7 @@ export const stopPodsOperation: Operation<
  * Deletes all Kubernetes objects of the cluster, including its secrets and the volumes with its data and
  * backups.
  */
-export const deleteObjectsOperation: Operation<
+export const deleteKubernetesObjectsOperation: Operation<
   null,
   object,
   { deleted: { kind: string; name: string }[] },

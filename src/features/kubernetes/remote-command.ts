@@ -2,9 +2,13 @@ import { POD_STATE_DIR } from "../../render/kubernetes/pod-paths.ts";
 import { SUPERVISOR_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
 import { Kubectl } from "../../runtimes/kubernetes/kubectl.ts";
 import { buildPodExecArgs, getSupervisorPodName } from "../../runtimes/kubernetes/supervisor-pod.ts";
-import { createStopSignal } from "../../terminal/io.ts";
+import { createStopAbortSignal } from "../../terminal/io.ts";
 import { openInBrowser } from "../../terminal/open-in-browser.ts";
-import { runInSupervisorPod, createNotOnKubernetesError, type RemoteInvocation } from "./pod-exec.ts";
+import {
+  runInSupervisorPod,
+  createUnsupportedOnKubernetesError,
+  type OutOfClusterInvocation,
+} from "./pod-exec.ts";
 import { runInPodWithFiles } from "./file-transfer.ts";
 import {
   runKubernetesCleanCommand,
@@ -22,7 +26,7 @@ import {
  * @param argv the complete command line
  */
 export async function runKubernetesCommand(
-  invocation: RemoteInvocation,
+  invocation: OutOfClusterInvocation,
   argv: readonly string[],
 ): Promise<number> {
   const podArgs = stripClusterOptions(argv);
@@ -43,7 +47,7 @@ export async function runKubernetesCommand(
       return runKubernetesUpgradeCommand(invocation);
     default:
       if (invocation.options.into !== undefined)
-        throw createNotOnKubernetesError(
+        throw createUnsupportedOnKubernetesError(
           "restore --into",
           "download the backup, then pass the file to `vedette restore` for the other cluster",
         );
@@ -55,17 +59,21 @@ export async function runKubernetesCommand(
  * Runs the console in the supervisor's pod until this command exits, and exposes it locally with
  * `kubectl port-forward`. The console is not reachable in any other way.
  */
-async function serveConsoleViaPortForward({ io, topology, options }: RemoteInvocation): Promise<number> {
+async function serveConsoleViaPortForward({
+  io,
+  topology,
+  options,
+}: OutOfClusterInvocation): Promise<number> {
   const port = options.port ?? String(CONSOLE_PORT);
   if (port === "0")
-    throw createNotOnKubernetesError(
+    throw createUnsupportedOnKubernetesError(
       "console --port 0",
       "specify a fixed port: the same port is used on this host and in the supervisor's pod",
     );
   const kubectl = new Kubectl(topology.kubernetes);
   const activity = `serving the console of ${topology.name}`;
   const controller = new AbortController();
-  const interrupted = createStopSignal();
+  const interrupted = createStopAbortSignal();
   interrupted.addEventListener("abort", () => controller.abort());
   const extraArgs = options.newPassword === true ? ["--new-password"] : [];
   const command = buildPodExecArgs(
@@ -124,7 +132,7 @@ const EXIT_ON_STDIN_CLOSE = [
  * Runs `adopt` in the supervisor's pod. Passes the external master's password through a file that the command
  * deletes, because other users can read arguments and `kubectl exec` does not forward environment variables.
  */
-async function adoptInPod(invocation: RemoteInvocation, argv: readonly string[]): Promise<number> {
+async function adoptInPod(invocation: OutOfClusterInvocation, argv: readonly string[]): Promise<number> {
   const password = process.env["REDISCLI_AUTH"] ?? "";
   if (password === "") return runInSupervisorPod(invocation, argv);
   const { topology } = invocation;

@@ -3,17 +3,17 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describeError } from "../../base/errors.ts";
-import type { NodeRecords } from "../../runtimes/node-records.ts";
+import type { ClusterOnDiskState } from "../../runtimes/node-records.ts";
 import { getDirectiveValue, type NodeId } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import {
   isUnsupportedDataFormat,
   assertDataFormatSupported,
   assertDataWillBeLoaded,
-  type ServerFormatSupport,
+  type LoadableDataFormats,
 } from "./start-preconditions.ts";
 import { runBinary } from "../../engine/run-binary.ts";
-import { detectInstalledServer } from "../../engine/installed-server.ts";
+import { detectInstalledServerBuild } from "../../engine/installed-server.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 
 /**
@@ -24,9 +24,9 @@ import type { NodeProcess } from "../../cluster/snapshot.ts";
  * fork or a future version can read.
  * @throws {VedetteError} with a remediation; nothing was changed
  */
-export async function assertDataReadable(
+export async function assertServerCanLoadData(
   ctx: Context,
-  state: { records: NodeRecords; processes: readonly NodeProcess[] },
+  state: { records: ClusterOnDiskState; processes: readonly NodeProcess[] },
   starting: readonly NodeId[],
 ): Promise<void> {
   assertDataWillBeLoaded(ctx.topology, state, starting);
@@ -47,7 +47,10 @@ export async function assertDataReadable(
 }
 
 /** Returns those of the given nodes whose data format is too new for the installed server. */
-export async function findNodesWithUnreadableData(ctx: Context, nodes: readonly NodeId[]): Promise<NodeId[]> {
+export async function findNodesWithTooNewDataFormat(
+  ctx: Context,
+  nodes: readonly NodeId[],
+): Promise<NodeId[]> {
   const { redis } = await ctx.runtime.readRecords();
   const withData = redis.flatMap(({ node, format }) =>
     format && nodes.includes(node) ? [{ node, format }] : [],
@@ -66,13 +69,13 @@ export async function findNodesWithUnreadableData(ctx: Context, nodes: readonly 
 async function probeRdbSupport(
   ctx: Context,
   formats: readonly string[],
-): Promise<{ reader: ServerFormatSupport; isConclusive: boolean }> {
+): Promise<{ reader: LoadableDataFormats; isConclusive: boolean }> {
   const dir = await mkdtemp(join(tmpdir(), "vedette-read-"));
   try {
     const results = new Map<string, boolean | null>();
     for (const format of formats) results.set(format, await canReadRdbFormat(ctx, dir, format));
     const refuses = new Set(formats.filter((format) => results.get(format) === false));
-    const { version } = await detectInstalledServer(ctx, "checking the data format");
+    const { version } = await detectInstalledServerBuild(ctx, "checking the data format");
     return {
       reader: { version, unsupportedFormats: refuses },
       isConclusive: ![...results.values()].includes(null),

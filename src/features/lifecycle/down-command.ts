@@ -2,13 +2,13 @@ import { existsSync } from "node:fs";
 import { downOperation, cleanOperation } from "./down.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { openLenientContext } from "../../terminal/open-context.ts";
+import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { renderPlanSteps } from "../../terminal/render-steps.ts";
 
 /** Implements `vedette down`: stops the cluster and keeps its data. */
 export async function runDownCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
-  const ctx = openLenientContext(io, options);
+  const ctx = openPasswordOptionalContext(io, options);
   const request = { force: options.force === true };
   return runOperationInCli(invocation, ctx, downOperation, request, {
     plan: ({ steps }, colors) => renderPlanSteps("down", steps, colors),
@@ -20,7 +20,7 @@ export async function runDownCommand(invocation: Invocation): Promise<number> {
 /** Implements `vedette clean`: stops the cluster and deletes its data and state. Backups are kept. */
 export async function runCleanCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
-  const ctx = openLenientContext(io, options);
+  const ctx = openPasswordOptionalContext(io, options);
   const { name, backup } = ctx.topology;
   const backupNotice = existsSync(backup.dir) ? `Backups in ${backup.dir} are kept.\n` : "";
   const request = { wasStarted: ctx.runtime.wasStarted() };

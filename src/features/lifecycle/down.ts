@@ -1,5 +1,9 @@
 import type { OwnedResource } from "../../runtimes/runtime.ts";
-import { assertStopKeepsData, assertManagedForStop, observeBeforeStop } from "../../engine/preconditions.ts";
+import {
+  assertStopKeepsData,
+  assertStopTargetsManagedNodes,
+  observeBeforeStop,
+} from "../../engine/preconditions.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { describeRetainedData, planDown, assertDataFilesExist } from "./plan-down.ts";
@@ -41,7 +45,7 @@ export const cleanOperation: Operation<{ wasStarted: boolean }, CleanPlan, { del
   propose: async (ctx, { wasStarted }) => {
     // If nothing was started from here, the user presumably means the cluster that is listening on these
     // ports, which is not managed from here.
-    if (!wasStarted) assertManagedForStop(ctx, await observeCluster(ctx));
+    if (!wasStarted) assertStopTargetsManagedNodes(ctx, await observeCluster(ctx));
     const resources = await ctx.runtime.listOwnedResources();
     if (resources.length === 0) return { plan: { resources, steps: [] }, question: null };
     return {
@@ -62,7 +66,7 @@ export const cleanOperation: Operation<{ wasStarted: boolean }, CleanPlan, { del
  */
 export async function getDownSteps(ctx: Context, force: boolean): Promise<Step[]> {
   const snapshot = await observeBeforeStop(ctx);
-  assertManagedForStop(ctx, snapshot);
+  assertStopTargetsManagedNodes(ctx, snapshot);
   if (!force) {
     if (ctx.runtime.isLocal) assertDataFilesExist(ctx.topology, snapshot, await ctx.runtime.readRecords());
     const stopping = ctx.topology.redis.nodes.map(({ id }) => id);

@@ -1,17 +1,17 @@
-import { createEmptyKeyBaseline } from "../../cluster/key-count-drop.ts";
+import { createEmptyKeyCountBaseline } from "../../cluster/key-count-drop.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../base/errors.ts";
 import type { NodeId } from "../../config/topology.ts";
 import {
   assertOperationAllowed,
   withoutOwnOperation,
-  requireSnapshotMaster,
+  requireMajorityMasterNode,
 } from "../../engine/preconditions.ts";
 import { withLease, appendHistory, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import type { Operation } from "../../engine/operation.ts";
-import { KEY_COUNTS_RECORD } from "../../state/state-records.ts";
+import { KEY_COUNT_BASELINE_RECORD } from "../../state/state-records.ts";
 import type { Step } from "../../engine/steps.ts";
 import { pollLastValue } from "../../base/clock.ts";
 
@@ -75,7 +75,7 @@ export async function flushAll(ctx: Context, expectedMaster: NodeId): Promise<Fl
       );
     }
     await runSteps(ctx, "flush-all", lease, planFlush(master, keys));
-    await ctx.runtime.store.write(KEY_COUNTS_RECORD, createEmptyKeyBaseline(ctx.clock.now()));
+    await ctx.runtime.store.write(KEY_COUNT_BASELINE_RECORD, createEmptyKeyCountBaseline(ctx.clock.now()));
     const replicas = await waitForReplicaFlush(ctx, before);
     const ms = Math.round(ctx.clock.monotonic() - startedAt);
     const total = Object.values(keys).reduce((sum, count) => sum + count, 0);
@@ -94,7 +94,10 @@ export async function flushAll(ctx: Context, expectedMaster: NodeId): Promise<Fl
 function checkAndPreviewFlush(ctx: Context, snapshot: Snapshot): FlushPreview {
   const activity = `flushing ${ctx.topology.name}`;
   assertOperationAllowed(ctx, snapshot, { operation: "flushAll" }, activity);
-  return { master: requireSnapshotMaster(ctx, snapshot, activity).id, keys: getMasterKeyCounts(snapshot) };
+  return {
+    master: requireMajorityMasterNode(ctx, snapshot, activity).id,
+    keys: getMasterKeyCounts(snapshot),
+  };
 }
 
 /** Returns the key count per database on the master, which is shown before the confirmation prompt. */

@@ -1,12 +1,16 @@
 import { describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import type { NodeRecords, RedisRecord, SentinelRecord } from "../../runtimes/node-records.ts";
+import type {
+  ClusterOnDiskState,
+  RedisOnDiskState,
+  SentinelOnDiskState,
+} from "../../runtimes/node-records.ts";
 import { chooseInitialMaster, isInitialMasterRefusal } from "./initial-master.ts";
 
 const { topology } = buildDefaultCluster();
 const [MASTER, SLAVE_1, SLAVE_2, SLAVE_3] = topology.redis.nodes.map(({ host, port }) => ({ host, port }));
 
-function createRedisRecord(id: string, overrides: Partial<RedisRecord> = {}): RedisRecord {
+function createRedisRecord(id: string, overrides: Partial<RedisOnDiskState> = {}): RedisOnDiskState {
   const follows = id === "redis-master" ? null : (MASTER ?? null);
   return {
     node: id,
@@ -21,7 +25,7 @@ function createRedisRecord(id: string, overrides: Partial<RedisRecord> = {}): Re
   };
 }
 
-function createSentinelRecord(n: number, overrides: Partial<SentinelRecord> = {}): SentinelRecord {
+function createSentinelRecord(n: number, overrides: Partial<SentinelOnDiskState> = {}): SentinelOnDiskState {
   return { node: `redis-sentinel-${n}`, hasConfig: true, master: MASTER ?? null, epoch: 0, ...overrides };
 }
 
@@ -32,10 +36,10 @@ const NO_STATE = { hasConfig: false, master: null };
  * position.
  */
 function createRecords(
-  nodes: Partial<RedisRecord>[] = [],
-  sentinels: Partial<SentinelRecord>[] = [],
-  positions: NodeRecords["positions"] = null,
-): NodeRecords {
+  nodes: Partial<RedisOnDiskState>[] = [],
+  sentinels: Partial<SentinelOnDiskState>[] = [],
+  positions: ClusterOnDiskState["positions"] = null,
+): ClusterOnDiskState {
   return {
     redis: topology.redis.nodes.map(({ id }, index) => createRedisRecord(id, nodes[index])),
     sentinels: [1, 2, 3].map((n, index) => createSentinelRecord(n, sentinels[index])),
@@ -43,21 +47,21 @@ function createRecords(
   };
 }
 
-const createEmptyRecords = (): NodeRecords =>
+const createEmptyRecords = (): ClusterOnDiskState =>
   createRecords(
     Array.from({ length: 4 }, () => ({ hasConfig: false, replicaOf: null, hasData: false, dataId: null })),
     [NO_STATE, NO_STATE, NO_STATE],
   );
 
 /** The node records after a failover to `redis-slave-1` at epoch 1, which all nodes have seen. */
-const afterFailover: Partial<RedisRecord>[] = [
+const afterFailover: Partial<RedisOnDiskState>[] = [
   { replicaOf: SLAVE_1 ?? null, epoch: 1 },
   { replicaOf: null, epoch: 1 },
   { replicaOf: SLAVE_1 ?? null, epoch: 1 },
   { replicaOf: SLAVE_1 ?? null, epoch: 1 },
 ];
 
-function getRefusalReason(input: NodeRecords): string | null {
+function getRefusalReason(input: ClusterOnDiskState): string | null {
   const result = chooseInitialMaster(topology, input, null);
   return isInitialMasterRefusal(result) ? result.reason : null;
 }

@@ -1,5 +1,5 @@
 import type { Address } from "../../cluster/snapshot.ts";
-import type { NodeRecords, RedisRecord } from "../../runtimes/node-records.ts";
+import type { ClusterOnDiskState, RedisOnDiskState } from "../../runtimes/node-records.ts";
 import type { InitialMaster } from "../../runtimes/node-host.ts";
 import {
   getSentinelMajority,
@@ -26,7 +26,7 @@ export interface InitialMasterRefusal {
  */
 export function chooseInitialMaster(
   topology: Topology,
-  records: NodeRecords,
+  records: ClusterOnDiskState,
   force: NodeId | null,
 ): InitialMaster | InitialMasterRefusal {
   const epoch = findHighestEpoch(records);
@@ -45,7 +45,7 @@ export function chooseInitialMaster(
  */
 function chooseForcedMaster(
   topology: Topology,
-  records: NodeRecords,
+  records: ClusterOnDiskState,
   force: NodeId,
   epoch: number,
 ): InitialMaster {
@@ -66,7 +66,7 @@ export function isInitialMasterRefusal(
 }
 
 /** Returns true if no Sentinel or node has any persisted state or data. */
-function isNewCluster(records: NodeRecords): boolean {
+function isNewCluster(records: ClusterOnDiskState): boolean {
   return (
     !records.sentinels.some((each) => each.hasConfig) &&
     !records.redis.some((each) => each.hasConfig || each.hasData)
@@ -79,7 +79,7 @@ function isNewCluster(records: NodeRecords): boolean {
  */
 function chooseFromSentinelState(
   topology: Topology,
-  records: NodeRecords,
+  records: ClusterOnDiskState,
   epoch: number,
 ): InitialMaster | null {
   const last = findLastRecordedMaster(records);
@@ -91,7 +91,9 @@ function chooseFromSentinelState(
 }
 
 /** Returns the master at the highest epoch in the surviving Sentinel files, and the number of those files. */
-function findLastRecordedMaster(records: NodeRecords): (InitialMaster & { sentinelCount: number }) | null {
+function findLastRecordedMaster(
+  records: ClusterOnDiskState,
+): (InitialMaster & { sentinelCount: number }) | null {
   const known = records.sentinels.filter((each) => each.hasConfig && each.master !== null);
   const highest = Math.max(-1, ...known.map((each) => each.epoch));
   const master = known.find((each) => each.epoch === highest)?.master;
@@ -104,7 +106,7 @@ function findLastRecordedMaster(records: NodeRecords): (InitialMaster & { sentin
  */
 function chooseFromNodeRecords(
   topology: Topology,
-  records: NodeRecords,
+  records: ClusterOnDiskState,
   epoch: number,
 ): InitialMaster | InitialMasterRefusal {
   const votes = new Map<NodeId, number>();
@@ -153,7 +155,7 @@ function chooseFromNodeRecords(
   return { master: getNodeAddress(topology, chosen), epoch };
 }
 
-function getRecordedMaster(topology: Topology, record: RedisRecord): NodeId | null {
+function getRecordedMaster(topology: Topology, record: RedisOnDiskState): NodeId | null {
   if (!record.hasConfig) return null;
   if (record.replicaOf === null) return record.node;
   return findNodeByAddress(topology, record.replicaOf.host, record.replicaOf.port)?.id ?? null;
@@ -163,7 +165,7 @@ function getRecordedMaster(topology: Topology, record: RedisRecord): NodeId | nu
  * Returns the highest config epoch in any record. Newly configured Sentinels must start at this epoch or
  * later, because a starting node does not trust Sentinels with an epoch below its own.
  */
-export function findHighestEpoch(records: NodeRecords): number {
+export function findHighestEpoch(records: ClusterOnDiskState): number {
   return Math.max(
     0,
     records.positions?.epoch ?? 0,
@@ -172,7 +174,7 @@ export function findHighestEpoch(records: NodeRecords): number {
   );
 }
 
-function describeRecords(topology: Topology, records: NodeRecords): string[] {
+function describeRecords(topology: Topology, records: ClusterOnDiskState): string[] {
   const sentinels = records.sentinels.map((sentinel) =>
     sentinel.hasConfig && sentinel.master !== null
       ? `${sentinel.node}: recorded ${formatNodeOrAddress(topology, sentinel.master)} as master at config epoch ${sentinel.epoch}`
@@ -198,9 +200,9 @@ function describeRecords(topology: Topology, records: NodeRecords): string[] {
 
 function findRecordByAddress(
   topology: Topology,
-  records: NodeRecords,
+  records: ClusterOnDiskState,
   address: Address,
-): RedisRecord | undefined {
+): RedisOnDiskState | undefined {
   const node = findNodeByAddress(topology, address.host, address.port);
   return records.redis.find((each) => each.node === node?.id);
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { renderSystemdUnit } from "./systemd-unit.ts";
 import { parseTopology } from "../../config/load-topology.ts";
-import { getEnableServiceCommands, writeServiceUnit } from "./install-service.ts";
+import { getEnableSystemdUnitCommands, writeSystemdUnit } from "./install-service.ts";
 
 let directory: string;
 beforeEach(() => {
@@ -16,7 +16,7 @@ const createTopology = (file: string) => parseTopology("name: shop\n", file, "ve
 const renderUnit = (file: string, node: string) =>
   renderSystemdUnit(createTopology(file), { node, vedette: "/v/vedette.js", path: [], user: "app" });
 const write = (file: string, node: string) =>
-  writeServiceUnit(
+  writeSystemdUnit(
     createTopology(file),
     { directory, user: false },
     "vedette-shop.service",
@@ -35,10 +35,10 @@ describe("systemd unit installation", () => {
   });
 
   it("enables the unit in the matching systemd instance without starting it", () => {
-    expect(getEnableServiceCommands({ directory, user: false }, "u.service")).toEqual([
+    expect(getEnableSystemdUnitCommands({ directory, user: false }, "u.service")).toEqual([
       ["systemctl", "daemon-reload"],
       ["systemctl", "enable", "u.service"],
     ]);
-    expect(getEnableServiceCommands({ directory, user: true }, "u.service").flat()).toContain("--user");
+    expect(getEnableSystemdUnitCommands({ directory, user: true }, "u.service").flat()).toContain("--user");
   });
 });

@@ -11,17 +11,17 @@ import { readTextIfExists, writePublicFileAtomic } from "../../engine/write-file
 const SYSTEMCTL_TIMEOUT_MS = 30_000;
 
 /** The directory of a systemd unit, and the systemd instance that loads it. */
-export interface UnitLocation {
+export interface SystemdUnitLocation {
   directory: string;
   /** True for the user's systemd instance (`systemctl --user`), false for the system's. */
   user: boolean;
 }
 
 /**
- * Returns the `systemctl` commands that reload systemd and enable the unit. `enableService` runs exactly
+ * Returns the `systemctl` commands that reload systemd and enable the unit. `enableSystemdUnit` runs exactly
  * these.
  */
-export function getEnableServiceCommands({ user }: UnitLocation, unit: string): string[][] {
+export function getEnableSystemdUnitCommands({ user }: SystemdUnitLocation, unit: string): string[][] {
   const systemctl = user ? ["systemctl", "--user"] : ["systemctl"];
   return [
     [...systemctl, "daemon-reload"],
@@ -38,9 +38,9 @@ export function hasSystemd(): boolean {
  * Writes a systemd unit file and returns its path.
  * @throws {UsageError} if a unit of the same name belongs to another configuration file
  */
-export function writeServiceUnit(
+export function writeSystemdUnit(
   topology: Topology,
-  { directory }: UnitLocation,
+  { directory }: SystemdUnitLocation,
   unit: string,
   text: string,
 ): string {
@@ -59,8 +59,8 @@ export function writeServiceUnit(
 }
 
 /** Reloads systemd and enables the unit, without starting it. */
-export async function enableService(location: UnitLocation, unit: string): Promise<void> {
-  for (const [binary = "", ...args] of getEnableServiceCommands(location, unit)) {
+export async function enableSystemdUnit(location: SystemdUnitLocation, unit: string): Promise<void> {
+  for (const [binary = "", ...args] of getEnableSystemdUnitCommands(location, unit)) {
     try {
       await promisify(execFile)(binary, args, { timeout: SYSTEMCTL_TIMEOUT_MS });
     } catch (cause) {

@@ -6,18 +6,18 @@ import {
   assertStopKeepsData,
   assertLegacyAccessUnchanged,
   assertManagedCluster,
-  assertManagedForStop,
+  assertStopTargetsManagedNodes,
   assertNoResourceConflicts,
   assertAccessSettingsUnchanged,
   assertNoInterruptedRestore,
   observeBeforeStop,
   assertForceMasterAllowed,
 } from "../../engine/preconditions.ts";
-import { loadEffectiveContext, requireNode, withLease, type Context } from "../../engine/context.ts";
+import { loadContextForRunningNodes, requireNode, withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
-import { planPreserveOtherNodes, planNodeStart } from "./plan-up.ts";
-import { assertDataFilesExist, planBeforeStop } from "./plan-down.ts";
-import { assertDataReadable } from "./data-compatibility.ts";
+import { planPreserveOtherNodesData, planNodeStart } from "./plan-up.ts";
+import { assertDataFilesExist, planSaveBeforeStop } from "./plan-down.ts";
+import { assertServerCanLoadData } from "./data-compatibility.ts";
 import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-run.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
@@ -41,7 +41,7 @@ export async function startNode(ctx: Context, id: NodeId, force: boolean): Promi
     const initialMaster = chooseInitialMaster(ctx.topology, records, forced);
     await runSteps(ctx, `start ${id}`, lease, [
       { do: "bind-state-dir" },
-      ...planPreserveOtherNodes({ force: forced, records, now: ctx.clock.now() }),
+      ...planPreserveOtherNodesData({ force: forced, records, now: ctx.clock.now() }),
       ...planNodeStart(node, isInitialMasterRefusal(initialMaster) ? null : initialMaster, force),
     ]);
   });
@@ -63,13 +63,13 @@ export const startOperation: Operation<NodeRequest, object, { node: NodeId; stat
 };
 
 /** Stops one node. With `force`, it kills the process. */
-export const stopOperation: Operation<
+export const stopNodeOperation: Operation<
   NodeRequest,
   { isMaster: boolean },
   { node: NodeId; state: "stopped" }
 > = {
   propose: async (ctx, { node }) => {
-    const snapshot = await observeCluster(await loadEffectiveContext(ctx));
+    const snapshot = await observeCluster(await loadContextForRunningNodes(ctx));
     const isMaster = isActingMaster(snapshot, node);
     const text =
       snapshot.master?.node === node
@@ -91,7 +91,7 @@ export const stopOperation: Operation<
 export async function stopNode(ctx: Context, id: NodeId, force: boolean, mayBeMaster = true): Promise<void> {
   await withLease(ctx, `stop ${id}`, "stop", async (lease) => {
     const snapshot = await observeBeforeStop(ctx);
-    assertManagedForStop(ctx, snapshot, id);
+    assertStopTargetsManagedNodes(ctx, snapshot, id);
     if (!mayBeMaster && isActingMaster(snapshot, id))
       throw createRefusalError(
         `stopping ${id}: the node has become the master since the command started`,
@@ -160,7 +160,7 @@ async function assertNodeCanStart(ctx: Context, id: NodeId): Promise<void> {
   await assertAccessSettingsUnchanged(ctx, `starting ${id}`, others);
   const process = processes.find(({ node }) => node === id);
   if (process?.state === "stopped") await assertNoResourceConflicts(ctx, [id]);
-  await assertDataReadable(ctx, { records, processes }, [id]);
+  await assertServerCanLoadData(ctx, { records, processes }, [id]);
 }
 
 async function planNodeStop(
@@ -177,7 +177,7 @@ async function planNodeStop(
     assertDataFilesExist(ctx.topology, snapshot, await ctx.runtime.readRecords());
   return [
     { do: "set-desired-state", nodes: [id], up: desiredState },
-    ...(force ? [] : planBeforeStop(snapshot, id)),
+    ...(force ? [] : planSaveBeforeStop(snapshot, id)),
     createStopStep(id, force ? "kill" : "graceful"),
   ];
 }

@@ -2,7 +2,7 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import { isPersistenceDisabled, type NodeId, type Topology } from "../../config/topology.ts";
 import { listAuxServices } from "../../config/aux-services.ts";
 import type { Step } from "../../engine/steps.ts";
-import type { NodeRecords } from "../../runtimes/node-records.ts";
+import type { ClusterOnDiskState } from "../../runtimes/node-records.ts";
 import { createRefusalError } from "../../base/errors.ts";
 import { createStopStep } from "../../engine/common-steps.ts";
 
@@ -38,7 +38,7 @@ export function planDown(
     ...snapshot.auxServices.filter(({ pid }) => pid !== null).map(({ node }) => stop(node)),
     ...sentinels.map((node) => stop(node.id)),
     ...droppedNodes.map(stop),
-    ...redis.flatMap(({ id }) => [...(force ? [] : planBeforeStop(snapshot, id)), stop(id)]),
+    ...redis.flatMap(({ id }) => [...(force ? [] : planSaveBeforeStop(snapshot, id)), stop(id)]),
   ];
 }
 
@@ -47,7 +47,7 @@ export function planDown(
  * is short. Returns no step for an unreachable node: the caller has already verified that it does not hold
  * the only copy of any data.
  */
-export function planBeforeStop({ nodes }: Snapshot, id: NodeId): Step[] {
+export function planSaveBeforeStop({ nodes }: Snapshot, id: NodeId): Step[] {
   const isUp = nodes.some(({ node, state }) => node === id && state === "up");
   return isUp ? [{ do: "persist-data", node: id }] : [];
 }
@@ -73,7 +73,7 @@ export function describeRetainedData(topology: Topology, steps: readonly Step[])
 export function assertDataFilesExist(
   { name, redis }: Topology,
   { nodes }: Snapshot,
-  records: NodeRecords,
+  records: ClusterOnDiskState,
 ): void {
   const hasKeys = nodes.some(({ keys }) => Object.values(keys ?? {}).some((count) => count > 0));
   const hasFiles = records.redis.some(({ hasData }) => hasData);

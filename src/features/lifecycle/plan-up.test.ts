@@ -6,14 +6,14 @@ import {
   buildDefaultCluster,
 } from "../../../test/support/cluster-builder.ts";
 import { VedetteError } from "../../base/errors.ts";
-import type { NodeRecords } from "../../runtimes/node-records.ts";
+import type { ClusterOnDiskState } from "../../runtimes/node-records.ts";
 import type { Topology } from "../../config/topology.ts";
 import { planUp, type UpPlanInputs } from "./plan-up.ts";
 import type { Step } from "../../engine/steps.ts";
 
 const MASTER = { host: "127.0.0.1", port: 6379 };
 
-function createRecords(topology: Topology, known: boolean): NodeRecords {
+function createRecords(topology: Topology, known: boolean): ClusterOnDiskState {
   return {
     redis: topology.redis.nodes.map(({ id }, index) => ({
       node: id,
@@ -127,7 +127,7 @@ describe("up on a running cluster", () => {
 
   it("starts the master that the Sentinels recorded before the other nodes", () => {
     const recordedMaster = { host: "127.0.0.1", port: 6381 };
-    const after: NodeRecords = {
+    const after: ClusterOnDiskState = {
       ...existingRecords,
       sentinels: existingRecords.sentinels.map((each) => ({ ...each, master: recordedMaster, epoch: 1 })),
     };
@@ -166,7 +166,7 @@ describe("up on a running cluster", () => {
 });
 
 describe("up when the master is ambiguous", () => {
-  const sentinelStateLost: NodeRecords = {
+  const sentinelStateLost: ClusterOnDiskState = {
     ...createRecords(topology, true),
     sentinels: topology.sentinel.nodes.map(({ id }) => ({
       node: id,
@@ -175,7 +175,7 @@ describe("up when the master is ambiguous", () => {
       epoch: 0,
     })),
   };
-  const conflicting: NodeRecords = {
+  const conflicting: ClusterOnDiskState = {
     ...sentinelStateLost,
     redis: sentinelStateLost.redis.map((each, index) =>
       index < 2 ? { ...each, replicaOf: null } : { ...each, hasConfig: false },

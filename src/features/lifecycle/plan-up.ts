@@ -1,8 +1,8 @@
 import { isExternalMaster } from "../../cluster/external-master.ts";
 import type { Address, AuxServiceStatus, NodeProcess } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
-import type { AuxServiceChange } from "../../runtimes/aux-service-host.ts";
-import type { NodeRecords } from "../../runtimes/node-records.ts";
+import type { PendingAuxServiceChange } from "../../runtimes/aux-service-host.ts";
+import type { ClusterOnDiskState } from "../../runtimes/node-records.ts";
 import type { InitialMaster } from "../../runtimes/node-host.ts";
 import { findNodeByAddress, type ClusterNode, type NodeId, type Topology } from "../../config/topology.ts";
 import { chooseInitialMaster, isInitialMasterRefusal } from "./initial-master.ts";
@@ -13,7 +13,7 @@ import { planAuxServiceUpdate, createStopStep, SETTLE_TIMEOUT_MS } from "../../e
 /** The observed state from which `up` computes its plan. */
 export interface UpPlanInputs {
   processes: NodeProcess[];
-  records: NodeRecords;
+  records: ClusterOnDiskState;
   /** Nodes whose running configuration differs from the topology's. */
   changed: NodeId[];
   /** Whether the topology enables the supervisor. If false, the plan does not start it. */
@@ -30,7 +30,7 @@ export interface UpPlanInputs {
   /** Whether to disable the legacy access left by an access migration, because clients no longer need it. */
   closesLegacyAccess?: boolean;
   auxServices: AuxServiceStatus[];
-  auxServiceChanges: AuxServiceChange[];
+  auxServiceChanges: PendingAuxServiceChange[];
 }
 
 /**
@@ -71,7 +71,7 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
     // Record this first, so that no node starts with legacy users and the supervisor can finish if this
     // command is killed.
     ...(inputs.closesLegacyAccess === true ? [{ do: "mark-legacy-access-closing" } as const] : []),
-    ...planPreserveOtherNodes(inputs),
+    ...planPreserveOtherNodesData(inputs),
     ...[...sentinels, ...redis].map((node): Step => ({ do: "prepare", node: node.id, initialMaster })),
     ...findNodesToReset(inputs).map((node): Step => ({ do: "reset-role", node })),
     { do: "set-desired-state", nodes: [...nodeIds, ...availableServices], up: true },
@@ -119,7 +119,7 @@ export function planNodeStart(
  * Plans preserving the data of all nodes except a forced master. They will resync from it, so a wrong choice
  * would otherwise destroy the only good data.
  */
-export function planPreserveOtherNodes({
+export function planPreserveOtherNodesData({
   force,
   records,
   now,

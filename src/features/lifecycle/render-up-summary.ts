@@ -2,7 +2,7 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { Topology } from "../../config/topology.ts";
 import { describeSecretSource, getTlsFiles } from "../../config/settings/security-settings.ts";
-import { renderAuxServiceUrls, type PasswordFiles } from "../../terminal/render-aux-services.ts";
+import { renderAuxServiceUrls, type MonitoringPasswordFiles } from "../../terminal/render-aux-services.ts";
 import type { Colors } from "../../terminal/colors.ts";
 
 /**
@@ -17,7 +17,7 @@ export function renderUpSummary(
     ms: number;
     colors: Colors;
     via: "make" | "vedette";
-    passwords?: PasswordFiles;
+    passwords?: MonitoringPasswordFiles;
   },
 ): string {
   const { steps, ms, colors, via } = options;

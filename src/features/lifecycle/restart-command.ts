@@ -5,7 +5,7 @@ import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { openContextForStart } from "../../terminal/open-context.ts";
 import { parseWaitOption } from "../../terminal/options.ts";
-import { createInterruptSignal } from "../../terminal/io.ts";
+import { createInterruptAbortSignal } from "../../terminal/io.ts";
 
 /** Implements `vedette restart`: restarts one node, all nodes in turn, or all nodes at once. */
 export async function runRestartCommand(invocation: Invocation): Promise<number> {
@@ -16,7 +16,7 @@ export async function runRestartCommand(invocation: Invocation): Promise<number>
     plan: renderRestartPlan,
     result: renderRestartResult,
     createSignal: (plan) =>
-      createInterruptSignal(
+      createInterruptAbortSignal(
         io,
         `restarting ${request.node ?? ctx.topology.name}`,
         describeInterruptHandling(plan),

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
-import { describeSlowStart } from "./restart-warnings.ts";
+import { describeLongDataLoadTime } from "./restart-warnings.ts";
 
 function getWarning(lastMs: number, overrides: Partial<RedisStatus> = {}, delay = "0"): string | null {
   const fixture = createClusterBuilder()
@@ -9,7 +9,7 @@ function getWarning(lastMs: number, overrides: Partial<RedisStatus> = {}, delay 
     .sentinels(1);
   const [node] = fixture.topology.redis.nodes;
   const [status] = fixture.snapshot.nodes;
-  return status === undefined ? "no node status" : describeSlowStart(node, status, lastMs);
+  return status === undefined ? "no node status" : describeLongDataLoadTime(node, status, lastMs);
 }
 
 it("gives no warning for a start that takes less than five seconds", () => {

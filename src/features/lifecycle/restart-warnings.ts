@@ -1,7 +1,7 @@
 import prettyBytes from "pretty-bytes";
 import prettyMs from "pretty-ms";
 import { estimateEvictedBytes } from "../../cluster/eviction.ts";
-import { loadEffectiveContext, type Context } from "../../engine/context.ts";
+import { loadContextForRunningNodes, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { formatBytes } from "../../base/units.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
@@ -14,7 +14,7 @@ import { LogReader } from "../../runtimes/logs/log-reader.ts";
  */
 export async function getEvictionWarning(ctx: Context): Promise<string | null> {
   if (!(await hasPendingMemoryChange(ctx))) return null;
-  const { nodes, master: reportedMaster } = await observeCluster(await loadEffectiveContext(ctx));
+  const { nodes, master: reportedMaster } = await observeCluster(await loadContextForRunningNodes(ctx));
   // the master is no longer in the topology, which another check refuses
   if (reportedMaster !== null && reportedMaster.node === null) return null;
   const master = nodes.find(({ role }) => role === "master");
@@ -54,7 +54,7 @@ const DB_LOADED_PATTERN = /DB loaded from (?:disk|append only file): ([\d.]+) se
  * Returns a warning if the node will be slow to start, such as `redis-master took 1m 42s to load its data at
  * its last start`. Returns null otherwise.
  */
-export async function getSlowStartWarning(
+export async function getLongDataLoadWarning(
   ctx: Context,
   { nodes }: Snapshot,
   id: NodeId,
@@ -66,7 +66,7 @@ export async function getSlowStartWarning(
   const lastLoadSeconds = lines
     .map(({ message }) => DB_LOADED_PATTERN.exec(message)?.[1])
     .findLast((each) => each !== undefined);
-  return describeSlowStart(node, status, Number(lastLoadSeconds ?? 0) * 1000);
+  return describeLongDataLoadTime(node, status, Number(lastLoadSeconds ?? 0) * 1000);
 }
 
 /**
@@ -74,7 +74,7 @@ export async function getSlowStartWarning(
  * @param lastLoadMs the duration of the last load. The data may have grown since, so a lower bound from the
  *   current size is also considered.
  */
-export function describeSlowStart(
+export function describeLongDataLoadTime(
   node: RedisNode,
   { memoryBytes, keys }: RedisStatus,
   lastLoadMs: number,

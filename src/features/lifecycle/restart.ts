@@ -2,20 +2,20 @@ import { getSwitchoverReadyTimeoutMs } from "../../cluster/switchover-preconditi
 import { checkPreconditions } from "../../cluster/check-preconditions.ts";
 import { listConvergenceIssues, listNodeConvergenceIssues } from "../../cluster/convergence.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { getMasterName, findReachableMaster } from "../../cluster/cluster-view.ts";
+import { getReportedMasterIdOrAddress, findReachableMaster } from "../../cluster/cluster-view.ts";
 import { VedetteError, createRefusalError } from "../../base/errors.ts";
 import { listAllNodes, type NodeId } from "../../config/topology.ts";
 import { awaitCluster } from "../../engine/actions/await-cluster.ts";
-import { loadEffectiveContext, requireNode, type Context } from "../../engine/context.ts";
+import { loadContextForRunningNodes, requireNode, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { bringClusterDown } from "./down.ts";
-import { getEvictionWarning, getSlowStartWarning } from "./restart-warnings.ts";
+import { getEvictionWarning, getLongDataLoadWarning } from "./restart-warnings.ts";
 import { assertNodeCanRestart, restartNode } from "./node-operations.ts";
 import { switchOverBeforeRestart, performRollingRestart } from "./rolling-restart.ts";
 import { planRollingRestart, type RestartPlan } from "./plan-restart.ts";
-import { assertManagedForStop, assertAccessSettingsUnchanged } from "../../engine/preconditions.ts";
+import { assertStopTargetsManagedNodes, assertAccessSettingsUnchanged } from "../../engine/preconditions.ts";
 import { assertClusterCanRestart, bringClusterUp } from "./up.ts";
-import { createImpactPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
+import { createImpactConfirmationPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
 import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 
 export interface RestartRequest {
@@ -54,7 +54,7 @@ export const restartOperation: Operation<RestartRequest, RestartPlan, RestartRes
     const startedAt = ctx.clock.monotonic();
     const restarted =
       node === null ? await restartAll(ctx, plan, signal) : await restartOne(ctx, node, plan, waitMs, signal);
-    const master = getMasterName(await observeCluster(ctx));
+    const master = getReportedMasterIdOrAddress(await observeCluster(ctx));
     const seconds = Math.round((ctx.clock.monotonic() - startedAt) / 100) / 10;
     return { restarted, master, seconds };
   },
@@ -63,11 +63,11 @@ export const restartOperation: Operation<RestartRequest, RestartPlan, RestartRes
 async function proposeClusterRestart(ctx: Context, request: RestartRequest): Promise<Proposal<RestartPlan>> {
   const { topology } = ctx;
   const activity = `restarting ${topology.name}`;
-  const running = await observeCluster(await loadEffectiveContext(ctx));
+  const running = await observeCluster(await loadContextForRunningNodes(ctx));
   const everyNode = listAllNodes(topology).map(({ id }) => id);
   const planDefaults = { order: everyNode, switchoverFrom: null };
   if ([...running.nodes, ...running.sentinels].every(({ pid }) => pid === null)) {
-    assertManagedForStop(ctx, running);
+    assertStopTargetsManagedNodes(ctx, running);
     return { plan: { strategy: "start", ...planDefaults, costs: [] }, question: null };
   }
   if (request.allAtOnce) {
@@ -80,17 +80,17 @@ async function proposeClusterRestart(ctx: Context, request: RestartRequest): Pro
         "add that node to vedette.yaml again, or first promote another node with `vedette switchover --to NODE`",
       );
     const slowStartWarning =
-      master?.node == null ? null : await getSlowStartWarning(ctx, running, master.node);
+      master?.node == null ? null : await getLongDataLoadWarning(ctx, running, master.node);
     const costs = [
       "clients cannot read or write for several seconds",
       slowStartWarning,
       evictionWarning,
     ].filter((cost) => cost !== null);
-    const question = createImpactPrompt(costs, `Restart all nodes of ${topology.name} at once?`);
+    const question = createImpactConfirmationPrompt(costs, `Restart all nodes of ${topology.name} at once?`);
     return { plan: { strategy: "all-at-once", ...planDefaults, costs }, question };
   }
   const plan = await prepareRollingRestart(ctx, await assertReadyForRollingRestart(ctx, activity), everyNode);
-  return { plan, question: createImpactPrompt(plan.costs, "Restart the nodes one at a time?") };
+  return { plan, question: createImpactConfirmationPrompt(plan.costs, "Restart the nodes one at a time?") };
 }
 
 /**
@@ -170,7 +170,7 @@ export function needsIntervention({
 async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<RestartPlan>> {
   requireNode(ctx.topology, id);
   await assertNodeCanRestart(ctx, id); // check before the switchover
-  const snapshot = await observeCluster(await loadEffectiveContext(ctx));
+  const snapshot = await observeCluster(await loadContextForRunningNodes(ctx));
   const evictionWarning = await getEvictionWarning(ctx);
   const plan: RestartPlan = {
     strategy: "rolling",
@@ -178,7 +178,7 @@ async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<Re
     switchoverFrom: null,
     costs: evictionWarning === null ? [] : [evictionWarning],
   };
-  const question = createImpactPrompt(plan.costs, `Restart ${id}?`);
+  const question = createImpactConfirmationPrompt(plan.costs, `Restart ${id}?`);
   if (snapshot.master?.node !== id) return { plan, question };
   if (findReachableMaster(snapshot)?.node !== id) return { plan: { ...plan, asMaster: true }, question };
   const refusal = checkPreconditions(ctx.topology, await observeCluster(ctx), {
@@ -187,7 +187,7 @@ async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<Re
     lastMoveAt: null,
   });
   if (refusal === null) return { plan: { ...plan, switchoverFrom: id }, question };
-  const slowStartWarning = await getSlowStartWarning(ctx, snapshot, id);
+  const slowStartWarning = await getLongDataLoadWarning(ctx, snapshot, id);
   const costs = [
     `${id} is the master, and a switchover is not currently possible: ${refusal.reason}`,
     `clients cannot write until ${id} has restarted${slowStartWarning === null ? "" : `, and ${slowStartWarning}`}`,
@@ -195,7 +195,7 @@ async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<Re
   ];
   return {
     plan: { ...plan, asMaster: true, costs },
-    question: createImpactPrompt(costs, `Restart ${id} anyway?`),
+    question: createImpactConfirmationPrompt(costs, `Restart ${id} anyway?`),
   };
 }
 
@@ -225,7 +225,7 @@ async function restartOne(
 ): Promise<NodeId[]> {
   // If a failover happened during the confirmation prompt, a switchover might move the master back to this
   // node.
-  if (plan.switchoverFrom !== null && (getMasterName(await observeCluster(ctx)) ?? id) === id)
+  if (plan.switchoverFrom !== null && (getReportedMasterIdOrAddress(await observeCluster(ctx)) ?? id) === id)
     await switchOverBeforeRestart(ctx, id, signal);
   await restartNode(ctx, id, plan.asMaster === true);
   const expiresAt = ctx.clock.monotonic() + (waitMs ?? Infinity);

@@ -1,13 +1,13 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { parseTopology } from "../../config/load-topology.ts";
-import { findRestartedSuccessor } from "./rolling-restart.ts";
+import { findRestartedPromotableReplica } from "./rolling-restart.ts";
 
 it("chooses the first restarted node with a nonzero priority for an early switchover", () => {
   const yaml = "redis: { nodes: { redis-slave-1: { config: { replica-priority: 0 } } } }";
   const { topology } = parseTopology(yaml, "/srv/app/vedette.yaml", "vedette.yaml");
   const findSuccessor = (...pending: string[]) =>
-    findRestartedSuccessor(topology, buildDefaultCluster().snapshot, new Set(pending));
+    findRestartedPromotableReplica(topology, buildDefaultCluster().snapshot, new Set(pending));
   expect(findSuccessor("redis-master", "redis-slave-2", "redis-slave-3")).toBeUndefined();
   expect(findSuccessor("redis-master", "redis-slave-3")).toBe("redis-slave-2");
 });

@@ -6,7 +6,7 @@ import { describeError, VedetteError } from "../../base/errors.ts";
 import { getPersistenceInfo } from "../../redis/info.ts";
 import type { NodeId, RedisNode, Topology } from "../../config/topology.ts";
 import { awaitCluster } from "../../engine/actions/await-cluster.ts";
-import { withNode, type Context } from "../../engine/context.ts";
+import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { NodeBecameMasterError, restartNode } from "./node-operations.ts";
 import { computeRestartOrder } from "./plan-restart.ts";
 import { PreconditionError } from "../../engine/preconditions.ts";
@@ -49,7 +49,9 @@ export async function performRollingRestart(
       if (next === undefined) return restarted;
       const master = snapshot.master?.node ?? "";
       const earlySuccessor =
-        switchoverTiming === "first" ? findRestartedSuccessor(ctx.topology, snapshot, pending) : undefined;
+        switchoverTiming === "first"
+          ? findRestartedPromotableReplica(ctx.topology, snapshot, pending)
+          : undefined;
       if (next === master || (earlySuccessor !== undefined && pending.has(master))) {
         await switchOverBeforeRestart(ctx, master, signal, earlySuccessor ?? null);
         continue;
@@ -85,7 +87,7 @@ async function restartUnlessMaster(ctx: Context, id: NodeId): Promise<boolean> {
  * Returns the first already restarted node that may be promoted (priority above 0), or undefined if there is
  * none yet.
  */
-export function findRestartedSuccessor(
+export function findRestartedPromotableReplica(
   topology: Topology,
   { nodes }: Snapshot,
   pending: ReadonlySet<NodeId>,
@@ -148,7 +150,7 @@ const AOF_REWRITE_TIMEOUT_MS = 120_000;
  */
 async function waitForAofRewrites(ctx: Context, signal: AbortSignal): Promise<boolean> {
   const isRewriting = (node: RedisNode) =>
-    withNode(ctx, node, async (redis) => {
+    withNodeConnection(ctx, node, async (redis) => {
       const info = getPersistenceInfo(await queryInfo(redis, "persistence"));
       return info.aofRewriteInProgress === true || info.aofRewriteScheduled === true;
     }).catch(() => false); // the next step decides whether an unreachable node is a problem

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { parseTopology } from "../../config/load-topology.ts";
-import { resolveUpgradeImage, prepareServerChange } from "./server-version.ts";
+import { resolveUpgradeImage, prepareServerVersionChange } from "./server-version.ts";
 
 it.each([
   ["redis:7.4.2", "8.0.1", "redis:8.0.1"],
@@ -26,7 +26,7 @@ it("changes the configuration file only when write is called, and preserves its 
   const [file, text] = [join(dir, "vedette.yaml"), "name: cache\n"];
   writeFileSync(file, text, { mode: 0o640 });
   const { mode } = statSync(file);
-  const { topology, write } = prepareServerChange(
+  const { topology, write } = prepareServerVersionChange(
     parseTopology(text, file, "vedette.yaml").topology,
     "/opt/redis/bin",
   );

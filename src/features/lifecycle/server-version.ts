@@ -21,7 +21,7 @@ export function resolveUpgradeImage({ images }: Topology, target: string): strin
  * Returns the topology with a different server binary directory or image. The configuration file is changed
  * only when `write` is called.
  */
-export function prepareServerChange(
+export function prepareServerVersionChange(
   topology: Topology,
   value: string | null,
 ): { topology: Topology; write: () => void } {

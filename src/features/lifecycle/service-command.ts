@@ -7,17 +7,17 @@ import { UsageError } from "../../base/errors.ts";
 import {
   SYSTEM_UNIT_DIR,
   getUserUnitDir,
-  enableService,
+  enableSystemdUnit,
   hasSystemd,
-  getEnableServiceCommands,
-  writeServiceUnit,
-  type UnitLocation,
+  getEnableSystemdUnitCommands,
+  writeSystemdUnit,
+  type SystemdUnitLocation,
 } from "./install-service.ts";
 import { renderSystemdUnit, getSystemdUnitName } from "./systemd-unit.ts";
 import { requireRedisBinaries, requireBinary, getEnvWithBinariesPath } from "../../runtimes/host/binaries.ts";
 import { resolvePackageFile } from "../../runtimes/host/package-files.ts";
 import { loadUntrustedTopology } from "../../config/load-topology.ts";
-import { OwnerSwitchRequiredError } from "../../config/file-ownership.ts";
+import { MustRunAsClusterOwnerError } from "../../config/file-ownership.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import type { Io } from "../../terminal/io.ts";
@@ -42,18 +42,18 @@ export async function runServiceInstallCommand({ io, options }: Invocation): Pro
   });
   if (options.out !== undefined) {
     io.out(
-      `wrote ${writeServiceUnit(topology, { directory: resolve(options.out), user }, unit, text)}; the unit was not enabled in systemd`,
+      `wrote ${writeSystemdUnit(topology, { directory: resolve(options.out), user }, unit, text)}; the unit was not enabled in systemd`,
     );
     return 0;
   }
-  const location: UnitLocation = { directory: user ? getUserUnitDir() : SYSTEM_UNIT_DIR, user };
+  const location: SystemdUnitLocation = { directory: user ? getUserUnitDir() : SYSTEM_UNIT_DIR, user };
   const blocker = options.print ? null : findInstallBlocker(user);
   if (options.print || blocker !== null) {
     printUnit(io, location, unit, text, blocker);
     return 0;
   }
-  const file = writeServiceUnit(topology, location, unit, text);
-  await enableService(location, unit);
+  const file = writeSystemdUnit(topology, location, unit, text);
+  await enableSystemdUnit(location, unit);
   io.out(`wrote ${file} and enabled it: the cluster will start at boot`);
   io.out(`No process was started. ${formatStartHint(location, unit)}`);
   return 0;
@@ -67,7 +67,7 @@ function openForService(options: CliOptions): { topology: Topology; owner?: numb
   try {
     return { topology: loadTopologyFromOptions(options).topology };
   } catch (error) {
-    if (!(error instanceof OwnerSwitchRequiredError) || options.user === true) throw error;
+    if (!(error instanceof MustRunAsClusterOwnerError) || options.user === true) throw error;
     const runtime = options.runtime === undefined ? undefined : parseRuntimeKind(options.runtime);
     const { topology } = loadUntrustedTopology(options.file ?? null, process.cwd(), runtime);
     return { topology, owner: error.uid };
@@ -96,7 +96,13 @@ function findInstallBlocker(user: boolean): string | null {
 }
 
 /** Prints the unit to stdout, so that it can be redirected, and the installation instructions to stderr. */
-function printUnit(io: Io, location: UnitLocation, unit: string, text: string, blocker: string | null): void {
+function printUnit(
+  io: Io,
+  location: SystemdUnitLocation,
+  unit: string,
+  text: string,
+  blocker: string | null,
+): void {
   io.out(text);
   const sudo = location.user || isRoot() ? "" : "sudo ";
   const ownCommand = [process.execPath, resolvePackageFile("dist/vedette.js"), ...process.argv.slice(2)].map(
@@ -112,11 +118,11 @@ function printUnit(io: Io, location: UnitLocation, unit: string, text: string, b
   io.log(
     `  ${printCommand} 2>/dev/null | ${sudo}tee ${shellQuoteIfNeeded(join(location.directory, unit))} >/dev/null`,
   );
-  for (const command of getEnableServiceCommands(location, unit)) io.log(`  ${sudo}${command.join(" ")}`);
+  for (const command of getEnableSystemdUnitCommands(location, unit)) io.log(`  ${sudo}${command.join(" ")}`);
   io.log(formatStartHint(location, unit));
 }
 
-function formatStartHint({ user }: UnitLocation, unit: string): string {
+function formatStartHint({ user }: SystemdUnitLocation, unit: string): string {
   const start = user ? `systemctl --user start ${unit}` : `${isRoot() ? "" : "sudo "}systemctl start ${unit}`;
   const linger = user
     ? " To start the unit at boot instead of at your first login, run `loginctl enable-linger`."

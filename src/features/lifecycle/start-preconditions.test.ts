@@ -1,17 +1,17 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import type { DataFormat } from "../../runtimes/data-format.ts";
-import { assertDataFormatSupported, type ServerFormatSupport } from "./start-preconditions.ts";
+import type { OnDiskDataFormat } from "../../runtimes/data-format.ts";
+import { assertDataFormatSupported, type LoadableDataFormats } from "./start-preconditions.ts";
 
 const { topology } = buildDefaultCluster();
-const INSTALLED: ServerFormatSupport = {
+const INSTALLED: LoadableDataFormats = {
   version: "7.0.15",
   unsupportedFormats: new Set(["REDIS0012", "VALKEY080"]),
 };
 
 function getRefusal(
-  format: Partial<DataFormat>,
-  server: ServerFormatSupport = INSTALLED,
+  format: Partial<OnDiskDataFormat>,
+  server: LoadableDataFormats = INSTALLED,
   testTopology = topology,
 ): string | null {
   const fullFormat = { rdbHeader: "REDIS0010", serverVersion: "7.0.15", isMultiPartAof: true, ...format };

@@ -1,9 +1,9 @@
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
-import type { NodeRecords, RedisRecord } from "../../runtimes/node-records.ts";
-import type { OrphanedData } from "../../runtimes/orphaned-data.ts";
+import type { ClusterOnDiskState, RedisOnDiskState } from "../../runtimes/node-records.ts";
+import type { DataOrphaningSettingChange } from "../../runtimes/orphaned-data.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
-import type { DataFormat } from "../../runtimes/data-format.ts";
+import type { OnDiskDataFormat } from "../../runtimes/data-format.ts";
 
 /**
  * Refuses to start nodes that would not load their existing data because a setting has changed. This applies
@@ -14,7 +14,7 @@ import type { DataFormat } from "../../runtimes/data-format.ts";
  */
 export function assertDataWillBeLoaded(
   topology: Topology,
-  { records, processes }: { records: NodeRecords; processes: readonly NodeProcess[] },
+  { records, processes }: { records: ClusterOnDiskState; processes: readonly NodeProcess[] },
   starting: readonly NodeId[],
 ): void {
   // A running node counts even without files, because it saves its data when it shuts down.
@@ -31,11 +31,11 @@ export function assertDataWillBeLoaded(
   );
 }
 
-function formatNodeLine({ node, orphanedData }: RedisRecord): string {
+function formatNodeLine({ node, orphanedData }: RedisOnDiskState): string {
   return orphanedData === null ? `  ${node}` : `  ${node}: ${describeUnreadData(orphanedData)}`;
 }
 
-function describeUnreadData({ setting, oldValue, newValue, move }: OrphanedData): string {
+function describeUnreadData({ setting, oldValue, newValue, move }: DataOrphaningSettingChange): string {
   if (setting === "rename-command")
     return `its append-only file contains the command ${oldValue}, which the server would no longer recognize`;
   if (move === null) return `${setting} was ${oldValue} and is now ${newValue}`;
@@ -43,7 +43,7 @@ function describeUnreadData({ setting, oldValue, newValue, move }: OrphanedData)
   return `its data is in ${move.from}, but it would load data from ${move.to}${conflictText}`;
 }
 
-function suggestFix({ setting, oldValue, newValue, move }: OrphanedData): string {
+function suggestFix({ setting, oldValue, newValue, move }: DataOrphaningSettingChange): string {
   switch (setting) {
     case "dir":
     case "appenddirname":
@@ -61,7 +61,7 @@ function suggestFix({ setting, oldValue, newValue, move }: OrphanedData): string
 }
 
 /** The data formats that the server about to be started can load. */
-export interface ServerFormatSupport {
+export interface LoadableDataFormats {
   /** The server version, such as `7.0.15`, or null if it is unknown. */
   version: string | null;
   /** The RDB formats that would make the server exit. */
@@ -78,8 +78,8 @@ export interface ServerFormatSupport {
  */
 export function assertDataFormatSupported(
   { name, runtime }: Topology,
-  server: ServerFormatSupport,
-  records: readonly Pick<RedisRecord, "node" | "format">[],
+  server: LoadableDataFormats,
+  records: readonly Pick<RedisOnDiskState, "node" | "format">[],
 ): void {
   const unsupported = records.flatMap(({ node, format }) =>
     format !== null && isUnsupportedDataFormat(server, format) ? [{ node, format }] : [],
@@ -102,8 +102,8 @@ export function assertDataFormatSupported(
 
 /** Returns true if the server cannot load data in this format. */
 export function isUnsupportedDataFormat(
-  { version, unsupportedFormats }: ServerFormatSupport,
-  { rdbHeader, isMultiPartAof }: DataFormat,
+  { version, unsupportedFormats }: LoadableDataFormats,
+  { rdbHeader, isMultiPartAof }: OnDiskDataFormat,
 ): boolean {
   return (rdbHeader !== null && unsupportedFormats.has(rdbHeader)) || (isMultiPartAof && isBefore7(version));
 }
@@ -112,7 +112,7 @@ function isBefore7(version: string | null): boolean {
   return version !== null && Number.parseInt(version, 10) < 7;
 }
 
-function describeDataFormat(server: ServerFormatSupport, format: DataFormat): string {
+function describeDataFormat(server: LoadableDataFormats, format: OnDiskDataFormat): string {
   const writtenBy = describeWritingServer(server, format);
   const description =
     format.rdbHeader !== null && server.unsupportedFormats.has(format.rdbHeader)
@@ -126,8 +126,8 @@ function describeDataFormat(server: ServerFormatSupport, format: DataFormat): st
  * installed version, which cannot be the cause.
  */
 function describeWritingServer(
-  { version }: ServerFormatSupport,
-  { rdbHeader, serverVersion }: DataFormat,
+  { version }: LoadableDataFormats,
+  { rdbHeader, serverVersion }: OnDiskDataFormat,
 ): string | null {
   if (serverVersion === null || serverVersion === version) return null;
   return `${rdbHeader?.startsWith("VALKEY") === true ? "Valkey" : "Redis"} ${serverVersion}`;

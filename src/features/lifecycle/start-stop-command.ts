@@ -1,7 +1,7 @@
-import { startOperation, stopOperation } from "./node-operations.ts";
+import { startOperation, stopNodeOperation } from "./node-operations.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { openContextForStart, openLenientContext } from "../../terminal/open-context.ts";
+import { openContextForStart, openPasswordOptionalContext } from "../../terminal/open-context.ts";
 
 /** Implements `vedette start`: starts one node. */
 export async function runStartCommand(invocation: Invocation): Promise<number> {
@@ -19,7 +19,7 @@ export async function runStopCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
   const [node = ""] = args;
   const request = { node, force: options.force === true };
-  return runOperationInCli(invocation, openLenientContext(io, options), stopOperation, request, {
+  return runOperationInCli(invocation, openPasswordOptionalContext(io, options), stopNodeOperation, request, {
     ...(options.dryRun === true && {
       plan: () => `stop ${node} and keep it stopped until it is started manually`,
     }),

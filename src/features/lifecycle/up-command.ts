@@ -8,7 +8,7 @@ import type { Topology } from "../../config/topology.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { openContext, openContextForStart } from "../../terminal/open-context.ts";
-import type { PasswordFiles } from "../../terminal/render-aux-services.ts";
+import type { MonitoringPasswordFiles } from "../../terminal/render-aux-services.ts";
 import { renderUpSummary } from "./render-up-summary.ts";
 import { renderPlanSteps } from "../../terminal/render-steps.ts";
 import { isStartedByMake } from "../../terminal/io.ts";
@@ -41,7 +41,7 @@ export async function runUpCommand(invocation: Invocation): Promise<number> {
   });
 }
 
-function getPasswordFiles({ monitoring, stateDir }: Topology): PasswordFiles {
+function getPasswordFiles({ monitoring, stateDir }: Topology): MonitoringPasswordFiles {
   const { grafana = null, alertmanager = null } = monitoring ?? {};
   return {
     ...(grafana !== null && { grafana: grafana.passwordFile ?? getGrafanaPasswordFile(stateDir) }),

@@ -11,9 +11,9 @@ import {
   assertNoInterruptedRestore,
   assertForceMasterAllowed,
 } from "../../engine/preconditions.ts";
-import { EXTERNAL_MASTER_RECORD, PAUSE_RECORD } from "../../state/state-records.ts";
+import { EXTERNAL_MASTER_RECORD, FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
 import { ACCESS_MIGRATION_RECORD, LEGACY_ACCESS_RECORD } from "../../state/legacy-access-record.ts";
-import { ROTATION_RECORD } from "../../state/rotation-record.ts";
+import { PASSWORD_ROTATION_RECORD } from "../../state/rotation-record.ts";
 import type { RecoveryProcess } from "../../runtimes/runtime.ts";
 import { concludeSwitchover } from "../failover/switchover/conclude-switchover.ts";
 import { withLease, type Context } from "../../engine/context.ts";
@@ -26,11 +26,15 @@ import {
   type AccessMigrationOptions,
 } from "../security/access-migration/access-migration.ts";
 import { planUp } from "./plan-up.ts";
-import { assertDataReadable } from "./data-compatibility.ts";
+import { assertServerCanLoadData } from "./data-compatibility.ts";
 import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-run.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
-import { createImpactPrompt, type ConfirmationPrompt, type Operation } from "../../engine/operation.ts";
+import {
+  createImpactConfirmationPrompt,
+  type ConfirmationPrompt,
+  type Operation,
+} from "../../engine/operation.ts";
 import { securityExecutors } from "../security/security-executors.ts";
 
 export interface UpOptions extends AccessMigrationOptions {
@@ -69,12 +73,12 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
   const running = processes.filter(({ state }) => state === "running").map(({ node }) => node);
   const pendingOnRunning = new Map(running.map((node) => [node, pending.get(node) ?? []]));
   // During a password rotation, every node accepts both passwords.
-  if (running.length > 0 && (await runtime.store.read(ROTATION_RECORD)) === null)
+  if (running.length > 0 && (await runtime.store.read(PASSWORD_ROTATION_RECORD)) === null)
     await assertAccessSettingsMatch(ctx, `starting cluster ${topology.name}`, pendingOnRunning);
   const stopped = processes.filter((each) => each.state === "stopped").map((each) => each.node);
   // check first, because another cluster's records say nothing about this cluster's master
   await assertNoResourceConflicts(ctx, stopped);
-  await assertDataReadable(ctx, { records, processes }, stopped);
+  await assertServerCanLoadData(ctx, { records, processes }, stopped);
   const endsLegacyAccess = await shouldEndLegacyAccess(ctx, options.commit === true);
   if (!endsLegacyAccess) await assertLegacyAccessUnchanged(ctx);
   return planUp(topology, {
@@ -88,7 +92,7 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
     changed: [...pending.keys()],
     droppedNodes,
     externalMaster: await runtime.store.read(EXTERNAL_MASTER_RECORD),
-    paused: (await runtime.store.read(PAUSE_RECORD)) !== null,
+    paused: (await runtime.store.read(FAILOVER_PAUSE_RECORD)) !== null,
     closesLegacyAccess: endsLegacyAccess,
     now: ctx.clock.now(),
     ...options,
@@ -121,7 +125,7 @@ export async function assertClusterCanRestart(ctx: Context, rebuilt: readonly No
   await assertNewPortsFree(ctx);
   const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.readRecords()]);
   const nodesToCheck = ctx.topology.redis.nodes.map(({ id }) => id).filter((id) => !rebuilt.includes(id));
-  await assertDataReadable(ctx, { records, processes }, nodesToCheck);
+  await assertServerCanLoadData(ctx, { records, processes }, nodesToCheck);
 }
 
 /** Starts the cluster or its missing parts, applies configuration changes, and returns the executed steps. */
@@ -219,7 +223,7 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
 
 function createUpPrompt(force: NodeId | null, evictionWarning: string | null): ConfirmationPrompt | null {
   const costs = evictionWarning === null ? [] : [evictionWarning];
-  if (force === null) return createImpactPrompt(costs, "Continue?");
+  if (force === null) return createImpactConfirmationPrompt(costs, "Continue?");
   const text = `Start the cluster with ${force} as master? The other nodes will resync from it. A copy of their current data is kept, but is no longer served.`;
-  return createImpactPrompt(costs, text) ?? { text, answer: "yes" };
+  return createImpactConfirmationPrompt(costs, text) ?? { text, answer: "yes" };
 }

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import type { MasterMoveResult, SwitchoverRecord } from "../failover/switchover/switchover-record.ts";
-import { classifyMasterChange } from "./classify-master-change.ts";
+import type { MasterMoveMeasurements, SwitchoverRecord } from "../failover/switchover/switchover-record.ts";
+import { classifyMasterChangeWriteLoss } from "./classify-master-change.ts";
 
 const MOVE = { from: "a", to: "b", epoch: 2, offset: 100 };
-const MOVED = { promoted: "b", epoch: 2, offset: 100, lost: 0 } as MasterMoveResult;
+const MOVED = { promoted: "b", epoch: 2, offset: 100, lost: 0 } as MasterMoveMeasurements;
 const RECORD = { from: "a", startedAt: 50_000, state: "done", moved: MOVED } as SwitchoverRecord;
 
 it.each<[string, Partial<SwitchoverRecord>, string]>([
@@ -16,9 +16,9 @@ it.each<[string, Partial<SwitchoverRecord>, string]>([
   ["is running", { state: "running", moved: null }, "undecided"],
   ["has been running for a long time", { state: "running", moved: null, startedAt: 0 }, "may-have-lost"],
 ])("classifies the master change when the last switchover %s", (_, change, expected) => {
-  expect(classifyMasterChange({ ...RECORD, ...change }, MOVE, 51_000)).toBe(expected);
+  expect(classifyMasterChangeWriteLoss({ ...RECORD, ...change }, MOVE, 51_000)).toBe(expected);
 });
 
 it("a change of master without a switchover record may have lost writes", () => {
-  expect(classifyMasterChange(null, MOVE, 0)).toBe("may-have-lost");
+  expect(classifyMasterChangeWriteLoss(null, MOVE, 0)).toBe("may-have-lost");
 });

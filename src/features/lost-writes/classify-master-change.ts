@@ -1,5 +1,5 @@
 import type { SwitchoverRecord } from "../failover/switchover/switchover-record.ts";
-import type { MasterChange, MasterChangeOutcome } from "./record-divergence.ts";
+import type { MasterChange, MasterChangeWriteLoss } from "./record-divergence.ts";
 
 /**
  * How long after its start a switchover may delay reading the backlog, in ms. The backlog is overwritten
@@ -13,11 +13,11 @@ const SWITCHOVER_WAIT_MS = 10_000;
  * @param now Unix time in ms
  * @returns `undecided` while a switchover from that master has not recorded its result yet
  */
-export function classifyMasterChange(
+export function classifyMasterChangeWriteLoss(
   record: SwitchoverRecord | null,
   move: MasterChange,
   now: number,
-): MasterChangeOutcome {
+): MasterChangeWriteLoss {
   if (record?.from !== move.from) return "may-have-lost";
   const { moved, state, startedAt } = record;
   if (!moved) {

@@ -3,7 +3,7 @@ import { buffer } from "node:stream/consumers";
 import { describeError } from "../../base/errors.ts";
 import { describeLostWrites } from "../../cluster/checks/lost-writes-checks.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { readCommandTable, type CommandTable } from "../../redis/command-table.ts";
+import { readRedisCommandTable, type RedisCommandTable } from "../../redis/command-table.ts";
 import {
   getLostCommandsBlob,
   deleteLostWritesEntry,
@@ -11,29 +11,29 @@ import {
   saveLostWrites,
   markDivergenceHandled,
   readLostWrites,
-  getSavedStreamBlob,
+  getSavedReplicationStreamBlob,
   type KeyDigests,
   type LostWrites,
   type DivergencePoint,
 } from "../../state/lost-writes-store.ts";
-import { getPinnedFilesDir } from "../../runtimes/node-data.ts";
+import { getTaskHardLinkDir } from "../../runtimes/node-data.ts";
 import type { NodeId, RedisNode } from "../../config/topology.ts";
 import { parseAofManifest, AofScanner, getCommandName } from "../../redis/aof-format.ts";
-import { withNode, withTaskLock, appendHistory, type Context } from "../../engine/context.ts";
+import { withNodeConnection, withTaskLock, appendHistory, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { getStartupDataPath } from "../backup/restore/data-files.ts";
 import {
-  locateDivergence,
-  type AofIncrement,
-  type DivergencePosition,
+  locateDivergenceInAof,
+  type IncrementalAofFile,
+  type AofDivergencePosition,
   type AofLayout,
 } from "./locate-divergence.ts";
 import { fetchKeyStates, findKeysWrittenSince } from "./key-states.ts";
 import { filterCompleteCommands } from "./stored-commands.ts";
-import { isDataCommand, selectBacklogSource } from "./record-divergence.ts";
+import { isDataCommand, selectBacklogSourceNode } from "./record-divergence.ts";
 import { findUnreplicatedTails, type UnreplicatedTail } from "./unreplicated-tail.ts";
 import { LOST_WRITES_QUERY_TIMEOUT_MS, diagnoseMasterReplacement } from "./failover-cause.ts";
-import { findReplayKeys, isDrillWrite } from "./written-keys.ts";
+import { findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 
 const LOST_WRITES_TASK = "lost-writes";
@@ -72,8 +72,8 @@ export async function collectLostWrites(ctx: Context, by: string): Promise<void>
 }
 
 /** Returns true if a node has preserved files that `collectLostWrites` has not processed yet. */
-export async function hasUncollectedWrites({ runtime }: Context, node: NodeId): Promise<boolean> {
-  return (await runtime.data.list(node, getPinnedFilesDir(LOST_WRITES_TASK))).length > 0;
+export async function hasUncollectedLostWrites({ runtime }: Context, node: NodeId): Promise<boolean> {
+  return (await runtime.data.list(node, getTaskHardLinkDir(LOST_WRITES_TASK))).length > 0;
 }
 
 async function recordInHistory(ctx: Context, lost: LostWrites, by: string): Promise<void> {
@@ -132,14 +132,14 @@ async function storeLostWrites(
 async function locateUnreplicatedWrites(
   ctx: Context,
   tail: UnreplicatedTail,
-): Promise<{ increments: AofIncrement[]; position: DivergencePosition | null }> {
-  const stream = getSavedStreamBlob(ctx.runtime.store, tail.divergence);
+): Promise<{ increments: IncrementalAofFile[]; position: AofDivergencePosition | null }> {
+  const stream = getSavedReplicationStreamBlob(ctx.runtime.store, tail.divergence);
   if (await stream.exists()) {
     const read = async () => stream.read();
     return { increments: [{ bytes: 0, read }], position: { fileIndex: 0, byteOffset: 0, db: 0 } };
   }
   const layout = await readAofLayout(ctx, tail);
-  return { increments: layout.increments, position: await locateDivergence(tail.divergence, layout) };
+  return { increments: layout.increments, position: await locateDivergenceInAof(tail.divergence, layout) };
 }
 
 /**
@@ -151,7 +151,7 @@ async function readAofLayout(
   { node, files: preservedFiles, prefix }: UnreplicatedTail,
 ): Promise<AofLayout> {
   const read = (name: string) =>
-    runtime.data.read(node.id, `${getPinnedFilesDir(LOST_WRITES_TASK)}/${prefix}${name}`, 0);
+    runtime.data.read(node.id, `${getTaskHardLinkDir(LOST_WRITES_TASK)}/${prefix}${name}`, 0);
   const manifest = preservedFiles.find(({ name }) => name.endsWith(".manifest"));
   const text = manifest === undefined ? "" : (await buffer(await read(manifest.name))).toString("utf8");
   const files = parseAofManifest(text);
@@ -174,18 +174,18 @@ async function copyLostCommands(
   snapshot: Snapshot,
   entry: LostWrites,
   divergence: DivergencePoint,
-  position: DivergencePosition,
-  increments: readonly AofIncrement[],
+  position: AofDivergencePosition,
+  increments: readonly IncrementalAofFile[],
 ): Promise<Partial<LostWrites> | null> {
   const { topology, runtime } = ctx;
   const successor = topology.redis.nodes.find(({ id }) => id === snapshot.master?.node);
   const table =
     successor === undefined
       ? new Map<never, never>()
-      : await withNode(
+      : await withNodeConnection(
           ctx,
           successor,
-          (redis) => readCommandTable(redis, successor.directives),
+          (redis) => readRedisCommandTable(redis, successor.directives),
           LOST_WRITES_QUERY_TIMEOUT_MS,
         );
   const keys = new Set<string>();
@@ -203,7 +203,8 @@ async function copyLostCommands(
         return;
       commandCount += 1;
       if (keys.size >= MAX_TRACKED_KEYS) return;
-      for (const id of findReplayKeys(table, { db: command.db ?? position.db, argv: command.argv }) ?? []) {
+      for (const id of findKeysIfReplayable(table, { db: command.db ?? position.db, argv: command.argv }) ??
+        []) {
         keys.add(id);
         if (scannedCount <= (position.uncertainCommands ?? 0)) uncertainKeys.add(id);
       }
@@ -253,11 +254,11 @@ async function readSuccessorKeyStates(
   { to, offset }: DivergencePoint,
   successor: RedisNode,
   keys: readonly string[],
-  table: CommandTable,
+  table: RedisCommandTable,
 ): Promise<KeyDigests> {
   // after a further failover, the replication stream of `to` is no longer available
-  const source = successor.id === to ? await selectBacklogSource(ctx, snapshot) : null;
-  const states = await withNode(
+  const source = successor.id === to ? await selectBacklogSourceNode(ctx, snapshot) : null;
+  const states = await withNodeConnection(
     ctx,
     successor,
     (redis) => fetchKeyStates(redis, keys),

@@ -1,6 +1,6 @@
-import { findCommand, isDataWrite, type CommandTable } from "../../redis/command-table.ts";
+import { findRedisCommandInfo, isDataWrite, type RedisCommandTable } from "../../redis/command-table.ts";
 import { getCommandName } from "../../redis/aof-format.ts";
-import { encodeReplayUnit, groupIntoReplayUnits, type StoredCommand } from "./stored-commands.ts";
+import { encodeReplayUnit, groupIntoReplayUnits, type LostWriteCommand } from "./stored-commands.ts";
 
 /**
  * Encodes lost writes for `redis-cli --pipe`. The operator runs that with admin permissions, so the stored bytes are never copied:
@@ -9,12 +9,12 @@ import { encodeReplayUnit, groupIntoReplayUnits, type StoredCommand } from "./st
  * @param omitted receives the names of the commands that are not data writes
  */
 export async function* encodeLostWritesForExport(
-  commands: AsyncIterable<StoredCommand>,
-  table: CommandTable,
+  commands: AsyncIterable<LostWriteCommand>,
+  table: RedisCommandTable,
   omitted: Set<string>,
 ): AsyncGenerator<Buffer> {
-  const isForbidden = ({ argv }: StoredCommand) => {
-    const info = findCommand(table, argv);
+  const isForbidden = ({ argv }: LostWriteCommand) => {
+    const info = findRedisCommandInfo(table, argv);
     return info === null || !isDataWrite(info);
   };
   for await (const unit of groupIntoReplayUnits(commands, table)) {

@@ -3,7 +3,7 @@ import { parseLatencyLatest, parseSlowlog } from "../../redis/diagnostic-replies
 import type { LostWrites, DivergencePoint } from "../../state/lost-writes-store.ts";
 import type { RedisNode, Topology } from "../../config/topology.ts";
 import { formatSeconds, formatDuration } from "../../base/units.ts";
-import { withNode, type Context } from "../../engine/context.ts";
+import { withNodeConnection, type Context } from "../../engine/context.ts";
 
 /**
  * Timeout for queries while lost writes are collected. It is long because collection runs in the background
@@ -28,7 +28,7 @@ export async function diagnoseMasterReplacement(
   { at, aofPosition }: DivergencePoint,
 ): Promise<ReplacementDiagnosis> {
   const since = aofPosition?.observedAt ?? at;
-  const [info, slowlog, latency] = await withNode(
+  const [info, slowlog, latency] = await withNodeConnection(
     ctx,
     node,
     (redis) => redis.callPipelined([["INFO"], ["SLOWLOG", "GET", 50], ["LATENCY", "LATEST"]]),

@@ -1,6 +1,6 @@
 import { VedetteError } from "../../base/errors.ts";
 import type { RedisArgument, RedisConnection } from "../../redis/connection.ts";
-import type { CommandTable } from "../../redis/command-table.ts";
+import type { RedisCommandTable } from "../../redis/command-table.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
 import { AofScanner } from "../../redis/aof-format.ts";
 import {
@@ -9,7 +9,12 @@ import {
   buildKeyDigestCommand,
 } from "../backup/verification/key-digest.ts";
 import type { Context } from "../../engine/context.ts";
-import { isDataCommand, scanBacklog, fetchReplicationInfo, type BacklogSource } from "./record-divergence.ts";
+import {
+  isDataCommand,
+  scanBacklog,
+  fetchReplicationInfo,
+  type BacklogSourceNode,
+} from "./record-divergence.ts";
 import { findAffectedKeys } from "./written-keys.ts";
 
 /** Larger values get no digest, because reading them would block the server. */
@@ -129,9 +134,9 @@ export function parseKeyId(id: string): { db: number; key: Buffer } {
  */
 export async function findKeysWrittenSince(
   ctx: Context,
-  source: BacklogSource,
+  source: BacklogSourceNode,
   offset: number,
-  table: CommandTable,
+  table: RedisCommandTable,
 ): Promise<Set<string> | null> {
   const { replId, masterOffset } = getReplicationInfo(await fetchReplicationInfo(ctx, source.node));
   let written: Set<string> | null = new Set();

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { DivergencePoint } from "../../state/lost-writes-store.ts";
 import { AofScanner } from "../../redis/aof-format.ts";
-import { locateDivergence, type AofIncrement } from "./locate-divergence.ts";
+import { locateDivergenceInAof, type IncrementalAofFile } from "./locate-divergence.ts";
 import { fingerprintCommand } from "./record-divergence.ts";
 
 const encodeCommand = (...args: string[]) =>
@@ -12,7 +12,7 @@ const encodeSet = (key: string) => encodeCommand("SET", key, "v");
 const BASE_BYTES = 1_001;
 
 /** Creates an incremental file that is read in small chunks, as from a disk. */
-function createIncrement(text: string): AofIncrement {
+function createIncrement(text: string): IncrementalAofFile {
   async function* read() {
     for (let offset = 0; offset < text.length; offset += 7) yield Buffer.from(text.slice(offset, offset + 7));
   }
@@ -52,7 +52,7 @@ function createDivergence(
 
 /** Returns the content of the old master's files after the divergence point, or null if it is not found. */
 async function findLostText(divergence: DivergencePoint, ...files: string[]): Promise<string | null> {
-  const position = await locateDivergence(divergence, {
+  const position = await locateDivergenceInAof(divergence, {
     baseBytes: BASE_BYTES,
     increments: files.map(createIncrement),
   });
@@ -135,7 +135,7 @@ describe("locating the divergence point", () => {
     });
     const files = [before + common, encodeCommand("SELECT", "0") + unreplicated];
     const locate = async (bounds: DivergencePoint["checkpoints"]) =>
-      locateDivergence(createDivergence(null, [], bounds), {
+      locateDivergenceInAof(createDivergence(null, [], bounds), {
         baseBytes: BASE_BYTES,
         increments: files.map(createIncrement),
       });

@@ -1,9 +1,9 @@
 import type { CheckpointRange, DivergencePoint } from "../../state/lost-writes-store.ts";
-import { AofScanner, type ScannedCommand } from "../../redis/aof-format.ts";
+import { AofScanner, type ScannedAofCommand } from "../../redis/aof-format.ts";
 import { isDataCommand, fingerprintCommand, FINGERPRINT_ARG_BYTES } from "./record-divergence.ts";
 
 /** An incremental append-only file of a former master. */
-export interface AofIncrement {
+export interface IncrementalAofFile {
   bytes: number;
   read(): Promise<AsyncIterable<Buffer>>;
 }
@@ -12,11 +12,11 @@ export interface AofIncrement {
 export interface AofLayout {
   /** Size of the base file, which precedes the incremental files. */
   baseBytes: number;
-  increments: AofIncrement[];
+  increments: IncrementalAofFile[];
 }
 
 /** The position in the append-only files of the first command that the new master never received. */
-export interface DivergencePosition {
+export interface AofDivergencePosition {
   /** Index in the list of incremental files. */
   fileIndex: number;
   byteOffset: number;
@@ -31,10 +31,10 @@ export interface DivergencePosition {
  * checkpoint, then matching the last shared commands, then estimating from byte counts. Returns null if all
  * three fail.
  */
-export async function locateDivergence(
+export async function locateDivergenceInAof(
   { aofPosition, lastSharedCommands: fingerprints, checkpoints }: DivergencePoint,
   layout: AofLayout,
-): Promise<DivergencePosition | null> {
+): Promise<AofDivergencePosition | null> {
   const position = aofPosition && (await locateByCommandCount(aofPosition, fingerprints, layout));
   return (
     position ??
@@ -54,14 +54,14 @@ export async function locateDivergence(
 async function locateByByteCount(
   { bytes, baseBytes, streamBytes, after }: CheckpointRange,
   layout: AofLayout,
-): Promise<DivergencePosition | null> {
+): Promise<AofDivergencePosition | null> {
   const { increments } = layout;
   const start = toFilePosition({ bytes, baseBytes }, layout);
   if (start === null) return null;
   const end = after === null ? null : toFilePosition({ bytes: after.bytes, baseBytes }, layout);
-  const isPast = ({ end: to }: ScannedCommand, file: number, boundary: typeof start) =>
+  const isPast = ({ end: to }: ScannedAofCommand, file: number, boundary: typeof start) =>
     file > boundary.file || (file === boundary.file && to > boundary.at);
-  const getDataBytes = (command: ScannedCommand) =>
+  const getDataBytes = (command: ScannedAofCommand) =>
     isDataCommand(command) ? command.end - command.start : 0;
   let dataBytes = 0;
   if (end !== null)
@@ -71,7 +71,7 @@ async function locateByByteCount(
   const overheadBytes =
     after === null || end === null ? streamBytes : Math.max(0, after.streamBytes - dataBytes);
   let scannedBytes = 0;
-  let position: DivergencePosition | null = null;
+  let position: AofDivergencePosition | null = null;
   let uncertainCommands = 0;
   await scanIncrements(increments, start.file, (command, file, db) => {
     if (!isPast(command, file, start)) return;
@@ -112,12 +112,12 @@ async function locateByCommandCount(
   { commands, ...checkpoint }: NonNullable<DivergencePoint["aofPosition"]>,
   fingerprints: readonly string[],
   layout: AofLayout,
-): Promise<DivergencePosition | null> {
+): Promise<AofDivergencePosition | null> {
   const { increments } = layout;
   const start = toFilePosition(checkpoint, layout);
   if (start === null) return null;
   let remaining = commands;
-  let position: DivergencePosition | null = null;
+  let position: AofDivergencePosition | null = null;
   await scanIncrements(increments, start.file, (command, file, db) => {
     if (position !== null || (file === start.file && command.end <= start.at)) return;
     if (remaining === 0) position = { fileIndex: file, byteOffset: command.start, db };
@@ -138,11 +138,11 @@ async function locateByCommandCount(
  */
 async function locateByFingerprints(
   fingerprints: readonly string[],
-  increments: readonly AofIncrement[],
-): Promise<DivergencePosition | null> {
+  increments: readonly IncrementalAofFile[],
+): Promise<AofDivergencePosition | null> {
   const recent: string[] = [];
   let longestMatch = 0;
-  let position: DivergencePosition | null = null;
+  let position: AofDivergencePosition | null = null;
   await scanIncrements(increments, 0, (command, file, db) => {
     if (!isDataCommand(command)) return;
     recent.push(fingerprintCommand(command));
@@ -157,20 +157,20 @@ async function locateByFingerprints(
   return position;
 }
 
-function getEndPosition(increments: readonly AofIncrement[]): DivergencePosition {
+function getEndPosition(increments: readonly IncrementalAofFile[]): AofDivergencePosition {
   return { fileIndex: increments.length - 1, byteOffset: increments.at(-1)?.bytes ?? 0, db: 0 };
 }
 
 /** Calls back for each command in the incremental files, with its file index and database. */
 async function scanIncrements(
-  increments: readonly AofIncrement[],
+  increments: readonly IncrementalAofFile[],
   firstFile: number,
-  onCommand: (command: ScannedCommand, file: number, db: number) => void,
+  onCommand: (command: ScannedAofCommand, file: number, db: number) => void,
 ): Promise<void> {
   let db = 0;
   for (const [index, increment] of increments.entries()) {
     if (index < firstFile) continue;
-    const command = (parsed: ScannedCommand) => {
+    const command = (parsed: ScannedAofCommand) => {
       db = parsed.db ?? db;
       onCommand(parsed, index, db);
     };

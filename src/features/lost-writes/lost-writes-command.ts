@@ -1,17 +1,17 @@
 import { createWriteStream, existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { createUnreadableRecordFinding } from "../../cluster/checks/lost-writes-checks.ts";
+import { createUnreadableLostWritesFinding } from "../../cluster/checks/lost-writes-checks.ts";
 import type { UnreadableLostWrites as Unread } from "../../cluster/maintenance-status.ts";
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
 import { getCommandName } from "../../redis/aof-format.ts";
-import { withNode, type Context } from "../../engine/context.ts";
+import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { collectLostWrites } from "./collect-lost-writes.ts";
 import { encodeLostWritesForExport } from "./export-lost-writes.ts";
 import {
   assertLostWritesStored,
   toLostWritesJson,
-  readStoredCommands,
+  readLostWriteCommands,
   type LostWritesListing,
 } from "./stored-commands.ts";
 import {
@@ -20,17 +20,17 @@ import {
   replayLostWritesOperation,
 } from "./replay-lost-writes.ts";
 import {
-  findCommand,
+  findRedisCommandInfo,
   findCommandKeys,
-  readCommandTable,
-  type CommandTable,
+  readRedisCommandTable,
+  type RedisCommandTable,
 } from "../../redis/command-table.ts";
-import { scanLostWrites, type LostWrites, type LostWritesScan } from "../../state/lost-writes-store.ts";
+import { scanLostWrites, type LostWrites, type LostWritesStoreScan } from "../../state/lost-writes-store.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson, type Io } from "../../terminal/io.ts";
-import { openContext, openLenientContext } from "../../terminal/open-context.ts";
-import { formatCommandNames, renderLostWrites, renderReapplyReport } from "./render-lost-writes.ts";
+import { openContext, openPasswordOptionalContext } from "../../terminal/open-context.ts";
+import { formatCommandNames, renderLostWrites, renderLostWritesReplayReport } from "./render-lost-writes.ts";
 import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
 
 /** The number of writes shown per failover, unless one failover is selected by ID. */
@@ -45,7 +45,7 @@ export async function runLostWritesCommand(invocation: Invocation): Promise<numb
   const { io, args, options } = invocation;
   if ([options.apply, options.delete, options.export].filter(Boolean).length > 1)
     throw new UsageError("only one of --apply, --delete and --export can be used at a time");
-  const ctx = options.apply ? openContext(io, options) : openLenientContext(io, options);
+  const ctx = options.apply ? openContext(io, options) : openPasswordOptionalContext(io, options);
   const [id] = args;
   const isComplete = await tryCollectLostWrites(io, ctx);
   // The supervisor only needs the writes collected. Skip the listing, which could read gigabytes.
@@ -53,7 +53,7 @@ export async function runLostWritesCommand(invocation: Invocation): Promise<numb
   const { entries, unreadable } = await selectLostWrites(ctx, id);
   if (id !== undefined && unreadable[0] !== undefined)
     return handleUnreadableEntry(invocation, ctx, unreadable[0]);
-  for (const { message, action } of unreadable.map(createUnreadableRecordFinding))
+  for (const { message, action } of unreadable.map(createUnreadableLostWritesFinding))
     io.log(`${message}; ${action}`);
   const code = await runSelectedAction(invocation, ctx, entries, unreadable);
   const isList = !options.apply && !options.delete && options.export === undefined;
@@ -70,9 +70,11 @@ async function runSelectedAction(
   const request = { entries };
   if (options.apply)
     return runOperationInCli(invocation, ctx, replayLostWritesOperation, request, {
-      plan: ({ previews }) => renderReapplyReport(previews, false),
+      plan: ({ previews }) => renderLostWritesReplayReport(previews, false),
       result: ({ results }) =>
-        countReplayedWrites(results) === 0 ? "no writes were replayed" : renderReapplyReport(results, true),
+        countReplayedWrites(results) === 0
+          ? "no writes were replayed"
+          : renderLostWritesReplayReport(results, true),
     });
   if (options.delete)
     return runOperationInCli(invocation, ctx, deleteLostWritesOperation, request, {
@@ -105,7 +107,7 @@ async function handleUnreadableEntry(
   const { io, options } = invocation;
   const entries = [{ id: unreadable.id, commands: 0 }];
   if (options.export !== undefined) return exportLostWrites(io, ctx, entries, resolve(options.export));
-  const { message, action } = createUnreadableRecordFinding(unreadable);
+  const { message, action } = createUnreadableLostWritesFinding(unreadable);
   if (!options.delete) throw new VedetteError(message, { next: action });
   return runOperationInCli(
     invocation,
@@ -136,7 +138,7 @@ async function tryCollectLostWrites(io: Io, ctx: Context): Promise<boolean> {
  * Returns the lost writes of one failover, or of all failovers if no ID is given.
  * @throws UsageError if the ID is unknown
  */
-async function selectLostWrites({ runtime }: Context, id: string | undefined): Promise<LostWritesScan> {
+async function selectLostWrites({ runtime }: Context, id: string | undefined): Promise<LostWritesStoreScan> {
   const { entries, unreadable } = await scanLostWrites(runtime.store);
   const ids = [...entries, ...unreadable].map((entry) => entry.id);
   const isSelected = (entry: { id: string }) => id === undefined || entry.id === id;
@@ -148,11 +150,11 @@ async function selectLostWrites({ runtime }: Context, id: string | undefined): P
 }
 
 /** Returns the command table of the first data node that responds. */
-async function fetchCommandTable(ctx: Context): Promise<CommandTable> {
+async function fetchCommandTable(ctx: Context): Promise<RedisCommandTable> {
   let cause: unknown;
   for (const node of ctx.topology.redis.nodes) {
     try {
-      return await withNode(ctx, node, (redis) => readCommandTable(redis, node.directives));
+      return await withNodeConnection(ctx, node, (redis) => readRedisCommandTable(redis, node.directives));
     } catch (error) {
       cause = error;
     }
@@ -173,15 +175,15 @@ async function fetchCommandTable(ctx: Context): Promise<CommandTable> {
 async function readEntryForDisplay(
   { runtime }: Context,
   entry: LostWrites,
-  table: CommandTable | null,
+  table: RedisCommandTable | null,
   limit: number,
 ): Promise<LostWritesListing> {
   const commands: LostWritesListing["commands"] = [];
-  for await (const { db, time, argv } of readStoredCommands(runtime.store, entry, MAX_SHOWN_ARG_BYTES)) {
+  for await (const { db, time, argv } of readLostWriteCommands(runtime.store, entry, MAX_SHOWN_ARG_BYTES)) {
     if (commands.length >= limit) break;
     const name = getCommandName({ argv });
     if (name === "multi" || name === "exec") continue;
-    const info = table && findCommand(table, argv);
+    const info = table && findRedisCommandInfo(table, argv);
     const keys = table === null ? argv.slice(1, 2) : ((info && findCommandKeys(info, argv)) ?? []);
     commands.push({
       time,
@@ -213,7 +215,7 @@ async function exportLostWrites(
   async function* encodeEntries() {
     for (const entry of exportable)
       yield* encodeLostWritesForExport(
-        readStoredCommands(ctx.runtime.store, entry, Infinity),
+        readLostWriteCommands(ctx.runtime.store, entry, Infinity),
         table,
         omitted,
       );

@@ -6,17 +6,17 @@ import { getAofDir } from "./collect-lost-writes.ts";
 import { recordDivergence } from "./record-divergence.ts";
 import { hasFullyResynced } from "./unreplicated-tail.ts";
 import { saveUnreplicatedBacklog } from "./save-backlog-tail.ts";
-import { appendCheckpoint, type CheckpointLog } from "./offset-checkpoints.ts";
+import { appendOffsetCheckpoint, type OffsetCheckpointLog } from "./offset-checkpoints.ts";
 import {
   updateDivergencePoints,
   readDivergencePoints,
   type DivergencePoint,
 } from "../../state/lost-writes-store.ts";
-import { NO_DATA_ACCESS } from "../../runtimes/node-data.ts";
+import { NO_DATA_FILE_MANAGER } from "../../runtimes/node-data.ts";
 import type { ReplicationPositions } from "../../runtimes/node-records.ts";
 import type { NodeId, RedisNode } from "../../config/topology.ts";
-import { BackgroundTask, ErrorDeduplicator } from "../../engine/background-task.ts";
-import { classifyMasterChange } from "./classify-master-change.ts";
+import { NonOverlappingTaskRunner, ErrorDeduplicator } from "../../engine/background-task.ts";
+import { classifyMasterChangeWriteLoss } from "./classify-master-change.ts";
 
 /**
  * Preserves the data needed to recover the writes that a failover drops. Works in the background.
@@ -26,9 +26,9 @@ import { classifyMasterChange } from "./classify-master-change.ts";
  * this.
  */
 export class LostWritesRecorder {
-  private checkpoints: CheckpointLog | null;
+  private checkpoints: OffsetCheckpointLog | null;
   /** The offset checkpoints of a replaced master, kept until its divergence point is recorded. */
-  private oldMasterCheckpoints: CheckpointLog | null = null;
+  private oldMasterCheckpoints: OffsetCheckpointLog | null = null;
   /**
    * Old masters whose files could not be set aside while they were unreachable, with the epoch in which they
    * were replaced.
@@ -41,8 +41,8 @@ export class LostWritesRecorder {
   private readonly errors = new ErrorDeduplicator((reason) =>
     this.ctx.report(`saving the writes lost in a failover: ${reason}`),
   );
-  private readonly divergenceTask = new BackgroundTask((reason) => this.errors.reportOnce(reason));
-  private readonly rejoinTask = new BackgroundTask((reason) => {
+  private readonly divergenceTask = new NonOverlappingTaskRunner((reason) => this.errors.reportOnce(reason));
+  private readonly rejoinTask = new NonOverlappingTaskRunner((reason) => {
     this.awaitingRejoin = true;
     this.errors.reportOnce(reason);
   });
@@ -69,7 +69,7 @@ export class LostWritesRecorder {
       if (role === "master" && persistence !== null) this.aofEnabled.set(node, persistence.aofEnabled);
     if (this.awaitingRejoin) void this.rejoinTask.run(async () => this.recordFullResyncs(snapshot));
     const before = this.checkpoints;
-    this.checkpoints = appendCheckpoint(before, snapshot);
+    this.checkpoints = appendOffsetCheckpoint(before, snapshot);
     if (this.checkpoints?.master !== before?.master) this.oldMasterCheckpoints = before;
     const { oldMasterCheckpoints } = this;
     if (oldMasterCheckpoints === null) return;
@@ -77,7 +77,7 @@ export class LostWritesRecorder {
       const isComplete = await recordDivergence(this.ctx, snapshot, oldMasterCheckpoints, async (move) => {
         // A corrupt switchover record proves nothing, so the backlog is read.
         const record = await this.ctx.runtime.store.read(SWITCHOVER_RECORD).catch(() => null);
-        return classifyMasterChange(record, move, this.ctx.clock.now());
+        return classifyMasterChangeWriteLoss(record, move, this.ctx.clock.now());
       });
       if (isComplete && this.oldMasterCheckpoints === oldMasterCheckpoints) this.oldMasterCheckpoints = null;
       this.awaitingRejoin = true;
@@ -116,7 +116,7 @@ export class LostWritesRecorder {
     const node = this.ctx.topology.redis.nodes.find((each) => each.id === id);
     if (node === undefined) return null;
     if (this.aofEnabled.get(id) ?? node.appendOnly) {
-      if (this.ctx.runtime.data !== NO_DATA_ACCESS)
+      if (this.ctx.runtime.data !== NO_DATA_FILE_MANAGER)
         this.preserveAofFiles(node, epoch).catch(() => this.pendingPreservation.set(id, epoch));
       return null;
     }

@@ -4,8 +4,8 @@ import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import { pollUntil } from "../../base/clock.ts";
 import type { Context } from "../../engine/context.ts";
 import { updateDivergencePoints } from "../../state/lost-writes-store.ts";
-import type { ManagedRuntime } from "../../terminal/open-runtime.ts";
-import { LostWritesTask } from "./lost-writes-task.ts";
+import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
+import { LostWritesExtractionTask } from "./lost-writes-task.ts";
 
 it("retries until an old master's files are processed, even if they appear late and one run misses them", async () => {
   const { topology, snapshot } = buildDefaultCluster();
@@ -27,7 +27,7 @@ it("retries until an old master's files are processed, even if they appear late 
   let savedFiles: string[] = [];
   const list = async (id: string) =>
     id === from ? savedFiles.map((name) => ({ name, bytes: 1, modifiedAtMs: 0 })) : [];
-  const runtime = { paths: { logs: "/nowhere" }, data: { list }, store } as unknown as ManagedRuntime;
+  const runtime = { paths: { logs: "/nowhere" }, data: { list }, store } as unknown as SupervisableRuntime;
   let commands = 0;
   const run = async () => {
     commands += 1;
@@ -35,7 +35,7 @@ it("retries until an old master's files are processed, even if they appear late 
     return null;
   };
   const ctx = { topology, runtime, clock: { now: () => 0 } } as unknown as Context;
-  const task = new LostWritesTask(ctx, runtime, () => {}, run);
+  const task = new LostWritesExtractionTask(ctx, runtime, () => {}, run);
   let now = snapshot.observedAt;
   const observeOnce = async () => {
     task.onObservation({ ...snapshot, observedAt: (now += 1_000) });
@@ -64,8 +64,8 @@ it("does not search for files until the divergence point is recorded or the wait
     listCalls += 1;
     return [];
   };
-  const runtime = { data: { list }, store: createMemoryStore() } as unknown as ManagedRuntime;
-  const task = new LostWritesTask({ topology, runtime } as unknown as Context, runtime, () => {});
+  const runtime = { data: { list }, store: createMemoryStore() } as unknown as SupervisableRuntime;
+  const task = new LostWritesExtractionTask({ topology, runtime } as unknown as Context, runtime, () => {});
   const observeAfter = async (ms: number) => {
     task.onObservation({ ...snapshot, epoch: 1, observedAt: snapshot.observedAt + ms });
     await new Promise((resolve) => setImmediate(resolve));

@@ -4,7 +4,7 @@ import type { Context } from "../../engine/context.ts";
 import { findUnreplicatedTails } from "./unreplicated-tail.ts";
 import { readDivergencePoints } from "../../state/lost-writes-store.ts";
 import type { NodeId } from "../../config/topology.ts";
-import type { ManagedRuntime } from "../../terminal/open-runtime.ts";
+import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
 import { ErrorDeduplicator } from "../../engine/background-task.ts";
 
@@ -24,7 +24,7 @@ const ROLE_SETTLE_MS = 20_000;
  * node is a replica. Uses a separate process, because there may be gigabytes to read and the supervisor must
  * stay ready for the next failover.
  */
-export class LostWritesTask {
+export class LostWritesExtractionTask {
   private busy = false;
   /**
    * For each node: its role and run ID, when they last changed, and whether all of its saved files have been
@@ -39,7 +39,7 @@ export class LostWritesTask {
 
   constructor(
     private readonly ctx: Context,
-    private readonly runtime: ManagedRuntime,
+    private readonly runtime: SupervisableRuntime,
     private readonly log: (line: string) => void,
     private readonly run: typeof runDetachedCliCommand = runDetachedCliCommand,
   ) {}

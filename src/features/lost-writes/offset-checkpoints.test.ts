@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
 import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
 import {
-  countChangesAfter,
+  countKeyChangesAfterOffset,
   selectBacklogRange,
-  appendCheckpoint,
+  appendOffsetCheckpoint,
   type OffsetCheckpoint,
-  type CheckpointLog,
+  type OffsetCheckpointLog,
 } from "./offset-checkpoints.ts";
 
 const createSnapshot = (masterOffset: number, replicaOffset: number, link: "up" | "down" = "up") =>
@@ -14,35 +14,38 @@ const createSnapshot = (masterOffset: number, replicaOffset: number, link: "up" 
     .replica("b", { offset: replicaOffset, link })
     .sentinels(3).snapshot;
 
-const getOffsets = (log: CheckpointLog | null) => log?.checkpoints.map(({ offset }) => offset);
+const getOffsets = (log: OffsetCheckpointLog | null) => log?.checkpoints.map(({ offset }) => offset);
 
 it("keeps the last checkpoint that every replica has reached, and all later ones", () => {
-  let log = appendCheckpoint(null, createSnapshot(10, 10));
-  log = appendCheckpoint(log, createSnapshot(20, 15));
-  log = appendCheckpoint(log, createSnapshot(30, 25));
+  let log = appendOffsetCheckpoint(null, createSnapshot(10, 10));
+  log = appendOffsetCheckpoint(log, createSnapshot(20, 15));
+  log = appendOffsetCheckpoint(log, createSnapshot(30, 25));
   expect(getOffsets(log)).toEqual([20, 30]);
   // A disconnected replica may be promoted with the offset it had when its link broke.
-  for (const offset of [40, 50]) log = appendCheckpoint(log, createSnapshot(offset, offset, "down"));
+  for (const offset of [40, 50]) log = appendOffsetCheckpoint(log, createSnapshot(offset, offset, "down"));
   expect(getOffsets(log)).toEqual([20, 30, 40, 50]);
-  expect(getOffsets(appendCheckpoint(log, createSnapshot(60, 60)))).toEqual([60]);
+  expect(getOffsets(appendOffsetCheckpoint(log, createSnapshot(60, 60)))).toEqual([60]);
 });
 
 it("starts a new log for a new master, and keeps the log while there is no master", () => {
-  const log = appendCheckpoint(null, createSnapshot(10, 10));
+  const log = appendOffsetCheckpoint(null, createSnapshot(10, 10));
   const withoutMaster = createClusterBuilder()
     .down("a")
     .replica("b")
     .sentinels(3)
     .reportedMaster(null).snapshot;
-  expect(appendCheckpoint(log, withoutMaster)).toBe(log);
+  expect(appendOffsetCheckpoint(log, withoutMaster)).toBe(log);
   const afterFailover = createClusterBuilder().replica("a").master("b", { offset: 12 }).sentinels(3).snapshot;
-  expect(appendCheckpoint(log, afterFailover)).toMatchObject({ master: "b", checkpoints: [{ offset: 12 }] });
+  expect(appendOffsetCheckpoint(log, afterFailover)).toMatchObject({
+    master: "b",
+    checkpoints: [{ offset: 12 }],
+  });
 });
 
 it("limits the number of checkpoints while a replica is disconnected", () => {
-  let log = appendCheckpoint(null, createSnapshot(1, 1));
+  let log = appendOffsetCheckpoint(null, createSnapshot(1, 1));
   for (let offset = 2; offset < 2_000; offset++)
-    log = appendCheckpoint(log, createSnapshot(offset, 1, "down"));
+    log = appendOffsetCheckpoint(log, createSnapshot(offset, 1, "down"));
   expect(log?.checkpoints.length).toBeLessThanOrEqual(400);
   expect(getOffsets(log)?.[0]).toBe(1);
   expect(getOffsets(log)?.at(-1)).toBe(1_999);
@@ -62,16 +65,16 @@ it("returns a lower bound on the changes after a replication offset", () => {
     createCheckpoint(40, 12),
   ];
   expect(
-    countChangesAfter(checkpoints, 15),
+    countKeyChangesAfterOffset(checkpoints, 15),
     "changes before the checkpoint at 20 may precede offset 15",
   ).toBe(5);
-  expect(countChangesAfter(checkpoints, 35)).toBe(0);
-  expect(countChangesAfter(checkpoints, 50)).toBe(0);
+  expect(countKeyChangesAfterOffset(checkpoints, 35)).toBe(0);
+  expect(countKeyChangesAfterOffset(checkpoints, 50)).toBe(0);
   expect(
-    countChangesAfter([...checkpoints, createCheckpoint(50, 2, 2)], 15),
+    countKeyChangesAfterOffset([...checkpoints, createCheckpoint(50, 2, 2)], 15),
     "a save resets the change counter",
   ).toBe(0);
-  expect(countChangesAfter([], 15)).toBe(0);
+  expect(countKeyChangesAfterOffset([], 15)).toBe(0);
 });
 
 it("reads the backlog from a checkpoint, or from its start if it contains no checkpoint", () => {

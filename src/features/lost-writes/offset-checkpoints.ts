@@ -21,7 +21,7 @@ export interface OffsetCheckpoint {
 }
 
 /** The offset checkpoints of one master, oldest first. They include one that every replica has reached. */
-export interface CheckpointLog {
+export interface OffsetCheckpointLog {
   master: NodeId;
   replId: string;
   checkpoints: OffsetCheckpoint[];
@@ -37,10 +37,10 @@ const MAX_CHECKPOINTS = 400;
  * Returns the checkpoint log extended by a snapshot. Starts a new log if the master or its replication ID has
  * changed.
  */
-export function appendCheckpoint(
-  log: CheckpointLog | null,
+export function appendOffsetCheckpoint(
+  log: OffsetCheckpointLog | null,
   { master, nodes, observedAt }: Snapshot,
-): CheckpointLog | null {
+): OffsetCheckpointLog | null {
   const status = nodes.find(({ node }) => node === master?.node);
   if (status?.state !== "up" || status.role !== "master" || status.offset === null || status.replId === null)
     return log;
@@ -118,7 +118,7 @@ export function findSurroundingCheckpoints(
  * Returns a lower bound on the number of key changes on the master after a replication offset. Changes since
  * the last checkpoint are not included.
  */
-export function countChangesAfter(checkpoints: readonly OffsetCheckpoint[], offset: number): number {
+export function countKeyChangesAfterOffset(checkpoints: readonly OffsetCheckpoint[], offset: number): number {
   const first = checkpoints.find((checkpoint) => checkpoint.offset > offset)?.changed;
   const last = checkpoints.at(-1)?.changed;
   if (!first || !last || first.savedAt !== last.savedAt) return 0;

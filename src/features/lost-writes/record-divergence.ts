@@ -9,14 +9,14 @@ import {
   type DivergencePoint,
 } from "../../state/lost-writes-store.ts";
 import { getConnectTarget, type NodeId } from "../../config/topology.ts";
-import { AofScanner, getCommandName, type ScannedCommand } from "../../redis/aof-format.ts";
-import { requireNode, withNode, type Context } from "../../engine/context.ts";
+import { AofScanner, getCommandName, type ScannedAofCommand } from "../../redis/aof-format.ts";
+import { requireNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import {
-  countChangesAfter,
+  countKeyChangesAfterOffset,
   selectBacklogRange,
   findSurroundingCheckpoints,
   type OffsetCheckpoint,
-  type CheckpointLog,
+  type OffsetCheckpointLog,
 } from "./offset-checkpoints.ts";
 import { queryInfo } from "../../redis/connection.ts";
 
@@ -32,12 +32,12 @@ const BACKLOG_READ_TIMEOUT_MS = 5_000;
  * Returns true unless the command is replication traffic that changes no data, such as `PING`, `SELECT` or
  * `PUBLISH`.
  */
-export function isDataCommand({ argv }: Pick<ScannedCommand, "argv">): boolean {
+export function isDataCommand({ argv }: Pick<ScannedAofCommand, "argv">): boolean {
   return argv.length > 0 && !NON_DATA_COMMANDS.has(getCommandName({ argv }));
 }
 
 /** Returns a short hash that identifies a command without revealing its content. */
-export function fingerprintCommand({ argv }: Pick<ScannedCommand, "argv">): string {
+export function fingerprintCommand({ argv }: Pick<ScannedAofCommand, "argv">): string {
   const hash = createHash("sha256");
   for (const arg of argv) hash.update(`${arg.length}:`).update(arg.subarray(0, FINGERPRINT_ARG_BYTES));
   return hash.digest("base64").slice(0, 12);
@@ -45,7 +45,7 @@ export function fingerprintCommand({ argv }: Pick<ScannedCommand, "argv">): stri
 
 /** A change of master. `offset` is the last byte of the old master's replication stream that the new master received. */
 export type MasterChange = Pick<DivergencePoint, "from" | "to" | "epoch" | "offset">;
-export type MasterChangeOutcome = "lossless" | "undecided" | "may-have-lost";
+export type MasterChangeWriteLoss = "lossless" | "undecided" | "may-have-lost";
 
 /**
  * Records the point at which the new master's replication history diverges from the old master's. The old
@@ -60,14 +60,14 @@ export type MasterChangeOutcome = "lossless" | "undecided" | "may-have-lost";
 export async function recordDivergence(
   ctx: Context,
   snapshot: Snapshot,
-  checkpointLog: CheckpointLog,
-  classify: (change: MasterChange) => Promise<MasterChangeOutcome>,
+  checkpointLog: OffsetCheckpointLog,
+  classify: (change: MasterChange) => Promise<MasterChangeWriteLoss>,
 ): Promise<boolean> {
   const { master, epoch } = snapshot;
   if (master?.node == null || epoch === null || master.node === checkpointLog.master) return true;
   const info = await fetchReplicationInfo(ctx, master.node);
   const { replId, replId2 } = getReplicationInfo(info);
-  const offset = getReplicationNumber(info, "second_repl_offset") - 1;
+  const offset = getNumericReplicationField(info, "second_repl_offset") - 1;
   // Another node was master in between, and its divergence from the old master was not recorded.
   if (replId === null || replId2 !== checkpointLog.replId || offset < 0) return true;
   const baseFields = {
@@ -75,7 +75,7 @@ export async function recordDivergence(
     from: checkpointLog.master,
     to: master.node,
     offset,
-    minLostChanges: countChangesAfter(checkpointLog.checkpoints, offset),
+    minLostChanges: countKeyChangesAfterOffset(checkpointLog.checkpoints, offset),
     checkpoints: findSurroundingCheckpoints(checkpointLog.checkpoints, offset),
     replId: checkpointLog.replId,
   };
@@ -119,9 +119,9 @@ async function readSharedEnding(
   ctx: Context,
   snapshot: Snapshot,
   { replId, offset }: { replId: string; offset: number },
-  { checkpoints }: CheckpointLog,
+  { checkpoints }: OffsetCheckpointLog,
 ): Promise<SharedEnding> {
-  const source = await selectBacklogSource(ctx, snapshot);
+  const source = await selectBacklogSourceNode(ctx, snapshot);
   if (source === null) return UNKNOWN_ENDING;
   const { lastCheckpoint, from } = selectBacklogRange(checkpoints, source.firstOffset, offset);
   if (from > offset) return UNKNOWN_ENDING;
@@ -165,7 +165,7 @@ function toAofPosition(
  * A node whose backlog holds the master's replication stream, and the offset of the first byte in that
  * backlog.
  */
-export interface BacklogSource {
+export interface BacklogSourceNode {
   node: NodeId;
   firstOffset: number;
 }
@@ -177,16 +177,16 @@ export interface BacklogSource {
  * A master with `min-replicas-to-write` is never selected: it would count the reading connection as a
  * replica, and might accept a write that requires a real one.
  */
-export async function selectBacklogSource(
+export async function selectBacklogSourceNode(
   ctx: Context,
   { nodes, master }: Pick<Snapshot, "nodes" | "master">,
-): Promise<BacklogSource | null> {
+): Promise<BacklogSourceNode | null> {
   const successor = nodes.find(({ node }) => node === master?.node);
   const isEligible = ({ role, link, replId, minReplicas }: RedisStatus) =>
     replId === successor?.replId &&
     (role === "master" ? (minReplicas?.toWrite ?? 0) === 0 : role === "replica" && link === "up");
   const sources = nodes.filter(isEligible).map(async ({ node }) => {
-    const firstOffset = getReplicationNumber(
+    const firstOffset = getNumericReplicationField(
       await fetchReplicationInfo(ctx, node),
       "repl_backlog_first_byte_offset",
     );
@@ -203,7 +203,7 @@ export async function selectBacklogSource(
 export async function scanBacklog(
   scan: AofScanner,
   ctx: Context,
-  { node, firstOffset }: BacklogSource,
+  { node, firstOffset }: BacklogSourceNode,
   range: ReplicationRange,
 ): Promise<void> {
   if (range.from < firstOffset)
@@ -232,10 +232,10 @@ export function readBacklog(
 
 /** Fetches `INFO replication` from a node. */
 export async function fetchReplicationInfo(ctx: Context, id: NodeId): Promise<ParsedInfo> {
-  return withNode(ctx, id, (redis) => queryInfo(redis, "replication"));
+  return withNodeConnection(ctx, id, (redis) => queryInfo(redis, "replication"));
 }
 
 /** Returns a numeric field of `INFO replication`, or -1 if it is missing. */
-export function getReplicationNumber(info: ParsedInfo, field: string): number {
+export function getNumericReplicationField(info: ParsedInfo, field: string): number {
   return Number(info.get("replication")?.get(field) ?? -1);
 }

@@ -1,5 +1,5 @@
 import { describeLostWrites } from "../../cluster/checks/lost-writes-checks.ts";
-import type { ReplayResult } from "./replay-lost-writes.ts";
+import type { LostWritesReplayResult } from "./replay-lost-writes.ts";
 import type { LostWrites } from "../../state/lost-writes-store.ts";
 import { renderTable } from "../../terminal/table.ts";
 import type { Colors } from "../../terminal/colors.ts";
@@ -64,8 +64,8 @@ function formatLostWritesSummary(lost: LostWrites): string {
  * Renders the writes that `vedette lost-writes --apply` can reapply or has reapplied, and those that it
  * skips.
  */
-export function renderReapplyReport(
-  reports: readonly (readonly [LostWrites, ReplayResult])[],
+export function renderLostWritesReplayReport(
+  reports: readonly (readonly [LostWrites, LostWritesReplayResult])[],
   done: boolean,
 ): string {
   if (reports.length === 0) return "no lost writes to replay";

@@ -2,7 +2,7 @@ import { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { VedetteError } from "../../base/errors.ts";
 import type { RedisArgument, RedisConnection } from "../../redis/connection.ts";
-import { readCommandTable } from "../../redis/command-table.ts";
+import { readRedisCommandTable } from "../../redis/command-table.ts";
 import {
   deleteLostWritesEntry,
   readKeyDigests,
@@ -10,7 +10,7 @@ import {
   type LostWrites,
 } from "../../state/lost-writes-store.ts";
 import type { NodeId } from "../../config/topology.ts";
-import { withLease, withNode, appendHistory, type Context } from "../../engine/context.ts";
+import { withLease, withNodeConnection, appendHistory, type Context } from "../../engine/context.ts";
 import { requireMaster } from "../../engine/observe-cluster.ts";
 import type { Operation } from "../../engine/operation.ts";
 import {
@@ -21,8 +21,8 @@ import {
   fetchKeyStates,
 } from "./key-states.ts";
 import {
-  readStoredCommands,
-  replaceStoredCommands,
+  readLostWriteCommands,
+  replaceLostWriteCommands,
   groupIntoReplayUnits,
   type ReplayUnit,
 } from "./stored-commands.ts";
@@ -40,7 +40,7 @@ const REPLAY_TIMEOUT_MS = 120_000;
 
 const REPLAY_ACTION = "replaying lost writes";
 
-export interface ReplayResult {
+export interface LostWritesReplayResult {
   /** Number of writes that were replayed, or would be in a preview. */
   replayed: number;
   /** Number of writes that were skipped and remain in the store. */
@@ -51,7 +51,7 @@ export interface ReplayResult {
   unsupported: string[];
 }
 
-type EntryReplayResult = readonly [LostWrites, ReplayResult];
+type EntryReplayResult = readonly [LostWrites, LostWritesReplayResult];
 interface ReplayPlan {
   master: NodeId;
   previews: EntryReplayResult[];
@@ -102,7 +102,7 @@ export function countReplayedWrites(results: readonly EntryReplayResult[]): numb
  */
 async function processInOrder(
   entries: readonly LostWrites[],
-  work: (entry: LostWrites) => Promise<ReplayResult>,
+  work: (entry: LostWrites) => Promise<LostWritesReplayResult>,
 ): Promise<EntryReplayResult[]> {
   const results: EntryReplayResult[] = [];
   for (const entry of entries) results.push([entry, await work(entry)]);
@@ -128,8 +128,12 @@ export const deleteLostWritesOperation: Operation<
 };
 
 /** Returns what `replayEntry` would do, without writing anything. */
-async function previewReplay(ctx: Context, master: NodeId, entry: LostWrites): Promise<ReplayResult> {
-  return withNode(ctx, master, async (redis) => {
+async function previewReplay(
+  ctx: Context,
+  master: NodeId,
+  entry: LostWrites,
+): Promise<LostWritesReplayResult> {
+  return withNodeConnection(ctx, master, async (redis) => {
     const recordedStates = await readKeyDigests(ctx.runtime.store, entry);
     const currentStates = await fetchKeyStates(redis, Object.keys(recordedStates));
     const isChanged = (key: string) => !isKeyUnchanged(recordedStates[key], currentStates.get(key));
@@ -149,15 +153,15 @@ async function previewReplay(ctx: Context, master: NodeId, entry: LostWrites): P
  * If the replay is interrupted, the next run sees the keys that were already replayed as modified and skips
  * them.
  */
-async function replayEntry(ctx: Context, master: NodeId, entry: LostWrites): Promise<ReplayResult> {
+async function replayEntry(ctx: Context, master: NodeId, entry: LostWrites): Promise<LostWritesReplayResult> {
   const { store } = ctx.runtime;
-  return withNode(ctx, master, async (redis) => {
+  return withNodeConnection(ctx, master, async (redis) => {
     const writer = new GuardedReplayWriter(redis, await readKeyDigests(store, entry));
     return replayOrSkipUnits(ctx, entry, redis, {
       isChanged: (key) => writer.isChanged(key),
       applyBatch: async (units, isLast) =>
         isLast ? writer.write(units, []) : writer.writeAndRecordStates(units),
-      consumeSkipped: async (units) => replaceStoredCommands(store, entry, units),
+      consumeSkipped: async (units) => replaceLostWriteCommands(store, entry, units),
     });
   });
 }
@@ -178,7 +182,7 @@ async function replayOrSkipUnits(
   entry: LostWrites,
   redis: RedisConnection,
   { isChanged, applyBatch, consumeSkipped }: ReplayHandlers,
-): Promise<ReplayResult> {
+): Promise<LostWritesReplayResult> {
   const skipped: ReplayUnit[] = [];
   let replayed = 0;
   let batch: ReplayUnit[] = [];
@@ -195,10 +199,10 @@ async function replayOrSkipUnits(
     batch = [];
     return notApplied.map(markSkipped);
   };
-  const table = await readCommandTable(redis, topology.redis.nodes[0].directives);
+  const table = await readRedisCommandTable(redis, topology.redis.nodes[0].directives);
   async function* yieldSkippedUnits(): AsyncGenerator<ReplayUnit> {
     for await (const unit of groupIntoReplayUnits(
-      readStoredCommands(runtime.store, entry, Infinity),
+      readLostWriteCommands(runtime.store, entry, Infinity),
       table,
     )) {
       if (batch.length >= MAX_BATCH_UNITS || countBytes(batch) >= MAX_BATCH_BYTES) yield* await flush(false);

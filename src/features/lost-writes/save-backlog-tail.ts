@@ -2,10 +2,10 @@ import { pollUntil } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
 import { encodeRespCommand, type ReplicationRange } from "../../redis/replication-stream.ts";
-import { readDivergencePoints, getSavedStreamBlob } from "../../state/lost-writes-store.ts";
+import { readDivergencePoints, getSavedReplicationStreamBlob } from "../../state/lost-writes-store.ts";
 import type { RedisNode } from "../../config/topology.ts";
-import { withNode, type Context } from "../../engine/context.ts";
-import { getReplicationNumber, readBacklog, fetchReplicationInfo } from "./record-divergence.ts";
+import { withNodeConnection, type Context } from "../../engine/context.ts";
+import { getNumericReplicationField, readBacklog, fetchReplicationInfo } from "./record-divergence.ts";
 
 /**
  * Timeout for each phase of saving the backlog. It is short because the node rejects writes and serves stale
@@ -33,10 +33,10 @@ export async function saveUnreplicatedBacklog(ctx: Context, node: RedisNode): Pr
   const range = {
     replId,
     from: divergence.offset + 1,
-    until: getReplicationNumber(info, "master_repl_offset") + 1,
+    until: getNumericReplicationField(info, "master_repl_offset") + 1,
   };
   if (range.until <= range.from) return;
-  const missingBytes = getReplicationNumber(info, "repl_backlog_first_byte_offset") - range.from;
+  const missingBytes = getNumericReplicationField(info, "repl_backlog_first_byte_offset") - range.from;
   if (missingBytes > 0)
     throw new VedetteError(
       `reading the last writes of ${node.id}: its replication backlog starts ${missingBytes} bytes after the first lost write`,
@@ -49,7 +49,7 @@ export async function saveUnreplicatedBacklog(ctx: Context, node: RedisNode): Pr
     divergence.db ?? (await findFirstUsedDatabase(ctx, node)),
   );
   // skip fsync: the node's clients are waiting
-  await getSavedStreamBlob(runtime.store, divergence).write(commands, { synced: false });
+  await getSavedReplicationStreamBlob(runtime.store, divergence).write(commands, { synced: false });
 }
 
 async function* readBacklogWithinLimits(
@@ -74,6 +74,6 @@ async function* readBacklogWithinLimits(
  * changes, so with a single database the backlog may no longer contain one.
  */
 async function findFirstUsedDatabase(ctx: Context, node: RedisNode): Promise<number> {
-  const text = String(await withNode(ctx, node, (redis) => redis.call("INFO", "keyspace")));
+  const text = String(await withNodeConnection(ctx, node, (redis) => redis.call("INFO", "keyspace")));
   return Number(/^db(\d+):/m.exec(text)?.[1] ?? 0);
 }

@@ -5,7 +5,7 @@ import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import { getLostCommandsBlob } from "../../state/lost-writes-store.ts";
 import { AofScanner } from "../../redis/aof-format.ts";
-import { readStoredCommands, filterCompleteCommands } from "./stored-commands.ts";
+import { readLostWriteCommands, filterCompleteCommands } from "./stored-commands.ts";
 
 const COMPLETE_COMMANDS = `#TS:7\r\n${String(encodeRespCommand(["SET", "a", "a value"]))}${String(encodeRespCommand(["INCR", "b"]))}`;
 
@@ -40,13 +40,13 @@ it("throws at an inline command after yielding the preceding commands", async ()
   await getLostCommandsBlob(store, entry).write(
     Readable.from([encodeRespCommand(["DEL", "a"]), Buffer.from("CONFIG SET port 1\r\n")]),
   );
-  const commands = readStoredCommands(store, entry, 10);
+  const commands = readLostWriteCommands(store, entry, 10);
   expect((await commands.next()).value.argv.map(String)).toEqual(["DEL", "a"]);
   await expect(commands.next()).rejects.toThrow("corrupt after byte 20");
 });
 
 it("throws if the writes were deleted after they were listed", async () => {
-  const commands = readStoredCommands(createMemoryStore(), { id: "20260101-000000-a", commands: 1 }, 10);
+  const commands = readLostWriteCommands(createMemoryStore(), { id: "20260101-000000-a", commands: 1 }, 10);
   await expect(commands.next()).rejects.toMatchObject({
     message: expect.stringContaining("the saved writes no longer exist"),
     next: expect.stringContaining("vedette lost-writes 20260101-000000-a --delete"),

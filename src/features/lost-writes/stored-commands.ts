@@ -1,5 +1,5 @@
 import { VedetteError } from "../../base/errors.ts";
-import type { CommandTable } from "../../redis/command-table.ts";
+import type { RedisCommandTable } from "../../redis/command-table.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
 import {
   getLostCommandsBlob,
@@ -9,11 +9,11 @@ import {
 } from "../../state/lost-writes-store.ts";
 import { AofScanner, getCommandName } from "../../redis/aof-format.ts";
 import { isDataCommand } from "./record-divergence.ts";
-import { findReplayKeys, isDrillWrite } from "./written-keys.ts";
+import { findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 
 /** A lost write command as read from the store. */
-export interface StoredCommand {
+export interface LostWriteCommand {
   db: number;
   /** The command name and arguments, each truncated to the length that the caller requested. */
   argv: Buffer[];
@@ -40,14 +40,14 @@ export async function assertLostWritesStored(
  * @param maxArgBytes the length to which each argument is truncated, in bytes
  * @throws {VedetteError} if the file is missing or damaged
  */
-export async function* readStoredCommands(
+export async function* readLostWriteCommands(
   store: ClusterStore,
   entry: Pick<LostWrites, "id" | "commands">,
   maxArgBytes: number,
-): AsyncGenerator<StoredCommand> {
+): AsyncGenerator<LostWriteCommand> {
   if (entry.commands === null) return;
   await assertLostWritesStored(store, entry);
-  let parsed: StoredCommand[] = [];
+  let parsed: LostWriteCommand[] = [];
   const scan = new AofScanner({
     maxArgBytes,
     onCommand: (command) => {
@@ -92,7 +92,7 @@ export async function* filterCompleteCommands(
 
 /** Commands that must be replayed together: a single write or a transaction. */
 export interface ReplayUnit {
-  commands: StoredCommand[];
+  commands: LostWriteCommand[];
   keys: string[];
   /**
    * The names of the commands in the unit that `--apply` must not run. One such command excludes the entire
@@ -107,10 +107,10 @@ export interface ReplayUnit {
  * it loads an AOF (aof.c, loadSingleAppendOnlyFile).
  */
 export async function* groupIntoReplayUnits(
-  commands: AsyncIterable<StoredCommand>,
-  table: CommandTable,
+  commands: AsyncIterable<LostWriteCommand>,
+  table: RedisCommandTable,
 ): AsyncGenerator<ReplayUnit> {
-  let transaction: StoredCommand[] | null = null;
+  let transaction: LostWriteCommand[] | null = null;
   for await (const command of commands) {
     const name = getCommandName(command);
     if (name === "multi") transaction = [];
@@ -122,8 +122,8 @@ export async function* groupIntoReplayUnits(
   }
 }
 
-function createReplayUnit(commands: StoredCommand[], table: CommandTable): ReplayUnit {
-  const keysByCommand = commands.map((command) => findReplayKeys(table, command));
+function createReplayUnit(commands: LostWriteCommand[], table: RedisCommandTable): ReplayUnit {
+  const keysByCommand = commands.map((command) => findKeysIfReplayable(table, command));
   const keys = [...new Set(keysByCommand.flatMap((each) => each ?? []))];
   const unsupported = commands.filter((_, index) => keysByCommand[index] === null).map(getCommandName);
   const bytes = commands.flatMap(({ argv }) => argv).reduce((sum, { length }) => sum + length, 0);
@@ -142,7 +142,7 @@ export function encodeReplayUnit({ commands }: ReplayUnit): Buffer {
  * Replaces the stored commands of `entry` with `units`, once the iterable is exhausted. Deletes the entry if
  * no commands remain.
  */
-export async function replaceStoredCommands(
+export async function replaceLostWriteCommands(
   store: ClusterStore,
   entry: LostWrites,
   units: AsyncIterable<ReplayUnit>,

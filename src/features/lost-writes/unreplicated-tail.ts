@@ -3,10 +3,10 @@ import {
   isDivergenceSearchPending,
   isDivergenceHandled,
   readDivergencePoints,
-  getSavedStreamBlob,
+  getSavedReplicationStreamBlob,
   type DivergencePoint,
 } from "../../state/lost-writes-store.ts";
-import { getPinnedFilesDir, type DataFile } from "../../runtimes/node-data.ts";
+import { getTaskHardLinkDir, type DataFile } from "../../runtimes/node-data.ts";
 import type { RedisNode } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 
@@ -54,7 +54,7 @@ export async function findUnreplicatedTails(ctx: Context, snapshot: Snapshot): P
     if (status?.state !== "up") continue;
     const nodeDivergences = divergences.filter(({ from, to }) => from === node.id || to === node.id);
     const filesByEpoch = groupFilesByEpoch(
-      await ctx.runtime.data.list(node.id, getPinnedFilesDir("lost-writes")),
+      await ctx.runtime.data.list(node.id, getTaskHardLinkDir("lost-writes")),
     );
     const epochsByDivergence = new Map<DivergencePoint, number[]>();
     for (const epoch of filesByEpoch.keys()) {
@@ -107,7 +107,7 @@ async function hasUnreportedMemoryWrites(
 ): Promise<boolean> {
   if (await isDivergenceHandled(store, divergence)) return false;
   return (
-    (await getSavedStreamBlob(store, divergence).exists()) ||
+    (await getSavedReplicationStreamBlob(store, divergence).exists()) ||
     (!node.appendOnly && divergence.minLostChanges > 0)
   );
 }

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { createCommandTable } from "../../../test/support/command-table.ts";
-import { findAffectedKeys, findReplayKeys } from "./written-keys.ts";
+import { findAffectedKeys, findKeysIfReplayable } from "./written-keys.ts";
 
 const table = createCommandTable();
 const parse = (line: string) => ({ db: 0, argv: line.split(" ").map((arg) => Buffer.from(arg)) });
@@ -18,7 +18,7 @@ it.each([
   ["COPY a b DB 1 DB 2", ["0:a", "0:b", "1:b", "2:b"]],
   ["MOVE a 3", ["0:a", "3:a"]],
 ])("allows replaying %s and reports the keys %j", (line, keys) => {
-  expect(findReplayKeys(table, parse(line))).toEqual(keys);
+  expect(findKeysIfReplayable(table, parse(line))).toEqual(keys);
   expect(findAffectedKeys(table, parse(line))).toEqual(keys);
 });
 
@@ -35,7 +35,7 @@ it.each([
   "MOD.MERGE a b",
   "XGROUP UNKNOWN a",
   "UNKNOWN a",
-])("never allows replaying %s", (line) => expect(findReplayKeys(table, parse(line))).toBeNull());
+])("never allows replaying %s", (line) => expect(findKeysIfReplayable(table, parse(line))).toBeNull());
 
 it.each([
   ["FLUSHALL", null],
@@ -51,6 +51,6 @@ it("checks a renamed command as the original command", () => {
   const renamed = createCommandTable(
     "rename-command COPY cp\nrename-command SET put\nrename-command EVAL set",
   );
-  expect(findReplayKeys(renamed, parse("CP a b DB 1"))).toContain("1:b");
-  expect(findReplayKeys(renamed, parse("SET script 1 a"))).toBeNull();
+  expect(findKeysIfReplayable(renamed, parse("CP a b DB 1"))).toContain("1:b");
+  expect(findKeysIfReplayable(renamed, parse("SET script 1 a"))).toBeNull();
 });

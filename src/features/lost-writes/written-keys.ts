@@ -1,5 +1,10 @@
-import { findCommand, findCommandKeys, isDataWrite, type CommandTable } from "../../redis/command-table.ts";
-import type { ScannedCommand } from "../../redis/aof-format.ts";
+import {
+  findRedisCommandInfo,
+  findCommandKeys,
+  isDataWrite,
+  type RedisCommandTable,
+} from "../../redis/command-table.ts";
+import type { ScannedAofCommand } from "../../redis/aof-format.ts";
 
 /**
  * The prefix of all keys that drills, tests and benchmarks write, one key per command. Losing these writes is
@@ -8,7 +13,7 @@ import type { ScannedCommand } from "../../redis/aof-format.ts";
 export const DRILL_KEY_PREFIX = "vedette:";
 
 /** Returns true if the command writes a key of a drill, test or benchmark. */
-export function isDrillWrite({ argv: [, key] }: Pick<ScannedCommand, "argv">): boolean {
+export function isDrillWrite({ argv: [, key] }: Pick<ScannedAofCommand, "argv">): boolean {
   return key?.toString("latin1", 0, DRILL_KEY_PREFIX.length) === DRILL_KEY_PREFIX;
 }
 
@@ -23,8 +28,11 @@ interface DatabaseCommand {
  *
  * `--apply` runs only writes with known keys that the server does not list in `@dangerous`.
  */
-export function findReplayKeys(table: CommandTable, { db, argv }: DatabaseCommand): string[] | null {
-  const info = findCommand(table, argv);
+export function findKeysIfReplayable(
+  table: RedisCommandTable,
+  { db, argv }: DatabaseCommand,
+): string[] | null {
+  const info = findRedisCommandInfo(table, argv);
   if (info === null || !isDataWrite(info) || info.categories.includes("@dangerous")) return null;
   const keys = findCommandKeys(info, argv) ?? [];
   if (keys.length === 0) return null;
@@ -32,8 +40,8 @@ export function findReplayKeys(table: CommandTable, { db, argv }: DatabaseComman
 }
 
 /** Returns the IDs of all keys that a command may have changed, or null if it may have changed any key (`FLUSHALL`, an unknown command). */
-export function findAffectedKeys(table: CommandTable, { db, argv }: DatabaseCommand): string[] | null {
-  const info = findCommand(table, argv);
+export function findAffectedKeys(table: RedisCommandTable, { db, argv }: DatabaseCommand): string[] | null {
+  const info = findRedisCommandInfo(table, argv);
   if (info === null) return null;
   if (info.categories.includes("@transaction") || /^(?:function|script)\b/.test(info.name)) return [];
   const keys = findCommandKeys(info, argv) ?? argv.slice(1);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { AlertChannel, AlertChannelKind } from "../../config/settings/monitoring-settings.ts";
 import { parseNotificationCounters, type NotificationCounters } from "./alertmanager-api.ts";
-import { findFailingChannelKinds, computeChannelDeliveries } from "./alert-deliveries.ts";
+import { findFailingAlertChannelKinds, computeAlertChannelDeliveries } from "./alert-deliveries.ts";
 
 const createWebhook = (index: number): AlertChannel => ({
   id: `webhook[${index}]`,
@@ -23,7 +23,7 @@ describe("failing notification channel kinds", () => {
     previouslyFailing: AlertChannelKind[] = [],
     channels = [createWebhook(0)],
   ) => [
-    ...findFailingChannelKinds(
+    ...findFailingAlertChannelKinds(
       new Set(previouslyFailing),
       channels,
       { webhook: before },
@@ -56,7 +56,7 @@ describe("delivery of a notification to all channels", () => {
     failures: [string, boolean][],
     channels = [createWebhook(0), createWebhook(1)],
   ) =>
-    computeChannelDeliveries(
+    computeAlertChannelDeliveries(
       channels,
       { webhook: createCounters(5, 1, 1) },
       { webhook: current },
@@ -84,7 +84,7 @@ describe("delivery of a notification to all channels", () => {
   });
 
   it("evaluates each kind of channel separately", () => {
-    const deliveries = computeChannelDeliveries(
+    const deliveries = computeAlertChannelDeliveries(
       [createWebhook(0), mail],
       {},
       { webhook: createCounters(1, 0, 0) },

@@ -1,4 +1,4 @@
-import type { NotificationFailure } from "../../runtimes/logs/notification-failures.ts";
+import type { AlertNotificationFailure } from "../../runtimes/logs/notification-failures.ts";
 import type { AlertChannel, AlertChannelKind } from "../../config/settings/monitoring-settings.ts";
 import type { NotificationCounters, NotificationCountersByKind } from "./alertmanager-api.ts";
 
@@ -29,7 +29,7 @@ function diffCounters(
  *
  * @param previouslyFailing the result for the previous sample
  */
-export function findFailingChannelKinds(
+export function findFailingAlertChannelKinds(
   previouslyFailing: ReadonlySet<AlertChannelKind>,
   channels: readonly AlertChannel[],
   before: NotificationCountersByKind,
@@ -46,7 +46,7 @@ export function findFailingChannelKinds(
 }
 
 /** The delivery state, on one channel, of a notification that is sent to all channels. */
-export type ChannelDelivery = AlertChannel & {
+export type AlertChannelDelivery = AlertChannel & {
   state: "delivered" | "failed" | "open";
   reason: string | null;
 };
@@ -55,12 +55,12 @@ export type ChannelDelivery = AlertChannel & {
  * Determines the delivery state of a notification on each channel. Combines Alertmanager's counters, which
  * report successes per kind of channel, with its log, which reports failures per channel.
  */
-export function computeChannelDeliveries(
+export function computeAlertChannelDeliveries(
   channels: readonly AlertChannel[],
   before: NotificationCountersByKind,
   current: NotificationCountersByKind,
-  failures: ReadonlyMap<string, NotificationFailure>,
-): ChannelDelivery[] {
+  failures: ReadonlyMap<string, AlertNotificationFailure>,
+): AlertChannelDelivery[] {
   return channels.map((channel) => {
     const sameKind = channels.filter(({ kind }) => kind === channel.kind);
     const failingCount = sameKind.filter(({ id }) => failures.has(id)).length;
@@ -77,7 +77,7 @@ export function computeChannelDeliveries(
 }
 
 /** Returns the results of a test alert in the form for `--json`. */
-export function toDeliveriesJson(cluster: string, deliveries: readonly ChannelDelivery[]) {
+export function toAlertDeliveriesJson(cluster: string, deliveries: readonly AlertChannelDelivery[]) {
   return {
     schema: 1,
     cluster,

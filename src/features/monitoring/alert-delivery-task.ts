@@ -2,10 +2,10 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { AlertDeliveryFailures } from "../../cluster/maintenance-status.ts";
 import { describeError } from "../../base/errors.ts";
 import { AlertmanagerApi, type NotificationCountersByKind } from "./alertmanager-api.ts";
-import { findFailingChannelKinds } from "./alert-deliveries.ts";
-import { findNotificationFailures } from "../../runtimes/logs/notification-failures.ts";
+import { findFailingAlertChannelKinds } from "./alert-deliveries.ts";
+import { findAlertNotificationFailures } from "../../runtimes/logs/notification-failures.ts";
 import { LogReader } from "../../runtimes/logs/log-reader.ts";
-import { FAILED_DELIVERIES_RECORD } from "../../state/state-records.ts";
+import { FAILED_ALERT_DELIVERIES_RECORD } from "../../state/state-records.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
 import { getAlertmanagerPassword } from "../../runtimes/host/aux-service-secrets.ts";
 import { ErrorDeduplicator } from "../../engine/background-task.ts";
@@ -28,7 +28,7 @@ const LOG_TAIL_LINES = 200;
  * A supervisor task that records the receivers to which Alertmanager cannot deliver notifications, since
  * Alertmanager cannot send an alert about that failure.
  */
-export class AlertDeliveryTask {
+export class AlertDeliveryFailureMonitor {
   private readonly receivers: AlertChannel[];
   private lastCheckedAt = -Infinity;
   private previousAttempts: NotificationCountersByKind = {};
@@ -67,11 +67,11 @@ export class AlertDeliveryTask {
       url,
       getAlertmanagerPassword(this.topology.stateDir),
     ).fetchCounters();
-    const recorded = (await store.read(FAILED_DELIVERIES_RECORD))?.receivers ?? [];
+    const recorded = (await store.read(FAILED_ALERT_DELIVERIES_RECORD))?.receivers ?? [];
     const knownFailing = this.receivers.filter((receiver) =>
       recorded.some((entry) => entry.id === receiver.id),
     );
-    this.failingKinds = findFailingChannelKinds(
+    this.failingKinds = findFailingAlertChannelKinds(
       this.failingKinds ?? new Set(knownFailing.map(({ kind }) => kind)),
       this.receivers,
       this.previousAttempts,
@@ -81,7 +81,7 @@ export class AlertDeliveryTask {
     const failing =
       this.failingKinds.size === 0 ? [] : await this.findFailingReceivers(id, this.failingKinds);
     if (JSON.stringify(failing) !== JSON.stringify(recorded))
-      await store.write(FAILED_DELIVERIES_RECORD, failing.length === 0 ? null : { receivers: failing });
+      await store.write(FAILED_ALERT_DELIVERIES_RECORD, failing.length === 0 ? null : { receivers: failing });
     if (failing.length === 0) this.failureLog.reset();
     else
       this.failureLog.reportOnce(
@@ -98,7 +98,7 @@ export class AlertDeliveryTask {
     failingKinds: ReadonlySet<AlertChannelKind>,
   ): Promise<AlertDeliveryFailures["receivers"]> {
     const lines = await new LogReader(id, () => this.runtime.listLogFiles(id)).tail(LOG_TAIL_LINES);
-    const failures = findNotificationFailures(lines);
+    const failures = findAlertNotificationFailures(lines);
     return this.receivers
       .filter((receiver) => failingKinds.has(receiver.kind))
       .filter(

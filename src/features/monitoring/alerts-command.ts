@@ -1,10 +1,10 @@
 import { toAlertsJson, fetchClusterAlerts } from "./prometheus-api.ts";
 import { sendTestAlert } from "./send-test-alert.ts";
 import { getAlertmanagerPassword } from "../../runtimes/host/aux-service-secrets.ts";
-import { toDeliveriesJson } from "./alert-deliveries.ts";
+import { toAlertDeliveriesJson } from "./alert-deliveries.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { createInterruptSignal, printJson } from "../../terminal/io.ts";
-import { openLenientContext } from "../../terminal/open-context.ts";
+import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
+import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { renderAlerts, renderAlertDeliveries } from "./render-alerts.ts";
 
 /**
@@ -12,12 +12,12 @@ import { renderAlerts, renderAlertDeliveries } from "./render-alerts.ts";
  * With `--test`, sends a test alert and returns 1 unless it reaches every receiver.
  */
 export async function runAlertsCommand({ io, options }: Invocation): Promise<number> {
-  const ctx = openLenientContext(io, options);
+  const ctx = openPasswordOptionalContext(io, options);
   if (options.test) {
     const { name, stateDir } = ctx.topology;
-    const signal = createInterruptSignal(io, `sending a test alert for ${name}`);
+    const signal = createInterruptAbortSignal(io, `sending a test alert for ${name}`);
     const deliveries = await sendTestAlert(ctx, () => getAlertmanagerPassword(stateDir), signal);
-    if (options.json) printJson(io, toDeliveriesJson(name, deliveries));
+    if (options.json) printJson(io, toAlertDeliveriesJson(name, deliveries));
     else io.out(renderAlertDeliveries(deliveries, io.colors));
     return deliveries.every(({ state }) => state === "delivered") ? 0 : 1;
   }

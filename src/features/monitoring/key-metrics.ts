@@ -1,12 +1,12 @@
 import { describeError } from "../../base/errors.ts";
-import { formatPromDuration, getRuleWindowMs } from "../../render/monitoring/rule-timing.ts";
-import { measureRates, type RateMeasurement } from "./node-rates.ts";
+import { formatPromDuration, getPromqlRangeWindowMs } from "../../render/monitoring/rule-timing.ts";
+import { measureCounterRates, type CounterRateMeasurement } from "./node-rates.ts";
 import type { Context } from "../../engine/context.ts";
 import { requirePrometheus, type PrometheusApi, type PrometheusSample } from "./prometheus-api.ts";
 import { listAuxServices } from "../../config/aux-services.ts";
 
 /** The most important metrics of a cluster. A null value is unknown. */
-export interface KeyMetrics {
+export interface ClusterMetricsSummary {
   source: "prometheus" | "nodes";
   /** The time window over which rates are computed. */
   windowSeconds: number;
@@ -20,10 +20,10 @@ export interface KeyMetrics {
     /** Whether enough Sentinels are reachable to authorize a failover. */
     quorum: boolean;
   };
-  nodes: NodeKeyMetrics[];
+  nodes: NodeMetricsSummary[];
 }
 
-export interface NodeKeyMetrics {
+export interface NodeMetricsSummary {
   node: string;
   role: "master" | "replica" | null;
   /**
@@ -45,7 +45,7 @@ export interface NodeKeyMetrics {
  * Collects the key metrics from Prometheus if it is reachable and has data for this cluster, and otherwise
  * directly from the nodes.
  */
-export async function collectKeyMetrics(ctx: Context): Promise<KeyMetrics> {
+export async function collectMetricsSummary(ctx: Context): Promise<ClusterMetricsSummary> {
   if (listAuxServices(ctx.topology).some(({ kind }) => kind === "prometheus")) {
     try {
       const metrics = await queryPrometheusMetrics(ctx, await requirePrometheus(ctx));
@@ -58,13 +58,17 @@ export async function collectKeyMetrics(ctx: Context): Promise<KeyMetrics> {
       ctx.report(`${describeError(error)}; reading the metrics directly from the nodes`);
     }
   }
-  return buildMetricsFromNodes(await measureRates(ctx));
+  return buildMetricsFromNodes(await measureCounterRates(ctx));
 }
 
-async function queryPrometheusMetrics({ topology }: Context, api: PrometheusApi): Promise<KeyMetrics> {
+async function queryPrometheusMetrics(
+  { topology }: Context,
+  api: PrometheusApi,
+): Promise<ClusterMetricsSummary> {
   // Use the same window as the recording rules. With a long scrape interval, one minute would contain a
   // single sample.
-  const rateWindowMs = topology.monitoring === null ? 60_000 : getRuleWindowMs(topology.monitoring, 60);
+  const rateWindowMs =
+    topology.monitoring === null ? 60_000 : getPromqlRangeWindowMs(topology.monitoring, 60);
   const rateWindow = formatPromDuration(rateWindowMs);
   const clusterMatcher = `cluster=${JSON.stringify(topology.name)}`;
   const redisSelector = `{job="redis", ${clusterMatcher}}`;
@@ -98,7 +102,7 @@ async function queryPrometheusMetrics({ topology }: Context, api: PrometheusApi)
     query(`redis_connected_slaves${redisSelector} and on (instance) redis:is_master{${clusterMatcher}} == 1`),
     query(`max(redis_sentinel_master_ckquorum_status{job="redis-sentinel", ${clusterMatcher}})`),
   ]);
-  const nodes = topology.redis.nodes.map(({ id }): NodeKeyMetrics => {
+  const nodes = topology.redis.nodes.map(({ id }): NodeMetricsSummary => {
     const getValue = (samples: readonly PrometheusSample[]) => findSampleValue(samples, "instance", id);
     const isMaster = getValue(role);
     return {
@@ -133,8 +137,8 @@ function findSampleValue(samples: readonly PrometheusSample[], label: string, id
   return value === undefined || Number.isNaN(value) ? null : value;
 }
 
-function buildMetricsFromNodes({ snapshot, seconds, rates }: RateMeasurement): KeyMetrics {
-  const nodes = snapshot.nodes.map((status): NodeKeyMetrics => {
+function buildMetricsFromNodes({ snapshot, seconds, rates }: CounterRateMeasurement): ClusterMetricsSummary {
+  const nodes = snapshot.nodes.map((status): NodeMetricsSummary => {
     const rate = rates.get(status.node);
     return {
       node: status.node,

@@ -1,6 +1,6 @@
 import type { BigKey, NodeDiagnostics } from "../../cluster/diagnostic-data.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
-import { withNode, type Context } from "../../engine/context.ts";
+import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { selectConnectionTarget } from "../../engine/choose-node.ts";
 import type { NodeId } from "../../config/topology.ts";
@@ -19,7 +19,7 @@ const MIN_BIG_KEY_BYTES = 2 ** 20;
 /** Maximum number of big keys or prefixes to report. */
 const MAX_RESULTS = 20;
 
-export interface SampledDatabase {
+export interface DatabaseKeySample {
   database: number;
   /** Total number of keys in the database. */
   size: number;
@@ -28,8 +28,8 @@ export interface SampledDatabase {
 }
 
 /** Samples the memory usage of keys in every database, without reading their values. */
-async function sampleKeys(redis: RedisConnection, databases = 16): Promise<SampledDatabase[]> {
-  const samples: SampledDatabase[] = [];
+async function sampleKeys(redis: RedisConnection, databases = 16): Promise<DatabaseKeySample[]> {
+  const samples: DatabaseKeySample[] = [];
   for (let database = 0; database < databases; database += 1) {
     const [selected, size] = await redis.callPipelined([["SELECT", database], ["DBSIZE"]]);
     if (selected !== "OK") break; // there are no more databases
@@ -130,7 +130,7 @@ export async function analyzeKeyPrefixes(ctx: Context): Promise<KeyPrefixReport>
   const { node } = selectConnectionTarget(ctx.topology, snapshot, {
     role: hasReplicas ? "replica" : "master",
   });
-  const samples = await withNode(ctx, node, sampleKeys, SAMPLE_QUERY_TIMEOUT_MS);
+  const samples = await withNodeConnection(ctx, node, sampleKeys, SAMPLE_QUERY_TIMEOUT_MS);
   const sampled = samples.reduce((sum, { keys }) => sum + keys.length, 0);
   return { node, sampled, prefixes: groupKeysByPrefix(samples) };
 }
@@ -139,7 +139,7 @@ export async function analyzeKeyPrefixes(ctx: Context): Promise<KeyPrefixReport>
  * Groups sampled keys by prefix and extrapolates key counts and memory usage to the whole database. Returns
  * the largest groups first.
  */
-export function groupKeysByPrefix(samples: readonly SampledDatabase[]): KeyPrefixUsage[] {
+export function groupKeysByPrefix(samples: readonly DatabaseKeySample[]): KeyPrefixUsage[] {
   const groups = new Map<string | null, KeyPrefixUsage & { sampleCount: number }>();
   const add = (
     prefix: string | null,

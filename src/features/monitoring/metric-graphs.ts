@@ -1,13 +1,18 @@
 import { substituteDashboardVariables } from "../../render/monitoring/dashboards/dashboard-catalog.ts";
 import { OVERVIEW_DASHBOARD } from "../../render/monitoring/dashboards/overview-dashboard.ts";
 import type { PanelDefinition } from "../../render/monitoring/dashboards/dashboard-model.ts";
-import { formatPromDuration, getRuleWindowMs } from "../../render/monitoring/rule-timing.ts";
+import { formatPromDuration, getPromqlRangeWindowMs } from "../../render/monitoring/rule-timing.ts";
 import type { Context } from "../../engine/context.ts";
 import { requirePrometheus } from "./prometheus-api.ts";
 import { HOUR_MS } from "../../base/units.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId, RedisNode } from "../../config/topology.ts";
-import { fetchNodeCounters, computeNodeRates, type NodeCounters, type NodeRates } from "./node-rates.ts";
+import {
+  fetchNodeCounters,
+  computeNodeCounterRates,
+  type NodeCounters,
+  type NodeCounterRates,
+} from "./node-rates.ts";
 
 /** One time series of a graph. */
 export interface GraphSeries {
@@ -47,7 +52,7 @@ const STEP_MS = 30_000;
 export async function fetchPrometheusGraphs(ctx: Context): Promise<MetricGraph[]> {
   const api = await requirePrometheus(ctx);
   const { name: cluster, monitoring } = ctx.topology;
-  const interval = formatPromDuration(monitoring === null ? 60_000 : getRuleWindowMs(monitoring, 60));
+  const interval = formatPromDuration(monitoring === null ? 60_000 : getPromqlRangeWindowMs(monitoring, 60));
   const to = ctx.clock.now();
   const span = { fromMs: to - HOUR_MS, toMs: to, stepMs: STEP_MS };
   return Promise.all(
@@ -91,7 +96,7 @@ const SAMPLE_INTERVAL_MS = 15_000;
 interface ClusterSample {
   /** Time of the sample (Unix ms). */
   at: number;
-  nodes: { status: ReturnType<typeof pickGraphFields>; rates: NodeRates | null }[];
+  nodes: { status: ReturnType<typeof pickGraphFields>; rates: NodeCounterRates | null }[];
 }
 
 /**
@@ -177,13 +182,13 @@ export class InMemoryMetrics {
   }
 
   /** Returns a node's rates since the previous sample, or null unless the node replied both times. */
-  private async measureNodeRates(node: RedisNode): Promise<NodeRates | null> {
+  private async measureNodeRates(node: RedisNode): Promise<NodeCounterRates | null> {
     const counters = await fetchNodeCounters(this.ctx, node);
     const at = this.ctx.clock.monotonic();
     const before = this.previousCounters.get(node.id);
     this.previousCounters.set(node.id, { at, counters });
     if (before?.counters == null || counters === null) return null;
-    return computeNodeRates(before.counters, counters, Math.max(0.001, (at - before.at) / 1000));
+    return computeNodeCounterRates(before.counters, counters, Math.max(0.001, (at - before.at) / 1000));
   }
 
   private buildSeries(title: string, extractValues: ValueExtractor): GraphSeries[] {

@@ -1,9 +1,9 @@
 import { analyzeKeyPrefixes } from "./key-sample.ts";
-import { collectKeyMetrics } from "./key-metrics.ts";
+import { collectMetricsSummary } from "./key-metrics.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
 import { openContext } from "../../terminal/open-context.ts";
-import { renderKeyMetrics, renderKeyPrefixes } from "./render-metrics.ts";
+import { renderMetricsSummary, renderKeyPrefixes } from "./render-metrics.ts";
 
 /**
  * Implements `vedette metrics`: prints key metrics, or memory use by key prefix with `--prefixes`. Without
@@ -17,8 +17,8 @@ export async function runMetricsCommand({ io, options }: Invocation): Promise<nu
     else io.out(renderKeyPrefixes(prefixUsage, io.colors));
     return 0;
   }
-  const metrics = await collectKeyMetrics(ctx);
+  const metrics = await collectMetricsSummary(ctx);
   if (options.json) printJson(io, { schema: 1, cluster: ctx.topology.name, ...metrics });
-  else io.out(renderKeyMetrics(metrics, io.colors));
+  else io.out(renderMetricsSummary(metrics, io.colors));
   return metrics.nodes.some(({ role }) => role !== null) ? 0 : 1;
 }

@@ -4,7 +4,7 @@ import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { reserveTestPorts } from "../../../test/support/live-cluster.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import { parseTopology } from "../../config/load-topology.ts";
-import { startMetricsTask } from "./metrics-task.ts";
+import { startPrometheusMetricsPublisher } from "./metrics-task.ts";
 
 const parseTestTopology = (text: string) =>
   parseTopology(text, "/nowhere/vedette.yaml", "vedette.yaml").topology;
@@ -13,7 +13,7 @@ it("keeps running and logs one error if metrics collection keeps failing", async
   const topology = parseTestTopology(`monitoring: { supervisor: { port: ${await reserveTestPorts(1)} } }`);
   const history = createMemoryStore().followHistory();
   const messages: string[] = [];
-  const task = await startMetricsTask(
+  const task = await startPrometheusMetricsPublisher(
     topology,
     createMemoryStore({ followHistory: () => history }),
     false,
@@ -35,6 +35,11 @@ it("keeps running and logs one error if metrics collection keeps failing", async
 
 it("returns null if monitoring is off", async () => {
   expect(
-    await startMetricsTask(parseTestTopology("monitoring: off"), createMemoryStore(), false, () => {}),
+    await startPrometheusMetricsPublisher(
+      parseTestTopology("monitoring: off"),
+      createMemoryStore(),
+      false,
+      () => {},
+    ),
   ).toBeNull();
 });

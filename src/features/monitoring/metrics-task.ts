@@ -9,7 +9,7 @@ import type { ClusterStore } from "../../state/cluster-store.ts";
 import { findHostAddressInSubnet } from "../../runtimes/host-addresses.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { describePortHolder } from "../../runtimes/host/port-probes.ts";
-import { IMPORTED_ORIGINS_RECORD, TEST_ALERT_RECORD } from "../../state/state-records.ts";
+import { IMPORTED_BACKUP_ORIGINS_RECORD, TEST_ALERT_RECORD } from "../../state/state-records.ts";
 import { getBackupOrigin } from "../../state/state-marker.ts";
 import { MetricsServer, type MetricsServerOptions } from "./metrics-server.ts";
 import { findLastMasterChange, SupervisorMetrics } from "./supervisor-metrics.ts";
@@ -36,7 +36,7 @@ const BUCKET_CHECK_INTERVAL_MS = 600_000;
 const HISTORY_TAIL_LENGTH = 500;
 
 /** A supervisor task that updates the Prometheus metrics and serves them over HTTP. */
-export interface MetricsTask {
+export interface PrometheusMetricsPublisher {
   onObservation(snapshot: Snapshot): void;
   close(): void;
 }
@@ -49,13 +49,13 @@ export interface MetricsTask {
  * @param onServerErrorChange called when the reason that the metrics cannot be served changes; null means
  *   that they are served
  */
-export async function startMetricsTask(
+export async function startPrometheusMetricsPublisher(
   topology: Topology,
   store: ClusterStore,
   listenOnAllInterfaces: boolean,
   report: (line: string) => void,
   onServerErrorChange: (reason: string | null) => void = () => {},
-): Promise<MetricsTask | null> {
+): Promise<PrometheusMetricsPublisher | null> {
   const { monitoring } = topology;
   if (monitoring === null) return null;
   const metrics = new SupervisorMetrics(VERSION, topology.runtime);
@@ -108,7 +108,7 @@ export async function startMetricsTask(
 }
 
 async function listBackupOrigins(topology: Topology, store: ClusterStore): Promise<(string | null)[]> {
-  const imported = (await store.read(IMPORTED_ORIGINS_RECORD)) ?? [];
+  const imported = (await store.read(IMPORTED_BACKUP_ORIGINS_RECORD)) ?? [];
   return [getBackupOrigin(topology, getStatePaths(topology))?.id ?? null, ...imported.map(({ id }) => id)];
 }
 

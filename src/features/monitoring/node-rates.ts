@@ -6,12 +6,12 @@ import { observeCluster } from "../../engine/observe-cluster.ts";
 import { parseInfo } from "../../redis/info.ts";
 
 /** The per-second rates of a node's counters. */
-export type NodeRates = Record<keyof typeof COUNTER_FIELDS, number>;
+export type NodeCounterRates = Record<keyof typeof COUNTER_FIELDS, number>;
 
-export interface RateMeasurement {
+export interface CounterRateMeasurement {
   snapshot: Snapshot;
   seconds: number;
-  rates: Map<NodeId, NodeRates>;
+  rates: Map<NodeId, NodeCounterRates>;
 }
 
 const COUNTER_FIELDS = {
@@ -27,13 +27,13 @@ const COUNTER_FIELDS = {
 /** Time between the two samples from which rates are computed. */
 const SAMPLE_INTERVAL_MS = 1_000;
 
-export type NodeCounters = Record<keyof NodeRates, number>;
+export type NodeCounters = Record<keyof NodeCounterRates, number>;
 
 /**
  * Measures the rates of every node by sampling its counters twice, one second apart. A node that does not
  * reply both times has no rates.
  */
-export async function measureRates(ctx: Context): Promise<RateMeasurement> {
+export async function measureCounterRates(ctx: Context): Promise<CounterRateMeasurement> {
   const { nodes } = ctx.topology.redis;
   const sampleAllNodes = () => Promise.all(nodes.map((node) => fetchNodeCounters(ctx, node)));
   const first = await sampleAllNodes();
@@ -42,10 +42,10 @@ export async function measureRates(ctx: Context): Promise<RateMeasurement> {
   const second = await sampleAllNodes();
   const seconds = (ctx.clock.monotonic() - startedAt) / 1000;
   const snapshot = await observeCluster(ctx);
-  const rates = new Map<NodeId, NodeRates>();
+  const rates = new Map<NodeId, NodeCounterRates>();
   for (const [i, { id }] of nodes.entries()) {
     const [before, after] = [first[i], second[i]];
-    if (before && after) rates.set(id, computeNodeRates(before, after, seconds));
+    if (before && after) rates.set(id, computeNodeCounterRates(before, after, seconds));
   }
   return { snapshot, seconds, rates };
 }
@@ -66,9 +66,13 @@ export async function fetchNodeCounters(ctx: Context, node: RedisNode): Promise<
  * Computes per-second rates from two samples. If a restart reset a counter in between, uses the count since
  * the restart.
  */
-export function computeNodeRates(before: NodeCounters, after: NodeCounters, seconds: number): NodeRates {
-  const names = Object.keys(COUNTER_FIELDS) as (keyof NodeRates)[];
-  const computeRate = (name: keyof NodeRates) =>
+export function computeNodeCounterRates(
+  before: NodeCounters,
+  after: NodeCounters,
+  seconds: number,
+): NodeCounterRates {
+  const names = Object.keys(COUNTER_FIELDS) as (keyof NodeCounterRates)[];
+  const computeRate = (name: keyof NodeCounterRates) =>
     (after[name] >= before[name] ? after[name] - before[name] : after[name]) / seconds;
-  return Object.fromEntries(names.map((name) => [name, computeRate(name)])) as NodeRates;
+  return Object.fromEntries(names.map((name) => [name, computeRate(name)])) as NodeCounterRates;
 }

@@ -1,4 +1,4 @@
-import type { ChannelDelivery } from "./alert-deliveries.ts";
+import type { AlertChannelDelivery } from "./alert-deliveries.ts";
 import type { ActiveAlert } from "./prometheus-api.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { formatAge } from "../../terminal/text-format.ts";
@@ -38,7 +38,7 @@ function formatSeverity({ labels }: ActiveAlert, colors: Colors): string {
  * Renders `vedette alerts --test`: whether each receiver got the test alert, with the reason for each
  * failure.
  */
-export function renderAlertDeliveries(deliveries: readonly ChannelDelivery[], colors: Colors): string {
+export function renderAlertDeliveries(deliveries: readonly AlertChannelDelivery[], colors: Colors): string {
   const lines = deliveries.map(({ name, state, reason }) =>
     state === "delivered"
       ? `${colors.green("delivered")}      ${name}`

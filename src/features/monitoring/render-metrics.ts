@@ -1,6 +1,6 @@
 import prettyBytes from "pretty-bytes";
 import type { KeyPrefixReport } from "./key-sample.ts";
-import type { KeyMetrics, NodeKeyMetrics } from "./key-metrics.ts";
+import type { ClusterMetricsSummary, NodeMetricsSummary } from "./key-metrics.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { renderTable, alignRight, formatOrDash } from "../../terminal/table.ts";
 import { escapeControlChars } from "../../terminal/text-format.ts";
@@ -10,7 +10,7 @@ import { formatBytes } from "../../base/units.ts";
  * Renders `vedette metrics`: a cluster summary, and each node's throughput, hit rate, memory use, lag and
  * clients.
  */
-export function renderKeyMetrics(metrics: KeyMetrics, colors: Colors): string {
+export function renderMetricsSummary(metrics: ClusterMetricsSummary, colors: Colors): string {
   const rows = metrics.nodes.map((node) => [
     node.node,
     node.role ?? "-",
@@ -44,7 +44,7 @@ export function renderKeyPrefixes({ node, sampled, prefixes }: KeyPrefixReport, 
   return [...(rows.length === 0 ? ["no keys found"] : renderTable(columns, rows)), "", footer].join("\n");
 }
 
-function renderSummary({ totals }: KeyMetrics, colors: Colors): string[] {
+function renderSummary({ totals }: ClusterMetricsSummary, colors: Colors): string[] {
   const { masters, replicas, quorum } = totals;
   const highlightFailure = (isOk: boolean, text: string) => (isOk ? text : colors.red(text));
   return [
@@ -56,14 +56,14 @@ function renderSummary({ totals }: KeyMetrics, colors: Colors): string[] {
   ];
 }
 
-function describeMetricsSource({ source, windowSeconds }: KeyMetrics): string {
+function describeMetricsSource({ source, windowSeconds }: ClusterMetricsSummary): string {
   const window = `rates over ${Math.round(windowSeconds)} s`;
   return source === "prometheus"
     ? `Source: Prometheus; ${window}. Command rates exclude replicated commands.`
     : `Source: the nodes; ${window}. A replica's command rate includes replicated commands.`;
 }
 
-function formatMemory({ memoryBytes, maxMemoryBytes }: NodeKeyMetrics): string {
+function formatMemory({ memoryBytes, maxMemoryBytes }: NodeMetricsSummary): string {
   if (memoryBytes === null) return "-";
   const used = formatBytes(memoryBytes);
   return maxMemoryBytes ? `${used} (${formatPercent(memoryBytes / maxMemoryBytes)})` : used;

@@ -1,13 +1,13 @@
 import { stripVTControlCharacters } from "node:util";
 import { describe, expect, it } from "vitest";
-import type { KeyMetrics } from "./key-metrics.ts";
+import type { ClusterMetricsSummary } from "./key-metrics.ts";
 import type { ActiveAlert } from "./prometheus-api.ts";
 import { buildAlertRules } from "../../render/monitoring/alert-rules.ts";
 import type { AlertName } from "../../config/settings/alert-defaults.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { sanitizeOutput, createColors, NO_COLORS } from "../../terminal/colors.ts";
 import { renderAlerts, renderAlertDeliveries } from "./render-alerts.ts";
-import { renderKeyMetrics } from "./render-metrics.ts";
+import { renderMetricsSummary } from "./render-metrics.ts";
 
 const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 const NOW = Date.parse("2026-11-27T09:00:00Z");
@@ -95,7 +95,7 @@ describe("vedette metrics", () => {
     lagBytes,
     clients: role === null ? null : 12,
   });
-  const metrics: KeyMetrics = {
+  const metrics: ClusterMetricsSummary = {
     source: "prometheus",
     windowSeconds: 60,
     totals: { commandsPerSecond: 2469, hitRatio: 0.987, masters: 1, replicas: 1, quorum: true },
@@ -107,15 +107,15 @@ describe("vedette metrics", () => {
   };
 
   it("matches the golden file, with the same text in color", async () => {
-    const output = renderKeyMetrics(metrics, NO_COLORS);
+    const output = renderMetricsSummary(metrics, NO_COLORS);
     await expect(`${output}\n`).toMatchFileSnapshot(getGoldenPath("metrics"));
-    expect(stripVTControlCharacters(renderKeyMetrics(metrics, createColors(true)))).toBe(output);
+    expect(stripVTControlCharacters(renderMetricsSummary(metrics, createColors(true)))).toBe(output);
   });
 
   it("highlights two masters and a lost quorum, and names the source of the metrics", () => {
     const totals = { ...metrics.totals, masters: 2, quorum: false, replicas: null };
     const output = sanitizeOutput(
-      renderKeyMetrics({ ...metrics, source: "nodes", totals }, createColors(true)),
+      renderMetricsSummary({ ...metrics, source: "nodes", totals }, createColors(true)),
     );
     expect(output).toContain("\u001B[31m2 found, expected 1\u001B[39m");
     expect(output).toContain("\u001B[31mno quorum, failover is not possible\u001B[39m");

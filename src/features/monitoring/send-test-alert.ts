@@ -1,11 +1,11 @@
 import { randomUUID } from "node:crypto";
 import { pollUntil } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
-import { TEST_ALERT_NAME, TEST_RECEIVER } from "../../render/monitoring/alertmanager-config.ts";
+import { TEST_ALERT_NAME, TEST_ALERT_RECEIVER } from "../../render/monitoring/alertmanager-config.ts";
 import { getScrapeIntervalMs } from "../../render/monitoring/rule-timing.ts";
 import {
-  findNotificationFailures,
-  type NotificationFailure,
+  findAlertNotificationFailures,
+  type AlertNotificationFailure,
 } from "../../runtimes/logs/notification-failures.ts";
 import { LogReader } from "../../runtimes/logs/log-reader.ts";
 import { TEST_ALERT_RECORD } from "../../state/state-records.ts";
@@ -14,7 +14,7 @@ import { listAlertChannels } from "../../config/settings/monitoring-settings.ts"
 import type { Context } from "../../engine/context.ts";
 import { AlertmanagerApi } from "./alertmanager-api.ts";
 import { requirePrometheus, requireMonitoringServiceUrl, type PrometheusApi } from "./prometheus-api.ts";
-import { computeChannelDeliveries, type ChannelDelivery } from "./alert-deliveries.ts";
+import { computeAlertChannelDeliveries, type AlertChannelDelivery } from "./alert-deliveries.ts";
 
 /**
  * Time allowed for delivery, in addition to the time Prometheus needs to scrape the supervisor and evaluate
@@ -34,7 +34,7 @@ export async function sendTestAlert(
   ctx: Context,
   getPassword: () => string,
   signal: AbortSignal,
-): Promise<ChannelDelivery[]> {
+): Promise<AlertChannelDelivery[]> {
   const { topology, runtime, clock, report } = ctx;
   const action = `sending a test alert for ${topology.name}`;
   const settings = topology.monitoring?.alertmanager ?? null;
@@ -68,15 +68,18 @@ export async function sendTestAlert(
   );
   let before = await alertmanager.fetchCounters();
   let hasArrived = false;
-  const failures = new Map<string, NotificationFailure>();
-  let deliveries: ChannelDelivery[] = [];
+  const failures = new Map<string, AlertNotificationFailure>();
+  let deliveries: AlertChannelDelivery[] = [];
   const checkDeliveries = async () => {
     const current = await alertmanager.fetchCounters();
     hasArrived ||= await alertmanager.hasAlert("id", id);
     if (!hasArrived) before = current; // deliveries before the test alert arrived belong to other alerts
-    for (const [channelId, failure] of findNotificationFailures(await log.readNewLines(), TEST_RECEIVER))
+    for (const [channelId, failure] of findAlertNotificationFailures(
+      await log.readNewLines(),
+      TEST_ALERT_RECEIVER,
+    ))
       failures.set(channelId, failure);
-    deliveries = computeChannelDeliveries(channels, before, current, failures);
+    deliveries = computeAlertChannelDeliveries(channels, before, current, failures);
     return hasArrived && deliveries.every(({ state }) => state !== "open");
   };
   try {

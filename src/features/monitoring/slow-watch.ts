@@ -10,7 +10,7 @@ import {
   type MonitoredCommand,
 } from "../../redis/diagnostic-replies.ts";
 import type { NodeId, RedisNode } from "../../config/topology.ts";
-import { QUERY_TIMEOUT_MS, withNode, type Context } from "../../engine/context.ts";
+import { QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../engine/context.ts";
 
 /** An event that `vedette slowlog` reports in real time. */
 export type SlowlogEvent = { node: NodeId } & SlowlogEventDetails;
@@ -72,7 +72,7 @@ export async function watchSlowCommands(
   };
   while (!signal.aborted) {
     try {
-      await withNode(ctx, node, watch, QUERY_TIMEOUT_MS);
+      await withNodeConnection(ctx, node, watch, QUERY_TIMEOUT_MS);
     } catch (error) {
       if (!(error instanceof RedisError)) throw error;
       if (!isLost) emit({ kind: "lost", reason: error.message });

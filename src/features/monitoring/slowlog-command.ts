@@ -14,8 +14,8 @@ import type { BinaryInvocation } from "../../runtimes/runtime.ts";
 import { getConnectTarget, type RedisNode, type Topology } from "../../config/topology.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { warnAboutForeignNodes } from "../../terminal/foreign-node-warning.ts";
-import { createStopSignal, type Io } from "../../terminal/io.ts";
-import { openLenientContext } from "../../terminal/open-context.ts";
+import { createStopAbortSignal, type Io } from "../../terminal/io.ts";
+import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { createSlowEventFormatter } from "./render-slow-events.ts";
 import { buildRedisCliCommand } from "../../terminal/redis-cli.ts";
 import { withConnection } from "../../redis/connection.ts";
@@ -28,14 +28,14 @@ const CONNECT_TIMEOUT_MS = 1_000;
  * with `--raw`.
  */
 export async function runSlowlogCommand({ io, args, options }: Invocation): Promise<number> {
-  const ctx = openLenientContext(io, options);
+  const ctx = openPasswordOptionalContext(io, options);
   await warnAboutForeignNodes(io, ctx);
   const nodes = selectNodes(ctx.topology, args[0]);
   const names = nodes.map(({ id }) => id);
   const format = options.json ? formatSlowlogEventJson : createSlowEventFormatter(names, io.colors);
   const printEvent = (event: SlowlogEvent) => io.out(format(event, ctx.clock.now()));
   if (options.raw) return streamRawCommands(io, ctx, nodes, options.json === true, printEvent);
-  const signal = createStopSignal();
+  const signal = createStopAbortSignal();
   if (!options.json) io.log("watching for new slow log entries and latency events; press Ctrl-C to stop");
   await Promise.all(nodes.map(async (node) => watchSlowCommands(ctx, node, signal, printEvent)));
   return 0;
@@ -64,7 +64,7 @@ async function streamRawCommands(
   };
   const binary = await ctx.runtime.resolveBinary("redis-cli");
   const target = { binary, node, access: ctx.access };
-  const signal = createStopSignal();
+  const signal = createStopAbortSignal();
   // If the node goes down, report it and resume MONITOR when the node is back.
   let isDisconnected = false;
   const onStarted = () => {

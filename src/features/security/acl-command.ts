@@ -1,6 +1,6 @@
 import { VedetteError } from "../../base/errors.ts";
 import { allowScriptsOperation, buildAclUserReports, type AclUserReport } from "./acl-report.ts";
-import { getDriftAdvice } from "../../config/drift-advice.ts";
+import { getAddressOrAccessDriftAdvice } from "../../config/drift-advice.ts";
 import type { AclUser } from "../../config/acl-users.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -25,7 +25,7 @@ export async function runAclCommand(invocation: Invocation): Promise<number> {
   const addressDrift = await ctx.runtime.describeAddressDrift();
   if (addressDrift !== null)
     throw new VedetteError(`reading the ACL permissions of ${ctx.topology.name}: ${addressDrift}`, {
-      next: getDriftAdvice(addressDrift),
+      next: getAddressOrAccessDriftAdvice(addressDrift),
     });
   const users = await buildAclUserReports(ctx);
   if (options.json) printJson(io, { schema: 1, cluster: ctx.topology.name, users });

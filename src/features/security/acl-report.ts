@@ -7,7 +7,7 @@ import {
   getAclUserName,
   type AclUser,
 } from "../../config/acl-users.ts";
-import { requireNode, withNode, withLease, type Context } from "../../engine/context.ts";
+import { requireNode, withNodeConnection, withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { SCRIPTS_DISABLED_RECORD } from "../../state/state-records.ts";
 import { assertManagedCluster } from "../../engine/preconditions.ts";
@@ -36,7 +36,7 @@ export interface AclUserReport {
  * The commands to check for each user: those needed to read data, destroy data, eavesdrop, or take over the
  * server.
  */
-export const PERMISSION_PROBES: readonly (readonly [string, ...string[]])[] = [
+export const ACL_PROBE_COMMANDS: readonly (readonly [string, ...string[]])[] = [
   ["GET", "key"],
   ["SET", "key", "value"],
   ["DEL", "key"],
@@ -84,10 +84,10 @@ async function probePermissions(ctx: Context): Promise<Map<AclUser, CommandPermi
   if (first === undefined) return null;
   const { application } = ctx.topology.security;
   try {
-    return await withNode(ctx, requireNode(ctx.topology, first.node), async (redis) => {
+    return await withNodeConnection(ctx, requireNode(ctx.topology, first.node), async (redis) => {
       const byUser = new Map<AclUser, CommandPermission[]>();
       for (const user of ACL_USERS) {
-        const commands = PERMISSION_PROBES.map(
+        const commands = ACL_PROBE_COMMANDS.map(
           (argv) => ["ACL", "DRYRUN", getAclUserName(user, application), ...argv] as const,
         );
         const replies = await redis.callPipelined(commands);
@@ -95,7 +95,7 @@ async function probePermissions(ctx: Context): Promise<Map<AclUser, CommandPermi
         if (replyError !== undefined) throw replyError;
         byUser.set(
           user,
-          PERMISSION_PROBES.map((argv, i) => ({ command: argv.join(" "), allowed: replies[i] === "OK" })),
+          ACL_PROBE_COMMANDS.map((argv, i) => ({ command: argv.join(" "), allowed: replies[i] === "OK" })),
         );
       }
       return byUser;

@@ -2,9 +2,9 @@ import { isRenewalDue } from "../../certificates/pem.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError } from "../../base/errors.ts";
 import type { Topology } from "../../config/topology.ts";
-import type { ManagedRuntime } from "../../terminal/open-runtime.ts";
+import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
-import { BackgroundTask, ErrorDeduplicator } from "../../engine/background-task.ts";
+import { NonOverlappingTaskRunner, ErrorDeduplicator } from "../../engine/background-task.ts";
 
 /**
  * The interval between reads of the certificate files, and the delay before a failed renewal is retried, in
@@ -24,7 +24,7 @@ export class CertificateRenewalTask {
   private readonly failureLog = new ErrorDeduplicator((reason) =>
     this.log(`could not renew certificates: ${reason}`),
   );
-  private readonly renewal = new BackgroundTask((reason) => this.failureLog.reportOnce(reason));
+  private readonly renewal = new NonOverlappingTaskRunner((reason) => this.failureLog.reportOnce(reason));
   private nextAttemptAt = 0;
   private filesReadAt = -Infinity;
   /**
@@ -35,7 +35,7 @@ export class CertificateRenewalTask {
 
   constructor(
     private readonly topology: Topology,
-    private readonly runtime: Pick<ManagedRuntime, "readCertificates" | "paths">,
+    private readonly runtime: Pick<SupervisableRuntime, "readCertificates" | "paths">,
     private readonly log: (line: string) => void,
     private readonly runCommand: typeof runDetachedCliCommand = runDetachedCliCommand,
   ) {}

@@ -1,5 +1,9 @@
 import { expect, it } from "vitest";
-import { isPossiblyOlderThan, parseUserConnections, parseAuthFailures } from "./old-password-clients.ts";
+import {
+  isConnectionPossiblyOlderThan,
+  parseUserConnections,
+  parseAuthFailures,
+} from "./old-password-clients.ts";
 
 const formatClientLine = (fields: Record<string, string>) =>
   Object.entries({
@@ -37,12 +41,12 @@ it("lists the user's connections, except those of replicas, Sentinels and the pr
 it("counts a borderline connection as older, because Redis reports ages in full seconds", () => {
   const createConnection = (ageSeconds: number) => ({ node: "a", address: "x", name: "", ageSeconds });
   expect([
-    isPossiblyOlderThan(createConnection(0), 0.9),
-    isPossiblyOlderThan(createConnection(5), 5.9),
+    isConnectionPossiblyOlderThan(createConnection(0), 0.9),
+    isConnectionPossiblyOlderThan(createConnection(5), 5.9),
   ]).toEqual([true, true]);
   expect([
-    isPossiblyOlderThan(createConnection(0), 1.1),
-    isPossiblyOlderThan(createConnection(5), 6),
+    isConnectionPossiblyOlderThan(createConnection(0), 1.1),
+    isConnectionPossiblyOlderThan(createConnection(5), 6),
   ]).toEqual([false, false]);
 });
 

@@ -11,7 +11,7 @@ import { parseClientList, parseClientInfo, parseKeyValueReply } from "../../engi
  * A connection that was opened before the password change. Its client may still use the old password when it
  * reconnects.
  */
-export interface OldConnection {
+export interface PreRotationConnection {
   node: NodeId;
   /** The client's address, as `host:port`. */
   address: string;
@@ -24,11 +24,11 @@ export interface OldConnection {
  * Returns the connections of `user`, on all nodes and Sentinels, that may have been opened before `since`
  * (wall-clock ms).
  */
-export async function findOldConnections(
+export async function findPreRotationConnections(
   ctx: Context,
   user: AclUser,
   since: number,
-): Promise<OldConnection[]> {
+): Promise<PreRotationConnection[]> {
   const name = resolveAclUserName(ctx.topology, user);
   const elapsedSeconds = (ctx.clock.now() - since) / 1000;
   const connectionsByNode = await Promise.all(
@@ -36,14 +36,19 @@ export async function findOldConnections(
       parseUserConnections(node.id, String(await queryNode(ctx, node, "CLIENT", "LIST")), name),
     ),
   );
-  return connectionsByNode.flat().filter((connection) => isPossiblyOlderThan(connection, elapsedSeconds));
+  return connectionsByNode
+    .flat()
+    .filter((connection) => isConnectionPossiblyOlderThan(connection, elapsedSeconds));
 }
 
 /**
  * Returns true if the connection may be older than `seconds`. Redis computes the age from timestamps in full
  * seconds, so a borderline connection counts as older.
  */
-export function isPossiblyOlderThan({ ageSeconds }: OldConnection, seconds: number): boolean {
+export function isConnectionPossiblyOlderThan(
+  { ageSeconds }: PreRotationConnection,
+  seconds: number,
+): boolean {
   return ageSeconds + 1 > seconds;
 }
 
@@ -51,7 +56,7 @@ export function isPossiblyOlderThan({ ageSeconds }: OldConnection, seconds: numb
  * Returns the connections of `user` in a `CLIENT LIST` reply. Omits those whose password Vedette updates
  * itself: replication links (flags S and M), Sentinels (sentinelSetClientName) and the proxy.
  */
-export function parseUserConnections(node: NodeId, text: string, user: string): OldConnection[] {
+export function parseUserConnections(node: NodeId, text: string, user: string): PreRotationConnection[] {
   return parseClientList(text).flatMap(
     ({ user: clientUser = "", flags = "", name = "", addr = "", age = "" }) => {
       if (clientUser !== user || /[SM]/.test(flags)) return [];
@@ -66,7 +71,7 @@ export function parseUserConnections(node: NodeId, text: string, user: string): 
  * `ACL LOG`.
  * @param getMaxAgeSeconds returns how far to look back, in seconds; called after each node has replied
  */
-export async function findRejectedClients(
+export async function findClientsWithAuthFailures(
   ctx: Context,
   user: AclUser,
   getMaxAgeSeconds: () => number,
@@ -112,7 +117,7 @@ export async function listLegacyUserClients(ctx: Context): Promise<string[]> {
         // are certain to use the legacy password.
         const isStillEnabled = currentUsers.some((rules) => rules[0] === name && rules.includes("on"));
         return parseUserConnections(node.id, String(clientList), name).filter(
-          (connection) => !isStillEnabled || isPossiblyOlderThan(connection, elapsedSeconds),
+          (connection) => !isStillEnabled || isConnectionPossiblyOlderThan(connection, elapsedSeconds),
         );
       });
     }),

@@ -10,22 +10,26 @@ import {
   listSecretConsumers,
   planAcceptNewPasswords,
   planRetireOldPasswords,
-  planRotationCleanup,
+  planPasswordRotationCleanup,
   planUseNewPasswords,
   type SecretConsumers,
 } from "./plan-secret-rotation.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { Operation } from "../../engine/operation.ts";
-import { ROTATION_RECORD, type RotationRecord } from "../../state/rotation-record.ts";
-import { findRejectedClients, findOldConnections, type OldConnection } from "./old-password-clients.ts";
+import { PASSWORD_ROTATION_RECORD, type PasswordRotationRecord } from "../../state/rotation-record.ts";
+import {
+  findClientsWithAuthFailures,
+  findPreRotationConnections,
+  type PreRotationConnection,
+} from "./old-password-clients.ts";
 import { securityExecutors } from "./security-executors.ts";
 
 /** How long to watch for failed authentications after the old password is removed, in ms. */
 const AUTH_FAILURE_WATCH_MS = 3_000;
 
 /** Options for running or resuming a password rotation. */
-export interface RotationOptions {
+export interface PasswordRotationOptions {
   /** Creates a context with freshly read secrets. Needed after the current and next passwords are swapped. */
   reloadContext: () => Context;
   /** Removes the old password even if clients may still use it. */
@@ -34,7 +38,7 @@ export interface RotationOptions {
   afterRetire?: (lease: Lease) => Promise<void>;
 }
 
-export type RotationState = "finished" | "waiting-for-clients";
+export type PasswordRotationOutcome = "finished" | "waiting-for-clients";
 
 /**
  * The internal users. Only Vedette uses their passwords, so they can be rotated without involving the
@@ -47,13 +51,13 @@ export interface PasswordRotationRequest {
   users: readonly string[];
   /** The path of a file with the application's new password, or null to generate one. */
   passwordFile: string | null;
-  reloadContext: RotationOptions["reloadContext"];
+  reloadContext: PasswordRotationOptions["reloadContext"];
 }
 
 export const rotatePasswordOperation: Operation<
   PasswordRotationRequest,
   { users: AclUser[]; steps: Step[] },
-  { state: RotationState }
+  { state: PasswordRotationOutcome }
 > = {
   propose: async (ctx, { users: userNames }, isShown) => {
     const users = resolveUsersToRotate(ctx, userNames);
@@ -66,9 +70,13 @@ export const rotatePasswordOperation: Operation<
  * Resumes a password rotation from its recorded phase, after it was interrupted or paused to wait for
  * clients.
  */
-export const commitRotationOperation: Operation<RotationOptions, RotationRecord, { state: RotationState }> = {
+export const commitPasswordRotationOperation: Operation<
+  PasswordRotationOptions,
+  PasswordRotationRecord,
+  { state: PasswordRotationOutcome }
+> = {
   propose: async ({ runtime, topology }) => {
-    const record = await runtime.store.read(ROTATION_RECORD);
+    const record = await runtime.store.read(PASSWORD_ROTATION_RECORD);
     if (record !== null) return { plan: record, question: null };
     throw new VedetteError(
       `completing the password rotation of ${topology.name}: no rotation is in progress`,
@@ -120,7 +128,7 @@ function resolveUsersToRotate({ topology }: Context, userNames: readonly string[
 async function planRotationStart(ctx: Context, users: readonly AclUser[]): Promise<Step[]> {
   const { topology, runtime } = ctx;
   const action = `rotating the passwords of ${topology.name}`;
-  const record = await runtime.store.read(ROTATION_RECORD);
+  const record = await runtime.store.read(PASSWORD_ROTATION_RECORD);
   // During an unfinished rotation, some nodes may accept only the new passwords.
   if (record !== null)
     throw new VedetteError(
@@ -141,7 +149,7 @@ async function rotatePasswords(
   ctx: Context,
   users: AclUser[],
   { passwordFile, reloadContext }: PasswordRotationRequest,
-): Promise<RotationState> {
+): Promise<PasswordRotationOutcome> {
   if (passwordFile !== null && (users.length > 1 || users[0] !== "application"))
     throw new UsageError(
       `rotating the passwords of ${ctx.topology.name}: --from can set only the application user's password`,
@@ -155,25 +163,25 @@ async function rotatePasswords(
 
 async function recordRotationStart(
   ctx: Context,
-  scope: Pick<RotationRecord, "users" | "endsAdoption">,
+  scope: Pick<PasswordRotationRecord, "users" | "endsAdoption">,
   passwordFile: string | null,
-): Promise<RotationRecord> {
+): Promise<PasswordRotationRecord> {
   await planRotationStart(ctx, scope.users);
   await ctx.runtime.generateNextPasswords(scope.users, passwordFile);
-  const record: RotationRecord = { schema: 1, ...scope, phase: "accept", since: null };
-  await ctx.runtime.store.write(ROTATION_RECORD, record);
+  const record: PasswordRotationRecord = { schema: 1, ...scope, phase: "accept", since: null };
+  await ctx.runtime.store.write(PASSWORD_ROTATION_RECORD, record);
   return record;
 }
 
 /** Records the rotation of the internal passwords that ends an adoption, without changing any node. */
-export async function beginInternalRotation(ctx: Context): Promise<void> {
+export async function beginInternalPasswordRotation(ctx: Context): Promise<void> {
   await recordRotationStart(ctx, { users: [...INTERNAL_USERS], endsAdoption: true }, null);
 }
 
-/** Runs or resumes the rotation that `beginInternalRotation` has recorded. Acquires the operation lease. */
-export async function completeInternalRotation(
-  record: RotationRecord,
-  options: Omit<RotationOptions, "force">,
+/** Runs or resumes the rotation that `beginInternalPasswordRotation` has recorded. Acquires the operation lease. */
+export async function completeInternalPasswordRotation(
+  record: PasswordRotationRecord,
+  options: Omit<PasswordRotationOptions, "force">,
 ): Promise<void> {
   await continueRotation(record, { ...options, force: false }, false);
 }
@@ -183,10 +191,10 @@ export async function completeInternalRotation(
  * restart a node between two phases with the old secrets.
  */
 async function continueRotation(
-  initialRecord: RotationRecord,
-  options: RotationOptions,
+  initialRecord: PasswordRotationRecord,
+  options: PasswordRotationOptions,
   waitForClients: boolean,
-): Promise<RotationState> {
+): Promise<PasswordRotationOutcome> {
   const ctx = options.reloadContext();
   const action = `rotating the passwords of ${ctx.topology.name}`;
   return withLease(ctx, OPERATION_NAME, "rotate", async (lease) => {
@@ -212,14 +220,14 @@ const OPERATION_NAME = "rotate password";
 
 /** Runs the `accept` and `use` phases of a rotation, skipping those that are already complete. */
 async function activateNewPasswords(
-  initialRecord: RotationRecord,
-  reloadContext: RotationOptions["reloadContext"],
+  initialRecord: PasswordRotationRecord,
+  reloadContext: PasswordRotationOptions["reloadContext"],
   lease: Lease,
-): Promise<RotationRecord> {
+): Promise<PasswordRotationRecord> {
   let record = initialRecord;
-  const updateRecord = async (ctx: Context, change: Partial<RotationRecord>) => {
+  const updateRecord = async (ctx: Context, change: Partial<PasswordRotationRecord>) => {
     record = { ...record, ...change };
-    await ctx.runtime.store.write(ROTATION_RECORD, record);
+    await ctx.runtime.store.write(PASSWORD_ROTATION_RECORD, record);
   };
   if (record.phase === "accept") {
     await reloadContext().runtime.generateNextPasswords(record.users, null);
@@ -241,8 +249,8 @@ async function activateNewPasswords(
 }
 
 async function retireOldPasswords(
-  record: RotationRecord,
-  { reloadContext, force, afterRetire }: RotationOptions,
+  record: PasswordRotationRecord,
+  { reloadContext, force, afterRetire }: PasswordRotationOptions,
   lease: Lease,
 ): Promise<void> {
   const ctx = reloadContext();
@@ -252,9 +260,9 @@ async function retireOldPasswords(
   if (!force) await restoreOldPasswordIfUsed(ctx, record, startedAt, lease);
   await ctx.runtime.deletePreviousPasswords(record.users);
   const { running } = await ctx.runtime.getSupervisorStatus();
-  await runRotationSteps(reloadContext(), lease, planRotationCleanup(ctx.topology, running));
+  await runRotationSteps(reloadContext(), lease, planPasswordRotationCleanup(ctx.topology, running));
   await afterRetire?.(lease);
-  await ctx.runtime.store.write(ROTATION_RECORD, null);
+  await ctx.runtime.store.write(PASSWORD_ROTATION_RECORD, null);
 }
 
 /**
@@ -304,9 +312,12 @@ async function listPasswordConsumers(ctx: Context, users: readonly AclUser[]): P
   return { auxServices: readers, supervisor: supervisor.running };
 }
 
-async function requireNoOldConnections(ctx: Context, { users, since }: RotationRecord): Promise<void> {
+async function requireNoOldConnections(
+  ctx: Context,
+  { users, since }: PasswordRotationRecord,
+): Promise<void> {
   if (!users.includes("application")) return;
-  const oldConnections = await findOldConnections(ctx, "application", since ?? 0);
+  const oldConnections = await findPreRotationConnections(ctx, "application", since ?? 0);
   if (oldConnections.length === 0) return;
   throw new VedetteError(
     `removing the old password: ${oldConnections.length} ${oldConnections.length === 1 ? "connection was" : "connections were"} opened before the password changed\n${oldConnections.map(formatConnection).join("\n")}`,
@@ -316,7 +327,7 @@ async function requireNoOldConnections(ctx: Context, { users, since }: RotationR
   );
 }
 
-function formatConnection({ node, address, name, ageSeconds }: OldConnection): string {
+function formatConnection({ node, address, name, ageSeconds }: PreRotationConnection): string {
   return `  ${address}${name === "" ? "" : ` (${name})`} connected to ${node} for ${ageSeconds} s`;
 }
 
@@ -326,14 +337,14 @@ function formatConnection({ node, address, name, ageSeconds }: OldConnection): s
  */
 async function restoreOldPasswordIfUsed(
   ctx: Context,
-  { users }: RotationRecord,
+  { users }: PasswordRotationRecord,
   startedAt: number,
   lease: Lease,
 ): Promise<void> {
   if (!users.includes("application")) return;
   ctx.report(`watching ${AUTH_FAILURE_WATCH_MS / 1000} s for clients that still use the old password`);
   const pollRejectedClients = async () => {
-    const rejected = await findRejectedClients(
+    const rejected = await findClientsWithAuthFailures(
       ctx,
       "application",
       () => (ctx.clock.monotonic() - startedAt) / 1000,

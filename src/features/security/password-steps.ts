@@ -8,7 +8,7 @@ import {
   type AclUser,
 } from "../../config/acl-users.ts";
 import { persistNodeConfig } from "../../engine/actions/node-settings.ts";
-import { requireNode, withNode, type Context } from "../../engine/context.ts";
+import { requireNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 
@@ -41,7 +41,7 @@ async function applyAlternatePasswordRule(
   ignoredError?: RegExp,
 ): Promise<void> {
   const node = requireNode(ctx.topology, id);
-  await withNode(ctx, node, async (redis) => {
+  await withNodeConnection(ctx, node, async (redis) => {
     for (const user of users) {
       const alternate = ctx.secrets.alternatePasswords[user];
       if (alternate === undefined || !isUserDefinedOnNode(ctx.topology, node, user)) continue;
@@ -77,7 +77,7 @@ function isUserDefinedOnNode({ security }: Topology, { kind }: ClusterNode, user
  */
 export async function applyOutgoingPasswords(ctx: Context, id: NodeId): Promise<void> {
   const node = requireNode(ctx.topology, id);
-  await withNode(ctx, node, async (redis) => {
+  await withNodeConnection(ctx, node, async (redis) => {
     if (node.kind === "redis") await setRedisPasswords(ctx, redis);
     else await setSentinelPasswords(ctx, redis);
     await persistNodeConfig(redis, node);

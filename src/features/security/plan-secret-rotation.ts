@@ -2,7 +2,7 @@ import { listAllNodes, type NodeId, type Topology } from "../../config/topology.
 import type { AclUser } from "../../config/acl-users.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { AuxServiceStatus, Snapshot } from "../../cluster/snapshot.ts";
-import type { AuxServiceChange, AuxServiceHost } from "../../runtimes/aux-service-host.ts";
+import type { PendingAuxServiceChange, AuxServiceHost } from "../../runtimes/aux-service-host.ts";
 import {
   planAuxServiceUpdate,
   NODE_STOP_TIMEOUT_MS,
@@ -77,7 +77,7 @@ function planMarkConfigApplied({ security, sentinel }: Topology, node: NodeId): 
  * Users are set once more first, because the application's password file may have been changed in the
  * meantime.
  */
-export function planRotationCleanup(topology: Topology, hasSupervisor: boolean): Step[] {
+export function planPasswordRotationCleanup(topology: Topology, hasSupervisor: boolean): Step[] {
   const { redis, sentinel, security } = topology;
   const createSettleStep = (id: NodeId): Step => ({ do: "mark-config-applied", node: id });
   const nodeSteps =
@@ -96,7 +96,7 @@ export function planRotationCleanup(topology: Topology, hasSupervisor: boolean):
 /** The running processes that read secrets only at startup. */
 export interface SecretConsumers {
   /** Exporters, the proxy and the console. */
-  auxServices: readonly AuxServiceChange[];
+  auxServices: readonly PendingAuxServiceChange[];
   supervisor: boolean;
 }
 
@@ -127,7 +127,7 @@ export function planCertificateRenewal(
 export function listSecretConsumers(
   auxServices: readonly AuxServiceStatus[],
   renewal: AuxServiceHost["getRenewalAction"],
-): AuxServiceChange[] {
+): PendingAuxServiceChange[] {
   return auxServices
     .filter(({ kind, pid }) => pid !== null && ["exporter", "proxy", "console"].includes(kind))
     .map(({ node, kind }) => ({ id: node, action: renewal(kind) }));

@@ -6,7 +6,7 @@ import type { Context } from "../../engine/context.ts";
 import {
   resolveUpgradeImage,
   VERSION_TAG_PATTERN,
-  prepareServerChange,
+  prepareServerVersionChange,
 } from "../lifecycle/server-version.ts";
 import { upgradeOperation, type UpgradeResult, type UpgradePlan } from "./upgrade.ts";
 import { PREVIOUS_BINARY_RECORD } from "../../state/state-records.ts";
@@ -16,7 +16,7 @@ import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createCliContext, openContextForStart } from "../../terminal/open-context.ts";
 import type { CliOptions } from "../../terminal/options.ts";
-import { createInterruptSignal } from "../../terminal/io.ts";
+import { createInterruptAbortSignal } from "../../terminal/io.ts";
 import { formatPreflight, parseAcceptedRisks, reportPreflightRefusal } from "./preflight/render-preflight.ts";
 
 /**
@@ -30,7 +30,7 @@ export async function runUpgradeCommand(invocation: Invocation): Promise<number>
   const presenter = {
     plan: renderUpgradePlan,
     result: renderUpgradeResult,
-    createSignal: () => createInterruptSignal(io, `upgrading ${ctx.topology.name}`, interruptMessage),
+    createSignal: () => createInterruptAbortSignal(io, `upgrading ${ctx.topology.name}`, interruptMessage),
   };
   const request = { isRollback: options.rollback === true, accept: parseAcceptedRisks(options) };
   if (options.to === undefined && !request.isRollback)
@@ -40,7 +40,10 @@ export async function runUpgradeCommand(invocation: Invocation): Promise<number>
       runOperationInCli(invocation, ctx, upgradeOperation, request, presenter),
     );
   assertSingleUpgradeTarget(options);
-  const { topology, write } = prepareServerChange(ctx.topology, await resolveUpgradeTarget(ctx, options));
+  const { topology, write } = prepareServerVersionChange(
+    ctx.topology,
+    await resolveUpgradeTarget(ctx, options),
+  );
   const operation: typeof upgradeOperation = {
     ...upgradeOperation,
     run: (...runArgs) => {

@@ -1,4 +1,8 @@
-import { findNodesOnOtherBuild, type ServerBuild, type InstalledServer } from "../../cluster/server-build.ts";
+import {
+  findNodesOnOtherBuild,
+  type ServerBuild,
+  type InstalledServerBuild,
+} from "../../cluster/server-build.ts";
 import { compareFeatureVersions, isOlderRelease } from "../../cluster/version-compatibility.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError, createRefusalError } from "../../base/errors.ts";
@@ -7,7 +11,7 @@ import type { NodeId, Topology } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { collectBackupDiagnostics } from "../backup/backup-diagnostics.ts";
-import { detectInstalledServer } from "../../engine/installed-server.ts";
+import { detectInstalledServerBuild } from "../../engine/installed-server.ts";
 import { performRollingRestart, waitUntilRedundant } from "../lifecycle/rolling-restart.ts";
 import { restartNode } from "../lifecycle/node-operations.ts";
 import {
@@ -16,7 +20,7 @@ import {
   type PreflightReport,
 } from "./preflight/preflight-report.ts";
 import { preflightUpgrade } from "./preflight/preflight.ts";
-import { findNodesWithUnreadableData } from "../lifecycle/data-compatibility.ts";
+import { findNodesWithTooNewDataFormat } from "../lifecycle/data-compatibility.ts";
 import { reinitReplica } from "../lifecycle/reinit.ts";
 import {
   assertReadyForRollingRestart,
@@ -25,12 +29,12 @@ import {
 } from "../lifecycle/restart.ts";
 import type { RestartPlan } from "../lifecycle/plan-restart.ts";
 import { assertClusterCanRestart } from "../lifecycle/up.ts";
-import { createImpactPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
+import { createImpactConfirmationPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
 import { findReachableMaster } from "../../cluster/cluster-view.ts";
 
 export interface UpgradePlan extends Pick<RestartPlan, "order" | "switchoverFrom" | "costs"> {
   /** The target server: the installed binary or the one in the image. */
-  to: InstalledServer;
+  to: InstalledServerBuild;
   /** The nodes that run a different build. */
   from: (ServerBuild & { node: NodeId })[];
   /**
@@ -118,7 +122,7 @@ function describeActivity({ name }: Pick<Topology, "name">): string {
 
 async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Promise<Proposal<UpgradePlan>> {
   const { topology } = ctx;
-  const to = await detectInstalledServer(ctx);
+  const to = await detectInstalledServerBuild(ctx);
   const snapshot = await observeCluster(ctx);
   const statuses = [...snapshot.nodes, ...snapshot.sentinels];
   if (statuses.every(({ pid }) => pid === null))
@@ -159,7 +163,7 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
   const preflight = await preflightUpgrade(ctx, master.node, to, accept);
   assertPreflightPassed(describeActivity(topology), preflight);
   const failing = findFailingNodes(snapshot);
-  const rebuilt = await findNodesWithUnreadableData(ctx, findReplicasAheadOfMaster(snapshot, to));
+  const rebuilt = await findNodesWithTooNewDataFormat(ctx, findReplicasAheadOfMaster(snapshot, to));
   const restartFirst = [...failing, ...rebuilt];
   if (restartFirst.length > 0) await assertClusterCanRestart(ctx, rebuilt);
   // Observe again, because a node that did not reply at first may also run another version. If nodes must be
@@ -174,7 +178,10 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
     (node) => `${node} needs a full resync from the master, because ${to.version} cannot read its data`,
   );
   const costs = [...restartCosts, ...rebuildCosts, ...(await listWarnings(ctx, preflight))];
-  const question = createImpactPrompt(costs, `Restart the nodes one at a time with ${to.version}?`);
+  const question = createImpactConfirmationPrompt(
+    costs,
+    `Restart the nodes one at a time with ${to.version}?`,
+  );
   return {
     plan: {
       to,

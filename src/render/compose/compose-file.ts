@@ -2,7 +2,7 @@ import { Document, isMap, isScalar, visit } from "yaml";
 import { getDockerNetworkName, getVolumeName } from "../../config/settings/docker-settings.ts";
 import { getDynamicIpRange } from "../../config/docker-subnet.ts";
 import {
-  toContainerView,
+  toInContainerTopology,
   CONTAINER_RUN_DIR,
   CONTAINER_TLS_DIR,
   CONTAINER_PEERS_FILE,
@@ -10,24 +10,28 @@ import {
 import { listAllNodes, usesBridgeNetwork, type ClusterNode, type Topology } from "../../config/topology.ts";
 import { listContainerAuxServices, isMonitoringService } from "../../config/aux-services.ts";
 import {
-  createMonitoringSecrets,
+  createMonitoringComposeSecrets,
   createMonitoringComposeService,
   createMonitoringVolumes,
   GRAFANA_SECRET_PATH,
 } from "./compose-monitoring.ts";
 import {
-  createNodeServiceDefaults,
+  createNodeComposeDefaults,
   escapeComposeValue,
   buildFileBasedHealthTest,
   DOCKER_LABELS,
-  createNodeSecrets,
+  createNodeComposeSecrets,
   createNodeComposeService,
   getSharedNodeEnv,
-  getVolumeKey,
+  getComposeVolumeKey,
   createNodeVolume,
   type ComposeMapping,
 } from "./compose-node-service.ts";
-import { buildMountedAuthProxyArgs, createProxySecrets, createProxyComposeService } from "./compose-proxy.ts";
+import {
+  buildMountedAuthProxyArgs,
+  createProxyComposeSecrets,
+  createProxyComposeService,
+} from "./compose-proxy.ts";
 import { createSupervisorComposeService } from "./compose-supervisor.ts";
 
 export interface ComposeRenderOptions {
@@ -55,9 +59,9 @@ export function renderComposeFile(
   { passwordFile, dir = ".", accessFromFiles = false }: ComposeRenderOptions,
 ): string {
   const nodeTopology = accessFromFiles ? withoutAccessSettings(topology) : topology;
-  const containerTopology = toContainerView(nodeTopology);
+  const containerTopology = toInContainerTopology(nodeTopology);
   const shared = {
-    "x-node": createNodeServiceDefaults(nodeTopology),
+    "x-node": createNodeComposeDefaults(nodeTopology),
     "x-redis": getSharedNodeEnv(containerTopology, containerTopology.redis.nodes),
     "x-sentinel": getSharedNodeEnv(containerTopology, containerTopology.sentinel.nodes),
   };
@@ -72,9 +76,9 @@ export function renderComposeFile(
   };
   const { redis, sentinel } = topology;
   const secrets = {
-    ...createNodeSecrets(nodeTopology, passwordFile, dir),
-    ...createMonitoringSecrets(topology, dir),
-    ...createProxySecrets(nodeTopology, dir),
+    ...createNodeComposeSecrets(nodeTopology, passwordFile, dir),
+    ...createMonitoringComposeSecrets(topology, dir),
+    ...createProxyComposeSecrets(nodeTopology, dir),
   };
   const content = {
     ...shared,
@@ -89,7 +93,7 @@ export function renderComposeFile(
     ...(usesBridgeNetwork(topology) && { networks: { "redis-network": createNetwork(topology) } }),
     volumes: {
       ...Object.fromEntries(
-        listAllNodes(topology).map((node) => [getVolumeKey(node), createNodeVolume(topology, node)]),
+        listAllNodes(topology).map((node) => [getComposeVolumeKey(node), createNodeVolume(topology, node)]),
       ),
       ...createMonitoringVolumes(topology),
       "supervisor-state": {
@@ -146,7 +150,7 @@ export function renderComposeOverride(
   grafanaPasswordFile: string,
 ): string {
   const labels = { [DOCKER_LABELS.owner]: owner };
-  const containerTopology = toContainerView(topology);
+  const containerTopology = toInContainerTopology(topology);
   const nodes = listAllNodes(containerTopology).map((node): [string, ComposeMapping] => [
     node.id,
     {

@@ -28,7 +28,7 @@ import {
   DOCKER_LABELS,
   createComposeLogging,
   REDIS_PASSWORD_SECRET,
-  SERVER_USER,
+  CONTAINER_SERVER_USER,
   listTlsMounts,
   type ComposeMapping,
 } from "./compose-node-service.ts";
@@ -36,7 +36,7 @@ import { LOCAL_PROMETHEUS_TARGETS, type PrometheusTargets } from "../monitoring/
 
 /** The configuration directory, data directory and user in each monitoring service's container. */
 const CONTAINER_LAYOUTS: Record<MonitoringService["kind"], { config: string; data: string; user: string }> = {
-  exporter: { config: "", data: "", user: SERVER_USER }, // This user can already read the password file.
+  exporter: { config: "", data: "", user: CONTAINER_SERVER_USER }, // This user can already read the password file.
   prometheus: { config: "/etc/vedette", data: "/prometheus", user: "65534:65534" },
   alertmanager: { config: "/etc/vedette", data: "/alertmanager", user: "65534:65534" },
   grafana: { config: "/etc/vedette", data: "/var/lib/grafana", user: "472:0" },
@@ -156,7 +156,7 @@ export function createMonitoringComposeService(
   const passwordSecret = (hasAclUsers(topology) ? EXPORTER_SECRET : REDIS_PASSWORD_SECRET).name;
   const secrets = authenticates ? [passwordSecret] : listAlertingSecrets(monitoring, kind);
   return {
-    ...createAuxServiceDefaults(topology, service, user),
+    ...createAuxServiceComposeDefaults(topology, service, user),
     ...(authenticates && {
       entrypoint: ["sh", "-c", escapeComposeValue(buildExporterStartCommand(topology, service)), "exporter"],
     }),
@@ -168,7 +168,7 @@ export function createMonitoringComposeService(
 }
 
 /** Returns the Compose settings that all auxiliary services share. */
-export function createAuxServiceDefaults(
+export function createAuxServiceComposeDefaults(
   topology: Topology,
   { id, kind }: ContainerAuxService,
   user: string,
@@ -234,7 +234,7 @@ function listAlertingSecrets(
 }
 
 /** Returns the Compose secrets that only the monitoring services mount. */
-export function createMonitoringSecrets(topology: Topology, dir: string): ComposeMapping {
+export function createMonitoringComposeSecrets(topology: Topology, dir: string): ComposeMapping {
   const { monitoring, baseDir } = topology;
   const alertmanager = monitoring?.alertmanager ?? null;
   const { webhookFile = null, email = null, slack = null } = alertmanager ?? {};
@@ -269,7 +269,7 @@ export function getAlertSecretMountPath({ alertmanager }: MonitoringSettings, fi
 }
 
 /** Returns Grafana's address and paths in its container. */
-export function getContainerGrafanaLayout(topology: Topology, { grafana }: MonitoringSettings) {
+export function getContainerGrafanaAddressesAndPaths(topology: Topology, { grafana }: MonitoringSettings) {
   const bridged = usesBridgeNetwork(topology);
   const prometheus = listAuxServices(topology).find(({ kind }) => kind === "prometheus");
   return {

@@ -24,7 +24,7 @@ import {
   buildContainerStartEnv,
   getEngineBinaryName,
   CONTAINER_PID_FILE,
-  RESTART_GRACE_SECONDS,
+  CONTAINER_RESTART_DELAY_SECONDS,
 } from "../node-start-env.ts";
 
 export type ComposeMapping = Record<string, unknown>;
@@ -58,7 +58,7 @@ const ACL_SECRET_NAMES = { redis: "redis_users", sentinel: "sentinel_users" } as
 export const NODE_CREDENTIAL_FILES = { password: "password", users: "users.conf" } as const;
 
 /** The user that runs the server and owns `/data` in the official Redis and Valkey images. */
-export const SERVER_USER = "999:999";
+export const CONTAINER_SERVER_USER = "999:999";
 
 /**
  * The stop grace period, after which the engine kills the container. With AOF enabled, this loses no data.
@@ -71,11 +71,11 @@ const STOP_GRACE_PERIOD = "2m";
 const RDB_STOP_GRACE_PERIOD = "20m";
 
 /** Returns the Compose settings that all Redis and Sentinel containers share. */
-export function createNodeServiceDefaults(topology: Topology): ComposeMapping {
+export function createNodeComposeDefaults(topology: Topology): ComposeMapping {
   return {
     image: topology.images.redis,
     entrypoint: ["sh", `${CONTAINER_CONFIG_DIR}/node-start.sh`, CONTAINER_NODE_DIR],
-    user: SERVER_USER,
+    user: CONTAINER_SERVER_USER,
     init: true,
     restart: "unless-stopped",
     stop_signal: "SIGTERM",
@@ -140,7 +140,7 @@ export function createNodeComposeService(
     environment: { "<<": shared, ...Object.fromEntries(nodeEnv) },
     ...(hasAclUsers(topology) && { secrets: [REDIS_PASSWORD_SECRET.name, ACL_SECRET_NAMES[node.kind]] }),
     volumes: [
-      `${getVolumeKey(node)}:/data`,
+      `${getComposeVolumeKey(node)}:/data`,
       `./${COMPOSE_CONFIG_DIR}:${CONTAINER_CONFIG_DIR}:ro,z`,
       ...listTlsMounts(topology, node.id, dir),
     ],
@@ -155,7 +155,7 @@ export function createNodeComposeService(
  * Returns the Compose secrets of the nodes: the password and, with ACLs, the user files. `dir` is where
  * Vedette writes those files.
  */
-export function createNodeSecrets(
+export function createNodeComposeSecrets(
   topology: Topology,
   passwordFile: string | null,
   dir: string,
@@ -227,7 +227,7 @@ export function buildAccessFileEnv(topology: Topology): Record<string, string> {
 }
 
 /** Returns the key of a node's data volume in the Compose file. */
-export function getVolumeKey(node: ClusterNode): string {
+export function getComposeVolumeKey(node: ClusterNode): string {
   return `${node.id}-data`;
 }
 
@@ -253,7 +253,7 @@ function buildNodeEnv(topology: Topology, node: ClusterNode): Record<string, str
     TEMPLATE: `${CONTAINER_CONFIG_DIR}/${getNodeConfigFileName(node)}`,
     ...buildAccessEnv(topology),
     ...(hasAclUsers(topology) && { USERS_FILE: `/run/secrets/${ACL_SECRET_NAMES[node.kind]}` }),
-    ...(node.kind === "redis" && { RESTART_GRACE: RESTART_GRACE_SECONDS }),
+    ...(node.kind === "redis" && { RESTART_GRACE: CONTAINER_RESTART_DELAY_SECONDS }),
   };
   return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, escapeComposeValue(value)]));
 }

@@ -2,7 +2,7 @@ import type { ContainerAuxService } from "../../config/aux-services.ts";
 import { CONTAINER_TLS_DIR, CONTAINER_TLS_FILES } from "../../config/container-view.ts";
 import { usesBridgeNetwork, getProxyTls, type Topology } from "../../config/topology.ts";
 import { PROXY_ID, listProxyPorts } from "../../config/settings/proxy-settings.ts";
-import { createAuxServiceDefaults } from "./compose-monitoring.ts";
+import { createAuxServiceComposeDefaults } from "./compose-monitoring.ts";
 import {
   COMPOSE_CONFIG_DIR,
   escapeComposeValue,
@@ -11,7 +11,7 @@ import {
   listTlsMounts,
   type ComposeMapping,
 } from "./compose-node-service.ts";
-import type { ProxyLayout } from "../proxy/haproxy-config.ts";
+import type { ProxyAddressesAndPaths } from "../proxy/haproxy-config.ts";
 import { buildHaproxyArgs, PROXY_AUTH_FILE, PROXY_STATE_FILE } from "../proxy/proxy-files.ts";
 
 /** The Docker secret with the credentials for the proxy's health checks. */
@@ -23,7 +23,7 @@ const CONTAINER_CONFIG_DIR = "/etc/vedette";
 const HAPROXY_USER = "99:99";
 
 /** Returns the proxy's bind addresses and paths in its container. */
-export function getContainerProxyLayout(topology: Topology): ProxyLayout {
+export function getContainerProxyAddressesAndPaths(topology: Topology): ProxyAddressesAndPaths {
   return {
     bind: usesBridgeNetwork(topology) ? ["0.0.0.0"] : null,
     tls:
@@ -41,7 +41,7 @@ export function createProxyComposeService(
 ): ComposeMapping {
   const needsAuth = isAuthEnabled(topology);
   return {
-    ...createAuxServiceDefaults(topology, service, HAPROXY_USER),
+    ...createAuxServiceComposeDefaults(topology, service, HAPROXY_USER),
     // Master-worker mode: on a reload, a new worker reads the configuration while the old one closes its
     // client connections.
     entrypoint: ["haproxy", "-W"],
@@ -63,7 +63,7 @@ export function createProxyComposeService(
 }
 
 /** Returns the Compose secret that only the proxy mounts. `dir` is where Vedette writes the secret's file. */
-export function createProxySecrets(topology: Topology, dir: string): ComposeMapping {
+export function createProxyComposeSecrets(topology: Topology, dir: string): ComposeMapping {
   if (topology.proxy === null || !isAuthEnabled(topology)) return {};
   return { [PROXY_AUTH_SECRET.name]: { file: `${dir}/tls/${PROXY_ID}/${PROXY_AUTH_FILE}` } };
 }

@@ -1,4 +1,4 @@
-import { toContainerView } from "../../config/container-view.ts";
+import { toInContainerTopology } from "../../config/container-view.ts";
 import { listAllNodes, type ClusterNode, type Topology } from "../../config/topology.ts";
 import { listContainerAuxServices, type ContainerAuxService } from "../../config/aux-services.ts";
 import type { HttpProxyResolver } from "../monitoring/alertmanager-config.ts";
@@ -6,10 +6,10 @@ import { renderMonitoringServiceFiles, type RenderedFile } from "../monitoring/m
 import {
   getAlertSecretMountPath,
   DASHBOARDS_DIR,
-  getContainerGrafanaLayout,
+  getContainerGrafanaAddressesAndPaths,
   getContainerScrapeTargets,
 } from "./compose-monitoring.ts";
-import { getContainerProxyLayout } from "./compose-proxy.ts";
+import { getContainerProxyAddressesAndPaths } from "./compose-proxy.ts";
 import { renderComposeFile, type ComposeRenderOptions } from "./compose-file.ts";
 import { COMPOSE_CONFIG_DIR, getNodeConfigFileName } from "./compose-node-service.ts";
 import { renderProxyFiles } from "../proxy/proxy-files.ts";
@@ -40,7 +40,7 @@ export async function renderDockerFiles(
   topology: Topology,
   { script, supervisorHost, resolveHttpProxy = () => ({}), ...composeOptions }: DockerRenderOptions,
 ): Promise<RenderedFile[]> {
-  const containerTopology = toContainerView(topology);
+  const containerTopology = toInContainerTopology(topology);
   const renderServiceFiles = async ({ kind }: ContainerAuxService) => {
     const files = await renderContainerServiceFiles(topology, kind, supervisorHost, resolveHttpProxy);
     return files.map((file) => ({ path: getOutputPath(kind, file), content: file.content }));
@@ -77,14 +77,14 @@ export async function renderContainerServiceFiles(
   resolveHttpProxy: HttpProxyResolver,
 ): Promise<RenderedFile[]> {
   const { monitoring } = topology;
-  if (kind === "proxy") return renderProxyFiles(topology, getContainerProxyLayout(topology));
+  if (kind === "proxy") return renderProxyFiles(topology, getContainerProxyAddressesAndPaths(topology));
   if (monitoring === null) return [];
   return renderMonitoringServiceFiles(topology, monitoring, kind, {
     targets: getContainerScrapeTargets(topology, supervisorHost),
     resolveSecretPath: (file) => getAlertSecretMountPath(monitoring, file),
     resolveSecretUrl: (file) => ({ url_file: getAlertSecretMountPath(monitoring, file) }),
     resolveHttpProxy,
-    grafana: getContainerGrafanaLayout(topology, monitoring),
+    grafana: getContainerGrafanaAddressesAndPaths(topology, monitoring),
   });
 }
 

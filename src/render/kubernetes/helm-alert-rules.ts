@@ -2,13 +2,13 @@ import { ALERT_NAMES, ALERT_DEFAULTS, type AlertName } from "../../config/settin
 import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
 import { ALERT_TEMPLATES, REPLICATION_ALERTS } from "../monitoring/alert-rules.ts";
 import { toPrometheusAlertRule } from "../monitoring/prometheus-config.ts";
-import { formatPromDuration, createRuleWindows } from "../monitoring/rule-timing.ts";
+import { formatPromDuration, createPromqlRangeWindows } from "../monitoring/rule-timing.ts";
 
 /**
  * Content that a Helm template renders only within a block. `condition` is the block's opening action without
  * braces, such as `if …` or `with …`.
  */
-export class HelmBlock {
+export class HelmConditionalBlock {
   constructor(
     readonly condition: string,
     readonly content: unknown,
@@ -25,7 +25,7 @@ const toHelmExpression = (text: string) => `{{ ${text} }}` as never;
  * Returns the Helm chart's alert rules, which read their settings from the chart's values instead of a
  * topology.
  */
-export function buildChartAlertRules(monitoring: MonitoringSettings): HelmBlock[] {
+export function buildHelmChartAlertRules(monitoring: MonitoringSettings): HelmConditionalBlock[] {
   return ALERT_NAMES.flatMap((alert) => {
     // This alert has a second variant for a cache, which does not need backups.
     const variants = alert === "VedetteBackupOld" ? [true, false] : [true];
@@ -36,7 +36,7 @@ export function buildChartAlertRules(monitoring: MonitoringSettings): HelmBlock[
         ...(variants.length === 1 ? [] : [retainsKeys ? "$v.keepsKeys" : "not $v.keepsKeys"]),
       ];
       const joined = conditions.map((each) => `(${each})`).join(" ");
-      return new HelmBlock(
+      return new HelmConditionalBlock(
         `if ${conditions.length > 1 ? `and ${joined}` : joined}`,
         buildChartRule(monitoring, alert, retainsKeys),
       );
@@ -50,7 +50,7 @@ function buildChartRule(monitoring: MonitoringSettings, alert: AlertName, retain
   const buildValueLookup = (key: string, fallback: string) =>
     `dig \`${alert}\` \`${key}\` ${fallback} $v.alerts`;
   const params = {
-    ...createRuleWindows(monitoring),
+    ...createPromqlRangeWindows(monitoring),
     threshold: toHelmExpression(`toJson (${buildValueLookup("threshold", String(threshold ?? 0))})`),
     thresholdDuration: `{{ with ${buildValueLookup("threshold", "0")} }}{{ int64 . }}s{{ else }}${formatPromDuration((threshold ?? 0) * 1000)}{{ end }}`,
     replicas: toHelmExpression("max 1 (sub (int $v.redis.count) 1)"),
@@ -63,7 +63,7 @@ function buildChartRule(monitoring: MonitoringSettings, alert: AlertName, retain
   return {
     alert: name,
     expr: text,
-    for: new HelmBlock(`with ${forLookup}`, toHelmExpression(".")),
+    for: new HelmConditionalBlock(`with ${forLookup}`, toHelmExpression(".")),
     ...others,
   };
 }

@@ -2,8 +2,8 @@ import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { parse, stringify } from "yaml";
 import { parseTopology } from "../../config/load-topology.ts";
-import { renderChartFiles } from "./helm-templates.ts";
-import { renderChartDefaults, buildChartValuesSchema } from "./helm-values.ts";
+import { renderHelmChartFiles } from "./helm-templates.ts";
+import { renderHelmChartDefaults, buildHelmChartValuesSchema } from "./helm-values.ts";
 
 const CHART_DIR = "../../../chart";
 
@@ -13,9 +13,9 @@ function createTopology(keys: Record<string, unknown>) {
 }
 
 it("keeps the chart's templates in sync with the objects that `vedette up` creates", async () => {
-  for (const [path, text] of renderChartFiles(createTopology({ monitoring: "on" })))
+  for (const [path, text] of renderHelmChartFiles(createTopology({ monitoring: "on" })))
     await expect(text).toMatchFileSnapshot(`${CHART_DIR}/${path}`);
-  await expect(renderChartDefaults(createTopology)).toMatchFileSnapshot(
+  await expect(renderHelmChartDefaults(createTopology)).toMatchFileSnapshot(
     `${CHART_DIR}/templates/_defaults.tpl`,
   );
 });
@@ -26,6 +26,6 @@ it("has the same chart version and appVersion as package.json", () => {
 });
 
 it("keeps values.schema.json in sync with the generated schema", async () => {
-  const text = `${JSON.stringify(buildChartValuesSchema(), null, 2)}\n`;
+  const text = `${JSON.stringify(buildHelmChartValuesSchema(), null, 2)}\n`;
   await expect(text).toMatchFileSnapshot(`${CHART_DIR}/values.schema.json`);
 });

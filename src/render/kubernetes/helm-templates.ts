@@ -5,11 +5,11 @@ import type { Topology } from "../../config/topology.ts";
 import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
 import { ALERT_GROUP } from "../monitoring/prometheus-config.ts";
 import { renderDashboards } from "../monitoring/dashboards/dashboard-json.ts";
-import { buildChartAlertRules, HelmBlock } from "./helm-alert-rules.ts";
-import { buildKubernetesObjects, BUNDLE_PART_COUNT } from "./kubernetes-objects.ts";
+import { buildHelmChartAlertRules, HelmConditionalBlock } from "./helm-alert-rules.ts";
+import { buildKubernetesObjects, BUNDLE_CONFIG_MAP_COUNT } from "./kubernetes-objects.ts";
 import { EXPORTER_SIDECAR_NAME } from "./kubernetes-monitoring.ts";
 import { METRICS_PORT_NAME, type KubernetesObject } from "./object-helpers.ts";
-import { BOOTSTRAP_FILE, TOPOLOGY_FILE } from "./pod-paths.ts";
+import { BOOTSTRAP_DEADLINE_FILE, TOPOLOGY_FILE } from "./pod-paths.ts";
 import { TLS_VOLUME_NAME } from "./pod-template.ts";
 
 /**
@@ -78,8 +78,8 @@ const BLOCK_RULES: [RegExp, string][] = [
 /**
  * Renders the Helm chart's generated templates and dashboards, as a map from chart-relative path to content.
  */
-export function renderChartFiles(topology: Topology): Map<string, string> {
-  const parts = Array.from({ length: BUNDLE_PART_COUNT }, () => "");
+export function renderHelmChartFiles(topology: Topology): Map<string, string> {
+  const parts = Array.from({ length: BUNDLE_CONFIG_MAP_COUNT }, () => "");
   const bundle = { parts, id: "", scripts: [] };
   const files = new Map<string, string>();
   for (const object of buildKubernetesObjects(
@@ -126,8 +126,11 @@ function toTemplateObject(object: KubernetesObject, { monitoring }: Topology): o
   if (/\$(?:redis|sentinel)\b/.test(object.metadata.name ?? "")) return withKeepPolicy(object);
   const { data } = object as ConfigMap;
   if (data?.[TOPOLOGY_FILE] !== undefined) {
-    const bootstrapMarker = new HelmBlock('with include "vedette.bootstrap" $ | trim', "{{ . }}\n");
-    return { ...withKeepPolicy(object), data: { ...data, [BOOTSTRAP_FILE]: bootstrapMarker } };
+    const bootstrapMarker = new HelmConditionalBlock(
+      'with include "vedette.bootstrap" $ | trim',
+      "{{ . }}\n",
+    );
+    return { ...withKeepPolicy(object), data: { ...data, [BOOTSTRAP_DEADLINE_FILE]: bootstrapMarker } };
   }
   if (!/-dashboard-/.test(object.metadata.name ?? "") || data === undefined) return object;
   const files = Object.keys(data).map((file) => [
@@ -148,7 +151,7 @@ function withKeepPolicy(object: KubernetesObject): object {
 
 function withAlerts(object: KubernetesObject, monitoring: MonitoringSettings): object {
   const { spec, ...others } = object as PrometheusRule;
-  const alerts = buildChartAlertRules(monitoring);
+  const alerts = buildHelmChartAlertRules(monitoring);
   const groups = spec.groups.map((group) =>
     group.name === ALERT_GROUP ? { ...group, rules: alerts } : group,
   );
@@ -204,9 +207,11 @@ function renderEntries(value: object, indent: string, activeConditions: readonly
       return [`{{- with ${child} }}`, `{{- toYaml . | nindent ${indent.length} }}`, "{{- end }}"].map(
         (line) => indent + line,
       );
-    const content = child instanceof HelmBlock ? child.content : child;
+    const content = child instanceof HelmConditionalBlock ? child.content : child;
     const condition =
-      child instanceof HelmBlock ? child.condition : findBlockCondition(getConditionMarker(content));
+      child instanceof HelmConditionalBlock
+        ? child.condition
+        : findBlockCondition(getConditionMarker(content));
     const head = Array.isArray(value) ? "-" : `${key}:`;
     // A `range` block repeats an item of a list, not the list itself.
     const isList = Array.isArray(content) && condition?.startsWith("range") === true;

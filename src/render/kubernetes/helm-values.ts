@@ -11,7 +11,9 @@ import { listPasswordSecretKeys } from "./object-helpers.ts";
  * Renders `_defaults.tpl`, which holds the defaults for settings that the chart's values omit.
  * @param resolveTopology resolves a configuration with the given keys to a topology
  */
-export function renderChartDefaults(resolveTopology: (keys: Record<string, unknown>) => Topology): string {
+export function renderHelmChartDefaults(
+  resolveTopology: (keys: Record<string, unknown>) => Topology,
+): string {
   const { redis, sentinel, images, kubernetes, security } = resolveTopology({});
   const { exporter } = images;
   const valkey = resolveTopology({ docker: { engine: "valkey" } }).images.redis;
@@ -44,7 +46,7 @@ const OBJECT_LIST_SCHEMA = { type: "array", items: OBJECT_SCHEMA };
  * Returns the JSON Schema for the chart's `values.yaml`. Helm uses it to reject invalid values before it
  * changes anything, and editors use it for completion.
  */
-export function buildChartValuesSchema(): JsonSchema {
+export function buildHelmChartValuesSchema(): JsonSchema {
   const { properties = {}, $defs } = removeLookaheadPatterns(createConfigJsonSchema()) as JsonSchema;
   const {
     redis = {},

@@ -28,7 +28,7 @@ import { listBundleConfigMapNames } from "./pod-template.ts";
  * The number of ConfigMaps that hold the Vedette bundle, each limited to 1 MB. It is fixed so that other
  * objects can refer to them by name.
  */
-export const BUNDLE_PART_COUNT = 4;
+export const BUNDLE_CONFIG_MAP_COUNT = 4;
 
 /** The Vedette bundle that is deployed to Kubernetes: an archive split into parts, one per ConfigMap. */
 export interface VedetteBundle {

@@ -1,7 +1,7 @@
 import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import type { Container, Service } from "kubernetes-types/core/v1.d.ts";
 import { getDefaultMemoryLimit } from "../../config/settings/container-settings.ts";
-import { toContainerView } from "../../config/container-view.ts";
+import { toInContainerTopology } from "../../config/container-view.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import { listAllNodes, getMaxMemory, type ClusterNode, type Topology } from "../../config/topology.ts";
 import { renderContainerNodeConf } from "../compose/docker-config-files.ts";
@@ -139,7 +139,7 @@ function hashStartupConfig(
   kind: ClusterNode["kind"],
   scripts: readonly string[],
 ): string {
-  const view = toContainerView(topology);
+  const view = toInContainerTopology(topology);
   const configs = view[kind].nodes.map((node) => renderContainerNodeConf(view, node));
   const { auth, application } = topology.security;
   const propagation = String(topology.failover.propagate);

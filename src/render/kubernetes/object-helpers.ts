@@ -32,7 +32,7 @@ export type PodComponent = "redis" | "sentinel" | "supervisor" | "role-labeler";
 
 const NAME_LABEL = "app.kubernetes.io/name";
 /** The label whose value is the cluster name. */
-export const INSTANCE_LABEL = "app.kubernetes.io/instance";
+export const CLUSTER_NAME_LABEL = "app.kubernetes.io/instance";
 const COMPONENT_LABEL = "app.kubernetes.io/component";
 
 /** Returns a kubectl label selector that matches the component in every Vedette cluster. */
@@ -48,7 +48,7 @@ export function formatComponentSelector(component: PodComponent): string {
 export function getSelectorLabels({ name }: Topology, component?: PodComponent): Record<string, string> {
   return {
     [NAME_LABEL]: "vedette",
-    [INSTANCE_LABEL]: name,
+    [CLUSTER_NAME_LABEL]: name,
     ...(component !== undefined && { [COMPONENT_LABEL]: component }),
   };
 }

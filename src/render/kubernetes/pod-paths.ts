@@ -39,4 +39,4 @@ export const TOPOLOGY_FILE = "vedette.yaml";
  * The file next to `vedette.yaml` that holds the end of the bootstrap period, in Unix seconds. Until then the
  * cluster is assumed never to have held data (see `is_bootstrapping` in assets/node-start.sh).
  */
-export const BOOTSTRAP_FILE = "bootstrap";
+export const BOOTSTRAP_DEADLINE_FILE = "bootstrap";

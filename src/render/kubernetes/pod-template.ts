@@ -2,7 +2,7 @@ import type { Container, PodSpec, SecurityContext, Volume, VolumeMount } from "k
 import { CONTAINER_TLS_DIR } from "../../config/container-view.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { Topology } from "../../config/topology.ts";
-import { SERVER_USER } from "../compose/compose-node-service.ts";
+import { CONTAINER_SERVER_USER } from "../compose/compose-node-service.ts";
 import {
   getSelectorLabels,
   getUsersSecretName,
@@ -47,7 +47,7 @@ export const DELAYED_STOP_LIFECYCLE: NonNullable<Container["lifecycle"]> = {
   preStop: { exec: { command: ["sleep", "3"] } },
 };
 
-const [USER, GROUP] = SERVER_USER.split(":").map(Number);
+const [USER, GROUP] = CONTAINER_SERVER_USER.split(":").map(Number);
 
 /** The pod settings that are specific to one component. */
 interface ComponentPodSpec extends Partial<PodSpec> {

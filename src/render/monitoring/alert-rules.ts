@@ -13,7 +13,7 @@ import {
 import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
 import type { AlertTemplate } from "./alert-template.ts";
 import { REDIS_ALERTS } from "./redis-alerts.ts";
-import { getAlertForMs, formatPromDuration, createRuleWindows } from "./rule-timing.ts";
+import { getAlertPendingDurationMs, formatPromDuration, createPromqlRangeWindows } from "./rule-timing.ts";
 import { VEDETTE_ALERTS } from "./supervisor-alerts.ts";
 
 export interface AlertRule {
@@ -32,7 +32,7 @@ export const ALERT_TEMPLATES: Record<AlertName, AlertTemplate> = { ...REDIS_ALER
 
 /** Returns the rules for the alerts that are enabled and apply to the topology, most severe first. */
 export function buildAlertRules(topology: Topology, monitoring: MonitoringSettings): AlertRule[] {
-  const spans = createRuleWindows(monitoring);
+  const spans = createPromqlRangeWindows(monitoring);
   const replicas = topology.redis.nodes.length - 1;
   return ALERT_NAMES.flatMap((alert): AlertRule[] => {
     const settings = monitoring.alerts[alert];
@@ -47,7 +47,7 @@ export function buildAlertRules(topology: Topology, monitoring: MonitoringSettin
       majority: getSentinelMajority(topology),
       retainsKeys: topology.redis.nodes.some(hasKeyRetainingPolicy),
     };
-    const pendingMs = getAlertForMs(monitoring, settings.forMs);
+    const pendingMs = getAlertPendingDurationMs(monitoring, settings.forMs);
     const forDuration = pendingMs < 1 ? null : formatPromDuration(pendingMs);
     return [
       {

@@ -1,4 +1,4 @@
-import type { RuleWindows } from "./rule-timing.ts";
+import type { PromqlRangeWindows } from "./rule-timing.ts";
 
 /**
  * The PromQL expression and annotations of an alert. Its threshold and duration come from the alert's
@@ -10,7 +10,7 @@ export interface AlertTemplate {
   description: string;
 }
 
-export interface AlertTemplateParams extends RuleWindows {
+export interface AlertTemplateParams extends PromqlRangeWindows {
   threshold: number;
   /** The threshold as a PromQL duration, for alerts whose threshold is a time. */
   thresholdDuration: string;

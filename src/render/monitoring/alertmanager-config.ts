@@ -9,13 +9,13 @@ import { formatPromDuration } from "./rule-timing.ts";
  * Maps a secret file from the configuration to the path at which Alertmanager reads it. The two differ in a
  * container.
  */
-export type SecretPathResolver = (file: string) => string;
+export type AlertSecretPathResolver = (file: string) => string;
 
 /**
  * Returns the Alertmanager setting for a secret URL that is stored in a file. Alertmanager supports
  * `url_file` since 0.26; older versions need the URL inline.
  */
-export type SecretUrlResolver = (file: string) => { url: string } | { url_file: string };
+export type AlertSecretUrlResolver = (file: string) => { url: string } | { url_file: string };
 
 /**
  * Returns a receiver's `http_config` with the HTTP proxy for its URL, if one applies. A secret URL is given
@@ -33,7 +33,7 @@ export const ALERTMANAGER_USER = "vedette";
  * fires, but not when it resolves.
  */
 export const TEST_ALERT_NAME = "VedetteTest";
-export const TEST_RECEIVER = "test";
+export const TEST_ALERT_RECEIVER = "test";
 
 /**
  * Renders Alertmanager's web configuration, which enables basic authentication. Without it, any local user
@@ -58,8 +58,8 @@ export function renderAlertmanagerConfig(
     resolveSecretUrl,
     resolveHttpProxy,
   }: {
-    resolveSecretPath: SecretPathResolver;
-    resolveSecretUrl: SecretUrlResolver;
+    resolveSecretPath: AlertSecretPathResolver;
+    resolveSecretUrl: AlertSecretUrlResolver;
     resolveHttpProxy: HttpProxyResolver;
   },
 ): string {
@@ -99,7 +99,7 @@ export function renderAlertmanagerConfig(
       repeat_interval: "12h",
       routes: [
         {
-          receiver: TEST_RECEIVER,
+          receiver: TEST_ALERT_RECEIVER,
           matchers: [`alertname="${TEST_ALERT_NAME}"`],
           group_by: ["..."],
           group_wait: "0s",
@@ -122,7 +122,7 @@ export function renderAlertmanagerConfig(
     receivers: [
       { name: "discard" },
       createReceiver("operators", { send_resolved: true }),
-      createReceiver(TEST_RECEIVER, { send_resolved: false }),
+      createReceiver(TEST_ALERT_RECEIVER, { send_resolved: false }),
     ],
   });
   doc.commentBefore = " Generated from vedette.yaml. Edit that file instead of this one.";
@@ -131,7 +131,7 @@ export function renderAlertmanagerConfig(
 
 function createEmailConfig(
   { to, from, smarthost, username, passwordFile }: NonNullable<AlertmanagerSettings["email"]>,
-  resolveSecretPath: SecretPathResolver,
+  resolveSecretPath: AlertSecretPathResolver,
 ) {
   return {
     to,
@@ -146,7 +146,7 @@ function createEmailConfig(
 
 function createSlackConfig(
   { channel, urlFile }: NonNullable<AlertmanagerSettings["slack"]>,
-  resolveSecretPath: SecretPathResolver,
+  resolveSecretPath: AlertSecretPathResolver,
 ) {
   return {
     channel,

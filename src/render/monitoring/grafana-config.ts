@@ -1,7 +1,7 @@
 import { stringify } from "yaml";
 
 /** Grafana's listen address, paths and Prometheus URL, as seen by the Grafana process. */
-export interface GrafanaLayout {
+export interface GrafanaAddressesAndPaths {
   host: string;
   port: number;
   data: string;
@@ -13,7 +13,7 @@ export interface GrafanaLayout {
 }
 
 /** Renders `grafana.ini`, with telemetry, update checks and sign-up disabled. Access requires a password. */
-export function renderGrafanaIni(layout: GrafanaLayout): string {
+export function renderGrafanaIni(layout: GrafanaAddressesAndPaths): string {
   return `; Generated from vedette.yaml. Edit that file instead of this one.
 [server]
 http_addr = ${layout.host}
@@ -40,7 +40,9 @@ level = warn
 }
 
 /** Renders Grafana's provisioning files for the Prometheus data source and the dashboards. */
-export function renderGrafanaProvisioning(layout: GrafanaLayout): { path: string; content: string }[] {
+export function renderGrafanaProvisioning(
+  layout: GrafanaAddressesAndPaths,
+): { path: string; content: string }[] {
   const source = {
     name: "Prometheus",
     uid: "vedette-prometheus",

@@ -4,11 +4,15 @@ import type { MonitoringSettings } from "../../config/settings/monitoring-settin
 import { MONITORING_HOST, getMonitoringUrl, type MonitoringService } from "../../config/aux-services.ts";
 import {
   renderAlertmanagerConfig,
-  type SecretUrlResolver,
-  type SecretPathResolver,
+  type AlertSecretUrlResolver,
+  type AlertSecretPathResolver,
   type HttpProxyResolver,
 } from "./alertmanager-config.ts";
-import { renderGrafanaIni, renderGrafanaProvisioning, type GrafanaLayout } from "./grafana-config.ts";
+import {
+  renderGrafanaIni,
+  renderGrafanaProvisioning,
+  type GrafanaAddressesAndPaths,
+} from "./grafana-config.ts";
 import {
   renderPrometheusConfig,
   renderPrometheusRules,
@@ -25,12 +29,12 @@ export interface RenderedFile {
 }
 
 /** The addresses and paths that a monitoring service uses, which differ between the host and a container. */
-export interface MonitoringEnvironment {
+export interface MonitoringAddressesAndPaths {
   targets: PrometheusTargets;
-  resolveSecretPath: SecretPathResolver;
-  resolveSecretUrl: SecretUrlResolver;
+  resolveSecretPath: AlertSecretPathResolver;
+  resolveSecretUrl: AlertSecretUrlResolver;
   resolveHttpProxy: HttpProxyResolver;
-  grafana: GrafanaLayout;
+  grafana: GrafanaAddressesAndPaths;
 }
 
 /**
@@ -41,7 +45,7 @@ export async function renderMonitoringServiceFiles(
   topology: Topology,
   monitoring: MonitoringSettings,
   kind: MonitoringService["kind"],
-  environment: MonitoringEnvironment,
+  environment: MonitoringAddressesAndPaths,
 ): Promise<RenderedFile[]> {
   const { alertmanager, timeScale } = monitoring;
   switch (kind) {
@@ -66,11 +70,11 @@ export async function renderMonitoringServiceFiles(
 }
 
 /** Returns Grafana's address and paths for the local runtime, with all of its files under `dir`. */
-export function getLocalGrafanaLayout(
+export function getLocalGrafanaAddressesAndPaths(
   { grafana, prometheus }: MonitoringSettings,
   dir: string,
   passwordFile: string | null,
-): GrafanaLayout {
+): GrafanaAddressesAndPaths {
   return {
     host: MONITORING_HOST,
     port: grafana?.port ?? 0,
@@ -82,7 +86,7 @@ export function getLocalGrafanaLayout(
   };
 }
 
-async function renderGrafanaFiles(layout: GrafanaLayout): Promise<RenderedFile[]> {
+async function renderGrafanaFiles(layout: GrafanaAddressesAndPaths): Promise<RenderedFile[]> {
   const { renderDashboards } = await import("./dashboards/dashboard-json.ts");
   return [
     { path: "grafana.ini", content: renderGrafanaIni(layout) },

@@ -1,4 +1,4 @@
-import { createRuleWindows } from "./rule-timing.ts";
+import { createPromqlRangeWindows } from "./rule-timing.ts";
 import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
 import { buildReplicatedCommandsRegex } from "./write-commands.ts";
 
@@ -25,7 +25,7 @@ function buildDesiredCountExpr(kind: keyof typeof JOBS): string {
 
 /** Returns the Prometheus recording rules in dependency order. */
 export function buildRecordingRules(monitoring: MonitoringSettings): RecordingRule[] {
-  const { window } = createRuleWindows(monitoring);
+  const { window } = createPromqlRangeWindows(monitoring);
   const hits = `rate(redis_keyspace_hits_total{job="redis"}[${window(300)}])`;
   const misses = `rate(redis_keyspace_misses_total{job="redis"}[${window(300)}])`;
   return [

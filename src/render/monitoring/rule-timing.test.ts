@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { ALERT_DEFAULTS } from "../../config/settings/alert-defaults.ts";
 import { parseTopology } from "../../config/load-topology.ts";
-import { getAlertForMs, getScrapeIntervalMs } from "./rule-timing.ts";
+import { getAlertPendingDurationMs, getScrapeIntervalMs } from "./rule-timing.ts";
 
 function createMonitoring(timeScale: number, scrapeInterval = "15s") {
   const text = `monitoring: { timeScale: ${timeScale}, prometheus: { scrapeInterval: ${scrapeInterval} } }`;
@@ -23,8 +23,10 @@ it.each([1, 0.05, 0.01])(
     const monitoring = createMonitoring(timeScale);
     const delayedAlerts = Object.values(ALERT_DEFAULTS).filter(({ forMs }) => forMs > 0);
     for (const { forMs } of delayedAlerts)
-      expect(getAlertForMs(monitoring, forMs)).toBeGreaterThanOrEqual(2 * getScrapeIntervalMs(monitoring));
-    expect(getAlertForMs(monitoring, 0)).toBe(0);
-    expect(getAlertForMs(createMonitoring(1, "1m"), 30_000)).toBe(30_000);
+      expect(getAlertPendingDurationMs(monitoring, forMs)).toBeGreaterThanOrEqual(
+        2 * getScrapeIntervalMs(monitoring),
+      );
+    expect(getAlertPendingDurationMs(monitoring, 0)).toBe(0);
+    expect(getAlertPendingDurationMs(createMonitoring(1, "1m"), 30_000)).toBe(30_000);
   },
 );

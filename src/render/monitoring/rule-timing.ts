@@ -5,7 +5,7 @@ import {
 import { formatDuration } from "../../base/units.ts";
 
 /** Helpers for PromQL range windows, scaled by `monitoring.timeScale`. */
-export interface RuleWindows {
+export interface PromqlRangeWindows {
   /**
    * Returns a range window as a PromQL duration. It covers at least four scrapes, because a rate needs two
    * samples.
@@ -16,10 +16,10 @@ export interface RuleWindows {
 }
 
 /** Returns the helpers that scale PromQL range windows by `monitoring.timeScale`. */
-export function createRuleWindows(monitoring: MonitoringSettings): RuleWindows {
+export function createPromqlRangeWindows(monitoring: MonitoringSettings): PromqlRangeWindows {
   return {
-    window: (seconds) => formatPromDuration(getRuleWindowMs(monitoring, seconds)),
-    windowSeconds: (seconds) => getRuleWindowMs(monitoring, seconds) / 1000,
+    window: (seconds) => formatPromDuration(getPromqlRangeWindowMs(monitoring, seconds)),
+    windowSeconds: (seconds) => getPromqlRangeWindowMs(monitoring, seconds) / 1000,
   };
 }
 
@@ -39,7 +39,7 @@ export function getScrapeIntervalMs({ timeScale, prometheus }: MonitoringSetting
  * Returns an alert's `for` duration scaled by `monitoring.timeScale`, in ms. Scaling never reduces it below two
  * scrapes, so a single sample cannot fire the alert.
  */
-export function getAlertForMs(monitoring: MonitoringSettings, forMs: number): number {
+export function getAlertPendingDurationMs(monitoring: MonitoringSettings, forMs: number): number {
   return Math.max(forMs * monitoring.timeScale, Math.min(forMs, 2 * getScrapeIntervalMs(monitoring)));
 }
 
@@ -58,7 +58,7 @@ export function getLookbackDeltaMs(monitoring: MonitoringSettings): number {
 }
 
 /** Returns a range window scaled by `monitoring.timeScale`, in ms. It covers at least four scrapes. */
-export function getRuleWindowMs(monitoring: MonitoringSettings, seconds: number): number {
+export function getPromqlRangeWindowMs(monitoring: MonitoringSettings, seconds: number): number {
   return Math.max(seconds * 1000 * monitoring.timeScale, 4 * getScrapeIntervalMs(monitoring));
 }
 

@@ -18,7 +18,7 @@ export const HAPROXY_AUTH_ENV = "VEDETTE_AUTH";
 const MIN_INFO_REPLY_BYTES = 80;
 
 /** Returns the name of the HAProxy backend that polls a node or Sentinel and stores its reply. */
-export function getProbeBackendName({ id }: ClusterNode): string {
+export function getHaproxyProbeBackendName({ id }: ClusterNode): string {
   return `probe-${id}`;
 }
 
@@ -26,7 +26,7 @@ export function getProbeBackendName({ id }: ClusterNode): string {
  * Returns the name of the HAProxy backend that stays connected to a node or Sentinel to detect changes
  * between polls.
  */
-export function getWatchBackendName({ id }: ClusterNode): string {
+export function getHaproxyWatchBackendName({ id }: ClusterNode): string {
   return `watch-${id}`;
 }
 
@@ -39,7 +39,11 @@ function getReplyVariable({ id }: ClusterNode): string {
  * Returns the HAProxy check that queries a node's role, or a Sentinel's master address, and stores the reply.
  * With `min-recv`, an error reply fails the check immediately; otherwise HAProxy would wait for more data.
  */
-export function buildProbeCheck({ name }: Topology, node: ClusterNode, isAuthEnabled: boolean): string[] {
+export function buildHaproxyRoleProbeCheck(
+  { name }: Topology,
+  node: ClusterNode,
+  isAuthEnabled: boolean,
+): string[] {
   const [command, minBytes, expected] =
     node.kind === "redis"
       ? ["INFO replication", MIN_INFO_REPLY_BYTES, "role:"]
@@ -58,11 +62,15 @@ export function buildProbeCheck({ name }: Topology, node: ClusterNode, isAuthEna
 
 /**
  * Returns the HAProxy check that refreshes a stored reply without waiting for the next poll. It runs
- * `buildProbeCheck` and then blocks until the reply is outdated: a Sentinel announces a new master, or a
+ * `buildHaproxyRoleProbeCheck` and then blocks until the reply is outdated: a Sentinel announces a new master, or a
  * node's clients are killed because its role changes (sentinelSendSlaveOf). Its own status affects no
  * routing, and it may miss a change.
  */
-export function buildWatchCheck(topology: Topology, node: ClusterNode, isAuthEnabled: boolean): string[] {
+export function buildHaproxyRoleWatchCheck(
+  topology: Topology,
+  node: ClusterNode,
+  isAuthEnabled: boolean,
+): string[] {
   const waitForChange =
     node.kind === "redis"
       ? // Expect more bytes than will ever arrive, so that HAProxy evaluates the reply only when the connection closes.
@@ -74,7 +82,7 @@ export function buildWatchCheck(topology: Topology, node: ClusterNode, isAuthEna
         ];
   return [
     'description "Always down by design: refreshes the probe result as soon as something changes"',
-    ...buildProbeCheck(topology, node, isAuthEnabled),
+    ...buildHaproxyRoleProbeCheck(topology, node, isAuthEnabled),
     String.raw`tcp-check send "CLIENT SETNAME ${PROXY_CLIENT_NAME}\r\n"`,
     ...waitForChange,
     "timeout check 1m",
@@ -90,14 +98,14 @@ export function buildWatchCheck(topology: Topology, node: ClusterNode, isAuthEna
  */
 function buildReplyCondition(node: ClusterNode, ...substrings: string[]): string {
   const matches = substrings.map((substring) => `{ var(${getReplyVariable(node)}) -m sub "${substring}" }`);
-  return [`{ nbsrv(${getProbeBackendName(node)}) gt 0 }`, ...matches].join(" ");
+  return [`{ nbsrv(${getHaproxyProbeBackendName(node)}) gt 0 }`, ...matches].join(" ");
 }
 
 /**
  * Returns the rules of the `admission` frontend. It responds to `/master/NODE` and `/replicas/NODE` with 200 if
  * that backend may route clients to the node, and otherwise with 503.
  */
-export function buildAdmissionRules({ redis, sentinel }: Topology, requiredVotes: number): string[] {
+export function buildHaproxyAdmissionRules({ redis, sentinel }: Topology, requiredVotes: number): string[] {
   const encodeBulkString = (text: string) => String.raw`\$${Buffer.byteLength(text)}\r\n${text}\r\n`;
   const buildNodeRules = (node: RedisNode) => {
     const [isMasterPath, address] = [
@@ -121,7 +129,7 @@ export function buildAdmissionRules({ redis, sentinel }: Topology, requiredVotes
  * Returns the check that keeps a client backend's servers up only while the `admission` frontend admits them. The
  * request stays within HAProxy, so it can run frequently.
  */
-export function buildAdmissionCheck(socket: string): string[] {
+export function buildHaproxyAdmissionCheck(socket: string): string[] {
   return [
     "option tcp-check",
     `tcp-check connect addr unix@${socket}`,
@@ -144,7 +152,7 @@ export function renderHaproxyServerStates(topology: Topology, { readPort }: Prox
   const backends: [string, readonly ClusterNode[]][] = [
     ["master", redis.nodes],
     ...(readPort === null ? [] : [["replicas", redis.nodes] as [string, readonly ClusterNode[]]]),
-    ...[getProbeBackendName, getWatchBackendName].flatMap((backend) =>
+    ...[getHaproxyProbeBackendName, getHaproxyWatchBackendName].flatMap((backend) =>
       listAllNodes(proxied).map((node): [string, readonly ClusterNode[]] => [backend(node), [node]]),
     ),
   ];

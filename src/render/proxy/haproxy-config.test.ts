@@ -7,12 +7,12 @@ import { findOnPath } from "../../runtimes/host/binaries.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import type { Topology } from "../../config/topology.ts";
 import { ACL_USERS, type UserPasswords } from "../../config/acl-users.ts";
-import { renderHaproxyConfig, type ProxyLayout } from "./haproxy-config.ts";
+import { renderHaproxyConfig, type ProxyAddressesAndPaths } from "./haproxy-config.ts";
 import { addExternalMasterToProxy, renderHaproxyServerStates } from "./haproxy-checks.ts";
-import { renderProxyAuth, withoutSentinelVotes } from "./proxy-files.ts";
+import { renderProxyAuth, toSentinelFreeHaproxyConfig } from "./proxy-files.ts";
 
 const HAPROXY = findOnPath("haproxy", process.env);
-const PLAINTEXT_LAYOUT: ProxyLayout = {
+const PLAINTEXT_LAYOUT: ProxyAddressesAndPaths = {
   bind: null,
   tls: null,
   admissionSocket: "admission.sock",
@@ -68,7 +68,7 @@ describe("haproxy.cfg", () => {
 
   it("requires no Sentinel votes while the Sentinels are stopped, but still checks the node's role", () => {
     const text = renderConfig(createTopology("sentinel: { count: 5 }"));
-    const withoutVotes = withoutSentinelVotes(text);
+    const withoutVotes = toSentinelFreeHaproxyConfig(text);
     expect(getMasterRules(withoutVotes, "redis-slave-1").pop()).toMatch(/"role:master" .* ge 0 }$/);
     expect(getSection(withoutVotes, "backend master")).toEqual(getSection(text, "backend master"));
   });

@@ -10,13 +10,13 @@ import {
 } from "../../config/topology.ts";
 import { getProxyCheckTimeoutMs, type ProxySettings } from "../../config/settings/proxy-settings.ts";
 import {
-  buildProbeCheck,
+  buildHaproxyRoleProbeCheck,
   toProxiedTopology,
-  getProbeBackendName,
-  getWatchBackendName,
-  buildAdmissionCheck,
-  buildAdmissionRules,
-  buildWatchCheck,
+  getHaproxyProbeBackendName,
+  getHaproxyWatchBackendName,
+  buildHaproxyAdmissionCheck,
+  buildHaproxyAdmissionRules,
+  buildHaproxyRoleWatchCheck,
   formatVerifyHostOption,
 } from "./haproxy-checks.ts";
 
@@ -24,7 +24,7 @@ const HEADER =
   "# Generated from vedette.yaml. Edit that file instead of this one. See docs/proxy.md for details.";
 
 /** The proxy's bind addresses and file paths, either on the host or in its container. */
-export interface ProxyLayout {
+export interface ProxyAddressesAndPaths {
   /**
    * Overrides the configured bind addresses, e.g. to listen on all addresses of a container. Null uses the
    * configured ones.
@@ -73,7 +73,7 @@ export const HAPROXY_HARD_STOP = "hard-stop-after 10s";
 export function renderHaproxyConfig(
   cluster: Topology,
   proxy: ProxySettings,
-  layout: ProxyLayout,
+  layout: ProxyAddressesAndPaths,
   isAuthEnabled: boolean,
 ): string {
   const topology = toProxiedTopology(cluster);
@@ -99,7 +99,7 @@ function renderSection(head: string, lines: readonly string[]): string {
   return [head, ...lines.map((line) => `  ${line}`)].join("\n");
 }
 
-function renderGlobalSection({ tls, stateFile }: ProxyLayout): string {
+function renderGlobalSection({ tls, stateFile }: ProxyAddressesAndPaths): string {
   return renderSection("global", [
     "log stdout format iso daemon notice",
     HAPROXY_HARD_STOP,
@@ -143,13 +143,17 @@ function renderDefaultsSection(topology: Topology, { checkIntervalMs }: ProxySet
   ]);
 }
 
-function renderAdmissionFrontend(topology: Topology, layout: ProxyLayout, requiredVotes: number): string {
+function renderAdmissionFrontend(
+  topology: Topology,
+  layout: ProxyAddressesAndPaths,
+  requiredVotes: number,
+): string {
   const bind = `bind unix@${layout.admissionSocket} mode 600`;
   return renderSection("frontend admission", [
     "mode http",
     bind,
     "timeout client 5s",
-    ...buildAdmissionRules(topology, requiredVotes),
+    ...buildHaproxyAdmissionRules(topology, requiredVotes),
   ]);
 }
 
@@ -185,7 +189,7 @@ function listIdleClientRules({ security, dualModeProxyTls }: Topology): string[]
   ];
 }
 
-function renderFrontends(topology: Topology, proxy: ProxySettings, layout: ProxyLayout): string[] {
+function renderFrontends(topology: Topology, proxy: ProxySettings, layout: ProxyAddressesAndPaths): string[] {
   const { writePort, readPort, statsPort } = proxy;
   const listBindLines = (hosts: readonly string[], port: number, tls: string) =>
     (layout.bind ?? hosts).map((host) => `bind ${formatBindAddress(host, port)}${tls}`);
@@ -225,7 +229,11 @@ function renderFrontends(topology: Topology, proxy: ProxySettings, layout: Proxy
  * Returns the TLS options of a `bind` line. The proxy enforces the nodes' client certificate policy itself,
  * because the nodes see only the proxy's certificate.
  */
-function formatBindTlsOptions(topology: Topology, { tls }: ProxyLayout, isClientPort: boolean): string {
+function formatBindTlsOptions(
+  topology: Topology,
+  { tls }: ProxyAddressesAndPaths,
+  isClientPort: boolean,
+): string {
   const settings = isClientPort ? getProxyTls(topology) : topology.security.tls;
   if (tls === null || settings === null) return "";
   const verifyMode = isClientPort ? settings.clients : "off";
@@ -237,12 +245,12 @@ function renderClientBackend(
   name: "master" | "replicas",
   rule: string,
   topology: Topology,
-  layout: ProxyLayout,
+  layout: ProxyAddressesAndPaths,
 ): string {
   return renderSection(`backend ${name}`, [
     "log global",
     rule,
-    ...buildAdmissionCheck(layout.admissionSocket),
+    ...buildHaproxyAdmissionCheck(layout.admissionSocket),
     ...topology.redis.nodes.map((node) => formatServerLine(topology, node, layout)),
   ]);
 }
@@ -251,12 +259,12 @@ function renderProbeBackend(
   topology: Topology,
   { checkIntervalMs }: ProxySettings,
   node: ClusterNode,
-  layout: ProxyLayout,
+  layout: ProxyAddressesAndPaths,
   isAuthEnabled: boolean,
 ): string {
-  return renderSection(`backend ${getProbeBackendName(node)}`, [
+  return renderSection(`backend ${getHaproxyProbeBackendName(node)}`, [
     "log global",
-    ...buildProbeCheck(topology, node, isAuthEnabled),
+    ...buildHaproxyRoleProbeCheck(topology, node, isAuthEnabled),
     // Recheck a down server sooner. Otherwise, one that starts just after a check would stay down for a full
     // `proxy.checkInterval` interval, even as master.
     `default-server downinter ${Math.min(500, checkIntervalMs)}ms`,
@@ -267,16 +275,16 @@ function renderProbeBackend(
 function renderWatchBackend(
   topology: Topology,
   node: ClusterNode,
-  layout: ProxyLayout,
+  layout: ProxyAddressesAndPaths,
   isAuthEnabled: boolean,
 ): string {
-  return renderSection(`backend ${getWatchBackendName(node)}`, [
-    ...buildWatchCheck(topology, node, isAuthEnabled),
+  return renderSection(`backend ${getHaproxyWatchBackendName(node)}`, [
+    ...buildHaproxyRoleWatchCheck(topology, node, isAuthEnabled),
     formatServerLine(topology, node, layout),
   ]);
 }
 
-function formatServerLine(topology: Topology, node: ClusterNode, { tls }: ProxyLayout): string {
+function formatServerLine(topology: Topology, node: ClusterNode, { tls }: ProxyAddressesAndPaths): string {
   const limit =
     node.kind === "redis" ? ` maxconn ${Math.floor(getMaxClients(node) * PROXIED_CLIENT_RATIO)}` : "";
   const tlsOptions =

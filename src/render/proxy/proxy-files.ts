@@ -2,7 +2,7 @@ import { join } from "node:path";
 import type { Topology } from "../../config/topology.ts";
 import type { UserPasswords } from "../../config/acl-users.ts";
 import type { RenderedFile } from "../monitoring/monitoring-files.ts";
-import { renderHaproxyConfig, type ProxyLayout } from "./haproxy-config.ts";
+import { renderHaproxyConfig, type ProxyAddressesAndPaths } from "./haproxy-config.ts";
 import { HAPROXY_AUTH_ENV, renderHaproxyServerStates } from "./haproxy-checks.ts";
 import { getTlsFiles, type TlsSettings } from "../../config/settings/security-settings.ts";
 import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
@@ -22,7 +22,7 @@ export const PROXY_PEM_FILE = "tls.pem";
  * Renders the proxy's configuration and server state files, which contain no secrets. Returns nothing if the
  * proxy is disabled.
  */
-export function renderProxyFiles(topology: Topology, layout: ProxyLayout): RenderedFile[] {
+export function renderProxyFiles(topology: Topology, layout: ProxyAddressesAndPaths): RenderedFile[] {
   const { proxy, security } = topology;
   if (proxy === null) return [];
   return [
@@ -38,12 +38,12 @@ export function renderProxyFiles(topology: Topology, layout: ProxyLayout): Rende
  * Returns a variant of `haproxy.cfg` for while all Sentinels are stopped, which routes to the node that
  * reports itself as master. This is safe because no failover can occur until the Sentinels return.
  */
-export function withoutSentinelVotes(config: string): string {
+export function toSentinelFreeHaproxyConfig(config: string): string {
   return config.replaceAll(/(return status 200 .*) ge \d+/g, "$1 ge 0");
 }
 
 /** Returns the proxy's paths for the local runtime, where it runs in `dir` and keeps its files there. */
-export function getLocalProxyLayout(tls: TlsSettings | null, dir: string): ProxyLayout {
+export function getLocalProxyAddressesAndPaths(tls: TlsSettings | null, dir: string): ProxyAddressesAndPaths {
   return {
     bind: null,
     tls: tls === null ? null : { ca: getTlsFiles(tls, PROXY_ID).ca, cert: join(dir, PROXY_PEM_FILE) },

@@ -1,4 +1,4 @@
-import { isWindowActive, type TimeWindow } from "../../base/time-window.ts";
+import { isTimeWindowActive, type TimeWindow } from "../../base/time-window.ts";
 
 /**
  * Returns the `down-after-milliseconds` that every Sentinel should currently have. `baseMs` is the value
@@ -8,7 +8,7 @@ import { isWindowActive, type TimeWindow } from "../../base/time-window.ts";
  * down before the pause is over, and Sentinels that are never reset act at most one pause duration late.
  */
 export function getEffectiveDownAfterMs(baseMs: number, pause: TimeWindow | null, now: number): number {
-  if (pause === null || !isWindowActive(pause, now)) return baseMs;
+  if (pause === null || !isTimeWindowActive(pause, now)) return baseMs;
   return Math.max(baseMs, pause.until - pause.since);
 }
 

@@ -1,6 +1,6 @@
 import { execFile, spawnSync } from "node:child_process";
 import { getErrorCode, VedetteError } from "../../base/errors.ts";
-import { getHelperEnv } from "../host/child-environment.ts";
+import { getHelperProcessEnv } from "../host/child-environment.ts";
 
 /** The command that invokes Docker Compose on this host. */
 interface ComposeCli {
@@ -42,7 +42,7 @@ export async function createComposeServices(
   services: readonly string[],
 ): Promise<void> {
   const action = `creating the containers of ${services.join(", ")}`;
-  const env = { ...getHelperEnv(), DOCKER_HOST: `unix://${socket}`, COMPOSE_PROJECT_NAME: name };
+  const env = { ...getHelperProcessEnv(), DOCKER_HOST: `unix://${socket}`, COMPOSE_PROJECT_NAME: name };
   const cli = findComposeCli(env);
   const projectArgs = ["--project-directory", dir, ...files.flatMap((file) => ["-f", `${dir}/${file}`])];
   const args = [...cli.args, "-p", name, ...projectArgs, "up", "--no-start", "--no-deps", ...services];

@@ -17,7 +17,7 @@ import {
   PROXY_AUTH_FILE,
   PROXY_CONFIG_FILE,
   renderProxyAuth,
-  withoutSentinelVotes,
+  toSentinelFreeHaproxyConfig,
 } from "../../render/proxy/proxy-files.ts";
 import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
 import { listAllNodes, getProxyTls, type NodeId, type Topology } from "../../config/topology.ts";
@@ -35,14 +35,14 @@ import {
   readText,
   replaceFile,
   replaceJson,
-  replaceSharedFile,
+  replaceWorldReadableFile,
   replaceFileIfChanged,
 } from "../../state/state-files.ts";
 import { resolvePackageFile } from "../host/package-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { withProxyOverrides } from "../host/proxy-overrides.ts";
+import { withProxyTopologyOverrides } from "../host/proxy-overrides.ts";
 import { findClusterByPath } from "../host/other-clusters.ts";
-import { readStateMarker } from "../../state/state-marker.ts";
+import { readStateDirMarker } from "../../state/state-marker.ts";
 import { createComposeServices } from "./compose-cli.ts";
 import type { DockerContainer } from "./container-status.ts";
 import { getHostAddressForContainers } from "../host-addresses.ts";
@@ -113,7 +113,7 @@ export class ComposeProject {
   }
 
   private readOwnerId(): string | null {
-    return readStateMarker(this.paths)?.id ?? null;
+    return readStateDirMarker(this.paths)?.id ?? null;
   }
 
   /** Updates the project's files to match the topology. Running containers are not affected. */
@@ -126,9 +126,9 @@ export class ComposeProject {
       createDirWithMode(join(dir, "run", id), SHARED_DIR_MODE);
       createDirWithMode(join(dir, "tls", id), READABLE_DIR_MODE);
       if (readText(this.getSharedPath(id, "peers.env")) !== addressList)
-        replaceSharedFile(this.getSharedPath(id, "peers.env"), addressList);
+        replaceWorldReadableFile(this.getSharedPath(id, "peers.env"), addressList);
     }
-    const files = await renderDockerFiles(withProxyOverrides(topology), {
+    const files = await renderDockerFiles(withProxyTopologyOverrides(topology), {
       script: readFileSync(resolvePackageFile("assets/node-start.sh"), "utf8"),
       passwordFile: this.secrets.passwords === null ? null : "./secret",
       dir: ".",
@@ -179,7 +179,7 @@ export class ComposeProject {
     const { topology } = this;
     const { passwords } = this.secrets;
     createDirWithMode(this.dir, READABLE_DIR_MODE);
-    const tls = getProxyTls(withProxyOverrides(topology));
+    const tls = getProxyTls(withProxyTopologyOverrides(topology));
     if (tls !== null) this.writeCertificates(tls);
     if (topology.monitoring?.alertmanager != null) {
       const password = getAlertmanagerPassword(topology.stateDir);
@@ -237,7 +237,7 @@ export class ComposeProject {
     const file = join(this.dir, COMPOSE_CONFIG_DIR, "proxy", PROXY_CONFIG_FILE);
     const config = readText(file);
     if (config === null) return;
-    replaceFile(file, withoutSentinelVotes(config));
+    replaceFile(file, toSentinelFreeHaproxyConfig(config));
     chmodSync(file, READABLE_FILE_MODE);
   }
 

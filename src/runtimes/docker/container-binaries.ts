@@ -11,7 +11,7 @@ import type { DockerEngine } from "./docker-engine.ts";
  * binary connects to them. The binary thus matches the servers' version and needs no local Redis
  * installation. The command uses the `docker` CLI, which forwards the terminal and signals.
  */
-export async function buildContainerInvocation(
+export async function buildContainerBinaryInvocation(
   engine: DockerEngine,
   topology: Topology,
   name: RedisBinaryName,

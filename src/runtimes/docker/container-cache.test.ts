@@ -1,7 +1,7 @@
 import { PassThrough } from "node:stream";
 import type { IncomingMessage } from "node:http";
 import { describe, expect, it } from "vitest";
-import { ContainerCache } from "./container-cache.ts";
+import { ContainerStateCache } from "./container-cache.ts";
 
 /** A fake Docker engine that has the given containers and records the requested paths. */
 class FakeEngine {
@@ -49,12 +49,12 @@ function buildInspectResponse(id: string, Pid: number) {
   };
 }
 
-const listPids = async (cache: ContainerCache) => (await cache.getAll()).map(({ pid }) => pid);
+const listPids = async (cache: ContainerStateCache) => (await cache.getAll()).map(({ pid }) => pid);
 
 describe("container cache", () => {
   it("queries all containers on every call when not watching, and omits foreign ones", async () => {
     const engine = new FakeEngine({ a: 1, b: 2, supervisor: 3, foreign: 4 });
-    const cache = new ContainerCache(engine, "x", ({ id }) => id !== "foreign");
+    const cache = new ContainerStateCache(engine, "x", ({ id }) => id !== "foreign");
     expect(await listPids(cache)).toEqual([1, 2]);
     engine.pids["a"] = 9;
     expect(await listPids(cache)).toEqual([9, 2]);
@@ -62,7 +62,7 @@ describe("container cache", () => {
 
   /** Creates a watching cache that has loaded all containers. `next()` resolves at the next event. */
   async function startWatching(engine: FakeEngine) {
-    const cache = new ContainerCache(engine, "x", ({ id }) => id !== "foreign");
+    const cache = new ContainerStateCache(engine, "x", ({ id }) => id !== "foreign");
     let wake: () => void = () => {};
     const next = () => new Promise<void>((resolve) => (wake = resolve));
     const watchDone = cache.watch(new AbortController().signal, () => wake());

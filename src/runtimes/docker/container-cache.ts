@@ -35,7 +35,7 @@ const STATE_CHANGE_EVENTS = [
  * Tracks the containers of one cluster. Without a watch, every call queries the engine for all containers.
  * During a watch, only containers with new Docker events are inspected again.
  */
-export class ContainerCache {
+export class ContainerStateCache {
   private cached: Map<string, DockerContainer> | null = null;
   private readonly stale = new Set<string>();
   private readonly refreshing = new Map<string, Promise<void>>();

@@ -5,7 +5,7 @@ import type { ClusterNode, Topology, NodeId } from "../../config/topology.ts";
 import { createUnsavedDataError, type ProcessFault, type StopMode, type StopResult } from "../node-host.ts";
 import { disconnectContainer, reconnectContainer } from "./docker-network.ts";
 import { pollUntil, type Clock } from "../../base/clock.ts";
-import { readProcessProgress } from "../process-progress.ts";
+import { readLoadOrSaveProgress } from "../process-progress.ts";
 import type { DockerContainer } from "./container-status.ts";
 
 /**
@@ -107,7 +107,7 @@ export async function stopContainer(
 ): Promise<StopResult["outcome"]> {
   const progress = async () => {
     const currentPid = await getPid();
-    return currentPid === null ? null : readProcessProgress(currentPid)?.done;
+    return currentPid === null ? null : readLoadOrSaveProgress(currentPid)?.done;
   };
   const waitForExit = () =>
     pollUntil(async () => (await getPid()) === null, { timeoutMs, intervalMs: 20, clock, progress });

@@ -3,14 +3,14 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { extract, pack } from "tar-stream";
 import { FILE_HEAD_BYTES } from "../data-format.ts";
-import type { FileContents, NodeDisk } from "../node-files.ts";
+import type { FileContents, NodeDiskAccess } from "../node-files.ts";
 import { nullIfNotFound, type DockerEngine } from "./docker-engine.ts";
 
 /** The owner of files that Vedette writes to a volume: the server's user in the official images. */
 export const SERVER_FILE_OWNER = { uid: 999, gid: 999 };
 
 /** Returns access to the disk of a node's container, which may be running or stopped. */
-export function createContainerDisk(engine: DockerEngine, container: string): NodeDisk {
+export function createContainerDiskAccess(engine: DockerEngine, container: string): NodeDiskAccess {
   return {
     readFiles: (dir, names) => readFiles(engine, container, dir, names),
     write: (dir, files) => writeContainerFiles(engine, container, dir, files),

@@ -3,10 +3,10 @@ import { describeError, VedetteError } from "../../base/errors.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import { listAllNodes, type ClusterNode, type NodeId, type Topology } from "../../config/topology.ts";
 import type { ContainerAuxService } from "../../config/aux-services.ts";
-import { findClusterByPath, formatClusterSuffix, type OtherCluster } from "../host/other-clusters.ts";
+import { findClusterByPath, formatOwningClusterSuffix, type OtherCluster } from "../host/other-clusters.ts";
 import { describePortHolder, findPortConflicts, describePortConflict } from "../host/port-probes.ts";
-import { findNetworkBlockers, findSubnetConflicts } from "./docker-network.ts";
-import type { ContainerCache } from "./container-cache.ts";
+import { findNetworkRecreationBlockers, findSubnetConflicts } from "./docker-network.ts";
+import type { ContainerStateCache } from "./container-cache.ts";
 import { inspectContainer, type DockerContainer } from "./container-status.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 import { ensureImage, getImageId } from "./docker-images.ts";
@@ -17,7 +17,7 @@ export class ContainerProvisioner {
   constructor(
     private readonly engine: DockerEngine,
     private readonly topology: Topology,
-    private readonly table: ContainerCache,
+    private readonly table: ContainerStateCache,
     private readonly project: ComposeProject,
     private readonly report: (line: string) => void,
   ) {}
@@ -107,7 +107,11 @@ export class ContainerProvisioner {
   /** Returns one sentence for each problem that prevents the nodes from starting. */
   async findStartBlockers(nodes: readonly ClusterNode[]): Promise<string[]> {
     const foreign = await this.findNameConflicts(listAllNodes(this.topology).map(({ id }) => id));
-    const networkBlockers = await findNetworkBlockers(this.engine, this.topology, await this.table.getAll());
+    const networkBlockers = await findNetworkRecreationBlockers(
+      this.engine,
+      this.topology,
+      await this.table.getAll(),
+    );
     const [ports, subnets] = await Promise.all([
       findPortConflicts(nodes),
       findSubnetConflicts(this.engine, this.topology),
@@ -146,7 +150,7 @@ export class ContainerProvisioner {
  */
 export function describeContainerOwner(container: DockerContainer): string {
   const cluster = findOwningCluster(container);
-  if (cluster !== null) return formatClusterSuffix(cluster);
+  if (cluster !== null) return formatOwningClusterSuffix(cluster);
   return container.projectDir === null
     ? ", not created by Compose"
     : `, created by Compose in ${container.projectDir}`;

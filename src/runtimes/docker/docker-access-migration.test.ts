@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { afterAll, expect, it } from "vitest";
 import { parseTopology } from "../../config/load-topology.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
-import { writeStateMarker } from "../../state/state-marker.ts";
+import { writeStateDirMarker } from "../../state/state-marker.ts";
 import type { DockerContainer } from "./container-status.ts";
-import { createDockerAccessMigration } from "./docker-access-migration.ts";
+import { createDockerAccessMigrator } from "./docker-access-migration.ts";
 
 const dir = mkdtempSync(`${tmpdir()}/vedette-way-`);
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -21,7 +21,7 @@ function createMigration(yaml: string, containerOverrides: Partial<DockerContain
   const all = async () => [createContainer({ mounts: ["/run/vedette-tls"], ...containerOverrides })];
   const project = { writeSecrets: () => {}, write: async () => {} };
   const setup = { topology, paths: getStatePaths(topology), cache: { getAll: all }, project };
-  return createDockerAccessMigration(setup, {
+  return createDockerAccessMigrator(setup, {
     getPendingMigration: async () => ({ changes: [], effectiveAccess: null }),
     markApplied: async () => {},
     finish: async () => {},
@@ -29,7 +29,7 @@ function createMigration(yaml: string, containerOverrides: Partial<DockerContain
 }
 
 it("allows an access migration unless proxy.bind changes too or a container lacks the secrets mount", async () => {
-  writeStateMarker(parseDockerTopology(""), getStatePaths(parseDockerTopology("")));
+  writeStateDirMarker(parseDockerTopology(""), getStatePaths(parseDockerTopology("")));
   expect(await createMigration("security: on").findBlocker()).toBeNull();
   expect(await createMigration("security: on\nproxy: { bind: 10.0.0.5 }").findBlocker()).toContain(
     "proxy.bind",

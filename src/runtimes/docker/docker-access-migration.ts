@@ -1,18 +1,18 @@
 import { CONTAINER_TLS_DIR } from "../../config/container-view.ts";
 import type { Topology } from "../../config/topology.ts";
-import type { AccessMigrationHost } from "../runtime.ts";
-import { explainProxyBindChange } from "../host/address-changes.ts";
+import type { RuntimeAccessMigrator } from "../runtime.ts";
+import { explainProxyBindMigrationBlocker } from "../host/address-changes.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { readStateMarker } from "../../state/state-marker.ts";
-import { withPrecomputedSettings, startRecoveryProcess } from "../host/access-migration-helpers.ts";
-import type { ContainerCache } from "./container-cache.ts";
+import { readStateDirMarker } from "../../state/state-marker.ts";
+import { withPendingMigrationCache, startRecoveryProcess } from "../host/access-migration-helpers.ts";
+import type { ContainerStateCache } from "./container-cache.ts";
 import type { ComposeProject } from "./compose-project.ts";
 
 /** The cluster and the Compose project that the containers belong to. */
 interface ContainerSetup {
   topology: Topology;
   paths: StatePaths;
-  cache: Pick<ContainerCache, "getAll">;
+  cache: Pick<ContainerStateCache, "getAll">;
   project: Pick<ComposeProject, "write" | "writeSecrets">;
 }
 
@@ -21,14 +21,14 @@ interface ContainerSetup {
  * TLS settings like any other. Its next start reads them from the certificate directory, which is mounted
  * when the container is created.
  */
-export function createDockerAccessMigration(
+export function createDockerAccessMigrator(
   setup: ContainerSetup,
   {
     getPendingMigration,
     markApplied,
     finish,
-  }: Pick<AccessMigrationHost, "getPendingMigration" | "markApplied" | "finish">,
-): AccessMigrationHost {
+  }: Pick<RuntimeAccessMigrator, "getPendingMigration" | "markApplied" | "finish">,
+): RuntimeAccessMigrator {
   const { topology, paths, cache, project } = setup;
   return {
     startRecoveryProcess: (options) => startRecoveryProcess(topology, paths, options),
@@ -37,10 +37,10 @@ export function createDockerAccessMigration(
       const running = (await cache.getAll()).filter(({ node, pid }) => pid !== null && ids.includes(node));
       const withoutTlsMount = running.find(({ mounts }) => !mounts.includes(CONTAINER_TLS_DIR));
       return withoutTlsMount === undefined
-        ? explainProxyBindChange(topology, readStateMarker(paths))
+        ? explainProxyBindMigrationBlocker(topology, readStateDirMarker(paths))
         : `the container of ${withoutTlsMount.node} was created by an earlier Vedette version and has no mount for passwords and certificates`;
     },
-    ...withPrecomputedSettings(getPendingMigration),
+    ...withPendingMigrationCache(getPendingMigration),
     begin: async () => project.writeSecrets(),
     markApplied,
     finish: async () => {

@@ -17,9 +17,9 @@ import {
   type ContainerAuxService,
 } from "../../config/aux-services.ts";
 import { createHttpProxyResolver } from "../host/aux-service-secrets.ts";
-import { NO_AUX_SERVICES, type AuxServiceChange, type AuxServiceHost } from "../aux-service-host.ts";
+import { NO_AUX_SERVICES, type PendingAuxServiceChange, type AuxServiceHost } from "../aux-service-host.ts";
 import {
-  getAuxServiceChange,
+  getPendingAuxServiceChange,
   computeAuxServiceFingerprint,
   saveAuxServiceFingerprint,
   recordAuxServiceReload,
@@ -28,22 +28,22 @@ import {
 } from "../host/aux-service-fingerprints.ts";
 import { AuxServicePortChecker } from "../host/aux-service-ports.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { withProxyOverrides } from "../host/proxy-overrides.ts";
+import { withProxyTopologyOverrides } from "../host/proxy-overrides.ts";
 import { clearRestartState, readRestartState, readDesiredState } from "../host/supervisor-records.ts";
 import type { ContainerProvisioner } from "./container-provisioner.ts";
-import type { ContainerCache } from "./container-cache.ts";
+import type { ContainerStateCache } from "./container-cache.ts";
 import { getContainerProcessStatus, type DockerContainer } from "./container-status.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 import { getHostAddressForContainers } from "../host-addresses.ts";
 import type { ComposeProject } from "./compose-project.ts";
 import { signalContainer, startContainer } from "./container-control.ts";
-import { runScriptOnVolume, getVolumeAccess } from "./docker-volumes.ts";
+import { runScriptOnVolume, getVolumeAccessParams } from "./docker-volumes.ts";
 
 /** The dependencies for creating and finding the containers of auxiliary services. */
 interface AuxServiceDependencies {
   engine: DockerEngine;
   paths: StatePaths;
-  cache: ContainerCache;
+  cache: ContainerStateCache;
   provisioner: ContainerProvisioner;
   project: Pick<ComposeProject, "disableProxyQuorumCheck">;
   /**
@@ -91,12 +91,12 @@ class DockerAuxServices implements AuxServiceHost {
     return getAuxServiceStatuses(this.topology, paths, this.ports, statuses);
   }
 
-  async getPendingChanges(): Promise<AuxServiceChange[]> {
+  async getPendingChanges(): Promise<PendingAuxServiceChange[]> {
     const running = new Set((await this.inspect()).filter(({ pid }) => pid !== null).map(({ node }) => node));
     const changes = listContainerAuxServices(this.topology)
       .filter(({ id }) => running.has(id))
       .map(async (each) =>
-        getAuxServiceChange(this.deps.paths, each.id, await this.computeFingerprint(each)),
+        getPendingAuxServiceChange(this.deps.paths, each.id, await this.computeFingerprint(each)),
       );
     return (await Promise.all(changes)).filter((each) => each !== null);
   }
@@ -137,7 +137,7 @@ class DockerAuxServices implements AuxServiceHost {
    * Returns `reload` for the proxy, whose master process then starts a new worker that reads all passwords
    * and certificates. Other services must restart.
    */
-  getRenewalAction(kind: AuxServiceKind): AuxServiceChange["action"] {
+  getRenewalAction(kind: AuxServiceKind): PendingAuxServiceChange["action"] {
     return kind === "proxy" ? "reload" : "restart";
   }
 
@@ -155,7 +155,7 @@ class DockerAuxServices implements AuxServiceHost {
   async setAside(id: NodeId, part: string): Promise<string | null> {
     if ((await this.getPid(id)) !== null) return null;
     // Run as root, because each image uses a different user.
-    const mount = { ...getVolumeAccess(this.deps.engine, this.topology, id), user: "0:0" };
+    const mount = { ...getVolumeAccessParams(this.deps.engine, this.topology, id), user: "0:0" };
     const to = `aside-${Date.now()}-${part}`;
     const output = await runScriptOnVolume(mount, `setting aside ${part} of ${id}`, SET_ASIDE_SCRIPT, [
       part,
@@ -170,7 +170,7 @@ class DockerAuxServices implements AuxServiceHost {
       ? createMonitoringComposeService(topology, requireMonitoring(topology), auxService, ".")
       : createProxyComposeService(withoutAccessSettings(topology), auxService, ".");
     const files = await renderContainerServiceFiles(
-      withProxyOverrides(topology),
+      withProxyTopologyOverrides(topology),
       auxService.kind,
       getHostAddressForContainers(topology.docker.subnet),
       createHttpProxyResolver(true),

@@ -9,17 +9,17 @@ import { VedetteError } from "../../base/errors.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../config/container-view.ts";
 import type { ClusterNode, NodeId, Topology } from "../../config/topology.ts";
-import type { FileToInstall, NodeData } from "../node-data.ts";
-import { openContainerFile, SERVER_FILE_OWNER, createContainerDisk } from "./container-files.ts";
+import type { FileToInstall, NodeDataFileManager } from "../node-data.ts";
+import { openContainerFile, SERVER_FILE_OWNER, createContainerDiskAccess } from "./container-files.ts";
 import { inspectContainer } from "./container-status.ts";
-import { createResponseSchema, type DockerEngine } from "./docker-engine.ts";
+import { dockerCreateResponseSchema, type DockerEngine } from "./docker-engine.ts";
 import { getConfFileName } from "../node-files.ts";
-import { runScriptOnVolume, getVolumeAccess } from "./docker-volumes.ts";
-import { ShellNodeData, type ContainerShell, type ShellVolume } from "../shell-node-data.ts";
+import { runScriptOnVolume, getVolumeAccessParams } from "./docker-volumes.ts";
+import { ShellNodeDataFileManager, type ContainerShell, type ShellVolume } from "../shell-node-data.ts";
 import { decodeDockerFrames } from "./multiplexed-stream.ts";
 
 /** Access to node data in Docker volumes. */
-export class DockerNodeData extends ShellNodeData implements NodeData {
+export class DockerNodeDataFileManager extends ShellNodeDataFileManager implements NodeDataFileManager {
   constructor(
     private readonly engine: DockerEngine,
     private readonly topology: Topology,
@@ -39,7 +39,7 @@ export class DockerNodeData extends ShellNodeData implements NodeData {
 
   async readConfig(node: ClusterNode): Promise<string | null> {
     const name = getConfFileName(node);
-    const files = await createContainerDisk(this.engine, this.getContainerName(node.id)).readFiles(
+    const files = await createContainerDiskAccess(this.engine, this.getContainerName(node.id)).readFiles(
       CONTAINER_NODE_DIR,
       [name],
     );
@@ -68,7 +68,7 @@ export class DockerNodeData extends ShellNodeData implements NodeData {
   }
 
   protected getVolume(id: NodeId): ShellVolume {
-    const mount = getVolumeAccess(this.engine, this.topology, id);
+    const mount = getVolumeAccessParams(this.engine, this.topology, id);
     return { name: mount.volume, run: (...args) => runScriptOnVolume(mount, ...args) };
   }
 
@@ -107,7 +107,7 @@ function createContainerShell(engine: DockerEngine, container: string): Containe
       Cmd: ["sh", "-c", script, "vedette", ...args],
     };
     const created = await engine.json("POST", `/containers/${container}/exec`, { action, body });
-    const { Id } = createResponseSchema.parse(created);
+    const { Id } = dockerCreateResponseSchema.parse(created);
     const output = await engine.stream("POST", `/exec/${Id}/start`, {
       action,
       body: { Detach: false, Tty: false },

@@ -41,7 +41,7 @@ export async function removeDockerResource(
 }
 
 /** The engine's response to a create request. */
-export const createResponseSchema = z.object({ Id: z.string() });
+export const dockerCreateResponseSchema = z.object({ Id: z.string() });
 
 interface EngineRequestOptions {
   /** The action that the request is part of, for error messages. */

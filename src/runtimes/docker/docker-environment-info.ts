@@ -1,4 +1,4 @@
-import type { EnvironmentInfo } from "../runtime.ts";
+import type { BinariesAndContainersInfo } from "../runtime.ts";
 import { listContainerIds } from "./container-status.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 import { toPlainObject } from "../../base/file-reads.ts";
@@ -47,7 +47,7 @@ const CONFIG_FIELDS = ["Image", "User", "Healthcheck", "StopTimeout"];
 export async function collectDockerInfo(
   engine: Pick<DockerEngine, "json">,
   cluster: string,
-): Promise<EnvironmentInfo> {
+): Promise<BinariesAndContainersInfo> {
   const action = "collecting Docker engine and container information";
   const [version, info, ids] = await Promise.all([
     engine.json("GET", "/version", { action }),

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { removeStaleNetworkResources, findNetworkBlockers } from "./docker-network.ts";
+import { removeStaleNetworkResources, findNetworkRecreationBlockers } from "./docker-network.ts";
 
 /** Creates a fake engine in which the cluster's network has the given subnet and containers. */
 function createFakeEngine(subnet: string, ...names: string[]) {
@@ -25,11 +25,13 @@ const topology = { ...localTopology, runtime: "docker" as const };
 const [SAME_SUBNET, NARROWER_SUBNET] = ["172.28.0.0/24", "172.28.0.0/25"];
 
 it("reports an application container as a blocker only if the network must be recreated", async () => {
-  expect(await findNetworkBlockers(createFakeEngine(SAME_SUBNET, "app"), topology, [])).toEqual([]);
-  expect(await findNetworkBlockers(createFakeEngine(NARROWER_SUBNET, "app"), localTopology, [])).toEqual([]);
-  expect(await findNetworkBlockers(createFakeEngine(NARROWER_SUBNET, "app"), topology, [])).toEqual([
-    expect.stringContaining("docker network disconnect redis-network app"),
-  ]);
+  expect(await findNetworkRecreationBlockers(createFakeEngine(SAME_SUBNET, "app"), topology, [])).toEqual([]);
+  expect(
+    await findNetworkRecreationBlockers(createFakeEngine(NARROWER_SUBNET, "app"), localTopology, []),
+  ).toEqual([]);
+  expect(await findNetworkRecreationBlockers(createFakeEngine(NARROWER_SUBNET, "app"), topology, [])).toEqual(
+    [expect.stringContaining("docker network disconnect redis-network app")],
+  );
 });
 
 it("keeps a matching network, and removes a mismatched one unless a container runs in it", async () => {

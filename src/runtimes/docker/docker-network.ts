@@ -82,7 +82,7 @@ export async function reconnectContainer(
  * Returns one sentence for each foreign container that is attached to the cluster's network, if the network
  * must be recreated because the subnet changed.
  */
-export async function findNetworkBlockers(
+export async function findNetworkRecreationBlockers(
   engine: Pick<DockerEngine, "json">,
   topology: Topology,
   managed: readonly DockerContainer[],

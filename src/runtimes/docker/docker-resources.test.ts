@@ -5,7 +5,7 @@ import { beforeEach, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import type { Topology } from "../../config/topology.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
-import { writeStateMarker } from "../../state/state-marker.ts";
+import { writeStateDirMarker } from "../../state/state-marker.ts";
 import { listDockerResources } from "./docker-resources.ts";
 
 /**
@@ -30,6 +30,6 @@ const listResourceKinds = async () =>
 
 it("includes volumes without a container only if the cluster was started from this directory", async () => {
   expect(await listResourceKinds()).toEqual([]);
-  writeStateMarker(topology, getStatePaths(topology));
+  writeStateDirMarker(topology, getStatePaths(topology));
   expect(await listResourceKinds()).toEqual(["volume", "network", "path"]);
 });

@@ -3,7 +3,7 @@ import { getDockerNetworkName } from "../../config/settings/docker-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { OwnedResource } from "../runtime.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { readStateMarker } from "../../state/state-marker.ts";
+import { readStateDirMarker } from "../../state/state-marker.ts";
 import { inspectContainer, listContainerIds, type DockerContainer } from "./container-status.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 import { inspectNetwork } from "./docker-network.ts";
@@ -29,7 +29,7 @@ export async function listDockerResources(
   const containers = inspected.filter((each) => each !== null);
   const managed = containers.filter(isManaged);
   const isSoleOwner =
-    managed.length === containers.length && (managed.length > 0 || readStateMarker(paths) !== null);
+    managed.length === containers.length && (managed.length > 0 || readStateDirMarker(paths) !== null);
   return [
     ...managed.map(({ name }) => ({ kind: "container", name }) as const),
     ...(isSoleOwner ? volumes.map((name) => ({ kind: "volume", name }) as const) : []),

@@ -7,11 +7,11 @@ import { getContainerName } from "../../config/settings/docker-settings.ts";
 import { listAllNodes, findNode, type NodeId, type Topology } from "../../config/topology.ts";
 import { hasNodeOrAuxService } from "../../config/aux-services.ts";
 import type { AuxServiceHost } from "../aux-service-host.ts";
-import type { NodeData } from "../node-data.ts";
-import { NodeFiles, type NodeDisk } from "../node-files.ts";
-import { readProcessProgress, readProcessUsage, findServerPid } from "../process-progress.ts";
+import type { NodeDataFileManager } from "../node-data.ts";
+import { ContainerNodeConfigFiles, type NodeDiskAccess } from "../node-files.ts";
+import { readLoadOrSaveProgress, readProcessUsage, findServerPid } from "../process-progress.ts";
 import type { NodeAddress } from "../address-rewrite.ts";
-import type { NodeRecords } from "../node-records.ts";
+import type { ClusterOnDiskState } from "../node-records.ts";
 import type { Secrets } from "../credentials.ts";
 import type {
   InitialMaster,
@@ -21,9 +21,9 @@ import type {
   StopResult,
   ProcessUsage,
 } from "../node-host.ts";
-import { formatRestartHold, isHoldActive } from "../../render/node-start-env.ts";
+import { formatRestartHold, isRestartHoldActive } from "../../render/node-start-env.ts";
 import type {
-  AccessMigrationHost,
+  RuntimeAccessMigrator,
   OwnedResource,
   BinaryInvocation,
   BinaryRunOptions,
@@ -31,9 +31,9 @@ import type {
   Runtime,
 } from "../runtime.ts";
 import { affectsDataLoading } from "../orphaned-data.ts";
-import type { WorkingCopy } from "../working-config.ts";
-import { ControlPlane } from "../host/control-plane.ts";
-import { readText, replaceSharedFile } from "../../state/state-files.ts";
+import type { WorkingConfig } from "../working-config.ts";
+import { ControlHostRuntimeBase } from "../host/control-plane.ts";
+import { readText, replaceWorldReadableFile } from "../../state/state-files.ts";
 import { listLogFiles } from "../../state/log-files.ts";
 import {
   readReplicationPositions,
@@ -41,27 +41,27 @@ import {
   readDesiredState,
   clearRestartState,
 } from "../host/supervisor-records.ts";
-import { createContainerDisk } from "./container-files.ts";
+import { createContainerDiskAccess } from "./container-files.ts";
 import { listDockerResources } from "./docker-resources.ts";
 import { removeStaleNetworkResources } from "./docker-network.ts";
 import { ContainerProvisioner } from "./container-provisioner.ts";
-import { ContainerCache } from "./container-cache.ts";
+import { ContainerStateCache } from "./container-cache.ts";
 import { inspectContainer, getContainerProcessStatus, type DockerContainer } from "./container-status.ts";
 import { createDockerAuxServices } from "./docker-aux-services.ts";
-import { DockerNodeData } from "./docker-data.ts";
-import { createDockerSandbox } from "./docker-sandbox.ts";
-import { LogMirrors } from "../logs/log-mirrors.ts";
+import { DockerNodeDataFileManager } from "./docker-data.ts";
+import { createDockerValidationSandbox } from "./docker-sandbox.ts";
+import { ContainerLogMirrors } from "../logs/log-mirrors.ts";
 import { stopContainer, stopRestartLoop, injectContainerFault, startContainer } from "./container-control.ts";
 import { resolveDockerSocket, DockerEngine, removeDockerResource } from "./docker-engine.ts";
 import { ensureImage, pinContainerImage } from "./docker-images.ts";
 import { readContainerLog } from "./multiplexed-stream.ts";
-import { createDockerAccessMigration } from "./docker-access-migration.ts";
-import { NodeVolumes } from "./node-volumes.ts";
-import { SuspendedSentinels } from "./suspended-sentinels.ts";
-import { buildContainerInvocation } from "./container-binaries.ts";
+import { createDockerAccessMigrator } from "./docker-access-migration.ts";
+import { NodeVolumeFileAccess } from "./node-volumes.ts";
+import { SentinelSuspender } from "./suspended-sentinels.ts";
+import { buildContainerBinaryInvocation } from "./container-binaries.ts";
 import { ComposeProject } from "./compose-project.ts";
 import { collectDockerInfo } from "./docker-environment-info.ts";
-import { readTemporaryOverrides } from "../temporary-overrides.ts";
+import { readTemporaryConfigOverrides } from "../temporary-overrides.ts";
 
 /**
  * Runs nodes as containers of the local Docker engine. Compose creates them from a file that also works
@@ -70,20 +70,20 @@ import { readTemporaryOverrides } from "../temporary-overrides.ts";
  * The engine restarts a container that exits by itself. Inside the container, assets/node-start.sh decides
  * which role the node starts with.
  */
-export class DockerRuntime extends ControlPlane implements Runtime {
+export class DockerRuntime extends ControlHostRuntimeBase implements Runtime {
   readonly isLocal = false;
   readonly autoRestarts = true;
-  readonly accessMigration: AccessMigrationHost;
+  readonly accessMigration: RuntimeAccessMigrator;
   readonly auxServices: AuxServiceHost;
-  readonly data: NodeData;
+  readonly data: NodeDataFileManager;
   private readonly engine: DockerEngine;
-  private readonly cache: ContainerCache;
-  private readonly files: NodeFiles;
+  private readonly cache: ContainerStateCache;
+  private readonly files: ContainerNodeConfigFiles;
   private readonly project: ComposeProject;
   private readonly provisioner: ContainerProvisioner;
-  private readonly volumes: NodeVolumes;
-  private readonly logs: LogMirrors;
-  private readonly suspendedSentinels: SuspendedSentinels;
+  private readonly volumes: NodeVolumeFileAccess;
+  private readonly logs: ContainerLogMirrors;
+  private readonly suspendedSentinels: SentinelSuspender;
 
   constructor(
     topology: Topology,
@@ -94,18 +94,18 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     super(topology, secrets, clock);
     this.engine = new DockerEngine(resolveDockerSocket(process.env));
     this.project = new ComposeProject(topology, this.paths, secrets, this.engine.socket);
-    this.cache = new ContainerCache(this.engine, topology.name, (each) => this.project.isManaged(each));
-    this.files = new NodeFiles(topology, secrets);
+    this.cache = new ContainerStateCache(this.engine, topology.name, (each) => this.project.isManaged(each));
+    this.files = new ContainerNodeConfigFiles(topology, secrets);
     this.provisioner = new ContainerProvisioner(this.engine, topology, this.cache, this.project, report);
-    this.logs = new LogMirrors((...args) => readContainerLog(this.engine, ...args));
-    this.data = new DockerNodeData(this.engine, topology);
+    this.logs = new ContainerLogMirrors((...args) => readContainerLog(this.engine, ...args));
+    this.data = new DockerNodeDataFileManager(this.engine, topology);
     const { engine, paths, cache, provisioner, project } = this;
-    this.suspendedSentinels = new SuspendedSentinels(engine, project, this.files, this.clock);
+    this.suspendedSentinels = new SentinelSuspender(engine, project, this.files, this.clock);
     const findContainer = (id: NodeId) => this.findContainer(id);
-    this.volumes = new NodeVolumes(this.engine, topology, this.files, findContainer, report);
+    this.volumes = new NodeVolumeFileAccess(this.engine, topology, this.files, findContainer, report);
     const deps = { engine, paths, cache, provisioner, project, findContainer };
     this.auxServices = createDockerAuxServices(topology, deps);
-    this.accessMigration = createDockerAccessMigration(
+    this.accessMigration = createDockerAccessMigrator(
       { ...deps, topology },
       {
         getPendingMigration: async (id) => {
@@ -135,7 +135,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
 
   async getProgress(id: NodeId): Promise<Progress | null> {
     const pid = findServerPid((await this.findContainer(id))?.pid ?? 0);
-    return pid === null ? null : readProcessProgress(pid);
+    return pid === null ? null : readLoadOrSaveProgress(pid);
   }
 
   async getUsage(id: NodeId): Promise<ProcessUsage | null> {
@@ -163,7 +163,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     this.project.writeSecrets();
   }
 
-  async readRecords(): Promise<NodeRecords> {
+  async readRecords(): Promise<ClusterOnDiskState> {
     return {
       ...(await this.volumes.readRecords(this.getRecordedAddresses())),
       positions: readReplicationPositions(this.paths),
@@ -199,7 +199,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
 
   async getValidationSandbox() {
     await ensureImage(this.engine, this.topology.images.redis, this.report);
-    return createDockerSandbox(this.engine, this.topology);
+    return createDockerValidationSandbox(this.engine, this.topology);
   }
 
   async findStartBlockers(ids: readonly NodeId[]): Promise<string[]> {
@@ -218,10 +218,11 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     await this.stopRestartLoop(id); // the engine would treat a restarting container as started
     const runningPid = (await this.findContainer(id))?.pid ?? null;
     const isStarting = runningPid === null || existsSync(this.project.getSharedPath(id, "wait"));
-    if (options.force && isStarting) replaceSharedFile(this.project.getSharedPath(id, "force"), "now\n");
+    if (options.force && isStarting)
+      replaceWorldReadableFile(this.project.getSharedPath(id, "force"), "now\n");
     else rmSync(this.project.getSharedPath(id, "force"), { force: true });
     const node = this.requireNode(id);
-    const readOverrides = () => readTemporaryOverrides(this.store, this.clock.now());
+    const readOverrides = () => readTemporaryConfigOverrides(this.store, this.clock.now());
     if (runningPid !== null)
       return {
         pid: runningPid,
@@ -263,7 +264,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     const target = { node: id, name: this.getContainerName(id), getPid, killLosesData };
     const outcome = await stopContainer(this.engine, target, mode, { timeoutMs, clock: this.clock });
     const isCleanStop = outcome === "graceful" && node?.kind === "redis" && wasServing;
-    if (isCleanStop) replaceSharedFile(this.project.getSharedPath(id, "clean-stop"), "");
+    if (isCleanStop) replaceWorldReadableFile(this.project.getSharedPath(id, "clean-stop"), "");
     return { node: id, outcome, durationMs: getElapsedMs() };
   }
 
@@ -272,11 +273,11 @@ export class DockerRuntime extends ControlPlane implements Runtime {
   }
 
   async hold(id: NodeId, untilMs: number, reason: string): Promise<void> {
-    replaceSharedFile(this.project.getSharedPath(id, "hold"), formatRestartHold(untilMs, reason));
+    replaceWorldReadableFile(this.project.getSharedPath(id, "hold"), formatRestartHold(untilMs, reason));
   }
 
   async isHeld(id: NodeId): Promise<boolean> {
-    return isHoldActive(readText(this.project.getSharedPath(id, "hold")), this.clock.now());
+    return isRestartHoldActive(readText(this.project.getSharedPath(id, "hold")), this.clock.now());
   }
 
   async releaseHold(id: NodeId): Promise<void> {
@@ -284,7 +285,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
   }
 
   async resolveBinary(name: RedisBinaryName, options: BinaryRunOptions = {}): Promise<BinaryInvocation> {
-    return buildContainerInvocation(this.engine, this.topology, name, {
+    return buildContainerBinaryInvocation(this.engine, this.topology, name, {
       ...options,
       tls: this.project.getCertificateDir("client"),
     });
@@ -326,7 +327,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
    */
   private async updateNodeConfig(
     id: NodeId,
-    copy: WorkingCopy,
+    copy: WorkingConfig,
     initialMaster: InitialMaster | null,
   ): Promise<void> {
     await this.provisioner.provisionNodes([id]);
@@ -334,7 +335,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     await this.files.updateWorkingCopy(
       target,
       initialMaster,
-      await readTemporaryOverrides(this.store, this.clock.now()),
+      await readTemporaryConfigOverrides(this.store, this.clock.now()),
     );
   }
 
@@ -348,8 +349,8 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     return stopRestartLoop(this.engine, this.getContainerName(id), () => this.findContainer(id), this.clock);
   }
 
-  private getDisk(id: NodeId): NodeDisk {
-    return createContainerDisk(this.engine, this.getContainerName(id));
+  private getDisk(id: NodeId): NodeDiskAccess {
+    return createContainerDiskAccess(this.engine, this.getContainerName(id));
   }
 
   private getContainerName(id: NodeId): string {

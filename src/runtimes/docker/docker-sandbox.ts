@@ -1,13 +1,13 @@
 import { readFileSync } from "node:fs";
 import { VedetteError } from "../../base/errors.ts";
 import { getEngineBinaryName } from "../../render/node-start-env.ts";
-import { toContainerView } from "../../config/container-view.ts";
+import { toInContainerTopology } from "../../config/container-view.ts";
 import type { Topology } from "../../config/topology.ts";
-import { validationCache, type ValidationSandbox } from "../validation-sandbox.ts";
+import { configValidationCache, type ConfigValidationSandbox } from "../validation-sandbox.ts";
 import { resolvePackageFile } from "../host/package-files.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 import { getImageId } from "./docker-images.ts";
-import { runScriptWithFiles } from "./docker-volumes.ts";
+import { runScriptInTempContainer } from "./docker-volumes.ts";
 
 /** The working directory in the temporary container. Every image has `/tmp`. */
 const SANDBOX_DIR = "/tmp/vedette-config-test";
@@ -16,10 +16,10 @@ const SANDBOX_DIR = "/tmp/vedette-config-test";
  * Returns a validation sandbox that runs the nodes' image in a container without a network. Throws if the
  * image is not available locally.
  */
-export async function createDockerSandbox(
+export async function createDockerValidationSandbox(
   engine: DockerEngine,
   topology: Topology,
-): Promise<ValidationSandbox> {
+): Promise<ConfigValidationSandbox> {
   const { images } = topology;
   const { engine: kind } = topology.docker;
   const serverBuildId = await getImageId(engine, images.redis);
@@ -29,9 +29,9 @@ export async function createDockerSandbox(
     });
   }
   return {
-    view: toContainerView(topology),
+    view: toInContainerTopology(topology),
     serverBuildId,
-    ...validationCache,
+    ...configValidationCache,
     async run(files) {
       const script = readFileSync(resolvePackageFile("assets/config-test.sh"), "utf8");
       const args = [
@@ -40,7 +40,7 @@ export async function createDockerSandbox(
         SANDBOX_DIR,
       ];
       const action = `testing the configuration in image ${images.redis}`;
-      return runScriptWithFiles(
+      return runScriptInTempContainer(
         { engine, image: images.redis },
         action,
         { dir: SANDBOX_DIR, files: new Map(files) },

@@ -4,7 +4,7 @@ import { DOCKER_LABELS } from "../../render/compose/compose-node-service.ts";
 import { CONTAINER_DATA_DIR } from "../../config/container-view.ts";
 import type { FileContents } from "../node-files.ts";
 import { writeContainerFiles } from "./container-files.ts";
-import { nullIfNotFound, createResponseSchema, type DockerEngine } from "./docker-engine.ts";
+import { nullIfNotFound, dockerCreateResponseSchema, type DockerEngine } from "./docker-engine.ts";
 import { ensureImage } from "./docker-images.ts";
 import { demultiplex } from "./multiplexed-stream.ts";
 import { getVolumeName } from "../../config/settings/docker-settings.ts";
@@ -15,7 +15,7 @@ const HELPER_LABEL = "io.vedette.helper";
 
 const waitResponseSchema = z.object({ StatusCode: z.number() });
 
-export interface VolumeAccess {
+export interface VolumeAccessParams {
   engine: DockerEngine;
   /** Any locally available image that has a shell. */
   image: string;
@@ -25,7 +25,11 @@ export interface VolumeAccess {
 }
 
 /** Returns the parameters for accessing the volume of a node or auxiliary service. */
-export function getVolumeAccess(engine: DockerEngine, { name, images }: Topology, id: NodeId): VolumeAccess {
+export function getVolumeAccessParams(
+  engine: DockerEngine,
+  { name, images }: Topology,
+  id: NodeId,
+): VolumeAccessParams {
   return { engine, image: images.redis, volume: getVolumeName(name, id) };
 }
 
@@ -34,7 +38,7 @@ export function getVolumeAccess(engine: DockerEngine, { name, images }: Topology
  * files. Returns null if the volume does not exist.
  */
 export async function withVolumeContainer<T>(
-  access: VolumeAccess,
+  access: VolumeAccessParams,
   report: (line: string) => void,
   work: (container: string) => Promise<T>,
 ): Promise<T | null> {
@@ -52,7 +56,7 @@ export async function withVolumeContainer<T>(
  * @throws {VedetteError} with the output if the script fails
  */
 export async function runScriptOnVolume(
-  access: VolumeAccess,
+  access: VolumeAccessParams,
   action: string,
   script: string,
   args: readonly string[],
@@ -66,8 +70,8 @@ export async function runScriptOnVolume(
  * Runs a shell script in a temporary container without a volume or network, after copying `files` to `dir`.
  * Returns its output.
  */
-export async function runScriptWithFiles(
-  { engine, image }: Omit<VolumeAccess, "volume">,
+export async function runScriptInTempContainer(
+  { engine, image }: Omit<VolumeAccessParams, "volume">,
   action: string,
   { dir, files }: { dir: string; files: FileContents },
   { script, args }: { script: string; args: readonly string[] },
@@ -95,7 +99,7 @@ async function runToCompletion(engine: DockerEngine, container: string, action: 
 
 /** Creates a container for a script, calls `work` with its ID, and removes the container. */
 async function withHelperContainer<T>(
-  { engine, image, volume, user = "999:999" }: Omit<VolumeAccess, "volume"> & { volume: string | null },
+  { engine, image, volume, user = "999:999" }: Omit<VolumeAccessParams, "volume"> & { volume: string | null },
   script: string,
   args: readonly string[],
   work: (container: string) => Promise<T>,
@@ -112,7 +116,7 @@ async function withHelperContainer<T>(
       HostConfig: { Binds: volume === null ? [] : [`${volume}:${CONTAINER_DATA_DIR}`], NetworkMode: "none" },
     },
   });
-  const { Id } = createResponseSchema.parse(response);
+  const { Id } = dockerCreateResponseSchema.parse(response);
   try {
     return await work(Id);
   } finally {

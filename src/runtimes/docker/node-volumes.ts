@@ -1,13 +1,13 @@
 import { existsSync } from "node:fs";
 import { listAllNodes, type ClusterNode, type NodeId, type Topology } from "../../config/topology.ts";
 import type { NodeAddress } from "../address-rewrite.ts";
-import type { NodeRecords } from "../node-records.ts";
-import { EMPTY_WORKING_COPY, type WorkingCopy } from "../working-config.ts";
-import { createContainerDisk } from "./container-files.ts";
+import type { ClusterOnDiskState } from "../node-records.ts";
+import { EMPTY_WORKING_CONFIG, type WorkingConfig } from "../working-config.ts";
+import { createContainerDiskAccess } from "./container-files.ts";
 import type { DockerContainer } from "./container-status.ts";
 import type { DockerEngine } from "./docker-engine.ts";
-import type { NodeDisk, NodeFiles } from "../node-files.ts";
-import { withVolumeContainer, getVolumeAccess } from "./docker-volumes.ts";
+import type { NodeDiskAccess, ContainerNodeConfigFiles } from "../node-files.ts";
+import { withVolumeContainer, getVolumeAccessParams } from "./docker-volumes.ts";
 
 /**
  * Returns false if a container's Compose directory has been moved. Its secret mounts are then missing, and
@@ -18,7 +18,7 @@ function hasProjectDir({ projectDir }: DockerContainer): boolean {
 }
 
 /** Access to the files in the nodes' volumes, whether or not a node has a container. */
-export class NodeVolumes {
+export class NodeVolumeFileAccess {
   /**
    * Caches the data set ID by container. The ID is assigned when the node starts and does not change until
    * its next start.
@@ -28,13 +28,13 @@ export class NodeVolumes {
   constructor(
     private readonly engine: DockerEngine,
     private readonly topology: Topology,
-    private readonly files: NodeFiles,
+    private readonly files: ContainerNodeConfigFiles,
     private readonly findContainer: (id: NodeId) => Promise<DockerContainer | null>,
     private readonly report: (line: string) => void,
   ) {}
 
   /** Reads the roles that the nodes have recorded in their volumes. */
-  async readRecords(lastAddresses: readonly NodeAddress[]): Promise<Omit<NodeRecords, "positions">> {
+  async readRecords(lastAddresses: readonly NodeAddress[]): Promise<Omit<ClusterOnDiskState, "positions">> {
     return this.files.readRecords((node, work) => this.withDisk(node, work), lastAddresses);
   }
 
@@ -50,7 +50,7 @@ export class NodeVolumes {
   private async readDataId({ id, startedAt }: DockerContainer): Promise<string | null> {
     const cached = this.dataIdCache.get(id);
     if (cached?.startedAt === startedAt && cached.dataId !== null) return cached.dataId;
-    const dataId = await this.files.readDataId(createContainerDisk(this.engine, id));
+    const dataId = await this.files.readDataId(createContainerDiskAccess(this.engine, id));
     this.dataIdCache.set(id, { startedAt, dataId });
     return dataId;
   }
@@ -65,9 +65,9 @@ export class NodeVolumes {
     await Promise.all(listAllNodes(this.topology).map(updateNode));
   }
 
-  async readWorkingCopy(node: ClusterNode): Promise<WorkingCopy> {
+  async readWorkingCopy(node: ClusterNode): Promise<WorkingConfig> {
     return (
-      (await this.withDisk(node, (disk) => this.files.readWorkingCopy(disk, node))) ?? EMPTY_WORKING_COPY
+      (await this.withDisk(node, (disk) => this.files.readWorkingCopy(disk, node))) ?? EMPTY_WORKING_CONFIG
     );
   }
 
@@ -75,11 +75,14 @@ export class NodeVolumes {
    * Runs `work` on a node's disk, through its container or a temporary one that mounts its volume. Returns
    * null if there is neither a container nor a volume.
    */
-  private async withDisk<T>(node: ClusterNode, work: (disk: NodeDisk) => Promise<T>): Promise<T | null> {
+  private async withDisk<T>(
+    node: ClusterNode,
+    work: (disk: NodeDiskAccess) => Promise<T>,
+  ): Promise<T | null> {
     const container = await this.findContainer(node.id);
     if (container !== null && hasProjectDir(container))
-      return work(createContainerDisk(this.engine, container.id));
-    const mount = getVolumeAccess(this.engine, this.topology, node.id);
-    return withVolumeContainer(mount, this.report, (id) => work(createContainerDisk(this.engine, id)));
+      return work(createContainerDiskAccess(this.engine, container.id));
+    const mount = getVolumeAccessParams(this.engine, this.topology, node.id);
+    return withVolumeContainer(mount, this.report, (id) => work(createContainerDiskAccess(this.engine, id)));
   }
 }

@@ -2,9 +2,9 @@ import { existsSync, rmSync } from "node:fs";
 import { pollUntil, type Clock } from "../../base/clock.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import type { ClusterNode, NodeId } from "../../config/topology.ts";
-import type { TemporaryOverrides } from "../temporary-overrides.ts";
-import type { FileContents, NodeDisk, NodeFiles } from "../node-files.ts";
-import { readText, replaceSharedFile } from "../../state/state-files.ts";
+import type { TemporaryConfigOverrides } from "../temporary-overrides.ts";
+import type { FileContents, NodeDiskAccess, ContainerNodeConfigFiles } from "../node-files.ts";
+import { readText, replaceWorldReadableFile } from "../../state/state-files.ts";
 import type { DockerEngine } from "./docker-engine.ts";
 import type { ComposeProject } from "./compose-project.ts";
 import { signalContainer } from "./container-control.ts";
@@ -20,11 +20,11 @@ const SUSPEND_TIMEOUT_MS = 1_000;
  * restart immediately. The counterpart is `wait_while_suspended` in assets/node-start.sh. The configuration is exchanged
  * through shared files, because each volume access through the engine takes about 100 ms.
  */
-export class SuspendedSentinels {
+export class SentinelSuspender {
   constructor(
     private readonly engine: DockerEngine,
     private readonly project: Pick<ComposeProject, "getSharedPath">,
-    private readonly files: NodeFiles,
+    private readonly files: ContainerNodeConfigFiles,
     private readonly clock: Clock,
   ) {}
 
@@ -54,7 +54,7 @@ export class SuspendedSentinels {
   }
 
   /** Restarts a suspended Sentinel with the current topology. Returns false if the node is not suspended. */
-  async resume(node: ClusterNode, readOverrides: () => Promise<TemporaryOverrides>): Promise<boolean> {
+  async resume(node: ClusterNode, readOverrides: () => Promise<TemporaryConfigOverrides>): Promise<boolean> {
     if (!this.has(node.id)) return false;
     const disk = this.createSharedFileDisk(node.id);
     const copy = await this.files.readWorkingCopy(disk, node);
@@ -67,7 +67,7 @@ export class SuspendedSentinels {
     rmSync(this.project.getSharedPath(id, "suspended"), { force: true });
   }
 
-  private createSharedFileDisk(id: NodeId): Pick<NodeDisk, "readFiles" | "write"> {
+  private createSharedFileDisk(id: NodeId): Pick<NodeDiskAccess, "readFiles" | "write"> {
     const getSuffix = (name: string) => (name.endsWith(".rendered") ? ".rendered" : "");
     return {
       readFiles: async (_, names) => {
@@ -79,7 +79,7 @@ export class SuspendedSentinels {
       },
       write: async (_, files: FileContents) => {
         for (const [name, text] of files)
-          replaceSharedFile(this.project.getSharedPath(id, `suspended.next${getSuffix(name)}`), text);
+          replaceWorldReadableFile(this.project.getSharedPath(id, `suspended.next${getSuffix(name)}`), text);
       },
     };
   }

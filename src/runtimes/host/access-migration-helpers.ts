@@ -1,11 +1,11 @@
 import type { NodeId, Topology } from "../../config/topology.ts";
-import type { AccessMigrationHost, RecoveryProcess, PendingMigration } from "../runtime.ts";
+import type { RuntimeAccessMigrator, RecoveryProcess, PendingAccessMigration } from "../runtime.ts";
 import { getSupervisorEnv } from "./child-environment.ts";
 import { resolvePackageFile } from "./package-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { spawnLogged } from "./detached-process.ts";
 
-// The parts of `AccessMigrationHost` that all runtimes share.
+// The parts of `RuntimeAccessMigrator` that all runtimes share.
 
 /**
  * Wraps `toTake` with a cache that can be filled before the Sentinels are stopped, to keep their downtime
@@ -13,10 +13,10 @@ import { spawnLogged } from "./detached-process.ts";
  *
  * Rendering the new settings for four nodes takes about 0.1 s, and reading from containers takes longer.
  */
-export function withPrecomputedSettings(
-  toTake: AccessMigrationHost["getPendingMigration"],
-): Pick<AccessMigrationHost, "prefetch" | "getPendingMigration"> {
-  let cache = new Map<NodeId, PendingMigration>();
+export function withPendingMigrationCache(
+  toTake: RuntimeAccessMigrator["getPendingMigration"],
+): Pick<RuntimeAccessMigrator, "prefetch" | "getPendingMigration"> {
+  let cache = new Map<NodeId, PendingAccessMigration>();
   return {
     prefetch: async (ids) => {
       const entries = ids.map(async (id) => [id, await toTake(id)] as const);
@@ -33,13 +33,13 @@ export function withPrecomputedSettings(
 const RUN_UNLESS_DISMISSED = 'read -r _ || exec "$@"';
 
 /**
- * Starts the recovery process for `AccessMigrationHost.startRecoveryProcess`: a shell that waits and, unless
+ * Starts the recovery process for `RuntimeAccessMigrator.startRecoveryProcess`: a shell that waits and, unless
  * dismissed, executes `vedette up`. Its output goes to `watchdog.log`.
  */
 export function startRecoveryProcess(
   topology: Topology,
   paths: StatePaths,
-  { supervisor, commit = false }: Parameters<AccessMigrationHost["startRecoveryProcess"]>[0],
+  { supervisor, commit = false }: Parameters<RuntimeAccessMigrator["startRecoveryProcess"]>[0],
 ): RecoveryProcess {
   const log = paths.log("watchdog");
   const clusterArgs = [

@@ -1,13 +1,13 @@
 import { describe, expect, it } from "vitest";
 import { parseTopology } from "../../config/load-topology.ts";
 import { listAllNodes, usesBridgeNetwork } from "../../config/topology.ts";
-import { explainProxyBindChange, listRestartOnlyChanges } from "./address-changes.ts";
-import type { StateMarker } from "../../state/state-marker.ts";
+import { explainProxyBindMigrationBlocker, listRestartOnlyAddressChanges } from "./address-changes.ts";
+import type { StateDirMarker } from "../../state/state-marker.ts";
 
 const parse = (yaml: string) =>
   parseTopology(`security: on\n${yaml}`, "/srv/vedette.yaml", "vedette.yaml").topology;
 
-function buildMarker(yaml: string): StateMarker {
+function buildMarker(yaml: string): StateDirMarker {
   const topology = parse(yaml);
   return {
     schema: 2,
@@ -20,7 +20,7 @@ function buildMarker(yaml: string): StateMarker {
   };
 }
 
-describe("listRestartOnlyChanges", () => {
+describe("listRestartOnlyAddressChanges", () => {
   it.each([
     ["bind: [127.0.0.1, 10.0.0.5]", "", "redis-master bind 127.0.0.1 10.0.0.5 → 127.0.0.1"],
     [
@@ -33,18 +33,18 @@ describe("listRestartOnlyChanges", () => {
     ["runtime: docker", "runtime: docker\ndocker: { subnet: 172.28.0.0/20 }", "→ 172.28.0.0/20"],
     ["runtime: docker", "runtime: docker\ndocker: { network: host }", "→ the host network"],
   ])("lists the change from %j to %j", (before, after, change) => {
-    expect(listRestartOnlyChanges(parse(after), buildMarker(before)).join("\n")).toContain(change);
+    expect(listRestartOnlyAddressChanges(parse(after), buildMarker(before)).join("\n")).toContain(change);
   });
 
   it.each(["", "redis: { port: 7000 }", "redis: { replicas: 4 }"])(
     "allows %j for local processes",
     (after) => {
-      expect(listRestartOnlyChanges(parse(after), buildMarker(""))).toEqual([]);
+      expect(listRestartOnlyAddressChanges(parse(after), buildMarker(""))).toEqual([]);
     },
   );
 });
 
-describe("explainProxyBindChange", () => {
+describe("explainProxyBindMigrationBlocker", () => {
   const network = "proxy: { bind: 10.0.0.5 }";
 
   it.each([
@@ -52,13 +52,13 @@ describe("explainProxyBindChange", () => {
     [network, ""],
     ["proxy: on", network],
   ])("reports the change from %j to %j", (before, after) => {
-    expect(explainProxyBindChange(parse(after), buildMarker(before))).toContain("10.0.0.5");
+    expect(explainProxyBindMigrationBlocker(parse(after), buildMarker(before))).toContain("10.0.0.5");
   });
 
   it.each([
     [network, network],
     ["", "proxy: on"],
   ])("allows the change from %j to %j", (before, after) => {
-    expect(explainProxyBindChange(parse(after), buildMarker(before))).toBeNull();
+    expect(explainProxyBindMigrationBlocker(parse(after), buildMarker(before))).toBeNull();
   });
 });

@@ -1,6 +1,6 @@
 import { listAllNodes, usesBridgeNetwork, type Topology } from "../../config/topology.ts";
 import { parseBindEntry, isLoopback } from "../../config/names-and-addresses.ts";
-import type { StateMarker } from "../../state/state-marker.ts";
+import type { StateDirMarker } from "../../state/state-marker.ts";
 
 /**
  * Lists the address changes that a running cluster cannot apply, such as `redis-master bind 127.0.0.1 → 0.0.0.0`.
@@ -9,7 +9,7 @@ import type { StateMarker } from "../../state/state-marker.ts";
  *
  * @param marker records the addresses with which the cluster was started
  */
-export function listRestartOnlyChanges(topology: Topology, marker: StateMarker | null): string[] {
+export function listRestartOnlyAddressChanges(topology: Topology, marker: StateDirMarker | null): string[] {
   const changes = listAllNodes(topology).flatMap(({ id, bind, host, port }) => {
     const before = marker?.nodes.find((node) => node.id === id);
     if (before === undefined) return [];
@@ -29,7 +29,10 @@ export function listRestartOnlyChanges(topology: Topology, marker: StateMarker |
  * The proxy and the nodes change at different times. In between, the old network address would forward to nodes with the new access
  * settings, or the new address would accept legacy access.
  */
-export function explainProxyBindChange({ proxy }: Topology, marker: StateMarker | null): string | null {
+export function explainProxyBindMigrationBlocker(
+  { proxy }: Topology,
+  marker: StateDirMarker | null,
+): string | null {
   if (marker?.proxyBind === undefined) return null;
   const [before, after] = [marker.proxyBind, proxy?.bind ?? []].map(
     (bind) => bind.filter((address) => !isLoopback(parseBindEntry(address))).join(" ") || "none",

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { getAuxServiceUrl, type AuxService } from "../../config/aux-services.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
-import type { AuxServiceChange } from "../aux-service-host.ts";
+import type { PendingAuxServiceChange } from "../aux-service-host.ts";
 import { readJson, replaceJson } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import type { AuxServicePortChecker } from "./aux-service-ports.ts";
@@ -51,11 +51,11 @@ export function recordAuxServiceReload(paths: StatePaths, id: NodeId, config: st
  * Returns whether a running auxiliary service needs a restart or a reload to match the fingerprint; null if
  * it already matches.
  */
-export function getAuxServiceChange(
+export function getPendingAuxServiceChange(
   paths: StatePaths,
   id: NodeId,
   fingerprint: AuxServiceFingerprint,
-): AuxServiceChange | null {
+): PendingAuxServiceChange | null {
   const before = readFingerprint(paths, id);
   if (before.command !== fingerprint.command) return { id, action: "restart" };
   return before.config === fingerprint.config ? null : { id, action: "reload" };

@@ -8,7 +8,7 @@ import { replaceFile } from "../../state/state-files.ts";
 import { tryReadText } from "../../base/file-reads.ts";
 import type { HttpProxyResolver } from "../../render/monitoring/alertmanager-config.ts";
 import { isLoopback } from "../../config/names-and-addresses.ts";
-import { getProxyForUrl } from "../../config/http-proxy-env.ts";
+import { getHttpProxyForUrl } from "../../config/http-proxy-env.ts";
 
 /**
  * Throws if a file that a service needs is unreadable. Alertmanager would start without it and only fail at
@@ -111,7 +111,10 @@ function readGrafanaPassword(file: string): string {
  */
 export function createHttpProxyResolver(inContainer: boolean): HttpProxyResolver {
   return (target) => {
-    const proxy = getProxyForUrl("url" in target ? target.url : readSecretOrEmpty(target.file), process.env);
+    const proxy = getHttpProxyForUrl(
+      "url" in target ? target.url : readSecretOrEmpty(target.file),
+      process.env,
+    );
     if (proxy === null || (inContainer && isLoopback(new URL(proxy).hostname))) return {};
     return { http_config: { proxy_url: proxy } };
   };

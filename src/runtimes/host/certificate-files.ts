@@ -3,7 +3,7 @@ import { findTrustAnchor } from "../../certificates/certificate-chain.ts";
 import {
   parseCertificateInfo,
   isRenewalDue,
-  findUncoveredHosts,
+  findHostsMissingFromCertificate,
   canActAsServer,
   findKeyPairProblem,
   type CertificateInfo,
@@ -127,7 +127,8 @@ function isCertificateUsable(
     // older versions issued client certificates that were also valid for servers
     if (isClient && canActAsServer(cert)) return false;
     const facts = parseCertificateInfo(cert);
-    if (isRenewalDue(facts.notAfter, now) || findUncoveredHosts(facts, hosts).length > 0) return false;
+    if (isRenewalDue(facts.notAfter, now) || findHostsMissingFromCertificate(facts, hosts).length > 0)
+      return false;
     return findKeyPairProblem(ca, { cert, key }, now, isClient) === null;
   } catch {
     return false; // truncated file, or not a certificate

@@ -24,7 +24,7 @@ export function getRestartSensitiveEnv(isDocker: boolean): Record<string, string
 }
 
 /** Returns the environment for Vedette's detached helper processes and for the Docker CLI. */
-export function getHelperEnv(): Record<string, string> {
+export function getHelperProcessEnv(): Record<string, string> {
   return pickEnv([...SERVER_VARIABLES, ...DOCKER_VARIABLES]);
 }
 
@@ -32,7 +32,7 @@ export function getHelperEnv(): Record<string, string> {
  * Returns the AWS, CA and HTTP proxy variables needed for S3 backups and alert notifications, if those are
  * configured.
  */
-export function getOutboundEnv({ backup, monitoring }: Topology): Record<string, string> {
+export function getS3AndHttpProxyEnv({ backup, monitoring }: Topology): Record<string, string> {
   const [usesS3, sendsAlerts] = [backup.s3 !== null, monitoring?.alertmanager != null];
   return pickEnv(
     Object.keys(process.env).filter(
@@ -50,7 +50,7 @@ export function getOutboundEnv({ backup, monitoring }: Topology): Record<string,
 export function getSupervisorEnv(topology: Topology): Record<string, string> {
   const { password } = topology.security;
   const passwordVariables = password?.from === "environment" ? [password.name] : [];
-  return { ...getHelperEnv(), ...getOutboundEnv(topology), ...pickEnv(passwordVariables) };
+  return { ...getHelperProcessEnv(), ...getS3AndHttpProxyEnv(topology), ...pickEnv(passwordVariables) };
 }
 
 /**

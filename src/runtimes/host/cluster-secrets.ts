@@ -16,7 +16,7 @@ import {
 } from "./password-source.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { getManagedPasswordFile, readRotationPasswords } from "./password-rotation-files.ts";
-import { SERVER_USER } from "../../render/compose/compose-node-service.ts";
+import { CONTAINER_SERVER_USER } from "../../render/compose/compose-node-service.ts";
 import { ensureCertificates } from "./certificate-files.ts";
 
 /** Reads the cluster's existing passwords and TLS files without generating missing ones. */
@@ -195,7 +195,9 @@ function mapUsersToPasswords(getPassword: (user: AclUser) => string): UserPasswo
 export function getTrustedServerUids(topology: Topology): number[] {
   const stateOwner = statSync(topology.stateDir, { throwIfNoEntry: false })?.uid;
   const containerUids =
-    topology.runtime === "docker" && !usesBridgeNetwork(topology) ? [parseInt(SERVER_USER, 10)] : [];
+    topology.runtime === "docker" && !usesBridgeNetwork(topology)
+      ? [parseInt(CONTAINER_SERVER_USER, 10)]
+      : [];
   return [...new Set([0, process.getuid?.() ?? 0, stateOwner ?? 0, ...containerUids])];
 }
 

@@ -10,14 +10,14 @@ import {
   type Topology,
 } from "../../config/topology.ts";
 import {
-  PARTIAL_MIGRATION_MESSAGE,
+  PARTIAL_ACCESS_MIGRATION_MESSAGE,
   RESTART_REQUIRED_MESSAGE,
-  getDriftAdvice,
+  getAddressOrAccessDriftAdvice,
 } from "../../config/drift-advice.ts";
 import { ACCESS_MIGRATION_RECORD } from "../../state/legacy-access-record.ts";
-import type { NodeData } from "../node-data.ts";
+import type { NodeDataFileManager } from "../node-data.ts";
 import { isAppendingToAof, findServerPid } from "../process-progress.ts";
-import type { ClusterOrigin } from "../../state/backup-origin.ts";
+import type { OwnBackupOrigin } from "../../state/backup-origin.ts";
 import type { NodeAddress } from "../address-rewrite.ts";
 import type { DesiredNodeState, CertificateStatus } from "../runtime.ts";
 import type { Secrets } from "../credentials.ts";
@@ -25,14 +25,14 @@ import type { ClusterStore, Lease, LeaseWaitOptions } from "../../state/cluster-
 import type { AclUser } from "../../config/acl-users.ts";
 import { parsePersistenceMode } from "../orphaned-data.ts";
 import type { EffectiveAccess } from "../access-settings.ts";
-import { listRestartOnlyChanges } from "./address-changes.ts";
+import { listRestartOnlyAddressChanges } from "./address-changes.ts";
 import { ensureCertificates, readCertificates } from "./certificate-files.ts";
 import {
   promoteNextPasswordFiles,
   deletePreviousPasswordFiles,
   createNextPasswordFiles,
 } from "./password-rotation-files.ts";
-import { FileStore, readStateRecord } from "./file-store.ts";
+import { FileClusterStore, readStateRecord } from "./file-store.ts";
 import { readEffectiveAccessSettings } from "./effective-access.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
 import {
@@ -41,8 +41,8 @@ import {
   listChangedAddresses,
   describeSecurityDrift,
   getBackupOrigin,
-  readStateMarker,
-  writeStateMarker,
+  readStateDirMarker,
+  writeStateDirMarker,
 } from "../../state/state-marker.ts";
 import {
   killSupervisorProcess,
@@ -50,9 +50,9 @@ import {
   getSupervisorLock,
   stopSupervisorProcess,
 } from "./supervisor-process.ts";
-import { updateDesiredState, readRestartState, SUPERVISOR_RECORD_KEY } from "./supervisor-records.ts";
-import { PAUSE_RECORD } from "../../state/state-records.ts";
-import { getHelperEnv } from "./child-environment.ts";
+import { updateDesiredState, readRestartState, SUPERVISOR_OWN_PROBLEMS_KEY } from "./supervisor-records.ts";
+import { FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
+import { getHelperProcessEnv } from "./child-environment.ts";
 import { resolvePackageFile } from "./package-files.ts";
 import { spawnLogged } from "./detached-process.ts";
 
@@ -60,7 +60,7 @@ import { spawnLogged } from "./detached-process.ts";
  * Base class for runtimes that keep state on the host where commands run, regardless of where the nodes run.
  * Manages the operation lease, the desired state of the nodes, pauses and the supervisor process.
  */
-export abstract class ControlPlane {
+export abstract class ControlHostRuntimeBase {
   readonly paths: StatePaths;
   readonly store: ClusterStore;
 
@@ -71,19 +71,19 @@ export abstract class ControlPlane {
   ) {
     this.paths = getStatePaths(topology);
     assertStateDirUsable(topology, this.paths);
-    this.store = new FileStore(topology, this.paths, clock);
+    this.store = new FileClusterStore(topology, this.paths, clock);
   }
 
   async getSupervisorStatus(): Promise<SupervisorStatus> {
     const lock = getSupervisorLock(this.paths);
     if (lock === null) return { running: false, pid: null, startedAt: null };
-    const unserved = readRestartState(this.paths)[SUPERVISOR_RECORD_KEY]?.reason ?? null;
+    const unserved = readRestartState(this.paths)[SUPERVISOR_OWN_PROBLEMS_KEY]?.reason ?? null;
     return { running: true, pid: lock.pid, startedAt: lock.since, metricsError: unserved };
   }
 
   /** Returns true if a cluster was ever started from this state directory. */
   wasStarted(): boolean {
-    return readStateMarker(this.paths) !== null;
+    return readStateDirMarker(this.paths) !== null;
   }
 
   async bindStateDir(): Promise<void> {
@@ -102,12 +102,12 @@ export abstract class ControlPlane {
   protected async applyConfiguredAddresses(): Promise<void> {
     if (listChangedAddresses(this.topology, this.paths).length > 0)
       await this.updateAddresses(this.getRecordedAddresses());
-    writeStateMarker(this.topology, this.paths);
+    writeStateDirMarker(this.topology, this.paths);
   }
 
   /** Returns the node addresses from the last `up`. */
   protected getRecordedAddresses(): NodeAddress[] {
-    return readStateMarker(this.paths)?.nodes ?? [];
+    return readStateDirMarker(this.paths)?.nodes ?? [];
   }
 
   /** Rewrites the saved state of the stopped nodes with each other's current addresses. */
@@ -115,7 +115,7 @@ export abstract class ControlPlane {
 
   abstract inspect(): Promise<NodeProcess[]>;
 
-  abstract readonly data: NodeData;
+  abstract readonly data: NodeDataFileManager;
 
   async getEffectiveAccess(nodeId?: NodeId): Promise<EffectiveAccess | null> {
     const running = await this.inspect();
@@ -132,7 +132,7 @@ export abstract class ControlPlane {
    * @param conf the configuration file as a running node has rewritten it
    */
   protected readEffectiveAccess(conf: string | null): EffectiveAccess | null {
-    const marker = readStateMarker(this.paths);
+    const marker = readStateDirMarker(this.paths);
     return marker === null
       ? null
       : readEffectiveAccessSettings(this.topology, this.paths, marker, conf ?? "");
@@ -157,8 +157,8 @@ export abstract class ControlPlane {
   async describeAddressDrift(): Promise<string | null> {
     const migration = await this.store.read(ACCESS_MIGRATION_RECORD);
     if (migration !== null && (await this.inspect()).some(({ pid }) => pid !== null))
-      return PARTIAL_MIGRATION_MESSAGE;
-    const restartOnly = listRestartOnlyChanges(this.topology, readStateMarker(this.paths));
+      return PARTIAL_ACCESS_MIGRATION_MESSAGE;
+    const restartOnly = listRestartOnlyAddressChanges(this.topology, readStateDirMarker(this.paths));
     const moved = restartOnly.length > 0 ? restartOnly : listChangedAddresses(this.topology, this.paths);
     const security = describeSecurityDrift(this.topology, this.paths);
     if (moved.length === 0 && security === null) return null;
@@ -174,11 +174,11 @@ export abstract class ControlPlane {
     const drift = await this.describeAddressDrift();
     if (drift === null) return;
     throw new UsageError(`${action} (cluster ${this.topology.name}): ${drift}`, {
-      next: getDriftAdvice(drift),
+      next: getAddressOrAccessDriftAdvice(drift),
     });
   }
 
-  async getOrigin(): Promise<ClusterOrigin | null> {
+  async getOrigin(): Promise<OwnBackupOrigin | null> {
     return getBackupOrigin(this.topology, this.paths);
   }
 
@@ -251,7 +251,7 @@ export abstract class ControlPlane {
  * upgraded during a long pause.
  */
 function startPauseTimer(topology: Topology, paths: StatePaths): void {
-  const record = readStateRecord(paths.root, PAUSE_RECORD);
+  const record = readStateRecord(paths.root, FAILOVER_PAUSE_RECORD);
   if (record === null) return;
   const fileArgs = topology.file === null ? [] : ["-f", topology.file];
   const resume = [
@@ -265,7 +265,7 @@ function startPauseTimer(topology: Topology, paths: StatePaths): void {
   const child = spawnLogged("sh", ["-c", script, "pause-timer", paths.pause, record.id, ...resume], {
     cwd: topology.baseDir,
     log: paths.log("pause"),
-    env: getHelperEnv(),
+    env: getHelperProcessEnv(),
   });
   child.on("error", () => {}); // `sh` is missing; the supervisor and every command also end an expired pause
 }

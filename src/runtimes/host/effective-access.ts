@@ -9,12 +9,12 @@ import {
   type TlsFiles,
   type TlsSettings,
 } from "../../config/settings/security-settings.ts";
-import { findOperatorLogin, type EffectiveAccess } from "../access-settings.ts";
+import { findVedetteCredentials, type EffectiveAccess } from "../access-settings.ts";
 import { readText } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { getManagedPasswordFile } from "./password-rotation-files.ts";
 import { loadClientTls, getTrustedServerUids } from "./cluster-secrets.ts";
-import type { StateMarker } from "../../state/state-marker.ts";
+import type { StateDirMarker } from "../../state/state-marker.ts";
 
 /**
  * Returns the node addresses, credentials and TLS settings that the running cluster uses, which may differ
@@ -24,14 +24,14 @@ import type { StateMarker } from "../../state/state-marker.ts";
 export function readEffectiveAccessSettings(
   topology: Topology,
   paths: StatePaths,
-  marker: StateMarker,
+  marker: StateDirMarker,
   conf: string,
 ): EffectiveAccess {
   const files = resolveTlsFiles(topology, marker);
   const nodes = marker.nodes.map(({ id, host, port, connectAddress = { host, port } }) => {
     return [id, { host, port, connectAddress }] as const;
   });
-  const login = findOperatorLogin(conf, listKnownPasswords(topology, paths));
+  const login = findVedetteCredentials(conf, listKnownPasswords(topology, paths));
   const tls = files && loadClientTls(files).options;
   const access = { ...login, tls, trustedUids: getTrustedServerUids(topology) };
   return { nodes: new Map(nodes), access, tls: files && inferTlsSettings(topology, files, conf) };
@@ -56,7 +56,10 @@ function inferTlsSettings({ stateDir }: Topology, files: TlsFiles, conf: string)
  * Returns the TLS files recorded in the state marker. Falls back to the configured paths if none were
  * recorded or the files moved with the state directory.
  */
-function resolveTlsFiles({ security: { tls } }: Topology, { tls: recorded }: StateMarker): TlsFiles | null {
+function resolveTlsFiles(
+  { security: { tls } }: Topology,
+  { tls: recorded }: StateDirMarker,
+): TlsFiles | null {
   if (recorded === null || (recorded !== undefined && existsSync(recorded.ca))) return recorded;
   return tls && getTlsFiles(tls, "client");
 }

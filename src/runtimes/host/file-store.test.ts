@@ -18,7 +18,7 @@ import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { systemClock, type Clock } from "../../base/clock.ts";
 import type { StateRecord, Lease } from "../../state/cluster-store.ts";
 import { tryAcquireLock, isLockAcquired } from "../../state/file-locks.ts";
-import { FileStore } from "./file-store.ts";
+import { FileClusterStore } from "./file-store.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { NO_SECRETS } from "../credentials.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
@@ -35,7 +35,7 @@ afterEach(() => rmSync(stateDir, { recursive: true, force: true }));
 it("waits for a concurrent update of a state record and keeps both changes", async () => {
   const topology = { ...buildDefaultCluster().topology, stateDir };
   const paths = getStatePaths(topology);
-  const store = new FileStore(topology, paths, systemClock);
+  const store = new FileClusterStore(topology, paths, systemClock);
   const other = tryAcquireLock(paths.lockDir("records"), COUNTS.name, 0);
   const changed = store.update(COUNTS, (before) => ({ ...before, ours: 1 }));
   await store.write(COUNTS, { theirs: 1 });
@@ -46,7 +46,7 @@ it("waits for a concurrent update of a state record and keeps both changes", asy
 
 it("replaces stored bytes atomically, readable only by the owner", async () => {
   const topology = { ...buildDefaultCluster().topology, stateDir };
-  const store = new FileStore(topology, getStatePaths(topology), systemClock);
+  const store = new FileClusterStore(topology, getStatePaths(topology), systemClock);
   const bytes = store.getBlob("kept/a.aof");
   async function* chunks(first: string, fails: boolean) {
     yield Buffer.from(first);
@@ -70,7 +70,7 @@ it("replaces stored bytes atomically, readable only by the owner", async () => {
 it("follows the history across rotation and skips partial or corrupt lines", async () => {
   const topology = { ...buildDefaultCluster().topology, stateDir };
   const paths = getStatePaths(topology);
-  const store = new FileStore(topology, paths, systemClock);
+  const store = new FileClusterStore(topology, paths, systemClock);
   const createEvent = (time: number) =>
     ({ time, kind: "supervisor", cause: "Überlast", by: "supervisor" }) as const;
   expect(await store.followHistory().tail(5)).toEqual([]);

@@ -19,7 +19,7 @@ import {
   withAttribution,
   type HistoryEvent,
 } from "../../state/history-file.ts";
-import type { OperationKind, OperationStatus } from "../../cluster/snapshot.ts";
+import type { OperationKind, RunningOperationStatus } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../base/errors.ts";
 import type { Topology } from "../../config/topology.ts";
 import type {
@@ -73,7 +73,7 @@ interface LeaseRequest {
  * Stores cluster state in files in the state directory, shared by all processes on this host that manage the
  * cluster.
  */
-export class FileStore implements ClusterStore {
+export class FileClusterStore implements ClusterStore {
   constructor(
     protected readonly topology: Topology,
     protected readonly paths: StatePaths,
@@ -105,7 +105,7 @@ export class FileStore implements ClusterStore {
     }
   }
 
-  async getOperation(): Promise<OperationStatus | null> {
+  async getOperation(): Promise<RunningOperationStatus | null> {
     const operationLock = getLockHolder(this.paths.lockDir("operation"));
     // If a repair runs while an operation waits, report the repair, because it is the one making changes.
     const lock = operationLock?.waiting

@@ -8,7 +8,7 @@ import { createPrivateDir, readJson, readText, replaceJson } from "../../state/s
 import { getProcessIdentity, isProcessAlive } from "../../state/process-identity.ts";
 
 /** The status of a console job, running or finished. */
-export interface JobStatus extends Omit<z.infer<typeof jobFileSchema>, "process"> {
+export interface ConsoleJobStatus extends Omit<z.infer<typeof jobFileSchema>, "process"> {
   id: string;
   /** `cut` means that the job was interrupted: its command was killed or the host went down. */
   state: "running" | "done" | "failed" | "interrupted";
@@ -39,7 +39,7 @@ const jobFileSchema = z.object({
  * job's command runs detached, so it survives a console restart. Jobs are local processes and are therefore
  * not kept in the cluster store.
  */
-export class JobFiles {
+export class ConsoleJobFileStore {
   private readonly dir: string;
 
   constructor(protected readonly topology: Topology) {
@@ -48,7 +48,7 @@ export class JobFiles {
 
   /** Runs Node.js with `args` as a detached job and returns the job ID. */
   protected spawn(
-    job: Pick<JobStatus, "argv" | "by" | "reason">,
+    job: Pick<ConsoleJobStatus, "argv" | "by" | "reason">,
     args: string[],
     env: NodeJS.ProcessEnv,
   ): string {
@@ -71,7 +71,7 @@ export class JobFiles {
     return id;
   }
 
-  find(id: string): JobStatus | null {
+  find(id: string): ConsoleJobStatus | null {
     if (!/^\d+-[a-z]+$/.test(id)) return null;
     const file = join(this.dir, id);
     const stored = jobFileSchema.safeParse(readJson(`${file}.json`)).data;
@@ -84,7 +84,7 @@ export class JobFiles {
     return { id, ...job, state, output: (readText(`${file}.log`) ?? "").slice(-MAX_OUTPUT_CHARS) };
   }
 
-  listRecent(): JobStatus[] {
+  listRecent(): ConsoleJobStatus[] {
     return this.listIds().flatMap((id) => this.find(id) ?? []);
   }
 

@@ -1,7 +1,7 @@
 import { constants, fstatSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { getLogDir } from "../../state/state-paths.ts";
-import { isStateMarker, resolveRealPath, type StateMarker } from "../../state/state-marker.ts";
+import { isStateDirMarker, resolveRealPath, type StateDirMarker } from "../../state/state-marker.ts";
 import { tryReadLink, tryParseJson, withOpenFile } from "../../base/file-reads.ts";
 import { tryOrNull } from "../../base/errors.ts";
 
@@ -9,7 +9,7 @@ import { tryOrNull } from "../../base/errors.ts";
 export interface OtherCluster {
   /** The cluster's state directory. */
   root: string;
-  marker: StateMarker;
+  marker: StateDirMarker;
 }
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants;
@@ -19,7 +19,7 @@ const MAX_MARKER_BYTES = 1024 * 1024;
 /** Returns the cluster whose state directory contains `path`, or null. */
 export function findClusterByPath(path: string): OtherCluster | null {
   const marker = readUntrustedMarker(join(path, "cluster.json"));
-  if (isStateMarker(marker)) return { root: path, marker };
+  if (isStateDirMarker(marker)) return { root: path, marker };
   return path === dirname(path) ? null : findClusterByPath(dirname(path));
 }
 
@@ -46,7 +46,7 @@ export function formatClusterLocation({ root, marker }: OtherCluster): string {
 }
 
 /** Returns the message suffix " of cluster NAME in DIRECTORY", or "" if `cluster` is null. */
-export function formatClusterSuffix(cluster: OtherCluster | null): string {
+export function formatOwningClusterSuffix(cluster: OtherCluster | null): string {
   return cluster === null ? "" : ` of cluster ${formatClusterLocation(cluster)}`;
 }
 

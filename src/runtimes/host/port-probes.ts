@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { createServer, connect, type ListenOptions, type TcpNetConnectOpts } from "node:net";
 import { pollUntil } from "../../base/clock.ts";
 import { getErrorCode, tryOrNull } from "../../base/errors.ts";
-import { findClusterByPid, formatClusterSuffix, type OtherCluster } from "./other-clusters.ts";
+import { findClusterByPid, formatOwningClusterSuffix, type OtherCluster } from "./other-clusters.ts";
 import { tryReadText } from "../../base/file-reads.ts";
 import { listOpenFiles } from "../process-progress.ts";
 import { listPortListeners } from "../../redis/socket-owner.ts";
@@ -90,7 +90,7 @@ export function describePortConflict({ node, host, owner, error }: PortConflict)
  */
 export function describePortHolder(port: number): string | null {
   const holder = findPortHolder(port);
-  return holder === null ? null : `${holder.process}${formatClusterSuffix(holder.cluster)}`;
+  return holder === null ? null : `${holder.process}${formatOwningClusterSuffix(holder.cluster)}`;
 }
 
 export interface PortHolder {

@@ -11,7 +11,7 @@ import { readStateRecord } from "./file-store.ts";
  * Returns the topology for rendering the proxy configuration, extended with any external master being adopted
  * and with the plaintext access that stays open during a migration to or from TLS.
  */
-export function withProxyOverrides(topology: Topology): Topology {
+export function withProxyTopologyOverrides(topology: Topology): Topology {
   if (topology.proxy === null) return topology;
   const externalMaster = readStateRecord(topology.stateDir, EXTERNAL_MASTER_RECORD);
   return {

@@ -1,9 +1,9 @@
 import { statSync } from "node:fs";
 import path from "node:path";
 import { tryOrNull, UsageError } from "../../base/errors.ts";
-import { findPathOwners, isInPod, WORLD_WRITABLE } from "../../config/load-topology.ts";
+import { findPathOwners, isInSupervisorPod, WORLD_WRITABLE } from "../../config/load-topology.ts";
 import type { Topology } from "../../config/topology.ts";
-import { assertTrustedOwners } from "../../config/file-ownership.ts";
+import { assertTrustedFileOwners } from "../../config/file-ownership.ts";
 
 /**
  * Refuses a state directory that does not exist yet and that any user could create, such as `/tmp/.vedette`. An attacker could create it
@@ -11,9 +11,9 @@ import { assertTrustedOwners } from "../../config/file-ownership.ts";
  *
  * @throws {UsageError} also if another user has already created that part of the path
  */
-export function assertStateDirReserved(topology: Topology): void {
+export function assertStateDirNotHijackable(topology: Topology): void {
   const self = process.geteuid?.();
-  if (self === undefined || isInPod()) return;
+  if (self === undefined || isInSupervisorPod()) return;
   // From the root down: an entry can be trusted only after its parent.
   let parent: string = path.sep;
   for (const name of topology.stateDir.split(path.sep).slice(1)) {
@@ -31,5 +31,5 @@ function assertEntryReserved(self: number, entry: string): void {
       `opening the cluster: ${path.dirname(entry)} is world-writable, so another user could create ${entry} and run commands as you`,
       { next: `use a directory of your own, or run: mkdir -m 700 ${entry}` },
     );
-  assertTrustedOwners(self, owners);
+  assertTrustedFileOwners(self, owners);
 }

@@ -2,14 +2,14 @@ import { listAllNodes, type NodeId, type Topology } from "../../config/topology.
 import { listAuxServices } from "../../config/aux-services.ts";
 import type { ReplicationPositions } from "../node-records.ts";
 import { getLockHolder } from "../../state/file-locks.ts";
-import { replaceAdvisoryJson, replaceJson } from "../../state/state-files.ts";
+import { replaceJsonWithoutFsync, replaceJson } from "../../state/state-files.ts";
 import { rotateLog } from "../../state/log-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import {
   readReplicationPositions,
   clearRestartState,
   readRestartState,
-  SUPERVISOR_RECORD_KEY,
+  SUPERVISOR_OWN_PROBLEMS_KEY,
 } from "./supervisor-records.ts";
 
 /**
@@ -19,7 +19,7 @@ import {
 const HISTORY_MAX_BYTES = 10_000_000;
 
 /** What the supervisor needs from a runtime in addition to the `Runtime` interface. */
-export interface SupervisorRuntimeInfo {
+export interface RuntimePathsAndExitReasons {
   readonly paths: StatePaths;
   /** Describes how the node's last process exited, or returns null if the runtime does not know. */
   getExitReason(node: NodeId, pid: number | null): string | null;
@@ -29,7 +29,11 @@ export interface SupervisorRuntimeInfo {
  * Returns the supervisor's accessors for the files that later commands and supervisors read. State is written
  * only while `token` still holds the supervisor lock.
  */
-export function createSupervisorFiles(topology: Topology, runtime: SupervisorRuntimeInfo, token: number) {
+export function createSupervisorFileAccessors(
+  topology: Topology,
+  runtime: RuntimePathsAndExitReasons,
+  token: number,
+) {
   const { paths } = runtime;
   const holdsLock = () => getLockHolder(paths.lockDir("supervisor"))?.token === token;
   return {
@@ -37,7 +41,7 @@ export function createSupervisorFiles(topology: Topology, runtime: SupervisorRun
     describeExit: (node: NodeId, pid: number | null) => runtime.getExitReason(node, pid),
     readPositions: () => readReplicationPositions(paths),
     writePositions: (positions: ReplicationPositions) => {
-      if (holdsLock()) replaceAdvisoryJson(paths.positions, positions);
+      if (holdsLock()) replaceJsonWithoutFsync(paths.positions, positions);
     },
     recordCrashLoop: (node: NodeId, reason: string, nextRetryAt: number | null) => {
       if (!holdsLock()) return;
@@ -50,10 +54,10 @@ export function createSupervisorFiles(topology: Topology, runtime: SupervisorRun
     /** Records why the supervisor's metrics endpoint is unavailable; null clears the record. */
     noteUnserved: (reason: string | null) => {
       if (!holdsLock()) return;
-      if (reason === null) return clearRestartState(SUPERVISOR_RECORD_KEY, paths);
+      if (reason === null) return clearRestartState(SUPERVISOR_OWN_PROBLEMS_KEY, paths);
       replaceJson(paths.restartState, {
         ...readRestartState(paths),
-        [SUPERVISOR_RECORD_KEY]: { isCrashLooping: false, reason },
+        [SUPERVISOR_OWN_PROBLEMS_KEY]: { isCrashLooping: false, reason },
       });
     },
     rotateLogs: () => {

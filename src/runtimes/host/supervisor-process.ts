@@ -5,7 +5,7 @@ import type { Topology } from "../../config/topology.ts";
 import type { Secrets } from "../credentials.ts";
 import { getLockHolder, releaseLock, type LockRecord } from "../../state/file-locks.ts";
 import { findOnPath, getEnvWithBinariesPath } from "./binaries.ts";
-import { getRestartSensitiveEnv, getOutboundEnv, getSupervisorEnv } from "./child-environment.ts";
+import { getRestartSensitiveEnv, getS3AndHttpProxyEnv, getSupervisorEnv } from "./child-environment.ts";
 import { readText } from "../../state/state-files.ts";
 import { isProcessOfOriginalCluster } from "./other-clusters.ts";
 import { resolvePackageFile } from "./package-files.ts";
@@ -38,7 +38,7 @@ export function getSupervisorLockName(topology: Topology, secrets: Secrets): str
   ];
   const env = {
     ...getRestartSensitiveEnv(topology.runtime === "docker"),
-    ...getOutboundEnv(topology),
+    ...getS3AndHttpProxyEnv(topology),
   };
   const sorted = Object.entries(env).toSorted(([a], [b]) => (a < b ? -1 : 1));
   const fingerprint = JSON.stringify([topology, secrets, entryPoint, binaries, sorted]);

@@ -8,7 +8,7 @@ import type { StatePaths } from "../../state/state-paths.ts";
 import type { ReplicationPositions } from "../node-records.ts";
 
 /** The key under which the supervisor records its own problems. */
-export const SUPERVISOR_RECORD_KEY = "supervisor";
+export const SUPERVISOR_OWN_PROBLEMS_KEY = "supervisor";
 
 /** The supervisor's restart state per node, read by every observation of the cluster. */
 const RestartState = z.record(

@@ -9,7 +9,7 @@ import type { Topology } from "../../config/topology.ts";
 import { ensureCertificates } from "./certificate-files.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { loadClientTls } from "./cluster-secrets.ts";
-import { writeStateMarker } from "../../state/state-marker.ts";
+import { writeStateDirMarker } from "../../state/state-marker.ts";
 
 const now = Date.now();
 let dir: string;
@@ -61,7 +61,7 @@ it("requires the nodes' host names or a matching wildcard, but only warns for no
   await expect(collectStartWarnings(topology)).rejects.toThrow(
     "not valid for a.example.com, where clients reach redis-master",
   );
-  writeStateMarker(topology, getStatePaths(topology));
+  writeStateDirMarker(topology, getStatePaths(topology));
   expect(await collectStartWarnings(topology)).toContain("not valid for a.example.com");
 });
 

@@ -1,12 +1,15 @@
 import { X509Certificate } from "node:crypto";
 import { checkServerIdentity } from "node:tls";
-import { findChainProblem, type CertificateProblem } from "../../certificates/certificate-chain.ts";
+import {
+  findCertificateChainProblem,
+  type CertificateProblem,
+} from "../../certificates/certificate-chain.ts";
 import { describeError, UsageError } from "../../base/errors.ts";
 import { listAllNodes, type Topology } from "../../config/topology.ts";
 import { describeTlsFileLocation, type TlsFiles } from "../../config/settings/security-settings.ts";
 import { readText } from "../../state/state-files.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
-import { readStateMarker } from "../../state/state-marker.ts";
+import { readStateDirMarker } from "../../state/state-marker.ts";
 
 /** A problem with the user-supplied certificates. */
 export interface UserCertificateProblem extends CertificateProblem {
@@ -49,7 +52,7 @@ export async function checkUserCertificates(
     }
   }
   try {
-    const fault = await findChainProblem(texts.ca, texts, now, tls.clients !== "off");
+    const fault = await findCertificateChainProblem(texts.ca, texts, now, tls.clients !== "off");
     if (fault !== null) return toBlockingProblem(fault);
   } catch (error) {
     const next = "provide the CA, certificate and key as PEM files, and the key without a passphrase";
@@ -94,7 +97,7 @@ function findMissingHostNames(
   { cert }: TlsFiles,
 ): Pick<UserCertificateProblem, "reason" | "next" | "blocksStart">[] {
   const certificate = new X509Certificate(text).toLegacyObject();
-  const marker = readStateMarker(getStatePaths(topology));
+  const marker = readStateDirMarker(getStatePaths(topology));
   const key = topology.runtime === "kubernetes" ? "kubernetes.tlsSecret" : "security.certificates";
   const previousNodes = marker?.tls?.cert === cert ? marker.nodes : [];
   return listAllNodes(topology).flatMap(({ id, host, connectAddress }) => {

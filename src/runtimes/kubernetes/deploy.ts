@@ -6,10 +6,10 @@ import {
   formatLabelSelector,
   type KubernetesObject,
 } from "../../render/kubernetes/object-helpers.ts";
-import { BOOTSTRAP_FILE } from "../../render/kubernetes/pod-paths.ts";
+import { BOOTSTRAP_DEADLINE_FILE } from "../../render/kubernetes/pod-paths.ts";
 import { STATE_CONFIG_MAP_SUFFIX, SUPERVISOR_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
 import { KUBECTL_APPLY_ARGS, diffKubernetesObjects, formatObjectRef, KubectlOperation } from "./kubectl.ts";
-import { packBundle } from "./pack-bundle.ts";
+import { packVedetteBundle } from "./pack-bundle.ts";
 import { ensureTlsSecret, ensureUsersSecret } from "./kubernetes-secrets.ts";
 import { computeRolloutStatus, type RolloutStatus } from "./rollout.ts";
 import { pollUntil } from "../../base/clock.ts";
@@ -29,7 +29,7 @@ async function renderObjects(
   pdbApiVersion: string,
   extraFiles: Record<string, string> = {},
 ): Promise<KubernetesObject[]> {
-  const bundle = await packBundle(topology.kubernetes.vedetteImage !== null);
+  const bundle = await packVedetteBundle(topology.kubernetes.vedetteImage !== null);
   return buildKubernetesObjects(topology, readConfigText(topology), bundle, pdbApiVersion, extraFiles);
 }
 
@@ -77,7 +77,7 @@ const WORKLOAD_KINDS = "statefulsets,deployments";
 
 /**
  * Applies the cluster's objects, waits for the rollout, and deletes obsolete objects. Validate the change
- * with `getDeployedImages` and `assertChangeAllowed` first.
+ * with `getDeployedImages` and `assertRollingUpdatePossible` first.
  *
  * @param report receives progress messages
  * @param onSupervisorReady runs once the supervisor's pod is ready, and does what the other pods need to
@@ -116,7 +116,7 @@ export async function deployToKubernetes(
  */
 async function buildBootstrapFiles(operation: KubectlOperation): Promise<Record<string, string>> {
   if ((await operation.listNames("persistentvolumeclaims", "redis")).length > 0) return {};
-  return { [BOOTSTRAP_FILE]: `${Math.ceil((Date.now() + BOOTSTRAP_PERIOD_MS) / 1000)}\n` };
+  return { [BOOTSTRAP_DEADLINE_FILE]: `${Math.ceil((Date.now() + BOOTSTRAP_PERIOD_MS) / 1000)}\n` };
 }
 
 /**

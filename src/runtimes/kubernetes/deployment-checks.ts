@@ -43,7 +43,10 @@ export function readDeployedConfig(kubectl: Kubectl, name: string): Promise<stri
  * @param podCount the number of data nodes, or null if their StatefulSet does not exist
  * @throws if the change cannot be applied as a rolling update
  */
-export async function assertChangeAllowed(topology: Topology, podCount: number | null): Promise<void> {
+export async function assertRollingUpdatePossible(
+  topology: Topology,
+  podCount: number | null,
+): Promise<void> {
   const [kubectl, action] = [new Kubectl(topology.kubernetes), `deploying cluster ${topology.name}`];
   const text = await readDeployedConfig(kubectl, topology.name);
   const deployed = text === "" ? null : tryParseDeployedConfig(text);

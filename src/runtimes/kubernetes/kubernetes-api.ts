@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { VedetteError } from "../../base/errors.ts";
 import type { ContainerShell } from "../shell-node-data.ts";
-import type { ExecInput } from "./pod-exec.ts";
+import type { PodExecStdin } from "./pod-exec.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 
 /**
@@ -52,7 +52,7 @@ export class KubernetesApiError extends VedetteError {
  * Returns a `catch` handler that turns API errors with these HTTP status codes into null and rethrows all
  * others.
  */
-export function nullOnStatus(...statuses: number[]): (error: unknown) => null {
+export function nullOnHttpStatus(...statuses: number[]): (error: unknown) => null {
   return (error) => {
     if (error instanceof KubernetesApiError && statuses.includes(error.status)) return null;
     throw error;
@@ -149,7 +149,7 @@ export class KubernetesApi {
  * not pass secrets in `args`, which Kubernetes logs.
  */
 export type PodShell = (
-  ...args: [...Parameters<ContainerShell>, input?: ExecInput]
+  ...args: [...Parameters<ContainerShell>, input?: PodExecStdin]
 ) => ReturnType<ContainerShell>;
 
 function parseErrorMessage(responseText: string): string {

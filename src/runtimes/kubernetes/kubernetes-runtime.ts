@@ -15,12 +15,12 @@ import {
 } from "../../config/topology.ts";
 import { isIpAddress } from "../../config/names-and-addresses.ts";
 import type { UserPasswords, AclUser } from "../../config/acl-users.ts";
-import { readTemporaryOverrides } from "../temporary-overrides.ts";
-import { createLocalSandbox } from "../local/local-sandbox.ts";
-import { buildLocalInvocation } from "../local/local-binaries.ts";
-import { LogMirrors } from "../logs/log-mirrors.ts";
-import type { NodeData } from "../node-data.ts";
-import { NodeFiles, type NodeDisk } from "../node-files.ts";
+import { readTemporaryConfigOverrides } from "../temporary-overrides.ts";
+import { createLocalValidationSandbox } from "../local/local-sandbox.ts";
+import { buildLocalBinaryInvocation } from "../local/local-binaries.ts";
+import { ContainerLogMirrors } from "../logs/log-mirrors.ts";
+import type { NodeDataFileManager } from "../node-data.ts";
+import { ContainerNodeConfigFiles, type NodeDiskAccess } from "../node-files.ts";
 import {
   createUnsavedDataError,
   type InitialMaster,
@@ -30,7 +30,7 @@ import {
   type StopResult,
 } from "../node-host.ts";
 import { RemoteRuntime } from "../remote-runtime.ts";
-import type { NodeRecords } from "../node-records.ts";
+import type { ClusterOnDiskState } from "../node-records.ts";
 import type {
   BinaryInvocation,
   BinaryRunOptions,
@@ -39,18 +39,18 @@ import type {
   DesiredNodeState,
 } from "../runtime.ts";
 import type { Secrets } from "../credentials.ts";
-import type { ValidationSandbox } from "../validation-sandbox.ts";
+import type { ConfigValidationSandbox } from "../validation-sandbox.ts";
 import { requireRedisBinaries, getEnvWithBinariesPath } from "../host/binaries.ts";
 import { listLogFiles } from "../../state/log-files.ts";
 import { readReplicationPositions, readDesiredState } from "../host/supervisor-records.ts";
 import { previewPromotedPasswordFiles } from "../host/password-rotation-files.ts";
 import { readSecrets } from "../host/cluster-secrets.ts";
-import { writeStateMarker } from "../../state/state-marker.ts";
+import { writeStateDirMarker } from "../../state/state-marker.ts";
 import { KubernetesApi } from "./kubernetes-api.ts";
-import { KubernetesStore } from "./kubernetes-store.ts";
-import { createPodDisk, PodNodeData } from "./pod-data.ts";
+import { KubernetesClusterStore } from "./kubernetes-store.ts";
+import { createPodDiskAccess, PodNodeDataFileManager } from "./pod-data.ts";
 import { ClusterPods, isConnectionRefused } from "./cluster-pods.ts";
-import { CONTAINER_PID_FILE, formatRestartHold, isHoldActive } from "../../render/node-start-env.ts";
+import { CONTAINER_PID_FILE, formatRestartHold, isRestartHoldActive } from "../../render/node-start-env.ts";
 
 /** The signal that each fault sends to the server's process. */
 const FAULT_SIGNALS: Partial<Record<ProcessFault, string>> = { kill: "KILL", hang: "STOP", continue: "CONT" };
@@ -79,20 +79,26 @@ const HOLD_TIMEOUT_MS = 3_000;
  */
 export class KubernetesRuntime extends RemoteRuntime implements Runtime {
   readonly autoRestarts = "always";
-  override readonly store: KubernetesStore;
-  readonly data: NodeData;
+  override readonly store: KubernetesClusterStore;
+  readonly data: NodeDataFileManager;
   readonly pods: ClusterPods;
-  private readonly files: NodeFiles;
-  private readonly logs: LogMirrors;
+  private readonly files: ContainerNodeConfigFiles;
+  private readonly logs: ContainerLogMirrors;
 
   constructor(topology: Topology, secrets: Secrets, namespace: string) {
     super(topology, secrets);
     const podUid = process.env[POD_UID_ENV_VAR.name] ?? "";
-    this.store = new KubernetesStore(topology, this.paths, this.clock, new KubernetesApi(namespace), podUid);
+    this.store = new KubernetesClusterStore(
+      topology,
+      this.paths,
+      this.clock,
+      new KubernetesApi(namespace),
+      podUid,
+    );
     this.pods = new ClusterPods(topology, namespace);
-    this.files = new NodeFiles(topology, secrets);
-    this.logs = new LogMirrors((...args) => this.pods.readLog(...args));
-    this.data = new PodNodeData(this.pods);
+    this.files = new ContainerNodeConfigFiles(topology, secrets);
+    this.logs = new ContainerLogMirrors((...args) => this.pods.readLog(...args));
+    this.data = new PodNodeDataFileManager(this.pods);
   }
 
   /**
@@ -110,7 +116,7 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
    */
   override async bindStateDir(): Promise<void> {
     const hosts = [this.getRecordedAddresses()[0]?.host ?? "", this.topology.redis.nodes[0].host];
-    writeStateMarker(this.topology, this.paths, hosts.every(isIpAddress) && hosts[0] !== hosts[1]);
+    writeStateDirMarker(this.topology, this.paths, hosts.every(isIpAddress) && hosts[0] !== hosts[1]);
     await this.store.persistFile(this.paths.marker);
   }
 
@@ -158,7 +164,7 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
 
   async isHeld(id: NodeId): Promise<boolean> {
     const files = await this.getDisk(id).readFiles(POD_NODE, ["hold"]);
-    return isHoldActive(files.get("hold") ?? null, this.clock.now());
+    return isRestartHoldActive(files.get("hold") ?? null, this.clock.now());
   }
 
   async releaseHold(id: NodeId): Promise<void> {
@@ -211,7 +217,7 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
   async prepare(id: NodeId, initialMaster: InitialMaster | null): Promise<void> {
     const [disk, node] = [this.getDisk(id), this.requireNode(id)];
     const copy = await this.files.readWorkingCopy(disk, node);
-    const overrides = await readTemporaryOverrides(this.store, this.clock.now());
+    const overrides = await readTemporaryConfigOverrides(this.store, this.clock.now());
     await this.files.updateWorkingCopy({ disk, node, copy }, initialMaster, overrides);
     // The start script needs the password for its queries.
     if (this.secrets.passwords !== null) await this.writePodPassword(id, this.secrets.passwords);
@@ -252,7 +258,7 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
   }
 
   /** Reads the nodes' records. A node whose pod is unavailable gets an empty record. */
-  async readRecords(): Promise<NodeRecords> {
+  async readRecords(): Promise<ClusterOnDiskState> {
     const records = await this.files.readRecords(
       ({ id }, read) => read(this.getDisk(id)).catch(() => null),
       [],
@@ -288,11 +294,14 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
 
   /** Returns a local binary, because the supervisor's pod uses the nodes' image. */
   async resolveBinary(name: RedisBinaryName, options: BinaryRunOptions = {}): Promise<BinaryInvocation> {
-    return buildLocalInvocation(this.topology, this.secrets, name, options);
+    return buildLocalBinaryInvocation(this.topology, this.secrets, name, options);
   }
 
-  async getValidationSandbox(): Promise<ValidationSandbox> {
-    return createLocalSandbox(this.topology, requireRedisBinaries(getEnvWithBinariesPath(this.topology)));
+  async getValidationSandbox(): Promise<ConfigValidationSandbox> {
+    return createLocalValidationSandbox(
+      this.topology,
+      requireRedisBinaries(getEnvWithBinariesPath(this.topology)),
+    );
   }
 
   async getBinarySource(id: NodeId): Promise<string | null> {
@@ -328,7 +337,7 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
     await text(await this.pods.createShell(id)(action, script, []));
   }
 
-  private getDisk(id: NodeId): NodeDisk {
-    return createPodDisk(this.pods.createShell(id));
+  private getDisk(id: NodeId): NodeDiskAccess {
+    return createPodDiskAccess(this.pods.createShell(id));
   }
 }

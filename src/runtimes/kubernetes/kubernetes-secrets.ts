@@ -2,7 +2,7 @@ import type { Secret, Service } from "kubernetes-types/core/v1.d.ts";
 import {
   parseCertificateInfo,
   isRenewalDue,
-  findUncoveredHosts,
+  findHostsMissingFromCertificate,
   type PemKeyPair,
 } from "../../certificates/pem.ts";
 import { VedetteError } from "../../base/errors.ts";
@@ -101,7 +101,7 @@ function listServiceHosts(services: readonly Service[]): string[] {
 
 function isCertificateUsable(cert: string, hosts: readonly string[], now: number): boolean {
   const facts = parseCertificateInfo(cert);
-  return !isRenewalDue(facts.notAfter, now) && findUncoveredHosts(facts, hosts).length === 0;
+  return !isRenewalDue(facts.notAfter, now) && findHostsMissingFromCertificate(facts, hosts).length === 0;
 }
 
 /**

@@ -10,10 +10,10 @@ import {
   TEST_ALERT_RECORD,
 } from "../../state/state-records.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
-import { writeStateMarker } from "../../state/state-marker.ts";
+import { writeStateDirMarker } from "../../state/state-marker.ts";
 import { KubernetesApiError, type KubernetesApi } from "./kubernetes-api.ts";
 import { saveKeyDigests, saveLostWrites, type LostWrites } from "../../state/lost-writes-store.ts";
-import { KubernetesStore } from "./kubernetes-store.ts";
+import { KubernetesClusterStore } from "./kubernetes-store.ts";
 
 /** Tests timings and races that test/kubernetes/ cannot control, with a minimal fake API server. */
 
@@ -63,7 +63,7 @@ function createPod(uid: string) {
   onTestFinished(() => rmSync(topology.stateDir, { recursive: true }));
   const paths = getStatePaths(topology);
   const api = { json: fakeApiServer };
-  const store = new KubernetesStore(topology, paths, clock, api, uid);
+  const store = new KubernetesClusterStore(topology, paths, clock, api, uid);
   const shutdown = new AbortController();
   const tenure = { from: Infinity, until: Infinity, lossReason: "" };
   const start = async () => {
@@ -72,7 +72,7 @@ function createPod(uid: string) {
     held
       .keepRenewed(shutdown.signal)
       .catch((error: unknown) => Object.assign(tenure, { until: Date.now(), lossReason: String(error) }));
-    writeStateMarker(topology, paths);
+    writeStateDirMarker(topology, paths);
     await store.persistFile(paths.marker);
   };
   const disconnect = () => (api.json = () => Promise.reject(new Error("the request timed out")));
@@ -84,7 +84,7 @@ const advanceSeconds = (seconds: number) => vi.advanceTimersByTimeAsync(seconds 
 describe("Kubernetes Lease", () => {
   it("grants the Lease to one of two pods that start together, and refuses operations in the other", async () => {
     const [one, other] = [createPod("one"), createPod("other")];
-    writeStateMarker({ ...buildDefaultCluster().topology, stateDir: other.paths.root }, other.paths);
+    writeStateDirMarker({ ...buildDefaultCluster().topology, stateDir: other.paths.root }, other.paths);
     void Promise.all([one.start(), other.start()]);
     const refused = other.store.acquireLease("switchover", "move-master").catch(String);
     await advanceSeconds(600);

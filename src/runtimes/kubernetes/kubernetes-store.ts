@@ -11,12 +11,12 @@ import { STATE_CONFIG_MAP_SUFFIX, SUPERVISOR_COMPONENT } from "../../render/kube
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { Lease, LeaseWaitOptions, StateRecord } from "../../state/cluster-store.ts";
-import { FileStore } from "../host/file-store.ts";
+import { FileClusterStore } from "../host/file-store.ts";
 import { readText, replaceFile } from "../../state/state-files.ts";
-import { assertStateSchemaSupported } from "../../state/state-marker.ts";
+import { assertStateFormatSupported } from "../../state/state-marker.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { nullOnStatus, type KubernetesApi } from "./kubernetes-api.ts";
-import { PodLease, LEASE_TAKEOVER_TIMEOUT_MS } from "./pod-lease.ts";
+import { nullOnHttpStatus, type KubernetesApi } from "./kubernetes-api.ts";
+import { SupervisorPodLease, LEASE_TAKEOVER_TIMEOUT_MS } from "./pod-lease.ts";
 
 /** The state directories whose records are not confidential. This excludes `secrets`. */
 const PUBLIC_STATE_DIRS = ["", "run", "plans"];
@@ -32,8 +32,8 @@ const RECORD_KEY_PATTERN = /^(?:(run|plans)\.)?([\w-]+\.json)$/;
  * Within that pod the store works as on any host: records are read from files, and locks serialize
  * operations. See docs/decisions/lease-and-notes.md.
  */
-export class KubernetesStore extends FileStore {
-  private readonly podLease: PodLease;
+export class KubernetesClusterStore extends FileClusterStore {
+  private readonly podLease: SupervisorPodLease;
   private readonly configMapPath: string;
   /** Serializes the updates of the ConfigMap. */
   private updateQueue: Promise<unknown> = Promise.resolve();
@@ -47,7 +47,7 @@ export class KubernetesStore extends FileStore {
     podUid: string,
   ) {
     super(topology, paths, clock);
-    this.podLease = new PodLease(
+    this.podLease = new SupervisorPodLease(
       api,
       getKubernetesObjectName(topology.name, SUPERVISOR_COMPONENT),
       podUid,
@@ -60,7 +60,7 @@ export class KubernetesStore extends FileStore {
    * Acquires the Kubernetes Lease for this pod and restores the state records if the volume is new. The
    * supervisor must call it before anything else, and must keep renewing the returned Lease.
    */
-  async takeOver(report: (line: string) => void): Promise<PodLease> {
+  async takeOver(report: (line: string) => void): Promise<SupervisorPodLease> {
     const action = `taking over the state records of ${this.topology.name}`;
     const buildMetadata = await this.createMetadataBuilder(action);
     await this.podLease.acquire(buildMetadata(SUPERVISOR_COMPONENT), report);
@@ -164,7 +164,7 @@ export class KubernetesStore extends FileStore {
       return name === undefined ? [] : [{ file: join(this.paths.root, dir, name), text }];
     });
     const isMarker = ({ file }: { file: string }) => Number(file === this.paths.marker);
-    assertStateSchemaSupported(
+    assertStateFormatSupported(
       this.topology,
       this.paths,
       tryParseJson(records.find(isMarker)?.text ?? "null"),
@@ -195,7 +195,9 @@ export class KubernetesStore extends FileStore {
   private patchConfigMap(data: Record<string, string | null>): Promise<unknown> {
     const action = `saving the state records of ${this.topology.name}`;
     const patch = () =>
-      this.api.json(this.configMapPath, { action, method: "PATCH", body: { data } }).catch(nullOnStatus(404));
+      this.api
+        .json(this.configMapPath, { action, method: "PATCH", body: { data } })
+        .catch(nullOnHttpStatus(404));
     const sending = this.updateQueue.then(patch);
     this.updateQueue = sending.catch(() => {}); // the caller receives the error through the returned promise
     return sending;

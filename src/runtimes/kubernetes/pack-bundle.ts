@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import { pack } from "tar-stream";
-import { BUNDLE_PART_COUNT, type VedetteBundle } from "../../render/kubernetes/kubernetes-objects.ts";
+import { BUNDLE_CONFIG_MAP_COUNT, type VedetteBundle } from "../../render/kubernetes/kubernetes-objects.ts";
 import { resolvePackageFile } from "../host/package-files.ts";
 
 /** Pods need neither the library entry points nor source maps. */
@@ -15,7 +15,7 @@ const EXCLUDED_FILE_PATTERN = /^(?:index\.js|library-.*|types)$|\.map$/;
  *
  * @param isInImage true if an image already contains Vedette, in which case the bundle has no parts
  */
-export async function packBundle(isInImage: boolean): Promise<VedetteBundle> {
+export async function packVedetteBundle(isInImage: boolean): Promise<VedetteBundle> {
   const root = dirname(resolvePackageFile("package.json"));
   const files = ["dist", "assets"].flatMap((dir) =>
     readdirSync(join(root, dir))
@@ -30,8 +30,8 @@ export async function packBundle(isInImage: boolean): Promise<VedetteBundle> {
     archive.entry({ name, mode: 0o644, mtime: new Date(0) }, readFileSync(join(root, name)));
   archive.finalize();
   const bytes = gzipSync(await packed, { level: 9 });
-  const partBytes = Math.ceil(bytes.length / BUNDLE_PART_COUNT);
-  const parts = Array.from({ length: isInImage ? 0 : BUNDLE_PART_COUNT }, (_, part) =>
+  const partBytes = Math.ceil(bytes.length / BUNDLE_CONFIG_MAP_COUNT);
+  const parts = Array.from({ length: isInImage ? 0 : BUNDLE_CONFIG_MAP_COUNT }, (_, part) =>
     bytes.subarray(part * partBytes, (part + 1) * partBytes).toString("base64"),
   );
   return {

@@ -4,18 +4,18 @@ import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { POD_DATA, POD_NODE, POD_BUNDLE_DIR } from "../../render/kubernetes/pod-paths.ts";
 import type { ClusterNode, NodeId } from "../../config/topology.ts";
-import type { DataDiskUsage, FileToInstall, NodeData } from "../node-data.ts";
+import type { DataDiskUsage, FileToInstall, NodeDataFileManager } from "../node-data.ts";
 import type { PodShell } from "./kubernetes-api.ts";
 import type { ClusterPods } from "./cluster-pods.ts";
-import { ShellNodeData, type ShellVolume } from "../shell-node-data.ts";
+import { ShellNodeDataFileManager, type ShellVolume } from "../shell-node-data.ts";
 import { FILE_HEAD_BYTES } from "../data-format.ts";
-import type { NodeDisk } from "../node-files.ts";
+import type { NodeDiskAccess } from "../node-files.ts";
 
 /**
  * Access to the data files of nodes in pods. A pod keeps running while its node is stopped, so its volume
  * stays accessible.
  */
-export class PodNodeData extends ShellNodeData implements NodeData {
+export class PodNodeDataFileManager extends ShellNodeDataFileManager implements NodeDataFileManager {
   constructor(private readonly pods: ClusterPods) {
     super();
   }
@@ -83,7 +83,7 @@ while [ "$left" -gt 0 ]; do
 done`;
 
 /** Returns access to a node's disk in a pod. The container must be running, but the server need not be. */
-export function createPodDisk(shell: PodShell): NodeDisk {
+export function createPodDiskAccess(shell: PodShell): NodeDiskAccess {
   return {
     readFiles: async (dir, names) => {
       const output = await text(await shell(`reading ${dir}`, READ_FILES_SCRIPT, [dir, ...names]));

@@ -3,7 +3,7 @@ import { createWebSocketStream, WebSocket } from "ws";
 import { VedetteError } from "../../base/errors.ts";
 
 /** The standard input of a command in a pod. */
-export type ExecInput = AsyncIterable<Buffer> | Iterable<Buffer>;
+export type PodExecStdin = AsyncIterable<Buffer> | Iterable<Buffer>;
 
 const CONNECT_TIMEOUT_MS = 10_000;
 /**
@@ -21,7 +21,7 @@ export async function* streamPodExec(
   url: URL,
   credentials: ClientRequestArgs,
   action: string,
-  input?: ExecInput,
+  input?: PodExecStdin,
 ): AsyncGenerator<Buffer> {
   const socket = new WebSocket(url, "v4.channel.k8s.io", {
     ...credentials,
@@ -58,7 +58,7 @@ export async function* streamPodExec(
   );
 }
 
-async function sendInput(socket: WebSocket, input: ExecInput, onSent: () => void): Promise<void> {
+async function sendInput(socket: WebSocket, input: PodExecStdin, onSent: () => void): Promise<void> {
   for await (const bytes of input) {
     await new Promise<void>((resolve, reject) => {
       socket.send(Buffer.concat([Buffer.of(0), bytes]), (error) => (error ? reject(error) : resolve()));

@@ -2,7 +2,7 @@ import type { Lease } from "kubernetes-types/coordination/v1.d.ts";
 import type { ObjectMeta } from "kubernetes-types/meta/v1.d.ts";
 import type { Clock } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
-import { nullOnStatus, type KubernetesApi } from "./kubernetes-api.ts";
+import { nullOnHttpStatus, type KubernetesApi } from "./kubernetes-api.ts";
 
 /**
  * The Lease timings, in ms. They are twice the defaults of client-go's leader election, because the holder's
@@ -23,7 +23,7 @@ const LEASE_API_GROUP = "coordination.k8s.io/v1";
  * supervisor if the first is force-deleted, which operators do when its host is unreachable. Two concurrent
  * failover requests could then give two masters the same config epoch (`sentinelStartFailover`).
  */
-export class PodLease {
+export class SupervisorPodLease {
   /** The Lease as this pod last wrote it, and when that write started (monotonic ms). */
   private lastWritten: { lease: Lease; at: number } | null = null;
 
@@ -99,7 +99,7 @@ export class PodLease {
   }
 
   private async read(): Promise<Lease | null> {
-    return (await this.request("reading").catch(nullOnStatus(404))) as Lease | null;
+    return (await this.request("reading").catch(nullOnHttpStatus(404))) as Lease | null;
   }
 
   /**
@@ -114,7 +114,7 @@ export class PodLease {
       spec: { holderIdentity, renewTime, leaseDurationSeconds: LEASE_DURATION_MS / 1000 },
     };
     // Status 422 means that the Lease was to be created but now exists.
-    const lease = await this.request("writing", { method: "PUT", body }).catch(nullOnStatus(409, 422));
+    const lease = await this.request("writing", { method: "PUT", body }).catch(nullOnHttpStatus(409, 422));
     if (lease !== null) this.lastWritten = { lease: lease as Lease, at };
     return lease !== null;
   }

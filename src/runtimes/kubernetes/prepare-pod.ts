@@ -2,7 +2,7 @@ import { copyFileSync, existsSync, readdirSync, rmSync, statSync } from "node:fs
 import { join } from "node:path";
 import { renderContainerNodeConf } from "../../render/compose/docker-config-files.ts";
 import {
-  BOOTSTRAP_FILE,
+  BOOTSTRAP_DEADLINE_FILE,
   POD_DATA,
   POD_NODE,
   POD_BUNDLE_PARTS_DIR,
@@ -15,11 +15,11 @@ import {
   buildTlsEnv,
   buildContainerStartEnv,
   renderShellVariables,
-  RESTART_GRACE_SECONDS,
+  CONTAINER_RESTART_DELAY_SECONDS,
   getEngineBinaryName,
 } from "../../render/node-start-env.ts";
 import { VedetteError } from "../../base/errors.ts";
-import { toContainerView, CONTAINER_TLS_FILES } from "../../config/container-view.ts";
+import { toInContainerTopology, CONTAINER_TLS_FILES } from "../../config/container-view.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import { loadUntrustedTopology } from "../../config/load-topology.ts";
 import { listAllNodes, findNode, type ClusterNode, type Topology } from "../../config/topology.ts";
@@ -31,14 +31,14 @@ import {
   replaceFile,
   replaceFileIfChanged,
 } from "../../state/state-files.ts";
-import { assertStateSchemaSupported } from "../../state/state-marker.ts";
+import { assertStateFormatSupported } from "../../state/state-marker.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
-import { getPinnedFilesDir } from "../node-data.ts";
-import { parseSentinelRecord } from "../node-records.ts";
+import { getTaskHardLinkDir } from "../node-data.ts";
+import { parseSentinelOnDiskState } from "../node-records.ts";
 import { hasOutdatedAddresses, rewriteNodeAddresses, withAddressComments } from "../address-rewrite.ts";
 import { getManagedPasswordFile } from "../host/password-rotation-files.ts";
 import { readSecrets } from "../host/cluster-secrets.ts";
-import { buildUpdatedConfig, buildWorkingTemplate } from "../working-config.ts";
+import { buildUpdatedWorkingConfig, buildWorkingConfigTemplate } from "../working-config.ts";
 
 /**
  * Runs in each pod's init container. Installs the configuration file, the passwords and, for a node, its
@@ -51,8 +51,8 @@ export function preparePod(podName: string): void {
   const file = join(POD_STATE_DIR, TOPOLOGY_FILE);
   replaceFile(file, readText(join(POD_BUNDLE_PARTS_DIR, TOPOLOGY_FILE)) ?? "");
   const { topology } = loadUntrustedTopology(file, POD_STATE_DIR, "kubernetes");
-  assertStateSchemaSupported(topology, getStatePaths(topology));
-  installPasswords(topology);
+  assertStateFormatSupported(topology, getStatePaths(topology));
+  copyMountedPasswordsToStateDir(topology);
   const node = listAllNodes(topology).find(
     ({ id }) => getKubernetesObjectName(topology.name, id) === podName,
   );
@@ -65,7 +65,7 @@ export function preparePod(podName: string): void {
  * Copies the passwords from the mounted Secret to the state directory. Both use one file per user, with the
  * same names.
  */
-export function installPasswords(topology: Topology): void {
+export function copyMountedPasswordsToStateDir(topology: Topology): void {
   const dir = join(getManagedPasswordFile(topology, "operator"), "..");
   createPrivateDir(dir);
   for (const name of readdirSync(POD_SECRETS_DIR).filter((each) => !each.startsWith(".")))
@@ -79,7 +79,7 @@ function prepareNode(topology: Topology, node: ClusterNode): void {
     throw new VedetteError(
       `preparing ${node.id}: Kubernetes has not provided the Service address of ${unresolved.id} yet`,
     );
-  const view = toContainerView(topology);
+  const view = toInContainerTopology(topology);
   const containerNode = findNode(view, node.id) ?? node;
   const secrets = readSecrets(topology);
   const [master] = topology.redis.nodes;
@@ -90,7 +90,7 @@ function prepareNode(topology: Topology, node: ClusterNode): void {
     live: updateServiceAddresses(topology, readNonEmptyText(conf)),
     appliedTemplate: readNonEmptyText(`${conf}.rendered`),
   };
-  const template = buildWorkingTemplate(
+  const template = buildWorkingConfigTemplate(
     topology,
     node,
     renderContainerNodeConf(view, containerNode),
@@ -100,16 +100,19 @@ function prepareNode(topology: Topology, node: ClusterNode): void {
   // Do not override the master of a Sentinel that already has one, because it may be a server that is being
   // adopted.
   const hasMaster =
-    node.kind === "sentinel" && parseSentinelRecord(node.id, topology.name, copy.live).master !== null;
+    node.kind === "sentinel" && parseSentinelOnDiskState(node.id, topology.name, copy.live).master !== null;
   const initialMaster = hasMaster ? null : { master: { host: master.host, port: master.port }, epoch: 0 };
   replaceFile(
     conf,
-    withAddressComments(topology, buildUpdatedConfig(topology, node, copy, template, initialMaster)),
+    withAddressComments(topology, buildUpdatedWorkingConfig(topology, node, copy, template, initialMaster)),
   );
   replaceFile(`${conf}.rendered`, template);
   replaceFile(join(POD_NODE, "start.env"), renderPodStartEnv(view, containerNode));
   replaceFile(join(POD_NODE, "secret"), secrets.passwords?.operator ?? "");
-  replaceFile(join(POD_NODE, BOOTSTRAP_FILE), readText(join(POD_BUNDLE_PARTS_DIR, BOOTSTRAP_FILE)) ?? "");
+  replaceFile(
+    join(POD_NODE, BOOTSTRAP_DEADLINE_FILE),
+    readText(join(POD_BUNDLE_PARTS_DIR, BOOTSTRAP_DEADLINE_FILE)) ?? "",
+  );
 }
 
 /**
@@ -138,7 +141,7 @@ function cleanUpAfterSwitchover(): void {
   const isAfterLastStart =
     statSync(markerFile).mtimeMs >=
     (statSync(join(POD_NODE, "started"), { throwIfNoEntry: false })?.mtimeMs ?? 0);
-  const dir = join(POD_DATA, getPinnedFilesDir("lost-writes"));
+  const dir = join(POD_DATA, getTaskHardLinkDir("lost-writes"));
   const newFiles =
     isAfterLastStart && existsSync(dir)
       ? readdirSync(dir).filter((name) => !earlierFiles.includes(name))
@@ -154,7 +157,7 @@ function renderPodStartEnv(topology: Topology, node: ClusterNode): string {
     REDIS_CLI: getEngineBinaryName(topology.docker.engine, "redis-cli"),
     ...(topology.security.auth === "acl" && { CLI_USER: "operator" }),
     ...(topology.security.tls !== null && buildTlsEnv(CONTAINER_TLS_FILES)),
-    RESTART_GRACE: RESTART_GRACE_SECONDS,
+    RESTART_GRACE: CONTAINER_RESTART_DELAY_SECONDS,
     TRUST_CONFIGURED_MASTER: "yes",
     FAILOVER_PROPAGATE: topology.failover.propagate ? "on" : "off",
   });

@@ -38,7 +38,7 @@ export const AUX_SERVICE_BINARIES: Record<ContainerAuxService["kind"], BinarySpe
   },
 };
 
-export interface FoundBinary {
+export interface FoundAuxServiceBinary {
   path: string;
   args: readonly string[];
 }
@@ -50,7 +50,7 @@ export interface FoundBinary {
 export function findAuxServiceBinary(
   kind: ContainerAuxService["kind"],
   env: NodeJS.ProcessEnv,
-): FoundBinary | { missing: string } {
+): FoundAuxServiceBinary | { missing: string } {
   const { names, args = {}, installHint } = AUX_SERVICE_BINARIES[kind];
   for (const name of names) {
     const path = findOnPath(name, env);

@@ -5,8 +5,8 @@ import { beforeEach, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import type { Topology } from "../../config/topology.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
-import { writeStateMarker } from "../../state/state-marker.ts";
-import { listOwnedDirs, markDataOwner, findDataDirConflicts } from "./data-owner.ts";
+import { writeStateDirMarker } from "../../state/state-marker.ts";
+import { listOwnedDirs, markDataDirOwnerCluster, findDataDirConflicts } from "./data-owner.ts";
 
 // Tests two configuration files that specify the same data directory.
 let base: string;
@@ -25,8 +25,8 @@ function createTopologyIn(dirName: string): Topology {
 
 function createStartedCluster(dirName: string): Topology {
   const topology = createTopologyIn(dirName);
-  writeStateMarker(topology, getStatePaths(topology));
-  for (const node of topology.redis.nodes) markDataOwner(node, getStatePaths(topology));
+  writeStateDirMarker(topology, getStatePaths(topology));
+  for (const node of topology.redis.nodes) markDataDirOwnerCluster(node, getStatePaths(topology));
   return topology;
 }
 
@@ -49,7 +49,7 @@ it("does not rewrite an unchanged owner file, which would fail on a full disk", 
   const listInodes = () =>
     topology.redis.nodes.map(({ dataDir }) => statSync(join(dataDir, "vedette-owner")).ino);
   const before = listInodes();
-  for (const node of topology.redis.nodes) markDataOwner(node, getStatePaths(topology));
+  for (const node of topology.redis.nodes) markDataDirOwnerCluster(node, getStatePaths(topology));
   expect(listInodes()).toEqual(before);
 });
 

@@ -4,9 +4,9 @@ import { existsSync } from "node:fs";
 import * as z from "zod";
 import type { RedisNode, Topology } from "../../config/topology.ts";
 import { readJson, replaceJson } from "../../state/state-files.ts";
-import { findClusterByPath, formatClusterSuffix } from "../host/other-clusters.ts";
+import { findClusterByPath, formatOwningClusterSuffix } from "../host/other-clusters.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { isInsideDir, readStateMarker, resolveRealPath } from "../../state/state-marker.ts";
+import { isInsideDir, readStateDirMarker, resolveRealPath } from "../../state/state-marker.ts";
 
 /**
  * The file in a data directory that identifies the owning cluster. Two configuration files may specify the
@@ -19,8 +19,8 @@ const ownerSchema = z.object({ id: z.string(), root: z.string() });
 /**
  * Marks a node's data directory as owned by this cluster, unless it is inside the cluster's state directory.
  */
-export function markDataOwner({ dataDir }: RedisNode, paths: StatePaths): void {
-  const id = readStateMarker(paths)?.id;
+export function markDataDirOwnerCluster({ dataDir }: RedisNode, paths: StatePaths): void {
+  const id = readStateDirMarker(paths)?.id;
   if (id === undefined || isInsideDir(dataDir, paths.root)) return;
   const file = join(dataDir, OWNER_FILE);
   const owner = { id, root: resolveRealPath(paths.root) };
@@ -33,22 +33,24 @@ export function markDataOwner({ dataDir }: RedisNode, paths: StatePaths): void {
  * this cluster owns it or it has no owner. A moved state directory keeps its data, but a copy does not own
  * the original's data.
  */
-export function describeForeignDataOwner(dataDir: string, paths: StatePaths): string | null {
+export function describeForeignDataDirOwner(dataDir: string, paths: StatePaths): string | null {
   const file = join(dataDir, OWNER_FILE);
   const owner = ownerSchema.safeParse(readJson(file)).data;
   if (owner === undefined || owner.root === resolveRealPath(paths.root)) return null;
   const cluster = findClusterByPath(owner.root);
   const copyHint =
-    owner.id === readStateMarker(paths)?.id ? ` (if this cluster is a copy of that one, delete ${file})` : "";
-  if (cluster?.marker.id === owner.id) return `${formatClusterSuffix(cluster)}${copyHint}`;
-  if (owner.id === readStateMarker(paths)?.id) return null;
+    owner.id === readStateDirMarker(paths)?.id
+      ? ` (if this cluster is a copy of that one, delete ${file})`
+      : "";
+  if (cluster?.marker.id === owner.id) return `${formatOwningClusterSuffix(cluster)}${copyHint}`;
+  if (owner.id === readStateDirMarker(paths)?.id) return null;
   return ` of a cluster that was previously in ${owner.root} (if that cluster no longer exists, delete ${file})`;
 }
 
 /** Returns one sentence for each node whose data directory belongs to another cluster. */
 export function findDataDirConflicts({ redis }: Topology, paths: StatePaths): string[] {
   return redis.nodes.flatMap(({ id, dataDir }) => {
-    const owner = describeForeignDataOwner(dataDir, paths);
+    const owner = describeForeignDataDirOwner(dataDir, paths);
     return owner === null
       ? []
       : [
@@ -65,6 +67,6 @@ export function listOwnedDirs(topology: Topology, paths: StatePaths): string[] {
   const dirs = [paths.root, ...topology.redis.nodes.map((node) => node.dataDir)];
   return [...new Set(dirs)].filter(
     (dir) =>
-      existsSync(dir) && !isInsideDir(dir, paths.root) && describeForeignDataOwner(dir, paths) === null,
+      existsSync(dir) && !isInsideDir(dir, paths.root) && describeForeignDataDirOwner(dir, paths) === null,
   );
 }

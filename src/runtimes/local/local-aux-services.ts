@@ -11,7 +11,7 @@ import {
 } from "../../render/monitoring/monitoring-args.ts";
 import {
   renderMonitoringServiceFiles,
-  getLocalGrafanaLayout,
+  getLocalGrafanaAddressesAndPaths,
   type RenderedFile,
 } from "../../render/monitoring/monitoring-files.ts";
 import { LOCAL_PROMETHEUS_TARGETS } from "../../render/monitoring/prometheus-config.ts";
@@ -29,7 +29,7 @@ import {
   getAuxServiceUrl,
   type AuxService,
 } from "../../config/aux-services.ts";
-import { NO_AUX_SERVICES, type AuxServiceChange, type AuxServiceHost } from "../aux-service-host.ts";
+import { NO_AUX_SERVICES, type PendingAuxServiceChange, type AuxServiceHost } from "../aux-service-host.ts";
 import {
   getAlertmanagerPassword,
   assertServiceFilesReadable,
@@ -42,7 +42,7 @@ import {
 import { acquireLock } from "../../state/file-locks.ts";
 import type { Secrets } from "../credentials.ts";
 import {
-  getAuxServiceChange,
+  getPendingAuxServiceChange,
   computeAuxServiceFingerprint,
   saveAuxServiceFingerprint,
   getAuxServiceStatuses,
@@ -54,7 +54,7 @@ import { resolvePackageFile } from "../host/package-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { getSupervisorLockName } from "../host/supervisor-process.ts";
 import { clearRestartState, readRestartState, readDesiredState } from "../host/supervisor-records.ts";
-import { findAuxServiceBinary, type FoundBinary } from "./aux-service-binaries.ts";
+import { findAuxServiceBinary, type FoundAuxServiceBinary } from "./aux-service-binaries.ts";
 import { disownProcess, findLiveProcess, getLocalProcessStatus, signalProcess } from "./pid-files.ts";
 import { renderLocalProxyFiles } from "./local-proxy-files.ts";
 import { formatLogTail, spawnStartScript } from "./spawn-start-script.ts";
@@ -101,12 +101,12 @@ class LocalAuxServices implements AuxServiceHost {
     return getAuxServiceStatuses(this.topology, this.paths, this.ports, statuses);
   }
 
-  async getPendingChanges(): Promise<AuxServiceChange[]> {
+  async getPendingChanges(): Promise<PendingAuxServiceChange[]> {
     const running = listAuxServices(this.topology).filter(
       ({ id }) => findLiveProcess(id, this.paths) !== null,
     );
     const changes = running.map(async (each) =>
-      getAuxServiceChange(this.paths, each.id, await this.computeFingerprint(each)),
+      getPendingAuxServiceChange(this.paths, each.id, await this.computeFingerprint(each)),
     );
     const pendingChanges = (await Promise.all(changes)).filter((each) => each !== null);
     const restarting = running.filter(({ id }) =>
@@ -179,7 +179,7 @@ class LocalAuxServices implements AuxServiceHost {
     signalProcess(running.pid, "SIGHUP");
   }
 
-  getRenewalAction(): AuxServiceChange["action"] {
+  getRenewalAction(): PendingAuxServiceChange["action"] {
     return "restart";
   }
 
@@ -207,7 +207,7 @@ class LocalAuxServices implements AuxServiceHost {
   }
 
   /** Finds a service's binary. The lookup is not cached, because the binary may be installed later. */
-  private findServiceBinary({ kind }: AuxService): FoundBinary | { missing: string } {
+  private findServiceBinary({ kind }: AuxService): FoundAuxServiceBinary | { missing: string } {
     return kind === "console" ? getConsoleCommand(this.topology) : findAuxServiceBinary(kind, process.env);
   }
 
@@ -271,7 +271,7 @@ class LocalAuxServices implements AuxServiceHost {
       resolveSecretPath: (file: string) => file,
       resolveSecretUrl: (file: string) => ({ url: readSecretOrEmpty(file) }),
       resolveHttpProxy: createHttpProxyResolver(false),
-      grafana: getLocalGrafanaLayout(monitoring, join(this.paths.root, "grafana"), passwordFile),
+      grafana: getLocalGrafanaAddressesAndPaths(monitoring, join(this.paths.root, "grafana"), passwordFile),
     };
     const files = await renderMonitoringServiceFiles(topology, monitoring, auxService.kind, view);
     return [...files, ...this.renderAlertmanagerAuthFiles(auxService.kind)];

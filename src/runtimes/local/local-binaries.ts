@@ -35,7 +35,7 @@ exec 3<&0
 exec "$0" "$@" 3<&- </dev/null`;
 
 /** Returns the command that runs a Redis binary on this host. */
-export function buildLocalInvocation(
+export function buildLocalBinaryInvocation(
   topology: Topology,
   { tls }: Secrets,
   name: RedisBinaryName,

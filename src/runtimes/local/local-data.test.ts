@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { LocalNodeData } from "./local-data.ts";
+import { LocalNodeDataFileManager } from "./local-data.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 
 it("pins all files that the manifest lists while the server rewrites its AOF", async () => {
@@ -25,7 +25,12 @@ it("pins all files that the manifest lists while the server rewrites its AOF", a
   const server = (async () => {
     for (let round = 2; round < 6; round++) await rewriteAof(round);
   })();
-  await new LocalNodeData(topology, getStatePaths(topology)).pinAofFiles(node.id, "lost-writes", "aof", "7.");
+  await new LocalNodeDataFileManager(topology, getStatePaths(topology)).pinAofFiles(
+    node.id,
+    "lost-writes",
+    "aof",
+    "7.",
+  );
   await server;
   const pinnedDir = join(dataDir, "held/lost-writes");
   const listedFile = (await readFile(join(pinnedDir, "7.aof.manifest"), "utf8")).replace("file ", "7.");
@@ -40,7 +45,7 @@ it("preserves every file when another caller creates the same hard links concurr
   node.dataDir = dataDir;
   await mkdir(join(dataDir, "aof"));
   for (let n = 0; n < 20; n++) await writeFile(join(dataDir, "aof", `${n}.incr.aof`), "");
-  const data = new LocalNodeData(topology, getStatePaths(topology));
+  const data = new LocalNodeDataFileManager(topology, getStatePaths(topology));
   await Promise.all(Array.from({ length: 10 }, () => data.pinAofFiles(node.id, "lost-writes", "aof", "7.")));
   expect(await readdir(join(dataDir, "held/lost-writes"))).toHaveLength(20);
 });

@@ -16,12 +16,12 @@ import { Readable } from "node:stream";
 import { VedetteError, getErrorCode, fallbackOnErrorCode } from "../../base/errors.ts";
 import type { ClusterNode, NodeId, RedisNode, Topology } from "../../config/topology.ts";
 import {
-  getPinnedFilesDir,
+  getTaskHardLinkDir,
   type DataFile,
   type DataDiskUsage,
-  type PinningTask,
+  type HardLinkOwnerTask,
   type FileToInstall,
-  type NodeData,
+  type NodeDataFileManager,
 } from "../node-data.ts";
 import { readText, createPrivateDir } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
@@ -38,7 +38,7 @@ const RESTORING_MARKER = ".returning";
 const MAX_PIN_ATTEMPTS = 5;
 
 /** Access to node data in local directories. */
-export class LocalNodeData implements NodeData {
+export class LocalNodeDataFileManager implements NodeDataFileManager {
   constructor(
     private readonly topology: Topology,
     private readonly paths: StatePaths,
@@ -136,18 +136,18 @@ export class LocalNodeData implements NodeData {
     });
   }
 
-  async pinFile(id: NodeId, task: PinningTask, path: string): Promise<void> {
+  async pinFile(id: NodeId, task: HardLinkOwnerTask, path: string): Promise<void> {
     const { dataDir } = this.requireRedisNode(id);
-    const dir = join(dataDir, getPinnedFilesDir(task));
+    const dir = join(dataDir, getTaskHardLinkDir(task));
     await mkdir(dir, { recursive: true, mode: 0o700 });
     await link(join(dataDir, path), join(dir, basename(path))).catch(
       fallbackOnErrorCode("EEXIST", undefined),
     );
   }
 
-  async pinAofFiles(id: NodeId, task: PinningTask, from: string, prefix: string): Promise<void> {
+  async pinAofFiles(id: NodeId, task: HardLinkOwnerTask, from: string, prefix: string): Promise<void> {
     const { dataDir } = this.requireRedisNode(id);
-    const dir = join(dataDir, getPinnedFilesDir(task));
+    const dir = join(dataDir, getTaskHardLinkDir(task));
     const isManifest = (name: string) => name.endsWith(".manifest");
     const listNames = () => readdir(join(dataDir, from)).catch(fallbackOnErrorCode<string[]>("ENOENT", []));
     const readTextOrNull = (path: string) =>
@@ -171,8 +171,8 @@ export class LocalNodeData implements NodeData {
     }
   }
 
-  async unpinFiles(id: NodeId, task: PinningTask, names: readonly string[] | null): Promise<void> {
-    const dir = join(this.requireRedisNode(id).dataDir, getPinnedFilesDir(task));
+  async unpinFiles(id: NodeId, task: HardLinkOwnerTask, names: readonly string[] | null): Promise<void> {
+    const dir = join(this.requireRedisNode(id).dataDir, getTaskHardLinkDir(task));
     if (names === null) return rm(dir, { recursive: true, force: true });
     for (const name of names) await rm(join(dir, name), { force: true });
   }

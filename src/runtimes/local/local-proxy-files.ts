@@ -1,7 +1,7 @@
 import type { RenderedFile } from "../../render/monitoring/monitoring-files.ts";
 import {
   renderProxyFiles,
-  getLocalProxyLayout,
+  getLocalProxyAddressesAndPaths,
   PROXY_PEM_FILE,
   PROXY_AUTH_FILE,
   renderProxyAuth,
@@ -11,7 +11,7 @@ import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
 import { getTlsFiles, type TlsSettings } from "../../config/settings/security-settings.ts";
 import type { Secrets } from "../credentials.ts";
 import { readText } from "../../state/state-files.ts";
-import { withProxyOverrides } from "../host/proxy-overrides.ts";
+import { withProxyTopologyOverrides } from "../host/proxy-overrides.ts";
 
 /** Renders all files of a local proxy. `dir` is the proxy's working directory. */
 export function renderLocalProxyFiles(
@@ -19,10 +19,10 @@ export function renderLocalProxyFiles(
   { passwords }: Secrets,
   dir: string,
 ): RenderedFile[] {
-  const effectiveTopology = withProxyOverrides(topology);
+  const effectiveTopology = withProxyTopologyOverrides(topology);
   const tls = getProxyTls(effectiveTopology);
   return [
-    ...renderProxyFiles(effectiveTopology, getLocalProxyLayout(tls, dir)),
+    ...renderProxyFiles(effectiveTopology, getLocalProxyAddressesAndPaths(tls, dir)),
     ...(passwords === null ? [] : [{ path: PROXY_AUTH_FILE, content: renderProxyAuth(topology, passwords) }]),
     ...renderProxyPem(tls),
   ];

@@ -6,7 +6,7 @@ import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
 import type { Topology } from "../../config/topology.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
 import { computeReachedEpoch } from "../node-records.ts";
-import { readLocalRecords, aofContainsCommand } from "./local-records.ts";
+import { readLocalClusterOnDiskState, aofContainsCommand } from "./local-records.ts";
 
 let topology: Topology;
 let paths: StatePaths;
@@ -29,8 +29,8 @@ function writeConf(text: string): void {
   write(join(paths.redis("redis-master"), "redis.conf"), text);
 }
 
-const readRedisRecord = () => readLocalRecords(topology, paths, []).redis[0];
-const readSentinelRecord = () => readLocalRecords(topology, paths, []).sentinels[0];
+const readRedisRecord = () => readLocalClusterOnDiskState(topology, paths, []).redis[0];
+const readSentinelRecord = () => readLocalClusterOnDiskState(topology, paths, []).sentinels[0];
 
 describe("Redis node record", () => {
   it("is empty before the node is first prepared", () => {
@@ -180,7 +180,7 @@ describe("recorded positions", () => {
     ["[]", null],
   ])("parses %j, or returns null if it is invalid", (text, positions) => {
     write(paths.positions, text);
-    expect(readLocalRecords(topology, paths, []).positions).toEqual(positions);
+    expect(readLocalClusterOnDiskState(topology, paths, []).positions).toEqual(positions);
   });
 });
 

@@ -3,14 +3,14 @@ import { dirname, join } from "node:path";
 import { getErrorCode } from "../../base/errors.ts";
 import type { NodeId, RedisNode, SentinelNode, Topology, ClusterNode } from "../../config/topology.ts";
 import { FILE_HEAD_BYTES } from "../data-format.ts";
-import { buildRedisRecord, parseSentinelRecord, type NodeRecords } from "../node-records.ts";
+import { buildRedisOnDiskState, parseSentinelOnDiskState, type ClusterOnDiskState } from "../node-records.ts";
 import type { NodeAddress } from "../address-rewrite.ts";
 import { readText } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { readReplicationPositions } from "../host/supervisor-records.ts";
-import { getPreviousStateDir, readStateMarker, resolveRealPath } from "../../state/state-marker.ts";
+import { getPreviousStateDir, readStateDirMarker, resolveRealPath } from "../../state/state-marker.ts";
 import { withOpenFile, readBytesAt } from "../../base/file-reads.ts";
-import { LocalWorkingCopy } from "./local-working-copy.ts";
+import { LocalWorkingConfig } from "./local-working-copy.ts";
 import { NO_SECRETS } from "../credentials.ts";
 import type { DataFileProbes } from "../orphaned-data.ts";
 
@@ -22,20 +22,20 @@ const LOCAL_FILE_PROBES: DataFileProbes = {
 };
 
 /** Reads the roles and epochs that the local data nodes and Sentinels have recorded on disk. */
-export function readLocalRecords(
+export function readLocalClusterOnDiskState(
   topology: Topology,
   paths: StatePaths,
   lastAddresses: readonly NodeAddress[],
-): NodeRecords {
+): ClusterOnDiskState {
   // No secrets are needed, because passwords do not affect roles or data.
   const getWorkingCopy = (node: ClusterNode) =>
-    new LocalWorkingCopy({ topology, paths, secrets: NO_SECRETS }, node);
+    new LocalWorkingConfig({ topology, paths, secrets: NO_SECRETS }, node);
   const relocate = (conf: string | null) =>
     conf === null ? null : relocateDirDirective(conf, topology, paths);
   const readRedis = (node: RedisNode) => {
     const copy = getWorkingCopy(node);
     const { conf, startRecord } = copy.getReaddressedState(lastAddresses);
-    return buildRedisRecord(node, {
+    return buildRedisOnDiskState(node, {
       conf: relocate(conf),
       nextConf: relocate(copy.renderNextConf()),
       startRecord,
@@ -44,7 +44,11 @@ export function readLocalRecords(
     });
   };
   const readSentinel = (node: SentinelNode) =>
-    parseSentinelRecord(node.id, topology.name, getWorkingCopy(node).getReaddressedState(lastAddresses).conf);
+    parseSentinelOnDiskState(
+      node.id,
+      topology.name,
+      getWorkingCopy(node).getReaddressedState(lastAddresses).conf,
+    );
   return {
     redis: topology.redis.nodes.map(readRedis),
     sentinels: topology.sentinel.nodes.map(readSentinel),
@@ -53,7 +57,7 @@ export function readLocalRecords(
 }
 
 /** Returns the ID of the data set that each local Redis node holds. */
-export function readLocalDataIds(topology: Topology): Record<NodeId, string | null> {
+export function readLocalDataSetIds(topology: Topology): Record<NodeId, string | null> {
   return Object.fromEntries(topology.redis.nodes.map((node) => [node.id, readDataId(node)?.trim() || null]));
 }
 
@@ -67,7 +71,7 @@ function readDataId({ dataDir }: RedisNode): string | null {
  */
 function relocateDirDirective(conf: string, { baseDir }: Topology, paths: StatePaths): string {
   const oldRoot = getPreviousStateDir(paths);
-  const file = readStateMarker(paths)?.topology;
+  const file = readStateDirMarker(paths)?.topology;
   if (oldRoot === null || file === undefined) return conf;
   const moves: [from: string, to: string][] = [
     [oldRoot, paths.root],

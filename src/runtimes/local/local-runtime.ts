@@ -6,10 +6,10 @@ import type { ConfChange } from "../../render/redis/conf-merge.ts";
 import { listAllNodes, findNode, type NodeId } from "../../config/topology.ts";
 import { hasNodeOrAuxService } from "../../config/aux-services.ts";
 import type { AuxServiceHost } from "../aux-service-host.ts";
-import type { NodeData } from "../node-data.ts";
-import { readProcessProgress, readProcessUsage } from "../process-progress.ts";
+import type { NodeDataFileManager } from "../node-data.ts";
+import { readLoadOrSaveProgress, readProcessUsage } from "../process-progress.ts";
 import type { NodeAddress } from "../address-rewrite.ts";
-import type { NodeRecords } from "../node-records.ts";
+import type { ClusterOnDiskState } from "../node-records.ts";
 import type { Lease, LeaseWaitOptions } from "../../state/cluster-store.ts";
 import {
   createUnsavedDataError,
@@ -20,28 +20,28 @@ import {
   type StopResult,
   type ProcessUsage,
 } from "../node-host.ts";
-import { formatRestartHold, isHoldActive } from "../../render/node-start-env.ts";
+import { formatRestartHold, isRestartHoldActive } from "../../render/node-start-env.ts";
 import type {
   OwnedResource,
   BinaryInvocation,
   BinaryRunOptions,
   RedisBinaryName,
   Runtime,
-  EnvironmentInfo,
+  BinariesAndContainersInfo,
 } from "../runtime.ts";
-import { readTemporaryOverrides } from "../temporary-overrides.ts";
+import { readTemporaryConfigOverrides } from "../temporary-overrides.ts";
 import { affectsDataLoading } from "../orphaned-data.ts";
-import type { ValidationSandbox } from "../validation-sandbox.ts";
-import { ControlPlane } from "../host/control-plane.ts";
+import type { ConfigValidationSandbox } from "../validation-sandbox.ts";
+import { ControlHostRuntimeBase } from "../host/control-plane.ts";
 import { requireRedisBinaries, getEnvWithBinariesPath } from "../host/binaries.ts";
 import { readText, removeTree, replaceFile } from "../../state/state-files.ts";
 import { listLogFiles } from "../../state/log-files.ts";
 import { describePortHolder, describePortConflict, findPortConflicts } from "../host/port-probes.ts";
 import { getPreviousStateDir } from "../../state/state-marker.ts";
 import { clearRestartState, readRestartState, readDesiredState } from "../host/supervisor-records.ts";
-import { listOwnedDirs, markDataOwner, findDataDirConflicts } from "./data-owner.ts";
+import { listOwnedDirs, markDataDirOwnerCluster, findDataDirConflicts } from "./data-owner.ts";
 import { createLocalAuxServices } from "./local-aux-services.ts";
-import { LocalNodeData } from "./local-data.ts";
+import { LocalNodeDataFileManager } from "./local-data.ts";
 import {
   findLiveProcess,
   readPidFile,
@@ -51,13 +51,17 @@ import {
   FAULT_SIGNALS,
   signalProcess,
 } from "./pid-files.ts";
-import { createLocalSandbox } from "./local-sandbox.ts";
-import { readLocalDataIds, readLocalRecords } from "./local-records.ts";
+import { createLocalValidationSandbox } from "./local-sandbox.ts";
+import { readLocalDataSetIds, readLocalClusterOnDiskState } from "./local-records.ts";
 import { findOomKill } from "./kernel-log.ts";
-import { createLocalAccessMigration, writeStartFiles } from "./start-files.ts";
+import { createLocalAccessMigrator, writeStartFiles } from "./start-files.ts";
 import { formatLogTail, spawnStartScript } from "./spawn-start-script.ts";
-import { preserveRunningBinary, buildLocalInvocation, collectLocalBinaryInfo } from "./local-binaries.ts";
-import { LocalWorkingCopy } from "./local-working-copy.ts";
+import {
+  preserveRunningBinary,
+  buildLocalBinaryInvocation,
+  collectLocalBinaryInfo,
+} from "./local-binaries.ts";
+import { LocalWorkingConfig } from "./local-working-copy.ts";
 
 /**
  * The bootstrap period, in ms: how long `up`'s observation that the cluster has no data stays valid. It only
@@ -66,11 +70,11 @@ import { LocalWorkingCopy } from "./local-working-copy.ts";
 const BOOTSTRAP_PERIOD_MS = 30_000;
 
 /** Runs nodes as local processes that outlive the process that started them. */
-export class LocalRuntime extends ControlPlane implements Runtime {
+export class LocalRuntime extends ControlHostRuntimeBase implements Runtime {
   readonly isLocal = true;
   readonly autoRestarts = false;
   private readonly exitReasons = new Map<NodeId, string>();
-  readonly data: NodeData = new LocalNodeData(this.topology, this.paths);
+  readonly data: NodeDataFileManager = new LocalNodeDataFileManager(this.topology, this.paths);
   readonly auxServices: AuxServiceHost = createLocalAuxServices(
     this.topology,
     this.paths,
@@ -78,7 +82,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     (id, exitReason) => this.exitReasons.set(id, exitReason),
   );
 
-  readonly accessMigration = createLocalAccessMigration(this, (id) => this.requireNode(id), {
+  readonly accessMigration = createLocalAccessMigrator(this, (id) => this.requireNode(id), {
     getPendingMigration: async (id) => ({
       changes: await this.getPendingChanges(id),
       effectiveAccess: await this.getEffectiveAccess(id),
@@ -96,7 +100,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
 
   async getProgress(id: NodeId): Promise<Progress | null> {
     const process = findLiveProcess(id, this.paths);
-    return process === null ? null : readProcessProgress(process.pid);
+    return process === null ? null : readLoadOrSaveProgress(process.pid);
   }
 
   async getUsage(id: NodeId): Promise<ProcessUsage | null> {
@@ -104,8 +108,8 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     return process === null ? null : readProcessUsage(process.pid);
   }
 
-  async readRecords(): Promise<NodeRecords> {
-    return readLocalRecords(this.topology, this.paths, this.getRecordedAddresses());
+  async readRecords(): Promise<ClusterOnDiskState> {
+    return readLocalClusterOnDiskState(this.topology, this.paths, this.getRecordedAddresses());
   }
 
   protected async updateAddresses(lastAddresses: readonly NodeAddress[]): Promise<void> {
@@ -115,7 +119,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
   }
 
   async readDataIds(): Promise<Record<NodeId, string | null>> {
-    return readLocalDataIds(this.topology);
+    return readLocalDataSetIds(this.topology);
   }
 
   async getPendingChanges(id: NodeId): Promise<ConfChange[]> {
@@ -138,8 +142,11 @@ export class LocalRuntime extends ControlPlane implements Runtime {
       rmSync(`${this.paths.nodeDir(node)}/${recordFile}`, { force: true });
   }
 
-  async getValidationSandbox(): Promise<ValidationSandbox> {
-    return createLocalSandbox(this.topology, requireRedisBinaries(getEnvWithBinariesPath(this.topology)));
+  async getValidationSandbox(): Promise<ConfigValidationSandbox> {
+    return createLocalValidationSandbox(
+      this.topology,
+      requireRedisBinaries(getEnvWithBinariesPath(this.topology)),
+    );
   }
 
   async findStartBlockers(ids: readonly NodeId[]): Promise<string[]> {
@@ -168,9 +175,9 @@ export class LocalRuntime extends ControlPlane implements Runtime {
   async prepare(id: NodeId, initialMaster: InitialMaster | null): Promise<void> {
     const [node, copy] = [this.requireNode(id), this.getWorkingCopy(id)];
     copy.createDirs();
-    if (node.kind === "redis") markDataOwner(node, this.paths);
+    if (node.kind === "redis") markDataDirOwnerCluster(node, this.paths);
     copy.createOrUpdate(initialMaster);
-    copy.applyOverrides(await readTemporaryOverrides(this.store, this.clock.now()));
+    copy.applyOverrides(await readTemporaryConfigOverrides(this.store, this.clock.now()));
     await writeStartFiles(this, node);
     if (initialMaster?.bootstrap !== true) return;
     const untilSeconds = Math.ceil((this.clock.now() + BOOTSTRAP_PERIOD_MS) / 1000);
@@ -259,7 +266,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
   }
 
   async isHeld(id: NodeId): Promise<boolean> {
-    return isHoldActive(readText(this.paths.hold(id)), this.clock.now());
+    return isRestartHoldActive(readText(this.paths.hold(id)), this.clock.now());
   }
 
   async releaseHold(id: NodeId): Promise<void> {
@@ -267,7 +274,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
   }
 
   async resolveBinary(name: RedisBinaryName, options: BinaryRunOptions = {}): Promise<BinaryInvocation> {
-    return buildLocalInvocation(this.topology, this.secrets, name, options);
+    return buildLocalBinaryInvocation(this.topology, this.secrets, name, options);
   }
 
   async getBinarySource(id: NodeId): Promise<string | null> {
@@ -297,7 +304,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     return listLogFiles(this.paths.log(id));
   }
 
-  async getEnvironmentInfo(): Promise<EnvironmentInfo> {
+  async getEnvironmentInfo(): Promise<BinariesAndContainersInfo> {
     return { binaries: await collectLocalBinaryInfo(this.topology), docker: null };
   }
 
@@ -310,7 +317,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     return formatLogTail(this.requireNode(id).id, this.paths);
   }
 
-  private getWorkingCopy(id: NodeId): LocalWorkingCopy {
-    return new LocalWorkingCopy(this, this.requireNode(id));
+  private getWorkingCopy(id: NodeId): LocalWorkingConfig {
+    return new LocalWorkingConfig(this, this.requireNode(id));
   }
 }

@@ -5,7 +5,11 @@ import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { VedetteError } from "../../base/errors.ts";
 import type { Topology } from "../../config/topology.ts";
-import { validationCache, type ValidationSandbox, type SandboxFiles } from "../validation-sandbox.ts";
+import {
+  configValidationCache,
+  type ConfigValidationSandbox,
+  type SandboxFiles,
+} from "../validation-sandbox.ts";
 import type { RedisBinaries } from "../host/binaries.ts";
 import { spawnDetached } from "../host/detached-process.ts";
 import { getServerEnv } from "../host/child-environment.ts";
@@ -13,13 +17,16 @@ import { withFileErrorAdvice, removeTree } from "../../state/state-files.ts";
 import { resolvePackageFile } from "../host/package-files.ts";
 
 /** Returns a validation sandbox that runs the local binaries in a temporary directory. */
-export function createLocalSandbox(topology: Topology, { server, cli }: RedisBinaries): ValidationSandbox {
+export function createLocalValidationSandbox(
+  topology: Topology,
+  { server, cli }: RedisBinaries,
+): ConfigValidationSandbox {
   const file = realpathSync(server);
   const { size, mtimeMs } = statSync(file);
   return {
     view: topology,
     serverBuildId: `${file} ${size} ${mtimeMs}`,
-    ...validationCache,
+    ...configValidationCache,
     async run(files) {
       const dir = withFileErrorAdvice("creating a temporary directory for the config dry run", () =>
         mkdtempSync(join(tmpdir(), "vedette-config-test-")),

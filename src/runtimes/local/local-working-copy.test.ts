@@ -9,7 +9,7 @@ import { VedetteError } from "../../base/errors.ts";
 import { parseRedisConf } from "../../config/conf-parser.ts";
 import type { ClusterNode, Topology } from "../../config/topology.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
-import { LocalWorkingCopy } from "./local-working-copy.ts";
+import { LocalWorkingConfig } from "./local-working-copy.ts";
 
 let topology: Topology;
 let paths: StatePaths;
@@ -23,7 +23,7 @@ beforeEach(() => {
 const INITIAL_MASTER = { master: { host: "127.0.0.1", port: 6381 }, epoch: 0 };
 
 const createCopy = (node: ClusterNode, secrets: AcceptedPasswords = NO_SECRETS) =>
-  new LocalWorkingCopy({ topology, paths, secrets }, node);
+  new LocalWorkingConfig({ topology, paths, secrets }, node);
 
 function prepareCopy(
   node: ClusterNode,

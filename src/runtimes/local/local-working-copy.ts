@@ -14,19 +14,19 @@ import {
 import type { InitialMaster } from "../node-host.ts";
 import { createPrivateDir, readNonEmptyText, readText, replaceFile } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { applyTemporaryOverrides, type TemporaryOverrides } from "../temporary-overrides.ts";
+import { applyTemporaryConfigOverrides, type TemporaryConfigOverrides } from "../temporary-overrides.ts";
 import {
-  buildResetConfig,
-  buildUpdatedConfig,
+  buildConfigWithRoleReset,
+  buildUpdatedWorkingConfig,
   previewNextConfig,
   formatDirective,
   listPendingConfChanges,
-  buildWorkingTemplate,
-  type WorkingCopy,
+  buildWorkingConfigTemplate,
+  type WorkingConfig,
 } from "../working-config.ts";
 
 /** The cluster that a local working copy belongs to. */
-export interface WorkingCopyContext {
+export interface WorkingConfigContext {
   topology: Topology;
   paths: StatePaths;
   secrets: AcceptedPasswords;
@@ -36,12 +36,12 @@ export interface WorkingCopyContext {
  * Manages a local node's working copy (the configuration file that Redis rewrites) and its record of the last
  * start.
  */
-export class LocalWorkingCopy {
+export class LocalWorkingConfig {
   private readonly topology: Topology;
   private readonly files: Record<"live" | "installed" | "started", string>;
 
   constructor(
-    private readonly context: WorkingCopyContext,
+    private readonly context: WorkingConfigContext,
     private readonly node: ClusterNode,
   ) {
     const { topology, paths } = context;
@@ -83,16 +83,16 @@ export class LocalWorkingCopy {
    */
   createOrUpdate(initialMaster: InitialMaster | null): void {
     const [copy, next] = [this.read(), this.renderTemplate()];
-    const live = buildUpdatedConfig(this.topology, this.node, copy, next, initialMaster);
+    const live = buildUpdatedWorkingConfig(this.topology, this.node, copy, next, initialMaster);
     if (live !== copy.live) replaceFile(this.files.live, live);
     replaceFile(this.files.installed, next);
   }
 
   /** Applies the temporary overrides to the working copy of a node that is about to start. */
-  applyOverrides(overrides: TemporaryOverrides): void {
+  applyOverrides(overrides: TemporaryConfigOverrides): void {
     const conf = readNonEmptyText(this.files.live);
     if (conf === null) return;
-    const next = applyTemporaryOverrides(this.topology, this.node, conf, overrides);
+    const next = applyTemporaryConfigOverrides(this.topology, this.node, conf, overrides);
     if (next !== conf) replaceFile(this.files.live, next);
   }
 
@@ -101,7 +101,7 @@ export class LocalWorkingCopy {
     const next = this.renderTemplate();
     replaceFile(
       this.files.live,
-      buildResetConfig(this.topology, this.node, this.read(), next, initialMaster),
+      buildConfigWithRoleReset(this.topology, this.node, this.read(), next, initialMaster),
     );
     replaceFile(this.files.installed, next);
   }
@@ -154,10 +154,10 @@ export class LocalWorkingCopy {
         ? renderRedisConf(topology, node, { paths: "absolute" })
         : renderSentinelConf(topology, node, { paths: "absolute" });
     const localLines = [formatDirective("logfile", [context.paths.log(node.id)])];
-    return buildWorkingTemplate(topology, node, rendered, localLines, context.secrets);
+    return buildWorkingConfigTemplate(topology, node, rendered, localLines, context.secrets);
   }
 
-  private read(): WorkingCopy {
+  private read(): WorkingConfig {
     return {
       live: readNonEmptyText(this.files.live),
       appliedTemplate: readNonEmptyText(this.files.installed),

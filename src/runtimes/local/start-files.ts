@@ -2,21 +2,21 @@ import { rmSync } from "node:fs";
 import type { ClusterNode, NodeId, Topology } from "../../config/topology.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../state/state-records.ts";
-import type { AccessMigrationHost } from "../runtime.ts";
+import type { RuntimeAccessMigrator } from "../runtime.ts";
 import type { Secrets } from "../credentials.ts";
-import { explainProxyBindChange } from "../host/address-changes.ts";
+import { explainProxyBindMigrationBlocker } from "../host/address-changes.ts";
 import { requireRedisBinaries, getEnvWithBinariesPath, type RedisBinaries } from "../host/binaries.ts";
 import { replaceFile } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { withPrecomputedSettings, startRecoveryProcess } from "../host/access-migration-helpers.ts";
-import { readStateMarker } from "../../state/state-marker.ts";
+import { withPendingMigrationCache, startRecoveryProcess } from "../host/access-migration-helpers.ts";
+import { readStateDirMarker } from "../../state/state-marker.ts";
 import { installStartScript } from "./spawn-start-script.ts";
-import { LocalWorkingCopy, type WorkingCopyContext } from "./local-working-copy.ts";
+import { LocalWorkingConfig, type WorkingConfigContext } from "./local-working-copy.ts";
 import { buildNodeStartEnv, buildTlsEnv, renderShellVariables } from "../../render/node-start-env.ts";
 import type { TlsFiles } from "../../config/settings/security-settings.ts";
 
 /** The cluster's settings, secrets and store, from which the start files are written. */
-interface StartSetup extends WorkingCopyContext {
+interface StartSetup extends WorkingConfigContext {
   secrets: Secrets;
   store: Pick<ClusterStore, "read">;
 }
@@ -39,19 +39,19 @@ export async function writeStartFiles(setup: StartSetup, node: ClusterNode): Pro
 }
 
 /** Creates the access migration support for nodes that run as local processes. */
-export function createLocalAccessMigration(
+export function createLocalAccessMigrator(
   setup: StartSetup,
   getNode: (id: NodeId) => ClusterNode,
-  { getPendingMigration, finish }: Pick<AccessMigrationHost, "getPendingMigration" | "finish">,
-): AccessMigrationHost {
+  { getPendingMigration, finish }: Pick<RuntimeAccessMigrator, "getPendingMigration" | "finish">,
+): RuntimeAccessMigrator {
   const { topology, paths } = setup;
   return {
-    findBlocker: async () => explainProxyBindChange(topology, readStateMarker(paths)),
+    findBlocker: async () => explainProxyBindMigrationBlocker(topology, readStateDirMarker(paths)),
     startRecoveryProcess: (options) => startRecoveryProcess(topology, paths, options),
-    ...withPrecomputedSettings(getPendingMigration),
-    begin: async (id) => new LocalWorkingCopy(setup, getNode(id)).expectMasterAddressChange(),
+    ...withPendingMigrationCache(getPendingMigration),
+    begin: async (id) => new LocalWorkingConfig(setup, getNode(id)).expectMasterAddressChange(),
     markApplied: async (id, changes) => {
-      new LocalWorkingCopy(setup, getNode(id)).markAppliedWithAddresses(changes);
+      new LocalWorkingConfig(setup, getNode(id)).markAppliedWithAddresses(changes);
       await writeStartFiles(setup, getNode(id));
     },
     finish,

@@ -53,7 +53,7 @@ export class TemporaryCluster {
  *
  * @returns false if mounting is not possible; it requires Linux and root
  */
-export function mountSmallDisk(dir: string, megabytes: number): boolean {
+export function mountSmallTmpfs(dir: string, megabytes: number): boolean {
   if (process.platform !== "linux" || process.getuid?.() !== 0) return false;
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   const options = ["-t", "tmpfs", "-o", `size=${megabytes}m,mode=700`, "vedette-sandbox", dir];

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import {
   findAofWriteError,
   findAuxServiceError,
-  findCorruptDataFiles,
+  findCorruptFilesInAuxServiceLog,
   describeExitReason,
   findReplicationError,
   findRdbSaveError,
@@ -270,5 +270,5 @@ it.each([
     [],
   ],
 ])("lists the corrupt data files, if any, for the log line %s", (line, expected) => {
-  expect(findCorruptDataFiles(parseLines([line, ""]))).toEqual(expected);
+  expect(findCorruptFilesInAuxServiceLog(parseLines([line, ""]))).toEqual(expected);
 });

@@ -34,7 +34,7 @@ const LINK_RESET_PATTERN =
   /^oO0OoO0OoO0Oo|^starts as |^Full resync from master|^MASTER <-> REPLICA sync: (?:receiving|Fin|Succ|Master accepted)/;
 
 /** The reason that a server logged for exiting. */
-export interface ExitReason {
+export interface LoggedExitReason {
   message: string;
   /** The configuration line that the server rejected, as it printed it; null for other errors. */
   configLine: string | null;
@@ -49,7 +49,7 @@ export interface ExitReason {
  * @param lines the last lines of the node's log
  */
 export function describeExitReason(lines: readonly LogLine[]): string | null {
-  const reason = findExitReason(lines);
+  const reason = findLoggedExitReason(lines);
   if (reason === null) return null;
   return reason.configLine === null
     ? reason.message
@@ -60,7 +60,7 @@ export function describeExitReason(lines: readonly LogLine[]): string | null {
  * Finds the logged reason for an exit like `describeExitReason`, but returns the rejected configuration line
  * separately.
  */
-export function findExitReason(lines: readonly LogLine[]): ExitReason | null {
+export function findLoggedExitReason(lines: readonly LogLine[]): LoggedExitReason | null {
   const last = lines.at(-1)?.message ?? "";
   if (PRE_START_ERROR.test(last)) return { message: shortenMessage(last), configLine: null };
   const startIndex = lines.findLastIndex(
@@ -99,7 +99,7 @@ export function findAuxServiceError(lines: readonly LogLine[]): string | null {
  * Prometheus names the block or file. Alertmanager does not say which of its two files is corrupt, so both
  * are returned.
  */
-export function findCorruptDataFiles(lines: readonly LogLine[]): string[] {
+export function findCorruptFilesInAuxServiceLog(lines: readonly LogLine[]): string[] {
   const last = lines.findLast(({ message }) => message.trim() !== "")?.message ?? "";
   if (!/\b(?:caller|source)=main\.go/.test(last) || !/\blevel=error/i.test(last)) return [];
   const blocks = [...last.matchAll(/\bcorrupted block ([0-9A-Z]{26})\b/g)].map(([, block = ""]) => block);
@@ -138,7 +138,7 @@ function findLastWarning(lines: readonly LogLine[], topic: RegExp): string | nul
  * Parses the lines after `*** FATAL …`: the line number, the directive (`>>> 'maxmemory x'`) and the reason
  * (`argument must be a memory value`).
  */
-function parseConfigError(lines: readonly LogLine[]): ExitReason {
+function parseConfigError(lines: readonly LogLine[]): LoggedExitReason {
   const [, directive = "", reason = ""] = lines.map(({ message }) => message.trim());
   return {
     message: shortenMessage(reason.replace(/\.$/, "")),

@@ -18,7 +18,7 @@ type ReadLog = (node: NodeId, container: string, since: string) => Promise<strin
 /**
  * Mirrors container logs to temporary files for log readers. The files are deleted when this process exits.
  */
-export class LogMirrors {
+export class ContainerLogMirrors {
   private dir: string | null = null;
   private readonly mirrors = new Map<string, Mirror>();
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { findNotificationFailures } from "./notification-failures.ts";
+import { findAlertNotificationFailures } from "./notification-failures.ts";
 import { parseLogLine } from "./log-lines.ts";
 
 /** Log format of Alertmanager 0.25. */
@@ -9,7 +9,7 @@ const GIVEN_UP = String.raw`ts=2026-12-21T15:21:10.541Z caller=dispatch.go:352 l
 const NEWER = String.raw`time=2026-12-21T15:21:00.546Z level=WARN source=notify.go:872 msg="Notify attempt failed, will retry later" component=dispatcher receiver=test integration=slack[0] aggrGroup="{}:{id=\"7\"}" attempts=1 err="Post \"<redacted>\": EOF"`;
 
 const listFailures = (lines: readonly string[], receiver?: string) => [
-  ...findNotificationFailures(
+  ...findAlertNotificationFailures(
     lines.map((text) => parseLogLine("redis-alertmanager", text, null)),
     receiver,
   ),

@@ -1,7 +1,7 @@
 import type { LogLine } from "./log-lines.ts";
 
 /** The reason why Alertmanager could not deliver a notification. */
-export interface NotificationFailure {
+export interface AlertNotificationFailure {
   reason: string;
   /** True if Alertmanager has given up on this notification; otherwise a retry may still deliver it. */
   final: boolean;
@@ -20,11 +20,11 @@ const RETRY_CANCELED =
  *
  * @param receiver if set, only notifications to this receiver count
  */
-export function findNotificationFailures(
+export function findAlertNotificationFailures(
   lines: readonly LogLine[],
   receiver: string | null = null,
-): Map<string, NotificationFailure> {
-  const failures = new Map<string, NotificationFailure>();
+): Map<string, AlertNotificationFailure> {
+  const failures = new Map<string, AlertNotificationFailure>();
   for (const { message } of lines) {
     const error = (ERROR_FIELD.exec(message)?.[1] ?? "").replaceAll(/\\(.)/g, "$1");
     const attempt = FAILED_ATTEMPT.exec(message);

@@ -1,9 +1,13 @@
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { listAllNodes, type NodeId } from "../../config/topology.ts";
-import { NO_DATA_ACCESS, type NodeData } from "../node-data.ts";
+import { NO_DATA_FILE_MANAGER, type NodeDataFileManager } from "../node-data.ts";
 import { RemoteRuntime } from "../remote-runtime.ts";
-import { createEmptyRedisRecord, createEmptySentinelRecord, type NodeRecords } from "../node-records.ts";
+import {
+  createEmptyRedisOnDiskState,
+  createEmptySentinelOnDiskState,
+  type ClusterOnDiskState,
+} from "../node-records.ts";
 import type { Runtime } from "../runtime.ts";
 import { readReplicationPositions } from "../host/supervisor-records.ts";
 
@@ -22,7 +26,7 @@ const refuse = async (): Promise<never> => {
  */
 export class WatchOnlyRuntime extends RemoteRuntime implements Runtime {
   readonly autoRestarts: Runtime["autoRestarts"] = true;
-  readonly data: NodeData = NO_DATA_ACCESS;
+  readonly data: NodeDataFileManager = NO_DATA_FILE_MANAGER;
 
   /**
    * The supervisor takes a restart hold only for a fast failover, which requires a process exit that this
@@ -52,11 +56,11 @@ export class WatchOnlyRuntime extends RemoteRuntime implements Runtime {
     }));
   }
 
-  async readRecords(): Promise<NodeRecords> {
+  async readRecords(): Promise<ClusterOnDiskState> {
     const { redis, sentinel } = this.topology;
     return {
-      redis: redis.nodes.map(({ id }) => createEmptyRedisRecord(id)),
-      sentinels: sentinel.nodes.map(({ id }) => createEmptySentinelRecord(id)),
+      redis: redis.nodes.map(({ id }) => createEmptyRedisOnDiskState(id)),
+      sentinels: sentinel.nodes.map(({ id }) => createEmptySentinelOnDiskState(id)),
       positions: readReplicationPositions(this.paths),
     };
   }

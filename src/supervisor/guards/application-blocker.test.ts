@@ -4,9 +4,9 @@ import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import type { Context } from "../../engine/context.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
-import { APPLICATION_OVERLOAD_RECORD, DATA_NODE_BLOCK_RECORD } from "../../state/state-records.ts";
-import { ApplicationBlocker } from "./application-blocker.ts";
-import { OverloadRecorder } from "./overload-recorder.ts";
+import { APPLICATION_OVERLOAD_RECORD, APP_USER_DATA_NODE_BLOCK_RECORD } from "../../state/state-records.ts";
+import { DataNodeApplicationBlocker } from "./application-blocker.ts";
+import { ApplicationOverloadRecorder } from "./overload-recorder.ts";
 
 const { topology: defaults, snapshot: healthy } = buildDefaultCluster();
 const unreachable = {
@@ -42,7 +42,7 @@ async function setUpBlocker(restrictApplication = true) {
     report: () => {},
   } as unknown as Context;
   return {
-    blocker: new ApplicationBlocker(ctx, new OverloadRecorder(ctx)),
+    blocker: new DataNodeApplicationBlocker(ctx, new ApplicationOverloadRecorder(ctx)),
     store,
     aclCommands,
     stop: () => server.stop(),
@@ -53,7 +53,7 @@ it("blocks the application on nodes killed while there was no master, until a ma
   const { blocker, store, aclCommands, stop } = await setUpBlocker();
   await blocker.onNodesKilled(["redis-master"], unreachable);
   await blocker.onNodesKilled(["redis-slave-1"], unreachable);
-  expect(await store.read(DATA_NODE_BLOCK_RECORD)).toEqual({
+  expect(await store.read(APP_USER_DATA_NODE_BLOCK_RECORD)).toEqual({
     since: 1,
     nodes: ["redis-master", "redis-slave-1"],
   });
@@ -63,21 +63,21 @@ it("blocks the application on nodes killed while there was no master, until a ma
   expect(aclCommands).toEqual([]);
   await blocker.onSnapshot(healthy);
   expect(aclCommands).toEqual(["SETUSER app on", "SETUSER app on"]);
-  expect(await store.read(DATA_NODE_BLOCK_RECORD)).toBeNull();
+  expect(await store.read(APP_USER_DATA_NODE_BLOCK_RECORD)).toBeNull();
   await stop();
 });
 
 it("does not block the application if there is a master", async () => {
   const { blocker, store, stop } = await setUpBlocker();
   await blocker.onNodesKilled(["redis-slave-1"], healthy);
-  expect(await store.read(DATA_NODE_BLOCK_RECORD)).toBeNull();
+  expect(await store.read(APP_USER_DATA_NODE_BLOCK_RECORD)).toBeNull();
   await stop();
 });
 
 it("records the overload and does not block the application when restrictApplication is off", async () => {
   const { blocker, store, stop } = await setUpBlocker(false);
   await blocker.onNodesKilled(["redis-master"], unreachable);
-  expect(await store.read(DATA_NODE_BLOCK_RECORD)).toBeNull();
+  expect(await store.read(APP_USER_DATA_NODE_BLOCK_RECORD)).toBeNull();
   expect(await store.read(APPLICATION_OVERLOAD_RECORD)).toEqual([
     { cause: "blocked-nodes", node: null, at: 1 },
   ]);
@@ -86,7 +86,7 @@ it("records the overload and does not block the application when restrictApplica
 
 it("lifts an existing block after restrictApplication is turned off", async () => {
   const { blocker, store, aclCommands, stop } = await setUpBlocker(false);
-  await store.write(DATA_NODE_BLOCK_RECORD, { since: 1, nodes: ["redis-master"] });
+  await store.write(APP_USER_DATA_NODE_BLOCK_RECORD, { since: 1, nodes: ["redis-master"] });
   await blocker.onSnapshot(healthy);
   expect(aclCommands).toEqual(["SETUSER app on"]);
   await stop();

@@ -2,11 +2,11 @@ import { listConvergenceIssues } from "../../cluster/convergence.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { isWritableMaster, hasMaster } from "../../cluster/cluster-view.ts";
 import { appendHistory, type Context } from "../../engine/context.ts";
-import { DATA_NODE_BLOCK_RECORD } from "../../state/state-records.ts";
+import { APP_USER_DATA_NODE_BLOCK_RECORD } from "../../state/state-records.ts";
 import type { NodeId } from "../../config/topology.ts";
-import { BackgroundTask } from "../../engine/background-task.ts";
+import { NonOverlappingTaskRunner } from "../../engine/background-task.ts";
 import { addApplicationAclRule } from "../live-config.ts";
-import type { OverloadRecorder } from "./overload-recorder.ts";
+import type { ApplicationOverloadRecorder } from "./overload-recorder.ts";
 
 /**
  * How long to wait for a healthy cluster before unblocking the application anyway, in ms. The replicas' full
@@ -24,16 +24,16 @@ const HEALTHY_TIMEOUT_MS = 15_000;
  * Without `supervisor.restrictApplication: on`, only records the overload. An existing block is lifted
  * regardless of that setting.
  */
-export class ApplicationBlocker {
+export class DataNodeApplicationBlocker {
   /** Since when a master has accepted writes (monotonic ms); null if none does. */
   private masterSince: number | null = null;
-  private readonly unblockTask = new BackgroundTask((reason) =>
+  private readonly unblockTask = new NonOverlappingTaskRunner((reason) =>
     this.ctx.report(`could not unblock the application user: ${reason}`),
   );
 
   constructor(
     private readonly ctx: Context,
-    private readonly overloads: OverloadRecorder,
+    private readonly overloads: ApplicationOverloadRecorder,
   ) {}
 
   /** Called before hung nodes are killed. Blocks the application on them if the cluster has no master. */
@@ -41,9 +41,9 @@ export class ApplicationBlocker {
     const { clock, runtime, topology, report } = this.ctx;
     if (topology.security.auth !== "acl" || hasMaster(snapshot)) return;
     if (!topology.supervisor.restrictApplication) return this.overloads.record("blocked-nodes");
-    const before = await runtime.store.read(DATA_NODE_BLOCK_RECORD);
+    const before = await runtime.store.read(APP_USER_DATA_NODE_BLOCK_RECORD);
     const all = [...new Set([...(before?.nodes ?? []), ...nodes])];
-    await runtime.store.write(DATA_NODE_BLOCK_RECORD, { since: clock.now(), nodes: all });
+    await runtime.store.write(APP_USER_DATA_NODE_BLOCK_RECORD, { since: clock.now(), nodes: all });
     if (before !== null) return;
     const cause = `user ${topology.security.application.name} is blocked until a master is available again, because its commands made all nodes unresponsive`;
     await appendHistory(this.ctx, { kind: "config", cause, by: "supervisor" });
@@ -71,7 +71,7 @@ export class ApplicationBlocker {
 
   private async unblock({ nodes }: Snapshot): Promise<void> {
     const { runtime, report } = this.ctx;
-    const block = await runtime.store.read(DATA_NODE_BLOCK_RECORD);
+    const block = await runtime.store.read(APP_USER_DATA_NODE_BLOCK_RECORD);
     if (block === null) return;
     const responsive = block.nodes.filter((id) =>
       nodes.some(({ node, state }) => node === id && state === "up"),
@@ -85,7 +85,7 @@ export class ApplicationBlocker {
     report(`unblocked the application user on ${unblocked.join(", ")}`);
     const remaining = block.nodes.filter((id) => !unblocked.includes(id));
     await runtime.store.write(
-      DATA_NODE_BLOCK_RECORD,
+      APP_USER_DATA_NODE_BLOCK_RECORD,
       remaining.length === 0 ? null : { ...block, nodes: remaining },
     );
   }

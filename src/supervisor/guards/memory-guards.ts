@@ -1,10 +1,10 @@
 import { hasLargeScriptCache } from "../../cluster/checks/application-load-checks.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError } from "../../base/errors.ts";
-import { withNode, queryNode, type Context } from "../../engine/context.ts";
+import { withNodeConnection, queryNode, type Context } from "../../engine/context.ts";
 import type { NodeId, SentinelNode } from "../../config/topology.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
-import type { OverloadRecorder } from "./overload-recorder.ts";
+import type { ApplicationOverloadRecorder } from "./overload-recorder.ts";
 
 /**
  * Flushes the script cache of each node on which it has grown too large.
@@ -57,7 +57,7 @@ export class SentinelMemoryGuard {
 
   constructor(
     private readonly ctx: Context,
-    private readonly overloads: OverloadRecorder,
+    private readonly overloads: ApplicationOverloadRecorder,
   ) {}
 
   async onSnapshot(): Promise<void> {
@@ -80,7 +80,7 @@ export class SentinelMemoryGuard {
     this.lastDisconnectAt.set(id, now);
     try {
       const kill = (redis: RedisConnection) => redis.call("CLIENT", "KILL", "TYPE", "pubsub", "USER", name);
-      const killed = await withNode(this.ctx, id, kill, CLIENT_KILL_TIMEOUT_MS);
+      const killed = await withNodeConnection(this.ctx, id, kill, CLIENT_KILL_TIMEOUT_MS);
       report(
         `${id}: memory usage exceeds 512 MB; closed ${String(killed)} Pub/Sub connections of user ${name}`,
       );

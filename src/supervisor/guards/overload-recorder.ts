@@ -9,7 +9,7 @@ import type { NodeId } from "../../config/topology.ts";
  * Records an overload that only the supervisor can detect, so that every interface reports the same finding. It takes the place of
  * the automatic action while `supervisor.restrictApplication` is off.
  */
-export class OverloadRecorder {
+export class ApplicationOverloadRecorder {
   /** Serializes updates: all causes share one state record. */
   private queue: Promise<void> = Promise.resolve();
 

@@ -6,11 +6,11 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
 import { ConnectionPool } from "../../redis/connection-pool.ts";
-import { APPLICATION_OVERLOAD_RECORD, SENTINEL_BLOCK_RECORD } from "../../state/state-records.ts";
+import { APPLICATION_OVERLOAD_RECORD, APP_USER_SENTINEL_BLOCK_RECORD } from "../../state/state-records.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { flushLargeScriptCaches, SentinelMemoryGuard } from "./memory-guards.ts";
-import { OverloadRecorder } from "./overload-recorder.ts";
-import { SentinelAccessBlocker } from "./sentinel-access-blocker.ts";
+import { ApplicationOverloadRecorder } from "./overload-recorder.ts";
+import { SentinelApplicationBlocker } from "./sentinel-access-blocker.ts";
 import { ConnectionSlotGuard } from "./connection-slot-guard.ts";
 
 const ENABLED = "supervisor: { restrictApplication: on }";
@@ -39,7 +39,7 @@ async function setUp(yaml: string, clientUser = "app") {
   const clock = { time: 1, monotonic: () => 0, now: () => clock.time, sleep: async () => {} };
   const runtime = { store, getUsage: async () => ({ memoryBytes: 2 ** 30 }) };
   const ctx = { topology, clock, access: NO_CREDENTIALS, runtime, report: () => {} } as unknown as Context;
-  const blocker = new SentinelAccessBlocker(ctx);
+  const blocker = new SentinelApplicationBlocker(ctx);
   onTestFinished(() => (blocker.close(), pool.close(), server.stop()));
   return { ctx, pool, blocker, store, clock, changes };
 }
@@ -68,7 +68,7 @@ describe.each<[string, string, (fixture: Fixture) => Promise<void>]>([
   [
     "a Sentinel that uses too much memory",
     "CLIENT KILL TYPE pubsub USER app",
-    ({ ctx }) => new SentinelMemoryGuard(ctx, new OverloadRecorder(ctx)).onSnapshot(),
+    ({ ctx }) => new SentinelMemoryGuard(ctx, new ApplicationOverloadRecorder(ctx)).onSnapshot(),
   ],
   ["flooded Sentinels", "ACL SETUSER app off", ({ blocker }) => blocker.onSnapshot(flooded)],
   [
@@ -81,7 +81,7 @@ describe.each<[string, string, (fixture: Fixture) => Promise<void>]>([
     const fixture = await setUp("");
     await supervise(fixture);
     expect(fixture.changes).toEqual([]);
-    expect(await fixture.store.read(SENTINEL_BLOCK_RECORD)).toBeNull();
+    expect(await fixture.store.read(APP_USER_SENTINEL_BLOCK_RECORD)).toBeNull();
   });
 
   it(`sends ${command} when restrictApplication is on`, async () => {
@@ -93,7 +93,7 @@ describe.each<[string, string, (fixture: Fixture) => Promise<void>]>([
 
 it("lifts an existing block at the Sentinels after restrictApplication is turned off", async () => {
   const { blocker, store, changes } = await setUp("");
-  await store.write(SENTINEL_BLOCK_RECORD, { since: 1, sentinels: ["redis-sentinel-1"] });
+  await store.write(APP_USER_SENTINEL_BLOCK_RECORD, { since: 1, sentinels: ["redis-sentinel-1"] });
   await blocker.onSnapshot(healthy);
   expect(changes).toEqual(["ACL SETUSER app on"]);
 });
@@ -120,7 +120,7 @@ it("closes unauthenticated connections by default, except while the application 
 
 it("records each large Sentinel once, and updates the record while the overload continues", async () => {
   const { ctx, store, clock } = await setUp("");
-  const guard = new SentinelMemoryGuard(ctx, new OverloadRecorder(ctx));
+  const guard = new SentinelMemoryGuard(ctx, new ApplicationOverloadRecorder(ctx));
   const recordAt = async (time: number) => {
     clock.time = time;
     await guard.onSnapshot();

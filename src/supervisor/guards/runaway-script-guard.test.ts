@@ -8,7 +8,7 @@ import { ConnectionPool } from "../../redis/connection-pool.ts";
 import { APPLICATION_OVERLOAD_RECORD, SCRIPTS_DISABLED_RECORD } from "../../state/state-records.ts";
 import { getConnectTarget } from "../../config/topology.ts";
 import { RunawayScriptGuard } from "./runaway-script-guard.ts";
-import { OverloadRecorder } from "./overload-recorder.ts";
+import { ApplicationOverloadRecorder } from "./overload-recorder.ts";
 
 const { topology: defaults, snapshot: healthy } = buildDefaultCluster();
 const unreachable = { nodes: healthy.nodes.map((node) => ({ ...node, state: "unreachable" as const })) };
@@ -40,7 +40,7 @@ async function setUpGuard(restrictApplication = true) {
     runtime: { store },
     report: () => {},
   } as unknown as Context;
-  const scripts = new RunawayScriptGuard(ctx, pool, new OverloadRecorder(ctx));
+  const scripts = new RunawayScriptGuard(ctx, pool, new ApplicationOverloadRecorder(ctx));
   await scripts.onSnapshot(healthy);
   kills = 1;
   const isConnectionPooled = async () =>

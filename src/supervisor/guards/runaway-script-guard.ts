@@ -6,7 +6,7 @@ import { DENY_SCRIPTING_RULE } from "../../runtimes/temporary-overrides.ts";
 import { SCRIPTS_DISABLED_RECORD } from "../../state/state-records.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { addApplicationAclRule } from "../live-config.ts";
-import type { OverloadRecorder } from "./overload-recorder.ts";
+import type { ApplicationOverloadRecorder } from "./overload-recorder.ts";
 
 /**
  * Number of script kills within `KILL_WINDOW_MS` that revokes the application's scripting permission. One
@@ -50,7 +50,7 @@ export class RunawayScriptGuard {
   constructor(
     private readonly ctx: Context,
     private readonly pool: ConnectionPool,
-    private readonly overloads: OverloadRecorder,
+    private readonly overloads: ApplicationOverloadRecorder,
   ) {}
 
   /** Called before hung nodes are killed. Counts a script kill for each one that was busy in a script. */
@@ -84,7 +84,7 @@ export class RunawayScriptGuard {
   private async reconcile(responsive: readonly RedisStatus[]): Promise<void> {
     try {
       // A node that is unreachable again gets the rule when it responds, or from its configuration at its
-      // next start (`applyTemporaryOverrides`).
+      // next start (`applyTemporaryConfigOverrides`).
       await Promise.allSettled(responsive.map((status) => this.pollKillCount(status)));
       const scriptsDenied = await this.areScriptsDenied();
       await Promise.allSettled(responsive.map(({ node }) => this.applyToNode(node, scriptsDenied)));

@@ -4,10 +4,10 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { ConnectionPool } from "../../redis/connection-pool.ts";
-import { SENTINEL_BLOCK_RECORD, type SentinelBlock } from "../../state/state-records.ts";
+import { APP_USER_SENTINEL_BLOCK_RECORD, type AppUserBlockOnSentinels } from "../../state/state-records.ts";
 import { getConnectTarget, type NodeId, type SentinelNode } from "../../config/topology.ts";
 import { areSentinelsStalled } from "../../cluster/failover-readiness.ts";
-import { BackgroundTask } from "../../engine/background-task.ts";
+import { NonOverlappingTaskRunner } from "../../engine/background-task.ts";
 
 /**
  * Timeout for commands to an overloaded Sentinel, in ms. It first processes everything that its other clients
@@ -25,7 +25,7 @@ const STOP_TIMEOUT_MS = 5_000;
  * Blocking requires `supervisor.restrictApplication: on`. An existing block is lifted regardless of that
  * setting.
  */
-export class SentinelAccessBlocker {
+export class SentinelApplicationBlocker {
   /**
    * Connections opened in advance, because a busy Sentinel needs three event loop rounds to set up a new one.
    */
@@ -36,8 +36,8 @@ export class SentinelAccessBlocker {
    * Separate tasks, because both can outlast an observation interval and blocking must not delay unblocking.
    * They share one connection per Sentinel, so the last command wins.
    */
-  private readonly blockTask = new BackgroundTask(this.reportError);
-  private readonly unblockTask = new BackgroundTask(this.reportError);
+  private readonly blockTask = new NonOverlappingTaskRunner(this.reportError);
+  private readonly unblockTask = new NonOverlappingTaskRunner(this.reportError);
   /** Since when the cluster has had no master (monotonic ms); null while it has one. */
   private masterlessSince: number | null = null;
   private readonly lastRestartAt = new Map<NodeId, number>();
@@ -53,7 +53,7 @@ export class SentinelAccessBlocker {
     const { restrictApplication } = topology.supervisor;
     const canAct =
       restrictApplication && getActiveOperation(snapshot.operation) === null && snapshot.pause === null;
-    const block = await runtime.store.read(SENTINEL_BLOCK_RECORD);
+    const block = await runtime.store.read(APP_USER_SENTINEL_BLOCK_RECORD);
     if (canAct && areSentinelsStalled(topology, snapshot, masterlessMs))
       return this.blockTask.run(() => this.block(snapshot, block));
     if (block !== null && this.shouldUnblock(snapshot, block))
@@ -68,7 +68,7 @@ export class SentinelAccessBlocker {
     this.pool.close();
   }
 
-  private shouldUnblock(snapshot: Snapshot, { since }: SentinelBlock): boolean {
+  private shouldUnblock(snapshot: Snapshot, { since }: AppUserBlockOnSentinels): boolean {
     const { clock, topology } = this.ctx;
     const master = snapshot.nodes.find(({ node }) => node === snapshot.master?.node);
     if (master?.state === "up" && master.role === "master") return true;
@@ -78,12 +78,12 @@ export class SentinelAccessBlocker {
     return blockedMs < 0 || blockedMs > downAfterMs + 3 * failoverTimeoutMs;
   }
 
-  private async block(snapshot: Snapshot, before: SentinelBlock | null): Promise<void> {
+  private async block(snapshot: Snapshot, before: AppUserBlockOnSentinels | null): Promise<void> {
     const { topology, clock, runtime, report } = this.ctx;
     const { nodes } = topology.sentinel;
     if (before === null || this.shouldUnblock(snapshot, before) || this.unblockTask.isRunning) {
       const record = { since: clock.now(), sentinels: nodes.map(({ id }) => id) };
-      await runtime.store.write(SENTINEL_BLOCK_RECORD, record, { synced: false });
+      await runtime.store.write(APP_USER_SENTINEL_BLOCK_RECORD, record, { synced: false });
       report(
         "there is no master and the Sentinels are too overloaded to fail over; blocking the application user on the Sentinels",
       );
@@ -117,7 +117,7 @@ export class SentinelAccessBlocker {
 
   /**
    * Restarts the Sentinels that did not process the block in time. They keep their state and start with the
-   * application disabled (`applyTemporaryOverrides`).
+   * application disabled (`applyTemporaryConfigOverrides`).
    */
   private async restart(unresponsive: readonly NodeId[]): Promise<void> {
     const { clock, runtime, topology, report } = this.ctx;
@@ -140,7 +140,7 @@ export class SentinelAccessBlocker {
     }
   }
 
-  private async unblock({ since, sentinels }: SentinelBlock): Promise<void> {
+  private async unblock({ since, sentinels }: AppUserBlockOnSentinels): Promise<void> {
     const { topology, runtime, report } = this.ctx;
     const nodes = topology.sentinel.nodes.filter(({ id }) => sentinels.includes(id));
     const results = await Promise.allSettled(
@@ -160,11 +160,11 @@ export class SentinelAccessBlocker {
     // A Sentinel that is down stays in the record and is unblocked when it is back.
     const remaining = nodes.filter((_, index) => results[index]?.status === "rejected").map(({ id }) => id);
     // false if a new block started in the meantime
-    const isSameBlock = (await runtime.store.read(SENTINEL_BLOCK_RECORD))?.since === since;
+    const isSameBlock = (await runtime.store.read(APP_USER_SENTINEL_BLOCK_RECORD))?.since === since;
     if (remaining.length === nodes.length || !isSameBlock) return;
     report("unblocked the application user on the Sentinels");
     const record = remaining.length === 0 ? null : { since, sentinels: remaining };
-    await runtime.store.write(SENTINEL_BLOCK_RECORD, record, { synced: false });
+    await runtime.store.write(APP_USER_SENTINEL_BLOCK_RECORD, record, { synced: false });
   }
 
   private async getConnection(node: SentinelNode): Promise<RedisConnection> {

@@ -1,6 +1,6 @@
 import { pollUntil } from "../../../base/clock.ts";
-import { checkNoForeignCandidate } from "../../../cluster/preconditions.ts";
-import { createClusterView } from "../../../cluster/cluster-view.ts";
+import { checkNoPromotableForeignReplica } from "../../../cluster/preconditions.ts";
+import { createSnapshotWithTopology } from "../../../cluster/cluster-view.ts";
 import { VedetteError, describeError } from "../../../base/errors.ts";
 import type { RedisNode, NodeId } from "../../../config/topology.ts";
 import { requireNode, queryNode, type Context } from "../../context.ts";
@@ -63,7 +63,7 @@ async function tryPromotion(ctx: Context, node: RedisNode): Promise<boolean> {
   const snapshot = await observeCluster(ctx);
   if (snapshot.master?.node === node.id) return true;
   if (snapshot.nodes.find((each) => each.node === node.id)?.state !== "up") return false;
-  const refusal = checkNoForeignCandidate(createClusterView(ctx.topology, snapshot));
+  const refusal = checkNoPromotableForeignReplica(createSnapshotWithTopology(ctx.topology, snapshot));
   if (refusal !== null)
     throw new VedetteError(`promoting ${node.id}: ${refusal.reason}`, { next: refusal.next });
   const inProgress = snapshot.sentinels.some((each) => each.flags.includes("failover_in_progress"));

@@ -4,7 +4,7 @@ import type { Address } from "../../../cluster/snapshot.ts";
 import { connect, type RedisArgument, type RedisConnection } from "../../../redis/connection.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { getConnectTarget, type RedisNode, type NodeId } from "../../../config/topology.ts";
-import { QUERY_TIMEOUT_MS, withNode, type Context } from "../../context.ts";
+import { QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../context.ts";
 
 /** The `CLIENT LIST` name of the connection that is held open to demote an unresponsive master. */
 export const DEMOTION_CLIENT_NAME = "vedette-pending-demotion";
@@ -56,7 +56,7 @@ export function assertNoErrorReply(replies: readonly unknown[]): void {
  * were also waiting are killed with their connections before any is acknowledged. This needs a connection
  * that is already open: a new one is accepted one event loop iteration too late.
  */
-export class PendingDemotion {
+export class FrozenMasterDemoter {
   private connection: RedisConnection | null = null;
   private fenced = false;
 
@@ -155,5 +155,5 @@ export async function setReplicationSource(ctx: Context, id: NodeId, master: Add
     master === null
       ? [["REPLICAOF", "NO", "ONE"] as const, ["CONFIG", "REWRITE"] as const]
       : buildDemotionCommands(master, true);
-  assertNoErrorReply(await withNode(ctx, id, (redis) => redis.callPipelined([...commands])));
+  assertNoErrorReply(await withNodeConnection(ctx, id, (redis) => redis.callPipelined([...commands])));
 }

@@ -1,6 +1,6 @@
 import { describeError } from "../../../base/errors.ts";
 import type { ClusterNode, RedisNode } from "../../../config/topology.ts";
-import { withNode, connectNode, type Context } from "../../context.ts";
+import { withNodeConnection, connectNode, type Context } from "../../context.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
 
 /**
@@ -10,7 +10,7 @@ import type { RedisConnection } from "../../../redis/connection.ts";
 export const FAILOVER_COMMAND_TIMEOUT_MS = 500;
 
 /** The leader Sentinel's failover decision, and the replicas that still have to be reconfigured. */
-export interface FailoverDecision {
+export interface LeaderSentinelPromotion {
   leader: ClusterNode;
   leaderRunId: string;
   epoch: number;
@@ -26,7 +26,7 @@ export interface FailoverDecision {
  */
 export async function propagateFailover(
   ctx: Context,
-  { leader, leaderRunId, epoch, promoted, otherReplicas }: FailoverDecision,
+  { leader, leaderRunId, epoch, promoted, otherReplicas }: LeaderSentinelPromotion,
 ): Promise<void> {
   const { host, port } = promoted;
   const hello = [leader.host, leader.port, leaderRunId, epoch, ctx.topology.name, host, port, epoch].join(
@@ -53,7 +53,12 @@ async function sendBestEffort(
   commands: [string, ...string[]][],
 ): Promise<void> {
   try {
-    await withNode(ctx, node, (redis) => redis.callPipelined(commands), FAILOVER_COMMAND_TIMEOUT_MS);
+    await withNodeConnection(
+      ctx,
+      node,
+      (redis) => redis.callPipelined(commands),
+      FAILOVER_COMMAND_TIMEOUT_MS,
+    );
   } catch (error) {
     ctx.report(`could not notify ${node.id} of the failover: ${describeError(error)}`);
   }

@@ -1,9 +1,9 @@
 import { pollUntil } from "../../../base/clock.ts";
-import { evaluateSentinelChoice } from "../../../cluster/failover-candidates.ts";
+import { evaluateSentinelReplicaChoice } from "../../../cluster/failover-candidates.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../config/topology.ts";
-import { withNode, type Context } from "../../context.ts";
+import { withNodeConnection, type Context } from "../../context.ts";
 import { observeWithoutLogs } from "../../observe-cluster.ts";
 import { FAILOVER_COMMAND_TIMEOUT_MS } from "./propagate-failover.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
@@ -26,7 +26,7 @@ const REFRESH_TIMEOUT_MS = 1_500;
  * @returns the snapshot in which the Sentinel's choice is good (`initial` if no poll was needed), or null if
  *   it may still choose badly
  */
-export async function refreshReplicaInfo(
+export async function forceSentinelToPollReplicas(
   ctx: Context,
   sentinel: NodeId,
   initial: Snapshot,
@@ -40,7 +40,7 @@ export async function refreshReplicaInfo(
         next = null;
         const status = snapshot.sentinels.find((each) => each.node === sentinel);
         if (status?.up !== true) return null;
-        const choice = evaluateSentinelChoice(ctx.topology, status, snapshot);
+        const choice = evaluateSentinelReplicaChoice(ctx.topology, status, snapshot);
         if (choice === "stale" && !isPeriodShortened) {
           isPeriodShortened = true;
           ctx.report(`${sentinel} has outdated replication offsets; refreshing them before the failover`);
@@ -61,5 +61,5 @@ export async function refreshReplicaInfo(
 
 async function setInfoPeriod(ctx: Context, sentinel: NodeId, periodMs: number): Promise<void> {
   const set = (redis: RedisConnection) => redis.call("SENTINEL", "DEBUG", "info-period", periodMs);
-  await withNode(ctx, sentinel, set, FAILOVER_COMMAND_TIMEOUT_MS);
+  await withNodeConnection(ctx, sentinel, set, FAILOVER_COMMAND_TIMEOUT_MS);
 }

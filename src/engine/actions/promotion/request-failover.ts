@@ -2,7 +2,7 @@ import { pollUntil } from "../../../base/clock.ts";
 import type { SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { isAtMaxClients } from "../../../cluster/failure-cause.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
-import { requireNode, withNode, connectNode, type Context } from "../../context.ts";
+import { requireNode, withNodeConnection, connectNode, type Context } from "../../context.ts";
 import { parseSentinelEvent } from "../../../redis/sentinel-events.ts";
 import { parseMasterAddress, parseSentinelMaster } from "../../../redis/sentinel-replies.ts";
 import type { ClusterNode, NodeId, RedisNode } from "../../../config/topology.ts";
@@ -10,7 +10,7 @@ import { RolePoller, FAILOVER_COMMAND_TIMEOUT_MS, propagateFailover } from "./pr
 import type { RedisConnection } from "../../../redis/connection.ts";
 
 /** The result of a requested failover. Durations are in ms since the request. */
-export interface PromotionResult {
+export interface RequestedFailoverResult {
   promoted: NodeId;
   epoch: number;
   /** The time of the failover request (Unix time in ms). */
@@ -55,7 +55,7 @@ export async function requestFailover(
   sentinel: NodeId,
   snapshot: Snapshot,
   hooks?: SwitchoverHooks,
-): Promise<PromotionResult> {
+): Promise<RequestedFailoverResult> {
   const startedAt = ctx.clock.monotonic();
   const requestedAt = ctx.clock.now();
   const getElapsedMs = () => Math.round(ctx.clock.monotonic() - startedAt);
@@ -162,7 +162,7 @@ async function sendFailoverCommand(
     await redis.call("SENTINEL", "FAILOVER", name);
     return String(id);
   };
-  return withNode(ctx, leader, checkAndSend, FAILOVER_COMMAND_TIMEOUT_MS);
+  return withNodeConnection(ctx, leader, checkAndSend, FAILOVER_COMMAND_TIMEOUT_MS);
 }
 
 /**

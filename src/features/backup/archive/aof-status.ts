@@ -8,9 +8,9 @@ import {
 } from "../../../redis/info.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import type { RedisNode } from "../../../config/topology.ts";
-import { SLOW_QUERY_TIMEOUT_MS, withNode, type Context } from "../../../engine/context.ts";
+import { SLOW_QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../../engine/context.ts";
 import { parseAofManifest } from "../../../redis/aof-format.ts";
-import type { ArchivePosition } from "../../../state/state-records.ts";
+import type { AofArchivePosition } from "../../../state/state-records.ts";
 import type { AofStatus } from "./chain-continuity.ts";
 
 /** The configured directory and manifest name of a node's append-only files. */
@@ -25,7 +25,7 @@ export interface AofLocation {
  * or its timestamps are disabled.
  */
 export async function readAofLocation(ctx: Context, node: RedisNode, action: string): Promise<AofLocation> {
-  return withNode(ctx, node, async (redis) => {
+  return withNodeConnection(ctx, node, async (redis) => {
     const getConfigValue = async (name: string) =>
       ((await redis.call("CONFIG", "GET", name)) as string[])[1] ?? null;
     const dir = await getConfigValue("appenddirname");
@@ -66,7 +66,7 @@ export async function readAofStatus(
   const base = listed.find(({ name }) => name === files?.base);
   if (files === null || base === undefined) return null;
   // Read the position after the files, so that a full resync in between is detected.
-  const { runId, version, position } = await withNode(ctx, node, readReplicationPosition);
+  const { runId, version, position } = await withNodeConnection(ctx, node, readReplicationPosition);
   return { runId, version, files, base, position };
 }
 
@@ -77,7 +77,7 @@ async function readReplicationPosition(
   const getField = (section: string, name: string) => info.get(section)?.get(name) ?? null;
   const { replId } = getReplicationInfo(info);
   const offset = getField("replication", "slave_read_repl_offset");
-  const position: ArchivePosition = {
+  const position: AofArchivePosition = {
     replId,
     receivedBytes: Number(getField("stats", "total_net_repl_input_bytes") ?? 0),
     offset: offset === null ? null : Number(offset),
@@ -90,7 +90,7 @@ async function readReplicationPosition(
  * Returns the previous replication ID and its last offset. `second_repl_offset` is the offset of the first
  * byte after that history (replication.c, shiftReplicationId).
  */
-function getPreviousHistory(info: ParsedInfo): ArchivePosition["before"] {
+function getPreviousHistory(info: ParsedInfo): AofArchivePosition["before"] {
   const { replId2 } = getReplicationInfo(info);
   const first = Number(info.get("replication")?.get("second_repl_offset") ?? -1);
   return replId2 === null || first < 0 ? null : { replId: replId2, offset: first - 1 };
@@ -98,7 +98,7 @@ function getPreviousHistory(info: ParsedInfo): ArchivePosition["before"] {
 
 /** Sends `BGREWRITEAOF` to a node. Returns false if another save or rewrite prevents it. */
 export async function requestAofRewrite(ctx: Context, node: RedisNode, action: string): Promise<boolean> {
-  return withNode(ctx, node, async (redis) => {
+  return withNodeConnection(ctx, node, async (redis) => {
     try {
       await redis.call("BGREWRITEAOF");
       return true;
@@ -111,7 +111,12 @@ export async function requestAofRewrite(ctx: Context, node: RedisNode, action: s
 
 /** Returns whether an AOF rewrite is running or scheduled on the node. Throws if the node is unreachable. */
 export async function isRewritePending(ctx: Context, node: RedisNode): Promise<boolean> {
-  const info = await withNode(ctx, node, (redis) => queryInfo(redis, "persistence"), SLOW_QUERY_TIMEOUT_MS);
+  const info = await withNodeConnection(
+    ctx,
+    node,
+    (redis) => queryInfo(redis, "persistence"),
+    SLOW_QUERY_TIMEOUT_MS,
+  );
   const { aofRewriteInProgress, aofRewriteScheduled } = getPersistenceInfo(info);
   return aofRewriteInProgress === true || aofRewriteScheduled === true;
 }

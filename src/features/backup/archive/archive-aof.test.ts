@@ -1,22 +1,22 @@
 import { describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
-import type { ArchivePosition } from "../../../state/state-records.ts";
+import type { AofArchivePosition } from "../../../state/state-records.ts";
 import {
-  selectNextIncrements,
-  findChainsCovering,
-  findExpiredChains,
-  parseChain,
+  selectNextIncrementalAofFiles,
+  findAofChainsCoveringTime,
+  findExpiredAofChains,
+  parseAofChainManifest,
   selectSegmentsUpTo,
   listRecoveryWindows,
   type ArchiveChain,
   type ChainSegment,
 } from "./archive-chain.ts";
 import {
-  isNextBase,
+  isNextAofBaseFile,
   isAofRewritten,
   getRecoverableUntil,
-  findReasonToCloseChain,
-  findReasonToSwitchSource,
+  findReasonToCloseAofChain,
+  findReasonToSwitchArchiveNode,
   type AofStatus,
 } from "./chain-continuity.ts";
 
@@ -54,9 +54,9 @@ const createChain = (change: Partial<ArchiveChain> = {}): ArchiveChain => ({
 
 describe("archive chains", () => {
   it("parses a valid chain manifest and rejects damaged or newer ones", () => {
-    expect(parseChain(JSON.stringify(createChain()))).toEqual(createChain());
+    expect(parseAofChainManifest(JSON.stringify(createChain()))).toEqual(createChain());
     for (const text of ["", "{}", "null", "[1]", JSON.stringify({ ...createChain(), schema: 2 })])
-      expect(() => parseChain(text)).toThrow(
+      expect(() => parseAofChainManifest(text)).toThrow(
         /the manifest is corrupted|the manifest was written by a newer Vedette/,
       );
   });
@@ -73,18 +73,20 @@ describe("archive chains", () => {
     ];
     for (const file of foreignFiles) {
       const message = "refers to a file that does not belong to this archive chain";
-      expect(() => parseChain(JSON.stringify(createChain({ base: { ...base, file } })))).toThrow(message);
-      expect(() => parseChain(JSON.stringify(createChain({ segments: [createSegment({ file })] })))).toThrow(
+      expect(() => parseAofChainManifest(JSON.stringify(createChain({ base: { ...base, file } })))).toThrow(
         message,
       );
+      expect(() =>
+        parseAofChainManifest(JSON.stringify(createChain({ segments: [createSegment({ file })] }))),
+      ).toThrow(message);
     }
-    expect(() => parseChain(JSON.stringify(createChain({ until: 1e300 })))).toThrow("corrupted");
+    expect(() => parseAofChainManifest(JSON.stringify(createChain({ until: 1e300 })))).toThrow("corrupted");
   });
 
   it("lists the chains that cover a time, with the most recent base first", () => {
     const [a, b] = [createChain({ id: "a" }), createChain({ id: "b", from: 150_000, until: 300_000 })];
     const found = [99_999, 100_000, 149_999, 160_000, 300_000, 300_001].map((time) =>
-      findChainsCovering([a, b], time).map(({ id }) => id),
+      findAofChainsCoveringTime([a, b], time).map(({ id }) => id),
     );
     expect(found).toEqual([[], ["a"], ["a"], ["b", "a"], ["b"], []]);
   });
@@ -118,19 +120,21 @@ describe("archive chains", () => {
       numbers.map((number) => `appendonly.aof.${number}.incr.aof`);
     const createChainEndingAt = (number: number) =>
       createChain({ segments: [createSegment({ aof: toIncrementNames(number)[0] ?? "" })] });
-    expect(selectNextIncrements(createChainEndingAt(9), toIncrementNames(10, 9, 8, 11, 9))).toEqual(
+    expect(selectNextIncrementalAofFiles(createChainEndingAt(9), toIncrementNames(10, 9, 8, 11, 9))).toEqual(
       toIncrementNames(9, 10, 11),
     );
-    expect(selectNextIncrements(createChainEndingAt(9), toIncrementNames(9, 11))).toEqual(
+    expect(selectNextIncrementalAofFiles(createChainEndingAt(9), toIncrementNames(9, 11))).toEqual(
       toIncrementNames(9),
     );
-    expect(selectNextIncrements(createChainEndingAt(9), toIncrementNames(11))).toEqual([]);
-    expect(selectNextIncrements(createChain(), toIncrementNames(1, 2))).toEqual(toIncrementNames(1, 2));
-    expect(selectNextIncrements(createChain(), toIncrementNames(3))).toEqual([]);
-    expect(selectNextIncrements(createChain({ first: null }), toIncrementNames(7, 8))).toEqual(
+    expect(selectNextIncrementalAofFiles(createChainEndingAt(9), toIncrementNames(11))).toEqual([]);
+    expect(selectNextIncrementalAofFiles(createChain(), toIncrementNames(1, 2))).toEqual(
+      toIncrementNames(1, 2),
+    );
+    expect(selectNextIncrementalAofFiles(createChain(), toIncrementNames(3))).toEqual([]);
+    expect(selectNextIncrementalAofFiles(createChain({ first: null }), toIncrementNames(7, 8))).toEqual(
       toIncrementNames(7, 8),
     );
-    expect(selectNextIncrements(createChain({ first: null }), [])).toEqual([]);
+    expect(selectNextIncrementalAofFiles(createChain({ first: null }), [])).toEqual([]);
   });
 
   it("reports gaps between chains and merges chains in consecutive seconds", () => {
@@ -148,7 +152,7 @@ describe("archive chains", () => {
 
   it("expires old chains once newer ones cover the retention period, but never the active or last one", () => {
     const listExpiredIds = (chains: ArchiveChain[], keepMs: number, now: number) =>
-      findExpiredChains(chains, keepMs, now).map(({ id }) => id);
+      findExpiredAofChains(chains, keepMs, now).map(({ id }) => id);
     const old = createChain({ id: "old", ended: "x", from: 0, until: 10 });
     const last = createChain({ id: "last", ended: "x", from: 10, until: 20 });
     expect(listExpiredIds([old, last], 5, 1_000)).toEqual(["old"]);
@@ -162,23 +166,23 @@ describe("archive chains", () => {
       createChain({ id: String(n), ended: n === 4 ? null : "x", from: n * day, until: (n + 1) * day }),
     );
     const getIds = (chains: ArchiveChain[]) => chains.map(({ id }) => id);
-    expect(getIds(findExpiredChains(days, 2 * day, 5 * day))).toEqual(["1"]);
-    expect(getIds(findExpiredChains(days, 2 * day, 9_999 * day))).toEqual(["2", "1"]);
+    expect(getIds(findExpiredAofChains(days, 2 * day, 5 * day))).toEqual(["1"]);
+    expect(getIds(findExpiredAofChains(days, 2 * day, 9_999 * day))).toEqual(["2", "1"]);
     const future = createChain({ id: "x", ended: "x", from: day, until: 9_999 * day });
-    expect(getIds(findExpiredChains([...days, future], 2 * day, 5 * day))).toEqual(["1"]);
-    expect(getIds(findExpiredChains([future, ...days.slice(0, 1)], 0, 9_000 * day))).toEqual([]);
+    expect(getIds(findExpiredAofChains([...days, future], 2 * day, 5 * day))).toEqual(["1"]);
+    expect(getIds(findExpiredAofChains([future, ...days.slice(0, 1)], 0, 9_000 * day))).toEqual([]);
   });
 });
 
 describe("archive source checks", () => {
-  const createPosition = (change: Partial<ArchivePosition> = {}): ArchivePosition => ({
+  const createPosition = (change: Partial<AofArchivePosition> = {}): AofArchivePosition => ({
     replId: "h1",
     receivedBytes: 1_000,
     offset: 500,
     before: null,
     ...change,
   });
-  const createAofStatus = (position: ArchivePosition, change: Partial<AofStatus> = {}): AofStatus => ({
+  const createAofStatus = (position: AofArchivePosition, change: Partial<AofStatus> = {}): AofStatus => ({
     runId: "r1",
     version: null,
     files: { base: "b", increments: ["i"] },
@@ -186,8 +190,8 @@ describe("archive source checks", () => {
     position,
     ...change,
   });
-  const getEndReason = (now: ArchivePosition, last = createPosition()) =>
-    findReasonToCloseChain(createChain(), last, createAofStatus(now));
+  const getEndReason = (now: AofArchivePosition, last = createPosition()) =>
+    findReasonToCloseAofChain(createChain(), last, createAofStatus(now));
 
   it("continues the chain while the received bytes match the increase in replication offset", () => {
     expect(getEndReason(createPosition({ receivedBytes: 1_100, offset: 600 }))).toBeNull();
@@ -221,7 +225,7 @@ describe("archive source checks", () => {
 
   it("closes the chain when the server restarts, and detects an AOF rewrite", () => {
     expect(
-      findReasonToCloseChain(
+      findReasonToCloseAofChain(
         createChain(),
         createPosition(),
         createAofStatus(createPosition(), { runId: "r2" }),
@@ -245,7 +249,10 @@ describe("archive source checks", () => {
   it("distinguishes the next base from a later one whose preceding files were missed", () => {
     const old = createChain({ base: { ...createChain().base, aof: "appendonly.aof.9.base.rdb" } });
     const isNext = (name: string) =>
-      isNextBase(old, createAofStatus(createPosition(), { base: { name, bytes: 9, modifiedAtMs: 2 } }));
+      isNextAofBaseFile(
+        old,
+        createAofStatus(createPosition(), { base: { name, bytes: 9, modifiedAtMs: 2 } }),
+      );
     expect(["9", "10", "11"].map((number) => isNext(`appendonly.aof.${number}.base.rdb`))).toEqual([
       false,
       true,
@@ -260,20 +267,20 @@ describe("archive source checks", () => {
       ...snapshot,
       nodes: snapshot.nodes.map((each) => (each.node === id ? { ...each, ...changes } : each)),
     });
-    expect(findReasonToSwitchSource(snapshot, "redis-slave-1")).toBeNull();
-    expect(findReasonToSwitchSource(snapshot, "redis-master")).toMatch(/is now the master/);
-    expect(findReasonToSwitchSource(snapshot, "redis-slave-9")).toMatch(/no longer part of the cluster/);
+    expect(findReasonToSwitchArchiveNode(snapshot, "redis-slave-1")).toBeNull();
+    expect(findReasonToSwitchArchiveNode(snapshot, "redis-master")).toMatch(/is now the master/);
+    expect(findReasonToSwitchArchiveNode(snapshot, "redis-slave-9")).toMatch(/no longer part of the cluster/);
     expect(
-      findReasonToSwitchSource(withNodeChanges("redis-slave-1", { state: "down" }), "redis-slave-1"),
+      findReasonToSwitchArchiveNode(withNodeChanges("redis-slave-1", { state: "down" }), "redis-slave-1"),
     ).toMatch(/not responding/);
     expect(
-      findReasonToSwitchSource(withNodeChanges("redis-slave-1", { link: "down" }), "redis-slave-1"),
+      findReasonToSwitchArchiveNode(withNodeChanges("redis-slave-1", { link: "down" }), "redis-slave-1"),
     ).toMatch(/disconnected from its master/);
     const allLinksDown = {
       ...snapshot,
       nodes: snapshot.nodes.map((each) => ({ ...each, link: "down" as const })),
     };
-    expect(findReasonToSwitchSource(allLinksDown, "redis-slave-1")).toBeNull();
+    expect(findReasonToSwitchArchiveNode(allLinksDown, "redis-slave-1")).toBeNull();
   });
 
   it("covers up to the observation time on a connected node, otherwise up to its last command", () => {

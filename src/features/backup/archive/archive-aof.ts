@@ -1,38 +1,43 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import type { RedisNode } from "../../../config/topology.ts";
-import { loadBackupOwner, getClusterOrigin } from "../catalog/backup-ownership.ts";
-import { chooseBackupSource } from "../backup-source.ts";
+import { loadBackupOwnerIdentity, getClusterBackupOrigin } from "../catalog/backup-ownership.ts";
+import { chooseBackupSourceNode } from "../backup-source.ts";
 import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
 import type { BackupStore } from "../store/backup-store.ts";
 import { withTaskLock, type Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
-import { createChainFromBase, rewriteAofAndWait, extendChain, type ArchiveJob } from "./extend-chain.ts";
 import {
-  getChainBytes,
-  MAX_CHAIN_DURATION_MS,
-  findExpiredChains,
+  createAofChainFromBase,
+  rewriteAofAndWait,
+  extendAofChain,
+  type AofArchiveRunContext,
+} from "./extend-chain.ts";
+import {
+  getAofChainBytes,
+  MAX_AOF_CHAIN_DURATION_MS,
+  findExpiredAofChains,
   type ArchiveChain,
 } from "./archive-chain.ts";
 import {
   getArchiveUploadOwner,
-  readChainCatalog,
-  deleteChain,
-  readChain,
-  writeChain,
+  readAofChainCatalog,
+  deleteAofChain,
+  readAofChainManifest,
+  writeAofChainManifest,
 } from "./chain-store.ts";
 import {
-  isNextBase,
+  isNextAofBaseFile,
   isAofRewritten,
   getLastCommandTime,
   getRecoverableUntil,
-  findReasonToCloseChain,
-  findReasonToSwitchSource,
+  findReasonToCloseAofChain,
+  findReasonToSwitchArchiveNode,
   type AofStatus,
 } from "./chain-continuity.ts";
 import { requestAofRewrite, readAofLocation, readAofStatus } from "./aof-status.ts";
-import { ARCHIVE_RECORD, type ArchivePosition } from "../../../state/state-records.ts";
+import { AOF_ARCHIVE_POSITION_RECORD, type AofArchivePosition } from "../../../state/state-records.ts";
 
-export interface ArchiveResult {
+export interface AofArchiveRunResult {
   cluster: string;
   location: string;
   chain: string;
@@ -58,7 +63,7 @@ export async function archiveAof(
   ctx: Context,
   store: BackupStore,
   signal: AbortSignal,
-): Promise<ArchiveResult> {
+): Promise<AofArchiveRunResult> {
   const { topology, runtime, clock } = ctx;
   const action = `archiving ${topology.name}`;
   if (!topology.backup.pointInTime)
@@ -72,12 +77,12 @@ export async function archiveAof(
         store,
         action,
         signal,
-        origin: await getClusterOrigin(ctx),
+        origin: await getClusterBackupOrigin(ctx),
         snapshot: await observeCluster(ctx),
       };
       const { chain, addedBytes, newChainReason, position } = await runArchivePass(job);
       const { id, node, from, until } = chain;
-      await runtime.store.write(ARCHIVE_RECORD, {
+      await runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, {
         node,
         at: clock.now(),
         restorableUntil: until,
@@ -85,7 +90,7 @@ export async function archiveAof(
         chain: id,
         position,
       });
-      const [cluster, bytes] = [topology.name, getChainBytes(chain)];
+      const [cluster, bytes] = [topology.name, getAofChainBytes(chain)];
       return {
         cluster,
         location: store.location,
@@ -99,9 +104,9 @@ export async function archiveAof(
       };
     } catch (error) {
       const emptyRecord = { node: null, restorableUntil: null, chain: null, position: null };
-      const record = (await runtime.store.read(ARCHIVE_RECORD)) ?? emptyRecord;
+      const record = (await runtime.store.read(AOF_ARCHIVE_POSITION_RECORD)) ?? emptyRecord;
       if (!signal.aborted)
-        await runtime.store.write(ARCHIVE_RECORD, {
+        await runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, {
           ...record,
           at: clock.now(),
           error: describeError(error),
@@ -111,19 +116,19 @@ export async function archiveAof(
   });
 }
 
-type ArchivePassResult = Pick<ArchiveResult, "addedBytes" | "newChainReason"> & {
+type ArchivePassResult = Pick<AofArchiveRunResult, "addedBytes" | "newChainReason"> & {
   chain: ArchiveChain;
-  position: ArchivePosition;
+  position: AofArchivePosition;
 };
 
-async function runArchivePass(job: ArchiveJob): Promise<ArchivePassResult> {
+async function runArchivePass(job: AofArchiveRunContext): Promise<ArchivePassResult> {
   const { ctx, snapshot } = job;
-  const record = await ctx.runtime.store.read(ARCHIVE_RECORD);
+  const record = await ctx.runtime.store.read(AOF_ARCHIVE_POSITION_RECORD);
   const active = record?.chain == null ? null : await readActiveChain(job, record.chain);
   if (record?.position == null || active === null || active.ended !== null)
     return startFreshChain(job, "there is no active chain");
   const node = ctx.topology.redis.nodes.find(({ id }) => id === active.node);
-  const switchReason = findReasonToSwitchSource(snapshot, active.node);
+  const switchReason = findReasonToSwitchArchiveNode(snapshot, active.node);
   const isUp = snapshot.nodes.find((each) => each.node === active.node)?.state === "up";
   if (node === undefined || !isUp)
     return closeAndRestartChain(job, active, switchReason ?? `${active.node} is unavailable`);
@@ -131,21 +136,21 @@ async function runArchivePass(job: ArchiveJob): Promise<ArchivePassResult> {
   const aofStatus = await readAofStatus(ctx, location);
   if (aofStatus === null)
     return closeAndRestartChain(job, active, `${node.id} currently has no complete append-only file`);
-  const endReason = findReasonToCloseChain(active, record.position, aofStatus);
+  const endReason = findReasonToCloseAofChain(active, record.position, aofStatus);
   if (endReason !== null) return closeAndRestartChain(job, active, endReason);
-  const { chain: extended, isComplete } = await extendChain(job, active, aofStatus, location);
+  const { chain: extended, isComplete } = await extendAofChain(job, active, aofStatus, location);
   const recoverableUntil = isComplete
     ? getRecoverableUntil(snapshot, extended)
     : getLastCommandTime(extended);
   const updated = { ...extended, until: Math.max(active.until, recoverableUntil) };
   if (switchReason !== null) return closeAndRestartChain(job, updated, switchReason);
   if (isAofRewritten(active, aofStatus)) return rollOverChain(job, node, updated, aofStatus);
-  await writeChain(job.store, updated);
-  if (snapshot.observedAt - updated.from > MAX_CHAIN_DURATION_MS)
+  await writeAofChainManifest(job.store, updated);
+  if (snapshot.observedAt - updated.from > MAX_AOF_CHAIN_DURATION_MS)
     await requestAofRewrite(ctx, node, job.action);
   return {
     chain: updated,
-    addedBytes: getChainBytes(updated) - getChainBytes(active),
+    addedBytes: getAofChainBytes(updated) - getAofChainBytes(active),
     newChainReason: null,
     position: aofStatus.position,
   };
@@ -155,9 +160,9 @@ async function runArchivePass(job: ArchiveJob): Promise<ArchivePassResult> {
  * Reads the active chain. If it is unreadable, reports that and returns null so that a new chain can start.
  * Throws if the store is unreachable.
  */
-async function readActiveChain(job: ArchiveJob, id: string): Promise<ArchiveChain | null> {
+async function readActiveChain(job: AofArchiveRunContext, id: string): Promise<ArchiveChain | null> {
   try {
-    return toOwnChain(job, await readChain(job.store, id));
+    return toOwnChain(job, await readAofChainManifest(job.store, id));
   } catch (error) {
     if (error instanceof VedetteError && isStoreUnreachableError(error.cause)) throw error;
     job.ctx.report(`cannot extend the archive chain ${id} because it is unreadable: ${describeError(error)}`);
@@ -170,7 +175,7 @@ async function readActiveChain(job: ArchiveJob, id: string): Promise<ArchiveChai
  * this cluster's. A copied state directory refers to the original cluster's chain, which must not be
  * extended.
  */
-function toOwnChain({ origin }: ArchiveJob, recorded: ArchiveChain | null): ArchiveChain | null {
+function toOwnChain({ origin }: AofArchiveRunContext, recorded: ArchiveChain | null): ArchiveChain | null {
   if (recorded === null || (recorded.origin !== null && recorded.origin.id !== origin?.id)) return null;
   return { ...recorded, origin };
 }
@@ -182,26 +187,26 @@ function toOwnChain({ origin }: ArchiveJob, recorded: ArchiveChain | null): Arch
  * to that point, unless another base and its incremental files were created and deleted in between.
  */
 async function rollOverChain(
-  job: ArchiveJob,
+  job: AofArchiveRunContext,
   node: RedisNode,
   old: ArchiveChain,
   aofStatus: AofStatus,
 ): Promise<ArchivePassResult> {
   const reason = `${node.id} has rewritten its append-only file`;
-  const next = await createChainFromBase(job, await readAofLocation(job.ctx, node, job.action), aofStatus);
-  const until = isNextBase(old, aofStatus) ? Math.max(old.until, next.from) : old.until;
-  await writeChain(job.store, { ...old, until, ended: reason });
+  const next = await createAofChainFromBase(job, await readAofLocation(job.ctx, node, job.action), aofStatus);
+  const until = isNextAofBaseFile(old, aofStatus) ? Math.max(old.until, next.from) : old.until;
+  await writeAofChainManifest(job.store, { ...old, until, ended: reason });
   return cleanUpAfterNewChain(job, next, reason, aofStatus);
 }
 
-async function closeAndRestartChain(job: ArchiveJob, chain: ArchiveChain, reason: string) {
-  await writeChain(job.store, { ...chain, ended: reason });
+async function closeAndRestartChain(job: AofArchiveRunContext, chain: ArchiveChain, reason: string) {
+  await writeAofChainManifest(job.store, { ...chain, ended: reason });
   return startFreshChain(job, reason);
 }
 
-async function startFreshChain(job: ArchiveJob, reason: string): Promise<ArchivePassResult> {
+async function startFreshChain(job: AofArchiveRunContext, reason: string): Promise<ArchivePassResult> {
   const { ctx, action } = job;
-  const source = chooseBackupSource(job.snapshot);
+  const source = chooseBackupSourceNode(job.snapshot);
   const node = ctx.topology.redis.nodes.find(({ id }) => id === source?.node);
   if (source === null || node === undefined)
     throw new VedetteError(`${action}: no master or connected replica is available`, {
@@ -212,7 +217,7 @@ async function startFreshChain(job: ArchiveJob, reason: string): Promise<Archive
   const location = await readAofLocation(ctx, node, action);
   const aofStatus = await rewriteAofAndWait(job, location);
   await ctx.runtime.data.unpinFiles(node.id, "archive", null);
-  return cleanUpAfterNewChain(job, await createChainFromBase(job, location, aofStatus), reason, aofStatus);
+  return cleanUpAfterNewChain(job, await createAofChainFromBase(job, location, aofStatus), reason, aofStatus);
 }
 
 /**
@@ -220,7 +225,7 @@ async function startFreshChain(job: ArchiveJob, reason: string): Promise<Archive
  * pass.
  */
 async function cleanUpAfterNewChain(
-  job: ArchiveJob,
+  job: AofArchiveRunContext,
   chain: ArchiveChain,
   reason: string,
   { position }: AofStatus,
@@ -231,14 +236,14 @@ async function cleanUpAfterNewChain(
   // retried later.
   for (const { id } of topology.redis.nodes.filter((each) => each.id !== chain.node))
     await runtime.data.unpinFiles(id, "archive", null).catch(() => {});
-  return { chain, addedBytes: getChainBytes(chain), newChainReason: reason, position };
+  return { chain, addedBytes: getAofChainBytes(chain), newChainReason: reason, position };
 }
 
 /** Deletes expired chains. A failed deletion is reported and retried later, and does not stop archiving. */
-async function deleteExpiredChains({ ctx, store }: ArchiveJob): Promise<void> {
-  const { own } = await readChainCatalog(store, await loadBackupOwner(ctx));
-  for (const chain of findExpiredChains(own, ctx.topology.backup.archiveRetentionMs, ctx.clock.now()))
-    await deleteChain(store, chain).catch((error: unknown) =>
+async function deleteExpiredChains({ ctx, store }: AofArchiveRunContext): Promise<void> {
+  const { own } = await readAofChainCatalog(store, await loadBackupOwnerIdentity(ctx));
+  for (const chain of findExpiredAofChains(own, ctx.topology.backup.archiveRetentionMs, ctx.clock.now()))
+    await deleteAofChain(store, chain).catch((error: unknown) =>
       ctx.report(
         `could not delete ${chain.id}, which is older than archiveRetention: ${describeError(error)}`,
       ),

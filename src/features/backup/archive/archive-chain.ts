@@ -77,7 +77,7 @@ const ArchiveChain = chainFieldsSchema
 export type ArchiveChain = z.infer<typeof ArchiveChain>;
 
 /** The name, sizes and checksum of a stored file of a chain. */
-export type StoredChainFile = Pick<ArchiveChain["base"], "file" | "bytes" | "sha256" | "plainBytes">;
+export type StoredAofChainFile = Pick<ArchiveChain["base"], "file" | "bytes" | "sha256" | "plainBytes">;
 
 function isChainFile(id: string, pattern: string, file: string): boolean {
   return (
@@ -87,7 +87,7 @@ function isChainFile(id: string, pattern: string, file: string): boolean {
 }
 
 /** Parses a chain manifest. Throws an error with the reason if the text is not a valid manifest. */
-export function parseChain(text: string): ArchiveChain {
+export function parseAofChainManifest(text: string): ArchiveChain {
   return parseVersionedManifest(ArchiveChain, CHAIN_SCHEMA_VERSION, text);
 }
 
@@ -97,7 +97,7 @@ export function parseChain(text: string): ArchiveChain {
  *
  * Redis numbers these files. If one was created and deleted between two runs, no later file may be appended.
  */
-export function selectNextIncrements(
+export function selectNextIncrementalAofFiles(
   { segments, first }: ArchiveChain,
   available: readonly string[],
 ): string[] {
@@ -122,12 +122,12 @@ function parseIncrementNumber(name: string): number {
 }
 
 /** Returns the names of all stored files of a chain, with the manifest last. */
-export function listChainFiles(chain: ArchiveChain): string[] {
+export function listAofChainFiles(chain: ArchiveChain): string[] {
   return [...chain.segments.map(({ file }) => file), chain.base.file, `${chain.id}.json`];
 }
 
 /** Returns the stored size of a chain's base and segments, in bytes. */
-export function getChainBytes({ base, segments }: ArchiveChain): number {
+export function getAofChainBytes({ base, segments }: ArchiveChain): number {
   return segments.reduce((sum, { bytes }) => sum + bytes, base.bytes);
 }
 
@@ -135,7 +135,7 @@ export function getChainBytes({ base, segments }: ArchiveChain): number {
  * Returns the chains that cover `time` (Unix time in ms). The chain with the most recent base comes first,
  * because it replays fastest.
  */
-export function findChainsCovering(chains: readonly ArchiveChain[], time: number): ArchiveChain[] {
+export function findAofChainsCoveringTime(chains: readonly ArchiveChain[], time: number): ArchiveChain[] {
   const covering = chains.filter(({ from, until }) => from <= time && time <= until);
   return covering.toSorted((a, b) => b.from - a.from);
 }
@@ -183,7 +183,7 @@ export function formatArchiveTime(time: number): string {
  * The maximum time that one chain covers, in ms. A restore replays the chain from its start, so a longer
  * chain would be too slow.
  */
-export const MAX_CHAIN_DURATION_MS = 86_400_000;
+export const MAX_AOF_CHAIN_DURATION_MS = 86_400_000;
 
 /**
  * Returns the chains that may be deleted: their range is more than `keepMs` in the past, and newer chains
@@ -192,7 +192,7 @@ export const MAX_CHAIN_DURATION_MS = 86_400_000;
  * The second condition prevents a wrong clock or planted chains from causing the deletion of the entire
  * archive. Active chains, the newest chain and chains with a future timestamp are always kept.
  */
-export function findExpiredChains(
+export function findExpiredAofChains(
   chains: readonly ArchiveChain[],
   keepMs: number,
   now: number,
@@ -203,7 +203,7 @@ export function findExpiredChains(
   let coveredMs = 0;
   return newestFirst.filter(({ from, until, ended }, index) => {
     const isSuperseded = index > 0 && coveredMs >= keepMs;
-    coveredMs += Math.min(until - from, MAX_CHAIN_DURATION_MS);
+    coveredMs += Math.min(until - from, MAX_AOF_CHAIN_DURATION_MS);
     return isSuperseded && ended !== null && until < now - keepMs;
   });
 }
@@ -211,7 +211,7 @@ export function findExpiredChains(
 /** Returns the archive's total size and recoverable time ranges for JSON output. */
 export function toArchiveJson(chains: readonly ArchiveChain[]) {
   return {
-    bytes: chains.reduce((sum, chain) => sum + getChainBytes(chain), 0),
+    bytes: chains.reduce((sum, chain) => sum + getAofChainBytes(chain), 0),
     spans: listRecoveryWindows(chains).map(({ from, until }) => ({
       from: new Date(from).toISOString(),
       until: new Date(until).toISOString(),

@@ -1,6 +1,6 @@
 import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import type { DataFile } from "../../../runtimes/node-data.ts";
-import type { ArchivePosition } from "../../../state/state-records.ts";
+import type { AofArchivePosition } from "../../../state/state-records.ts";
 import type { AofFiles } from "../../../redis/aof-format.ts";
 import type { ArchiveChain } from "./archive-chain.ts";
 
@@ -11,14 +11,14 @@ export interface AofStatus {
   files: AofFiles;
   /** The name, size and modification time of the base file. */
   base: DataFile;
-  position: ArchivePosition;
+  position: AofArchivePosition;
 }
 
 /** How long Redis may postpone an AOF write while the disk is busy, in ms (aof.c, flushAppendOnlyFile). */
 const MAX_AOF_WRITE_DELAY_MS = 2_000;
 
 /** Returns the reason to archive from a node other than `id`, or null if that node is still suitable. */
-export function findReasonToSwitchSource({ nodes, master }: Snapshot, id: string): string | null {
+export function findReasonToSwitchArchiveNode({ nodes, master }: Snapshot, id: string): string | null {
   const isConnectedReplica = (status: RedisStatus) =>
     status.state === "up" && status.role === "replica" && status.link === "up";
   const node = nodes.find((each) => each.node === id);
@@ -30,9 +30,9 @@ export function findReasonToSwitchSource({ nodes, master }: Snapshot, id: string
 }
 
 /** Returns the reason why a node's new writes cannot be appended to a chain, or null if they can. */
-export function findReasonToCloseChain(
+export function findReasonToCloseAofChain(
   chain: Pick<ArchiveChain, "node" | "runId">,
-  last: ArchivePosition,
+  last: AofArchivePosition,
   status: AofStatus,
 ): string | null {
   // A host crash can truncate the AOF. The archive may then contain the lost tail instead of the data that
@@ -41,7 +41,7 @@ export function findReasonToCloseChain(
   return isContinuous(last, status.position) ? null : `${chain.node} may have performed a full resync`;
 }
 
-function isContinuous(last: ArchivePosition, now: ArchivePosition): boolean {
+function isContinuous(last: AofArchivePosition, now: AofArchivePosition): boolean {
   if (last.offset === null) return now.offset === null && now.replId === last.replId;
   const end = now.offset ?? (now.before?.replId === last.replId ? now.before.offset : null);
   return end !== null && now.receivedBytes - last.receivedBytes === end - last.offset;
@@ -59,7 +59,7 @@ export function isAofRewritten({ base }: ArchiveChain, status: AofStatus): boole
  * Returns true if the node's current base directly follows the chain's base. Redis numbers base files
  * sequentially (aof.c, getNewBaseFileNameAndMarkPreAsHistory).
  */
-export function isNextBase({ base }: ArchiveChain, status: AofStatus): boolean {
+export function isNextAofBaseFile({ base }: ArchiveChain, status: AofStatus): boolean {
   const parseSequence = (name: string) => Number(/\.(\d+)\.base\.(?:rdb|aof)$/.exec(name)?.[1] ?? NaN);
   return parseSequence(status.base.name) === parseSequence(base.aof) + 1;
 }

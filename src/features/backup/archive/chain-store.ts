@@ -1,12 +1,17 @@
 import type { BackupStore } from "../store/backup-store.ts";
 import { readManifests, type UnreadableManifest } from "../catalog/read-manifests.ts";
 import {
-  isOwnedBy,
+  isBackupOwnedBy,
   formatOriginName,
-  type StoredItemSummary,
-  type BackupOwner,
+  type BackupOwnershipFields,
+  type BackupOwnerIdentity,
 } from "../catalog/backup-ownership.ts";
-import { getChainBytes, listChainFiles, parseChain, type ArchiveChain } from "./archive-chain.ts";
+import {
+  getAofChainBytes,
+  listAofChainFiles,
+  parseAofChainManifest,
+  type ArchiveChain,
+} from "./archive-chain.ts";
 
 /**
  * The maximum size of a chain manifest, like `MAX_MANIFEST_BYTES` for backups. A one-day chain that is
@@ -14,7 +19,7 @@ import { getChainBytes, listChainFiles, parseChain, type ArchiveChain } from "./
  */
 const MAX_CHAIN_MANIFEST_BYTES = 64 * 1024 * 1024;
 
-export interface ChainCatalog {
+export interface AofChainCatalog {
   own: ArchiveChain[];
   /** Chains that belong to other clusters or have an unknown owner. */
   others: ArchiveChain[];
@@ -25,13 +30,16 @@ export interface ChainCatalog {
 }
 
 /** Reads all chain manifests in a store and groups them by ownership. */
-export async function readChainCatalog(store: BackupStore, owner: BackupOwner): Promise<ChainCatalog> {
-  const kind = { name: "chain", maxBytes: MAX_CHAIN_MANIFEST_BYTES, parse: parseChain };
+export async function readAofChainCatalog(
+  store: BackupStore,
+  owner: BackupOwnerIdentity,
+): Promise<AofChainCatalog> {
+  const kind = { name: "chain", maxBytes: MAX_CHAIN_MANIFEST_BYTES, parse: parseAofChainManifest };
   const files = await store.list();
   const { found, unreadable } = await readManifests(store, files, kind);
   const hiddenFiles = new Set(files.flatMap(({ name, isHidden }) => (isHidden ? [name] : [])));
-  const hidden = found.filter((chain) => listChainFiles(chain).some((file) => hiddenFiles.has(file)));
-  const own = new Set(found.filter((chain) => isOwnedBy(owner, summarizeChain(chain))));
+  const hidden = found.filter((chain) => listAofChainFiles(chain).some((file) => hiddenFiles.has(file)));
+  const own = new Set(found.filter((chain) => isBackupOwnedBy(owner, getAofChainOwnershipFields(chain))));
   return {
     own: [...own],
     others: found.filter((chain) => !own.has(chain)),
@@ -41,19 +49,19 @@ export async function readChainCatalog(store: BackupStore, owner: BackupOwner): 
 }
 
 /** Returns the summary of a chain that is used to determine its owner. */
-export function summarizeChain(chain: ArchiveChain): StoredItemSummary {
+export function getAofChainOwnershipFields(chain: ArchiveChain): BackupOwnershipFields {
   const { id, cluster, origin, from } = chain;
-  return { id, cluster, origin, time: from, bytes: getChainBytes(chain) };
+  return { id, cluster, origin, time: from, bytes: getAofChainBytes(chain) };
 }
 
 /** Reads a chain's manifest. Returns null if it does not exist, and throws if it is unreadable. */
-export async function readChain(store: BackupStore, id: string): Promise<ArchiveChain | null> {
+export async function readAofChainManifest(store: BackupStore, id: string): Promise<ArchiveChain | null> {
   const text = await store.read(`${id}.json`, MAX_CHAIN_MANIFEST_BYTES);
-  return text === null ? null : parseChain(text);
+  return text === null ? null : parseAofChainManifest(text);
 }
 
 /** Creates or replaces a chain's manifest in the store. */
-export async function writeChain(store: BackupStore, chain: ArchiveChain): Promise<void> {
+export async function writeAofChainManifest(store: BackupStore, chain: ArchiveChain): Promise<void> {
   await store.replace(`${chain.id}.json`, `${JSON.stringify(chain)}\n`);
 }
 
@@ -61,8 +69,8 @@ export async function writeChain(store: BackupStore, chain: ArchiveChain): Promi
  * Deletes all files of a chain. The manifest is deleted last, so that an interrupted deletion stays visible
  * and is retried.
  */
-export async function deleteChain(store: BackupStore, chain: ArchiveChain): Promise<void> {
-  for (const file of listChainFiles(chain)) await store.delete(file);
+export async function deleteAofChain(store: BackupStore, chain: ArchiveChain): Promise<void> {
+  for (const file of listAofChainFiles(chain)) await store.delete(file);
 }
 
 /**

@@ -1,27 +1,27 @@
 import { join, dirname } from "node:path";
 import { createReadStream } from "node:fs";
 import type { Readable } from "node:stream";
-import { getPinnedFilesDir } from "../../../runtimes/node-data.ts";
+import { getTaskHardLinkDir } from "../../../runtimes/node-data.ts";
 import type { BackupOrigin } from "../../../state/backup-origin.ts";
 import { VedetteError, getErrorCode } from "../../../base/errors.ts";
 import { isStoreNameTaken, type BackupStore } from "../store/backup-store.ts";
 import type { Context } from "../../../engine/context.ts";
 import { AofScanner } from "../../../redis/aof-format.ts";
 import {
-  selectNextIncrements,
+  selectNextIncrementalAofFiles,
   type ArchiveChain,
   type ChainSegment,
-  type StoredChainFile,
+  type StoredAofChainFile,
 } from "./archive-chain.ts";
-import { getArchiveUploadOwner, writeChain } from "./chain-store.ts";
-import { getRecoverableUntil, findReasonToCloseChain, type AofStatus } from "./chain-continuity.ts";
+import { getArchiveUploadOwner, writeAofChainManifest } from "./chain-store.ts";
+import { getRecoverableUntil, findReasonToCloseAofChain, type AofStatus } from "./chain-continuity.ts";
 import { requestAofRewrite, isRewritePending, readAofStatus, type AofLocation } from "./aof-status.ts";
 import { pollUntil } from "../../../base/clock.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { RedisNode } from "../../../config/topology.ts";
 import { formatTimestampedId } from "../backup-manifest.ts";
 import { parseRdbCreationTime, isRdbCheckOk } from "../verification/check-rdb.ts";
-import { withWorkDir } from "../../../runtimes/work-dir.ts";
+import { withPrivateTempDir } from "../../../runtimes/work-dir.ts";
 import { runBinary } from "../../../engine/run-binary.ts";
 import { ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
 import { encodeBackupStream, getEncodingSuffix } from "../encoding/backup-encoding.ts";
@@ -29,7 +29,7 @@ import { encodeBackupStream, getEncodingSuffix } from "../encoding/backup-encodi
 /** The maximum number of attempts to store a file whose name is already taken. */
 const MAX_STORE_ATTEMPTS = 5;
 
-export interface ArchiveJob {
+export interface AofArchiveRunContext {
   ctx: Context;
   /** The cluster's identity; null if the cluster was started by a version that did not assign one. */
   origin: BackupOrigin | null;
@@ -46,8 +46,8 @@ export interface ArchiveJob {
  *
  * @returns the extended chain, and whether it includes all of the node's current incremental files
  */
-export async function extendChain(
-  job: ArchiveJob,
+export async function extendAofChain(
+  job: AofArchiveRunContext,
   chain: ArchiveChain,
   aofStatus: AofStatus,
   location: AofLocation,
@@ -55,8 +55,8 @@ export async function extendChain(
   const { data } = job.ctx.runtime;
   const { increments } = aofStatus.files;
   for (const name of increments) await data.pinFile(chain.node, "archive", `${location.dir}/${name}`);
-  const linked = (await data.list(chain.node, getPinnedFilesDir("archive"))).map(({ name }) => name);
-  const next = selectNextIncrements(chain, [...linked, ...increments]);
+  const linked = (await data.list(chain.node, getTaskHardLinkDir("archive"))).map(({ name }) => name);
+  const next = selectNextIncrementalAofFiles(chain, [...linked, ...increments]);
   let extended = chain;
   for (const name of next) extended = await appendSegment(job, extended, name);
   await data.unpinFiles(
@@ -71,12 +71,16 @@ export async function extendChain(
  * Appends a segment with the new complete commands of an AOF file. A partially written command is left for
  * the next run.
  */
-async function appendSegment(job: ArchiveJob, chain: ArchiveChain, aof: string): Promise<ArchiveChain> {
+async function appendSegment(
+  job: AofArchiveRunContext,
+  chain: ArchiveChain,
+  aof: string,
+): Promise<ArchiveChain> {
   const { ctx, signal, action } = job;
   const { data } = ctx.runtime;
   const last = chain.segments.at(-1);
   const start = last?.aof === aof ? last.end : 0;
-  const path = `${getPinnedFilesDir("archive")}/${aof}`;
+  const path = `${getTaskHardLinkDir("archive")}/${aof}`;
   const scanner = new AofScanner();
   for await (const chunk of await data.read(chain.node, path, start)) {
     signal.throwIfAborted();
@@ -101,11 +105,11 @@ async function appendSegment(job: ArchiveJob, chain: ArchiveChain, aof: string):
  * file of that name is not in the manifest and was left by a killed run, so it is replaced.
  */
 async function storeChainFile(
-  { ctx, store, signal }: ArchiveJob,
+  { ctx, store, signal }: AofArchiveRunContext,
   chain: Pick<ArchiveChain, "cluster" | "origin" | "compression" | "encryption">,
   name: string,
   open: () => Promise<Readable>,
-): Promise<StoredChainFile> {
+): Promise<StoredAofChainFile> {
   const recipients = chain.encryption === null ? [] : ctx.topology.backup.recipients;
   const packing = { compression: chain.compression, recipients };
   const file = `${name}${getEncodingSuffix(packing)}`;
@@ -137,7 +141,10 @@ const IDLE_TIMEOUT_MS = 10_000;
  * @throws {VedetteError} if the rewrite produces no base. Redis does not retry a failed BGREWRITEAOF, and waiting would keep the
  *   archive lock from the next run.
  */
-export async function rewriteAofAndWait(job: ArchiveJob, location: AofLocation): Promise<AofStatus> {
+export async function rewriteAofAndWait(
+  job: AofArchiveRunContext,
+  location: AofLocation,
+): Promise<AofStatus> {
   const { ctx, action, signal } = job;
   const { node } = location;
   let before: AofStatus | null = null;
@@ -171,12 +178,14 @@ export async function rewriteAofAndWait(job: ArchiveJob, location: AofLocation):
 }
 
 function hasAofGap(before: AofStatus, aofStatus: AofStatus, node: RedisNode): boolean {
-  return findReasonToCloseChain({ node: node.id, runId: before.runId }, before.position, aofStatus) !== null;
+  return (
+    findReasonToCloseAofChain({ node: node.id, runId: before.runId }, before.position, aofStatus) !== null
+  );
 }
 
 /** Creates and stores a new chain from the node's current AOF base and all commands that have followed it. */
-export async function createChainFromBase(
-  job: ArchiveJob,
+export async function createAofChainFromBase(
+  job: AofArchiveRunContext,
   location: AofLocation,
   aofStatus: AofStatus,
 ): Promise<ArchiveChain> {
@@ -186,7 +195,7 @@ export async function createChainFromBase(
   const { data } = ctx.runtime;
   const observedAt = ctx.clock.now();
   for (const name of aofStatus.files.increments) await linkAofFile(job, node, `${location.dir}/${name}`);
-  return withWorkDir(ctx.topology, "archive", async (dir) => {
+  return withPrivateTempDir(ctx.topology, "archive", async (dir) => {
     const rdb = join(dir, "base.rdb");
     await data.fetch(node.id, `${location.dir}/${aofStatus.base.name}`, rdb);
     // Commands before the first annotation in the first incremental file belong to the base's second. Redis
@@ -215,14 +224,18 @@ export async function createChainFromBase(
       segments: [],
       ended: null,
     };
-    const { chain: extended } = await extendChain(job, chain, aofStatus, location);
+    const { chain: extended } = await extendAofChain(job, chain, aofStatus, location);
     const updated = { ...extended, until: Math.max(extended.from, getRecoverableUntil(snapshot, extended)) };
-    await writeChain(store, updated);
+    await writeAofChainManifest(store, updated);
     return updated;
   });
 }
 
-async function linkAofFile({ ctx, action }: ArchiveJob, node: RedisNode, path: string): Promise<void> {
+async function linkAofFile(
+  { ctx, action }: AofArchiveRunContext,
+  node: RedisNode,
+  path: string,
+): Promise<void> {
   try {
     await ctx.runtime.data.pinFile(node.id, "archive", path);
   } catch (cause) {
@@ -240,7 +253,7 @@ async function linkAofFile({ ctx, action }: ArchiveJob, node: RedisNode, path: s
  * has none.
  */
 async function readBaseCreationTime(
-  { ctx, action, signal }: ArchiveJob,
+  { ctx, action, signal }: AofArchiveRunContext,
   rdb: string,
 ): Promise<number | null> {
   const binary = await ctx.runtime.resolveBinary("redis-check-rdb", { dir: dirname(rdb) });
@@ -253,7 +266,7 @@ async function readBaseCreationTime(
  * Returns an unused chain ID that includes a prefix of the cluster's identity. Two clusters may start a chain
  * in the same second, and each deletes files under its ID that no manifest lists.
  */
-async function findFreeChainId({ store, origin }: ArchiveJob, time: number): Promise<string> {
+async function findFreeChainId({ store, origin }: AofArchiveRunContext, time: number): Promise<string> {
   const originSuffix = origin === null ? "" : `-${origin.id.slice(0, 8)}`;
   for (let attempt = 1; ; attempt += 1) {
     const id = `${formatTimestampedId("chain", time, attempt)}${originSuffix}`;

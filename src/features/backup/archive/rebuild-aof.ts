@@ -8,16 +8,16 @@ import { decodeBackupStream } from "../encoding/backup-encoding.ts";
 import type { BackupStore } from "../store/backup-store.ts";
 import type { Context } from "../../../engine/context.ts";
 import { assertLocalFreeSpace } from "../free-space.ts";
-import { findFirstCommandAfter } from "../../../redis/aof-format.ts";
+import { findAofOffsetAfterTime } from "../../../redis/aof-format.ts";
 import {
-  getChainBytes,
+  getAofChainBytes,
   selectSegmentsUpTo,
   type ArchiveChain,
-  type StoredChainFile,
+  type StoredAofChainFile,
 } from "./archive-chain.ts";
 
 /** A request to download data from a backup store to this host. */
-export interface DownloadRequest {
+export interface BackupDownloadOptions {
   ctx: Context;
   store: BackupStore;
   identities: readonly string[];
@@ -38,7 +38,7 @@ const INCREMENT_FILE_NAME = "appendonly.aof.1.incr.aof";
  * @param time the recovery target (Unix time in ms); all commands of that second are included
  */
 export async function rebuildAofDirectory(
-  request: DownloadRequest,
+  request: BackupDownloadOptions,
   chain: ArchiveChain,
   time: number,
 ): Promise<string> {
@@ -47,9 +47,9 @@ export async function rebuildAofDirectory(
   await rm(aofDir, { recursive: true, force: true }); // left by an earlier attempt with a damaged chain
   await mkdir(aofDir, { mode: 0o700 });
   const segments = selectSegmentsUpTo(chain, time);
-  const total = getChainBytes({ ...chain, segments });
+  const total = getAofChainBytes({ ...chain, segments });
   let downloadedBytes = 0;
-  const download = async (part: StoredChainFile, to: string) => {
+  const download = async (part: StoredAofChainFile, to: string) => {
     await appendChainFile(request, chain, part, join(aofDir, to), (bytes) =>
       onBytes(downloadedBytes + bytes, total),
     );
@@ -77,14 +77,14 @@ export async function rebuildAofDirectory(
 
 /** Removes the commands that are later than `time` (Unix time in ms). The search starts at byte `start`. */
 async function truncateAfter(
-  { action, signal }: DownloadRequest,
+  { action, signal }: BackupDownloadOptions,
   file: string,
   start: number,
   time: number,
 ): Promise<void> {
   try {
     const chunks = createReadStream(file, { start, signal });
-    const offset = await findFirstCommandAfter(chunks, Math.floor(time / 1000));
+    const offset = await findAofOffsetAfterTime(chunks, Math.floor(time / 1000));
     if (offset !== null) await truncate(file, start + offset);
   } catch (cause) {
     signal.throwIfAborted();
@@ -93,9 +93,9 @@ async function truncateAfter(
 }
 
 async function appendChainFile(
-  { store, identities, action, signal }: DownloadRequest,
+  { store, identities, action, signal }: BackupDownloadOptions,
   chain: ArchiveChain,
-  { file, bytes, sha256, plainBytes }: StoredChainFile,
+  { file, bytes, sha256, plainBytes }: StoredAofChainFile,
   to: string,
   onBytes: (bytes: number) => void,
 ): Promise<void> {

@@ -11,21 +11,21 @@ import type { Runtime } from "../../../runtimes/runtime.ts";
 import { NO_SECRETS } from "../../../runtimes/credentials.ts";
 import { createContext } from "../../../engine/context.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
-import { DirectoryStore } from "../store/directory-store.ts";
+import { DirectoryBackupStore } from "../store/directory-store.ts";
 import { resolveLatestBackup } from "../restore/latest-backup.ts";
 import {
   readBackupCatalog,
   findBackup,
   includeHiddenBackup,
-  summarizeBackup,
+  getBackupOwnershipFields,
   assertNoForeignBackups,
 } from "./backup-catalog.ts";
 import {
-  isOwnedBy,
-  groupByOrigin,
+  isBackupOwnedBy,
+  groupBackupsByOriginCluster,
   selectRestoreCandidates,
-  loadBackupOwner,
-  type BackupOwner,
+  loadBackupOwnerIdentity,
+  type BackupOwnerIdentity,
 } from "./backup-ownership.ts";
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
 
@@ -35,7 +35,7 @@ const createOrigin = (id: string): BackupOrigin => ({
   host: "db-1",
   directory: `/srv/${id}`,
 });
-const createOwner = (change: Partial<BackupOwner> = {}): BackupOwner => ({
+const createOwner = (change: Partial<BackupOwnerIdentity> = {}): BackupOwnerIdentity => ({
   cluster: "mymaster",
   origin: { ...createOrigin("aaaaaaaa"), hasOwnHistory: true },
   imported: [],
@@ -48,10 +48,10 @@ const createOwnBackup = (id: string, change: Partial<BackupManifest> = {}) =>
 
 describe("backup catalog", () => {
   let dir = "";
-  let store: DirectoryStore;
+  let store: DirectoryBackupStore;
   beforeEach(async () => {
     dir = mkdtempSync(join(tmpdir(), "vedette-backup-"));
-    store = new DirectoryStore(dir);
+    store = new DirectoryBackupStore(dir);
   });
   afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
@@ -88,7 +88,7 @@ describe("backup catalog", () => {
     await expect(findBackup({ store, owner: createOwner() }, "dump-7", "restoring")).rejects.toThrow(
       /restoring: .* has no backup named dump-7/,
     );
-    expect(await readBackupCatalog(new DirectoryStore(join(dir, "none")), createOwner())).toEqual({
+    expect(await readBackupCatalog(new DirectoryBackupStore(join(dir, "none")), createOwner())).toEqual({
       backups: [],
       others: [],
       unreadable: [],
@@ -99,7 +99,7 @@ describe("backup catalog", () => {
 
   it("finds visible backups when the store refuses to list hidden versions", async () => {
     await storeBackups(createOwnBackup("dump-1"));
-    const denyingStore = Object.assign(Object.create(store) as DirectoryStore, {
+    const denyingStore = Object.assign(Object.create(store) as DirectoryBackupStore, {
       includeHidden: () => Promise.reject(new VedetteError("listing object versions: AccessDenied")),
     });
     const warnings: string[] = [];
@@ -156,8 +156,8 @@ describe("backup catalog", () => {
     const read = (name: string) =>
       name === "dump-3.json"
         ? Promise.reject(new VedetteError(`reading ${name} (${store.location}): ${reason}`))
-        : DirectoryStore.prototype.read.call(store, name);
-    const archived = Object.assign(Object.create(store) as DirectoryStore, { read });
+        : DirectoryBackupStore.prototype.read.call(store, name);
+    const archived = Object.assign(Object.create(store) as DirectoryBackupStore, { read });
     const { backups, unreadable, orphanedFiles } = await readBackupCatalog(archived, createOwner());
     expect(backups.map(({ id }) => id)).toEqual(["dump-2", "dump-1"]);
     expect([unreadable, orphanedFiles]).toEqual([
@@ -176,7 +176,7 @@ describe("backup catalog", () => {
     await expect(
       findBackup({ store: archived, owner: createOwner() }, "dump-3", "restoring"),
     ).rejects.toThrow(/dump-3 in .* is unreadable: S3 says/);
-    const unreachable = Object.assign(Object.create(store) as DirectoryStore, {
+    const unreachable = Object.assign(Object.create(store) as DirectoryBackupStore, {
       read: () =>
         Promise.reject(
           new VedetteError("reading", { cause: Object.assign(new Error(), { code: "ETIMEDOUT" }) }),
@@ -217,17 +217,19 @@ describe("backup catalog", () => {
 });
 
 describe("backup without an origin", () => {
-  const old = summarizeBackup(createManifestFixture("dump-1"));
+  const old = getBackupOwnershipFields(createManifestFixture("dump-1"));
 
   it("belongs to a cluster only if its history records the backup or an operator has imported it", () => {
     const importedOrigin = { cluster: "mymaster", id: null, at: old.time };
-    expect(isOwnedBy(createOwner(), old)).toBe(false);
-    expect(isOwnedBy(createOwner({ isInHistory: ({ id }) => id === "dump-1" }), old)).toBe(true);
-    expect(isOwnedBy(createOwner({ imported: [importedOrigin] }), old)).toBe(true);
-    expect(isOwnedBy(createOwner({ imported: [importedOrigin] }), { ...old, time: old.time + 1 })).toBe(
+    expect(isBackupOwnedBy(createOwner(), old)).toBe(false);
+    expect(isBackupOwnedBy(createOwner({ isInHistory: ({ id }) => id === "dump-1" }), old)).toBe(true);
+    expect(isBackupOwnedBy(createOwner({ imported: [importedOrigin] }), old)).toBe(true);
+    expect(isBackupOwnedBy(createOwner({ imported: [importedOrigin] }), { ...old, time: old.time + 1 })).toBe(
       false,
     );
-    expect(isOwnedBy(createOwner({ imported: [importedOrigin] }), { ...old, cluster: "other" })).toBe(false);
+    expect(isBackupOwnedBy(createOwner({ imported: [importedOrigin] }), { ...old, cluster: "other" })).toBe(
+      false,
+    );
   });
 
   it("matches the history by ID and size, except in a copy of the cluster's directory", async () => {
@@ -237,11 +239,11 @@ describe("backup without an origin", () => {
     await store.appendEvent({ time: 1, kind: "backup", cause, by: "vedette backup" });
     const loadOwner = async (hasOwnHistory: boolean) => {
       const runtime = { getOrigin: async () => ({ ...createOrigin("a"), hasOwnHistory }), store };
-      return loadBackupOwner(createContext(topology, runtime as unknown as Runtime, NO_SECRETS));
+      return loadBackupOwnerIdentity(createContext(topology, runtime as unknown as Runtime, NO_SECRETS));
     };
-    expect(isOwnedBy(await loadOwner(true), old)).toBe(true);
-    expect(isOwnedBy(await loadOwner(true), { ...old, bytes: old.bytes + 1 })).toBe(false);
-    expect(isOwnedBy(await loadOwner(false), old)).toBe(false);
+    expect(isBackupOwnedBy(await loadOwner(true), old)).toBe(true);
+    expect(isBackupOwnedBy(await loadOwner(true), { ...old, bytes: old.bytes + 1 })).toBe(false);
+    expect(isBackupOwnedBy(await loadOwner(false), old)).toBe(false);
   });
 
   it("can be deleted by its ID", () =>
@@ -265,10 +267,10 @@ it("offers a cluster that never ran the backups of the only other cluster with i
 
 it("groups the backups of other clusters by origin", () => {
   const [a, b] = ["dump-1", "dump-2"].map((id) =>
-    summarizeBackup(createManifestFixture(id, { origin: createOrigin("b") })),
+    getBackupOwnershipFields(createManifestFixture(id, { origin: createOrigin("b") })),
   );
-  const old = summarizeBackup(createManifestFixture("dump-0", { time: "2025-01-01T00:00:00.000Z" }));
-  expect(a && b && groupByOrigin([old, a, { ...b, time: b.time + 1 }])).toMatchObject([
+  const old = getBackupOwnershipFields(createManifestFixture("dump-0", { time: "2025-01-01T00:00:00.000Z" }));
+  expect(a && b && groupBackupsByOriginCluster([old, a, { ...b, time: b.time + 1 }])).toMatchObject([
     { name: "mymaster-b-0000", count: 2, bytes: 6, newest: { id: "dump-2" } },
     { name: "mymaster-unknown", origin: null, count: 1 },
   ]);

@@ -1,16 +1,16 @@
 import { VedetteError } from "../../../base/errors.ts";
 import { hasPassedVerification, parseBackupManifest, type BackupManifest } from "../backup-manifest.ts";
-import { MAX_MANIFEST_BYTES, tryIncludeHidden, type BackupStore } from "../store/backup-store.ts";
+import { MAX_MANIFEST_BYTES, tryIncludeHiddenBackups, type BackupStore } from "../store/backup-store.ts";
 import { isFutureTimestamp } from "./future-timestamp.ts";
 import { readManifests, type UnreadableManifest } from "./read-manifests.ts";
 import {
-  isOwnedBy,
-  groupByOrigin,
+  isBackupOwnedBy,
+  groupBackupsByOriginCluster,
   selectRestoreCandidates,
   formatOriginName,
   describeForeignOrigin,
-  type StoredItemSummary,
-  type BackupOwner,
+  type BackupOwnershipFields,
+  type BackupOwnerIdentity,
 } from "./backup-ownership.ts";
 
 export interface BackupCatalog {
@@ -32,14 +32,17 @@ export interface BackupCatalog {
 /** A backup store together with the identity of the cluster that accesses it. */
 export interface BackupRepository {
   store: BackupStore;
-  owner: BackupOwner;
+  owner: BackupOwnerIdentity;
 }
 
 /**
  * Reads all backup manifests in a store and groups them by ownership. A backup is listed only if both its
  * manifest and its data file exist.
  */
-export async function readBackupCatalog(store: BackupStore, owner: BackupOwner): Promise<BackupCatalog> {
+export async function readBackupCatalog(
+  store: BackupStore,
+  owner: BackupOwnerIdentity,
+): Promise<BackupCatalog> {
   const files = await store.list();
   const sizes = new Map(files.map(({ name, bytes }) => [name, bytes]));
   const kind = { name: "dump", maxBytes: MAX_MANIFEST_BYTES, parse: parseBackupManifest };
@@ -66,7 +69,9 @@ export async function readBackupCatalog(store: BackupStore, owner: BackupOwner):
       b.time.localeCompare(a.time) ||
       b.id.localeCompare(a.id),
   );
-  const own = new Set(newestFirst.filter((backup) => isOwnedBy(owner, summarizeBackup(backup))));
+  const own = new Set(
+    newestFirst.filter((backup) => isBackupOwnedBy(owner, getBackupOwnershipFields(backup))),
+  );
   return {
     backups: [...own],
     others: newestFirst.filter((backup) => !own.has(backup)),
@@ -77,7 +82,7 @@ export async function readBackupCatalog(store: BackupStore, owner: BackupOwner):
 }
 
 /** Returns true if the backup's timestamp is in the future. Such a backup is never treated as the newest. */
-export function isFutureBackup({ now }: Pick<BackupOwner, "now">, { time }: BackupManifest): boolean {
+export function isFutureBackup({ now }: Pick<BackupOwnerIdentity, "now">, { time }: BackupManifest): boolean {
   return isFutureTimestamp(Date.parse(time), now);
 }
 
@@ -94,7 +99,13 @@ function withSizeCheck(manifest: BackupManifest, bytes: number): BackupManifest 
 }
 
 /** Returns the summary of a backup that is used to determine its owner. */
-export function summarizeBackup({ id, cluster, origin, time, bytes }: BackupManifest): StoredItemSummary {
+export function getBackupOwnershipFields({
+  id,
+  cluster,
+  origin,
+  time,
+  bytes,
+}: BackupManifest): BackupOwnershipFields {
   return { id, cluster, origin, time: Date.parse(time), bytes };
 }
 
@@ -107,7 +118,7 @@ export async function includeHiddenBackup(
   id: string,
   report: (warning: string) => void,
 ): Promise<BackupRepository> {
-  return { store: await tryIncludeHidden(store, id === "latest" ? "dump-" : `${id}.`, report), owner };
+  return { store: await tryIncludeHiddenBackups(store, id === "latest" ? "dump-" : `${id}.`, report), owner };
 }
 
 /** Reads the catalog and returns the backup with the given ID, or the `latest` one; see `selectBackup`. */
@@ -173,12 +184,12 @@ export function selectBackupsToModify(
  * deleted by its ID.
  */
 export function assertNoForeignBackups(
-  owner: BackupOwner,
+  owner: BackupOwnerIdentity,
   backups: readonly BackupManifest[],
   action: string,
 ): void {
   const foreign = backups.find(
-    (backup) => backup.origin !== null && !isOwnedBy(owner, summarizeBackup(backup)),
+    (backup) => backup.origin !== null && !isBackupOwnedBy(owner, getBackupOwnershipFields(backup)),
   );
   if (foreign?.origin == null) return;
   const { id, origin } = foreign;
@@ -193,7 +204,7 @@ export function assertNoForeignBackups(
 
 /** Describes which backups exist instead of the requested one, and how to use them. */
 function describeAlternatives(
-  owner: BackupOwner,
+  owner: BackupOwnerIdentity,
   { backups, others, unreadable }: BackupCatalog,
 ): { detail: string; next: string } {
   const { cluster } = owner;
@@ -211,8 +222,8 @@ function describeAlternatives(
       next: `run \`vedette backup list\`; the newest backup is ${backups[0].id}${caveat}`,
     };
   }
-  const [last, ...more] = groupByOrigin(
-    others.filter((backup) => backup.cluster === cluster).map(summarizeBackup),
+  const [last, ...more] = groupBackupsByOriginCluster(
+    others.filter((backup) => backup.cluster === cluster).map(getBackupOwnershipFields),
   );
   if (last !== undefined)
     return {

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { FIXTURE_NOW, buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import type { HistoryEvent } from "../../../state/history-file.ts";
-import { parseBackupCoverage, findNewestLocalBackup } from "./backup-coverage.ts";
+import { parseRecoveryPointSummary, findNewestLocalBackup } from "./backup-coverage.ts";
 import { findLastRestoreDrillTime } from "../../diagnostics/doctor/last-verified.ts";
 import { createManifestFixture } from "../../../../test/support/backup-manifest.ts";
 
@@ -31,14 +31,14 @@ it("uses only verified backups and ignores future timestamps", () => {
     },
     unreadable: [{ id: "dump-1", why: "the manifest is corrupted" }],
   };
-  expect(parseBackupCoverage(JSON.stringify(listed), FIXTURE_NOW)).toEqual({
+  expect(parseRecoveryPointSummary(JSON.stringify(listed), FIXTURE_NOW)).toEqual({
     count: 5,
     newestVerified: FIXTURE_NOW - 2 * HOUR_MS,
     oldestVerified: FIXTURE_NOW - 30 * HOUR_MS,
     recoveryWindow: { from: FIXTURE_NOW - 10 * HOUR_MS, until: FIXTURE_NOW },
     unreadable: 1,
   });
-  expect(() => parseBackupCoverage("{}", FIXTURE_NOW)).toThrow();
+  expect(() => parseRecoveryPointSummary("{}", FIXTURE_NOW)).toThrow();
 });
 
 it("returns the time of the last restore drill that passed", () => {

@@ -8,7 +8,7 @@ import { MAX_MANIFEST_BYTES } from "../store/backup-store.ts";
 import { fallbackOnErrorCode } from "../../../base/errors.ts";
 
 /** A summary of the available recovery points. Times are Unix time in ms. */
-export interface BackupCoverage {
+export interface RecoveryPointSummary {
   count: number;
   /** The times of the newest and oldest verified backups; null if there are none. */
   newestVerified: number | null;
@@ -31,7 +31,7 @@ const backupListSchema = z.object({
  *
  * @param listOutput the output of `vedette backup list --json`
  */
-export function parseBackupCoverage(listOutput: string, now: number): BackupCoverage {
+export function parseRecoveryPointSummary(listOutput: string, now: number): RecoveryPointSummary {
   const { backups, archive, unreadable } = backupListSchema.parse(JSON.parse(listOutput));
   const verifiedBackups = backups.filter(
     ({ time, verified }) => verified === true && !isFutureTimestamp(time, now),

@@ -1,6 +1,6 @@
-import type { ImportedOrigin, BackupOrigin, ClusterOrigin } from "../../../state/backup-origin.ts";
+import type { ImportedOrigin, BackupOrigin, OwnBackupOrigin } from "../../../state/backup-origin.ts";
 import type { Context } from "../../../engine/context.ts";
-import { IMPORTED_ORIGINS_RECORD } from "../../../state/state-records.ts";
+import { IMPORTED_BACKUP_ORIGINS_RECORD } from "../../../state/state-records.ts";
 
 /** Identifies the cluster that created an item in a backup store. */
 interface OriginLabel {
@@ -9,7 +9,7 @@ interface OriginLabel {
 }
 
 /** The fields of a backup or archive chain that determine its owner. */
-export interface StoredItemSummary extends OriginLabel {
+export interface BackupOwnershipFields extends OriginLabel {
   id: string;
   /** Unix time in ms. */
   time: number;
@@ -20,16 +20,16 @@ export interface StoredItemSummary extends OriginLabel {
  * The identity of a cluster that accesses a backup store. Other clusters, even with the same name, may share
  * the store.
  */
-export interface BackupOwner {
+export interface BackupOwnerIdentity {
   cluster: string;
   /** The cluster's identity; null if it has never been started and so has created no backups. */
-  origin: ClusterOrigin | null;
+  origin: OwnBackupOrigin | null;
   imported: readonly ImportedOrigin[];
   /**
    * Returns true if the cluster's own history records that it created the backup. Unlike a manifest, the
    * history cannot be forged with write access to the store.
    */
-  isInHistory: (item: Pick<StoredItemSummary, "id" | "bytes">) => boolean;
+  isInHistory: (item: Pick<BackupOwnershipFields, "id" | "bytes">) => boolean;
   /** The time of the access (Unix time in ms). */
   now: number;
 }
@@ -37,21 +37,26 @@ export interface BackupOwner {
 /**
  * Loads the cluster's identity, imported origins and backup history, which determine the backups that it owns.
  */
-export async function loadBackupOwner({ topology, runtime, clock }: Context): Promise<BackupOwner> {
+export async function loadBackupOwnerIdentity({
+  topology,
+  runtime,
+  clock,
+}: Context): Promise<BackupOwnerIdentity> {
   const [origin, imported] = [
     await runtime.getOrigin(),
-    (await runtime.store.read(IMPORTED_ORIGINS_RECORD)) ?? [],
+    (await runtime.store.read(IMPORTED_BACKUP_ORIGINS_RECORD)) ?? [],
   ];
   const history = origin?.hasOwnHistory === true ? await runtime.store.readHistory() : [];
   const createdBackups = new Set(history.map(({ cause = "" }) => parseBackupIdAndSize(cause)));
-  const isInHistory: BackupOwner["isInHistory"] = ({ id, bytes }) => createdBackups.has(`${id} ${bytes}`);
+  const isInHistory: BackupOwnerIdentity["isInHistory"] = ({ id, bytes }) =>
+    createdBackups.has(`${id} ${bytes}`);
   return { cluster: topology.name, origin, imported, isInHistory, now: clock.now() };
 }
 
 /**
  * Returns the origin that the cluster writes into its backups and chains, or null if it has no identity yet.
  */
-export async function getClusterOrigin({ runtime }: Context): Promise<BackupOrigin | null> {
+export async function getClusterBackupOrigin({ runtime }: Context): Promise<BackupOrigin | null> {
   const origin = await runtime.getOrigin();
   return origin === null ? null : { id: origin.id, host: origin.host, directory: origin.directory };
 }
@@ -66,7 +71,7 @@ function parseBackupIdAndSize(cause: string): string {
 }
 
 /** Returns true if the owner has created or imported the backup or chain. */
-export function isOwnedBy(owner: BackupOwner, item: StoredItemSummary): boolean {
+export function isBackupOwnedBy(owner: BackupOwnerIdentity, item: BackupOwnershipFields): boolean {
   const { cluster, origin, time } = item;
   if (origin !== null)
     return origin.id === owner.origin?.id || owner.imported.some(({ id }) => id === origin.id);
@@ -91,7 +96,7 @@ export function formatOriginName({ cluster, origin }: OriginLabel): string {
  * other cluster with its name, if there is exactly one.
  */
 export function selectRestoreCandidates<T extends OriginLabel>(
-  owner: BackupOwner,
+  owner: BackupOwnerIdentity,
   own: readonly T[],
   others: readonly T[],
 ): readonly T[] {
@@ -117,7 +122,7 @@ export function describeForeignOrigin({ name, origin }: ForeignBackupGroup): str
 }
 
 /** Groups backups and chains by the cluster that created them. The group with the newest item comes first. */
-export function groupByOrigin(items: readonly StoredItemSummary[]): ForeignBackupGroup[] {
+export function groupBackupsByOriginCluster(items: readonly BackupOwnershipFields[]): ForeignBackupGroup[] {
   const groups = new Map<string, ForeignBackupGroup>();
   for (const { id, time, bytes, cluster, origin } of items.toSorted((a, b) => b.time - a.time)) {
     const name = formatOriginName({ cluster, origin });

@@ -10,7 +10,7 @@ import { VedetteError } from "../../../base/errors.ts";
 import type { Runtime } from "../../../runtimes/runtime.ts";
 import { NO_SECRETS } from "../../../runtimes/credentials.ts";
 import { createContext } from "../../../engine/context.ts";
-import { DirectoryStore } from "../store/directory-store.ts";
+import { DirectoryBackupStore } from "../store/directory-store.ts";
 import { assertBackupsDeleted, deleteBackups } from "./delete-backups.ts";
 
 let dir = "";
@@ -20,7 +20,7 @@ afterEach(() => rmSync(dir, { recursive: true }));
 it.each(["dump-1.json", "dump-1.rdb"])(
   "deletes the other backups when the store refuses to delete %s",
   async (locked) => {
-    const store = new DirectoryStore(join(dir, "backups"));
+    const store = new DirectoryBackupStore(join(dir, "backups"));
     const signal = new AbortController().signal;
     const backups = ["dump-1", "dump-2"].map((id) => createManifestFixture(id));
     await store.prepare("x");
@@ -28,7 +28,7 @@ it.each(["dump-1.json", "dump-1.rdb"])(
       await store.replace(`${id}.json`, "{}");
       await store.create(file, Readable.from([Buffer.from("x")]), { cluster: "x", signal });
     }
-    const refusingStore = Object.assign(Object.create(store) as DirectoryStore, {
+    const refusingStore = Object.assign(Object.create(store) as DirectoryBackupStore, {
       delete: (name: string) =>
         name === locked
           ? Promise.reject(

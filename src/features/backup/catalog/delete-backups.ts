@@ -8,9 +8,9 @@ import {
   type BackupManifest,
 } from "../backup-manifest.ts";
 import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
-import type { BackupStore, DeleteOutcome } from "../store/backup-store.ts";
+import type { BackupStore, BackupFileDeleteOutcome } from "../store/backup-store.ts";
 import { readBackupCatalog, selectBackupsToModify, type BackupRepository } from "./backup-catalog.ts";
-import { clearKeyBaseline } from "./key-drop-pinning.ts";
+import { clearKeyCountBaseline } from "./key-drop-pinning.ts";
 
 interface DeleteBackupsRequest extends BackupRepository {
   ids: readonly string[];
@@ -34,7 +34,7 @@ export const deleteBackupsOperation: Operation<
   run: async (ctx, { store, owner, force }, { toDelete }) => {
     if (!force) await recheckVerifiedBackupRemains(ctx, { store, owner }, toDelete);
     const result = await deleteBackups(ctx, store, toDelete);
-    await clearKeyBaseline(
+    await clearKeyCountBaseline(
       ctx,
       [...result.deleted, ...result.hidden].map(({ id }) => id),
     );
@@ -97,7 +97,7 @@ export async function deleteBackups(
   const result: BackupDeletionResult = { deleted: [], hidden: [], failed: [] };
   for (const backup of backups) {
     const { id } = backup;
-    let outcome: DeleteOutcome;
+    let outcome: BackupFileDeleteOutcome;
     try {
       outcome = await deleteBackup(store, backup);
     } catch (error) {
@@ -113,7 +113,7 @@ export async function deleteBackups(
 }
 
 /** Deletes the manifest first and then the data, so that no manifest refers to missing data. */
-async function deleteBackup(store: BackupStore, backup: BackupManifest): Promise<DeleteOutcome> {
+async function deleteBackup(store: BackupStore, backup: BackupManifest): Promise<BackupFileDeleteOutcome> {
   const manifest = `${backup.id}.json`;
   await store.delete(manifest);
   try {

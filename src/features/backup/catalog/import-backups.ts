@@ -1,9 +1,13 @@
 import { UsageError } from "../../../base/errors.ts";
-import { IMPORTED_ORIGINS_RECORD } from "../../../state/state-records.ts";
+import { IMPORTED_BACKUP_ORIGINS_RECORD } from "../../../state/state-records.ts";
 import type { Operation } from "../../../engine/operation.ts";
-import { readChainCatalog, summarizeChain as keptOfChain } from "../archive/chain-store.ts";
-import { readBackupCatalog, summarizeBackup, type BackupRepository } from "./backup-catalog.ts";
-import { groupByOrigin, toForeignBackupsJson, type ForeignBackupGroup } from "./backup-ownership.ts";
+import { readAofChainCatalog, getAofChainOwnershipFields as keptOfChain } from "../archive/chain-store.ts";
+import { readBackupCatalog, getBackupOwnershipFields, type BackupRepository } from "./backup-catalog.ts";
+import {
+  groupBackupsByOriginCluster,
+  toForeignBackupsJson,
+  type ForeignBackupGroup,
+} from "./backup-ownership.ts";
 
 interface ImportBackupsRequest extends BackupRepository {
   /** The origin name that `backup list` shows, or the plain cluster name if that is unambiguous. */
@@ -22,9 +26,12 @@ export const importBackupsOperation: Operation<
   propose: async ({ topology }, { store, owner, name }) => {
     const [{ others }, chains] = [
       await readBackupCatalog(store, owner),
-      await readChainCatalog(store, owner),
+      await readAofChainCatalog(store, owner),
     ];
-    const groups = groupByOrigin([...others.map(summarizeBackup), ...chains.others.map(keptOfChain)]);
+    const groups = groupBackupsByOriginCluster([
+      ...others.map(getBackupOwnershipFields),
+      ...chains.others.map(keptOfChain),
+    ]);
     const text = `Import these backups into ${topology.name}? They will be listed, restored and pruned like its own backups.`;
     return {
       plan: { group: selectForeignGroup(groups, name, store.location) },
@@ -33,7 +40,10 @@ export const importBackupsOperation: Operation<
   },
   run: async ({ runtime, clock }, _, { group }) => {
     const importedOrigin = { cluster: group.cluster, id: group.origin?.id ?? null, at: clock.now() };
-    await runtime.store.update(IMPORTED_ORIGINS_RECORD, (before) => [...(before ?? []), importedOrigin]);
+    await runtime.store.update(IMPORTED_BACKUP_ORIGINS_RECORD, (before) => [
+      ...(before ?? []),
+      importedOrigin,
+    ]);
     return { group };
   },
   toJson: ({ group }) => ({ imported: toForeignBackupsJson([group]) }),

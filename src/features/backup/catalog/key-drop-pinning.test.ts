@@ -11,28 +11,28 @@ import type { Runtime } from "../../../runtimes/runtime.ts";
 import { NO_SECRETS } from "../../../runtimes/credentials.ts";
 import { createContext, type Context } from "../../../engine/context.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
-import { DirectoryStore } from "../store/directory-store.ts";
+import { DirectoryBackupStore } from "../store/directory-store.ts";
 import { readBackupCatalog } from "./backup-catalog.ts";
 import {
   pinBackupsOnKeyDrop,
   findBackupBeforeKeyDrop,
-  clearKeyBaseline,
-  releaseBackups,
+  clearKeyCountBaseline,
+  unpinBackups,
 } from "./key-drop-pinning.ts";
-import { loadBackupOwner } from "./backup-ownership.ts";
+import { loadBackupOwnerIdentity } from "./backup-ownership.ts";
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
-import { KEY_COUNTS_RECORD } from "../../../state/state-records.ts";
+import { KEY_COUNT_BASELINE_RECORD } from "../../../state/state-records.ts";
 
 const origin = { id: "a", host: "db-1", directory: "/srv" };
 let dir = "";
-let store: DirectoryStore;
+let store: DirectoryBackupStore;
 const records = new Map<string, unknown>();
-const getBaseline = () => records.get(KEY_COUNTS_RECORD.name) as KeyCountBaseline | undefined;
+const getBaseline = () => records.get(KEY_COUNT_BASELINE_RECORD.name) as KeyCountBaseline | undefined;
 let ctx: Context;
 
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), "vedette-falls-"));
-  store = new DirectoryStore(dir);
+  store = new DirectoryBackupStore(dir);
   records.clear();
   const runtime: Partial<Runtime> = {
     getOrigin: async () => ({ ...origin, hasOwnHistory: true }),
@@ -53,7 +53,7 @@ async function addBackup(minute: number, keys: number, change: Partial<BackupMan
   await pinBackupsOnKeyDrop(ctx, store, manifest);
 }
 
-const listBackups = async () => (await readBackupCatalog(store, await loadBackupOwner(ctx))).backups;
+const listBackups = async () => (await readBackupCatalog(store, await loadBackupOwnerIdentity(ctx))).backups;
 const listPinnedIds = async () =>
   (await listBackups()).flatMap(({ id, fall }) => (fall === null ? [] : [id]));
 const findIdBeforeDrop = async () => {
@@ -106,7 +106,7 @@ it("pins both an unverified backup and the last verified backup before it", asyn
 
 it("pins a backup after a recorded drop, even if the count recovers before the next backup", async () => {
   await addBackup(1, 1000);
-  records.set(KEY_COUNTS_RECORD.name, {
+  records.set(KEY_COUNT_BASELINE_RECORD.name, {
     ...getBaseline(),
     drop: { time: Date.parse("2026-01-01T00:01:30Z"), keys: 3 },
   });
@@ -121,8 +121,8 @@ it("pins a backup after a recorded drop, even if the count recovers before the n
 
 it("does not pin a backup that was released before the next backup", async () => {
   await addBackup(1, 1000);
-  await releaseBackups(store, await listBackups());
-  await clearKeyBaseline(ctx, ["dump-1"]);
+  await unpinBackups(store, await listBackups());
+  await clearKeyCountBaseline(ctx, ["dump-1"]);
   expect(getBaseline()?.keys).toEqual({});
   await addBackup(2, 0);
   expect([await listPinnedIds(), await findIdBeforeDrop(), getBaseline()?.id]).toEqual([[], null, "dump-2"]);

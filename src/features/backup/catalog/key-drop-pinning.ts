@@ -1,6 +1,6 @@
 import {
   detectKeyCountDrop,
-  createEmptyKeyBaseline,
+  createEmptyKeyCountBaseline,
   type KeyCountDrop,
 } from "../../../cluster/key-count-drop.ts";
 import type { KeyCountBaseline } from "../../../cluster/maintenance-status.ts";
@@ -20,11 +20,11 @@ import type { BackupStore } from "../store/backup-store.ts";
 import {
   readBackupCatalog,
   selectBackupsToModify,
-  summarizeBackup,
+  getBackupOwnershipFields,
   type BackupRepository,
 } from "./backup-catalog.ts";
-import { loadBackupOwner } from "./backup-ownership.ts";
-import { KEY_COUNTS_RECORD } from "../../../state/state-records.ts";
+import { loadBackupOwnerIdentity } from "./backup-ownership.ts";
+import { KEY_COUNT_BASELINE_RECORD } from "../../../state/state-records.ts";
 
 function toKeyBaseline({ id, time, expected }: BackupManifest, location: string): KeyCountBaseline {
   const { keys, samples } = expected;
@@ -93,15 +93,15 @@ export async function pinBackupsOnKeyDrop(
 ): Promise<void> {
   if (hasFailedVerification(created)) return;
   try {
-    const owner = await loadBackupOwner(ctx);
+    const owner = await loadBackupOwnerIdentity(ctx);
     const { backups } = await readBackupCatalog(store, owner);
     const earlier = backups.filter(
       (backup) => backup.id !== created.id && backup.time <= created.time && !hasFailedVerification(backup),
     );
-    const baseline = await ctx.runtime.store.read(KEY_COUNTS_RECORD);
+    const baseline = await ctx.runtime.store.read(KEY_COUNT_BASELINE_RECORD);
     const last = earlier[0] === undefined ? null : toKeyBaseline(earlier[0], store.location);
     await ctx.runtime.store.write(
-      KEY_COUNTS_RECORD,
+      KEY_COUNT_BASELINE_RECORD,
       chooseKeyBaseline(baseline ?? last, toKeyBaseline(created, store.location)),
     );
     // A drop that was recorded earlier counts even if new keys have since restored the total.
@@ -111,7 +111,7 @@ export async function pinBackupsOnKeyDrop(
       await pinBackup(ctx, store, beforeRecordedDrop, baseline.drop);
     // Also consider the last verified backup, because an unverified one may not be restorable, and the last
     // ones in this cluster's history, because the others may be forged.
-    const own = earlier.filter((backup) => owner.isInHistory(summarizeBackup(backup)));
+    const own = earlier.filter((backup) => owner.isInHistory(getBackupOwnershipFields(backup)));
     for (const before of new Set(
       [earlier, own].flatMap((candidates) => [candidates[0], candidates.find(hasPassedVerification)]),
     )) {
@@ -158,17 +158,20 @@ function chooseKeyBaseline(baseline: KeyCountBaseline | null, created: KeyCountB
  * Clears the key baseline if it belongs to one of these released or deleted backups, so that its keys are no
  * longer reported as missing.
  */
-export async function clearKeyBaseline({ runtime, clock }: Context, ids: readonly string[]): Promise<void> {
-  const baseline = await runtime.store.read(KEY_COUNTS_RECORD);
+export async function clearKeyCountBaseline(
+  { runtime, clock }: Context,
+  ids: readonly string[],
+): Promise<void> {
+  const baseline = await runtime.store.read(KEY_COUNT_BASELINE_RECORD);
   if (baseline !== null && baseline.id !== null && ids.includes(baseline.id))
-    await runtime.store.write(KEY_COUNTS_RECORD, createEmptyKeyBaseline(clock.now()));
+    await runtime.store.write(KEY_COUNT_BASELINE_RECORD, createEmptyKeyCountBaseline(clock.now()));
 }
 
 /**
  * Implements `vedette backup release`: unpins backups after the operator confirms that the keys were deleted
  * on purpose.
  */
-export const releaseBackupsOperation: Operation<
+export const unpinBackupsOperation: Operation<
   BackupRepository & { ids: readonly string[] },
   { toRelease: BackupManifest[] },
   { released: readonly string[] }
@@ -176,7 +179,7 @@ export const releaseBackupsOperation: Operation<
   propose: async (ctx, { store, owner, ids }) => {
     const catalog = await readBackupCatalog(store, owner);
     // The key baseline may refer to a backup that has already been deleted.
-    const baselineId = (await ctx.runtime.store.read(KEY_COUNTS_RECORD))?.id;
+    const baselineId = (await ctx.runtime.store.read(KEY_COUNT_BASELINE_RECORD))?.id;
     const idsToSelect = ids.filter(
       (id) => id !== baselineId || catalog.backups.some((backup) => backup.id === id),
     );
@@ -184,14 +187,14 @@ export const releaseBackupsOperation: Operation<
     return { plan: { toRelease }, question: null };
   },
   run: async (ctx, { store, ids }, { toRelease }) => {
-    await releaseBackups(store, toRelease);
-    await clearKeyBaseline(ctx, ids);
+    await unpinBackups(store, toRelease);
+    await clearKeyCountBaseline(ctx, ids);
     return { released: ids };
   },
 };
 
 /** Marks backups as released, so that retention prunes them like any other. */
-export async function releaseBackups(store: BackupStore, backups: readonly BackupManifest[]): Promise<void> {
+export async function unpinBackups(store: BackupStore, backups: readonly BackupManifest[]): Promise<void> {
   for (const backup of backups)
     await store.replace(`${backup.id}.json`, serializeManifest({ ...backup, released: true }));
 }

@@ -1,6 +1,6 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
-import type { BackupStore, StoredFile } from "../store/backup-store.ts";
+import type { BackupStore, BackupStoreFile } from "../store/backup-store.ts";
 
 /** The number of manifests that are read concurrently. */
 const READ_CONCURRENCY = 8;
@@ -34,7 +34,7 @@ interface ManifestKind<T> {
  */
 export async function readManifests<T extends { id: string }>(
   store: BackupStore,
-  files: readonly StoredFile[],
+  files: readonly BackupStoreFile[],
   { name: kind, maxBytes, parse }: ManifestKind<T>,
 ): Promise<ManifestReadResult<T>> {
   const ids = files.flatMap(({ name }) =>

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { createManifestFixture } from "../../../../test/support/backup-manifest.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
-import type { StoredItemSummary } from "./backup-ownership.ts";
+import type { BackupOwnershipFields } from "./backup-ownership.ts";
 import { evaluateRetention } from "./retention.ts";
 
 describe("retention", () => {
@@ -11,7 +11,7 @@ describe("retention", () => {
   const getKeepReasons = (backups: BackupManifest[], policy = keep, idsInHistory: string[] = []) => {
     const owner = {
       now: Date.parse("2026-03-11"),
-      isInHistory: ({ id }: Pick<StoredItemSummary, "id">) => idsInHistory.includes(id),
+      isInHistory: ({ id }: Pick<BackupOwnershipFields, "id">) => idsInHistory.includes(id),
     };
     return Object.fromEntries(
       evaluateRetention(backups, policy, owner).map(({ backup, keepReasons }) => [

@@ -7,26 +7,26 @@ import {
   sumKeyCounts,
   type BackupManifest,
 } from "../backup-manifest.ts";
-import { summarizeBackup, type BackupRepository } from "./backup-catalog.ts";
+import { getBackupOwnershipFields, type BackupRepository } from "./backup-catalog.ts";
 import { deleteBackups, recheckVerifiedBackupRemains, type BackupDeletionResult } from "./delete-backups.ts";
 import { isPinnedByKeyDrop } from "./key-drop-pinning.ts";
 import { isFutureTimestamp } from "./future-timestamp.ts";
-import type { BackupOwner } from "./backup-ownership.ts";
+import type { BackupOwnerIdentity } from "./backup-ownership.ts";
 import { pluralize } from "../../../base/units.ts";
 
-export interface RetentionDecision {
+export interface BackupKeepReasons {
   backup: BackupManifest;
   /** The reasons to keep the backup; empty if it may be pruned. */
   keepReasons: string[];
 }
 
 /** Returns the backups that have no reason to be kept. */
-export function listPrunableBackups(decisions: readonly RetentionDecision[]): BackupManifest[] {
+export function listPrunableBackups(decisions: readonly BackupKeepReasons[]): BackupManifest[] {
   return decisions.filter(({ keepReasons }) => keepReasons.length === 0).map(({ backup }) => backup);
 }
 
 interface PruneRequest extends BackupRepository {
-  decisions: readonly RetentionDecision[];
+  decisions: readonly BackupKeepReasons[];
 }
 
 /** Implements `vedette backup prune --apply`: deletes the backups that the retention policy does not keep. */
@@ -53,7 +53,7 @@ export const pruneBackupsOperation: Operation<
 };
 
 /** Returns the JSON output that lists each backup with the reasons to keep it. */
-export function toRetentionJson(decisions: readonly RetentionDecision[], applied: boolean) {
+export function toRetentionJson(decisions: readonly BackupKeepReasons[], applied: boolean) {
   return {
     schema: 1,
     applied,
@@ -83,13 +83,13 @@ type RetentionPeriod = (typeof RETENTION_PERIODS)[number];
 export function evaluateRetention(
   backups: readonly BackupManifest[],
   keep: BackupRetention,
-  { now, isInHistory }: Pick<BackupOwner, "now" | "isInHistory">,
-): RetentionDecision[] {
+  { now, isInHistory }: Pick<BackupOwnerIdentity, "now" | "isInHistory">,
+): BackupKeepReasons[] {
   const newestFirst = backups.toSorted((a, b) => b.time.localeCompare(a.time) || b.id.localeCompare(a.id));
   const past = newestFirst.filter(({ time }) => !isFutureTimestamp(Date.parse(time), now));
   const all = collectKeepReasons(past, keep);
   const own = collectKeepReasons(
-    past.filter((backup) => isInHistory(summarizeBackup(backup))),
+    past.filter((backup) => isInHistory(getBackupOwnershipFields(backup))),
     keep,
   );
   return newestFirst.map((backup) => {

@@ -78,12 +78,12 @@ const IDENTITY_ADVICE =
   "pass the file that contains the age identity (AGE-SECRET-KEY-…) with --identity, or set backup.identityFile";
 
 /** Creates the error for an encrypted backup when no age identity was given. */
-export function createMissingIdentityError(action: string): VedetteError {
+export function createMissingAgeIdentityError(action: string): VedetteError {
   return new VedetteError(`${action}: the backup is encrypted`, { next: IDENTITY_ADVICE });
 }
 
 async function decrypt(stored: Readable, file: string, identities: readonly string[]): Promise<Readable> {
-  if (identities.length === 0) throw createMissingIdentityError(`decrypting ${file}`);
+  if (identities.length === 0) throw createMissingAgeIdentityError(`decrypting ${file}`);
   const { decryptWithAge } = await import("./age-encryption.ts");
   try {
     const limited = Readable.from(limitHeaderSize(stored), { objectMode: false });

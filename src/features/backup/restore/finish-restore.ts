@@ -1,4 +1,4 @@
-import { createEmptyKeyBaseline } from "../../../cluster/key-count-drop.ts";
+import { createEmptyKeyCountBaseline } from "../../../cluster/key-count-drop.ts";
 import { UsageError, VedetteError } from "../../../base/errors.ts";
 import { RESTORE_RECORD, type RestoreRecord } from "../../../state/restore-record.ts";
 import type { Topology } from "../../../config/topology.ts";
@@ -9,13 +9,13 @@ import { computeRestoreEpoch, planRestoreRollback } from "./plan-restore.ts";
 import { runSteps } from "../../../engine/step-runner.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import {
-  getNodeOrFirst,
+  getDataNodeOrFirst,
   appendRestoreHistory,
   startRestoredCluster,
   RESUME_OR_ROLL_BACK_HINT,
   withRestoreLease,
 } from "./restore.ts";
-import { KEY_COUNTS_RECORD } from "../../../state/state-records.ts";
+import { KEY_COUNT_BASELINE_RECORD } from "../../../state/state-records.ts";
 
 interface RestoreOutcome {
   source: string;
@@ -67,7 +67,7 @@ async function rollBackRestore(ctx: Context, record: RestoreRecord): Promise<voi
   const { runtime, topology } = ctx;
   const operation = `restore --rollback of ${record.source}`;
   assertOldDataLoadable(topology, record);
-  const master = getNodeOrFirst(ctx, record.previousMaster ?? record.master);
+  const master = getDataNodeOrFirst(ctx, record.previousMaster ?? record.master);
   await withRestoreLease(ctx, record, operation, async (lease) => {
     const startedAt = ctx.clock.monotonic();
     const [snapshot, records] = [await observeCluster(ctx), await runtime.readRecords()];
@@ -82,7 +82,7 @@ async function rollBackRestore(ctx: Context, record: RestoreRecord): Promise<voi
     if (record.phase !== "aside") await runtime.store.write(RESTORE_RECORD, { ...record, phase: "rollback" });
     await runSteps(ctx, operation, lease, steps);
     await startRestoredCluster(ctx, lease, master, record);
-    await runtime.store.write(KEY_COUNTS_RECORD, createEmptyKeyBaseline(ctx.clock.now()));
+    await runtime.store.write(KEY_COUNT_BASELINE_RECORD, createEmptyKeyCountBaseline(ctx.clock.now()));
     await deletePreRestoreData(ctx);
     const ms = Math.round(ctx.clock.monotonic() - startedAt);
     await appendRestoreHistory(

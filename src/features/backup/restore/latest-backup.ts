@@ -5,7 +5,7 @@ import {
   type BackupRepository,
 } from "../catalog/backup-catalog.ts";
 import { findBackupBeforeKeyDrop, isPinnedByKeyDrop } from "../catalog/key-drop-pinning.ts";
-import type { BackupOwner } from "../catalog/backup-ownership.ts";
+import type { BackupOwnerIdentity } from "../catalog/backup-ownership.ts";
 import { hasPassedVerification, formatTotalKeys, type BackupManifest } from "../backup-manifest.ts";
 
 /** The backup that `latest` resolves to in a restore. */
@@ -90,7 +90,7 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
  * cluster but is missing from the history. Otherwise returns null.
  */
 function findNewestInHistory(
-  owner: BackupOwner,
+  owner: BackupOwnerIdentity,
   newest: BackupManifest,
   backups: readonly BackupManifest[],
 ): BackupManifest | null {

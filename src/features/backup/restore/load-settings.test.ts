@@ -5,8 +5,8 @@ import { parseRedisConf } from "../../../config/conf-parser.ts";
 import {
   getRequiredDatabaseCount,
   getDatabaseCount,
-  selectLoadSettings,
-  selectSharedLoadSettings,
+  selectDataLoadingSettings,
+  selectSharedDataLoadingSettings,
   selectAofCommandRenames,
 } from "./load-settings.ts";
 
@@ -23,7 +23,7 @@ rename-command KEYS ""
 requirepass secret`;
 
 it("selects only the settings that affect loading", () => {
-  expect(selectLoadSettings(parseRedisConf(CONF)).map(formatConfLine)).toEqual(
+  expect(selectDataLoadingSettings(parseRedisConf(CONF)).map(formatConfLine)).toEqual(
     CONF.split("\n").filter((line) => !/^(?:port|maxmemory|rename|requirepass)/.test(line)),
   );
 });
@@ -36,13 +36,13 @@ it("keeps only the modules that every node loads", () => {
     })),
   });
   const twoModules = createNode("databases 32", "loadmodule /a.so", "loadmodule /b.so x", "b.size 3");
-  expect(selectSharedLoadSettings([twoModules, twoModules]).map(formatConfLine)).toHaveLength(4);
+  expect(selectSharedDataLoadingSettings([twoModules, twoModules]).map(formatConfLine)).toHaveLength(4);
   const oneModule = createNode("databases 21", "loadmodule /a.so y");
-  expect(selectSharedLoadSettings([twoModules, oneModule]).map(formatConfLine)).toEqual([
+  expect(selectSharedDataLoadingSettings([twoModules, oneModule]).map(formatConfLine)).toEqual([
     "databases 32",
     "loadmodule /a.so",
   ]);
-  expect(selectSharedLoadSettings([oneModule, twoModules]).map(formatConfLine)).toEqual([
+  expect(selectSharedDataLoadingSettings([oneModule, twoModules]).map(formatConfLine)).toEqual([
     "databases 21",
     "loadmodule /a.so y",
   ]);

@@ -24,7 +24,7 @@ const ENCODING_SETTING_PATTERN = /^(?:hash|list|set|zset)-max-|^stream-node-max-
 const DEFAULT_DATABASE_COUNT = 16;
 
 /** Returns the configuration lines that affect how a server loads data. */
-export function selectLoadSettings(lines: readonly ConfLine[]): ConfLine[] {
+export function selectDataLoadingSettings(lines: readonly ConfLine[]): ConfLine[] {
   // A setting with a dot in its name belongs to a module, such as `search.timeout`.
   const affectsLoading = ({ name }: ConfLine) =>
     LOAD_SETTING_NAMES.has(name) || ENCODING_SETTING_PATTERN.test(name) || name.includes(".");
@@ -35,8 +35,8 @@ export function selectLoadSettings(lines: readonly ConfLine[]): ConfLine[] {
  * Returns the load settings for verifying that every node can load a data set: those of the first node,
  * limited to the modules that all nodes load.
  */
-export function selectSharedLoadSettings(nodes: readonly Pick<RedisNode, "directives">[]): ConfLine[] {
-  const [first = [], ...others] = nodes.map(({ directives }) => selectLoadSettings(directives));
+export function selectSharedDataLoadingSettings(nodes: readonly Pick<RedisNode, "directives">[]): ConfLine[] {
+  const [first = [], ...others] = nodes.map(({ directives }) => selectDataLoadingSettings(directives));
   const loadsModule = (settings: readonly ConfLine[], { args: [path] }: ConfLine) =>
     settings.some(({ name, args }) => name === "loadmodule" && args[0] === path);
   const shared = first.filter(
@@ -66,7 +66,7 @@ export function selectAofCommandRenames(
 
 /** Returns the number of databases that a node is configured with. */
 export function getDatabaseCount({ directives }: Pick<RedisNode, "directives">): number {
-  const setting = selectLoadSettings(directives).findLast(({ name }) => name === "databases");
+  const setting = selectDataLoadingSettings(directives).findLast(({ name }) => name === "databases");
   return setting === undefined ? DEFAULT_DATABASE_COUNT : Number(setting.args[0]);
 }
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { createClusterBuilder } from "../../../../test/support/cluster-builder.ts";
-import type { NodeRecords } from "../../../runtimes/node-records.ts";
+import type { ClusterOnDiskState } from "../../../runtimes/node-records.ts";
 import { RESTORE_PHASES } from "../../../state/restore-record.ts";
 import { describeStep, type Step } from "../../../engine/steps.ts";
 import { parseRedisConf } from "../../../config/conf-parser.ts";
@@ -16,7 +16,7 @@ import {
 
 const createCluster = () =>
   createClusterBuilder().master("redis-master").replica("redis-slave-1").sentinels(3);
-const NO_RECORDS: NodeRecords = { redis: [], sentinels: [], positions: null };
+const NO_RECORDS: ClusterOnDiskState = { redis: [], sentinels: [], positions: null };
 
 describe("data files of a restore", () => {
   const createNode = (directives: Record<string, string[]>, appendonly = "yes") => {
@@ -59,7 +59,7 @@ describe("data files of a restore", () => {
 describe("restore plan", () => {
   it("restores to the requested node, then the current master, then the last known master", () => {
     const { topology, snapshot } = createCluster();
-    const selectTarget = (records: NodeRecords, current = snapshot, requested: string | null = null) =>
+    const selectTarget = (records: ClusterOnDiskState, current = snapshot, requested: string | null = null) =>
       selectRestoreTarget(topology, current, records, requested).id;
     expect(selectTarget(NO_RECORDS)).toBe("redis-master");
     expect(selectTarget(NO_RECORDS, snapshot, "redis-slave-1")).toBe("redis-slave-1");

@@ -1,5 +1,5 @@
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import type { NodeRecords } from "../../../runtimes/node-records.ts";
+import type { ClusterOnDiskState } from "../../../runtimes/node-records.ts";
 import type { RestoreRecord } from "../../../state/restore-record.ts";
 import type { NodeId, RedisNode, Topology } from "../../../config/topology.ts";
 import type { Step } from "../../../engine/steps.ts";
@@ -17,7 +17,7 @@ const SYNC_STALL_TIMEOUT_MS = 120_000;
 export function selectRestoreTarget(
   topology: Topology,
   snapshot: Snapshot,
-  records: NodeRecords,
+  records: ClusterOnDiskState,
   requested: NodeId | null,
 ): RedisNode {
   const findById = (id: NodeId | null | undefined) => topology.redis.nodes.find((each) => each.id === id);
@@ -33,7 +33,7 @@ export function selectRestoreTarget(
  * Returns a config epoch above every recorded epoch, so that the restored configuration wins over a Sentinel
  * that returns with old state.
  */
-export function computeRestoreEpoch(snapshot: Snapshot, records: NodeRecords): number {
+export function computeRestoreEpoch(snapshot: Snapshot, records: ClusterOnDiskState): number {
   return Math.max(snapshot.epoch ?? 0, findHighestEpoch(records)) + 1;
 }
 

@@ -1,6 +1,10 @@
 import { join, dirname } from "node:path";
 import { appendFile, rename, stat } from "node:fs/promises";
-import { fetchFromPath, loadDataFromPath, SCRATCH_SAVE_TIMEOUT_MS } from "./restore-from-path.ts";
+import {
+  fetchRestoreDataFromPath,
+  convertAndMeasureDataAtPath,
+  SCRATCH_SAVE_TIMEOUT_MS,
+} from "./restore-from-path.ts";
 import type { FetchedRestoreData, RestoreSource, RestoreSourceRequest } from "./restore-source.ts";
 import { VedetteError, describeError } from "../../../base/errors.ts";
 import { findBackup, includeHiddenBackup } from "../catalog/backup-catalog.ts";
@@ -8,19 +12,23 @@ import { countVolatileKeys, type BackupManifest, type KeyCounts } from "../backu
 import { fetchRdb } from "../verification/fetch-rdb.ts";
 import { InsufficientMemoryError, withScratchServer } from "../verification/scratch-server.ts";
 import { verifyRdb, assertFreeMemory } from "../verification/verify-rdb.ts";
-import { tryIncludeHidden, type BackupStore } from "../store/backup-store.ts";
+import { tryIncludeHiddenBackups, type BackupStore } from "../store/backup-store.ts";
 import { getRequiredDatabaseCount } from "./load-settings.ts";
-import { detectInstalledServer } from "../../../engine/installed-server.ts";
-import { readChainCatalog, summarizeChain, type ChainCatalog } from "../archive/chain-store.ts";
+import { detectInstalledServerBuild } from "../../../engine/installed-server.ts";
 import {
-  findChainsCovering,
-  listChainFiles,
+  readAofChainCatalog,
+  getAofChainOwnershipFields,
+  type AofChainCatalog,
+} from "../archive/chain-store.ts";
+import {
+  findAofChainsCoveringTime,
+  listAofChainFiles,
   formatArchiveTime,
   listRecoveryWindows,
   type ArchiveChain,
 } from "../archive/archive-chain.ts";
 import {
-  groupByOrigin,
+  groupBackupsByOriginCluster,
   selectRestoreCandidates,
   describeForeignOrigin,
 } from "../catalog/backup-ownership.ts";
@@ -40,7 +48,7 @@ import { encodeRespCommand } from "../../../redis/replication-stream.ts";
  */
 export async function prepareRestoreSource(request: RestoreSourceRequest): Promise<RestoreSource> {
   const data = await fetchRestoreData(request);
-  const { version: serverVersion } = await detectInstalledServer(request.ctx, request.action);
+  const { version: serverVersion } = await detectInstalledServerBuild(request.ctx, request.action);
   const expiredCount = await checkRdbIntegrity(request, data.rdb);
   const updatedCounts =
     expiredCount > 0 && request.keepExpired ? await persistExpiredKeys(request, data) : {};
@@ -50,7 +58,7 @@ export async function prepareRestoreSource(request: RestoreSourceRequest): Promi
 async function fetchRestoreData(request: RestoreSourceRequest): Promise<FetchedRestoreData> {
   const time = parseRestoreTime(request.source);
   if (time !== null) return fetchFromArchive(request, time);
-  return isRestorePath(request.source) ? fetchFromPath(request) : fetchFromBackup(request);
+  return isRestorePath(request.source) ? fetchRestoreDataFromPath(request) : fetchFromBackup(request);
 }
 
 /** Returns true if a restore argument is the path of a file or directory rather than a backup ID. */
@@ -143,13 +151,13 @@ async function verifyForRestore(
 async function fetchFromArchive(request: RestoreSourceRequest, time: number): Promise<FetchedRestoreData> {
   const { owner, action } = request;
   const store = await includeHiddenChains(request, time);
-  const catalog = await readChainCatalog(store, owner);
+  const catalog = await readAofChainCatalog(store, owner);
   const chains = selectRestoreCandidates(owner, catalog.own, catalog.others);
-  const covering = findChainsCovering(chains, time);
+  const covering = findAofChainsCoveringTime(chains, time);
   if (covering.length === 0) throw createTimeNotCoveredError(action, store.location, chains, catalog);
   const path = await rebuildFromFirstUsableChain({ ...request, store }, covering, time);
   return {
-    ...(await loadDataFromPath(request, path)),
+    ...(await convertAndMeasureDataAtPath(request, path)),
     source: request.source,
     storeLocation: store.location,
   };
@@ -164,11 +172,12 @@ async function includeHiddenChains(
   time: number,
 ): Promise<BackupStore> {
   if (store.includeHidden === undefined) return store;
-  const { own, others } = await readChainCatalog(store, owner);
+  const { own, others } = await readAofChainCatalog(store, owner);
   const visible = new Set((await store.list()).map(({ name }) => name));
-  const isComplete = (chain: ArchiveChain) => listChainFiles(chain).every((file) => visible.has(file));
-  if (findChainsCovering(selectRestoreCandidates(owner, own, others), time).some(isComplete)) return store;
-  return tryIncludeHidden(store, "chain-", ctx.report);
+  const isComplete = (chain: ArchiveChain) => listAofChainFiles(chain).every((file) => visible.has(file));
+  if (findAofChainsCoveringTime(selectRestoreCandidates(owner, own, others), time).some(isComplete))
+    return store;
+  return tryIncludeHiddenBackups(store, "chain-", ctx.report);
 }
 
 /**
@@ -200,7 +209,7 @@ function createTimeNotCoveredError(
   action: string,
   location: string,
   chains: readonly ArchiveChain[],
-  { others, unreadable }: ChainCatalog,
+  { others, unreadable }: AofChainCatalog,
 ): VedetteError {
   const spans = listRecoveryWindows(chains).map(
     ({ from, until }) => `${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
@@ -208,7 +217,7 @@ function createTimeNotCoveredError(
   const [undecryptable] = unreadable;
   const unreadableText =
     undecryptable === undefined ? "" : `; ${undecryptable.id} cannot be read: ${undecryptable.reason}`;
-  const [foreignOrigin] = groupByOrigin(others.map(summarizeChain));
+  const [foreignOrigin] = groupBackupsByOriginCluster(others.map(getAofChainOwnershipFields));
   if (spans.length === 0 && foreignOrigin !== undefined)
     return new VedetteError(
       `${action}: ${location} has no AOF archive of this cluster${unreadableText}; the archive there belongs to ${describeForeignOrigin(foreignOrigin)}`,

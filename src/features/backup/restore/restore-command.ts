@@ -4,7 +4,7 @@ import { formatArchiveTime } from "../archive/archive-chain.ts";
 import { includeHiddenBackup, type BackupRepository } from "../catalog/backup-catalog.ts";
 import { readAgeIdentities } from "../encoding/backup-encoding.ts";
 import { withScratchServer } from "../verification/scratch-server.ts";
-import { withWorkDir } from "../../../runtimes/work-dir.ts";
+import { withPrivateTempDir } from "../../../runtimes/work-dir.ts";
 import { withTaskLock, type Context } from "../../../engine/context.ts";
 import { prepareRestoreSource } from "./prepare-restore-source.ts";
 import { resolveLatestBackup } from "./latest-backup.ts";
@@ -22,7 +22,7 @@ import type { RestoreSource } from "./restore-source.ts";
 import { commitRestoreOperation, requirePendingRestore, rollBackRestoreOperation } from "./finish-restore.ts";
 import { runOperationInCli } from "../../../terminal/run-operation.ts";
 import type { Invocation } from "../../../terminal/command.ts";
-import { createInterruptSignal, type Io } from "../../../terminal/io.ts";
+import { createInterruptAbortSignal, type Io } from "../../../terminal/io.ts";
 import { openBackupContext } from "../open-backups.ts";
 import { openContext, openContextForStart } from "../../../terminal/open-context.ts";
 import type { CliOptions } from "../../../terminal/options.ts";
@@ -75,7 +75,7 @@ export async function runRestoreCommand(invocation: Invocation): Promise<number>
     ctx,
     sourceName,
     options,
-    signal: createInterruptSignal(io, `restoring ${sourceName}`),
+    signal: createInterruptAbortSignal(io, `restoring ${sourceName}`),
   };
   if (options.inspect === true)
     return withRestoreSource(restoreArgs, (source) => inspectBackup(restoreArgs, source, passthroughArgs));
@@ -183,7 +183,7 @@ async function withRestoreSource(
     return use(source);
   };
   return withTaskLock(ctx, "backup", () =>
-    withWorkDir(ctx.topology, "backup", fetchAndUse).finally(() => progressBar.clear()),
+    withPrivateTempDir(ctx.topology, "backup", fetchAndUse).finally(() => progressBar.clear()),
   );
 }
 
@@ -222,7 +222,7 @@ async function resumeRestore(invocation: Invocation, ctx: Context): Promise<numb
   const record = await requirePendingRestore(ctx);
   assertRestoreResumable(record);
   const { source: sourceName, storeLocation, keepExpired } = record;
-  const signal = createInterruptSignal(io, `restoring ${sourceName}`);
+  const signal = createInterruptAbortSignal(io, `restoring ${sourceName}`);
   const presenter = { plan: () => `resuming the restore of ${sourceName}`, ...resultPresenter, signal };
   const continueRestore = (source: RestoreSource | null) =>
     runOperationInCli(invocation, ctx, resumeRestoreOperation, { record, source }, presenter);

@@ -11,7 +11,7 @@ import { getUsableLocalBytes } from "../free-space.ts";
 import { withScratchServer } from "../verification/scratch-server.ts";
 import {
   getRequiredDatabaseCount,
-  selectSharedLoadSettings,
+  selectSharedDataLoadingSettings,
   selectAofCommandRenames,
 } from "./load-settings.ts";
 import type { FetchedRestoreData, RestoreSourceRequest } from "./restore-source.ts";
@@ -31,16 +31,16 @@ export const SCRATCH_SAVE_TIMEOUT_MS = 24 * 3_600_000;
  * Prepares a restore from the RDB file or AOF directory that the request names, which may come from any Redis
  * server.
  */
-export async function fetchFromPath(request: RestoreSourceRequest): Promise<FetchedRestoreData> {
+export async function fetchRestoreDataFromPath(request: RestoreSourceRequest): Promise<FetchedRestoreData> {
   const path = resolve(request.cwd, request.source);
-  return { ...(await loadDataFromPath(request, path)), source: path, storeLocation: null };
+  return { ...(await convertAndMeasureDataAtPath(request, path)), source: path, storeLocation: null };
 }
 
 /**
  * Converts the file or directory at a path to an RDB, and loads it on a scratch server to count its keys and
  * measure its size.
  */
-export async function loadDataFromPath(
+export async function convertAndMeasureDataAtPath(
   request: RestoreSourceRequest,
   path: string,
 ): Promise<Omit<FetchedRestoreData, "source" | "storeLocation">> {
@@ -122,7 +122,7 @@ async function convertAofToRdb(
     signal,
     appendOnly: { dir: name, file: manifest.replace(/\.manifest$/, ""), commands: LOADER_COMMANDS },
     settings: [
-      ...selectSharedLoadSettings(nodes),
+      ...selectSharedDataLoadingSettings(nodes),
       ...selectAofCommandRenames(nodes[0].directives, LOADER_COMMANDS),
     ],
   };

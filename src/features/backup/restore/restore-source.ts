@@ -1,6 +1,6 @@
 import type { DataSetSize } from "./capacity-problems.ts";
 import type { BackupRepository } from "../catalog/backup-catalog.ts";
-import type { DownloadRequest } from "../archive/rebuild-aof.ts";
+import type { BackupDownloadOptions } from "../archive/rebuild-aof.ts";
 
 /** The data for a restore, as a local RDB file that has been verified to load. */
 export interface FetchedRestoreData {
@@ -26,7 +26,7 @@ export interface RestoreSource extends FetchedRestoreData {
 }
 
 /** A request to prepare the data for a restore. `owner` is the cluster that the backups belong to. */
-export interface RestoreSourceRequest extends DownloadRequest, BackupRepository {
+export interface RestoreSourceRequest extends BackupDownloadOptions, BackupRepository {
   /**
    * A backup ID, `latest`, a point in time in the archive (`2026-01-31T12:00:03Z`), or the path of an RDB
    * file or AOF directory.

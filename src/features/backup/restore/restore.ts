@@ -1,14 +1,20 @@
-import { createEmptyKeyBaseline } from "../../../cluster/key-count-drop.ts";
+import { createEmptyKeyCountBaseline } from "../../../cluster/key-count-drop.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { KeyCountBaseline } from "../../../cluster/maintenance-status.ts";
 import { describeError, createRefusalError, UsageError, VedetteError } from "../../../base/errors.ts";
 import { getKeyspaceInfo } from "../../../redis/info.ts";
-import type { NodeRecords } from "../../../runtimes/node-records.ts";
+import type { ClusterOnDiskState } from "../../../runtimes/node-records.ts";
 import { RESTORE_RECORD, type RestoreRecord } from "../../../state/restore-record.ts";
 import type { Lease } from "../../../state/cluster-store.ts";
 import type { NodeId, RedisNode } from "../../../config/topology.ts";
 import { sumKeyCounts } from "../backup-manifest.ts";
-import { requireNode, withLease, withNode, appendHistory, type Context } from "../../../engine/context.ts";
+import {
+  requireNode,
+  withLease,
+  withNodeConnection,
+  appendHistory,
+  type Context,
+} from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import { parseRedisConf } from "../../../config/conf-parser.ts";
 import { getStartupDataPath } from "./data-files.ts";
@@ -26,7 +32,7 @@ import { getStartupSteps } from "../../lifecycle/up.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import { assertDataSetFits } from "./assert-capacity.ts";
 import type { RestoreSource } from "./restore-source.ts";
-import { KEY_COUNTS_RECORD } from "../../../state/state-records.ts";
+import { KEY_COUNT_BASELINE_RECORD } from "../../../state/state-records.ts";
 import { queryInfo } from "../../../redis/connection.ts";
 
 export const RESUME_OR_ROLL_BACK_HINT =
@@ -145,7 +151,7 @@ export async function planRestore(
 
 function getPreviousMasterAndEpoch(
   snapshot: Snapshot,
-  records: NodeRecords,
+  records: ClusterOnDiskState,
 ): Pick<RestoreRecord, "previousMaster" | "epoch"> {
   const previous = snapshot.master?.node ?? records.positions?.master ?? null;
   return { previousMaster: previous, epoch: computeRestoreEpoch(snapshot, records) };
@@ -241,16 +247,16 @@ export function withRestoreLease<T>(
 export async function executeRestore(ctx: Context, lease: Lease, job: RestoreJob): Promise<RestoreResult> {
   const { record } = job;
   const startedAt = ctx.clock.monotonic();
-  const node = getNodeOrFirst(ctx, record.master);
+  const node = getDataNodeOrFirst(ctx, record.master);
   try {
     await installRestoredData(ctx, lease, job);
     await startRestoredCluster(ctx, lease, node, record, job.signal);
   } catch (error) {
     throw withRecoveryHint(error);
   }
-  const keys = getKeyspaceInfo(await withNode(ctx, node, (redis) => queryInfo(redis, "keyspace")));
+  const keys = getKeyspaceInfo(await withNodeConnection(ctx, node, (redis) => queryInfo(redis, "keyspace")));
   await ctx.runtime.store.write(RESTORE_RECORD, { ...record, phase: "done" });
-  await ctx.runtime.store.write(KEY_COUNTS_RECORD, buildKeyCountBaseline(record, ctx.clock.now()));
+  await ctx.runtime.store.write(KEY_COUNT_BASELINE_RECORD, buildKeyCountBaseline(record, ctx.clock.now()));
   const ms = Math.round(ctx.clock.monotonic() - startedAt);
   await appendRestoreHistory(ctx, record, `${record.source}: ${sumKeyCounts(keys)} keys`, ms);
   const { source, epoch, keys: expected } = record;
@@ -276,8 +282,8 @@ function buildKeyCountBaseline(
 ): KeyCountBaseline {
   const isBackup = storeLocation !== null && id.startsWith("dump-");
   return isBackup
-    ? { ...createEmptyKeyBaseline(now), id, location: storeLocation, keys, expires }
-    : createEmptyKeyBaseline(now);
+    ? { ...createEmptyKeyCountBaseline(now), id, location: storeLocation, keys, expires }
+    : createEmptyKeyCountBaseline(now);
 }
 
 /** Adds the options to resume or roll back to an error. No data is lost, whatever the failure was. */
@@ -311,7 +317,7 @@ async function installRestoredData(
   }
   const data = { version: source.serverVersion, rdb: source.rdb };
   const stamp = Math.max(ctx.clock.now(), record.stamp + 1); // must differ from the old data's stamp
-  const steps = planInstallRestoredData(topology, getNodeOrFirst(ctx, record.master), data, {
+  const steps = planInstallRestoredData(topology, getDataNodeOrFirst(ctx, record.master), data, {
     ...record,
     stamp,
   });
@@ -352,7 +358,7 @@ export function findMissingRestoredKeys(
 }
 
 /** Returns the data node with this ID, or the first node if it has been removed from the topology. */
-export function getNodeOrFirst({ topology }: Context, id: NodeId): RedisNode {
+export function getDataNodeOrFirst({ topology }: Context, id: NodeId): RedisNode {
   return topology.redis.nodes.find((each) => each.id === id) ?? topology.redis.nodes[0];
 }
 

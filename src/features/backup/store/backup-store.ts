@@ -1,6 +1,6 @@
 import type { Readable } from "node:stream";
 import { describeError, VedetteError } from "../../../base/errors.ts";
-import { ForeignContentError } from "../../../base/bounded-text.ts";
+import { NotCreatedByVedetteError } from "../../../base/bounded-text.ts";
 import { isStoreUnreachableError } from "./s3/s3-errors.ts";
 
 /**
@@ -14,13 +14,13 @@ export async function isStoreNameTaken(store: BackupStore, name: string): Promis
   try {
     return (await store.read(name)) !== null;
   } catch (error) {
-    if (error instanceof VedetteError && error.cause instanceof ForeignContentError) return true;
+    if (error instanceof VedetteError && error.cause instanceof NotCreatedByVedetteError) return true;
     throw error;
   }
 }
 
 /** A file in a backup store. */
-export interface StoredFile {
+export interface BackupStoreFile {
   name: string;
   bytes: number;
   /** Set if a delete marker hides the file. Only a store from `includeHidden` lists such files. */
@@ -31,10 +31,10 @@ export interface StoredFile {
  * The result of deleting a file. `hidden` means that a versioned bucket has added a delete marker and keeps
  * the earlier versions.
  */
-export type DeleteOutcome = "deleted" | "hidden";
+export type BackupFileDeleteOutcome = "deleted" | "hidden";
 
 /** The cluster that owns a file while it is partially written, and the signal that aborts the write. */
-export type StoreWriteOptions = { cluster: string; signal: AbortSignal };
+export type BackupStoreWriteOptions = { cluster: string; signal: AbortSignal };
 
 /**
  * A directory or bucket that holds backups.
@@ -53,7 +53,7 @@ export interface BackupStore {
   /** Returns the free space in bytes, or null if it is unknown. */
   getFreeBytes(): Promise<number | null>;
   /** Lists all files, sorted by name. Returns an empty list if nothing was ever stored. */
-  list(): Promise<StoredFile[]>;
+  list(): Promise<BackupStoreFile[]>;
   /**
    * Reads a small file as text, or returns null if it does not exist. Throws if it exceeds the size limit
    * (`MAX_MANIFEST_BYTES` by default).
@@ -67,11 +67,11 @@ export interface BackupStore {
    * The name appears only when the file is complete. If `content` fails or `signal` aborts, nothing is left
    * behind.
    */
-  create(name: string, content: Readable, options: StoreWriteOptions): Promise<boolean>;
+  create(name: string, content: Readable, options: BackupStoreWriteOptions): Promise<boolean>;
   /** Atomically creates or replaces a small file. */
   replace(name: string, text: string): Promise<void>;
   /** Deletes a file. Succeeds if the file does not exist. */
-  delete(name: string): Promise<DeleteOutcome>;
+  delete(name: string): Promise<BackupFileDeleteOutcome>;
   /**
    * Returns a view that also lists and reads the newest version of each file behind a delete marker, for names that start with
    * `prefix`. Absent in a store without versions.
@@ -83,7 +83,7 @@ export interface BackupStore {
  * Returns `store.includeHidden(prefix)` if the store supports it. On failure, reports a warning and returns
  * `store` itself, so that the visible backups stay accessible.
  */
-export async function tryIncludeHidden(
+export async function tryIncludeHiddenBackups(
   store: BackupStore,
   prefix: string,
   report: (warning: string) => void,

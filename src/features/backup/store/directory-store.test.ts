@@ -15,19 +15,19 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { DirectoryStore } from "./directory-store.ts";
+import { DirectoryBackupStore } from "./directory-store.ts";
 import { isStoreNameTaken } from "./backup-store.ts";
 
 const neverAborted = new AbortController().signal;
 const options = { cluster: "mymaster", signal: neverAborted };
 const createStream = (...chunks: string[]) => Readable.from(chunks.map((chunk) => Buffer.from(chunk)));
 
-describe("DirectoryStore", () => {
+describe("DirectoryBackupStore", () => {
   let dir = "";
-  let store: DirectoryStore;
+  let store: DirectoryBackupStore;
   beforeEach(async () => {
     dir = join(mkdtempSync(join(tmpdir(), "vedette-backup-")), "backups");
-    store = new DirectoryStore(dir);
+    store = new DirectoryBackupStore(dir);
     await store.prepare("mymaster");
   });
   afterEach(() => rmSync(join(dir, ".."), { recursive: true, force: true }));
@@ -131,6 +131,8 @@ describe("DirectoryStore", () => {
 
   it("reports the free space, and fails to prepare an unusable path", async () => {
     expect(await store.getFreeBytes()).toBeGreaterThan(0);
-    await expect(new DirectoryStore("/dev/null/x").prepare("x")).rejects.toThrow(/writing to \/dev\/null\/x/);
+    await expect(new DirectoryBackupStore("/dev/null/x").prepare("x")).rejects.toThrow(
+      /writing to \/dev\/null\/x/,
+    );
   });
 });

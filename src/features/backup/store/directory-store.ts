@@ -10,9 +10,9 @@ import {
   isValidStoreFileName,
   MAX_MANIFEST_BYTES,
   type BackupStore,
-  type DeleteOutcome,
-  type StoredFile,
-  type StoreWriteOptions,
+  type BackupFileDeleteOutcome,
+  type BackupStoreFile,
+  type BackupStoreWriteOptions,
 } from "./backup-store.ts";
 import { openRegularFile, readRegularFile, statRegularFile } from "./regular-file.ts";
 import { DAY_MS } from "../../../base/units.ts";
@@ -35,7 +35,7 @@ const MAX_OWNER_LENGTH = 180;
  * Other users may write to the directory, so no name or symlink can make the store read, write or delete a
  * file outside it.
  */
-export class DirectoryStore implements BackupStore {
+export class DirectoryBackupStore implements BackupStore {
   constructor(readonly location: string) {}
 
   /**
@@ -59,7 +59,7 @@ export class DirectoryStore implements BackupStore {
     });
   }
 
-  async list(): Promise<StoredFile[]> {
+  async list(): Promise<BackupStoreFile[]> {
     return this.withErrorContext("listing", async () => {
       const entries = await readdir(this.location, { withFileTypes: true }).catch(
         fallbackOnErrorCode<Dirent[]>("ENOENT", []),
@@ -91,7 +91,11 @@ export class DirectoryStore implements BackupStore {
     );
   }
 
-  async create(name: string, content: Readable, { cluster, signal }: StoreWriteOptions): Promise<boolean> {
+  async create(
+    name: string,
+    content: Readable,
+    { cluster, signal }: BackupStoreWriteOptions,
+  ): Promise<boolean> {
     return this.withTempFile(name, cluster, async (temporary, path) => {
       await pipeline(
         content,
@@ -111,7 +115,7 @@ export class DirectoryStore implements BackupStore {
     });
   }
 
-  async delete(name: string): Promise<DeleteOutcome> {
+  async delete(name: string): Promise<BackupFileDeleteOutcome> {
     const path = this.resolvePath("deleting", name);
     await this.withErrorContext(`deleting ${name} from`, () => rm(path, { force: true }));
     return "deleted";

@@ -2,7 +2,7 @@ import { resolve } from "node:path";
 import { UsageError } from "../../../base/errors.ts";
 import type { Topology } from "../../../config/topology.ts";
 import { parseS3Url, type S3Settings } from "../../../config/s3-url.ts";
-import { DirectoryStore } from "./directory-store.ts";
+import { DirectoryBackupStore } from "./directory-store.ts";
 import type { BackupStore } from "./backup-store.ts";
 import { systemClock, type Clock } from "../../../base/clock.ts";
 
@@ -16,8 +16,8 @@ export async function openBackupStore(
   cwd: string,
 ): Promise<BackupStore> {
   const { backup } = topology;
-  if (to === null) return backup.s3 === null ? new DirectoryStore(backup.dir) : openS3Store(backup.s3);
-  if (!to.includes("://")) return new DirectoryStore(resolve(cwd, to));
+  if (to === null) return backup.s3 === null ? new DirectoryBackupStore(backup.dir) : openS3Store(backup.s3);
+  if (!to.includes("://")) return new DirectoryBackupStore(resolve(cwd, to));
   return openS3Store(resolveBucketSettings(to, backup.s3));
 }
 

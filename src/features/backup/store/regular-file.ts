@@ -1,7 +1,7 @@
 import { constants, type Stats } from "node:fs";
 import { lstat, open, type FileHandle } from "node:fs/promises";
 import { getErrorCode, fallbackOnErrorCode } from "../../../base/errors.ts";
-import { ForeignContentError, readBoundedText } from "../../../base/bounded-text.ts";
+import { NotCreatedByVedetteError, readBoundedText } from "../../../base/bounded-text.ts";
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants;
 
@@ -33,6 +33,6 @@ export async function readRegularFile(path: string, maxBytes: number): Promise<s
   return readBoundedText(file.createReadStream({ end: maxBytes }), maxBytes);
 }
 
-function createNotRegularFileError(): ForeignContentError {
-  return new ForeignContentError("the path is not a regular file (it may be a symlink or a named pipe)");
+function createNotRegularFileError(): NotCreatedByVedetteError {
+  return new NotCreatedByVedetteError("the path is not a regular file (it may be a symlink or a named pipe)");
 }

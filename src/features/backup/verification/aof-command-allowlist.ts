@@ -1,4 +1,4 @@
-import { isDataWrite, type CommandInfo, type CommandTable } from "../../../redis/command-table.ts";
+import { isDataWrite, type RedisCommandInfo, type RedisCommandTable } from "../../../redis/command-table.ts";
 import type { ConfLine } from "../../../config/conf-parser.ts";
 
 /**
@@ -19,11 +19,11 @@ const AOF_COMMANDS = ["select", "multi", "exec", "function", "ping", "publish", 
  */
 export function restrictToAofCommands(
   settings: readonly ConfLine[],
-  table: CommandTable,
+  table: RedisCommandTable,
   needed: readonly string[],
 ): ConfLine[] {
   const allowed = new Set([...AOF_COMMANDS, ...needed.map((name) => name.toLowerCase())]);
-  const isAllowed = (command: CommandInfo) => {
+  const isAllowed = (command: RedisCommandInfo) => {
     if (allowed.has(command.name) || command.flags.includes("module")) return true;
     // Subcommands cannot be disabled individually.
     const variants = [command, ...command.subcommands.values()];
@@ -45,6 +45,6 @@ export function restrictToAofCommands(
  * Returns true for a command that only reads data. An AOF contains no reads, but a module's write command may
  * call them when it is replayed.
  */
-function isDataRead({ flags, categories }: CommandInfo): boolean {
+function isDataRead({ flags, categories }: RedisCommandInfo): boolean {
   return flags.includes("readonly") && !categories.includes("@scripting");
 }

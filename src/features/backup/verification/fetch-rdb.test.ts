@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { createManifestFixture } from "../../../../test/support/backup-manifest.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
 import { decodeBackupStream } from "../encoding/backup-encoding.ts";
-import { DirectoryStore } from "../store/directory-store.ts";
+import { DirectoryBackupStore } from "../store/directory-store.ts";
 import { DamagedBackupError, fetchRdb } from "./fetch-rdb.ts";
 
 const signal = new AbortController().signal;
@@ -30,7 +30,7 @@ describe("fetchRdb", () => {
   async function storeAndFetch(change: (original: BackupManifest) => Partial<BackupManifest>): Promise<void> {
     const plain = Buffer.alloc(8 * 1024 * 1024);
     const packed = gzipSync(plain, { level: 1 });
-    const store = new DirectoryStore(join(dir, "backups"));
+    const store = new DirectoryBackupStore(join(dir, "backups"));
     await store.prepare("x");
     const accurate = createManifestFixture("dump-1", {
       file: "dump-1.rdb.gz",

@@ -68,7 +68,7 @@ return reply
 `;
 
 /** Returns true if `KEY_DIGEST_SCRIPT` computes a digest for this reply of `TYPE`. */
-export function isDigestSupported(type: string): boolean {
+export function isKeyTypeDigestSupported(type: string): boolean {
   return ["string", "list", "set", "zset", "stream", "hash"].includes(type);
 }
 

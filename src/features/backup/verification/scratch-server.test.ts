@@ -3,7 +3,7 @@ import {
   createScratchExitError,
   InsufficientMemoryError,
   IncompatibleSettingsError,
-  DataRejectedError,
+  DataLoadRejectedError,
 } from "./scratch-server.ts";
 
 const classifyExit = (code: number | null, output: string, exitSignal: string | null = null) =>
@@ -47,7 +47,7 @@ describe("scratch server exit before the data is loaded", () => {
         "\n1:S # Internal error in RDB reading offset 0, function at rdb.c:2 -> the module is not able to load",
       ],
     ] as const)
-      expect(classifyExit(code, output)).toBeInstanceOf(DataRejectedError);
+      expect(classifyExit(code, output)).toBeInstanceOf(DataLoadRejectedError);
   });
 
   it("reports insufficient memory when the server is killed with SIGKILL", () => {
@@ -62,7 +62,7 @@ describe("scratch server exit before the data is loaded", () => {
       classifyExit(0, shutdown),
       classifyExit(125, "docker: no space left"),
     ]) {
-      expect(error).not.toBeInstanceOf(DataRejectedError);
+      expect(error).not.toBeInstanceOf(DataLoadRejectedError);
       expect(error).not.toBeInstanceOf(IncompatibleSettingsError);
     }
   });

@@ -6,13 +6,13 @@ import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { connect, type RedisConnection } from "../../../redis/connection.ts";
-import { readCommandTable } from "../../../redis/command-table.ts";
+import { readRedisCommandTable } from "../../../redis/command-table.ts";
 import { formatConfLine } from "../../../render/redis/conf-syntax.ts";
 import { describeExitReason } from "../../../runtimes/logs/log-errors.ts";
 import { parseLogLine } from "../../../runtimes/logs/log-lines.ts";
 import type { ConfLine } from "../../../config/conf-parser.ts";
 import type { Context } from "../../../engine/context.ts";
-import { selectSharedLoadSettings } from "../restore/load-settings.ts";
+import { selectSharedDataLoadingSettings } from "../restore/load-settings.ts";
 import { pollIndefinitely } from "../../../base/clock.ts";
 import { restrictToAofCommands } from "./aof-command-allowlist.ts";
 
@@ -21,7 +21,7 @@ const STOP_TIMEOUT_MS = 5_000;
 const QUOTED_LOG_LINES = 6;
 
 /** The scratch server has read the data and rejected it. */
-export class DataRejectedError extends VedetteError {}
+export class DataLoadRejectedError extends VedetteError {}
 
 /**
  * The nodes' settings prevent a server from starting or from loading the data. The data itself may be valid.
@@ -44,7 +44,7 @@ export interface ScratchServerOptions {
   rdb: string;
   databases: number;
   /**
-   * The settings that affect loading (see `selectLoadSettings`). Defaults to those that the topology defines
+   * The settings that affect loading (see `selectDataLoadingSettings`). Defaults to those that the topology defines
    * for all nodes.
    */
   settings?: readonly ConfLine[];
@@ -68,7 +68,7 @@ export interface ScratchServerOptions {
  *
  * It starts as a replica of an unreachable master, because a master drops expired keys while loading and the
  * key counts could then not be compared.
- * @throws `DataRejectedError` with the server's log output if the server cannot load the data
+ * @throws `DataLoadRejectedError` with the server's log output if the server cannot load the data
  */
 export async function withScratchServer<T>(
   ctx: Context,
@@ -79,7 +79,11 @@ export async function withScratchServer<T>(
   const dir = dirname(options.rdb);
   const binary = await ctx.runtime.resolveBinary("redis-server", { dir, expendable: true });
   const { nodes } = ctx.topology.redis;
-  const settings = await restrictForAof(ctx, options, options.settings ?? selectSharedLoadSettings(nodes));
+  const settings = await restrictForAof(
+    ctx,
+    options,
+    options.settings ?? selectSharedDataLoadingSettings(nodes),
+  );
   const conf = join(dir, "scratch.conf");
   // Use a configuration file, because a command line is world-readable and module arguments may be secret.
   await writeFile(conf, renderScratchConfig({ ...options, settings }, dir), { mode: 0o600 });
@@ -121,7 +125,7 @@ async function restrictForAof(
     action,
     signal,
   };
-  const table = await withScratchServer(ctx, empty, (redis) => readCommandTable(redis));
+  const table = await withScratchServer(ctx, empty, (redis) => readRedisCommandTable(redis));
   return restrictToAofCommands(settings, table, ["INFO", ...appendOnly.commands]);
 }
 
@@ -192,7 +196,7 @@ export function createScratchExitError(
     .findLast((line) => /append only file/.test(line) && /unknown command/i.test(line));
   const command = /unknown command '([^']*)'/i.exec(aofError ?? "")?.[1];
   if (command !== undefined)
-    return new DataRejectedError(
+    return new DataLoadRejectedError(
       `${action}: the AOF contains the command ${command.replaceAll(/\p{C}/gu, "?").toUpperCase()}, which is unknown or not allowed in a restore; it was not run`,
       {
         next: "check who can write to that location, then restore an earlier time or a backup (vedette backup list); if it is a module command, load the module (redis.config.loadmodule)",
@@ -202,7 +206,7 @@ export function createScratchExitError(
   // if the check finds no error (rdb.c, rdbReportError). `docker run` uses other codes for its own failures.
   const isRejected = code === 1 || (code === 0 && output.includes("Internal error in RDB"));
   if (isRejected)
-    return new DataRejectedError(`${action}: the server rejected the data${formatLastErrors(output)}`);
+    return new DataLoadRejectedError(`${action}: the server rejected the data${formatLastErrors(output)}`);
   return new VedetteError(`${action}: the temporary server exited unexpectedly${formatLastErrors(output)}`, {
     cause,
   });

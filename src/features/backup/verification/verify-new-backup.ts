@@ -3,9 +3,9 @@ import { VedetteError } from "../../../base/errors.ts";
 import type { BackupJob, StoredSnapshot } from "../store-snapshot.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
 import { STREAM_CHUNK_BYTES, computeStreamSha256 } from "../encoding/checksum-stream.ts";
-import type { RdbSnapshot } from "../rdb-snapshot.ts";
+import type { RdbSnapshotMetadata } from "../rdb-snapshot.ts";
 import { parseRedisConf, type ConfLine } from "../../../config/conf-parser.ts";
-import { selectLoadSettings } from "../restore/load-settings.ts";
+import { selectDataLoadingSettings } from "../restore/load-settings.ts";
 import { checkRdb } from "./check-rdb.ts";
 import { IncompatibleSettingsError } from "./scratch-server.ts";
 import { verifyRdb } from "./verify-rdb.ts";
@@ -52,7 +52,7 @@ export async function verifyNewBackup(
  */
 async function loadOrCheckRdb(
   job: BackupJob,
-  { expected, memoryBytes, databases }: RdbSnapshot,
+  { expected, memoryBytes, databases }: RdbSnapshotMetadata,
 ): Promise<NewBackupVerification & { offset: number | null }> {
   const { ctx, action, request, rdb, signal } = job;
   try {
@@ -79,5 +79,5 @@ async function loadOrCheckRdb(
 /** Returns the settings with which the source node would load its data at its next start. */
 async function readSourceLoadSettings({ ctx, node }: BackupJob): Promise<ConfLine[]> {
   const configText = await ctx.runtime.data.readConfig(node);
-  return selectLoadSettings(configText === null ? node.directives : parseRedisConf(configText));
+  return selectDataLoadingSettings(configText === null ? node.directives : parseRedisConf(configText));
 }

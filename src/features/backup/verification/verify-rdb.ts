@@ -6,7 +6,12 @@ import { getMemoryInfo } from "../../../redis/info.ts";
 import { describeFreeMemory } from "../../../base/free-memory.ts";
 import { readFreeMemory } from "../../../engine/memory-headroom.ts";
 import type { Context } from "../../../engine/context.ts";
-import { isDigestSupported, parseKeyDigest, buildKeyDigestCommand, type KeyDigest } from "./key-digest.ts";
+import {
+  isKeyTypeDigestSupported,
+  parseKeyDigest,
+  buildKeyDigestCommand,
+  type KeyDigest,
+} from "./key-digest.ts";
 import {
   sumKeyCounts,
   type ExpectedContents,
@@ -16,7 +21,7 @@ import {
 } from "../backup-manifest.ts";
 import {
   InsufficientMemoryError,
-  DataRejectedError,
+  DataLoadRejectedError,
   withScratchServer,
   type ScratchServerOptions,
 } from "./scratch-server.ts";
@@ -63,7 +68,7 @@ export async function verifyRdb(
   const comparison = await withScratchServer(ctx, options, (redis) =>
     compareWithExpected(ctx, redis, request),
   ).catch((error: unknown) => {
-    if (options.signal.aborted || !(error instanceof DataRejectedError)) throw error;
+    if (options.signal.aborted || !(error instanceof DataLoadRejectedError)) throw error;
     const emptyResult = { keys: {}, samples: 0, digest: null, offset: null, memoryBytes: 0, counts: null };
     return { problems: [error.message], ...emptyResult };
   });
@@ -100,7 +105,7 @@ async function compareWithExpected(
   const now = ctx.clock.now();
   // Manifests of earlier versions contain samples of unknown types, with a constant digest.
   const comparable = expected.samples.filter(
-    ({ type, expiresAt }) => isDigestSupported(type) && (expiresAt === -1 || expiresAt > now + 60_000),
+    ({ type, expiresAt }) => isKeyTypeDigestSupported(type) && (expiresAt === -1 || expiresAt > now + 60_000),
   );
   let samples = 0;
   for (const sample of comparable) {

@@ -15,7 +15,7 @@ import {
   isLoopback,
   isWildcardAddress,
 } from "../../../config/names-and-addresses.ts";
-import { formatFoundValue, type ConfigProblem } from "../../../config/config-problems.ts";
+import { formatInvalidConfigValue, type ConfigProblem } from "../../../config/config-problems.ts";
 
 /**
  * Reports announced host names that do not resolve, or that resolve to a local address on which the node does
@@ -101,5 +101,14 @@ function createProblem(
   const file = topology.file === null ? "vedette.yaml" : formatDisplayPath(topology.file, process.cwd());
   const { key, line, column } =
     node.announceOrigin?.from === "file" ? node.announceOrigin : { key: null, line: null, column: null };
-  return { level: "error", file, line, column, key, found: formatFoundValue(node.host), message, hint };
+  return {
+    level: "error",
+    file,
+    line,
+    column,
+    key,
+    found: formatInvalidConfigValue(node.host),
+    message,
+    hint,
+  };
 }

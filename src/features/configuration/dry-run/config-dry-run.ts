@@ -2,18 +2,22 @@ import { createHash, randomUUID } from "node:crypto";
 import { statSync } from "node:fs";
 import * as z from "zod";
 import type { AcceptedPasswords } from "../../../runtimes/credentials.ts";
-import type { ValidationSandbox } from "../../../runtimes/validation-sandbox.ts";
+import type { ConfigValidationSandbox } from "../../../runtimes/validation-sandbox.ts";
 import { listAllNodes, type Topology, type Directive } from "../../../config/topology.ts";
 import { ACL_USERS, type UserPasswords } from "../../../config/acl-users.ts";
 import {
   formatConfigProblem,
   sortProblemsByPosition,
   TopologyError,
-  formatFoundValue,
+  formatInvalidConfigValue,
   type ConfigProblem,
 } from "../../../config/config-problems.ts";
 import type { Context } from "../../../engine/context.ts";
-import { findFailingSettings, type AttributedFailure, type ConfigTestRunner } from "./isolate-settings.ts";
+import {
+  findFailingSettings,
+  type ConfigFailureWithSetting,
+  type ConfigTestRunner,
+} from "./isolate-settings.ts";
 import {
   CONFIG_FAILURE_KINDS,
   findConfigFailures,
@@ -22,7 +26,7 @@ import {
 } from "./config-test-failures.ts";
 import { checkAnnouncedNames } from "./announced-names.ts";
 import { renderConfigTestFiles, listConfigTests, getSettingId, type ConfigTestFiles } from "./config-test.ts";
-import { getDirectiveShape, listKnownDirectives } from "../../../config/directives.ts";
+import { getDirectiveValueFormat, listKnownDirectives } from "../../../config/directives.ts";
 import { formatDisplayPath } from "../../../config/load-topology.ts";
 import { isSensitiveDirective } from "../../../config/reserved-directives.ts";
 import { formatTypoSuggestion } from "../../../base/typo-suggestions.ts";
@@ -37,7 +41,7 @@ import { tryParseJson } from "../../../base/file-reads.ts";
  */
 export async function runConfigDryRun(
   ctx: Pick<Context, "topology" | "secrets">,
-  sandbox: ValidationSandbox,
+  sandbox: ConfigValidationSandbox,
 ): Promise<ConfigProblem[]> {
   return sortProblemsByPosition([
     ...(await checkAnnouncedNames(ctx.topology)),
@@ -47,7 +51,7 @@ export async function runConfigDryRun(
 
 async function testConfigurations(
   { topology, secrets: configuredSecrets }: Pick<Context, "topology" | "secrets">,
-  sandbox: ValidationSandbox,
+  sandbox: ConfigValidationSandbox,
 ): Promise<ConfigProblem[]> {
   // The cache key must be stable, but a server that listens on a port needs a password that cannot be guessed.
   const cacheKey = computeCacheKey(sandbox, withPlaceholderPasswords(configuredSecrets, topology, "dry-run"));
@@ -105,7 +109,10 @@ export async function assertConfigDryRunPasses(ctx: Context): Promise<void> {
 }
 
 /** Creates a test runner that runs each distinct configuration only once, unless asked to skip its cache. */
-function createCachingTestRunner(sandbox: ValidationSandbox, secrets: AcceptedPasswords): ConfigTestRunner {
+function createCachingTestRunner(
+  sandbox: ConfigValidationSandbox,
+  secrets: AcceptedPasswords,
+): ConfigTestRunner {
   const cache = new Map<string, ConfigFailure[]>();
   return async (tests, { skipCache } = { skipCache: false }) => {
     const fileSets = tests.map((test) => renderConfigTestFiles(sandbox.view, test, secrets));
@@ -123,7 +130,7 @@ function createCachingTestRunner(sandbox: ValidationSandbox, secrets: AcceptedPa
 }
 
 async function runConfigTests(
-  sandbox: ValidationSandbox,
+  sandbox: ConfigValidationSandbox,
   tests: readonly ConfigTestFiles[],
   hasPassword: boolean,
 ): Promise<ConfigFailure[][]> {
@@ -138,7 +145,10 @@ async function runConfigTests(
 const CHECKS_VERSION = 2;
 
 /** Returns a hash of all inputs that the result of the config dry run depends on. */
-function computeCacheKey({ view, serverBuildId }: ValidationSandbox, secrets: AcceptedPasswords): string {
+function computeCacheKey(
+  { view, serverBuildId }: ConfigValidationSandbox,
+  secrets: AcceptedPasswords,
+): string {
   const referencedFiles = fingerprintReferencedFiles(
     listAllNodes(view).flatMap(({ directives }) => directives),
   );
@@ -163,7 +173,7 @@ function fingerprintReferencedFiles(directives: readonly Directive[]): string[] 
 }
 
 /** Converts a failure and the setting that causes it to a validation problem of the configuration file. */
-function toConfigProblem(topology: Topology, { setting, failure }: AttributedFailure): ConfigProblem {
+function toConfigProblem(topology: Topology, { setting, failure }: ConfigFailureWithSetting): ConfigProblem {
   const file = topology.file === null ? "vedette.yaml" : formatDisplayPath(topology.file, process.cwd());
   const [node] = listAllNodes(topology).filter(({ directives }) =>
     directives.some((each) => getSettingId(each) === setting),
@@ -180,7 +190,9 @@ function toConfigProblem(topology: Topology, { setting, failure }: AttributedFai
     line,
     column,
     key,
-    found: isSensitiveDirective(name) ? null : formatFoundValue(lines.map(getDirectiveValue).join(", ")),
+    found: isSensitiveDirective(name)
+      ? null
+      : formatInvalidConfigValue(lines.map(getDirectiveValue).join(", ")),
     message:
       included === undefined ? describeFailure(failure) : `${included} ${name}: ${describeFailure(failure)}`,
     hint: suggestDirective(key, name, failure) ?? getFailureHint(name, directive, failure),
@@ -205,7 +217,7 @@ function toApplicationUserProblem(
     line: null,
     column: null,
     key: "security.application",
-    found: formatFoundValue(commands.join(" ")),
+    found: formatInvalidConfigValue(commands.join(" ")),
     message: describeFailure(failure),
     hint: "run ACL CAT to list the categories; write commands as +get and categories as +@read",
   };
@@ -251,7 +263,7 @@ function describeFailure({ kind, message }: ConfigFailure): string {
 /** Suggests a similar directive name for one that neither the server nor Vedette knows. */
 function suggestDirective(key: string, name: string, { kind }: ConfigFailure): string | null {
   const file = key.startsWith("redis.") ? "redis" : "sentinel";
-  if (kind !== "refused" || getDirectiveShape(file, name) !== null) return null;
+  if (kind !== "refused" || getDirectiveValueFormat(file, name) !== null) return null;
   return formatTypoSuggestion(name, listKnownDirectives(file));
 }
 

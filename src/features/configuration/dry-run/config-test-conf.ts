@@ -37,10 +37,10 @@ const SCRIPT_OPTIONS = new Set(["notification-script", "client-reconfig-script"]
  * An invalid last line for a configuration that is only parsed. If the server reports this line, it has
  * accepted all previous lines.
  */
-export const PARSE_CHECK_MARKER = "vedette-end-of-config";
+export const CONFIG_PARSE_END_MARKER = "vedette-end-of-config";
 
 /** The master name in every config test, so that clusters that differ only by name share one result. */
-export const TEST_MASTER_NAME = "mymaster";
+export const CONFIG_TEST_MASTER_NAME = "mymaster";
 
 /** Renders the configuration file for a config test. Redis exits at the first line that it rejects. */
 export function renderTestConf(topology: Topology, node: ClusterNode, secrets: AcceptedPasswords): string {
@@ -52,7 +52,7 @@ export function renderTestConf(topology: Topology, node: ClusterNode, secrets: A
   const sanitized = lines
     .filter((line) => !isLocationLine(line))
     .map((line) => isolateLine(line, topology.name));
-  const auth = renderAuthLines({ ...topology, name: TEST_MASTER_NAME }, node, secrets);
+  const auth = renderAuthLines({ ...topology, name: CONFIG_TEST_MASTER_NAME }, node, secrets);
   const sandboxLines = node.kind === "redis" ? [...SANDBOX_LINES, ...STANDALONE_LINES] : SANDBOX_LINES;
   return [...sanitized.map(formatConfLine), ...[...auth, ...sandboxLines].map(formatConfLine), ""].join("\n");
 }
@@ -61,12 +61,12 @@ export function renderTestConf(topology: Topology, node: ClusterNode, secrets: A
  * Renders a parse-only configuration that makes Sentinel validate the real script files. Returns null for a
  * node without scripts.
  */
-export function renderScriptCheckConf(node: ClusterNode): string | null {
+export function renderSentinelScriptCheckConf(node: ClusterNode): string | null {
   const scripts = listScriptDirectives(node).map(({ args: [key = "", , path = ""] }) =>
-    createSentinelLine(key, TEST_MASTER_NAME, path),
+    createSentinelLine(key, CONFIG_TEST_MASTER_NAME, path),
   );
   if (scripts.length === 0) return null;
-  const lines = [DUMMY_MONITOR_LINE, ...scripts, createSentinelLine(PARSE_CHECK_MARKER)];
+  const lines = [DUMMY_MONITOR_LINE, ...scripts, createSentinelLine(CONFIG_PARSE_END_MARKER)];
   return `${lines.map(formatConfLine).join("\n")}\n`;
 }
 
@@ -108,7 +108,7 @@ function isolateLine(line: ConfLine, masterName: string): ConfLine {
   if (key === "monitor") return DUMMY_MONITOR_LINE;
   return createSentinelLine(
     key,
-    TEST_MASTER_NAME,
+    CONFIG_TEST_MASTER_NAME,
     ...(SCRIPT_OPTIONS.has(key) ? [toStubScriptPath(rest[0] ?? "")] : rest),
   );
 }
@@ -117,4 +117,4 @@ function createSentinelLine(...args: string[]): ConfLine {
   return { name: "sentinel", args };
 }
 
-const DUMMY_MONITOR_LINE = createSentinelLine("monitor", TEST_MASTER_NAME, "127.0.0.1", "1", "1");
+const DUMMY_MONITOR_LINE = createSentinelLine("monitor", CONFIG_TEST_MASTER_NAME, "127.0.0.1", "1", "1");

@@ -1,7 +1,7 @@
-import { findExitReason, type ExitReason } from "../../../runtimes/logs/log-errors.ts";
+import { findLoggedExitReason, type LoggedExitReason } from "../../../runtimes/logs/log-errors.ts";
 import { parseLogLine } from "../../../runtimes/logs/log-lines.ts";
 import { listImpairedFeatures } from "./required-commands.ts";
-import { PARSE_CHECK_MARKER } from "./config-test-conf.ts";
+import { CONFIG_PARSE_END_MARKER } from "./config-test-conf.ts";
 
 /**
  * The output of one config test by phase, as captured by `assets/config-test.sh`: server logs and command
@@ -38,7 +38,7 @@ export const CONFIG_FAILURE_KINDS = [
 ] as const;
 export type ConfigFailureKind = (typeof CONFIG_FAILURE_KINDS)[number];
 
-export interface ConfigFailure extends ExitReason {
+export interface ConfigFailure extends LoggedExitReason {
   kind: ConfigFailureKind;
 }
 
@@ -69,7 +69,7 @@ export function parseConfigTestOutput(stdout: string): Map<string, ConfigTestOut
  */
 export function findConfigFailures(output: ConfigTestOutput, hasPassword: boolean): ConfigFailure[] {
   const checkError = output.checked === undefined ? null : findFatalLogLine(output.checked);
-  if (checkError !== null && !(checkError.configLine ?? "").includes(PARSE_CHECK_MARKER))
+  if (checkError !== null && !(checkError.configLine ?? "").includes(CONFIG_PARSE_END_MARKER))
     return [{ kind: "refused", ...checkError }];
   if (output.replies === undefined) return [{ kind: "refused", ...findFatalLogLine(output.started ?? "") }];
   const failures: ConfigFailure[] = [];
@@ -140,8 +140,10 @@ function findSyncError(log: string): string {
 }
 
 /** Extracts the reason why a server exited from its output. */
-function findFatalLogLine(log: string): ExitReason {
+function findFatalLogLine(log: string): LoggedExitReason {
   const lines = log.split("\n").map((line) => parseLogLine("", line, null));
   const last = lines.findLast(({ message }) => message.trim() !== "")?.message;
-  return findExitReason(lines) ?? { message: last ?? "the server exited without output", configLine: null };
+  return (
+    findLoggedExitReason(lines) ?? { message: last ?? "the server exited without output", configLine: null }
+  );
 }

@@ -8,11 +8,11 @@ import {
   type Directive,
   type Topology,
 } from "../../../config/topology.ts";
-import { listFeatureCommands } from "./required-commands.ts";
+import { listRedisCommandsUsedByFeatures } from "./required-commands.ts";
 import {
-  renderScriptCheckConf,
+  renderSentinelScriptCheckConf,
   listStubScriptPaths,
-  TEST_MASTER_NAME,
+  CONFIG_TEST_MASTER_NAME,
   renderTestConf,
 } from "./config-test-conf.ts";
 
@@ -86,7 +86,7 @@ export function renderConfigTestFiles(
   const { node } = test;
   const isRedis = node.kind === "redis";
   const files: ConfigTestFiles = new Map([["conf", renderTestConf(topology, node, secrets)]]);
-  const check = renderScriptCheckConf(node);
+  const check = renderSentinelScriptCheckConf(node);
   if (check !== null) files.set("check", check);
   const scripts = listStubScriptPaths(node);
   if (scripts.length > 0) files.set("scripts", `${scripts.join("\n")}\n`);
@@ -147,7 +147,7 @@ function listRedisTestCommands(
     `${users.replication} PSYNC x y`,
     `${users.replication} REPLCONF x y`,
     `${operator} CLIENT PAUSE 1`,
-    ...listFeatureCommands().map((argv) => `${operator} ${argv.join(" ")}`),
+    ...listRedisCommandsUsedByFeatures().map((argv) => `${operator} ${argv.join(" ")}`),
   ];
   return [
     ...["PING", "INFO", "ROLE"].map((name) => [name]),
@@ -165,8 +165,8 @@ function listRedisTestCommands(
 
 const SENTINEL_COMMANDS = [
   ["INFO"],
-  ["SENTINEL", "MASTER", TEST_MASTER_NAME],
-  ["SENTINEL", "SET", TEST_MASTER_NAME, "quorum", "1"],
+  ["SENTINEL", "MASTER", CONFIG_TEST_MASTER_NAME],
+  ["SENTINEL", "SET", CONFIG_TEST_MASTER_NAME, "quorum", "1"],
   ["SENTINEL", "FLUSHCONFIG"],
 ];
 

@@ -14,7 +14,7 @@ export type ConfigTestRunner = (
  * A failure and the setting that causes it (see `settingOf`). The setting is null if the failure also occurs
  * without any user setting.
  */
-export interface AttributedFailure {
+export interface ConfigFailureWithSetting {
   setting: string | null;
   failure: ConfigFailure;
 }
@@ -35,8 +35,8 @@ const MAX_PARALLEL_SERVERS = 8;
 export async function findFailingSettings(
   tests: readonly ConfigTest[],
   runTests: ConfigTestRunner,
-): Promise<AttributedFailure[]> {
-  const attributed: AttributedFailure[] = [];
+): Promise<ConfigFailureWithSetting[]> {
+  const attributed: ConfigFailureWithSetting[] = [];
   for (let flakyCount = 0; flakyCount < MAX_FLAKY_FAILURES;) {
     const excluded = new Set(attributed.flatMap(({ setting }) => setting ?? []));
     const baselineFailures = attributed.flatMap(({ setting, failure }) =>
@@ -63,7 +63,7 @@ async function attributeFailure(
   test: ConfigTest,
   failure: ConfigFailure,
   runTests: ConfigTestRunner,
-): Promise<AttributedFailure | null> {
+): Promise<ConfigFailureWithSetting | null> {
   const settings = listTestSettings(test);
   const [repeated = []] = await runTests([test], { skipCache: true });
   if (!hasOccurred(failure, repeated)) return null;

@@ -3,7 +3,7 @@
  * `redisCommands`). Each has the fewest arguments that Redis allows. Without them the cluster runs, but the
  * feature does not work.
  */
-export const FEATURE_COMMANDS: readonly { feature: string; commands: readonly string[] }[] = [
+export const REDIS_COMMANDS_BY_FEATURE: readonly { feature: string; commands: readonly string[] }[] = [
   { feature: "the write check of vedette status", commands: ["SETRANGE k 0 v"] },
   { feature: "vedette backup", commands: ["BGSAVE", "TIME", "SELECT 0"] },
   {
@@ -31,8 +31,10 @@ export const FEATURE_COMMANDS: readonly { feature: string; commands: readonly st
 ];
 
 /** Returns each distinct command that a feature needs, as an argument array. */
-export function listFeatureCommands(): string[][] {
-  return [...new Set(FEATURE_COMMANDS.flatMap(({ commands }) => commands))].map((each) => each.split(" "));
+export function listRedisCommandsUsedByFeatures(): string[][] {
+  return [...new Set(REDIS_COMMANDS_BY_FEATURE.flatMap(({ commands }) => commands))].map((each) =>
+    each.split(" "),
+  );
 }
 
 /**
@@ -42,7 +44,7 @@ export function listFeatureCommands(): string[][] {
  * @param unavailable the names of commands that a node does not know or does not allow
  */
 export function listImpairedFeatures(unavailable: readonly string[]): string[] {
-  return FEATURE_COMMANDS.flatMap(({ feature, commands }) => {
+  return REDIS_COMMANDS_BY_FEATURE.flatMap(({ feature, commands }) => {
     const missing = commands
       .map((each) => each.split(" ", 1)[0] ?? "")
       .filter((name) => unavailable.includes(name));

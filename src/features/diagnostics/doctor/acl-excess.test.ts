@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { canAdminister, findAclExcess } from "./acl-excess.ts";
+import { allowsAdminCommands, findExcessAclPermissions } from "./acl-excess.ts";
 
 const CATEGORIES = new Map([
   ["string", ["get", "set"]],
@@ -19,13 +19,13 @@ it.each<[string, string[]]>([
   ["on #1 +@all -@admin", ["+@all"]],
   [`${EXPECTED} (resetchannels -@all +get)`, ["a selector"]],
 ])("compares the rules %j with the topology", (actual, excess) => {
-  expect(findAclExcess(actual.split(" "), EXPECTED.split(" "), CATEGORIES)).toEqual(excess);
+  expect(findExcessAclPermissions(actual.split(" "), EXPECTED.split(" "), CATEGORIES)).toEqual(excess);
 });
 
 it("accepts the aliases and selectors of a user in redis.config", () => {
   const configured = "on (+get ~z) #1 allkeys allchannels allcommands";
   const listed = "on #1 ~* &* +@all (~z resetchannels -@all +get)";
-  expect(findAclExcess(listed.split(" "), configured.split(" "), CATEGORIES)).toEqual([]);
+  expect(findExcessAclPermissions(listed.split(" "), configured.split(" "), CATEGORIES)).toEqual([]);
 });
 
 it.each([
@@ -34,5 +34,5 @@ it.each([
   ["-@all +client", true],
   ["-@all (+@all)", true],
 ])("determines whether the rules %j allow administration", (rules, isAdmin) => {
-  expect(canAdminister(rules.split(" "), CATEGORIES)).toBe(isAdmin);
+  expect(allowsAdminCommands(rules.split(" "), CATEGORIES)).toBe(isAdmin);
 });

@@ -27,7 +27,7 @@ function normalizeRules(rules: readonly string[]): { rules: string[]; selectors:
  *
  * Servers rewrite command rules in their own form, so both sides are expanded to sets of commands.
  */
-export function findAclExcess(
+export function findExcessAclPermissions(
   nodeRules: readonly string[],
   topologyRules: readonly string[],
   categories: AclCategories,
@@ -53,7 +53,7 @@ export function findAclExcess(
  * Returns true if these ACL rules allow any `@admin` command. Any selector counts as allowing one, because
  * selectors are not evaluated.
  */
-export function canAdminister(rules: readonly string[], categories: AclCategories): boolean {
+export function allowsAdminCommands(rules: readonly string[], categories: AclCategories): boolean {
   if (rules.some((rule) => rule.startsWith("("))) return true;
   const allowed = expandCommands(rules, categories);
   return (categories.get("admin") ?? []).some((command) => allowed.has(command));

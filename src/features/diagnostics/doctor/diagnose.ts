@@ -12,7 +12,7 @@ import { diagnoseAccess, diagnoseAclUsers } from "./doctor-access-checks.ts";
 import { diagnoseBackups, diagnoseMissingDataFiles } from "./doctor-backup-checks.ts";
 import {
   createDoctorContext,
-  DOCTOR_CODES,
+  DOCTOR_FINDING_CODES,
   type DoctorContext,
   type Diagnosis,
   type DoctorFix,
@@ -52,7 +52,7 @@ export function diagnoseCluster(
     .map((finding) => withCause(ctx, finding));
   return [...withCauses, ...doctorFindings.filter((each) => !isConsequenceOf(each, withCauses))]
     .filter((each) => shouldReportFinding(snapshot, each))
-    .sort(createSeverityComparator([...FINDING_CODES, ...DOCTOR_CODES]));
+    .sort(createSeverityComparator([...FINDING_CODES, ...DOCTOR_FINDING_CODES]));
 }
 
 /**

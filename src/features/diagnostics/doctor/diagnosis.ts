@@ -1,9 +1,9 @@
 import type { NodeId, RedisNode, Topology } from "../../../config/topology.ts";
 import type { Finding, FindingCode, Severity } from "../../../cluster/finding.ts";
-import { toContainerView } from "../../../config/container-view.ts";
+import { toInContainerTopology } from "../../../config/container-view.ts";
 import type { ClusterDiagnostics, NodeDiagnostics } from "../../../cluster/diagnostic-data.ts";
 import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
-import { createClusterView, type ClusterView } from "../../../cluster/cluster-view.ts";
+import { createSnapshotWithTopology, type SnapshotWithTopology } from "../../../cluster/cluster-view.ts";
 
 /** A fix that `doctor --fix` applies automatically. Every fix is reversible and loses no data. */
 export type DoctorFix =
@@ -18,7 +18,7 @@ export type DoctorFix =
  * there is one.
  */
 export interface Diagnosis extends Omit<Finding, "code"> {
-  code: FindingCode | DoctorCode;
+  code: FindingCode | DoctorFindingCode;
   /** The risk of ignoring the problem. */
   risk: string;
   /**
@@ -34,7 +34,7 @@ export type DoctorFinding = Omit<Diagnosis, "evidence" | "fix"> & Partial<Diagno
 
 /** Creates a finding that only `vedette doctor` reports. */
 export function createDoctorFinding(
-  code: DoctorCode,
+  code: DoctorFindingCode,
   severity: Severity,
   node: NodeId | null,
   details: Omit<DoctorFinding, "code" | "severity" | "node">,
@@ -54,7 +54,7 @@ export interface FindingCause {
  * The codes of the findings that only `vedette doctor` reports, most serious first. Like other finding codes,
  * they are a stable interface.
  */
-export const DOCTOR_CODES = [
+export const DOCTOR_FINDING_CODES = [
   "PLAINTEXT_PORT_OPEN",
   "NODE_FILES_DELETED",
   "SYNC_LOOP",
@@ -98,14 +98,14 @@ export const DOCTOR_CODES = [
   "SOMAXCONN_LOW",
 ] as const;
 
-export type DoctorCode = (typeof DOCTOR_CODES)[number];
+export type DoctorFindingCode = (typeof DOCTOR_FINDING_CODES)[number];
 
 /** The input of all doctor checks: the topology, the snapshot and the collected diagnostics. */
 export interface DoctorContext {
   topology: Topology;
   snapshot: Snapshot;
   diagnostics: ClusterDiagnostics;
-  view: ClusterView;
+  view: SnapshotWithTopology;
   /** When the diagnostics were collected (wall clock ms). */
   now: number;
   nodes: DoctorNodeContext[];
@@ -130,7 +130,7 @@ export function createDoctorContext(
   snapshot: Snapshot,
   diagnostics: ClusterDiagnostics,
 ): DoctorContext {
-  const launchConfigs = toContainerView(topology).redis.nodes;
+  const launchConfigs = toInContainerTopology(topology).redis.nodes;
   const nodes = topology.redis.nodes.flatMap((node, index): DoctorNodeContext[] => {
     const status = snapshot.nodes.find((each) => each.node === node.id);
     const nodeDiagnostics = diagnostics.nodes.find((each) => each.node === node.id);
@@ -143,13 +143,13 @@ export function createDoctorContext(
     topology,
     snapshot,
     diagnostics,
-    view: createClusterView(topology, snapshot),
+    view: createSnapshotWithTopology(topology, snapshot),
     now: diagnostics.collectedAt,
     nodes,
   };
 }
 
 /** Returns the node that the Sentinels report as master if it also has the master role, or null otherwise. */
-export function findMasterContext({ nodes, view }: DoctorContext): DoctorNodeContext | null {
+export function findMasterDoctorContext({ nodes, view }: DoctorContext): DoctorNodeContext | null {
   return nodes.find(({ id, status }) => id === view.master?.node && status.role === "master") ?? null;
 }

@@ -1,4 +1,4 @@
-import { dismissOperation, type DismissRequest } from "./dismiss.ts";
+import { dismissFindingOperation, type DismissFindingRequest } from "./dismiss.ts";
 import { runOperationInCli } from "../../../terminal/run-operation.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { openContext } from "../../../terminal/open-context.ts";
@@ -8,12 +8,12 @@ import { getCurrentUser } from "../../../terminal/current-user.ts";
 export async function runDismissCommand(invocation: Invocation): Promise<number> {
   const { io, options, args } = invocation;
   const [code = ""] = args;
-  const request: DismissRequest = {
+  const request: DismissFindingRequest = {
     code: code.toUpperCase(),
     reason: options.undo === true ? null : (options.reason ?? "").replace(/\s+/g, " ").trim(),
     by: getCurrentUser(),
   };
-  return runOperationInCli(invocation, openContext(io, options), dismissOperation, request, {
+  return runOperationInCli(invocation, openContext(io, options), dismissFindingOperation, request, {
     result: () =>
       request.reason === null
         ? `${request.code} will be reported again`

@@ -1,4 +1,4 @@
-import { DOCTOR_CODES } from "./diagnosis.ts";
+import { DOCTOR_FINDING_CODES } from "./diagnosis.ts";
 import { FINDING_CODES } from "../../../cluster/finding.ts";
 import type { FindingDismissal } from "../../../cluster/maintenance-status.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
@@ -8,9 +8,9 @@ import type { Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import type { Operation } from "../../../engine/operation.ts";
 
-const KNOWN_FINDING_CODES: readonly string[] = [...FINDING_CODES, ...DOCTOR_CODES];
+const KNOWN_FINDING_CODES: readonly string[] = [...FINDING_CODES, ...DOCTOR_FINDING_CODES];
 
-export interface DismissRequest {
+export interface DismissFindingRequest {
   code: string;
   /** The reason for suppressing the finding. Null removes the suppression. */
   reason: string | null;
@@ -18,7 +18,7 @@ export interface DismissRequest {
 }
 
 /** The suppressed informational findings, by code. */
-export interface DismissResult {
+export interface DismissFindingResult {
   dismissed: Record<string, FindingDismissal>;
 }
 
@@ -26,7 +26,7 @@ export interface DismissResult {
  * Suppresses a known, intentional informational finding in `status` and `doctor`. The finding is still
  * reported if it becomes a warning.
  */
-export const dismissOperation: Operation<DismissRequest, object, DismissResult> = {
+export const dismissFindingOperation: Operation<DismissFindingRequest, object, DismissFindingResult> = {
   propose: async (ctx, { code, reason }) => {
     const activity = `dismissing ${code}`;
     if (!KNOWN_FINDING_CODES.includes(code))

@@ -1,4 +1,8 @@
-import { toChecklistJson, isProductionReady, evaluateProductionChecklist } from "./production-checklist.ts";
+import {
+  toProductionChecklistJson,
+  isProductionReady,
+  evaluateProductionChecklist,
+} from "./production-checklist.ts";
 import { UsageError } from "../../../base/errors.ts";
 import { isHealthy } from "../../../cluster/finding.ts";
 import type { Context } from "../../../engine/context.ts";
@@ -9,7 +13,7 @@ import { runOperationInCli } from "../../../terminal/run-operation.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { printJson, type Io } from "../../../terminal/io.ts";
 import { openContext, openReadOnlyContext } from "../../../terminal/open-context.ts";
-import { renderProductionChecklist, renderDiagnoses, renderRemediations } from "./render-doctor.ts";
+import { renderProductionChecklist, renderDiagnoses, renderDoctorFixes } from "./render-doctor.ts";
 
 /**
  * Implements `vedette doctor`. Returns 1 if a finding above `info` severity remains or, with `--production`,
@@ -28,7 +32,7 @@ export async function runDoctorCommand(invocation: Invocation): Promise<number> 
   if (options.fix === true)
     return runOperationInCli(invocation, ctx, doctorFixOperation, null, {
       plan: ({ remedies, ...report }, colors) =>
-        remedies.length === 0 ? "" : renderDiagnoses(report, colors) + renderRemediations(remedies, colors),
+        remedies.length === 0 ? "" : renderDiagnoses(report, colors) + renderDoctorFixes(remedies, colors),
       result: renderDiagnoses,
       hasFailed: ({ diagnoses }) => !isHealthy(diagnoses),
     });
@@ -43,7 +47,7 @@ async function runProductionChecklist(ctx: Context, io: Io, asJson: boolean): Pr
   const { topology } = ctx;
   const lastTested = await findLastSuccessfulDrills(ctx.runtime.store);
   const items = evaluateProductionChecklist({ topology, snapshot, diagnostics, lastTests: lastTested });
-  if (asJson) printJson(io, toChecklistJson(topology.name, items));
+  if (asJson) printJson(io, toProductionChecklistJson(topology.name, items));
   else io.out(renderProductionChecklist(topology.name, items, io.colors));
   return isProductionReady(items) ? 0 : 1;
 }

@@ -1,7 +1,7 @@
 import prettyBytes from "pretty-bytes";
 import type { Finding } from "../../../cluster/finding.ts";
 import {
-  findMasterContext,
+  findMasterDoctorContext,
   createDoctorFinding,
   type DoctorContext,
   type DoctorNodeContext,
@@ -35,7 +35,7 @@ export function diagnoseReplication(ctx: DoctorContext): DoctorFinding[] {
  * missed have left the backlog.
  */
 function checkBacklogSize(ctx: DoctorContext): DoctorFinding | null {
-  const master = findMasterContext(ctx);
+  const master = findMasterDoctorContext(ctx);
   if (master === null || ctx.topology.redis.nodes.length < 2) return null;
   const size = master.diagnostics.metrics["repl_backlog_size"] ?? 0;
   const rate = master.diagnostics.rates?.writtenBytes ?? 0;
@@ -78,7 +78,11 @@ function checkAnnouncedAddresses({ diagnostics }: DoctorContext): DoctorFinding[
  */
 function checkProxyRouting(ctx: DoctorContext): DoctorFinding | null {
   const proxy = ctx.snapshot.auxServices.find(({ kind }) => kind === "proxy");
-  if (proxy === undefined || ctx.diagnostics.proxyReachesMaster !== false || findMasterContext(ctx) === null)
+  if (
+    proxy === undefined ||
+    ctx.diagnostics.proxyReachesMaster !== false ||
+    findMasterDoctorContext(ctx) === null
+  )
     return null;
   return createDoctorFinding("PROXY_NOT_ROUTING", "error", proxy.node, {
     message: `${proxy.node} is running at ${proxy.url} but does not route connections to the master`,
@@ -132,7 +136,7 @@ export function describeLagCause(ctx: DoctorContext, { node }: Finding): string 
     return `; it was blocked by ${slowCommand.command} for ${formatCoarseDuration(slowCommand.ms)} and could not read the replication stream`;
   const host = ctx.topology.redis.nodes.find(({ id }) => id === node)?.host;
   const buffers =
-    findMasterContext(ctx)?.diagnostics.replicaBuffers.filter((each) => each.host === host) ?? [];
+    findMasterDoctorContext(ctx)?.diagnostics.replicaBuffers.filter((each) => each.host === host) ?? [];
   const bufferedBytes = Math.max(0, ...buffers.map(({ bytes }) => bytes));
   if (bufferedBytes > 2 ** 20)
     return `; the master has buffered ${prettyBytes(bufferedBytes)} for a replica on ${host ?? "its host"}: the replica or the network cannot keep up with the write rate`;
@@ -183,7 +187,7 @@ const BUFFER_LIMIT_PATTERN = /overcoming of output buffer limits/i;
  * so the master closes the link and the sync restarts.
  */
 function checkSyncLoop(ctx: DoctorContext, node: DoctorNodeContext): DoctorFinding | null {
-  const master = findMasterContext(ctx);
+  const master = findMasterDoctorContext(ctx);
   if (master === null) return null;
   const closed = master.diagnostics.log.filter(
     ({ time, message }) =>

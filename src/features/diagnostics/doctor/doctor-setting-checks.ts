@@ -1,4 +1,4 @@
-import { toContainerView } from "../../../config/container-view.ts";
+import { toInContainerTopology } from "../../../config/container-view.ts";
 import type { Topology } from "../../../config/topology.ts";
 import {
   createDoctorFinding,
@@ -75,7 +75,7 @@ function compareAnnouncedAddress(
   topology: Topology,
   { node: id, announced }: SentinelDiagnostics,
 ): [option: string, is: number | string, wanted: number | string][] {
-  const node = toContainerView(topology).sentinel.nodes.find((each) => each.id === id);
+  const node = toInContainerTopology(topology).sentinel.nodes.find((each) => each.id === id);
   if (announced === null || node === undefined) return [];
   const canBeUnset = node.announceOrigin === null;
   return [

@@ -40,14 +40,14 @@ export async function createDoctorReport(ctx: Context): Promise<DoctorReport> {
 export const doctorFixOperation: Operation<null, DoctorReport & { remedies: DoctorFix[] }, DoctorReport> = {
   propose: async (ctx) => {
     const report = await createDoctorReport(ctx);
-    const remedies = listRemedies(report.diagnoses);
+    const remedies = listDoctorFixes(report.diagnoses);
     const question = remedies.length === 0 ? null : ({ text: "Apply these fixes?", answer: "yes" } as const);
     return { plan: { ...report, remedies }, question };
   },
   run: async (ctx, _, { remedies, ...report }) => {
     if (remedies.length === 0) return report;
-    await applyRemedies(ctx, remedies);
-    return { ...report, diagnoses: await waitForRemedies(ctx, remedies), fixed: remedies };
+    await applyDoctorFixes(ctx, remedies);
+    return { ...report, diagnoses: await waitForDoctorFixes(ctx, remedies), fixed: remedies };
   },
   toJson: toDoctorJson,
 };
@@ -74,13 +74,13 @@ export function toDoctorJson({ cluster, diagnoses, fixed, dismissed }: DoctorRep
 }
 
 /** Returns the automatic remedies for these diagnoses, without duplicates. */
-export function listRemedies(diagnoses: readonly Diagnosis[]): DoctorFix[] {
+export function listDoctorFixes(diagnoses: readonly Diagnosis[]): DoctorFix[] {
   const entries = diagnoses.flatMap(({ fix }) => (fix === null ? [] : [[describeStep(fix), fix] as const]));
   return [...new Map(entries).values()];
 }
 
 /** Applies remedies while holding the operation lease. */
-export async function applyRemedies(ctx: Context, remedies: readonly DoctorFix[]): Promise<void> {
+export async function applyDoctorFixes(ctx: Context, remedies: readonly DoctorFix[]): Promise<void> {
   await withLease(ctx, "doctor --fix", "change", async (lease) => {
     await assertManagedCluster(ctx, `fixing cluster ${ctx.topology.name}`);
     await runSteps(ctx, "doctor --fix", lease, [...remedies], { executors: securityExecutors });
@@ -91,10 +91,10 @@ export async function applyRemedies(ctx: Context, remedies: readonly DoctorFix[]
  * Repeats the diagnostics until the fixed problems disappear or a timeout expires, and returns the remaining
  * diagnoses. A replica needs a second or two to authenticate again.
  */
-export async function waitForRemedies(ctx: Context, remedies: readonly DoctorFix[]): Promise<Diagnosis[]> {
+export async function waitForDoctorFixes(ctx: Context, remedies: readonly DoctorFix[]): Promise<Diagnosis[]> {
   const applied = new Set(remedies.map(describeStep));
   const isResolved = (diagnoses: Diagnosis[]) =>
-    !listRemedies(diagnoses).some((remedy) => applied.has(describeStep(remedy)));
+    !listDoctorFixes(diagnoses).some((remedy) => applied.has(describeStep(remedy)));
   return pollLastValue(() => collectDiagnoses(ctx), isResolved, {
     timeoutMs: 10 * QUERY_TIMEOUT_MS,
     clock: ctx.clock,

@@ -1,4 +1,4 @@
-import type { LastSuccessfulTests } from "./production-checklist.ts";
+import type { LastSuccessfulDrillTimes } from "./production-checklist.ts";
 import type { ClusterStore } from "../../../state/cluster-store.ts";
 import type { HistoryEvent } from "../../../state/history-file.ts";
 
@@ -6,7 +6,7 @@ import type { HistoryEvent } from "../../../state/history-file.ts";
  * Returns when a failover and a restore were last tested successfully, according to the history. Drills in a
  * sandbox also count.
  */
-export async function findLastSuccessfulDrills(store: ClusterStore): Promise<LastSuccessfulTests> {
+export async function findLastSuccessfulDrills(store: ClusterStore): Promise<LastSuccessfulDrillTimes> {
   const events = await store.readHistory();
   return {
     failover: events.findLast(isSuccessfulFailoverTest)?.time ?? null,

@@ -4,8 +4,8 @@ import { createClusterDiagnostics } from "../../../../test/support/diagnostics-f
 import { parseTopology } from "../../../config/load-topology.ts";
 import { listAllNodes } from "../../../config/topology.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import type { LegacyAccessStatus } from "../../../cluster/maintenance-status.ts";
-import type { AccessDiagnostics, NodeAccess } from "../../../cluster/diagnostic-data.ts";
+import type { OldPortsAndUsersKeptOpen } from "../../../cluster/maintenance-status.ts";
+import type { AccessDiagnostics, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
 import { evaluateProductionChecklist } from "./production-checklist.ts";
 
 function evaluateItem(item: string, yaml: string, getOverrides: (ids: string[]) => Partial<Snapshot>) {
@@ -62,7 +62,7 @@ describe("security checks when the configuration file has security: on", () => {
   const { topology } = parseTopology("security: on", "/srv/vedette.yaml", "vedette.yaml");
   const { snapshot } = buildDefaultCluster();
   const secure = createClusterDiagnostics({ topology, snapshot });
-  const withLastSentinel = (change: Partial<NodeAccess>) => ({
+  const withLastSentinel = (change: Partial<NodeAuthExposure>) => ({
     nodes: secure.access.nodes.map((each) =>
       each.node === "redis-sentinel-3" ? { ...each, ...change } : each,
     ),
@@ -78,7 +78,7 @@ describe("security checks when the configuration file has security: on", () => {
   };
   const endpoint = { node: "redis-master", host: "127.0.0.1", port: 5000, isPlaintext: true };
 
-  it.each<[string, Partial<AccessDiagnostics>, LegacyAccessStatus | null, string[]]>([
+  it.each<[string, Partial<AccessDiagnostics>, OldPortsAndUsersKeptOpen | null, string[]]>([
     ["all nodes are secure", {}, null, ["pass", "pass"]],
     [
       "a user needs no password",

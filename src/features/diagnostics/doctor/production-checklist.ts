@@ -5,14 +5,14 @@ import {
   type Topology,
 } from "../../../config/topology.ts";
 import { listAlertChannels } from "../../../config/settings/monitoring-settings.ts";
-import type { ClusterDiagnostics, NodeAccess } from "../../../cluster/diagnostic-data.ts";
+import type { ClusterDiagnostics, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { formatTimeAgo, formatCoarseDuration, isRecent } from "./relative-time.ts";
 import { diagnoseServerVersions } from "./doctor-version-checks.ts";
 
 /** When a failover and a restore were last tested successfully (wall clock ms), or null if never. */
-export interface LastSuccessfulTests {
+export interface LastSuccessfulDrillTimes {
   failover: number | null;
   restore: number | null;
 }
@@ -21,7 +21,7 @@ export interface LastSuccessfulTests {
  * One item of the production checklist. The result `unverified` means that Vedette cannot verify the item, so
  * the operator must.
  */
-export interface ChecklistItem {
+export interface ProductionChecklistItem {
   /** A stable identifier for scripts. */
   item: string;
   title: string;
@@ -37,19 +37,19 @@ export interface ChecklistItem {
  */
 const MAX_TEST_AGE_MS = 90 * 86_400_000;
 
-type ChecklistResult = Pick<ChecklistItem, "result" | "observed" | "action">;
+type ChecklistResult = Pick<ProductionChecklistItem, "result" | "observed" | "action">;
 interface ChecklistInputs {
   topology: Topology;
   snapshot: Snapshot;
   diagnostics: ClusterDiagnostics;
-  lastTests: LastSuccessfulTests;
+  lastTests: LastSuccessfulDrillTimes;
 }
 
 /**
  * Evaluates the production checklist: general high availability practices and the requirements of Sentinel,
  * as far as they can be verified from this host.
  */
-export function evaluateProductionChecklist(inputs: ChecklistInputs): ChecklistItem[] {
+export function evaluateProductionChecklist(inputs: ChecklistInputs): ProductionChecklistItem[] {
   const isNoNodeReachable = inputs.diagnostics.nodes.length === 0;
   return CHECKLIST.map(([item, title, check]) => ({
     item,
@@ -122,7 +122,7 @@ function failIfUnanswered({ topology, diagnostics: { access } }: ChecklistInputs
 }
 
 /** Lists the nodes by name, or returns `all nodes` if every node is included. */
-function describeNodes(nodes: readonly NodeAccess[], topology: Topology): string {
+function describeNodes(nodes: readonly NodeAuthExposure[], topology: Topology): string {
   return nodes.length === listAllNodes(topology).length
     ? "all nodes"
     : formatList(nodes.map(({ node }) => node));
@@ -367,11 +367,11 @@ function checkEvictionPolicy({ diagnostics }: ChecklistInputs): ChecklistResult 
 }
 
 /** Returns true if no checklist item failed. Items that could not be verified do not count as failures. */
-export function isProductionReady(items: readonly ChecklistItem[]): boolean {
+export function isProductionReady(items: readonly ProductionChecklistItem[]): boolean {
   return items.every(({ result }) => result !== "fail");
 }
 
 /** Converts the production checklist to its `--json` output. */
-export function toChecklistJson(cluster: string, items: readonly ChecklistItem[]) {
+export function toProductionChecklistJson(cluster: string, items: readonly ProductionChecklistItem[]) {
   return { schema: 1, cluster, ready: isProductionReady(items), items };
 }

@@ -6,9 +6,9 @@ import {
   HEALTHY_HOST_DIAGNOSTICS,
 } from "../../../../test/support/diagnostics-fixtures.ts";
 import { diagnoseCluster } from "./diagnose.ts";
-import { toChecklistJson, evaluateProductionChecklist } from "./production-checklist.ts";
+import { toProductionChecklistJson, evaluateProductionChecklist } from "./production-checklist.ts";
 import { toDoctorJson } from "./doctor.ts";
-import { renderProductionChecklist, renderDiagnoses, renderRemediations } from "./render-doctor.ts";
+import { renderProductionChecklist, renderDiagnoses, renderDoctorFixes } from "./render-doctor.ts";
 import { NO_COLORS } from "../../../terminal/colors.ts";
 
 const getGoldenPath = (name: string) =>
@@ -61,7 +61,7 @@ describe("vedette doctor output", () => {
   });
 
   it("lists the remediations that --fix will apply", () => {
-    const text = renderRemediations(
+    const text = renderDoctorFixes(
       [{ do: "set-config", node: "redis-slave-1", settings: [["save", ""]] }],
       NO_COLORS,
     );
@@ -78,7 +78,7 @@ describe("vedette doctor output", () => {
     const tables = readDocumentedFields("vedette doctor --json");
     expect(tables).toEqual([
       listFieldNames(toDoctorJson({ cluster: "mymaster", diagnoses, fixed: [], dismissed: DISMISSED })),
-      listFieldNames(toChecklistJson("mymaster", items)),
+      listFieldNames(toProductionChecklistJson("mymaster", items)),
     ]);
   });
 });

@@ -3,7 +3,7 @@ import { isHealthy, type Severity } from "../../../cluster/finding.ts";
 import type { DoctorReport } from "./doctor.ts";
 import { describeStep } from "../../../engine/steps.ts";
 import type { FindingDismissal } from "../../../cluster/maintenance-status.ts";
-import type { ChecklistItem } from "./production-checklist.ts";
+import type { ProductionChecklistItem } from "./production-checklist.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import { renderFinding, FINDING_INDENT } from "../../../terminal/render-findings.ts";
 import { TERMINAL_WIDTH, wrapText } from "../../../terminal/table.ts";
@@ -89,7 +89,7 @@ function renderDismissed(dismissed: Readonly<Record<string, FindingDismissal>>, 
 }
 
 /** Renders the remediations that `vedette doctor --fix` is about to apply. */
-export function renderRemediations(remedies: readonly DoctorFix[], colors: Colors): string {
+export function renderDoctorFixes(remedies: readonly DoctorFix[], colors: Colors): string {
   const lines = remedies.flatMap((remedy) =>
     wrapText(describeStep(remedy), TERMINAL_WIDTH - 4).map((line, index) =>
       index === 0 ? `  - ${line}` : `    ${line}`,
@@ -103,7 +103,7 @@ const RESULT_LABELS = { pass: "pass", fail: "FAIL", unverified: "?   " } as cons
 /** Renders the checklist of `vedette doctor --production`. */
 export function renderProductionChecklist(
   cluster: string,
-  items: readonly ChecklistItem[],
+  items: readonly ProductionChecklistItem[],
   colors: Colors,
 ): string {
   const colorByResult = { pass: colors.green, fail: colors.red, unverified: colors.yellow };
@@ -114,7 +114,8 @@ export function renderProductionChecklist(
       ? []
       : wrapText(`→ ${action}`, TERMINAL_WIDTH - 6).map((line) => `      ${colors.cyan(line)}`)),
   ]);
-  const count = (outcome: ChecklistItem["result"]) => items.filter(({ result }) => result === outcome).length;
+  const count = (outcome: ProductionChecklistItem["result"]) =>
+    items.filter(({ result }) => result === outcome).length;
   const totals = `${count("pass")} passed, ${count("fail")} failed, ${count("unverified")} to verify manually`;
   return [`${colors.bold(cluster)}  production checklist`, "", ...lines, "", totals, ""].join("\n");
 }

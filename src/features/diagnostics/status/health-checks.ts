@@ -2,13 +2,13 @@ import prettyBytes from "pretty-bytes";
 import type { Topology } from "../../../config/topology.ts";
 import { FINDING_CATALOG, isHealthy, type HealthCheckGroup, type Finding } from "../../../cluster/finding.ts";
 import { isExternalMaster } from "../../../cluster/external-master.ts";
-import { describePause } from "../../../cluster/failover-pause.ts";
+import { describeFailoverPause } from "../../../cluster/failover-pause.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import {
   formatList,
   formatNodeOrAddress,
-  createClusterView,
-  type ClusterView,
+  createSnapshotWithTopology,
+  type SnapshotWithTopology,
 } from "../../../cluster/cluster-view.ts";
 import { formatBytes } from "../../../base/units.ts";
 
@@ -36,7 +36,7 @@ export function buildHealthChecks(
     FINDING_CATALOG[code].group === "node" && node === null ? "cluster" : FINDING_CATALOG[code].group;
   const clusterWide = problems.filter((finding) => getGroup(finding) === "cluster");
   if (clusterWide.length > 0) return [createFailedCheck("cluster", clusterWide)];
-  const view = createClusterView(topology, snapshot);
+  const view = createSnapshotWithTopology(topology, snapshot);
   const components = summarizeComponents(view);
   // Optional components have a line only when they are configured, but can have a finding regardless.
   const unlisted = [...new Set(problems.map(getGroup))].filter((group) =>
@@ -69,7 +69,7 @@ interface ComponentHealth {
   isOk: boolean;
 }
 
-function summarizeComponents(view: ClusterView): ComponentHealth[] {
+function summarizeComponents(view: SnapshotWithTopology): ComponentHealth[] {
   const { snapshot } = view;
   return [
     summarizeMaster(view),
@@ -88,7 +88,7 @@ function summarizeComponents(view: ClusterView): ComponentHealth[] {
   ];
 }
 
-function summarizeMaster({ topology, snapshot, master }: ClusterView): ComponentHealth {
+function summarizeMaster({ topology, snapshot, master }: SnapshotWithTopology): ComponentHealth {
   const summary =
     snapshot.master === null
       ? "unknown"
@@ -116,7 +116,11 @@ function summarizeSentinel(sentinel: SentinelStatus): ComponentHealth {
   return { check: sentinel.node, kind: "node", summary, isOk: sentinel.up };
 }
 
-function summarizeAgreement({ topology, snapshot, reachableSentinels }: ClusterView): ComponentHealth {
+function summarizeAgreement({
+  topology,
+  snapshot,
+  reachableSentinels,
+}: SnapshotWithTopology): ComponentHealth {
   const reportedMasters = [
     ...new Set(
       reachableSentinels.map(({ master }) =>
@@ -133,18 +137,18 @@ function summarizeAgreement({ topology, snapshot, reachableSentinels }: ClusterV
   return { kind: "sentinels", summary, isOk: agree && snapshot.master !== null };
 }
 
-function summarizeQuorum({ snapshot: { quorum } }: ClusterView): ComponentHealth {
+function summarizeQuorum({ snapshot: { quorum } }: SnapshotWithTopology): ComponentHealth {
   const summary = `${quorum.reachable} Sentinels reachable, ${quorum.needed} needed`;
   return { kind: "quorum", summary, isOk: quorum.ok };
 }
 
-function summarizePersistence({ snapshot }: ClusterView): ComponentHealth {
+function summarizePersistence({ snapshot }: SnapshotWithTopology): ComponentHealth {
   const reporting = snapshot.nodes.filter((node) => node.persistence !== null);
   const summary = `no failed save or AOF write on ${reporting.length} of ${snapshot.nodes.length} nodes`;
   return { kind: "persistence", summary, isOk: reporting.length > 0 };
 }
 
-function summarizeMemory({ master }: ClusterView): ComponentHealth {
+function summarizeMemory({ master }: SnapshotWithTopology): ComponentHealth {
   if (master === null || master.memoryBytes === null)
     return { kind: "memory", summary: "unknown", isOk: false };
   const limit = master.maxMemoryBytes ? ` of ${formatBytes(master.maxMemoryBytes)}` : ", no limit";
@@ -155,18 +159,18 @@ function summarizeMemory({ master }: ClusterView): ComponentHealth {
   };
 }
 
-function summarizeVersions({ snapshot }: ClusterView): ComponentHealth {
+function summarizeVersions({ snapshot }: SnapshotWithTopology): ComponentHealth {
   const versions = [...new Set(snapshot.nodes.flatMap(({ version }) => version ?? []))];
   const summary = versions.length > 0 ? `reachable nodes run ${formatList(versions)}` : "unknown";
   return { kind: "versions", summary, isOk: versions.length > 0 };
 }
 
-function summarizeSupervisor({ snapshot }: ClusterView): ComponentHealth {
+function summarizeSupervisor({ snapshot }: SnapshotWithTopology): ComponentHealth {
   const { running, pid } = snapshot.supervisor;
   return { kind: "supervisor", summary: `running${pid === null ? "" : ` (PID ${pid})`}`, isOk: running };
 }
 
-function summarizeProxy({ snapshot: { auxServices } }: ClusterView): ComponentHealth[] {
+function summarizeProxy({ snapshot: { auxServices } }: SnapshotWithTopology): ComponentHealth[] {
   const proxies = auxServices.filter(({ kind }) => kind === "proxy");
   return proxies.map(({ url, state }) => ({
     kind: "proxy",
@@ -176,7 +180,7 @@ function summarizeProxy({ snapshot: { auxServices } }: ClusterView): ComponentHe
 }
 
 /** Summarizes the monitoring services. Returns no line if none is configured. */
-function summarizeMonitoring({ snapshot }: ClusterView): ComponentHealth[] {
+function summarizeMonitoring({ snapshot }: SnapshotWithTopology): ComponentHealth[] {
   const services = snapshot.auxServices.filter(({ kind }) => kind !== "proxy");
   if (services.length === 0) return [];
   const installed = services.filter(({ unavailableReason }) => unavailableReason === null);
@@ -188,7 +192,7 @@ function summarizeMonitoring({ snapshot }: ClusterView): ComponentHealth[] {
 function summarizeBackups({
   topology,
   snapshot: { backup, archive, keyBaseline },
-}: ClusterView): ComponentHealth[] {
+}: SnapshotWithTopology): ComponentHealth[] {
   const { schedule, drill, pointInTime } = topology.backup;
   const backupId = keyBaseline?.id ?? null;
   if (schedule === null && drill === null && !pointInTime)
@@ -211,7 +215,9 @@ function summarizeBackups({
  * Summarizes an active failover pause, or returns no line. The check passes because the user requested the
  * pause.
  */
-function summarizePause({ snapshot: { pause: activePause, observedAt } }: ClusterView): ComponentHealth[] {
+function summarizePause({
+  snapshot: { pause: activePause, observedAt },
+}: SnapshotWithTopology): ComponentHealth[] {
   if (activePause === null) return [];
-  return [{ kind: "failover", summary: describePause(activePause, observedAt), isOk: true }];
+  return [{ kind: "failover", summary: describeFailoverPause(activePause, observedAt), isOk: true }];
 }

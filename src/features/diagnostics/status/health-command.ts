@@ -4,7 +4,7 @@ import { buildHealthChecks } from "./health-checks.ts";
 import { pollUntil } from "../../../base/clock.ts";
 import type { Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
-import { probeWriteAvailability, evaluateServingChecks } from "./write-availability.ts";
+import { probeWriteAvailability, evaluateClientFacingChecks } from "./write-availability.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { printJson } from "../../../terminal/io.ts";
 import { createContextReloader } from "../../../terminal/open-context.ts";
@@ -37,7 +37,7 @@ async function checkHealth(ctx: Context, servingOnly: boolean) {
   const { topology } = ctx;
   const snapshot = await observeCluster(ctx);
   if (servingOnly) {
-    const checks = evaluateServingChecks(snapshot, await probeWriteAvailability(ctx, snapshot));
+    const checks = evaluateClientFacingChecks(snapshot, await probeWriteAvailability(ctx, snapshot));
     return { cluster: topology.name, healthy: checks.every(({ ok }) => ok), checks };
   }
   const clusterFindings = evaluateFindings(topology, snapshot);

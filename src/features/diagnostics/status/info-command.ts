@@ -1,12 +1,12 @@
 import { VedetteError } from "../../../base/errors.ts";
 import { requireNode } from "../../../engine/context.ts";
-import { toNodeInfoJson, fetchNodeInfo, type NodeInfo } from "./node-info.ts";
+import { toNodeInfoReplyJson, fetchNodeInfoReply, type NodeInfoReply } from "./node-info.ts";
 import { listAllNodes } from "../../../config/topology.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { printJson } from "../../../terminal/io.ts";
 import { warnAboutForeignNodes } from "../../../terminal/foreign-node-warning.ts";
 import { openContext } from "../../../terminal/open-context.ts";
-import { renderNodeInfos } from "./render-info.ts";
+import { renderNodeInfoReplies } from "./render-info.ts";
 
 /** Implements `vedette info`: prints the INFO reply of one or all nodes. Returns 1 if no node replies. */
 export async function runInfoCommand({ io, args, options }: Invocation): Promise<number> {
@@ -15,15 +15,15 @@ export async function runInfoCommand({ io, args, options }: Invocation): Promise
   const [name] = args;
   const nodes = name === undefined ? listAllNodes(ctx.topology) : [requireNode(ctx.topology, name)];
   const section = options.section ?? null;
-  const infos = await Promise.all(nodes.map((node) => fetchNodeInfo(ctx, node, section)));
+  const infos = await Promise.all(nodes.map((node) => fetchNodeInfoReply(ctx, node, section)));
   if (section !== null) assertKnownSection(infos, section);
-  if (options.json) printJson(io, toNodeInfoJson(ctx.topology.name, infos));
-  else io.out(renderNodeInfos(infos, io.colors));
+  if (options.json) printJson(io, toNodeInfoReplyJson(ctx.topology.name, infos));
+  else io.out(renderNodeInfoReplies(infos, io.colors));
   return infos.some(({ info }) => info !== null) ? 0 : 1;
 }
 
 /** Throws if every INFO reply is empty, which is how Redis responds to an unknown section name. */
-function assertKnownSection(infos: readonly NodeInfo[], section: string): void {
+function assertKnownSection(infos: readonly NodeInfoReply[], section: string): void {
   const replies = infos.flatMap(({ info }) => (info === null ? [] : [info]));
   if (replies.length === 0 || replies.some(({ size }) => size > 0)) return;
   const subject = infos.length === 1 ? "the node has" : "the nodes have";

@@ -4,7 +4,7 @@ import type { ClusterNode } from "../../../config/topology.ts";
 import { QUERY_TIMEOUT_MS, type Context } from "../../../engine/context.ts";
 
 /** The `INFO` output of one node, or the error that prevented reading it. */
-export interface NodeInfo {
+export interface NodeInfoReply {
   node: ClusterNode;
   /** The role that the node currently reports, regardless of its name. */
   role: "master" | "replica" | "sentinel" | null;
@@ -17,11 +17,11 @@ export interface NodeInfo {
  * Fetches the `INFO` output and the role of a node. A connection error is returned in the result.
  * @param section the argument for `INFO`, or null for the default sections
  */
-export async function fetchNodeInfo(
+export async function fetchNodeInfoReply(
   ctx: Context,
   node: ClusterNode,
   section: string | null,
-): Promise<NodeInfo> {
+): Promise<NodeInfoReply> {
   const { access, clock } = ctx;
   const infoCommand: [string, ...string[]] = section === null ? ["INFO"] : ["INFO", section];
   // The plain `INFO` provides the role, which the requested section may not contain.
@@ -54,7 +54,7 @@ function parseInfoWithEmptySections(text: string): ParsedInfo {
   return info;
 }
 
-function getReportedRole(info: ParsedInfo): NodeInfo["role"] {
+function getReportedRole(info: ParsedInfo): NodeInfoReply["role"] {
   return getServerInfo(info).mode === "sentinel" ? "sentinel" : getReplicationInfo(info).role;
 }
 
@@ -62,7 +62,7 @@ function getReportedRole(info: ParsedInfo): NodeInfo["role"] {
  * Returns the `INFO` output of the nodes in the form for `--json`. Values stay strings, exactly as the server
  * sent them.
  */
-export function toNodeInfoJson(cluster: string, infos: readonly NodeInfo[]) {
+export function toNodeInfoReplyJson(cluster: string, infos: readonly NodeInfoReply[]) {
   return {
     schema: 1,
     cluster,

@@ -2,12 +2,12 @@ import { getProcessUsage } from "../../../runtimes/local/process-usage.ts";
 import { toProcessListJson, buildProcessRows } from "./process-list.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { printJson } from "../../../terminal/io.ts";
-import { openLenientContext } from "../../../terminal/open-context.ts";
+import { openPasswordOptionalContext } from "../../../terminal/open-context.ts";
 import { renderProcessTable } from "./render-processes.ts";
 
 /** Implements `vedette ps`: lists the cluster's processes with their PID, uptime and memory use. */
 export async function runPsCommand({ io, options }: Invocation): Promise<number> {
-  const { topology, runtime, clock } = openLenientContext(io, options);
+  const { topology, runtime, clock } = openPasswordOptionalContext(io, options);
   const [processes, auxServices, supervisor] = await Promise.all([
     runtime.inspect(),
     runtime.auxServices.inspect(),

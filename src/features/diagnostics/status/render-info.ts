@@ -1,9 +1,9 @@
-import type { NodeInfo } from "./node-info.ts";
+import type { NodeInfoReply } from "./node-info.ts";
 import { escapeControlChars } from "../../../terminal/text-format.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 
 /** Renders the INFO replies of several nodes, each under a heading with the node's current role. */
-export function renderNodeInfos(infos: readonly NodeInfo[], colors: Colors): string {
+export function renderNodeInfoReplies(infos: readonly NodeInfoReply[], colors: Colors): string {
   return infos
     .map(({ node, role, info, error }) => {
       const roleLabel = role === null ? colors.red("unreachable") : colors.bold(`currently ${role}`);
@@ -16,7 +16,7 @@ export function renderNodeInfos(infos: readonly NodeInfo[], colors: Colors): str
 }
 
 function renderInfoSections(
-  info: NonNullable<NodeInfo["info"]>,
+  info: NonNullable<NodeInfoReply["info"]>,
   colorize: (text: string) => string,
 ): string[] {
   return [...info].flatMap(([section, fields], index) => [

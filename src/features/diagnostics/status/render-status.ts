@@ -2,7 +2,7 @@ import prettyBytes from "pretty-bytes";
 import type { Finding } from "../../../cluster/finding.ts";
 import { isExternalMaster } from "../../../cluster/external-master.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
-import { describePause } from "../../../cluster/failover-pause.ts";
+import { describeFailoverPause } from "../../../cluster/failover-pause.ts";
 import { formatProgressPercent } from "../../../cluster/node-progress.ts";
 import { formatNodeOrAddress } from "../../../cluster/cluster-view.ts";
 import { formatWriteAvailability, type WriteAvailability } from "./write-availability.ts";
@@ -72,7 +72,7 @@ function renderHeadline(snapshot: Snapshot, colors: Colors): string[] {
   return [
     masterLine,
     `epoch ${epoch ?? "-"}, ${state} (${votes})`,
-    ...(pause === null ? [] : [colors.yellow(describePause(pause, observedAt))]),
+    ...(pause === null ? [] : [colors.yellow(describeFailoverPause(pause, observedAt))]),
   ];
 }
 

@@ -6,7 +6,7 @@ import type { Context } from "../../../engine/context.ts";
 import { probeWriteAvailability, toWriteAvailabilityJson } from "./write-availability.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import type { Invocation } from "../../../terminal/command.ts";
-import { printJson, createStopSignal, type Io } from "../../../terminal/io.ts";
+import { printJson, createStopAbortSignal, type Io } from "../../../terminal/io.ts";
 import { createContextReloader, openReadOnlyContext } from "../../../terminal/open-context.ts";
 import { CLEAR_SCREEN } from "../../../terminal/colors.ts";
 import { renderSentinelStatus } from "./render-sentinel-status.ts";
@@ -21,7 +21,7 @@ export async function runStatusCommand({ io, options }: Invocation): Promise<num
   if (options.watch === undefined || options.watch === false)
     return printStatusOnce(await reloadContext(), io, options.json === true, "");
   const intervalMs = parseWatchInterval(options.watch);
-  const signal = createStopSignal();
+  const signal = createStopAbortSignal();
   let code = 0;
   while (!signal.aborted) {
     const ctx = await reloadContext();

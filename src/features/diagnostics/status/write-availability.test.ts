@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { createClusterBuilder } from "../../../../test/support/cluster-builder.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import { evaluateServingChecks } from "./write-availability.ts";
+import { evaluateClientFacingChecks } from "./write-availability.ts";
 
 const WRITES_OK = { ok: true, reason: null, since: null, latencyMs: 1 };
 
@@ -13,7 +13,7 @@ const createSnapshot = (firstLink: "up" | "down", secondLink: "up" | "down") =>
     .sentinels(3).snapshot;
 
 const listFailingChecks = (snapshot: Snapshot) =>
-  evaluateServingChecks(snapshot, WRITES_OK).flatMap(({ check, ok }) => (ok ? [] : [check]));
+  evaluateClientFacingChecks(snapshot, WRITES_OK).flatMap(({ check, ok }) => (ok ? [] : [check]));
 
 it("passes while one replica is in sync and a majority of the Sentinels is reachable", () => {
   const serving = createSnapshot("up", "down");

@@ -7,7 +7,7 @@ import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeMissingMaster } from "../../../cluster/cluster-view.ts";
 import { WRITE_OUTAGE_RECORD } from "../../../state/state-records.ts";
 import { findNode, type NodeId } from "../../../config/topology.ts";
-import { withExternalMasterOwner, type Context } from "../../../engine/context.ts";
+import { trustExternalMasterOsUser, type Context } from "../../../engine/context.ts";
 
 /** Whether clients can currently write to the cluster. */
 export interface WriteAvailability {
@@ -74,7 +74,7 @@ export async function probeWriteAvailability(ctx: Context, snapshot: Snapshot): 
   if (state === "down" || state === "waiting")
     return createFailedResult(`the master ${id} is down`, await findNodeDownTime(ctx, id));
   const command: BatchCommand = ["SETRANGE", `vedette:writes:${randomUUID()}`, 0, ""];
-  const options = { ...(await withExternalMasterOwner(ctx)), timeoutMs: WRITE_PROBE_TIMEOUT_MS };
+  const options = { ...(await trustExternalMasterOsUser(ctx)), timeoutMs: WRITE_PROBE_TIMEOUT_MS };
   const { clock } = ctx;
   const startedAt = clock.monotonic();
   const response = await queryNodeBatch({ ...node, id }, [command], options);
@@ -123,7 +123,7 @@ async function findNodeDownTime({ runtime }: Context, id: NodeId): Promise<numbe
  * Evaluates the health checks that matter to clients: writes are accepted, the Sentinels have a quorum, and a
  * replica is available for promotion.
  */
-export function evaluateServingChecks(snapshot: Snapshot, writes: WriteAvailability): HealthCheck[] {
+export function evaluateClientFacingChecks(snapshot: Snapshot, writes: WriteAvailability): HealthCheck[] {
   const { quorum, nodes, sentinels } = snapshot;
   const replicas = nodes.filter(({ node }) => node !== snapshot.master?.node);
   const inSync = replicas.filter(({ link, role }) => role === "replica" && link === "up");

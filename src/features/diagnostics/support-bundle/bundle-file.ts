@@ -1,7 +1,7 @@
 import { describeError } from "../../../base/errors.ts";
 
 /** One file of a support bundle. */
-export interface BundleFile {
+export interface SupportBundleFile {
   /** The path within the bundle, with `/` as the separator. */
   name: string;
   /** Describes the file's content in `MANIFEST.json`. */
@@ -15,29 +15,29 @@ export interface BundleFile {
  * A bundle file that could not be collected. It is listed in the manifest and does not cause the bundle to
  * fail.
  */
-export interface MissingBundleFile {
+export interface MissingSupportBundleFile {
   /** The path that the file or directory would have had. */
   path: string;
   reason: string;
 }
 
-export interface CollectedFiles {
-  files: BundleFile[];
-  missing: MissingBundleFile[];
+export interface CollectedBundleFiles {
+  files: SupportBundleFile[];
+  missing: MissingSupportBundleFile[];
 }
 
 /** Creates a bundle file that contains `value` as indented JSON. */
-export function createJsonBundleFile(name: string, description: string, value: unknown): BundleFile {
+export function createJsonBundleFile(name: string, description: string, value: unknown): SupportBundleFile {
   return { name, description, content: `${JSON.stringify(value, null, 2)}\n` };
 }
 
 /** Returns a collection result with the given bundle files and nothing missing. */
-export function toCollectedFiles(...files: BundleFile[]): CollectedFiles {
+export function toCollectedBundleFiles(...files: SupportBundleFile[]): CollectedBundleFiles {
   return { files, missing: [] };
 }
 
 /** Returns a collection result that has no files and reports one path as missing. */
-export function toMissingResult(path: string, reason: string): CollectedFiles {
+export function toMissingBundleFileResult(path: string, reason: string): CollectedBundleFiles {
   return { files: [], missing: [{ path, reason }] };
 }
 
@@ -47,17 +47,17 @@ export function toMissingResult(path: string, reason: string): CollectedFiles {
  */
 export async function collectOrReportMissing(
   path: string,
-  collect: () => Promise<CollectedFiles>,
-): Promise<CollectedFiles> {
+  collect: () => Promise<CollectedBundleFiles>,
+): Promise<CollectedBundleFiles> {
   try {
     return await collect();
   } catch (error) {
-    return toMissingResult(path, describeError(error));
+    return toMissingBundleFileResult(path, describeError(error));
   }
 }
 
 /** Merges several collection results into one, preserving their order. */
-export function mergeCollectedFiles(results: readonly CollectedFiles[]): CollectedFiles {
+export function mergeCollectedBundleFiles(results: readonly CollectedBundleFiles[]): CollectedBundleFiles {
   return { files: results.flatMap(({ files }) => files), missing: results.flatMap(({ missing }) => missing) };
 }
 

@@ -1,4 +1,4 @@
-import type { MissingBundleFile, BundleFile } from "./bundle-file.ts";
+import type { MissingSupportBundleFile, SupportBundleFile } from "./bundle-file.ts";
 import { REDACTED, REDACTION_RULES, type RedactionCounts } from "./redact.ts";
 
 /**
@@ -13,8 +13,8 @@ export interface SupportBundleManifest {
   /** The start time of the included logs and history (ISO 8601, UTC), or null without `--since`. */
   since: string | null;
   vedette: string;
-  files: ManifestEntry[];
-  missing: MissingBundleFile[];
+  files: BundleManifestEntry[];
+  missing: MissingSupportBundleFile[];
   redaction: {
     /** The text that replaces a secret. */
     marker: string;
@@ -26,7 +26,7 @@ export interface SupportBundleManifest {
      */
     shortSecrets: number;
     /** The secret sources that could not be read. Their secrets were redacted only by pattern. */
-    unreadable: MissingBundleFile[];
+    unreadable: MissingSupportBundleFile[];
     /** The kinds of secrets that were redacted by pattern. */
     patterns: string[];
     replaced: RedactionCounts;
@@ -35,7 +35,7 @@ export interface SupportBundleManifest {
   };
 }
 
-export interface ManifestEntry {
+export interface BundleManifestEntry {
   name: string;
   description: string;
   bytes: number;
@@ -56,8 +56,8 @@ const EXCLUDED_DATA = [
 /** Builds the manifest of a support bundle and totals the redactions in its files. */
 export function createBundleManifest(
   metadata: Pick<SupportBundleManifest, "cluster" | "createdAt" | "since" | "vedette">,
-  parts: readonly ManifestEntry[],
-  missing: readonly MissingBundleFile[],
+  parts: readonly BundleManifestEntry[],
+  missing: readonly MissingSupportBundleFile[],
   secretSummary: Pick<SupportBundleManifest["redaction"], "searched" | "shortSecrets" | "unreadable">,
 ): SupportBundleManifest {
   const sumRedactions = (kind: keyof RedactionCounts) =>
@@ -78,11 +78,11 @@ export function createBundleManifest(
 }
 
 /** Returns the manifest entry for a bundle file, given its size after redaction and its redaction counts. */
-export function createManifestEntry(
-  { name, description, omitted }: BundleFile,
+export function createBundleManifestEntry(
+  { name, description, omitted }: SupportBundleFile,
   bytes: number,
   replaced: RedactionCounts,
-): ManifestEntry {
+): BundleManifestEntry {
   return { name, description, bytes, replaced, omitted: omitted ?? null };
 }
 
@@ -96,7 +96,7 @@ export const BUNDLE_PRIVACY_WARNINGS: readonly string[] = [
 /** Creates the `README.txt` that explains a support bundle to its recipient. */
 export function createBundleReadme(
   metadata: Pick<SupportBundleManifest, "cluster" | "createdAt" | "vedette">,
-): BundleFile {
+): SupportBundleFile {
   const content = `Support bundle for Redis cluster ${metadata.cluster}, created at ${metadata.createdAt} by Vedette ${metadata.vedette}.
 
 Start here

@@ -4,7 +4,7 @@ import { isHealthy } from "../../../cluster/finding.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { buildHealthChecks } from "../status/health-checks.ts";
 import { collectSnapshot } from "../../../cluster/collect-snapshot.ts";
-import type { RuntimeStatus, Snapshot } from "../../../cluster/snapshot.ts";
+import type { ProcessAndStoredState, Snapshot } from "../../../cluster/snapshot.ts";
 import { toStatusJson } from "../../../cluster/status-json.ts";
 import { describeError } from "../../../base/errors.ts";
 import { QUERY_TIMEOUT_MS, type Context } from "../../../engine/context.ts";
@@ -17,15 +17,15 @@ import { readFailovers } from "../../history/read-failovers.ts";
 import { describeStep } from "../../../engine/steps.ts";
 import {
   createJsonBundleFile,
-  toCollectedFiles,
-  type CollectedFiles,
-  type MissingBundleFile,
+  toCollectedBundleFiles,
+  type CollectedBundleFiles,
+  type MissingSupportBundleFile,
 } from "./bundle-file.ts";
 import { redactDiagnostics } from "./redact-user-data.ts";
 
 /** Collects cluster-wide data for the support bundle: status, findings and history. */
 
-const EMPTY_RUNTIME_FACTS: RuntimeStatus = {
+const EMPTY_RUNTIME_FACTS: ProcessAndStoredState = {
   processes: [],
   auxServices: [],
   supervisor: { running: false, pid: null, startedAt: null },
@@ -39,7 +39,7 @@ const EMPTY_RUNTIME_FACTS: RuntimeStatus = {
  */
 async function observeWithFallback(
   ctx: Context,
-): Promise<{ snapshot: Snapshot; missing: MissingBundleFile[] }> {
+): Promise<{ snapshot: Snapshot; missing: MissingSupportBundleFile[] }> {
   try {
     return { snapshot: await observeCluster(ctx), missing: [] };
   } catch (error) {
@@ -58,7 +58,9 @@ async function observeWithFallback(
 }
 
 /** Collects the cluster's status, snapshot and findings for the support bundle. Also returns the snapshot. */
-export async function collectStatusFiles(ctx: Context): Promise<CollectedFiles & { snapshot: Snapshot }> {
+export async function collectStatusFiles(
+  ctx: Context,
+): Promise<CollectedBundleFiles & { snapshot: Snapshot }> {
   const { topology } = ctx;
   const { snapshot, missing } = await observeWithFallback(ctx);
   const clusterFindings = evaluateFindings(topology, snapshot);
@@ -86,7 +88,7 @@ export async function collectStatusFiles(ctx: Context): Promise<CollectedFiles &
 /**
  * Collects the findings of `vedette doctor` and the production readiness checklist for the support bundle.
  */
-export async function collectDoctorFiles(ctx: Context): Promise<CollectedFiles> {
+export async function collectDoctorFiles(ctx: Context): Promise<CollectedBundleFiles> {
   const { topology } = ctx;
   const { snapshot, diagnostics: rawDiagnostics } = await collectDiagnostics(ctx);
   const diagnostics = redactDiagnostics(rawDiagnostics, topology);
@@ -101,7 +103,7 @@ export async function collectDoctorFiles(ctx: Context): Promise<CollectedFiles> 
     lastTests: await findLastSuccessfulDrills(ctx.runtime.store),
   });
   const header = { schema: 1, cluster: topology.name };
-  return toCollectedFiles(
+  return toCollectedBundleFiles(
     createJsonBundleFile("doctor.json", "detailed findings, as reported by `vedette doctor`", {
       ...header,
       findings: doctorFindings,
@@ -123,7 +125,7 @@ const MAX_HISTORY_EVENTS = 5_000;
  * Collects the history for the support bundle, in the format of `vedette history --json`. If the logs cannot
  * be read, failovers appear only as the history recorded them.
  */
-export async function collectHistoryFile(ctx: Context, since: number): Promise<CollectedFiles> {
+export async function collectHistoryFile(ctx: Context, since: number): Promise<CollectedBundleFiles> {
   const events = await ctx.runtime.store.readHistory();
   const result = await readFailovers(ctx, events, since).then(
     (failovers) => ({ failovers, others: events.filter((event) => !isMasterChange(event)), missing: [] }),

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { isAlias, isMap, isScalar, isSeq, Lexer, parseDocument, type Node } from "yaml";
-import { renderLocalFiles } from "../../../render/local-config-files.ts";
+import { renderLocalRuntimeConfigFiles } from "../../../render/local-config-files.ts";
 import type { RenderedFile } from "../../../render/monitoring/monitoring-files.ts";
 import { renderDockerFiles } from "../../../render/compose/docker-config-files.ts";
 import { listEffectiveSettings } from "../../../config/effective-config.ts";
@@ -9,23 +9,24 @@ import { isPasswordSetting } from "../../../config/reserved-directives.ts";
 import type { SecretSource } from "../../../config/settings/security-settings.ts";
 import {
   createJsonBundleFile,
-  toMissingResult,
-  toCollectedFiles,
-  type CollectedFiles,
-  type BundleFile,
+  toMissingBundleFileResult,
+  toCollectedBundleFiles,
+  type CollectedBundleFiles,
+  type SupportBundleFile,
 } from "./bundle-file.ts";
 import { REDACTED } from "./redact.ts";
 
 /** Collects the configuration file for the support bundle, without comments and secrets. */
-export async function collectTopologyFile({ file }: Topology): Promise<CollectedFiles> {
+export async function collectTopologyFile({ file }: Topology): Promise<CollectedBundleFiles> {
   const name = "topology/as-written.yaml";
-  if (file === null) return toMissingResult(name, "there is no configuration file, so the defaults apply");
+  if (file === null)
+    return toMissingBundleFileResult(name, "there is no configuration file, so the defaults apply");
   const content = redactTopologyText(readFileSync(file, "utf8"));
-  return toCollectedFiles({ name, description: "vedette.yaml, without comments or secrets", content });
+  return toCollectedBundleFiles({ name, description: "vedette.yaml, without comments or secrets", content });
 }
 
 /** Creates the bundle file that lists every effective setting and its origin. */
-export function createResolvedTopologyFile(resolved: ResolvedTopology): BundleFile {
+export function createResolvedTopologyFile(resolved: ResolvedTopology): SupportBundleFile {
   const topology = withoutSecrets(resolved.topology);
   const config = listEffectiveSettings({ ...resolved, topology });
   return createJsonBundleFile("topology/resolved.json", "every effective setting and its source", {
@@ -56,7 +57,7 @@ function redactPasswordCommand(source: SecretSource | null): SecretSource | null
  * Renders the configuration files of the nodes and auxiliary services for the support bundle. Omits
  * dashboards and the node start script.
  */
-export async function collectRenderedFiles(topology: Topology): Promise<BundleFile[]> {
+export async function collectRenderedConfigFiles(topology: Topology): Promise<SupportBundleFile[]> {
   const files = await renderForRuntime(withoutSecrets(topology));
   const uniqueFiles = files.filter(
     ({ path }, index) => files.findIndex((each) => each.path === path) === index,
@@ -71,7 +72,7 @@ export async function collectRenderedFiles(topology: Topology): Promise<BundleFi
 }
 
 async function renderForRuntime(topology: Topology): Promise<RenderedFile[]> {
-  if (topology.runtime === "local") return renderLocalFiles(topology);
+  if (topology.runtime === "local") return renderLocalRuntimeConfigFiles(topology);
   const secret = topology.security.auth === "off" ? null : "./secret";
   return renderDockerFiles(topology, { script: "", passwordFile: secret, dir: ".", supervisorHost: null });
 }

@@ -8,10 +8,10 @@ import type { Topology } from "../../../config/topology.ts";
 import type { Context } from "../../../engine/context.ts";
 import {
   createJsonBundleFile,
-  toCollectedFiles,
-  type CollectedFiles,
-  type MissingBundleFile,
-  type BundleFile,
+  toCollectedBundleFiles,
+  type CollectedBundleFiles,
+  type MissingSupportBundleFile,
+  type SupportBundleFile,
 } from "./bundle-file.ts";
 import { tryReadText } from "../../../base/file-reads.ts";
 
@@ -43,10 +43,10 @@ const PROCESS_STATUS_FIELDS =
  * Collects the local host's memory, load, disks, kernel settings and process limits for the support bundle.
  * Omits the hostname.
  */
-export async function collectHostFile(
+export async function collectHostDiagnosticsFile(
   { topology, runtime }: Context,
   snapshot: Snapshot,
-): Promise<CollectedFiles> {
+): Promise<CollectedBundleFiles> {
   const processes = [...snapshot.nodes, ...snapshot.sentinels, ...snapshot.auxServices];
   // A pod's PID does not belong to this host, where the same number may identify an unrelated process.
   const describeProcess = async ({ node, pid }: (typeof processes)[number]) =>
@@ -71,7 +71,7 @@ export async function collectHostFile(
     ownLimits: readTrimmedText("/proc/self/limits")?.split("\n") ?? null,
     processes: await Promise.all(processes.map(describeProcess)),
   };
-  return toCollectedFiles(createJsonBundleFile("host.json", description, host));
+  return toCollectedBundleFiles(createJsonBundleFile("host.json", description, host));
 }
 
 function readProcessStats(pid: number) {
@@ -111,7 +111,7 @@ async function readDiskUsage(dir: string): Promise<unknown> {
 export async function collectVersionsFile(
   { runtime }: Context,
   vedetteVersion: string,
-): Promise<CollectedFiles> {
+): Promise<CollectedBundleFiles> {
   const distribution = readMatchingLines("/etc/os-release", /^(?:PRETTY_NAME|ID|VERSION_ID)=/);
   const system = {
     type: os.type(),
@@ -127,7 +127,7 @@ export async function collectVersionsFile(
       ...environment,
     });
   try {
-    return toCollectedFiles(createFile(await runtime.getEnvironmentInfo()));
+    return toCollectedBundleFiles(createFile(await runtime.getEnvironmentInfo()));
   } catch (error) {
     const missing = [{ path: "versions.json: versions of the node runtime", reason: describeError(error) }];
     return { files: [createFile({})], missing };
@@ -135,7 +135,7 @@ export async function collectVersionsFile(
 }
 
 /** Collects the owner and validity period of each local certificate for the support bundle. */
-export function collectCertificatesFile({ runtime }: Context): CollectedFiles {
+export function collectCertificatesFile({ runtime }: Context): CollectedBundleFiles {
   const toIsoString = (time: number) => new Date(time).toISOString();
   const certificates = runtime.readCertificates() ?? [];
   const formatted = certificates.map(({ notBefore, notAfter, ...rest }) => ({
@@ -144,7 +144,7 @@ export function collectCertificatesFile({ runtime }: Context): CollectedFiles {
     notAfter: toIsoString(notAfter),
   }));
   const description = "owner and validity period of each certificate on this host";
-  return toCollectedFiles(createJsonBundleFile("certificates.json", description, formatted));
+  return toCollectedBundleFiles(createJsonBundleFile("certificates.json", description, formatted));
 }
 
 function readMatchingLines(file: string, pattern: RegExp): string[] | null {
@@ -170,8 +170,8 @@ const STATE_FILE_PATTERN =
   /^(?:[\w-]+\.json|run\/[\w-]+\.(?:json|wait|hold|force)|plans\/[\w-]+\.json|docker\/(?:container-hashes\.json|run\/[\w-]+\/(?:\w+|peers\.env)))$/;
 
 /** Collects Vedette's state records and a listing of the state directory for the support bundle. */
-export function collectStateFiles(stateDir: string): CollectedFiles {
-  const missing: MissingBundleFile[] = [];
+export function collectStateFiles(stateDir: string): CollectedBundleFiles {
+  const missing: MissingSupportBundleFile[] = [];
   const names = listPathsRecursively(stateDir, "", missing);
   if (names.length === 0 && missing.length > 0) return { files: [], missing };
   const parts = names
@@ -184,7 +184,7 @@ export function collectStateFiles(stateDir: string): CollectedFiles {
  * Lists a directory recursively, as sorted paths relative to `stateDir`. Adds an unreadable directory to
  * `missing` and continues with the others.
  */
-function listPathsRecursively(stateDir: string, dir: string, missing: MissingBundleFile[]): string[] {
+function listPathsRecursively(stateDir: string, dir: string, missing: MissingSupportBundleFile[]): string[] {
   try {
     const entries = readdirSync(join(stateDir, dir), { withFileTypes: true });
     return entries
@@ -199,7 +199,11 @@ function listPathsRecursively(stateDir: string, dir: string, missing: MissingBun
   }
 }
 
-function readStateFile(stateDir: string, name: string, missing: MissingBundleFile[]): BundleFile[] {
+function readStateFile(
+  stateDir: string,
+  name: string,
+  missing: MissingSupportBundleFile[],
+): SupportBundleFile[] {
   try {
     const file = join(stateDir, name);
     if (!statSync(file).isFile()) return [];
@@ -220,7 +224,7 @@ function readStateFile(stateDir: string, name: string, missing: MissingBundleFil
  * Creates a listing of the state directory with permissions, owners and sizes. Missing files and wrong
  * ownership are common causes of failures.
  */
-function createDirectoryListing(stateDir: string, names: readonly string[]): BundleFile {
+function createDirectoryListing(stateDir: string, names: readonly string[]): SupportBundleFile {
   const shown = names.slice(0, MAX_LISTING_ENTRIES);
   const content = shown.map((name) => `${formatFileStats(join(stateDir, name))}  ${name}\n`).join("");
   const part = {

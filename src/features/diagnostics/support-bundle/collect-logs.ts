@@ -4,7 +4,11 @@ import { findNode, type NodeId } from "../../../config/topology.ts";
 import { inferTimeZoneShiftMs } from "../../history/cluster-logs.ts";
 import type { Context } from "../../../engine/context.ts";
 import { parseLogLine } from "../../../runtimes/logs/log-lines.ts";
-import { toMissingResult, toCollectedFiles, type CollectedFiles } from "./bundle-file.ts";
+import {
+  toMissingBundleFileResult,
+  toCollectedBundleFiles,
+  type CollectedBundleFiles,
+} from "./bundle-file.ts";
 import { formatBytes } from "../../../base/units.ts";
 
 /**
@@ -17,10 +21,10 @@ const MAX_TAIL_BYTES = 8 * 1024 ** 2;
  * Collects the tail of one log for the support bundle.
  * @param since the earliest time to include (wall-clock ms), or -Infinity for the default tail
  */
-export async function collectLogFile(ctx: Context, id: NodeId, since: number): Promise<CollectedFiles> {
+export async function collectLogFile(ctx: Context, id: NodeId, since: number): Promise<CollectedBundleFiles> {
   const name = `logs/${id}.log`;
   const files = await ctx.runtime.listLogFiles(id);
-  if (files.length === 0) return toMissingResult(name, "no log file was found");
+  if (files.length === 0) return toMissingBundleFileResult(name, "no log file was found");
   const maxBytes = since === -Infinity ? DEFAULT_TAIL_BYTES : MAX_TAIL_BYTES;
   const { bytes, isTruncated, modifiedAt } = await readLogTail(files, maxBytes);
   const lines = bytes.toString("latin1").split("\n");
@@ -37,7 +41,7 @@ export async function collectLogFile(ctx: Context, id: NodeId, since: number): P
     ...(omittedLines > 0 ? [`omitted ${omittedLines} lines that may contain user data`] : []),
   ].join(", ");
   const part = { name, description: `log of ${id}`, content: Buffer.from(text, "latin1") };
-  return toCollectedFiles(omitted === "" ? part : { ...part, omitted });
+  return toCollectedBundleFiles(omitted === "" ? part : { ...part, omitted });
 }
 
 interface LogTail {

@@ -2,17 +2,17 @@ import { RedisError } from "../../../redis/redis-error.ts";
 import { splitArguments } from "../../../config/conf-parser.ts";
 import type { ClusterNode } from "../../../config/topology.ts";
 import { isPasswordSetting } from "../../../config/reserved-directives.ts";
-import { withNode, type Context } from "../../../engine/context.ts";
+import { withNodeConnection, type Context } from "../../../engine/context.ts";
 import { parseKeyValueReply, redactPasswordSettings } from "../../../engine/parse-diagnostics.ts";
-import type { KnownSecrets } from "./known-secrets.ts";
+import type { SecretsToRedact } from "./known-secrets.ts";
 import {
-  mergeCollectedFiles,
+  mergeCollectedBundleFiles,
   createJsonBundleFile,
-  toMissingResult,
-  toCollectedFiles,
+  toMissingBundleFileResult,
+  toCollectedBundleFiles,
   collectOrReportMissing,
-  type CollectedFiles,
-  type BundleFile,
+  type CollectedBundleFiles,
+  type SupportBundleFile,
 } from "./bundle-file.ts";
 import { REDACTED } from "./redact.ts";
 import {
@@ -142,29 +142,29 @@ const NODE_PASSWORDS_LABEL = "passwords configured on the nodes";
  * Runs all diagnostic queries on one node or Sentinel, and adds the passwords in the replies to `known`. An
  * unreachable node or an error reply is reported as missing.
  */
-export function collectNodeFiles(
+export function collectNodeDiagnosticFiles(
   ctx: Context,
   node: ClusterNode,
-  known: KnownSecrets,
-): Promise<CollectedFiles> {
+  known: SecretsToRedact,
+): Promise<CollectedBundleFiles> {
   const queries = [...COMMON_QUERIES, ...(node.kind === "redis" ? REDIS_QUERIES : SENTINEL_QUERIES)];
   const commands = queries.map(({ command }) => substituteMasterName(command, ctx.topology.name));
   const folder = `nodes/${node.id}`;
   return collectOrReportMissing(folder, async () => {
-    const replies = await withNode(
+    const replies = await withNodeConnection(
       ctx,
       node,
       (redis) => redis.callPipelined(commands, REPLY_TIMEOUT_MS),
       CONNECT_TIMEOUT_MS,
     );
     const users = [...parseAclUserNames(replies[0]), ...listManagedUserNames(ctx.topology)];
-    return mergeCollectedFiles(
+    return mergeCollectedBundleFiles(
       queries.map(({ file, description, format }, i) => {
         const [name, reply] = [`${folder}/${file}`, replies[i]];
-        if (reply instanceof RedisError) return toMissingResult(name, reply.message);
+        if (reply instanceof RedisError) return toMissingBundleFileResult(name, reply.message);
         if (format === formatSettings)
           known.add(NODE_PASSWORDS_LABEL, findPasswordValues(parseKeyValueReply(reply)));
-        return toCollectedFiles(createReplyFile(name, description, format(reply, users)));
+        return toCollectedBundleFiles(createReplyFile(name, description, format(reply, users)));
       }),
     );
   });
@@ -177,7 +177,7 @@ function substituteMasterName(
   return [command, ...args.map((arg) => (arg === "NAME" ? masterName : arg))];
 }
 
-function createReplyFile(name: string, description: string, formatted: unknown): BundleFile {
+function createReplyFile(name: string, description: string, formatted: unknown): SupportBundleFile {
   if (typeof formatted !== "string") return createJsonBundleFile(name, description, formatted);
   return { name, description, content: formatted.endsWith("\n") ? formatted : `${formatted}\n` };
 }
@@ -193,14 +193,14 @@ function findPasswordValues(settings: ReadonlyMap<string, string>): string[] {
 export function collectLiveConfigFile(
   ctx: Context,
   node: ClusterNode,
-  known: KnownSecrets,
-): Promise<CollectedFiles> {
+  known: SecretsToRedact,
+): Promise<CollectedBundleFiles> {
   const name = `config/live/${node.id}.conf`;
   return collectOrReportMissing(name, async () => {
     const content = await ctx.runtime.data.readConfig(node);
-    if (content === null) return toMissingResult(name, "the file does not exist yet");
+    if (content === null) return toMissingBundleFileResult(name, "the file does not exist yet");
     known.add(NODE_PASSWORDS_LABEL, findPasswordsInConfig(content));
-    return toCollectedFiles({
+    return toCollectedBundleFiles({
       name,
       description: `configuration file of ${node.id}, as last rewritten by the server`,
       content,

@@ -7,7 +7,7 @@ import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts
 import { createUniformPasswords } from "../../../../test/support/security-fixtures.ts";
 import { createCertificateAuthority } from "../../../certificates/certificate-authority.ts";
 import { parseTopology } from "../../../config/load-topology.ts";
-import { collectKnownSecrets, parseSecrets } from "./known-secrets.ts";
+import { collectSecretsToRedact, parseSecrets } from "./known-secrets.ts";
 import { findPasswordsInConfig } from "./collect-nodes.ts";
 import { createRedactor } from "./redact.ts";
 
@@ -45,7 +45,7 @@ it("collects secrets from the state directory, configured files and the environm
     "aws",
     "[default]\naws_access_key_id = of-aws-id\naws_secret_access_key=of-aws\nregion = eu\n",
   );
-  const known = collectKnownSecrets(
+  const known = collectSecretsToRedact(
     parseTestTopology(`
 security: { auth: acl, passwordEnv: APP_PASSWORD }
 backup: { s3: { url: "s3://bucket" }, identityFile: identity }
@@ -86,7 +86,7 @@ monitoring:
 
 it("reports secret files that cannot be read", () => {
   mkdirSync(join(dir, "identity")); // A directory, because root can read any file.
-  const known = collectKnownSecrets(
+  const known = collectSecretsToRedact(
     parseTestTopology("backup: { identityFile: identity }\n"),
     EMPTY_SECRETS,
     {},
@@ -97,7 +97,7 @@ it("reports secret files that cannot be read", () => {
 });
 
 it("finds no secrets in an empty state directory", () => {
-  const { values, unreadable } = collectKnownSecrets(
+  const { values, unreadable } = collectSecretsToRedact(
     { ...buildDefaultCluster().topology, stateDir: dir },
     EMPTY_SECRETS,
     {},

@@ -6,14 +6,14 @@ import { getErrorCode, describeError } from "../../../base/errors.ts";
 import type { Secrets } from "../../../runtimes/credentials.ts";
 import type { Topology } from "../../../config/topology.ts";
 import { getSecretFilePath } from "../../../config/settings/security-settings.ts";
-import type { MissingBundleFile } from "./bundle-file.ts";
+import type { MissingSupportBundleFile } from "./bundle-file.ts";
 
 /** The secret values of a cluster, collected so that they can be redacted from a support bundle. */
-export class KnownSecrets {
+export class SecretsToRedact {
   /** Secret values by kind. The kinds are listed in `MANIFEST.json`. */
   private readonly valuesByKind = new Map<string, Set<string>>();
   /** The paths that could not be read. Secrets stored there can only be redacted by pattern. */
-  readonly unreadable: MissingBundleFile[] = [];
+  readonly unreadable: MissingSupportBundleFile[] = [];
 
   add(kind: string, values: readonly (string | null | undefined)[]): void {
     const kindValues = this.valuesByKind.get(kind) ?? new Set();
@@ -41,12 +41,12 @@ export class KnownSecrets {
  * Collects the cluster's secrets from the loaded credentials, the environment and all readable secret files.
  * Never throws.
  */
-export function collectKnownSecrets(
+export function collectSecretsToRedact(
   topology: Topology,
   secrets: Secrets,
   env: NodeJS.ProcessEnv,
-): KnownSecrets {
-  const known = new KnownSecrets();
+): SecretsToRedact {
+  const known = new SecretsToRedact();
   const { passwords, alternatePasswords, tls } = secrets;
   known.add("passwords in use", [...Object.values(passwords ?? {}), ...Object.values(alternatePasswords)]);
   const key = tls?.options.key;
@@ -61,7 +61,10 @@ export function collectKnownSecrets(
 /**
  * Adds the secrets in a file or directory to `known`. Ignores a missing path and records an unreadable one.
  */
-function readSecretLocation({ kind, path, namePattern, format }: SecretLocation, known: KnownSecrets): void {
+function readSecretLocation(
+  { kind, path, namePattern, format }: SecretLocation,
+  known: SecretsToRedact,
+): void {
   try {
     if (namePattern === undefined) return known.add(kind, parseSecrets(readFileSync(path, "utf8"), format));
     for (const entry of readdirSync(path, { recursive: true, withFileTypes: true }))

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { createManifestEntry, createBundleManifest, createBundleReadme } from "./bundle-manifest.ts";
+import { createBundleManifestEntry, createBundleManifest, createBundleReadme } from "./bundle-manifest.ts";
 import { formatBundleName } from "./bundle-file.ts";
 import { toSupportBundleJson } from "./support-bundle.ts";
 import { renderSupportBundleResult } from "./render-support-bundle.ts";
@@ -27,8 +27,8 @@ const bundle = {
   manifest: createBundleManifest(
     BUNDLE_INFO,
     [
-      createManifestEntry(createBundleReadme(BUNDLE_INFO), 1939, { byValue: 0, byPattern: 0 }),
-      createManifestEntry(log, 1_048_576, { byValue: 2, byPattern: 1 }),
+      createBundleManifestEntry(createBundleReadme(BUNDLE_INFO), 1939, { byValue: 0, byPattern: 0 }),
+      createBundleManifestEntry(log, 1_048_576, { byValue: 2, byPattern: 1 }),
     ],
     [
       { path: "nodes/redis-slave-2", reason: "connecting to 127.0.0.1:6381: connection refused" },

@@ -1,6 +1,6 @@
 import prettyBytes from "pretty-bytes";
 import type { SupportBundle } from "./support-bundle.ts";
-import type { MissingBundleFile } from "./bundle-file.ts";
+import type { MissingSupportBundleFile } from "./bundle-file.ts";
 import { BUNDLE_PRIVACY_WARNINGS } from "./bundle-manifest.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import { escapeControlChars } from "../../../terminal/text-format.ts";
@@ -39,7 +39,7 @@ function renderSection(title: string, lines: readonly string[]): string[] {
  * Renders missing parts with one line per reason. For example, if Docker is unavailable, every log is missing
  * for the same reason.
  */
-function groupByReason(missing: readonly MissingBundleFile[]): string[] {
+function groupByReason(missing: readonly MissingSupportBundleFile[]): string[] {
   const partsByReason = new Map<string, string[]>();
   for (const { path, reason } of missing)
     partsByReason.set(reason, [...(partsByReason.get(reason) ?? []), path]);

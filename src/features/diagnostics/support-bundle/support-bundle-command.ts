@@ -4,9 +4,9 @@ import { UsageError } from "../../../base/errors.ts";
 import { toSupportBundleJson, createSupportBundle } from "./support-bundle.ts";
 import { parseDuration } from "../../../base/units.ts";
 import type { Invocation } from "../../../terminal/command.ts";
-import { createInterruptSignal, printJson } from "../../../terminal/io.ts";
+import { createInterruptAbortSignal, printJson } from "../../../terminal/io.ts";
 import { loadTopologyWithRuntime } from "../../../terminal/open-runtime.ts";
-import { openLenientContext } from "../../../terminal/open-context.ts";
+import { openPasswordOptionalContext } from "../../../terminal/open-context.ts";
 import { renderSupportBundleResult } from "./render-support-bundle.ts";
 import { VERSION } from "../../../base/version.ts";
 
@@ -17,8 +17,8 @@ import { VERSION } from "../../../base/version.ts";
 export async function runSupportBundleCommand({ io, options }: Invocation): Promise<number> {
   const since = parseSinceDuration(options.since, Date.now());
   let secretsWarning: string | null = null;
-  const ctx = openLenientContext(io, options, undefined, (line) => (secretsWarning = line));
-  const signal = createInterruptSignal(io, `collecting a support bundle for ${ctx.topology.name}`);
+  const ctx = openPasswordOptionalContext(io, options, undefined, (line) => (secretsWarning = line));
+  const signal = createInterruptAbortSignal(io, `collecting a support bundle for ${ctx.topology.name}`);
   const request = {
     resolved: loadTopologyWithRuntime(options.file ?? null, options.runtime, () => {}),
     ...resolveOutputPath(options.output),

@@ -1,22 +1,22 @@
 import { join } from "node:path";
 import type { Context } from "../../../engine/context.ts";
 import { ArchiveFile } from "./archive-file.ts";
-import { collectKnownSecrets, type KnownSecrets } from "./known-secrets.ts";
+import { collectSecretsToRedact, type SecretsToRedact } from "./known-secrets.ts";
 import {
-  createManifestEntry,
+  createBundleManifestEntry,
   createBundleManifest,
   createBundleReadme,
-  type ManifestEntry,
+  type BundleManifestEntry,
   type SupportBundleManifest,
 } from "./bundle-manifest.ts";
 import {
   formatBundleName,
   createJsonBundleFile,
-  toCollectedFiles,
+  toCollectedBundleFiles,
   collectOrReportMissing,
-  mergeCollectedFiles,
-  type CollectedFiles,
-  type MissingBundleFile,
+  mergeCollectedBundleFiles,
+  type CollectedBundleFiles,
+  type MissingSupportBundleFile,
 } from "./bundle-file.ts";
 import { isShortSecret, createRedactor } from "./redact.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
@@ -26,12 +26,16 @@ import { collectDoctorFiles, collectHistoryFile, collectStatusFiles } from "./co
 import { collectLogFile } from "./collect-logs.ts";
 import {
   collectCertificatesFile,
-  collectHostFile,
+  collectHostDiagnosticsFile,
   collectVersionsFile,
   collectStateFiles,
 } from "./collect-host.ts";
-import { collectLiveConfigFile, collectNodeFiles } from "./collect-nodes.ts";
-import { collectRenderedFiles, createResolvedTopologyFile, collectTopologyFile } from "./collect-config.ts";
+import { collectLiveConfigFile, collectNodeDiagnosticFiles } from "./collect-nodes.ts";
+import {
+  collectRenderedConfigFiles,
+  createResolvedTopologyFile,
+  collectTopologyFile,
+} from "./collect-config.ts";
 
 /** The inputs and the output location of a support bundle. */
 export interface SupportBundleRequest {
@@ -90,7 +94,7 @@ async function writeBundleContents(
   signal: AbortSignal,
   createdAt: number,
 ): Promise<SupportBundleManifest> {
-  const secrets = collectKnownSecrets(ctx.topology, ctx.secrets, request.env);
+  const secrets = collectSecretsToRedact(ctx.topology, ctx.secrets, request.env);
   if (request.secretsError !== null)
     secrets.unreadable.push({ path: "passwords in use", reason: request.secretsError });
   // Query the nodes before writing anything: they may have passwords that are no longer in any file, and
@@ -105,7 +109,7 @@ async function writeBundleContents(
     vedette: request.version,
   };
   const writer = new BundleWriter(archive, secrets);
-  await writer.write(toCollectedFiles(createBundleReadme(metadata)));
+  await writer.write(toCollectedBundleFiles(createBundleReadme(metadata)));
   await writer.write(collected);
   let currentTitle = "";
   for (const { title, path, collect } of listBundleSections(ctx, request, snapshot)) {
@@ -124,21 +128,21 @@ async function writeBundleContents(
  */
 class BundleWriter {
   private readonly redact: ReturnType<typeof createRedactor>;
-  private readonly parts: ManifestEntry[] = [];
-  private readonly missing: MissingBundleFile[] = [];
+  private readonly parts: BundleManifestEntry[] = [];
+  private readonly missing: MissingSupportBundleFile[] = [];
 
   constructor(
     private readonly archive: ArchiveFile,
-    private readonly secrets: KnownSecrets,
+    private readonly secrets: SecretsToRedact,
   ) {
     this.redact = createRedactor(secrets.encodedValues);
   }
 
-  async write({ files, missing }: CollectedFiles): Promise<void> {
+  async write({ files, missing }: CollectedBundleFiles): Promise<void> {
     for (const part of files) {
       const { bytes, replaced } = this.redact(part.content);
       await this.archive.add(part.name, bytes);
-      this.parts.push(createManifestEntry(part, bytes.length, replaced));
+      this.parts.push(createBundleManifestEntry(part, bytes.length, replaced));
     }
     this.missing.push(...missing.map((entry) => this.redactReason(entry)));
   }
@@ -157,7 +161,7 @@ class BundleWriter {
   }
 
   /** Redacts the reason for a missing file, because error messages can quote secrets. */
-  private redactReason({ path, reason }: MissingBundleFile): MissingBundleFile {
+  private redactReason({ path, reason }: MissingSupportBundleFile): MissingSupportBundleFile {
     return { path, reason: this.redact(reason).bytes.toString() };
   }
 }
@@ -167,20 +171,20 @@ class BundleWriter {
  */
 async function collectFromNodes(
   ctx: Context,
-  secrets: KnownSecrets,
+  secrets: SecretsToRedact,
   signal: AbortSignal,
-): Promise<{ collected: CollectedFiles; snapshot: Snapshot }> {
+): Promise<{ collected: CollectedBundleFiles; snapshot: Snapshot }> {
   ctx.report("collecting the cluster status");
   const { snapshot, ...statusFiles } = await collectStatusFiles(ctx);
   signal.throwIfAborted();
   ctx.report("querying nodes and Sentinels");
   const nodes = listAllNodes(ctx.topology);
   const nodeFiles = await Promise.all([
-    ...nodes.map((node) => collectNodeFiles(ctx, node, secrets)),
+    ...nodes.map((node) => collectNodeDiagnosticFiles(ctx, node, secrets)),
     ...nodes.map((node) => collectLiveConfigFile(ctx, node, secrets)),
   ]);
   signal.throwIfAborted();
-  return { collected: mergeCollectedFiles([statusFiles, ...nodeFiles]), snapshot };
+  return { collected: mergeCollectedBundleFiles([statusFiles, ...nodeFiles]), snapshot };
 }
 
 /**
@@ -190,7 +194,7 @@ async function collectFromNodes(
 interface BundleSection {
   title: string;
   path: string;
-  collect: () => Promise<CollectedFiles>;
+  collect: () => Promise<CollectedBundleFiles>;
 }
 
 /**
@@ -211,9 +215,9 @@ function listBundleSections(
     collect,
   });
   const collectRendered = async () =>
-    toCollectedFiles(
+    toCollectedBundleFiles(
       createResolvedTopologyFile(resolved),
-      ...(await collectRenderedFiles(resolved.topology)),
+      ...(await collectRenderedConfigFiles(resolved.topology)),
     );
   return [
     createSection("collecting diagnostics", "doctor.json", () => collectDoctorFiles(ctx)),
@@ -222,7 +226,9 @@ function listBundleSections(
       collectTopologyFile(resolved.topology),
     ),
     createSection("rendering configuration files", "topology", collectRendered),
-    createSection("collecting host information", "host.json", () => collectHostFile(ctx, snapshot)),
+    createSection("collecting host information", "host.json", () =>
+      collectHostDiagnosticsFile(ctx, snapshot),
+    ),
     createSection("collecting host information", "versions.json", () => collectVersionsFile(ctx, version)),
     createSection("reading state records", "state", async () => collectStateFiles(topology.stateDir)),
     ...(topology.security.tls === null

@@ -1,7 +1,7 @@
 import { runBenchmark } from "./benchmark.ts";
 import { parseBenchmarkSettings } from "./benchmark-plan.ts";
 import type { Invocation } from "../../../terminal/command.ts";
-import { createInterruptSignal, printJson } from "../../../terminal/io.ts";
+import { createInterruptAbortSignal, printJson } from "../../../terminal/io.ts";
 import { openContext } from "../../../terminal/open-context.ts";
 import { renderBenchmarkResults } from "./render-benchmark.ts";
 
@@ -12,7 +12,7 @@ export async function runBenchmarkCommand({ io, options }: Invocation): Promise<
   const result = await runBenchmark(
     ctx,
     settings,
-    createInterruptSignal(io, `benchmarking ${ctx.topology.name}`),
+    createInterruptAbortSignal(io, `benchmarking ${ctx.topology.name}`),
   );
   if (options.json) printJson(io, { schema: 1, ...result });
   else io.out(renderBenchmarkResults(result, io.colors));

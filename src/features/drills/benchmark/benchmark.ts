@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import type { NodeId, RedisNode } from "../../../config/topology.ts";
-import { assertOperationAllowed, requireSnapshotMaster } from "../../../engine/preconditions.ts";
+import { assertOperationAllowed, requireMajorityMasterNode } from "../../../engine/preconditions.ts";
 import { deleteBenchmarkKeys, seedBenchmarkKeys } from "./benchmark-keys.ts";
 import {
   buildBenchmarkCommand,
@@ -16,7 +16,7 @@ import {
   type BenchmarkSettings,
   type BenchmarkTest,
 } from "./benchmark-plan.ts";
-import { withNode, withTaskLock, type Context } from "../../../engine/context.ts";
+import { withNodeConnection, withTaskLock, type Context } from "../../../engine/context.ts";
 import { observeCluster, requireMaster } from "../../../engine/observe-cluster.ts";
 import { assertMemoryHeadroom } from "../../../engine/memory-headroom.ts";
 import type { BinaryInvocation } from "../../../runtimes/runtime.ts";
@@ -54,7 +54,7 @@ export async function runBenchmark(
   const action = `benchmarking ${ctx.topology.name}`;
   const snapshot = await observeCluster(ctx);
   assertOperationAllowed(ctx, snapshot, { operation: "benchmark" }, action);
-  const master = requireSnapshotMaster(ctx, snapshot, action);
+  const master = requireMajorityMasterNode(ctx, snapshot, action);
   const replicas = settings.replicas
     ? ctx.topology.redis.nodes.filter((node) =>
         snapshot.nodes.some(
@@ -69,7 +69,12 @@ export async function runBenchmark(
   }
   const program = await ctx.runtime.resolveBinary("redis-benchmark");
   return withTaskLock(ctx, "benchmark", async () => {
-    await withNode(ctx, master, (redis) => assertBenchmarkFits(redis, settings, action), BUSY_TIMEOUT_MS);
+    await withNodeConnection(
+      ctx,
+      master,
+      (redis) => assertBenchmarkFits(redis, settings, action),
+      BUSY_TIMEOUT_MS,
+    );
     const measured = await measureAndClean({ ctx, settings, signal, program, action, master, replicas });
     return { cluster: ctx.topology.name, master: master.id, settings, ...measured };
   });
@@ -117,7 +122,7 @@ async function measureAll(job: BenchmarkJob): Promise<BenchmarkTestResult[]> {
   const { ctx, settings, master, replicas } = job;
   const { tests } = settings;
   if (tests.includes("get") || replicas.length > 0)
-    await withNode(
+    await withNodeConnection(
       ctx,
       master,
       (redis) => seedBenchmarkKeys(redis, settings, replicas.length),
@@ -164,7 +169,7 @@ function buildBenchmarkArgs(
 /** Deletes the benchmark's keys on the current master, which may have changed during the run. */
 async function cleanUpKeys({ ctx, action }: BenchmarkJob): Promise<number> {
   const master = await requireMaster(ctx, `${action}: cleaning up`);
-  return withNode(ctx, master, deleteBenchmarkKeys, BUSY_TIMEOUT_MS);
+  return withNodeConnection(ctx, master, deleteBenchmarkKeys, BUSY_TIMEOUT_MS);
 }
 
 function formatCleanupWarning(error: unknown): string {
@@ -194,7 +199,7 @@ async function withBenchmarkUser<T>(
   // Without authentication, `redis-benchmark` connects as the default user.
   if (ctx.access.password === null) return use([]);
   const runAcl = (...args: string[]) =>
-    withNode(ctx, node, (redis) => redis.call("ACL", ...args), BUSY_TIMEOUT_MS);
+    withNodeConnection(ctx, node, (redis) => redis.call("ACL", ...args), BUSY_TIMEOUT_MS);
   const password = randomBytes(24).toString("hex");
   const commands = BENCHMARK_COMMANDS.map((command) => `+${command}`);
   await runAcl(

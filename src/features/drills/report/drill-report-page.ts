@@ -1,5 +1,5 @@
 import { html } from "hono/html";
-import type { DrillSuite, ScenarioResult } from "../drill-suite.ts";
+import type { DrillSuiteResult, DrillScenarioResult } from "../drill-suite.ts";
 import {
   renderHeaderRow,
   createNumberCell,
@@ -15,7 +15,7 @@ import { listMetricRangeRows, formatMetricMedian } from "../drill-metrics.ts";
 
 /** Renders a standalone HTML drill report from the same result that `--json` prints. */
 export function renderDrillReportPage(
-  suite: DrillSuite,
+  suite: DrillSuiteResult,
   describeEvent: DrillEventDescriber,
   version: string,
 ): Promise<string> {
@@ -30,7 +30,7 @@ export function renderDrillReportPage(
   );
 }
 
-function renderHeader({ cluster, ok, startedAt, scenarios, sandbox, through, slo }: DrillSuite): Html {
+function renderHeader({ cluster, ok, startedAt, scenarios, sandbox, through, slo }: DrillSuiteResult): Html {
   const ran = scenarios.filter((scenario) => scenario.ok !== null);
   const passed = ran.filter((scenario) => scenario.ok).length;
   const countText =
@@ -61,7 +61,7 @@ const OVERVIEW_HEADINGS = renderHeaderRow(
   createNumberCell("Recovery time"),
 );
 
-function renderOverview({ scenarios }: DrillSuite): Html {
+function renderOverview({ scenarios }: DrillSuiteResult): Html {
   const rows = scenarios.map((scenario) => {
     const name =
       scenario.runs.length > 0
@@ -89,14 +89,14 @@ function renderOverview({ scenarios }: DrillSuite): Html {
  * Returns an explanation if a scenario lost writes that its checks tolerate, so that a passed drill does not
  * hide the loss. Returns null otherwise.
  */
-function explainToleratedLoss({ runs }: ScenarioResult): string | null {
+function explainToleratedLoss({ runs }: DrillScenarioResult): string | null {
   const checks = runs.filter((run) => run.writes.lost !== 0).flatMap((run) => run.checks);
   const skippedCheck = checks.find((check) => check.id === "lostWrites" && check.ok === null);
   return skippedCheck === undefined ? null : `lost writes are ${skippedCheck.expected}`;
 }
 
 function renderScenario(
-  result: ScenarioResult,
+  result: DrillScenarioResult,
   describeEvent: DrillEventDescriber,
   hasManyScenarios: boolean,
 ): Html {
@@ -123,7 +123,7 @@ function renderScenario(
   </section>`;
 }
 
-function renderRunStatistics({ summary, runs }: ScenarioResult): Html {
+function renderRunStatistics({ summary, runs }: DrillScenarioResult): Html {
   const rows = listMetricRangeRows(summary).map(({ name, values }) =>
     renderTableRow(name, ...values.map(createNumberCell)),
   );
@@ -131,7 +131,7 @@ function renderRunStatistics({ summary, runs }: ScenarioResult): Html {
     ${renderHtmlTable(renderHeaderRow("", createNumberCell("Median"), createNumberCell("Min"), createNumberCell("Max")), rows)}`;
 }
 
-function renderVerdictBadge({ ok, skipped }: ScenarioResult): Html {
+function renderVerdictBadge({ ok, skipped }: DrillScenarioResult): Html {
   if (ok === null && skipped !== null) return html`<span class="badge">skipped</span>`;
   return ok ? html`<span class="badge good">passed</span>` : html`<span class="badge bad">failed</span>`;
 }

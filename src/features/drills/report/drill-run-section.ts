@@ -1,5 +1,5 @@
 import { html } from "hono/html";
-import type { DrillCheck, DrillEvent, DrillRun } from "../drill-results.ts";
+import type { DrillCheck, DrillEvent, DrillRunResult } from "../drill-results.ts";
 import { formatDrillMetric, listDrillMetricRows } from "../drill-metrics.ts";
 import { createFaultRelativeAxis } from "../../../html/chart-axis.ts";
 import { renderRoleChart } from "../../history/role-chart.ts";
@@ -16,7 +16,7 @@ import {
 import { renderThroughputChart } from "./throughput-chart.ts";
 
 /** Renders the report section for one drill run: summary tiles, charts, timeline, checks and measurements. */
-export function renderDrillRunSection(describeEvent: DrillEventDescriber, run: DrillRun): Html {
+export function renderDrillRunSection(describeEvent: DrillEventDescriber, run: DrillRunResult): Html {
   const { fromMs, bucketMs, acknowledged, lost, failed } = run.throughput;
   // The last bucket is incomplete and would look like a drop in throughput.
   const dropLastBucket = (counts: number[]) => counts.slice(0, -1);
@@ -42,7 +42,7 @@ export function renderDrillRunSection(describeEvent: DrillEventDescriber, run: D
     ${renderNodeTable(run)}`;
 }
 
-function renderSummaryTiles(run: DrillRun): Html {
+function renderSummaryTiles(run: DrillRunResult): Html {
   const { writes, timings, promoted, checks } = run;
   const getTileClass = (id: DrillCheck["id"]) =>
     checks.some((check) => check.id === id && check.ok === false) ? " bad" : "";
@@ -70,7 +70,7 @@ function renderCheckTable(checks: readonly DrillCheck[]): Html {
   return renderHtmlTable(renderHeaderRow("", "", "Expected", createNumberCell("Measured")), rows);
 }
 
-function renderMeasurementTable(run: DrillRun): Html {
+function renderMeasurementTable(run: DrillRunResult): Html {
   const { writes, reads, before, after } = run;
   const failed = Object.entries(writes.failed).map(([reason, count]) => `${count} ${reason}`);
   return renderHtmlTable(
@@ -86,7 +86,7 @@ function renderMeasurementTable(run: DrillRun): Html {
   );
 }
 
-function renderNodeTable({ nodes, before }: DrillRun): Html {
+function renderNodeTable({ nodes, before }: DrillRunResult): Html {
   const rows = nodes.map(({ node, role, link, missing }) => {
     const previousRole = node === before.master ? "master" : "replica";
     return renderTableRow(
@@ -128,7 +128,7 @@ const KEY_SENTINEL_EVENTS = [
 ];
 
 /** Renders the key events of a drill run, followed by a collapsed list of all events. */
-function renderEventTimeline(describeEvent: DrillEventDescriber, { events }: DrillRun): Html {
+function renderEventTimeline(describeEvent: DrillEventDescriber, { events }: DrillRunResult): Html {
   return html`<h3>Timeline</h3>
     ${renderEventList(describeEvent, selectKeyDrillEvents(events))}
     <details>

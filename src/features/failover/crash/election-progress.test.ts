@@ -1,6 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { parseSentinelEvent } from "../../../redis/sentinel-events.ts";
-import { getDecidedFailover, applySentinelEvent, INITIAL_SENTINEL_PROGRESS } from "./election-progress.ts";
+import {
+  getFailoverWithSelectedReplica,
+  applySentinelEvent,
+  INITIAL_SENTINEL_FAILOVER_PROGRESS,
+} from "./election-progress.ts";
 
 const MASTER = "master mymaster 127.0.0.1 6379";
 const SELECTED = "slave 127.0.0.1:6381 127.0.0.1 6381 @ mymaster 127.0.0.1 6379";
@@ -21,8 +25,8 @@ function decideFromEvents(lines: string[]) {
   const progress = lines.reduce((before, line) => {
     const [channel = "", ...rest] = line.split(" ");
     return applySentinelEvent(before, "mymaster", parseSentinelEvent(channel, rest.join(" ")));
-  }, INITIAL_SENTINEL_PROGRESS);
-  return getDecidedFailover("redis-sentinel-2", progress);
+  }, INITIAL_SENTINEL_FAILOVER_PROGRESS);
+  return getFailoverWithSelectedReplica("redis-sentinel-2", progress);
 }
 
 const DECIDED = {

@@ -1,18 +1,18 @@
-import type { EventAddress, SentinelEvent } from "../../../redis/sentinel-events.ts";
+import type { SentinelEventAddress, SentinelEvent } from "../../../redis/sentinel-events.ts";
 import type { NodeId } from "../../../config/topology.ts";
 
 /** The state of a failover attempt, according to the events of the Sentinel that leads it. */
 interface FailoverAttempt {
   epoch: number;
-  from: EventAddress;
+  from: SentinelEventAddress;
   /** True if the failover was forced with `SENTINEL FAILOVER` instead of triggered by ODOWN. */
   forced: boolean;
   elected: boolean;
-  selectedReplica: EventAddress | null;
+  selectedReplica: SentinelEventAddress | null;
 }
 
 /** A Sentinel's failover state, derived from the events received since subscribing to it. */
-export interface SentinelProgress {
+export interface SentinelFailoverProgress {
   /**
    * The latest epoch that the Sentinel entered. If `+try-failover` follows, it is the epoch of that attempt.
    */
@@ -21,15 +21,19 @@ export interface SentinelProgress {
   attempt: FailoverAttempt | null;
 }
 
-export const INITIAL_SENTINEL_PROGRESS: SentinelProgress = { epoch: null, odown: false, attempt: null };
+export const INITIAL_SENTINEL_FAILOVER_PROGRESS: SentinelFailoverProgress = {
+  epoch: null,
+  odown: false,
+  attempt: null,
+};
 
 /** A failover whose leader has been elected and has selected the replica to promote. */
-export interface DecidedFailover {
+export interface FailoverWithSelectedReplica {
   leader: NodeId;
   epoch: number;
   forced: boolean;
-  from: EventAddress;
-  selectedReplica: EventAddress;
+  from: SentinelEventAddress;
+  selectedReplica: SentinelEventAddress;
 }
 
 /**
@@ -39,13 +43,15 @@ export interface DecidedFailover {
  * is therefore the attempt's epoch, even if votes for other Sentinels raise it later.
  */
 export function applySentinelEvent(
-  progress: SentinelProgress,
+  progress: SentinelFailoverProgress,
   master: string,
   event: SentinelEvent,
-): SentinelProgress {
+): SentinelFailoverProgress {
   if (event.kind === "epoch") return { ...progress, epoch: event.epoch };
   if (event.kind === "switch-master")
-    return event.name === master ? { ...INITIAL_SENTINEL_PROGRESS, epoch: progress.epoch } : progress;
+    return event.name === master
+      ? { ...INITIAL_SENTINEL_FAILOVER_PROGRESS, epoch: progress.epoch }
+      : progress;
   if (event.kind !== "instance" || event.master.name !== master) return progress;
   const { attempt } = progress;
   switch (event.channel) {
@@ -69,7 +75,10 @@ export function applySentinelEvent(
  */
 const ATTEMPT_END_EVENTS = /^(\+promoted-slave|\+failover-end.*|-failover-abort-.*|\+config-update-from)$/;
 
-function createAttempt({ epoch, odown }: SentinelProgress, from: EventAddress): FailoverAttempt | null {
+function createAttempt(
+  { epoch, odown }: SentinelFailoverProgress,
+  from: SentinelEventAddress,
+): FailoverAttempt | null {
   return epoch === null ? null : { epoch, from, forced: !odown, elected: false, selectedReplica: null };
 }
 
@@ -77,7 +86,10 @@ function createAttempt({ epoch, odown }: SentinelProgress, from: EventAddress): 
  * Returns the failover that a Sentinel has decided, or null unless its election, epoch and selected replica
  * are all known.
  */
-export function getDecidedFailover(leader: NodeId, { attempt }: SentinelProgress): DecidedFailover | null {
+export function getFailoverWithSelectedReplica(
+  leader: NodeId,
+  { attempt }: SentinelFailoverProgress,
+): FailoverWithSelectedReplica | null {
   if (attempt === null || !attempt.elected || attempt.selectedReplica === null) return null;
   const { epoch, forced, from, selectedReplica } = attempt;
   return { leader, epoch, forced, from, selectedReplica };

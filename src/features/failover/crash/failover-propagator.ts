@@ -1,9 +1,9 @@
 import { getActiveOperation } from "../../../cluster/cluster-view.ts";
-import { getActivePause, describePause } from "../../../cluster/failover-pause.ts";
+import { getActiveFailoverPause, describeFailoverPause } from "../../../cluster/failover-pause.ts";
 import { pollUntil } from "../../../base/clock.ts";
-import type { OperationStatus, Snapshot } from "../../../cluster/snapshot.ts";
+import type { RunningOperationStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError } from "../../../base/errors.ts";
-import { requireNode, withNode, type Context } from "../../../engine/context.ts";
+import { requireNode, withNodeConnection, type Context } from "../../../engine/context.ts";
 import {
   RolePoller,
   FAILOVER_COMMAND_TIMEOUT_MS,
@@ -13,19 +13,19 @@ import type { ReceivedSentinelEvent } from "../../history/sentinel-subscription.
 import { parseSentinelMaster, parseSentinelPeriods } from "../../../redis/sentinel-replies.ts";
 import { findNodeByAddress, type NodeId, type SentinelNode } from "../../../config/topology.ts";
 import {
-  getDecidedFailover,
+  getFailoverWithSelectedReplica,
   applySentinelEvent,
-  INITIAL_SENTINEL_PROGRESS,
-  type DecidedFailover,
-  type SentinelProgress,
+  INITIAL_SENTINEL_FAILOVER_PROGRESS,
+  type FailoverWithSelectedReplica,
+  type SentinelFailoverProgress,
 } from "./election-progress.ts";
 import {
   hasEnoughSentinelReplies,
-  decidePropagation,
+  decideFailoverPropagation,
   PROMOTION_TIMEOUT_MS,
-  type SentinelFailoverReply,
+  type SentinelViewDuringPromotion,
 } from "./propagation-decision.ts";
-import { PAUSE_RECORD } from "../../../state/state-records.ts";
+import { FAILOVER_PAUSE_RECORD } from "../../../state/state-records.ts";
 
 /**
  * A failover that no Vedette operation requested and that the supervisor propagated. Durations are in ms
@@ -44,7 +44,7 @@ export interface FailoverPropagatorEvents {
   /** Returns true while a failover that the supervisor itself requested is in progress. */
   isRequestingFailover(): boolean;
   /** Selects the failovers to propagate. If omitted, all are considered. */
-  shouldPropagate?(decided: DecidedFailover): boolean;
+  shouldPropagate?(decided: FailoverWithSelectedReplica): boolean;
   /** Called right before propagation. From then on, an observation may show the new master. */
   onPropagating(to: NodeId, epoch: number): void;
   onPropagated(result: PropagatedFailover): void;
@@ -56,7 +56,7 @@ export interface FailoverPropagatorEvents {
  * to 1 s later.
  */
 export class FailoverPropagator {
-  private readonly progress = new Map<NodeId, SentinelProgress>();
+  private readonly progress = new Map<NodeId, SentinelFailoverProgress>();
   /** The attempts already handled, keyed by leader and epoch. */
   private readonly handled = new Set<string>();
 
@@ -67,12 +67,12 @@ export class FailoverPropagator {
 
   onEvent({ sentinel, event }: ReceivedSentinelEvent): void {
     const progress = applySentinelEvent(
-      this.progress.get(sentinel) ?? INITIAL_SENTINEL_PROGRESS,
+      this.progress.get(sentinel) ?? INITIAL_SENTINEL_FAILOVER_PROGRESS,
       this.ctx.topology.name,
       event,
     );
     this.progress.set(sentinel, progress);
-    const decided = getDecidedFailover(sentinel, progress);
+    const decided = getFailoverWithSelectedReplica(sentinel, progress);
     if (decided === null || this.handled.has(getAttemptKey(decided))) return;
     this.handled.add(getAttemptKey(decided));
     if (this.events.shouldPropagate?.(decided) !== false) void this.propagate(decided);
@@ -86,7 +86,7 @@ export class FailoverPropagator {
    * Propagates a failover, under the repair lease if no operation is active. Runs in the background, so it
    * logs errors and never rejects.
    */
-  private async propagate(decided: DecidedFailover): Promise<void> {
+  private async propagate(decided: FailoverWithSelectedReplica): Promise<void> {
     let skipReason: string | null = null;
     try {
       const operation = getActiveOperation(await this.ctx.runtime.store.getOperation());
@@ -106,17 +106,17 @@ export class FailoverPropagator {
     );
   }
 
-  private async findBlockedReason(operation: OperationStatus | null): Promise<string | null> {
+  private async findBlockedReason(operation: RunningOperationStatus | null): Promise<string | null> {
     if (operation !== null && operation.kind !== "drill") return `\`${operation.name}\` is in progress`;
     const now = this.ctx.clock.now();
-    const pause = getActivePause(await this.ctx.runtime.store.read(PAUSE_RECORD), now);
-    return pause === null ? null : describePause(pause, now);
+    const pause = getActiveFailoverPause(await this.ctx.runtime.store.read(FAILOVER_PAUSE_RECORD), now);
+    return pause === null ? null : describeFailoverPause(pause, now);
   }
 
   /** Waits for the promotion and propagates it. Returns null on success, or else the reason for skipping. */
   private async tryPropagate(
-    decided: DecidedFailover,
-    operation: OperationStatus | null,
+    decided: FailoverWithSelectedReplica,
+    operation: RunningOperationStatus | null,
   ): Promise<string | null> {
     const { ctx } = this;
     // An operation propagates the failover that it requests, and so does the supervisor during a drill. A pod
@@ -135,7 +135,7 @@ export class FailoverPropagator {
     // `test-failover` and drills fail the master to test the cluster's response, which includes propagation.
     const blockedReason = await this.findBlockedReason(operation);
     const lastSnapshot = this.events.getLastSnapshot();
-    const decision = decidePropagation(ctx.topology, decided, {
+    const decision = decideFailoverPropagation(ctx.topology, decided, {
       blockedReason,
       ageMs: elapsedMs(),
       replies,
@@ -162,15 +162,15 @@ export class FailoverPropagator {
    * Waits until the selected replica reports the master role. Returns false on timeout, or if the leader's
    * attempt ends first.
    */
-  private async waitForPromotion(decided: DecidedFailover): Promise<boolean> {
+  private async waitForPromotion(decided: FailoverWithSelectedReplica): Promise<boolean> {
     const { ctx } = this;
     const node = findNodeByAddress(ctx.topology, decided.selectedReplica.host, decided.selectedReplica.port);
     if (node?.kind !== "redis") return false;
     const watch = new RolePoller(ctx, node);
     const isAttemptCurrent = () => {
-      const current = getDecidedFailover(
+      const current = getFailoverWithSelectedReplica(
         decided.leader,
-        this.progress.get(decided.leader) ?? INITIAL_SENTINEL_PROGRESS,
+        this.progress.get(decided.leader) ?? INITIAL_SENTINEL_FAILOVER_PROGRESS,
       );
       return current !== null && getAttemptKey(current) === getAttemptKey(decided);
     };
@@ -199,9 +199,9 @@ export class FailoverPropagator {
    * A failed host takes a Sentinel down with the master, and waiting for that Sentinel would cost as much
    * time as propagation saves.
    */
-  private querySentinels({ leader }: DecidedFailover): Promise<SentinelFailoverReply[]> {
+  private querySentinels({ leader }: FailoverWithSelectedReplica): Promise<SentinelViewDuringPromotion[]> {
     const { topology } = this.ctx;
-    const replies: SentinelFailoverReply[] = [];
+    const replies: SentinelViewDuringPromotion[] = [];
     return new Promise((resolve) => {
       const queries = topology.sentinel.nodes.map(async (node) => {
         replies.push(await this.querySentinel(node));
@@ -212,9 +212,9 @@ export class FailoverPropagator {
     });
   }
 
-  private async querySentinel(node: SentinelNode): Promise<SentinelFailoverReply> {
+  private async querySentinel(node: SentinelNode): Promise<SentinelViewDuringPromotion> {
     const { name } = this.ctx.topology;
-    const [id, entry, debug] = await withNode(
+    const [id, entry, debug] = await withNodeConnection(
       this.ctx,
       node,
       (redis) =>
@@ -238,6 +238,6 @@ export class FailoverPropagator {
   }
 }
 
-function getAttemptKey({ leader, epoch }: DecidedFailover): string {
+function getAttemptKey({ leader, epoch }: FailoverWithSelectedReplica): string {
   return `${leader} ${epoch}`;
 }

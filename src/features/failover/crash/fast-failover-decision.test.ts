@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import type { Durability } from "../../../config/settings/durability.ts";
-import { decideFastFailover, type MasterExit } from "./fast-failover-decision.ts";
+import { decideFastFailover, type MasterProcessExit } from "./fast-failover-decision.ts";
 
-const MASTER_EXIT: MasterExit = {
+const MASTER_EXIT: MasterProcessExit = {
   master: "redis-master",
   epoch: 0,
   desired: true,
@@ -14,7 +14,7 @@ const MASTER_EXIT: MasterExit = {
 type TestSnapshot = ReturnType<typeof buildDefaultCluster>["snapshot"];
 
 function decide(
-  exit: Partial<MasterExit> = {},
+  exit: Partial<MasterProcessExit> = {},
   change: (snapshot: TestSnapshot) => void = () => {},
   fast = true,
   durability: Durability = "async",
@@ -52,7 +52,7 @@ describe("fast failover after the master's process exits", () => {
     expect(decision.action).toBe("request");
   });
 
-  it.each<[string, Partial<MasterExit>]>([
+  it.each<[string, Partial<MasterProcessExit>]>([
     ["the master was stopped intentionally", { desired: false }],
     ["`switchover` is in progress", { operation: "switchover" }],
     ["the supervisor was suspended or the system clock jumped", { tilted: true }],

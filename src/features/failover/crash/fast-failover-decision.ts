@@ -1,5 +1,5 @@
 import { getMinReplicasToWrite } from "../../../config/settings/durability.ts";
-import { describePause } from "../../../cluster/failover-pause.ts";
+import { describeFailoverPause } from "../../../cluster/failover-pause.ts";
 import { getRequiredFailoverVotes } from "../../../cluster/failover-readiness.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { isFlaggedUnreachable, listPromotableForeignReplicas } from "../../../cluster/sentinel-entries.ts";
@@ -11,11 +11,11 @@ import { findNodeByAddress, type NodeId, type Topology } from "../../../config/t
  * immediate failover.
  *
  * Sentinel waits for `down-after-milliseconds` because a missing reply is ambiguous, but a process exit is
- * not. Only the runtime's report counts (`MasterWatcher.findExitedMaster`), since a firewall can also refuse
+ * not. Only the runtime's report counts (`MasterProcessExitWatcher.findExitedMaster`), since a firewall can also refuse
  * connections. A forced failover needs no votes, so no other failover may be in progress. In any doubtful
  * case, Sentinel fails over at its own pace, with the same result.
  */
-export interface MasterExit {
+export interface MasterProcessExit {
   /** The master in the last stable observation. */
   master: NodeId;
   /** The config epoch in the last stable observation. */
@@ -54,7 +54,7 @@ export type FastFailoverDecision =
  */
 export function decideFastFailover(
   topology: Topology,
-  exit: MasterExit,
+  exit: MasterProcessExit,
   snapshot: Snapshot,
   preparedSentinel?: NodeId,
 ): FastFailoverDecision {
@@ -83,7 +83,7 @@ export function decideFastFailover(
     : { action: "request", sentinel: leader.node };
 }
 
-function findSupervisorBlocker(topology: Topology, exit: MasterExit): string | null {
+function findSupervisorBlocker(topology: Topology, exit: MasterProcessExit): string | null {
   if (!topology.failover.onCrash) return "failover.onCrash is off";
   if (!exit.desired) return "the master was stopped intentionally";
   if (exit.operation !== null) return `\`${exit.operation}\` is in progress`;
@@ -91,10 +91,10 @@ function findSupervisorBlocker(topology: Topology, exit: MasterExit): string | n
 }
 
 function findPauseBlocker({ pause, observedAt }: Snapshot): string | null {
-  return pause === null ? null : describePause(pause, observedAt);
+  return pause === null ? null : describeFailoverPause(pause, observedAt);
 }
 
-function findSentinelBlocker(topology: Topology, exit: MasterExit, snapshot: Snapshot): string | null {
+function findSentinelBlocker(topology: Topology, exit: MasterProcessExit, snapshot: Snapshot): string | null {
   const active = snapshot.sentinels.filter(canAct);
   if (active.length < getRequiredFailoverVotes(topology, snapshot.sentinels))
     return `only ${active.length} Sentinels are reachable and not in TILT mode`;

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import type { NodeProcess } from "../../../cluster/snapshot.ts";
 import type { Context } from "../../../engine/context.ts";
-import { MasterWatcher } from "./master-watcher.ts";
+import { MasterProcessExitWatcher } from "./master-watcher.ts";
 
 const masterProcesses = (pid: number | null) => [
   { node: "redis-master", pid, state: pid === null ? "stopped" : "running" } as NodeProcess,
@@ -12,10 +12,10 @@ const masterProcesses = (pid: number | null) => [
  * Creates a watcher that has observed a healthy master. Any reaction fails at its first store access with the
  * error "reacting".
  */
-function createWatcher(): MasterWatcher {
+function createWatcher(): MasterProcessExitWatcher {
   const { topology, snapshot } = buildDefaultCluster();
   const store = { getOperation: () => Promise.reject(new Error("reacting")) };
-  const watch = new MasterWatcher({ topology, runtime: { store } } as unknown as Context);
+  const watch = new MasterProcessExitWatcher({ topology, runtime: { store } } as unknown as Context);
   watch.onSnapshot(snapshot, masterProcesses(7));
   return watch;
 }

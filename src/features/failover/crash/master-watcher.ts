@@ -2,23 +2,30 @@ import { pollUntil } from "../../../base/clock.ts";
 import { getActiveOperation } from "../../../cluster/cluster-view.ts";
 import type { NodeProcess, Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError } from "../../../base/errors.ts";
-import type { HistoryCandidate } from "../../../state/history-file.ts";
+import type { RecordedPromotionCandidate } from "../../../state/history-file.ts";
 import { listPromotionCandidates } from "../../history/promotion-choice.ts";
 import type { Context } from "../../../engine/context.ts";
 import { observeWithoutLogs } from "../../../engine/observe-cluster.ts";
-import { requestFailover, type PromotionResult } from "../../../engine/actions/promotion/request-failover.ts";
-import { refreshReplicaInfo } from "../../../engine/actions/promotion/refresh-replica-info.ts";
+import {
+  requestFailover,
+  type RequestedFailoverResult,
+} from "../../../engine/actions/promotion/request-failover.ts";
+import { forceSentinelToPollReplicas } from "../../../engine/actions/promotion/refresh-replica-info.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import type { Lease } from "../../../state/cluster-store.ts";
 import type { NodeId } from "../../../config/topology.ts";
-import { decideFastFailover, type FastFailoverDecision, type MasterExit } from "./fast-failover-decision.ts";
+import {
+  decideFastFailover,
+  type FastFailoverDecision,
+  type MasterProcessExit,
+} from "./fast-failover-decision.ts";
 
 /**
  * The result of reacting to a master's exit: the promotion, or the reason why the failover was left to
  * Sentinel.
  */
-export type MasterExitReaction =
-  | { from: NodeId; promotion: PromotionResult; candidates: HistoryCandidate[] }
+export type FastFailoverOutcome =
+  | { from: NodeId; promotion: RequestedFailoverResult; candidates: RecordedPromotionCandidate[] }
   /** `failoverRequested` is true if a failover was requested from a Sentinel and its outcome is unknown. */
   | { from: NodeId; skipReason: string; failoverRequested: boolean };
 
@@ -51,7 +58,7 @@ const SENTINEL_READY_TIMEOUT_MS = 1_000;
 const AGREEMENT_TIMEOUT_MS = 5_000;
 
 /** Watches the master's process and reacts once when it exits, by forcing a failover if that is safe. */
-export class MasterWatcher {
+export class MasterProcessExitWatcher {
   /** True while a failover requested by this watcher is in progress. */
   isRequestingFailover = false;
   private knownMaster: KnownMaster | null = null;
@@ -72,7 +79,7 @@ export class MasterWatcher {
    * Returns the replicas that could have replaced `from`, as last observed before `to` became master. Returns
    * null unless `from` is the last observed master.
    */
-  getCandidates(from: NodeId, to: NodeId, latest: Snapshot | null): HistoryCandidate[] | null {
+  getCandidates(from: NodeId, to: NodeId, latest: Snapshot | null): RecordedPromotionCandidate[] | null {
     if (this.knownMaster?.master !== from) return null;
     const { snapshot } = this.knownMaster;
     const latestPredatesPromotion = latest?.nodes.some((each) => each.node === to && each.role === "replica");
@@ -111,7 +118,7 @@ export class MasterWatcher {
   async handleMasterExit(
     processes: readonly NodeProcess[],
     tilted: boolean,
-  ): Promise<MasterExitReaction | null> {
+  ): Promise<FastFailoverOutcome | null> {
     const process = this.findExitedMaster(processes);
     const { knownMaster } = this;
     if (process === null || knownMaster === null) return null;
@@ -122,7 +129,7 @@ export class MasterWatcher {
     // The runtime is already restarting the node, which would become master again before the decision is
     // made.
     if (holdEarly) await this.holdRestart(knownMaster.master);
-    const exit: MasterExit = {
+    const exit: MasterProcessExit = {
       master: knownMaster.master,
       epoch: knownMaster.epoch,
       desired: process.shouldRun,
@@ -142,7 +149,7 @@ export class MasterWatcher {
    * would not recognize that as a master's exit.
    */
   private recordNewMaster(
-    { promoted, epoch }: PromotionResult,
+    { promoted, epoch }: RequestedFailoverResult,
     processes: readonly NodeProcess[],
     snapshot: Snapshot,
   ): void {
@@ -150,7 +157,7 @@ export class MasterWatcher {
     if (pid !== null) this.knownMaster = { master: promoted, pid, epoch, snapshot };
   }
 
-  private async attemptFailover(exit: MasterExit, isLeaseHeld: boolean): Promise<MasterExitReaction> {
+  private async attemptFailover(exit: MasterProcessExit, isLeaseHeld: boolean): Promise<FastFailoverOutcome> {
     const { decision, snapshot } = await this.pollDecision(exit);
     if (decision.action !== "request")
       return { from: exit.master, skipReason: decision.reason, failoverRequested: false };
@@ -161,7 +168,7 @@ export class MasterWatcher {
   }
 
   private async pollDecision(
-    exit: MasterExit,
+    exit: MasterProcessExit,
   ): Promise<{ decision: FastFailoverDecision; snapshot: Snapshot }> {
     const { clock, topology } = this.ctx;
     const deadline = clock.monotonic() + SENTINEL_READY_TIMEOUT_MS;
@@ -178,12 +185,12 @@ export class MasterWatcher {
    * decides again, because the Sentinels may have started their own failover.
    */
   private async prepareSentinel(
-    exit: MasterExit,
+    exit: MasterProcessExit,
     sentinel: NodeId,
     snapshot: Snapshot,
   ): Promise<Snapshot | { skipReason: string }> {
     const { topology } = this.ctx;
-    const refreshed = await refreshReplicaInfo(this.ctx, sentinel, snapshot);
+    const refreshed = await forceSentinelToPollReplicas(this.ctx, sentinel, snapshot);
     if (refreshed === snapshot) return snapshot;
     if (refreshed === null && topology.durability === "confirmed")
       return {
@@ -200,7 +207,7 @@ export class MasterWatcher {
     sentinel: NodeId,
     snapshot: Snapshot,
     isLeaseHeld: boolean,
-  ): Promise<MasterExitReaction> {
+  ): Promise<FastFailoverOutcome> {
     const { runtime } = this.ctx;
     let lease: Lease | null = null;
     this.isRequestingFailover = true;

@@ -1,16 +1,16 @@
 import { describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
-import type { DecidedFailover } from "./election-progress.ts";
+import type { FailoverWithSelectedReplica } from "./election-progress.ts";
 import {
-  decidePropagation,
-  type SentinelFailoverReply,
-  type PropagationInput,
+  decideFailoverPropagation,
+  type SentinelViewDuringPromotion,
+  type FailoverPropagationInput,
 } from "./propagation-decision.ts";
 
 const built = buildDefaultCluster();
 const { topology } = built;
 
-const DECIDED: DecidedFailover = {
+const DECIDED: FailoverWithSelectedReplica = {
   leader: "redis-sentinel-2",
   forced: false,
   epoch: 3,
@@ -18,7 +18,10 @@ const DECIDED: DecidedFailover = {
   selectedReplica: built.getAddress("redis-slave-2"),
 };
 
-function reply(index: 1 | 2 | 3, changes: Partial<SentinelFailoverReply> = {}): SentinelFailoverReply {
+function reply(
+  index: 1 | 2 | 3,
+  changes: Partial<SentinelViewDuringPromotion> = {},
+): SentinelViewDuringPromotion {
   const flags = index === 2 ? ["master", "s_down", "o_down", "failover_in_progress"] : ["master", "s_down"];
   return {
     node: `redis-sentinel-${index}`,
@@ -33,11 +36,11 @@ function reply(index: 1 | 2 | 3, changes: Partial<SentinelFailoverReply> = {}): 
 }
 
 function decide(
-  changes: Partial<PropagationInput> = {},
-  decided: Partial<DecidedFailover> = {},
+  changes: Partial<FailoverPropagationInput> = {},
+  decided: Partial<FailoverWithSelectedReplica> = {},
   propagate = true,
 ) {
-  const facts: PropagationInput = {
+  const facts: FailoverPropagationInput = {
     blockedReason: null,
     ageMs: 120,
     replies: [reply(1), reply(2), reply(3)],
@@ -45,7 +48,7 @@ function decide(
     ...changes,
   };
   const { failover } = topology;
-  const decision = decidePropagation(
+  const decision = decideFailoverPropagation(
     { ...topology, failover: { ...failover, propagate } },
     { ...DECIDED, ...decided },
     facts,
@@ -84,7 +87,7 @@ describe("propagating a failover that a Sentinel leads", () => {
     });
   });
 
-  it.each<[string, string, Partial<PropagationInput>]>([
+  it.each<[string, string, Partial<FailoverPropagationInput>]>([
     [
       "an operation is in progress",
       "`restore` is in progress",

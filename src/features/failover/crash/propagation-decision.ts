@@ -2,10 +2,10 @@ import { getMinDownAfterMs } from "../../../config/settings/failover-profiles.ts
 import { getRequiredFailoverVotes } from "../../../cluster/failover-readiness.ts";
 import { findNodeByAddress, type NodeId, type RedisNode, type Topology } from "../../../config/topology.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import type { DecidedFailover } from "./election-progress.ts";
+import type { FailoverWithSelectedReplica } from "./election-progress.ts";
 
 /** A Sentinel's reply while the selected replica is being promoted. */
-export interface SentinelFailoverReply {
+export interface SentinelViewDuringPromotion {
   node: NodeId;
   /** The ID that the Sentinel votes with (`SENTINEL MYID`), which differs from the run ID in its INFO. */
   id: string;
@@ -21,18 +21,18 @@ export interface SentinelFailoverReply {
   pingMs: number | null;
 }
 
-export interface PropagationInput {
+export interface FailoverPropagationInput {
   /** The operation or pause that blocks propagation, as text for a message; null if there is none. */
   blockedReason: string | null;
   /** Time since the `+selected-slave` event was received, in ms. */
   ageMs: number;
   /** The replies of the Sentinels that responded. */
-  replies: readonly SentinelFailoverReply[];
+  replies: readonly SentinelViewDuringPromotion[];
   /** The latest snapshot, which may predate the failover. */
   lastSnapshot: Snapshot | null;
 }
 
-export type PropagationDecision =
+export type FailoverPropagationDecision =
   | { action: "propagate"; id: string; promoted: RedisNode; others: RedisNode[] }
   | { action: "skip"; reason: string };
 
@@ -49,11 +49,11 @@ const DEFAULT_PING_PERIOD_MS = 1000;
  * Decides whether the supervisor propagates a Sentinel's failover decision to the other Sentinels and
  * replicas. Skips in every doubtful case, and Sentinel then completes the failover at its own pace.
  */
-export function decidePropagation(
+export function decideFailoverPropagation(
   topology: Topology,
-  decided: DecidedFailover,
-  facts: PropagationInput,
-): PropagationDecision {
+  decided: FailoverWithSelectedReplica,
+  facts: FailoverPropagationInput,
+): FailoverPropagationDecision {
   const { replies, lastSnapshot } = facts;
   const reason =
     findSupervisorBlocker(topology, facts) ??
@@ -76,7 +76,7 @@ export function decidePropagation(
 
 function findSupervisorBlocker(
   topology: Topology,
-  { blockedReason, ageMs }: PropagationInput,
+  { blockedReason, ageMs }: FailoverPropagationInput,
 ): string | null {
   if (!topology.failover.propagate) return "failover.propagate is off";
   if (blockedReason !== null) return blockedReason;
@@ -86,7 +86,7 @@ function findSupervisorBlocker(
 /** Returns true if enough Sentinels replied to elect a leader. */
 export function hasEnoughSentinelReplies(
   topology: Topology,
-  replies: readonly SentinelFailoverReply[],
+  replies: readonly SentinelViewDuringPromotion[],
 ): boolean {
   const answering = replies.map(({ quorum }) => ({ up: true, quorum }));
   return replies.length >= getRequiredFailoverVotes(topology, answering);
@@ -94,8 +94,8 @@ export function hasEnoughSentinelReplies(
 
 function findSentinelBlocker(
   topology: Topology,
-  decided: DecidedFailover,
-  replies: readonly SentinelFailoverReply[],
+  decided: FailoverWithSelectedReplica,
+  replies: readonly SentinelViewDuringPromotion[],
 ): string | null {
   if (!hasEnoughSentinelReplies(topology, replies)) return `only ${replies.length} Sentinels are responding`;
   const leader = replies.find((each) => each.node === decided.leader);
@@ -110,7 +110,7 @@ function findSentinelBlocker(
  * Returns a reason to skip if a Sentinel's effective down-after is too short for its ping period (see
  * `getMinDownAfterMs`). Such a Sentinel would mark the new master down if it learned about it early.
  */
-function findUnsafeDownAfter(replies: readonly SentinelFailoverReply[]): string | null {
+function findUnsafeDownAfter(replies: readonly SentinelViewDuringPromotion[]): string | null {
   const tooShort = replies.find(
     ({ downAfterMs, pingMs }) => (downAfterMs ?? 0) < getMinDownAfterMs(pingMs ?? DEFAULT_PING_PERIOD_MS),
   );
@@ -122,7 +122,7 @@ function findUnsafeDownAfter(replies: readonly SentinelFailoverReply[]): string 
 /** Lists the replicas that were up in the snapshot, except the old and the new master. */
 function listReplicasToReconfigure(
   topology: Topology,
-  { from }: DecidedFailover,
+  { from }: FailoverWithSelectedReplica,
   promoted: RedisNode,
   { nodes }: Snapshot,
 ): RedisNode[] {

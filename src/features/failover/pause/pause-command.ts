@@ -1,8 +1,8 @@
 import prettyMs from "pretty-ms";
-import { MAX_PAUSE_MS } from "../../../cluster/failover-pause.ts";
+import { MAX_FAILOVER_PAUSE_MS } from "../../../cluster/failover-pause.ts";
 import { UsageError } from "../../../base/errors.ts";
-import { pauseOperation, resumeOperation, type PauseResult } from "./pause.ts";
-import type { PauseRequest } from "./plan-pause.ts";
+import { pauseFailoverOperation, resumeFailoverOperation, type FailoverPauseResult } from "./pause.ts";
+import type { FailoverPauseRequest } from "./plan-pause.ts";
 import type { Topology } from "../../../config/topology.ts";
 import { formatDuration, parseDuration } from "../../../base/units.ts";
 import { runOperationInCli } from "../../../terminal/run-operation.ts";
@@ -20,13 +20,13 @@ const MIN_PAUSE_MS = 1_000;
  */
 export async function runPauseCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
-  const request: PauseRequest = {
+  const request: FailoverPauseRequest = {
     durationMs: parsePauseDuration(options.for),
     reason: (options.reason ?? "").replace(/\s+/g, " ").trim(),
     by: getCurrentUser(),
   };
   const ctx = openContext(io, options);
-  return runOperationInCli(invocation, ctx, pauseOperation, request, {
+  return runOperationInCli(invocation, ctx, pauseFailoverOperation, request, {
     plan: ({ steps }, colors) => renderPlanSteps("pause", steps, colors),
     result: (paused, colors) => renderPauseResult(ctx.topology, paused, colors),
   });
@@ -40,7 +40,7 @@ export async function runResumeCommand(invocation: Invocation): Promise<number> 
   const ctx = openContext(io, options);
   const expired = options.expired === true;
   const request = { expired };
-  return runOperationInCli(invocation, ctx, resumeOperation, request, {
+  return runOperationInCli(invocation, ctx, resumeFailoverOperation, request, {
     plan: ({ steps }, colors) => renderPlanSteps("resume", steps, colors),
     result: ({ paused, problems }, colors) =>
       expired && !paused
@@ -55,9 +55,9 @@ function parsePauseDuration(text: string | undefined): number {
   if (text === undefined) throw new UsageError("pausing automatic failover: --for is required", { next });
   const ms = parseDuration(text);
   if (ms === null) throw new UsageError(`reading --for ${text}: not a valid duration`, { next });
-  if (ms >= MIN_PAUSE_MS && ms <= MAX_PAUSE_MS) return ms;
+  if (ms >= MIN_PAUSE_MS && ms <= MAX_FAILOVER_PAUSE_MS) return ms;
   throw new UsageError(
-    `reading --for ${text}: the duration must be between ${formatDuration(MIN_PAUSE_MS)} and ${formatDuration(MAX_PAUSE_MS)}`,
+    `reading --for ${text}: the duration must be between ${formatDuration(MIN_PAUSE_MS)} and ${formatDuration(MAX_FAILOVER_PAUSE_MS)}`,
     { next: "to pause for longer, run `vedette pause` again before the pause expires" },
   );
 }
@@ -65,7 +65,7 @@ function parsePauseDuration(text: string | undefined): number {
 /** Renders the result of `vedette pause`. */
 function renderPauseResult(
   topology: Topology,
-  { pause, downSentinels: notUpdated, manualOverrides: manuallySet }: PauseResult,
+  { pause, downSentinels: notUpdated, manualOverrides: manuallySet }: FailoverPauseResult,
   colors: Colors,
 ): string {
   const { reason } = pause;

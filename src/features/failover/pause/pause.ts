@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
-import { isWindowActive } from "../../../base/time-window.ts";
+import { isTimeWindowActive } from "../../../base/time-window.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import {
   assertOperationAllowed,
@@ -13,16 +13,21 @@ import { observeCluster } from "../../../engine/observe-cluster.ts";
 import {
   setDownAfter,
   getPostPauseFailoverTimeoutMs,
-  endExpiredPause,
+  endExpiredFailoverPause,
 } from "../../../engine/actions/pause-timing.ts";
-import { buildPauseRecord, planPause, planResume, type PauseRequest } from "./plan-pause.ts";
+import {
+  buildFailoverPauseRecord,
+  planFailoverPause,
+  planFailoverResume,
+  type FailoverPauseRequest,
+} from "./plan-pause.ts";
 import { runSteps } from "../../../engine/step-runner.ts";
 import type { Step } from "../../../engine/steps.ts";
 import type { Operation } from "../../../engine/operation.ts";
-import { PAUSE_RECORD, type PauseRecord } from "../../../state/state-records.ts";
+import { FAILOVER_PAUSE_RECORD, type FailoverPauseRecord } from "../../../state/state-records.ts";
 
-export interface PausePlan {
-  record: PauseRecord;
+export interface FailoverPausePlan {
+  record: FailoverPauseRecord;
   steps: Step[];
   /** The Sentinels that are not running. They receive the pause when they start. */
   downSentinels: NodeId[];
@@ -31,34 +36,35 @@ export interface PausePlan {
 }
 
 /** The result of `pause`, as returned by every interface. Times are ISO 8601 in UTC. */
-export interface PauseResult {
+export interface FailoverPauseResult {
   pause: { by: string; reason: string; since: string; until: string };
   /** The Sentinels' `down-after-milliseconds` during the pause. */
   downAfterMs: number;
-  previousDownAfterMs: PauseRecord["previousDownAfterMs"];
+  previousDownAfterMs: FailoverPauseRecord["previousDownAfterMs"];
   /** The Sentinels that are not running. They receive the pause when they start. */
   downSentinels: NodeId[];
   /** The Sentinels whose `down-after-milliseconds` had been changed manually, with that value. */
-  manualOverrides: PausePlan["manualOverrides"];
+  manualOverrides: FailoverPausePlan["manualOverrides"];
 }
 
-export const pauseOperation: Operation<PauseRequest, { steps: Step[] }, PauseResult> = {
-  propose: async (ctx, request, isShown) => ({
-    plan: { steps: isShown ? (await preparePause(ctx, await observeCluster(ctx), request)).steps : [] },
-    question: null,
-  }),
-  run: async (ctx, request) => {
-    const { record, downSentinels, manualOverrides } = await pauseFailover(ctx, request);
-    const { by, reason, since, until, previousDownAfterMs } = record;
-    return {
-      pause: { by, reason, since: new Date(since).toISOString(), until: new Date(until).toISOString() },
-      downAfterMs: Math.max(ctx.topology.sentinel.downAfterMs, until - since),
-      previousDownAfterMs,
-      downSentinels,
-      manualOverrides,
-    };
-  },
-};
+export const pauseFailoverOperation: Operation<FailoverPauseRequest, { steps: Step[] }, FailoverPauseResult> =
+  {
+    propose: async (ctx, request, isShown) => ({
+      plan: { steps: isShown ? (await preparePause(ctx, await observeCluster(ctx), request)).steps : [] },
+      question: null,
+    }),
+    run: async (ctx, request) => {
+      const { record, downSentinels, manualOverrides } = await pauseFailover(ctx, request);
+      const { by, reason, since, until, previousDownAfterMs } = record;
+      return {
+        pause: { by, reason, since: new Date(since).toISOString(), until: new Date(until).toISOString() },
+        downAfterMs: Math.max(ctx.topology.sentinel.downAfterMs, until - since),
+        previousDownAfterMs,
+        downSentinels,
+        manualOverrides,
+      };
+    },
+  };
 
 interface ResumeRequest {
   /** Resumes only if the pause has expired. */
@@ -69,13 +75,16 @@ interface ResumeRequest {
  * Ends a failover pause. In the result, `paused` is true if there was a pause, and `problems` has one message for
  * each setting that could not be restored yet.
  */
-export const resumeOperation: Operation<
+export const resumeFailoverOperation: Operation<
   ResumeRequest,
   { steps: Step[] },
   { paused: boolean; problems: string[] }
 > = {
   propose: async ({ runtime }, _, isShown) => ({
-    plan: { steps: isShown && (await runtime.store.read(PAUSE_RECORD)) !== null ? planResume() : [] },
+    plan: {
+      steps:
+        isShown && (await runtime.store.read(FAILOVER_PAUSE_RECORD)) !== null ? planFailoverResume() : [],
+    },
     question: null,
   }),
   run: async (ctx, { expired }) => {
@@ -85,10 +94,10 @@ export const resumeOperation: Operation<
 };
 
 /** Suspends automatic failover and the supervisor's repairs for a limited time. Replaces any active pause. */
-export async function pauseFailover(ctx: Context, request: PauseRequest): Promise<PausePlan> {
+export async function pauseFailover(ctx: Context, request: FailoverPauseRequest): Promise<FailoverPausePlan> {
   return withLease(ctx, "pause", "change", async (lease) => {
-    await endExpiredPause(ctx, "vedette pause");
-    const previousPause = await ctx.runtime.store.read(PAUSE_RECORD);
+    await endExpiredFailoverPause(ctx, "vedette pause");
+    const previousPause = await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD);
     const pausePlan = await preparePause(ctx, withoutOwnOperation(await observeCluster(ctx)), request);
     try {
       await runSteps(ctx, "pause", lease, pausePlan.steps);
@@ -106,20 +115,20 @@ export async function pauseFailover(ctx: Context, request: PauseRequest): Promis
  */
 export async function resumeFailover(ctx: Context): Promise<string[] | null> {
   return withLease(ctx, "resume", "change", async (lease) => {
-    if ((await ctx.runtime.store.read(PAUSE_RECORD)) === null) return null;
+    if ((await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD)) === null) return null;
     await assertManagedCluster(ctx, `resuming ${ctx.topology.name}`);
-    await runSteps(ctx, "resume", lease, planResume());
-    const remainingPause = await ctx.runtime.store.read(PAUSE_RECORD);
-    return remainingPause === null ? [] : endExpiredPause(ctx, "vedette resume");
+    await runSteps(ctx, "resume", lease, planFailoverResume());
+    const remainingPause = await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD);
+    return remainingPause === null ? [] : endExpiredFailoverPause(ctx, "vedette resume");
   });
 }
 
 /** Ends a pause that has expired; called by the pause timer. Returns null if there is no expired pause. */
 async function resumeExpired(ctx: Context): Promise<string[] | null> {
-  const record = await ctx.runtime.store.read(PAUSE_RECORD);
-  if (record === null || isWindowActive(record, ctx.clock.now())) return null;
+  const record = await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD);
+  if (record === null || isTimeWindowActive(record, ctx.clock.now())) return null;
   return withLease(ctx, "resume", "change", () =>
-    endExpiredPause(ctx, "the pause timer", getPostPauseFailoverTimeoutMs(ctx.topology)),
+    endExpiredFailoverPause(ctx, "the pause timer", getPostPauseFailoverTimeoutMs(ctx.topology)),
   );
 }
 
@@ -127,16 +136,20 @@ async function resumeExpired(ctx: Context): Promise<string[] | null> {
  * Returns the plan that `pauseFailover` would run now. Throws without changing anything if pausing is not
  * allowed.
  */
-async function preparePause(ctx: Context, snapshot: Snapshot, request: PauseRequest): Promise<PausePlan> {
+async function preparePause(
+  ctx: Context,
+  snapshot: Snapshot,
+  request: FailoverPauseRequest,
+): Promise<FailoverPausePlan> {
   const { topology, clock, runtime } = ctx;
   assertOperationAllowed(ctx, snapshot, { operation: "pause" }, `pausing ${topology.name}`);
-  const previousPause = await runtime.store.read(PAUSE_RECORD);
-  const record = buildPauseRecord(snapshot, previousPause, request, clock.now(), randomUUID());
+  const previousPause = await runtime.store.read(FAILOVER_PAUSE_RECORD);
+  const record = buildFailoverPauseRecord(snapshot, previousPause, request, clock.now(), randomUUID());
   const manualOverrides = Object.entries(record.previousDownAfterMs).flatMap(([node, ms]) =>
     ms === null || ms === topology.sentinel.downAfterMs ? [] : [{ node, ms }],
   );
   const downSentinels = snapshot.sentinels.filter((each) => !each.up).map((each) => each.node);
-  return { record, steps: planPause(topology, record), downSentinels, manualOverrides };
+  return { record, steps: planFailoverPause(topology, record), downSentinels, manualOverrides };
 }
 
 /**
@@ -145,16 +158,20 @@ async function preparePause(ctx: Context, snapshot: Snapshot, request: PauseRequ
  */
 async function rollBackPause(
   ctx: Context,
-  previousPause: PauseRecord | null,
+  previousPause: FailoverPauseRecord | null,
   error: unknown,
 ): Promise<never> {
   if (previousPause === null) {
-    const record = await ctx.runtime.store.read(PAUSE_RECORD);
+    const record = await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD);
     if (record !== null)
-      await ctx.runtime.store.write(PAUSE_RECORD, { ...record, until: ctx.clock.now(), endedEarly: true });
-    await endExpiredPause(ctx, "vedette pause");
+      await ctx.runtime.store.write(FAILOVER_PAUSE_RECORD, {
+        ...record,
+        until: ctx.clock.now(),
+        endedEarly: true,
+      });
+    await endExpiredFailoverPause(ctx, "vedette pause");
   } else {
-    await ctx.runtime.store.write(PAUSE_RECORD, previousPause);
+    await ctx.runtime.store.write(FAILOVER_PAUSE_RECORD, previousPause);
     await ctx.runtime.startPauseTimer();
     await setDownAfter(ctx, previousPause.until - previousPause.since);
   }
@@ -165,7 +182,10 @@ async function rollBackPause(
   });
 }
 
-async function appendPauseToHistory(ctx: Context, { by, reason, since, until }: PauseRecord): Promise<void> {
+async function appendPauseToHistory(
+  ctx: Context,
+  { by, reason, since, until }: FailoverPauseRecord,
+): Promise<void> {
   const action = since < ctx.clock.now() - 1000 ? "extended" : "requested";
   await appendHistory(ctx, {
     kind: "pause",

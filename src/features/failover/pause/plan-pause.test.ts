@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
 import { FIXTURE_NOW, buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
-import { buildPauseRecord, planPause, planResume } from "./plan-pause.ts";
+import { buildFailoverPauseRecord, planFailoverPause, planFailoverResume } from "./plan-pause.ts";
 
 const REQUEST = { durationMs: 1_800_000, reason: "new kernel", by: "ann" };
 const { topology, snapshot } = buildDefaultCluster();
 
 describe("failover pause", () => {
-  const first = buildPauseRecord(snapshot, null, REQUEST, FIXTURE_NOW, "one");
+  const first = buildFailoverPauseRecord(snapshot, null, REQUEST, FIXTURE_NOW, "one");
 
   it("starts at the current time and records each Sentinel's previous down-after", () => {
     expect(first).toEqual({
@@ -20,7 +20,7 @@ describe("failover pause", () => {
   });
 
   it("records the pause and starts its timer before changing any Sentinel", () => {
-    expect(planPause(topology, first)).toEqual([
+    expect(planFailoverPause(topology, first)).toEqual([
       { do: "record-pause", record: first },
       { do: "start-pause-timer" },
       { do: "raise-down-after", ms: 1_800_000 },
@@ -29,7 +29,7 @@ describe("failover pause", () => {
 
   it("keeps the start time and the previous values when extended", () => {
     const pausedSnapshot = buildDefaultCluster().paused().snapshot;
-    const extended = buildPauseRecord(
+    const extended = buildFailoverPauseRecord(
       pausedSnapshot,
       first,
       { ...REQUEST, by: "bob" },
@@ -43,15 +43,15 @@ describe("failover pause", () => {
       until: FIXTURE_NOW + 2_400_000,
     });
     expect(extended.previousDownAfterMs).toEqual(first.previousDownAfterMs);
-    expect(planPause(topology, extended)).toContainEqual({ do: "raise-down-after", ms: 2_400_000 });
+    expect(planFailoverPause(topology, extended)).toContainEqual({ do: "raise-down-after", ms: 2_400_000 });
   });
 
   it("starts a new pause if the previous one has expired", () => {
     const later = first.until + 1;
-    expect(buildPauseRecord(snapshot, first, REQUEST, later, "two").since).toBe(later);
+    expect(buildFailoverPauseRecord(snapshot, first, REQUEST, later, "two").since).toBe(later);
   });
 
   it("marks the pause as expired before restoring the Sentinels", () => {
-    expect(planResume().map((step) => step.do)).toEqual(["expire-pause", "end-pause"]);
+    expect(planFailoverResume().map((step) => step.do)).toEqual(["expire-pause", "end-pause"]);
   });
 });

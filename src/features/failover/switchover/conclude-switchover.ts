@@ -2,17 +2,23 @@ import { pollUntil } from "../../../base/clock.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { findNode, type NodeId } from "../../../config/topology.ts";
-import { requireNode, withLease, withNode, queryNode, type Context } from "../../../engine/context.ts";
+import {
+  requireNode,
+  withLease,
+  withNodeConnection,
+  queryNode,
+  type Context,
+} from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import { rewriteConfigFile } from "../../../engine/actions/config-rewrite.ts";
 import { applyTimingToAllSentinels } from "../../../engine/actions/sentinel-periods.ts";
 import {
-  resolveSwitchoverServer,
+  resolveSwitchoverServerAddress,
   SWITCHOVER_RECORD,
-  type ChangedSetting,
+  type OriginalSettingValue,
   type SwitchoverRecord,
 } from "./switchover-record.ts";
-import { getMasterName } from "../../../cluster/cluster-view.ts";
+import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
 
 /** The outcome of concluding a switchover: rolled back or finished. */
 export type SwitchoverOutcome = "undone" | "finished";
@@ -112,7 +118,7 @@ async function demoteOldMaster(
   if (status?.state !== "up") return false;
   if (status.role !== "master") return true;
   const { host, port } = requireNode(ctx.topology, master);
-  const [reply] = await withNode(ctx, from, (redis) =>
+  const [reply] = await withNodeConnection(ctx, from, (redis) =>
     redis.callPipelined([
       ["REPLICAOF", host, String(port)],
       ["CLIENT", "KILL", "TYPE", "normal"],
@@ -127,7 +133,9 @@ async function demoteOldMaster(
  * unreachable server counts as not being master.
  */
 async function isExternalServerMaster(ctx: Context, address: string): Promise<boolean> {
-  const role = await queryNode(ctx, resolveSwitchoverServer(ctx.topology, address), "ROLE").catch(() => null);
+  const role = await queryNode(ctx, resolveSwitchoverServerAddress(ctx.topology, address), "ROLE").catch(
+    () => null,
+  );
   return Array.isArray(role) && String(role[0]) === "master";
 }
 
@@ -161,9 +169,13 @@ export async function restoreSwitchoverSettings(ctx: Context): Promise<void> {
   if (failures[0] !== undefined) throw failures[0].error;
 }
 
-async function restoreServer(ctx: Context, id: string, changed: readonly ChangedSetting[]): Promise<void> {
+async function restoreServer(
+  ctx: Context,
+  id: string,
+  changed: readonly OriginalSettingValue[],
+): Promise<void> {
   try {
-    await withNode(ctx, resolveSwitchoverServer(ctx.topology, id), async (redis) => {
+    await withNodeConnection(ctx, resolveSwitchoverServerAddress(ctx.topology, id), async (redis) => {
       for (const { name, previous } of changed) await redis.call("CONFIG", "SET", name, previous);
       if (findNode(ctx.topology, id) !== null) await redis.call("CONFIG", "REWRITE");
       else await rewriteConfigFile(redis);
@@ -185,7 +197,7 @@ async function restoreServer(ctx: Context, id: string, changed: readonly Changed
  *   restored.
  * - `wait`: the Sentinels have not finished, or too few of them reply.
  */
-export type SwitchoverDecision =
+export type SwitchoverFinishOrUndoDecision =
   | { do: "undo" }
   | { do: "finish"; master: string }
   | { do: "wait"; reason: string };
@@ -195,8 +207,11 @@ export type SwitchoverDecision =
  * nodes report rather than on recorded progress, because the process may have died between a request and its
  * reply.
  */
-export function evaluateSwitchover(record: SwitchoverRecord, snapshot: Snapshot): SwitchoverDecision {
-  const reportedMaster = getMasterName(snapshot);
+export function evaluateSwitchover(
+  record: SwitchoverRecord,
+  snapshot: Snapshot,
+): SwitchoverFinishOrUndoDecision {
+  const reportedMaster = getReportedMasterIdOrAddress(snapshot);
   if (reportedMaster === null)
     return { do: "wait", reason: "no majority of the Sentinels agrees on a master" };
   const reachable = snapshot.sentinels.filter((each) => each.up);
@@ -221,7 +236,7 @@ export function evaluateSwitchover(record: SwitchoverRecord, snapshot: Snapshot)
   return { do: "undo" };
 }
 
-function finishIfPromoted(reportedMaster: string, snapshot: Snapshot): SwitchoverDecision {
+function finishIfPromoted(reportedMaster: string, snapshot: Snapshot): SwitchoverFinishOrUndoDecision {
   const status = snapshot.nodes.find((each) => each.node === reportedMaster);
   if (status?.state === "up" && status.role === "master") return { do: "finish", master: reportedMaster };
   return {

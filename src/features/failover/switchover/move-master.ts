@@ -1,14 +1,17 @@
 import { pollUntil } from "../../../base/clock.ts";
 import { checkPreconditions } from "../../../cluster/check-preconditions.ts";
 import { isExternalMaster } from "../../../cluster/external-master.ts";
-import { getMasterName } from "../../../cluster/cluster-view.ts";
+import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
 import type { Address, Snapshot } from "../../../cluster/snapshot.ts";
 import { VedetteError } from "../../../base/errors.ts";
 import { getCredentialsForAddress } from "../../../redis/access.ts";
 import { connect, queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { parseInfo, getPersistenceInfo, getReplicationInfo, getServerInfo } from "../../../redis/info.ts";
-import { PING_PERIOD_DIRECTIVE, SUSPENDED_PING_PERIOD } from "../../../runtimes/temporary-overrides.ts";
+import {
+  PING_PERIOD_DIRECTIVE,
+  SWITCHOVER_PING_PERIOD_SECONDS,
+} from "../../../runtimes/temporary-overrides.ts";
 import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts";
 import {
   resolveConnectTarget,
@@ -19,21 +22,26 @@ import {
 } from "../../../config/topology.ts";
 import { withoutOwnOperation } from "../../../engine/preconditions.ts";
 import { listPromotionCandidates } from "../../history/promotion-choice.ts";
-import { requireNode, withPooledConnections, withNode, type Context } from "../../../engine/context.ts";
+import {
+  requireNode,
+  withPooledConnections,
+  withNodeConnection,
+  type Context,
+} from "../../../engine/context.ts";
 import { observeWithoutLogs, observeCluster } from "../../../engine/observe-cluster.ts";
 import { identifyProxyBackend } from "../../../engine/proxy-probe.ts";
 import { requestFailover } from "../../../engine/actions/promotion/request-failover.ts";
 import { FAILOVER_COMMAND_TIMEOUT_MS } from "../../../engine/actions/promotion/propagate-failover.ts";
-import { fenceOnReplicaDisconnect, guardWritePause } from "./switchover-settings.ts";
+import { fenceOnReplicaDisconnect, fenceBeforeWritePauseEnds } from "./switchover-settings.ts";
 import {
   setSwitchoverSetting,
   requireRunningSwitchover,
   SWITCHOVER_RECORD,
-  type MasterMoveResult,
+  type MasterMoveMeasurements,
 } from "./switchover-record.ts";
 import type { StepOf } from "../../../engine/steps.ts";
 import { isProxyRunning } from "../../../engine/actions/aux-service-steps.ts";
-import { renewErrorBaseline } from "../../../engine/actions/replication-errors.ts";
+import { renewReplicationErrorBaseline } from "../../../engine/actions/replication-errors.ts";
 
 type MoveMasterStep = StepOf<"move-master">;
 
@@ -77,12 +85,13 @@ export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<vo
   const connectToMaster = () => connect({ ...address, ...access, timeoutMs: COMMAND_TIMEOUT_MS });
   const connection = await connectToMaster();
   try {
-    if (isExternalMaster(snapshot, snapshot.master)) await renewErrorBaseline(ctx, connection);
+    if (isExternalMaster(snapshot, snapshot.master)) await renewReplicationErrorBaseline(ctx, connection);
     await suspendMinReplicas(ctx, to);
     await fenceOnReplicaDisconnect(ctx, step.from, connection);
     const isProxied = await isProxyRunning(ctx);
     // Suspend replication PINGs: one that the promoted replica never received would force a full resync.
-    if (isProxied) await setSwitchoverSetting(ctx, step.from, PING_PERIOD_DIRECTIVE, SUSPENDED_PING_PERIOD);
+    if (isProxied)
+      await setSwitchoverSetting(ctx, step.from, PING_PERIOD_DIRECTIVE, SWITCHOVER_PING_PERIOD_SECONDS);
     const state = { ...step, connection, connectToMaster, to, snapshot, isProxied };
     const moveAndConfirm = async (pooledCtx: Context) => {
       const moved = await pauseAndMove(pooledCtx, state);
@@ -111,9 +120,9 @@ function assertPlanStillValid(
   { from, to }: MoveMasterStep,
 ): asserts snapshot is Snapshot & { master: Address } {
   const activity = `switching over ${ctx.topology.name}`;
-  if (getMasterName(snapshot) !== from) {
+  if (getReportedMasterIdOrAddress(snapshot) !== from) {
     throw new VedetteError(
-      `${activity}: the master changed from ${from} to ${getMasterName(snapshot) ?? "none"}`,
+      `${activity}: the master changed from ${from} to ${getReportedMasterIdOrAddress(snapshot) ?? "none"}`,
     );
   }
   const refusal = checkPreconditions(ctx.topology, snapshot, {
@@ -144,7 +153,7 @@ interface MoveMasterState extends Omit<MoveMasterStep, "to"> {
   snapshot: Snapshot;
 }
 
-async function pauseAndMove(ctx: Context, state: MoveMasterState): Promise<MasterMoveResult> {
+async function pauseAndMove(ctx: Context, state: MoveMasterState): Promise<MasterMoveMeasurements> {
   const { connection, connectToMaster, to, snapshot, from, pauseMs, isProxied } = state;
   const startedAt = ctx.clock.monotonic();
   const getElapsedMs = () => Math.round((ctx.clock.monotonic() - startedAt) * 10) / 10;
@@ -164,7 +173,7 @@ async function pauseAndMove(ctx: Context, state: MoveMasterState): Promise<Maste
   });
   const fenceCancellation = new AbortController();
   const pause = { from, pauseMs, endsAt: startedAt + pauseMs };
-  const { assertInTime, settled } = guardWritePause(
+  const { assertInTime, settled } = fenceBeforeWritePauseEnds(
     ctx.clock,
     pause,
     () => fenceOldMaster(ctx, from),
@@ -260,7 +269,7 @@ async function waitForCatchUp(ctx: Context, to: RedisNode, offset: number, pause
     const { replicaOffset, linkUp } = getReplicationInfo(parseInfo(info));
     return linkUp === true && replicaOffset !== null && replicaOffset >= offset;
   };
-  const reached = await withNode(
+  const reached = await withNodeConnection(
     ctx,
     to,
     (redis) => pollUntil(() => hasCaughtUp(redis), { timeoutMs, intervalMs: 1, clock: ctx.clock }),

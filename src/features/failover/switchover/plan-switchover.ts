@@ -1,6 +1,6 @@
 import { selectSwitchoverTarget } from "../../../cluster/failover-candidates.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import { getMasterName, createClusterView } from "../../../cluster/cluster-view.ts";
+import { getReportedMasterIdOrAddress, createSnapshotWithTopology } from "../../../cluster/cluster-view.ts";
 import { findNodeByAddress, type NodeId, type Topology } from "../../../config/topology.ts";
 import type { Step } from "../../../engine/steps.ts";
 import { SETTLE_TIMEOUT_MS } from "../../../engine/common-steps.ts";
@@ -33,8 +33,8 @@ export function planSwitchover(
   snapshot: Snapshot,
   requested: NodeId | null,
 ): SwitchoverPlan | null {
-  const from = getMasterName(snapshot);
-  const to = requested ?? selectSwitchoverTarget(createClusterView(topology, snapshot));
+  const from = getReportedMasterIdOrAddress(snapshot);
+  const to = requested ?? selectSwitchoverTarget(createSnapshotWithTopology(topology, snapshot));
   if (from === null || to === null) return null;
   const pauseMs = Math.min(MAX_WRITE_PAUSE_MS, Math.floor(topology.sentinel.downAfterMs / 2));
   const nodes = topology.redis.nodes.map((node) => node.id);

@@ -3,7 +3,7 @@ import { runOperationInCli } from "../../../terminal/run-operation.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { openContext } from "../../../terminal/open-context.ts";
 import { renderSwitchoverResult, renderSwitchoverPlan } from "./render-switchover.ts";
-import { createInterruptSignal } from "../../../terminal/io.ts";
+import { createInterruptAbortSignal } from "../../../terminal/io.ts";
 
 /** Implements `vedette switchover`: moves the master role to a replica without losing acknowledged writes. */
 export async function runSwitchoverCommand(invocation: Invocation): Promise<number> {
@@ -13,6 +13,6 @@ export async function runSwitchoverCommand(invocation: Invocation): Promise<numb
   return runOperationInCli(invocation, ctx, switchoverOperation, request, {
     plan: (plan, colors) => renderSwitchoverPlan(ctx.topology.name, plan, colors),
     result: renderSwitchoverResult,
-    createSignal: () => createInterruptSignal(io, `switching over ${ctx.topology.name}`),
+    createSignal: () => createInterruptAbortSignal(io, `switching over ${ctx.topology.name}`),
   });
 }

@@ -2,12 +2,12 @@ import * as z from "zod";
 import { VedetteError } from "../../../base/errors.ts";
 import type { StateRecord } from "../../../state/cluster-store.ts";
 import { findNode, type ServerEndpoint, type NodeId, type Topology } from "../../../config/topology.ts";
-import type { HistoryCandidate } from "../../../state/history-file.ts";
-import { withNode, type Context } from "../../../engine/context.ts";
-import type { PromotionResult } from "../../../engine/actions/promotion/request-failover.ts";
+import type { RecordedPromotionCandidate } from "../../../state/history-file.ts";
+import { withNodeConnection, type Context } from "../../../engine/context.ts";
+import type { RequestedFailoverResult } from "../../../engine/actions/promotion/request-failover.ts";
 
 /** The original value of a setting that a switchover has changed. */
-export interface ChangedSetting {
+export interface OriginalSettingValue {
   node: NodeId;
   name: string;
   previous: string;
@@ -28,13 +28,13 @@ export interface SwitchoverRecord {
   state: "running" | "done" | "undone";
   /** The Sentinel that receives the failover request. It is recorded just before the request is sent. */
   requestedSentinel: NodeId | null;
-  changed: ChangedSetting[];
-  moved: MasterMoveResult | null;
+  changed: OriginalSettingValue[];
+  moved: MasterMoveMeasurements | null;
 }
 
 /** The measurements taken while the master role moved. */
-export interface MasterMoveResult extends PromotionResult {
-  candidates: HistoryCandidate[];
+export interface MasterMoveMeasurements extends RequestedFailoverResult {
+  candidates: RecordedPromotionCandidate[];
   /** How long writes were paused on the old master. */
   pausedMs: number;
   /**
@@ -50,7 +50,7 @@ export interface MasterMoveResult extends PromotionResult {
    * promoted, and the other nodes were notified. `caughtUp` is measured from the pause, the others from the
    * failover request.
    */
-  durationsMs: { caughtUp: number } & PromotionResult["durationsMs"];
+  durationsMs: { caughtUp: number } & RequestedFailoverResult["durationsMs"];
 }
 
 /**
@@ -88,7 +88,7 @@ export async function requireRunningSwitchover({ topology, runtime }: Context): 
  * Returns the connection address for a node name or for `HOST:PORT`. An external master can take part in a
  * switchover too, and its settings are restored like a node's.
  */
-export function resolveSwitchoverServer(topology: Topology, name: string): ServerEndpoint {
+export function resolveSwitchoverServerAddress(topology: Topology, name: string): ServerEndpoint {
   const node = findNode(topology, name);
   if (node !== null) return node;
   const colon = name.lastIndexOf(":");
@@ -106,7 +106,7 @@ export async function setSwitchoverSetting(
   name: string,
   value: string,
 ): Promise<void> {
-  await withNode(ctx, resolveSwitchoverServer(ctx.topology, id), async (redis) => {
+  await withNodeConnection(ctx, resolveSwitchoverServerAddress(ctx.topology, id), async (redis) => {
     const reply = await redis.call("CONFIG", "GET", name);
     const previous = Array.isArray(reply) ? String(reply[1]) : "";
     const record = await requireRunningSwitchover(ctx);

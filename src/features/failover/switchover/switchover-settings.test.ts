@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { describeError } from "../../../base/errors.ts";
-import { guardWritePause } from "./switchover-settings.ts";
+import { fenceBeforeWritePauseEnds } from "./switchover-settings.ts";
 
 /**
  * Guards a one-second write pause of which `elapsedMs` have passed, on a fake clock that only the test and
@@ -22,7 +22,7 @@ function createGuardedPause(
     world.fencedAt = world.now += fenceMs;
   };
   const pause = { from: "redis-master", endsAt: 1_000, pauseMs: 1_000 };
-  return { world, ...guardWritePause(clock, pause, fence, cancelSignal) };
+  return { world, ...fenceBeforeWritePauseEnds(clock, pause, fence, cancelSignal) };
 }
 
 it("allows a late failover request if the fence was in place before the pause ended", async () => {

@@ -22,7 +22,7 @@ const PREFERENCE_TIMEOUT_MS = 25_000;
  * Adjusts `replica-priority` and waits until every reachable Sentinel would promote `to`. Clients are not
  * affected.
  */
-export async function preferReplica(ctx: Context, to: NodeId): Promise<void> {
+export async function prioritizeReplicaForPromotion(ctx: Context, to: NodeId): Promise<void> {
   for (const [node, priority] of computeSwitchoverPriorities(ctx.topology, await observeCluster(ctx), to)) {
     await setSwitchoverSetting(ctx, node, "replica-priority", String(priority));
   }
@@ -83,7 +83,7 @@ const FENCE_AT_PAUSE_FRACTION = 0.7;
  *   which resolves when fencing is done or canceled and never rejects
  * @throws {VedetteError} if it is already too late to fence; one write to a slow disk can outlast the pause
  */
-export function guardWritePause(
+export function fenceBeforeWritePauseEnds(
   clock: Clock,
   { from, endsAt, pauseMs }: { from: string; endsAt: number; pauseMs: number },
   fence: () => Promise<void>,

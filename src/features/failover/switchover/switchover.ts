@@ -3,18 +3,27 @@ import {
   getSwitchoverReadyTimeoutMs,
   getSwitchoverCooldownMs,
 } from "../../../cluster/switchover-preconditions.ts";
-import { getMasterName } from "../../../cluster/cluster-view.ts";
+import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
 import { describeError, VedetteError, createRefusalError } from "../../../base/errors.ts";
 import type { Lease } from "../../../state/cluster-store.ts";
 import { findNode, type NodeId } from "../../../config/topology.ts";
 import { assertOperationAllowed, withoutOwnOperation } from "../../../engine/preconditions.ts";
 import { concludeSwitchover } from "./conclude-switchover.ts";
-import { withLease, withExternalMasterOwner, appendHistory, type Context } from "../../../engine/context.ts";
+import {
+  withLease,
+  trustExternalMasterOsUser,
+  appendHistory,
+  type Context,
+} from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import { planSwitchover, type SwitchoverPlan } from "./plan-switchover.ts";
 import { runSteps } from "../../../engine/step-runner.ts";
 import type { Operation } from "../../../engine/operation.ts";
-import { SWITCHOVER_RECORD, type MasterMoveResult, type SwitchoverRecord } from "./switchover-record.ts";
+import {
+  SWITCHOVER_RECORD,
+  type MasterMoveMeasurements,
+  type SwitchoverRecord,
+} from "./switchover-record.ts";
 import { switchoverExecutors } from "./switchover-executors.ts";
 
 export interface SwitchoverRequest {
@@ -27,7 +36,7 @@ export interface SwitchoverRequest {
   expect?: { master: NodeId; epoch: number | null };
 }
 
-export interface SwitchoverResult extends MasterMoveResult {
+export interface SwitchoverResult extends MasterMoveMeasurements {
   cluster: string;
   from: NodeId;
   to: NodeId;
@@ -62,7 +71,7 @@ export async function prepareSwitchover(
   const snapshot = holdsLease ? withoutOwnOperation(observed) : observed;
   const lastMoveAt = isDryRun ? null : await getLastMasterChangeTime(ctx);
   assertOperationAllowed(ctx, snapshot, { operation: "switchover", to, lastMoveAt }, activity);
-  const master = getMasterName(snapshot);
+  const master = getReportedMasterIdOrAddress(snapshot);
   if (expect && (expect.master !== master || expect.epoch !== snapshot.epoch)) {
     throw createRefusalError(
       `${activity}: the master changed from ${expect.master} (config epoch ${expect.epoch ?? "-"}) to ${master ?? "none"} (config epoch ${snapshot.epoch ?? "-"})`,
@@ -117,7 +126,7 @@ export async function switchoverWithLease(
   lease: Lease,
   signal: AbortSignal,
 ): Promise<SwitchoverResult> {
-  const ctx = await withExternalMasterOwner(baseCtx);
+  const ctx = await trustExternalMasterOsUser(baseCtx);
   await concludeInterruptedSwitchover(ctx);
   const plan = await prepareSwitchover(ctx, request.to, { expect: request.expect, holdsLease: true });
   const startedAt = ctx.clock.monotonic();
@@ -264,7 +273,7 @@ async function rollBackSwitchover(ctx: Context, error: unknown): Promise<never> 
     );
   }
   if (outcome !== "undone") {
-    const master = getMasterName(await observeCluster(ctx));
+    const master = getReportedMasterIdOrAddress(await observeCluster(ctx));
     throw new VedetteError(
       `${activity}: ${describeError(error)}; the current master is ${master ?? "unknown"}, and the temporary settings were restored`,
       { cause: error, next: "run `vedette status`" },
@@ -280,7 +289,7 @@ async function rollBackSwitchover(ctx: Context, error: unknown): Promise<never> 
 async function recordSwitchover(
   ctx: Context,
   record: SwitchoverRecord,
-  moved: MasterMoveResult,
+  moved: MasterMoveMeasurements,
   totalMs: number,
   by = "vedette switchover",
 ): Promise<SwitchoverResult> {

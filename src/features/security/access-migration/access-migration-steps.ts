@@ -4,7 +4,7 @@ import { queryInfo, type RedisArgument, type RedisConnection } from "../../../re
 import { getReplicationInfo } from "../../../redis/info.ts";
 import { ConnectionPool } from "../../../redis/connection-pool.ts";
 import type { ConfChange } from "../../../render/redis/conf-merge.ts";
-import type { AccessMigrationHost } from "../../../runtimes/runtime.ts";
+import type { RuntimeAccessMigrator } from "../../../runtimes/runtime.ts";
 import {
   ACCESS_MIGRATION_RECORD,
   LEGACY_ACCESS_RECORD,
@@ -15,9 +15,9 @@ import {
 import { isAccessChange } from "../../../runtimes/access-settings.ts";
 import type { NodeId, RedisNode } from "../../../config/topology.ts";
 import {
-  toEffectiveContext,
+  toContextForRunningNodes,
   requireNode,
-  withNode,
+  withNodeConnection,
   connectNode,
   SLOW_QUERY_TIMEOUT_MS,
   type Context,
@@ -95,7 +95,7 @@ async function applyAccessSettings(ctx: Context, id: NodeId, oldConnection: Redi
     ...kept.map(buildSetUserCommand),
   ]);
   // Connect to the new address, which verifies that it works before other nodes are pointed at it.
-  await withNode(ctx, node, async (connection) => {
+  await withNodeConnection(ctx, node, async (connection) => {
     if (removedUsers.length > 0) await connection.call("ACL", "DELUSER", ...removedUsers);
     await persistNodeConfig(connection, node);
   });
@@ -109,7 +109,7 @@ async function applyAccessSettings(ctx: Context, id: NodeId, oldConnection: Redi
  */
 async function reconnectReplicas(ctx: Context, nodes: readonly NodeId[]): Promise<void> {
   const roles = await Promise.all(
-    nodes.map(async (id) => [id, (await withNode(ctx, id, queryReplicationInfo)).role] as const),
+    nodes.map(async (id) => [id, (await withNodeConnection(ctx, id, queryReplicationInfo)).role] as const),
   );
   const [master, secondMaster] = roles.flatMap(([id, role]) => (role === "master" ? [id] : []));
   if (master === undefined || secondMaster !== undefined)
@@ -126,7 +126,7 @@ async function queryReplicationInfo(redis: RedisConnection) {
 
 async function reconnectReplica(ctx: Context, id: NodeId, master: NodeId): Promise<void> {
   const [node, { host, port }] = [requireNode(ctx.topology, id), requireNode(ctx.topology, master)];
-  await withNode(ctx, node, async (redis) => {
+  await withNodeConnection(ctx, node, async (redis) => {
     await runTransaction(redis, [
       // `REPLICAOF` does nothing if the address is unchanged. The old link would then remain, or wait a
       // minute for a master that no longer uses TLS. So point the replica at itself first.
@@ -189,7 +189,7 @@ async function listRunningDataNodes({ runtime, topology }: Context): Promise<Nod
  * Returns the runtime's access migration support, and throws if the runtime cannot change addresses on
  * running nodes.
  */
-export function requireAccessMigrator({ runtime, topology }: Context): AccessMigrationHost {
+export function requireAccessMigrator({ runtime, topology }: Context): RuntimeAccessMigrator {
   if (runtime.accessMigration !== null) return runtime.accessMigration;
   throw new VedetteError(
     `the node addresses of ${topology.name} are assigned at creation and cannot change while the nodes run`,
@@ -205,7 +205,10 @@ async function connectBeforeMigration(ctx: Context, id: NodeId): Promise<RedisCo
     connectNode(accessCtx, requireNode(accessCtx.topology, id), SLOW_QUERY_TIMEOUT_MS);
   try {
     return await open(
-      toEffectiveContext(ctx, (await requireAccessMigrator(ctx).getPendingMigration(id)).effectiveAccess),
+      toContextForRunningNodes(
+        ctx,
+        (await requireAccessMigrator(ctx).getPendingMigration(id)).effectiveAccess,
+      ),
     );
   } catch (error) {
     // After an interrupted migration, the node may already have the new settings.

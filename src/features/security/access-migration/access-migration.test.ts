@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import type { StateRecord } from "../../../state/cluster-store.ts";
-import { LEGACY_CLIENTS_RECORD, LEGACY_ACCESS_RECORD } from "../../../state/legacy-access-record.ts";
+import { LEGACY_ACCESS_CLIENTS_RECORD, LEGACY_ACCESS_RECORD } from "../../../state/legacy-access-record.ts";
 import type { Context } from "../../../engine/context.ts";
 import { shouldEndLegacyAccess } from "./access-migration.ts";
 
@@ -10,7 +10,7 @@ const MINUTE = 60_000;
 function shouldEnd(usage: { clients: string[]; lastUsedAt: number }, commit = false): Promise<boolean> {
   const records = {
     [LEGACY_ACCESS_RECORD.name]: { since: 0, forwarders: [], users: { redis: [], sentinel: [] } },
-    [LEGACY_CLIENTS_RECORD.name]: usage,
+    [LEGACY_ACCESS_CLIENTS_RECORD.name]: usage,
   };
   const store = { read: async ({ name }: StateRecord<unknown>) => records[name] };
   const ctx = { runtime: { store }, clock: { now: () => 60 * MINUTE }, report: () => {} };

@@ -1,26 +1,26 @@
 import { pollUntil } from "../../../base/clock.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import type { LegacyAccessStatus } from "../../../cluster/maintenance-status.ts";
+import type { OldPortsAndUsersKeptOpen } from "../../../cluster/maintenance-status.ts";
 import { UsageError } from "../../../base/errors.ts";
 import type { ConfChange } from "../../../render/redis/conf-merge.ts";
 import {
   ACCESS_MIGRATION_RECORD,
   toClosingLegacyAccess,
   LEGACY_ACCESS_RECORD,
-  readLegacyAccessStatus,
+  readOldPortsAndUsersKeptOpen,
   describeAccessSettings,
 } from "../../../state/legacy-access-record.ts";
-import { ROTATION_RECORD } from "../../../state/rotation-record.ts";
+import { PASSWORD_ROTATION_RECORD } from "../../../state/rotation-record.ts";
 import { needsAccessMigration, type EffectiveAccess } from "../../../runtimes/access-settings.ts";
 import { APPLY_BY_RESTART_ADVICE, RESTART_REQUIRED_MESSAGE } from "../../../config/drift-advice.ts";
 import type { ClusterNode, ServerEndpoint, Topology } from "../../../config/topology.ts";
 import { listDesiredAclUsers } from "./legacy-access-steps.ts";
-import { toEffectiveContext, queryNode, type Context } from "../../../engine/context.ts";
+import { toContextForRunningNodes, queryNode, type Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import {
   planLegacyAccess,
   planAccessMigration,
-  findUnsettledReason,
+  findClusterUnsettledReason,
   findOnlineMigrationBlocker,
   type LegacyAccessConflict,
   type AccessMigrationInputs,
@@ -54,7 +54,7 @@ export async function getAccessMigrationSteps(
   if (change === null) return [];
   const activity = `starting cluster ${topology.name}: ${change}`;
   const effective = await runtime.getEffectiveAccess();
-  const runningCtx = toEffectiveContext(ctx, effective);
+  const runningCtx = toContextForRunningNodes(ctx, effective);
   const interrupted = await runtime.store.read(ACCESS_MIGRATION_RECORD);
   if (interrupted !== null && interrupted.to !== describeAccessSettings(topology))
     throw new UsageError(
@@ -156,8 +156,8 @@ function createLockoutError(
 async function waitUntilStable(ctx: Context): Promise<Snapshot> {
   let snapshot = await observeCluster(ctx);
   const isStable = async () =>
-    findUnsettledReason(ctx.topology, (snapshot = await observeCluster(ctx))) === null;
-  if (findUnsettledReason(ctx.topology, snapshot) !== null)
+    findClusterUnsettledReason(ctx.topology, (snapshot = await observeCluster(ctx))) === null;
+  if (findClusterUnsettledReason(ctx.topology, snapshot) !== null)
     await pollUntil(isStable, { timeoutMs: STABILIZE_TIMEOUT_MS, intervalMs: 500, clock: ctx.clock });
   return snapshot;
 }
@@ -175,7 +175,7 @@ async function describeAccessChange({ runtime }: Context): Promise<string | null
   // The state marker of an older version does not record `bind`.
   if (changes.some(({ name }) => name === "bind"))
     return `\`bind\` has changed in vedette.yaml; ${RESTART_REQUIRED_MESSAGE}`;
-  if (drift !== null || (await runtime.store.read(ROTATION_RECORD)) !== null) return drift;
+  if (drift !== null || (await runtime.store.read(PASSWORD_ROTATION_RECORD)) !== null) return drift;
   return needsAccessMigration(changes) ? "`security` has changed in vedette.yaml" : null;
 }
 
@@ -191,7 +191,7 @@ export async function shouldEndLegacyAccess(
   { runtime, clock, report }: Context,
   commit: boolean,
 ): Promise<boolean> {
-  const legacyAccess = await readLegacyAccessStatus(runtime.store);
+  const legacyAccess = await readOldPortsAndUsersKeptOpen(runtime.store);
   if (legacyAccess === null) return false;
   const shouldEnd = commit || legacyAccess.isClosing || isUnused(legacyAccess, clock.now());
   if (!shouldEnd)
@@ -201,6 +201,6 @@ export async function shouldEndLegacyAccess(
   return shouldEnd;
 }
 
-function isUnused({ clients, lastUsedAt }: LegacyAccessStatus, now: number): boolean {
+function isUnused({ clients, lastUsedAt }: OldPortsAndUsersKeptOpen, now: number): boolean {
   return clients.length === 0 && now - lastUsedAt >= LEGACY_ACCESS_IDLE_MS;
 }

@@ -3,7 +3,7 @@ import { listUnavailableNodes } from "../../../cluster/cluster-view.ts";
 import { disableLegacyAccess } from "./legacy-access-steps.ts";
 import { withLease, type Context } from "../../../engine/context.ts";
 import { LEGACY_ACCESS_RECORD } from "../../../state/legacy-access-record.ts";
-import { BackgroundTask } from "../../../engine/background-task.ts";
+import { NonOverlappingTaskRunner } from "../../../engine/background-task.ts";
 
 /**
  * Minimum time between attempts, in ms. Each attempt holds the repair lease, which a fast failover also
@@ -13,11 +13,11 @@ const RETRY_INTERVAL_MS = 10_000;
 
 /** Finishes disabling legacy access after `vedette up --commit` was interrupted. */
 export class LegacyAccessCloser {
-  private readonly task: BackgroundTask;
+  private readonly task: NonOverlappingTaskRunner;
   private lastAttempt = -Infinity;
 
   constructor(private readonly ctx: Context) {
-    this.task = new BackgroundTask((reason) =>
+    this.task = new NonOverlappingTaskRunner((reason) =>
       ctx.report(`could not finish disabling legacy access: ${reason}`),
     );
   }

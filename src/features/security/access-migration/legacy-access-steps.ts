@@ -4,11 +4,11 @@ import { DENY_SCRIPTING_RULE } from "../../../runtimes/temporary-overrides.ts";
 import { SCRIPTS_DISABLED_RECORD } from "../../../state/state-records.ts";
 import {
   toClosingLegacyAccess,
-  LEGACY_CLIENTS_RECORD,
+  LEGACY_ACCESS_CLIENTS_RECORD,
   LEGACY_ACCESS_RECORD,
 } from "../../../state/legacy-access-record.ts";
 import { listAllNodes, type ClusterNode, type NodeId } from "../../../config/topology.ts";
-import { withNode, type Context } from "../../../engine/context.ts";
+import { withNodeConnection, type Context } from "../../../engine/context.ts";
 import { applyProxyOverrides } from "../../../engine/actions/aux-service-steps.ts";
 import { persistNodeConfig, buildSetUserCommand } from "../../../engine/actions/node-settings.ts";
 
@@ -66,7 +66,7 @@ export async function disableLegacyAccess(ctx: Context, unreachable: readonly No
       next: "run `vedette up --commit` to try again",
     });
   await store.write(LEGACY_ACCESS_RECORD, null);
-  await store.write(LEGACY_CLIENTS_RECORD, null);
+  await store.write(LEGACY_ACCESS_CLIENTS_RECORD, null);
   ctx.report("legacy access disabled; clients must use the access settings in vedette.yaml");
 }
 
@@ -76,7 +76,7 @@ async function removeLegacyUsers(
   legacy: readonly string[][],
 ): Promise<void> {
   const users = await listDesiredAclUsers(ctx, node.kind);
-  await withNode(ctx, node, async (redis) => {
+  await withNodeConnection(ctx, node, async (redis) => {
     for (const [name = ""] of legacy) {
       const configured = users.find(([each]) => each === name);
       if (configured === undefined) await redis.call("ACL", "DELUSER", name);

@@ -6,7 +6,7 @@ import { createMemoryStore } from "../../../../test/support/memory-store.ts";
 import { pollUntil } from "../../../base/clock.ts";
 import { createContext } from "../../../engine/context.ts";
 import { LegacyAddressRewriter } from "./port-forwarders.ts";
-import { LEGACY_CLIENTS_RECORD } from "../../../state/legacy-access-record.ts";
+import { LEGACY_ACCESS_CLIENTS_RECORD } from "../../../state/legacy-access-record.ts";
 import type { Runtime } from "../../../runtimes/runtime.ts";
 import { NO_SECRETS } from "../../../runtimes/credentials.ts";
 import { parseTopology } from "../../../config/load-topology.ts";
@@ -71,7 +71,7 @@ it("records clients that connect between two observations, and rejects connectio
   const { snapshot } = buildDefaultCluster();
   const observe = () =>
     tracker.onSnapshot({ ...snapshot, legacyAccess: { ...legacyAccess, endpoints: [forwarder] } });
-  const readClients = async () => (await store.read(LEGACY_CLIENTS_RECORD))?.clients;
+  const readClients = async () => (await store.read(LEGACY_ACCESS_CLIENTS_RECORD))?.clients;
   const connectClient = async () => {
     const client = connect({ host: "127.0.0.1", port: forwarder.port });
     await once(client, "connect");

@@ -1,9 +1,9 @@
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import type { LegacyAccessStatus } from "../../../cluster/maintenance-status.ts";
+import type { OldPortsAndUsersKeptOpen } from "../../../cluster/maintenance-status.ts";
 import type { Context } from "../../../engine/context.ts";
 import { PortForwarders } from "./port-forwarders.ts";
 import { listLegacyUserClients } from "../old-password-clients.ts";
-import { LEGACY_CLIENTS_RECORD, needsTlsTranslation } from "../../../state/legacy-access-record.ts";
+import { LEGACY_ACCESS_CLIENTS_RECORD, needsTlsTranslation } from "../../../state/legacy-access-record.ts";
 
 /** Interval for listing the clients that authenticate as a legacy user, in ms. */
 const LEGACY_USERS_INTERVAL_MS = 30_000;
@@ -38,7 +38,7 @@ export class LegacyAccessTracker {
     if (legacyAccess) await this.recordClients(legacyAccess);
   }
 
-  private async recordClients(legacyAccess: LegacyAccessStatus): Promise<void> {
+  private async recordClients(legacyAccess: OldPortsAndUsersKeptOpen): Promise<void> {
     const { clock, runtime, topology } = this.ctx;
     if (clock.monotonic() - this.usersListedAt >= LEGACY_USERS_INTERVAL_MS) {
       this.usersListedAt = clock.monotonic();
@@ -57,6 +57,10 @@ export class LegacyAccessTracker {
     if (current === this.lastRecorded) return;
     // Write an empty list too, because its time shows when the last client was seen.
     this.lastRecorded = current;
-    await runtime.store.write(LEGACY_CLIENTS_RECORD, { clients, lastUsedAt: clock.now() }, { synced: false });
+    await runtime.store.write(
+      LEGACY_ACCESS_CLIENTS_RECORD,
+      { clients, lastUsedAt: clock.now() },
+      { synced: false },
+    );
   }
 }

@@ -1,9 +1,9 @@
 import { doesMentionNode, listConvergenceIssues } from "../../../cluster/convergence.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import type { LegacyEndpoint } from "../../../cluster/maintenance-status.ts";
+import type { ForwardedOldNodeAddress } from "../../../cluster/maintenance-status.ts";
 import type { LegacyAccess } from "../../../state/legacy-access-record.ts";
 import { listAuxServices } from "../../../config/aux-services.ts";
-import { describeExposure, hasAnonymousUser } from "../../../config/exposure.ts";
+import { describeNetworkExposure, hasAnonymousUser } from "../../../config/exposure.ts";
 import {
   listAllNodes,
   findNode,
@@ -61,7 +61,7 @@ function findClusterStateBlocker(running: Topology, snapshot: Snapshot): string 
     return "failover is paused, and restarting the Sentinels would cancel the pause";
   if (snapshot.externalMaster)
     return `${snapshot.externalMaster.host}:${snapshot.externalMaster.port} is being adopted`;
-  const problem = findUnsettledReason(running, snapshot);
+  const problem = findClusterUnsettledReason(running, snapshot);
   if (problem !== null) return problem;
   return snapshot.master?.node == null ? "the master is not a node of this cluster" : null;
 }
@@ -70,7 +70,7 @@ function findClusterStateBlocker(running: Topology, snapshot: Snapshot): string 
  * Returns the first reason why the cluster is not settled, or null. Ignores nodes that were stopped on
  * purpose, since they will start with the new settings.
  */
-export function findUnsettledReason(running: Topology, snapshot: Snapshot): string | null {
+export function findClusterUnsettledReason(running: Topology, snapshot: Snapshot): string | null {
   const members = [...snapshot.nodes, ...snapshot.sentinels];
   const stopped = members.filter(({ pid, shouldRun }) => pid === null && !shouldRun).map(({ node }) => node);
   return listConvergenceIssues(running, snapshot).find((line) => !doesMentionNode(line, stopped)) ?? null;
@@ -139,7 +139,7 @@ export function planLegacyAccess(
     since: now,
     forwarders,
     users: selectLegacyUsers(topology, inputs),
-    exposure: describeExposure(topology),
+    exposure: describeNetworkExposure(topology),
   };
   const bypass = explainCertificateBypass(topology, inputs, legacyAccess);
   return bypass === null
@@ -157,7 +157,7 @@ function explainCertificateBypass(
   inputs: AccessMigrationInputs,
   legacyAccess: LegacyAccess,
 ): string | null {
-  const skipsCertificate = ({ isPlaintext, tls }: LegacyEndpoint) =>
+  const skipsCertificate = ({ isPlaintext, tls }: ForwardedOldNodeAddress) =>
     isPlaintext || (tls !== undefined && tls.clients !== "required");
   const requiredBefore =
     inputs.tls?.clients === "required" && !inputs.previousLegacyAccess?.forwarders.some(skipsCertificate);
@@ -177,7 +177,7 @@ function explainCertificateBypass(
 function findTlsConflict(
   topology: Topology,
   currentTls: TlsSettings | null,
-  forwarders: readonly LegacyEndpoint[],
+  forwarders: readonly ForwardedOldNodeAddress[],
 ): LegacyAccessConflict | null {
   if ((currentTls === null) === (topology.security.tls === null)) return null;
   if (listAllNodes(topology).every(({ id }) => forwarders.some(({ node }) => node === id))) return null;
@@ -198,23 +198,23 @@ function findTlsConflict(
  * nodes switch to the desired TLS settings.
  */
 function adaptForwarderTls(
-  { isPlaintext, tls, ...address }: LegacyEndpoint,
+  { isPlaintext, tls, ...address }: ForwardedOldNodeAddress,
   currentTls: TlsSettings | null,
   desiredTls: TlsSettings | null,
-): LegacyEndpoint {
+): ForwardedOldNodeAddress {
   const clientTls = isPlaintext ? null : (tls ?? currentTls);
   if (clientTls === null) return { ...address, isPlaintext: desiredTls !== null };
   return { ...address, isPlaintext: false, ...(desiredTls === null && { tls: clientTls }) };
 }
 
 /** Lists the nodes' current addresses whose ports are unused in the new topology. */
-function listVacatedAddresses(topology: Topology, running: Topology): LegacyEndpoint[] {
+function listVacatedAddresses(topology: Topology, running: Topology): ForwardedOldNodeAddress[] {
   return listAllNodes(running)
     .map(({ id, host, port }) => ({ node: id, host, port, isPlaintext: false }))
     .filter((forwarder) => canForwardPort(topology, forwarder));
 }
 
-function canForwardPort(topology: Topology, { node, port }: LegacyEndpoint): boolean {
+function canForwardPort(topology: Topology, { node, port }: ForwardedOldNodeAddress): boolean {
   const members = [...listAllNodes(topology), ...listAuxServices(topology)];
   return findNode(topology, node) !== null && members.every((each) => each.port !== port);
 }

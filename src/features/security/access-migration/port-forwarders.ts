@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { connect as connectPlain, createServer, type Server, type Socket } from "node:net";
 import { Transform, type TransformCallback } from "node:stream";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
-import type { LegacyEndpoint } from "../../../cluster/maintenance-status.ts";
+import type { ForwardedOldNodeAddress } from "../../../cluster/maintenance-status.ts";
 import { describeError } from "../../../base/errors.ts";
 import { withCachedSecureContext } from "../../../redis/socket-connector.ts";
 import { needsTlsTranslation } from "../../../state/legacy-access-record.ts";
@@ -50,7 +50,7 @@ export class PortForwarders {
   ) {}
 
   /** Opens a forwarder for each of these legacy addresses and closes all others. */
-  async reconcile(routes: readonly LegacyEndpoint[]): Promise<void> {
+  async reconcile(routes: readonly ForwardedOldNodeAddress[]): Promise<void> {
     const desired = new Map(routes.map((route) => [`${route.host}:${route.port}`, route]));
     for (const [address, forwarder] of this.forwarders)
       if (!desired.has(address)) this.closeForwarder(address, forwarder);
@@ -73,7 +73,11 @@ export class PortForwarders {
     return all;
   }
 
-  private open(address: string, route: LegacyEndpoint, routes: readonly LegacyEndpoint[]): void {
+  private open(
+    address: string,
+    route: ForwardedOldNodeAddress,
+    routes: readonly ForwardedOldNodeAddress[],
+  ): void {
     const { node, host, port } = route;
     const { clock, report } = this.ctx;
     if (clock.monotonic() - (this.lastFailureAt.get(address) ?? -Infinity) < LISTEN_RETRY_INTERVAL_MS) return;
@@ -122,7 +126,11 @@ export class PortForwarders {
    * Connects a client to its node and pipes data both ways. If either side closes or fails, the other is
    * closed too.
    */
-  private forward(client: Socket, route: LegacyEndpoint, routes: readonly LegacyEndpoint[]): void {
+  private forward(
+    client: Socket,
+    route: ForwardedOldNodeAddress,
+    routes: readonly ForwardedOldNodeAddress[],
+  ): void {
     const { topology, access } = this.ctx;
     const node = findNode(topology, route.node);
     if (node === null) return void client.destroy();
@@ -154,7 +162,7 @@ export class PortForwarders {
  * longer does, the handler performs the node's former TLS handshake before forwarding.
  */
 function createConnectionHandler(
-  { node, tls }: LegacyEndpoint,
+  { node, tls }: ForwardedOldNodeAddress,
   forward: (client: Socket) => void,
 ): (client: Socket) => void {
   if (tls === undefined) return forward;
@@ -193,7 +201,7 @@ export class LegacyAddressRewriter extends Transform {
   private previousText = "";
   private readonly legacyPorts = new Map<string, string>();
 
-  constructor(topology: Topology, routes: readonly LegacyEndpoint[]) {
+  constructor(topology: Topology, routes: readonly ForwardedOldNodeAddress[]) {
     super();
     for (const { node, port } of routes.filter(needsTlsTranslation)) {
       const current = findNode(topology, node);

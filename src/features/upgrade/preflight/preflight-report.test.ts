@@ -4,7 +4,7 @@ import {
   buildPreflightReport,
   listPreflightWarnings,
   type Migration,
-  type ServerProfile,
+  type PreflightServerProfile,
 } from "./preflight-report.ts";
 import { parseEnabledAclUsers } from "./preflight-users.ts";
 
@@ -19,7 +19,7 @@ const SETTINGS = {
   timeout: "0",
 };
 
-function createServer(overrides: Partial<ServerProfile> = {}): ServerProfile {
+function createServer(overrides: Partial<PreflightServerProfile> = {}): PreflightServerProfile {
   return { product: "Redis", version: "7.0.15", settings: new Map(), modules: [], users: [], ...overrides };
 }
 
@@ -28,7 +28,11 @@ const withSettings = (changes: object = {}) =>
 const withUsers = (...lines: string[]) =>
   createServer({ users: parseEnabledAclUsers(lines.map((line) => `user ${line}`)) });
 
-function buildReport(source: ServerProfile, target: ServerProfile, overrides: Partial<Migration> = {}) {
+function buildReport(
+  source: PreflightServerProfile,
+  target: PreflightServerProfile,
+  overrides: Partial<Migration> = {},
+) {
   return buildPreflightReport({
     kind: "adopt",
     source,

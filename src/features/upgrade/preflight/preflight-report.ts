@@ -8,18 +8,18 @@ import {
 import { VedetteError } from "../../../base/errors.ts";
 import { compareSettings, type SettingDifference, type ServerSettings } from "./preflight-settings.ts";
 import {
-  compareUsers,
+  compareSourceAndTargetAclUsers,
   formatUserClients,
   type AclUser,
   type ConnectedClient,
-  type UserMigrationReport,
+  type AclUserMigrationCheck,
 } from "./preflight-users.ts";
 
 /**
  * The release, settings, modules and users of one side of a migration. A field is null if it could not be
  * read.
  */
-export interface ServerProfile extends Release {
+export interface PreflightServerProfile extends Release {
   settings: ServerSettings | null;
   modules: string[] | null;
   users: AclUser[] | null;
@@ -28,10 +28,10 @@ export interface ServerProfile extends Release {
 export interface Migration {
   kind: "adopt" | "upgrade";
   /** The current master. */
-  source: ServerProfile;
+  source: PreflightServerProfile;
   clients: ConnectedClient[];
   /** Each server that can become master. */
-  targets: readonly [ServerProfile, ...ServerProfile[]];
+  targets: readonly [PreflightServerProfile, ...PreflightServerProfile[]];
   /** The names given to `--accept`. */
   accepted: readonly string[];
   /** Adoption only: the source cannot show that it has applied every replicated write, which a rollback requires. */
@@ -54,7 +54,7 @@ export interface PreflightReport {
   rdbCompatible: boolean | null;
   /** The settings that differ, or null if the settings could not be compared. */
   settings: SettingDifference[] | null;
-  users: UserMigrationReport[] | null;
+  users: AclUserMigrationCheck[] | null;
   /** Whether a rollback is possible once the target has been master. */
   rollback: { possible: "yes" | "uncertain" | "no"; reason: string };
   blockers: PreflightBlocker[];
@@ -73,7 +73,8 @@ export function buildPreflightReport(migration: Migration): PreflightReport {
     allOrNull(targets.map((each) => each.users)),
   ];
   const settings = source.settings && targetSettings && compareSettings(source.settings, targetSettings);
-  const users = source.users && targetUsers && compareUsers(source.users, clients, targetUsers);
+  const users =
+    source.users && targetUsers && compareSourceAndTargetAclUsers(source.users, clients, targetUsers);
   const blockers = [
     findReleaseBlocker(kind, source, target),
     ...findModuleBlockers(source, targets),
@@ -125,7 +126,10 @@ function findReleaseBlocker(
   return null;
 }
 
-function findModuleBlockers(source: ServerProfile, targets: readonly ServerProfile[]): PreflightBlocker[] {
+function findModuleBlockers(
+  source: PreflightServerProfile,
+  targets: readonly PreflightServerProfile[],
+): PreflightBlocker[] {
   // Valkey lists its scripting engine as a module. It stores no data.
   const isMissing = (name: string) =>
     name !== "lua" && targets.some(({ modules }) => modules?.includes(name) === false);
@@ -150,7 +154,7 @@ function findSettingBlocker({ name, source, target, risk }: SettingDifference): 
  * without a connection, because its clients may connect only briefly. The `default` user exists on every
  * server, so it blocks only if it has clients.
  */
-function findUserBlocker(user: UserMigrationReport): PreflightBlocker | null {
+function findUserBlocker(user: AclUserMigrationCheck): PreflightBlocker | null {
   const { name, canAuthenticate, clients } = user;
   if (canAuthenticate || (name === "default" && clients.length === 0)) return null;
   return {
@@ -188,7 +192,7 @@ function assessRollback(
 
 /**
  * Returns the risks that the operator must confirm in addition to the migration itself, as clauses for
- * `createImpactPrompt`.
+ * `createImpactConfirmationPrompt`.
  */
 export function listPreflightWarnings({ rollback, users }: PreflightReport): string[] {
   const outlook = rollback.possible === "no" ? "is impossible" : "may be impossible";

@@ -10,7 +10,7 @@ export interface SettingDifference {
 }
 
 /** The settings that affect data or that an application can notice. None of them holds a secret. */
-export const COMPARED_SETTINGS: readonly string[] = [
+export const PREFLIGHT_COMPARED_SETTINGS: readonly string[] = [
   "maxmemory",
   "maxmemory-policy",
   "maxmemory-clients",
@@ -46,7 +46,7 @@ export function compareSettings(
   targets: readonly ServerSettings[],
 ): SettingDifference[] {
   const differences = new Map<string, SettingDifference>();
-  for (const name of COMPARED_SETTINGS)
+  for (const name of PREFLIGHT_COMPARED_SETTINGS)
     for (const target of targets) {
       const [before, after] = [source.get(name), target.get(name)];
       if (before === undefined || after === undefined || before === after) continue;

@@ -14,7 +14,7 @@ export interface ConnectedClient {
   name: string;
 }
 
-export interface UserMigrationReport {
+export interface AclUserMigrationCheck {
   name: string;
   /** Whether this user's clients can authenticate after the migration with their current credentials. */
   canAuthenticate: boolean;
@@ -38,11 +38,11 @@ const INTERNAL_USERS: readonly string[] = ACL_USERS.filter((user) => user !== "a
  *
  * @param targets the enabled users of each node that can become master
  */
-export function compareUsers(
+export function compareSourceAndTargetAclUsers(
   users: readonly AclUser[],
   clients: readonly ConnectedClient[],
   targets: readonly (readonly AclUser[])[],
-): UserMigrationReport[] {
+): AclUserMigrationCheck[] {
   const enabled = users.map(({ name }) => name);
   const isVedette = INTERNAL_USERS.every((name) => enabled.includes(name));
   // The connections of a user stay open when the user is disabled.
@@ -70,8 +70,8 @@ function acceptsCredentials(target: AclUser | undefined, source: AclUser | undef
   return source.hashes?.every((hash) => target.hashes?.includes(hash)) ?? false;
 }
 
-function groupClients(clients: readonly ConnectedClient[]): UserMigrationReport["clients"] {
-  const groups = new Map<string, UserMigrationReport["clients"][number]>();
+function groupClients(clients: readonly ConnectedClient[]): AclUserMigrationCheck["clients"] {
+  const groups = new Map<string, AclUserMigrationCheck["clients"][number]>();
   for (const { host, name } of clients) {
     const key = `${host} ${name}`;
     groups.set(key, { host, name, connections: (groups.get(key)?.connections ?? 0) + 1 });
@@ -82,7 +82,7 @@ function groupClients(clients: readonly ConnectedClient[]): UserMigrationReport[
 const MAX_LISTED_CLIENTS = 10;
 
 /** Formats a user's client connections, such as `2 from 10.0.0.7 (checkout), 1 from 10.0.0.8`. */
-export function formatUserClients({ clients }: UserMigrationReport): string {
+export function formatUserClients({ clients }: AclUserMigrationCheck): string {
   if (clients.length === 0) return "none connected";
   const listed = clients
     .slice(0, MAX_LISTED_CLIENTS)

@@ -8,13 +8,17 @@ import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { getServerInfo } from "../../../redis/info.ts";
 import { getMaxMemory, getDirectiveValue, type NodeId, type RedisNode } from "../../../config/topology.ts";
 import { PROXY_CLIENT_NAME } from "../../../config/settings/proxy-settings.ts";
-import { readErrorBaseline } from "../../../engine/actions/replication-errors.ts";
+import { readReplicationErrorBaseline } from "../../../engine/actions/replication-errors.ts";
 import { withScratchServer } from "../../backup/verification/scratch-server.ts";
-import { SLOW_QUERY_TIMEOUT_MS, withNode, type Context } from "../../../engine/context.ts";
+import { SLOW_QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../../engine/context.ts";
 import { parseClientList, parseKeyValueReply } from "../../../engine/parse-diagnostics.ts";
-import { getDatabaseCount, selectLoadSettings } from "../../backup/restore/load-settings.ts";
-import { buildPreflightReport, type PreflightReport, type ServerProfile } from "./preflight-report.ts";
-import { COMPARED_SETTINGS } from "./preflight-settings.ts";
+import { getDatabaseCount, selectDataLoadingSettings } from "../../backup/restore/load-settings.ts";
+import {
+  buildPreflightReport,
+  type PreflightReport,
+  type PreflightServerProfile,
+} from "./preflight-report.ts";
+import { PREFLIGHT_COMPARED_SETTINGS } from "./preflight-settings.ts";
 import { parseEnabledAclUsers, type ConnectedClient } from "./preflight-users.ts";
 
 const TARGET_START_TIMEOUT_MS = 30_000;
@@ -40,14 +44,14 @@ export async function preflightAdoption(
   });
   const running = snapshot.nodes.filter(({ state }) => state === "up");
   const [first, ...others] = await Promise.all(
-    running.map(({ node }) => withNode(ctx, node, inspectServer, SLOW_QUERY_TIMEOUT_MS)),
+    running.map(({ node }) => withNodeConnection(ctx, node, inspectServer, SLOW_QUERY_TIMEOUT_MS)),
   );
   if (first === undefined)
     throw createRefusalError(
       `inspecting ${ctx.topology.name}: no node is running`,
       "run `vedette up` to start the cluster",
     );
-  const baseline = await readErrorBaseline(redis);
+  const baseline = await readReplicationErrorBaseline(redis);
   const lacksErrorCounters = baseline === null || baseline.markerCalls === 0;
   const targets = [first, ...others] as const;
   return buildPreflightReport({ kind: "adopt", source, clients, targets, accepted, lacksErrorCounters });
@@ -62,7 +66,7 @@ export async function preflightUpgrade(
   to: Release,
   accepted: readonly string[],
 ): Promise<PreflightReport> {
-  const { source, clients } = await withNode(ctx, master, inspectSource, SLOW_QUERY_TIMEOUT_MS);
+  const { source, clients } = await withNodeConnection(ctx, master, inspectSource, SLOW_QUERY_TIMEOUT_MS);
   const { nodes } = ctx.topology.redis;
   // On failure, report the settings as unknown: this check must not block a rollback.
   const next = await inspectNextStart(ctx, nodes.find(({ id }) => id === master) ?? nodes[0]).catch(
@@ -77,14 +81,14 @@ export async function preflightUpgrade(
 }
 
 /** Starts the installed server without data or a port, to read the node's settings with that release's defaults. */
-async function inspectNextStart(ctx: Context, node: RedisNode): Promise<ServerProfile> {
+async function inspectNextStart(ctx: Context, node: RedisNode): Promise<PreflightServerProfile> {
   const dir = await mkdtemp(join(tmpdir(), "vedette-preflight-"));
   const options = {
     rdb: join(dir, "empty.rdb"),
     databases: getDatabaseCount(node),
     settings: [
-      ...selectLoadSettings(node.directives),
-      ...node.directives.filter(({ name }) => COMPARED_SETTINGS.includes(name)),
+      ...selectDataLoadingSettings(node.directives),
+      ...node.directives.filter(({ name }) => PREFLIGHT_COMPARED_SETTINGS.includes(name)),
     ],
     action: "reading the settings of the new server",
     signal: AbortSignal.timeout(TARGET_START_TIMEOUT_MS),
@@ -110,11 +114,11 @@ async function inspectNextStart(ctx: Context, node: RedisNode): Promise<ServerPr
 
 async function inspectSource(
   redis: RedisConnection,
-): Promise<{ source: ServerProfile; clients: ConnectedClient[] }> {
+): Promise<{ source: PreflightServerProfile; clients: ConnectedClient[] }> {
   return { source: await inspectServer(redis), clients: await listClients(redis) };
 }
 
-async function inspectServer(redis: RedisConnection): Promise<ServerProfile> {
+async function inspectServer(redis: RedisConnection): Promise<PreflightServerProfile> {
   const { product, version } = getServerInfo(await queryInfo(redis, "server"));
   const settings = parseKeyValueReply(await redis.call("CONFIG", "GET", "*"));
   // Hardened servers often disable MODULE; INFO lists the same modules.
@@ -123,7 +127,7 @@ async function inspectServer(redis: RedisConnection): Promise<ServerProfile> {
   return {
     product,
     version,
-    settings: new Map([...settings].filter(([name]) => COMPARED_SETTINGS.includes(name))),
+    settings: new Map([...settings].filter(([name]) => PREFLIGHT_COMPARED_SETTINGS.includes(name))),
     modules: [...modules].map(([, name = ""]) => name),
     users: parseEnabledAclUsers(users.map(String)),
   };

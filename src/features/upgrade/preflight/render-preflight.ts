@@ -1,6 +1,6 @@
 import { formatRdbVersion, PreflightRefusal, type PreflightReport } from "./preflight-report.ts";
 import type { SettingDifference } from "./preflight-settings.ts";
-import { formatUserClients, type UserMigrationReport } from "./preflight-users.ts";
+import { formatUserClients, type AclUserMigrationCheck } from "./preflight-users.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { printJson } from "../../../terminal/io.ts";
 import type { CliOptions } from "../../../terminal/options.ts";
@@ -32,7 +32,7 @@ function formatSetting({ name, source, target, risk }: SettingDifference): strin
   return `${name}: "${source}" → "${target}"${risk === null ? "" : ` (RISK: ${risk})`}`;
 }
 
-function formatUser(user: UserMigrationReport): string {
+function formatUser(user: AclUserMigrationCheck): string {
   return `${user.name}: ${user.canAuthenticate ? "kept" : "REJECTED by the target"}; clients: ${formatUserClients(user)}`;
 }
 

@@ -16,7 +16,7 @@ import { createPanelBuilder, PROMETHEUS_DATA_SOURCE } from "./panel-builders.ts"
 import { DASHBOARD_DEFINITIONS } from "./dashboard-catalog.ts";
 import type {
   DashboardDefinition,
-  NodeVariableOptions,
+  DashboardNodeVariableOptions,
   PanelDefinition,
   DashboardRow,
 } from "./dashboard-model.ts";
@@ -90,7 +90,7 @@ function createDashboardLinks(): DashboardLinkBuilder {
 }
 
 function createVariables(
-  nodeVariable: NodeVariableOptions | null,
+  nodeVariable: DashboardNodeVariableOptions | null,
 ): (DatasourceVariableBuilder | QueryVariableBuilder)[] {
   const source = new DatasourceVariableBuilder("datasource").label("Data source").type("prometheus");
   const cluster = createQueryVariable("cluster", "Cluster", "label_values(redis_up, cluster)");

@@ -45,7 +45,7 @@ export interface DashboardRow {
  * Configures a dashboard's `node` variable: the job whose instances it lists, and whether several can be
  * selected.
  */
-export interface NodeVariableOptions {
+export interface DashboardNodeVariableOptions {
   job: "redis" | "redis-sentinel";
   isMultiSelect: boolean;
 }
@@ -56,7 +56,7 @@ export interface DashboardDefinition {
   file: string;
   description: string;
   /** The dashboard's `node` variable, or null if the dashboard covers the entire cluster. */
-  nodeVariable: NodeVariableOptions | null;
+  nodeVariable: DashboardNodeVariableOptions | null;
   rows: readonly DashboardRow[];
 }
 

@@ -1,17 +1,17 @@
 import type { PanelValueMapping } from "./dashboard-model.ts";
 
 /** PromQL label matchers for the selected cluster, and for the selected node in it. */
-export const CLUSTER_MATCHER = 'cluster="$cluster"';
-export const NODE_MATCHERS = 'cluster="$cluster", instance=~"$node"';
+export const CLUSTER_PROMQL_MATCHER = 'cluster="$cluster"';
+export const NODE_PROMQL_MATCHERS = 'cluster="$cluster", instance=~"$node"';
 
-export const REDIS_SELECTOR = `{job="redis", ${CLUSTER_MATCHER}}`;
-export const REDIS_NODE_SELECTOR = `{job="redis", ${NODE_MATCHERS}}`;
-export const SENTINEL_SELECTOR = `{job="redis-sentinel", ${CLUSTER_MATCHER}}`;
-export const SUPERVISOR_SELECTOR = `{job="vedette", ${CLUSTER_MATCHER}}`;
+export const REDIS_PROMQL_SELECTOR = `{job="redis", ${CLUSTER_PROMQL_MATCHER}}`;
+export const REDIS_NODE_PROMQL_SELECTOR = `{job="redis", ${NODE_PROMQL_MATCHERS}}`;
+export const SENTINEL_PROMQL_SELECTOR = `{job="redis-sentinel", ${CLUSTER_PROMQL_MATCHER}}`;
+export const SUPERVISOR_PROMQL_SELECTOR = `{job="vedette", ${CLUSTER_PROMQL_MATCHER}}`;
 
 /** Restricts a PromQL expression to the node that is master at the time of each sample. */
-export function restrictToMaster(expr: string): string {
-  return `${expr} and on (cluster, instance) redis:is_master{${CLUSTER_MATCHER}} == 1`;
+export function restrictPromqlToMaster(expr: string): string {
+  return `${expr} and on (cluster, instance) redis:is_master{${CLUSTER_PROMQL_MATCHER}} == 1`;
 }
 
 /** Returns the PromQL for a counter's per-second rate over Grafana's `$__rate_interval`. */
@@ -23,7 +23,7 @@ export function buildRateExpr(metric: string, selector: string): string {
  * Adds a "none" row to a table query when it has no results but the source metric exists. An empty table
  * could otherwise also mean that no data was scraped.
  */
-export function withNoneRow(expr: string, label: string, sourceExpr: string): string {
+export function withPlaceholderRowIfEmpty(expr: string, label: string, sourceExpr: string): string {
   const none = `label_replace(max by (cluster) (${sourceExpr}) * 0, "${label}", "none", "", "")`;
   return `${expr} or (${none} unless on (cluster) ${expr})`;
 }
@@ -56,25 +56,25 @@ export function buildKeyCountExpr(metric: string, matchers: string): string {
   return `(${metric}{job="redis", ${matchers}} > 0 or ${metric}{job="redis", ${matchers}, db="db0"})`;
 }
 
-export const ROLE_MAPPING: PanelValueMapping = {
+export const ROLE_PANEL_MAPPING: PanelValueMapping = {
   "1": { text: "master", color: "green" },
   "0": { text: "replica", color: "blue" },
   "-1": { text: "down", color: "red" },
   "-2": { text: "unknown", color: "text" },
 };
 
-export const UP_DOWN_MAPPING: PanelValueMapping = {
+export const UP_DOWN_PANEL_MAPPING: PanelValueMapping = {
   "1": { text: "up", color: "green" },
   "0": { text: "down", color: "red" },
 };
 
-export const SAVE_STATUS_MAPPING: PanelValueMapping = {
+export const SAVE_STATUS_PANEL_MAPPING: PanelValueMapping = {
   "1": { text: "ok", color: "green" },
   "0": { text: "failing", color: "red" },
   "-1": { text: "off", color: "text" },
 };
 
-export const QUORUM_STATUS_MAPPING: PanelValueMapping = {
+export const QUORUM_STATUS_PANEL_MAPPING: PanelValueMapping = {
   "1": { text: "quorum ok", color: "green" },
   "0": { text: "no quorum", color: "red" },
 };

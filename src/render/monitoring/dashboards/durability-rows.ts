@@ -8,13 +8,13 @@ import {
 } from "./dashboard-model.ts";
 import {
   buildAofStatusExpr,
-  CLUSTER_MATCHER,
-  REDIS_SELECTOR,
-  NODE_MATCHERS,
-  REDIS_NODE_SELECTOR,
-  restrictToMaster,
-  SAVE_STATUS_MAPPING,
-  SUPERVISOR_SELECTOR,
+  CLUSTER_PROMQL_MATCHER,
+  REDIS_PROMQL_SELECTOR,
+  NODE_PROMQL_MATCHERS,
+  REDIS_NODE_PROMQL_SELECTOR,
+  restrictPromqlToMaster,
+  SAVE_STATUS_PANEL_MAPPING,
+  SUPERVISOR_PROMQL_SELECTOR,
 } from "./dashboard-queries.ts";
 
 /** Dashboard rows about data durability, for the entire cluster and for a single node. */
@@ -27,14 +27,14 @@ export const CLUSTER_REPLICATION_ROW: DashboardRow = {
       description:
         "How far each replica is behind the master. This data is lost if the master fails now. Growing lag means that the network or the replica's disk is too slow.",
       unit: "bytes",
-      queries: [createPanelQuery(`redis:replication_lag_bytes{${CLUSTER_MATCHER}}`, "{{replica}}")],
+      queries: [createPanelQuery(`redis:replication_lag_bytes{${CLUSTER_PROMQL_MATCHER}}`, "{{replica}}")],
     }),
     createTimeSeriesPanel({
       title: "Replication lag in seconds",
       description:
         "Time since each replica last acknowledged its offset, which it does every second. A higher value means that the replica is stalled: check its host.",
       unit: "s",
-      queries: [createPanelQuery(`redis:replication_lag_seconds{${CLUSTER_MATCHER}}`, "{{replica}}")],
+      queries: [createPanelQuery(`redis:replication_lag_seconds{${CLUSTER_PROMQL_MATCHER}}`, "{{replica}}")],
     }),
     createTimeSeriesPanel({
       title: "Replication backlog",
@@ -43,11 +43,11 @@ export const CLUSTER_REPLICATION_ROW: DashboardRow = {
       unit: "bytes",
       queries: [
         createPanelQuery(
-          restrictToMaster(`redis_replication_backlog_bytes${REDIS_SELECTOR}`),
+          restrictPromqlToMaster(`redis_replication_backlog_bytes${REDIS_PROMQL_SELECTOR}`),
           "{{instance}} size",
         ),
         createPanelQuery(
-          restrictToMaster(`redis_repl_backlog_history_bytes${REDIS_SELECTOR}`),
+          restrictPromqlToMaster(`redis_repl_backlog_history_bytes${REDIS_PROMQL_SELECTOR}`),
           "{{instance}} used",
         ),
       ],
@@ -58,11 +58,11 @@ export const CLUSTER_REPLICATION_ROW: DashboardRow = {
         "Full resyncs use memory, disk and network bandwidth. If they occur repeatedly, the backlog is too small. Partial resyncs are cheap.",
       queries: [
         createPanelQuery(
-          `increase(redis_replica_resyncs_full${REDIS_SELECTOR}[$__rate_interval])`,
+          `increase(redis_replica_resyncs_full${REDIS_PROMQL_SELECTOR}[$__rate_interval])`,
           "{{instance}} full",
         ),
         createPanelQuery(
-          `increase(redis_replica_partial_resync_accepted${REDIS_SELECTOR}[$__rate_interval])`,
+          `increase(redis_replica_partial_resync_accepted${REDIS_PROMQL_SELECTOR}[$__rate_interval])`,
           "{{instance}} partial",
         ),
       ],
@@ -73,26 +73,26 @@ export const CLUSTER_REPLICATION_ROW: DashboardRow = {
 export const CLUSTER_PERSISTENCE_ROW: DashboardRow = {
   title: "Persistence",
   panels: [
-    createSaveStatusPanel(REDIS_SELECTOR, 8, { rdb: "{{instance}} RDB", aof: "{{instance}} AOF" }),
-    ...createUnsavedDataPanels(REDIS_SELECTOR, 6, { age: "{{instance}}", changes: "{{instance}}" }),
+    createSaveStatusPanel(REDIS_PROMQL_SELECTOR, 8, { rdb: "{{instance}} RDB", aof: "{{instance}} AOF" }),
+    ...createUnsavedDataPanels(REDIS_PROMQL_SELECTOR, 6, { age: "{{instance}}", changes: "{{instance}}" }),
   ],
 };
 
 /** The age of the last successful backup in seconds, or -1 if there is none. */
 const BACKUP_AGE_EXPR =
-  `(time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds${SUPERVISOR_SELECTOR}))` +
-  ` or max by (cluster) (vedette_build_info${SUPERVISOR_SELECTOR}) * 0 - 1`;
+  `(time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds${SUPERVISOR_PROMQL_SELECTOR}))` +
+  ` or max by (cluster) (vedette_build_info${SUPERVISOR_PROMQL_SELECTOR}) * 0 - 1`;
 
 /**
  * Returns the PromQL for a histogram's mean. Unlike a quantile, it is exact even with very few master
  * changes.
  */
 const buildMeanExpr = (metric: string) =>
-  `sum by (cluster, phase) (${metric}_sum${SUPERVISOR_SELECTOR}) / (sum by (cluster, phase) (${metric}_count${SUPERVISOR_SELECTOR}) > 0)`;
+  `sum by (cluster, phase) (${metric}_sum${SUPERVISOR_PROMQL_SELECTOR}) / (sum by (cluster, phase) (${metric}_count${SUPERVISOR_PROMQL_SELECTOR}) > 0)`;
 
 const buildP95Expr = (metric: string) =>
-  `histogram_quantile(0.95, sum by (cluster, phase, le) (${metric}_bucket${SUPERVISOR_SELECTOR})` +
-  ` and on (cluster, phase) sum by (cluster, phase) (${metric}_count${SUPERVISOR_SELECTOR}) > 0)`;
+  `histogram_quantile(0.95, sum by (cluster, phase, le) (${metric}_bucket${SUPERVISOR_PROMQL_SELECTOR})` +
+  ` and on (cluster, phase) sum by (cluster, phase) (${metric}_count${SUPERVISOR_PROMQL_SELECTOR}) > 0)`;
 
 export const FAILOVERS_AND_BACKUPS_ROW: DashboardRow = {
   title: "Master changes and backups",
@@ -104,8 +104,14 @@ export const FAILOVERS_AND_BACKUPS_ROW: DashboardRow = {
       textMode: "value_and_name",
       height: 8,
       queries: [
-        createPanelQuery(`max by (cluster) (vedette_failovers_total${SUPERVISOR_SELECTOR})`, "failovers"),
-        createPanelQuery(`max by (cluster) (vedette_switchovers_total${SUPERVISOR_SELECTOR})`, "switchovers"),
+        createPanelQuery(
+          `max by (cluster) (vedette_failovers_total${SUPERVISOR_PROMQL_SELECTOR})`,
+          "failovers",
+        ),
+        createPanelQuery(
+          `max by (cluster) (vedette_switchovers_total${SUPERVISOR_PROMQL_SELECTOR})`,
+          "switchovers",
+        ),
       ],
     }),
     createTimeSeriesPanel({
@@ -146,16 +152,16 @@ export const FAILOVERS_AND_BACKUPS_ROW: DashboardRow = {
 export const NODE_PERSISTENCE_ROW: DashboardRow = {
   title: "Persistence",
   panels: [
-    createSaveStatusPanel(REDIS_NODE_SELECTOR, 6, { rdb: "RDB", aof: "append-only file" }),
+    createSaveStatusPanel(REDIS_NODE_PROMQL_SELECTOR, 6, { rdb: "RDB", aof: "append-only file" }),
     createTimeSeriesPanel({
       title: "Last fork",
       description:
         "Duration of the last fork for a save. Redis blocks during a fork, and clients time out above one second. Reduce the memory per node or disable transparent huge pages.",
       unit: "s",
       height: 6,
-      queries: [createPanelQuery(`redis_latest_fork_seconds${REDIS_NODE_SELECTOR}`, "fork")],
+      queries: [createPanelQuery(`redis_latest_fork_seconds${REDIS_NODE_PROMQL_SELECTOR}`, "fork")],
     }),
-    ...createUnsavedDataPanels(REDIS_NODE_SELECTOR, 8, { age: "age", changes: "changes" }),
+    ...createUnsavedDataPanels(REDIS_NODE_PROMQL_SELECTOR, 8, { age: "age", changes: "changes" }),
     createTimeSeriesPanel({
       title: "Append-only file",
       description:
@@ -164,11 +170,11 @@ export const NODE_PERSISTENCE_ROW: DashboardRow = {
       width: 8,
       queries: [
         createPanelQuery(
-          `redis_aof_current_size_bytes${REDIS_NODE_SELECTOR} or redis_aof_enabled${REDIS_NODE_SELECTOR} * 0`,
+          `redis_aof_current_size_bytes${REDIS_NODE_PROMQL_SELECTOR} or redis_aof_enabled${REDIS_NODE_PROMQL_SELECTOR} * 0`,
           "current",
         ),
         createPanelQuery(
-          `redis_aof_base_size_bytes${REDIS_NODE_SELECTOR} or redis_aof_enabled${REDIS_NODE_SELECTOR} * 0`,
+          `redis_aof_base_size_bytes${REDIS_NODE_PROMQL_SELECTOR} or redis_aof_enabled${REDIS_NODE_PROMQL_SELECTOR} * 0`,
           "after the last rewrite",
         ),
       ],
@@ -178,20 +184,20 @@ export const NODE_PERSISTENCE_ROW: DashboardRow = {
 
 /** Returns the PromQL for a metric that only replicas report, with 0 while the node is master. */
 const buildReplicaMetricExpr = (metric: string) =>
-  `max by (cluster, instance) (${metric}${REDIS_NODE_SELECTOR}) or max by (cluster, instance) (redis:is_master{${NODE_MATCHERS}} == 1) * 0`;
+  `max by (cluster, instance) (${metric}${REDIS_NODE_PROMQL_SELECTOR}) or max by (cluster, instance) (redis:is_master{${NODE_PROMQL_MATCHERS}} == 1) * 0`;
 
 /** The state of the replication link: 1 for up, 0 for down, and 2 while the node is master. */
 const LINK_STATE_EXPR =
-  `max by (cluster, instance) (redis_master_link_up${REDIS_NODE_SELECTOR})` +
-  ` or max by (cluster, instance) (redis:is_master{${NODE_MATCHERS}} == 1) + 1`;
+  `max by (cluster, instance) (redis_master_link_up${REDIS_NODE_PROMQL_SELECTOR})` +
+  ` or max by (cluster, instance) (redis:is_master{${NODE_PROMQL_MATCHERS}} == 1) + 1`;
 
 /**
  * The selected node's replication lag in bytes. The master reports it, with the node's name in the `replica`
  * label.
  */
 const NODE_LAG_EXPR =
-  `max by (cluster, replica) (redis:replication_lag_bytes{${CLUSTER_MATCHER}, replica=~"$node"})` +
-  ` or max by (cluster, replica) (label_replace(redis:is_master{${NODE_MATCHERS}} == 1, "replica", "$1", "instance", "(.+)")) * 0`;
+  `max by (cluster, replica) (redis:replication_lag_bytes{${CLUSTER_PROMQL_MATCHER}, replica=~"$node"})` +
+  ` or max by (cluster, replica) (label_replace(redis:is_master{${NODE_PROMQL_MATCHERS}} == 1, "replica", "$1", "instance", "(.+)")) * 0`;
 
 export const NODE_REPLICATION_ROW: DashboardRow = {
   title: "Replication",
@@ -229,7 +235,7 @@ export const NODE_REPLICATION_ROW: DashboardRow = {
       description:
         "Number of replicas that replicate from this node (0 on a replica). If the master has too few, run `vedette status`.",
       width: 8,
-      queries: [createPanelQuery(`redis_connected_slaves${REDIS_NODE_SELECTOR}`, "replicas")],
+      queries: [createPanelQuery(`redis_connected_slaves${REDIS_NODE_PROMQL_SELECTOR}`, "replicas")],
     }),
     createTimeSeriesPanel({
       title: "Replication stream",
@@ -238,7 +244,7 @@ export const NODE_REPLICATION_ROW: DashboardRow = {
       unit: "Bps",
       queries: [
         createPanelQuery(
-          `clamp_min(deriv(redis_master_repl_offset${REDIS_NODE_SELECTOR}[$__rate_interval]), 0)`,
+          `clamp_min(deriv(redis_master_repl_offset${REDIS_NODE_PROMQL_SELECTOR}[$__rate_interval]), 0)`,
           "stream",
         ),
       ],
@@ -249,8 +255,8 @@ export const NODE_REPLICATION_ROW: DashboardRow = {
         "This node's buffer of recent writes. A replica that missed no more than this can catch up without a full resync. Increase `repl-backlog-size` if full resyncs occur.",
       unit: "bytes",
       queries: [
-        createPanelQuery(`redis_replication_backlog_bytes${REDIS_NODE_SELECTOR}`, "size"),
-        createPanelQuery(`redis_repl_backlog_history_bytes${REDIS_NODE_SELECTOR}`, "used"),
+        createPanelQuery(`redis_replication_backlog_bytes${REDIS_NODE_PROMQL_SELECTOR}`, "size"),
+        createPanelQuery(`redis_repl_backlog_history_bytes${REDIS_NODE_PROMQL_SELECTOR}`, "used"),
       ],
     }),
   ],
@@ -266,7 +272,7 @@ function createSaveStatusPanel(
     title: "Save status",
     description:
       "Whether the last write to disk succeeded. If it is failing, a restart would lose recent writes. Check for a full disk, then run `vedette logs NODE`.",
-    mapping: SAVE_STATUS_MAPPING,
+    mapping: SAVE_STATUS_PANEL_MAPPING,
     width: 12,
     height,
     queries: [

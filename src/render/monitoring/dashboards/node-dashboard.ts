@@ -11,10 +11,10 @@ import {
 } from "./dashboard-model.ts";
 import {
   buildKeyCountExpr,
-  NODE_MATCHERS,
-  REDIS_NODE_SELECTOR,
+  NODE_PROMQL_MATCHERS,
+  REDIS_NODE_PROMQL_SELECTOR,
   buildRateExpr,
-  ROLE_MAPPING,
+  ROLE_PANEL_MAPPING,
   buildRoleExpr,
 } from "./dashboard-queries.ts";
 
@@ -28,9 +28,9 @@ const STATE_ROW: DashboardRow = {
       title: "Role",
       description:
         "The role that the node currently reports. If it is down, run `vedette status`, then `vedette logs NODE`.",
-      mapping: ROLE_MAPPING,
+      mapping: ROLE_PANEL_MAPPING,
       width: 5,
-      queries: [createPanelQuery(buildRoleExpr(NODE_MATCHERS), "{{instance}}")],
+      queries: [createPanelQuery(buildRoleExpr(NODE_PROMQL_MATCHERS), "{{instance}}")],
     }),
     createStatPanel({
       title: "Uptime",
@@ -38,20 +38,20 @@ const STATE_ROW: DashboardRow = {
         "An unexpectedly low value indicates a crash. Run `vedette history` to see when and how the process exited.",
       unit: "s",
       width: 5,
-      queries: [createPanelQuery(`redis_uptime_in_seconds${REDIS_NODE_SELECTOR}`, "{{instance}}")],
+      queries: [createPanelQuery(`redis_uptime_in_seconds${REDIS_NODE_PROMQL_SELECTOR}`, "{{instance}}")],
     }),
     createStatPanel({
       title: "Version",
       description:
         "The Redis version. All nodes in a cluster should run the same version. Replicas are upgraded first.",
       textMode: "name",
-      queries: [createPanelQuery(`redis_instance_info${REDIS_NODE_SELECTOR}`, "{{redis_version}}")],
+      queries: [createPanelQuery(`redis_instance_info${REDIS_NODE_PROMQL_SELECTOR}`, "{{redis_version}}")],
     }),
     createUsageGauge({
       title: "Memory usage (% of maxmemory)",
       description:
         "At 100%, Redis evicts keys or rejects writes, so increase `maxmemory` before that. There is no value if no limit is set.",
-      queries: [createPanelQuery(`redis:memory_used:ratio{${NODE_MATCHERS}}`, "{{instance}}")],
+      queries: [createPanelQuery(`redis:memory_used:ratio{${NODE_PROMQL_MATCHERS}}`, "{{instance}}")],
     }),
     createUsageGauge({
       title: "Clients (% of maxclients)",
@@ -59,7 +59,7 @@ const STATE_ROW: DashboardRow = {
         "At 100%, Redis rejects new connections, including those from Sentinels. Use `CLIENT LIST` to find connection leaks.",
       queries: [
         createPanelQuery(
-          `max by (cluster, instance) (redis_connected_clients${REDIS_NODE_SELECTOR}) / ${buildMaxClientsExpr(', cluster="$cluster"')}`,
+          `max by (cluster, instance) (redis_connected_clients${REDIS_NODE_PROMQL_SELECTOR}) / ${buildMaxClientsExpr(', cluster="$cluster"')}`,
           "{{instance}}",
         ),
       ],
@@ -68,9 +68,9 @@ const STATE_ROW: DashboardRow = {
       title: "Role over time",
       description:
         "Whether the node was master, replica or down. Run `vedette history` to investigate unexpected changes.",
-      mapping: ROLE_MAPPING,
+      mapping: ROLE_PANEL_MAPPING,
       height: 4,
-      queries: [createPanelQuery(buildRoleExpr(NODE_MATCHERS), "{{instance}}")],
+      queries: [createPanelQuery(buildRoleExpr(NODE_PROMQL_MATCHERS), "{{instance}}")],
     }),
   ],
 };
@@ -85,7 +85,7 @@ const COMMANDS_ROW: DashboardRow = {
       unit: "ops",
       queries: [
         createPanelQuery(
-          `topk(10, ${buildRateExpr("redis_commands_total", REDIS_NODE_SELECTOR)})`,
+          `topk(10, ${buildRateExpr("redis_commands_total", REDIS_NODE_PROMQL_SELECTOR)})`,
           "{{cmd}}",
         ),
       ],
@@ -97,7 +97,7 @@ const COMMANDS_ROW: DashboardRow = {
       unit: "s",
       queries: [
         createPanelQuery(
-          `topk(10, ${buildRateExpr("redis_commands_duration_seconds_total", REDIS_NODE_SELECTOR)} / (${buildRateExpr("redis_commands_total", REDIS_NODE_SELECTOR)} > 0))`,
+          `topk(10, ${buildRateExpr("redis_commands_duration_seconds_total", REDIS_NODE_PROMQL_SELECTOR)} / (${buildRateExpr("redis_commands_total", REDIS_NODE_PROMQL_SELECTOR)} > 0))`,
           "{{cmd}}",
         ),
       ],
@@ -109,8 +109,8 @@ const COMMANDS_ROW: DashboardRow = {
       unit: "percentunit",
       width: 8,
       queries: [
-        createPanelQuery(buildRateExpr("redis_cpu_user_seconds_total", REDIS_NODE_SELECTOR), "user"),
-        createPanelQuery(buildRateExpr("redis_cpu_sys_seconds_total", REDIS_NODE_SELECTOR), "system"),
+        createPanelQuery(buildRateExpr("redis_cpu_user_seconds_total", REDIS_NODE_PROMQL_SELECTOR), "user"),
+        createPanelQuery(buildRateExpr("redis_cpu_sys_seconds_total", REDIS_NODE_PROMQL_SELECTOR), "system"),
       ],
     }),
     createTimeSeriesPanel({
@@ -130,7 +130,7 @@ const COMMANDS_ROW: DashboardRow = {
       description:
         "The slow log keeps the last `slowlog-max-len` commands. When it is full, the oldest entries are dropped.",
       width: 8,
-      queries: [createPanelQuery(`redis_slowlog_length${REDIS_NODE_SELECTOR}`, "entries")],
+      queries: [createPanelQuery(`redis_slowlog_length${REDIS_NODE_PROMQL_SELECTOR}`, "entries")],
     }),
   ],
 };
@@ -144,9 +144,9 @@ const USAGE_ROW: DashboardRow = {
         "Memory used by Redis, resident memory (RSS), and the limit. RSS far above used memory indicates fragmentation or a recent peak.",
       unit: "bytes",
       queries: [
-        createPanelQuery(`redis_memory_used_bytes${REDIS_NODE_SELECTOR}`, "used"),
-        createPanelQuery(`redis_memory_used_rss_bytes${REDIS_NODE_SELECTOR}`, "resident"),
-        createPanelQuery(`redis_memory_max_bytes${REDIS_NODE_SELECTOR}`, "maxmemory"),
+        createPanelQuery(`redis_memory_used_bytes${REDIS_NODE_PROMQL_SELECTOR}`, "used"),
+        createPanelQuery(`redis_memory_used_rss_bytes${REDIS_NODE_PROMQL_SELECTOR}`, "resident"),
+        createPanelQuery(`redis_memory_max_bytes${REDIS_NODE_PROMQL_SELECTOR}`, "maxmemory"),
       ],
     }),
     createTimeSeriesPanel({
@@ -154,7 +154,7 @@ const USAGE_ROW: DashboardRow = {
       description:
         "Resident memory divided by used memory. If it is above 1.5 with a large dataset, enable `activedefrag`. Below 1, the host is swapping, which is much worse.",
       unit: "none",
-      queries: [createPanelQuery(`redis_mem_fragmentation_ratio${REDIS_NODE_SELECTOR}`, "ratio")],
+      queries: [createPanelQuery(`redis_mem_fragmentation_ratio${REDIS_NODE_PROMQL_SELECTOR}`, "ratio")],
     }),
     createTimeSeriesPanel({
       title: "Clients",
@@ -162,10 +162,10 @@ const USAGE_ROW: DashboardRow = {
         "Blocked clients are waiting in commands such as BLPOP, which is normal. Connections are rejected when `maxclients` is reached.",
       width: 8,
       queries: [
-        createPanelQuery(`redis_connected_clients${REDIS_NODE_SELECTOR}`, "connected"),
-        createPanelQuery(`redis_blocked_clients${REDIS_NODE_SELECTOR}`, "blocked"),
+        createPanelQuery(`redis_connected_clients${REDIS_NODE_PROMQL_SELECTOR}`, "connected"),
+        createPanelQuery(`redis_blocked_clients${REDIS_NODE_PROMQL_SELECTOR}`, "blocked"),
         createPanelQuery(
-          `increase(redis_rejected_connections_total${REDIS_NODE_SELECTOR}[$__rate_interval])`,
+          `increase(redis_rejected_connections_total${REDIS_NODE_PROMQL_SELECTOR}[$__rate_interval])`,
           "rejected",
         ),
       ],
@@ -177,8 +177,8 @@ const USAGE_ROW: DashboardRow = {
       unit: "Bps",
       width: 8,
       queries: [
-        createPanelQuery(buildRateExpr("redis_net_input_bytes_total", REDIS_NODE_SELECTOR), "in"),
-        createPanelQuery(buildRateExpr("redis_net_output_bytes_total", REDIS_NODE_SELECTOR), "out"),
+        createPanelQuery(buildRateExpr("redis_net_input_bytes_total", REDIS_NODE_PROMQL_SELECTOR), "in"),
+        createPanelQuery(buildRateExpr("redis_net_output_bytes_total", REDIS_NODE_PROMQL_SELECTOR), "out"),
       ],
     }),
     createTimeSeriesPanel({
@@ -188,8 +188,8 @@ const USAGE_ROW: DashboardRow = {
       unit: "ops",
       width: 8,
       queries: [
-        createPanelQuery(buildRateExpr("redis_keyspace_hits_total", REDIS_NODE_SELECTOR), "hits"),
-        createPanelQuery(buildRateExpr("redis_keyspace_misses_total", REDIS_NODE_SELECTOR), "misses"),
+        createPanelQuery(buildRateExpr("redis_keyspace_hits_total", REDIS_NODE_PROMQL_SELECTOR), "hits"),
+        createPanelQuery(buildRateExpr("redis_keyspace_misses_total", REDIS_NODE_PROMQL_SELECTOR), "misses"),
       ],
     }),
     createTimeSeriesPanel({
@@ -197,8 +197,11 @@ const USAGE_ROW: DashboardRow = {
       description:
         "Keys per database, and how many of them have a TTL. If a replica differs from its master for a long time, it is not replicating.",
       queries: [
-        createPanelQuery(buildKeyCountExpr("redis_db_keys", NODE_MATCHERS), "{{db}}"),
-        createPanelQuery(buildKeyCountExpr("redis_db_keys_expiring", NODE_MATCHERS), "{{db}} with a TTL"),
+        createPanelQuery(buildKeyCountExpr("redis_db_keys", NODE_PROMQL_MATCHERS), "{{db}}"),
+        createPanelQuery(
+          buildKeyCountExpr("redis_db_keys_expiring", NODE_PROMQL_MATCHERS),
+          "{{db}} with a TTL",
+        ),
       ],
     }),
     createTimeSeriesPanel({
@@ -207,8 +210,8 @@ const USAGE_ROW: DashboardRow = {
         "Evictions are normal in a cache. In a data store, they mean data loss: increase `maxmemory`.",
       unit: "ops",
       queries: [
-        createPanelQuery(buildRateExpr("redis_evicted_keys_total", REDIS_NODE_SELECTOR), "evicted"),
-        createPanelQuery(buildRateExpr("redis_expired_keys_total", REDIS_NODE_SELECTOR), "expired"),
+        createPanelQuery(buildRateExpr("redis_evicted_keys_total", REDIS_NODE_PROMQL_SELECTOR), "evicted"),
+        createPanelQuery(buildRateExpr("redis_expired_keys_total", REDIS_NODE_PROMQL_SELECTOR), "expired"),
       ],
     }),
   ],

@@ -13,20 +13,20 @@ import {
   type DashboardRow,
 } from "./dashboard-model.ts";
 import {
-  QUORUM_STATUS_MAPPING,
-  CLUSTER_MATCHER,
-  REDIS_SELECTOR,
+  QUORUM_STATUS_PANEL_MAPPING,
+  CLUSTER_PROMQL_MATCHER,
+  REDIS_PROMQL_SELECTOR,
   buildKeyCountExpr,
-  restrictToMaster,
-  withNoneRow,
+  restrictPromqlToMaster,
+  withPlaceholderRowIfEmpty,
   buildRateExpr,
-  ROLE_MAPPING,
+  ROLE_PANEL_MAPPING,
   buildRoleExpr,
-  SENTINEL_SELECTOR,
-  SUPERVISOR_SELECTOR,
+  SENTINEL_PROMQL_SELECTOR,
+  SUPERVISOR_PROMQL_SELECTOR,
 } from "./dashboard-queries.ts";
 
-const FIRING_ALERTS_EXPR = `ALERTS{alertstate="firing", ${CLUSTER_MATCHER}}`;
+const FIRING_ALERTS_EXPR = `ALERTS{alertstate="firing", ${CLUSTER_PROMQL_MATCHER}}`;
 
 const STATE_ROW: DashboardRow = {
   title: "State",
@@ -37,7 +37,7 @@ const STATE_ROW: DashboardRow = {
         "The node that reports itself as master. No master, or two masters for longer than one scrape interval, is an incident: run `vedette status`.",
       textMode: "name",
       width: 6,
-      queries: [createPanelQuery(`redis:is_master{${CLUSTER_MATCHER}} == 1`, "{{instance}}")],
+      queries: [createPanelQuery(`redis:is_master{${CLUSTER_PROMQL_MATCHER}} == 1`, "{{instance}}")],
     }),
     createStatPanel({
       title: "Nodes up",
@@ -46,8 +46,11 @@ const STATE_ROW: DashboardRow = {
       textMode: "value_and_name",
       width: 5,
       queries: [
-        createPanelQuery(`sum by (cluster) (redis_up${REDIS_SELECTOR} or up${REDIS_SELECTOR} * 0)`, "up"),
-        createPanelQuery(`count by (cluster) (up${REDIS_SELECTOR})`, "total"),
+        createPanelQuery(
+          `sum by (cluster) (redis_up${REDIS_PROMQL_SELECTOR} or up${REDIS_PROMQL_SELECTOR} * 0)`,
+          "up",
+        ),
+        createPanelQuery(`count by (cluster) (up${REDIS_PROMQL_SELECTOR})`, "total"),
       ],
     }),
     createStatPanel({
@@ -60,7 +63,7 @@ const STATE_ROW: DashboardRow = {
       ],
       queries: [
         createPanelQuery(
-          `max by (cluster) (${restrictToMaster(`redis_connected_slaves${REDIS_SELECTOR}`)})`,
+          `max by (cluster) (${restrictPromqlToMaster(`redis_connected_slaves${REDIS_PROMQL_SELECTOR}`)})`,
           "replicas",
         ),
       ],
@@ -69,10 +72,10 @@ const STATE_ROW: DashboardRow = {
       title: "Sentinel quorum",
       description:
         "Whether enough Sentinels are reachable to authorize a failover. If not, a failed master is not replaced. Run `vedette up` to restart the Sentinels.",
-      mapping: QUORUM_STATUS_MAPPING,
+      mapping: QUORUM_STATUS_PANEL_MAPPING,
       queries: [
         createPanelQuery(
-          `max by (cluster) (min without (message) (redis_sentinel_master_ckquorum_status${SENTINEL_SELECTOR}))`,
+          `max by (cluster) (min without (message) (redis_sentinel_master_ckquorum_status${SENTINEL_PROMQL_SELECTOR}))`,
           "quorum",
         ),
       ],
@@ -87,7 +90,7 @@ const STATE_ROW: DashboardRow = {
       ],
       queries: [
         createPanelQuery(
-          `count by (cluster) (${FIRING_ALERTS_EXPR}) or max by (cluster) (up{${CLUSTER_MATCHER}}) * 0`,
+          `count by (cluster) (${FIRING_ALERTS_EXPR}) or max by (cluster) (up{${CLUSTER_PROMQL_MATCHER}}) * 0`,
           "firing",
         ),
       ],
@@ -98,22 +101,28 @@ const STATE_ROW: DashboardRow = {
         "Paused means that an operator has paused automatic failover, so a failed master is not replaced. Run `vedette resume` to enable it again.",
       width: 3,
       mapping: { "0": { text: "ready", color: "green" }, "1": { text: "paused", color: "orange" } },
-      queries: [createPanelQuery(`max by (cluster) (vedette_paused${SUPERVISOR_SELECTOR})`, "failover")],
+      queries: [
+        createPanelQuery(`max by (cluster) (vedette_paused${SUPERVISOR_PROMQL_SELECTOR})`, "failover"),
+      ],
     }),
     createStateTimelinePanel({
       title: "Node roles",
       description:
         "The role of each node over time. A node's name does not indicate its current role. Two masters (green) at once, or none, is an incident: run `vedette history`.",
-      mapping: ROLE_MAPPING,
+      mapping: ROLE_PANEL_MAPPING,
       height: 7,
-      queries: [createPanelQuery(buildRoleExpr(CLUSTER_MATCHER), "{{instance}}")],
+      queries: [createPanelQuery(buildRoleExpr(CLUSTER_PROMQL_MATCHER), "{{instance}}")],
     }),
     createTablePanel({
       title: "Firing alerts",
       description:
         "The Prometheus alerts that are currently firing. See docs/monitoring.md for what to do about each one.",
       columns: { severity: "severity", alertname: "alert", instance: "node", replica: "replica" },
-      queries: [createPanelQuery(withNoneRow(FIRING_ALERTS_EXPR, "alertname", `up{${CLUSTER_MATCHER}}`))],
+      queries: [
+        createPanelQuery(
+          withPlaceholderRowIfEmpty(FIRING_ALERTS_EXPR, "alertname", `up{${CLUSTER_PROMQL_MATCHER}}`),
+        ),
+      ],
     }),
     createTablePanel({
       title: "Findings",
@@ -122,10 +131,10 @@ const STATE_ROW: DashboardRow = {
       columns: { severity: "severity", code: "finding", node: "node" },
       queries: [
         createPanelQuery(
-          withNoneRow(
-            `vedette_findings${SUPERVISOR_SELECTOR} > 0`,
+          withPlaceholderRowIfEmpty(
+            `vedette_findings${SUPERVISOR_PROMQL_SELECTOR} > 0`,
             "code",
-            `vedette_build_info${SUPERVISOR_SELECTOR}`,
+            `vedette_build_info${SUPERVISOR_PROMQL_SELECTOR}`,
           ),
         ),
       ],
@@ -141,14 +150,16 @@ const TRAFFIC_ROW: DashboardRow = {
       description:
         "Commands per second, excluding those that the master propagates to replicas. A sudden drop indicates that clients cannot reach the master.",
       unit: "ops",
-      queries: [createPanelQuery(`cluster:redis_client_commands:rate1m{${CLUSTER_MATCHER}}`, "all nodes")],
+      queries: [
+        createPanelQuery(`cluster:redis_client_commands:rate1m{${CLUSTER_PROMQL_MATCHER}}`, "all nodes"),
+      ],
     }),
     createTimeSeriesPanel({
       title: "Client commands per node",
       description:
         "Only the master receives writes. If all reads also go to one node, it may be overloaded while the others are idle.",
       unit: "ops",
-      queries: [createPanelQuery(`redis:client_commands:rate1m{${CLUSTER_MATCHER}}`, "{{instance}}")],
+      queries: [createPanelQuery(`redis:client_commands:rate1m{${CLUSTER_PROMQL_MATCHER}}`, "{{instance}}")],
     }),
     createTimeSeriesPanel({
       title: "Hit rate",
@@ -158,7 +169,7 @@ const TRAFFIC_ROW: DashboardRow = {
       max: 1,
       width: 8,
       queries: [
-        createPanelQuery(`cluster:redis_keyspace_hits:ratio_rate5m{${CLUSTER_MATCHER}}`, "all nodes"),
+        createPanelQuery(`cluster:redis_keyspace_hits:ratio_rate5m{${CLUSTER_PROMQL_MATCHER}}`, "all nodes"),
       ],
     }),
     createTimeSeriesPanel({
@@ -168,7 +179,7 @@ const TRAFFIC_ROW: DashboardRow = {
       unit: "Bps",
       width: 8,
       queries: [
-        createPanelQuery(buildRateExpr("redis_net_input_bytes_total", REDIS_SELECTOR), "{{instance}}"),
+        createPanelQuery(buildRateExpr("redis_net_input_bytes_total", REDIS_PROMQL_SELECTOR), "{{instance}}"),
       ],
     }),
     createTimeSeriesPanel({
@@ -178,14 +189,17 @@ const TRAFFIC_ROW: DashboardRow = {
       unit: "Bps",
       width: 8,
       queries: [
-        createPanelQuery(buildRateExpr("redis_net_output_bytes_total", REDIS_SELECTOR), "{{instance}}"),
+        createPanelQuery(
+          buildRateExpr("redis_net_output_bytes_total", REDIS_PROMQL_SELECTOR),
+          "{{instance}}",
+        ),
       ],
     }),
     createTimeSeriesPanel({
       title: "Connected clients",
       description:
         "Includes connections from Sentinels. Steady growth indicates a connection pool leak: use `CLIENT LIST` to find the client.",
-      queries: [createPanelQuery(`redis_connected_clients${REDIS_SELECTOR}`, "{{instance}}")],
+      queries: [createPanelQuery(`redis_connected_clients${REDIS_PROMQL_SELECTOR}`, "{{instance}}")],
     }),
     createTimeSeriesPanel({
       title: "Evicted and expired keys",
@@ -193,8 +207,14 @@ const TRAFFIC_ROW: DashboardRow = {
         "Evictions are normal in a cache. In a data store, they mean data loss: increase `maxmemory`.",
       unit: "ops",
       queries: [
-        createPanelQuery(buildRateExpr("redis_evicted_keys_total", REDIS_SELECTOR), "{{instance}} evicted"),
-        createPanelQuery(buildRateExpr("redis_expired_keys_total", REDIS_SELECTOR), "{{instance}} expired"),
+        createPanelQuery(
+          buildRateExpr("redis_evicted_keys_total", REDIS_PROMQL_SELECTOR),
+          "{{instance}} evicted",
+        ),
+        createPanelQuery(
+          buildRateExpr("redis_expired_keys_total", REDIS_PROMQL_SELECTOR),
+          "{{instance}} expired",
+        ),
       ],
     }),
   ],
@@ -209,7 +229,7 @@ const MEMORY_ROW: DashboardRow = {
         "Memory used for data and buffers. If a replica uses much more than the master, its clients are reading replies too slowly.",
       unit: "bytes",
       width: 8,
-      queries: [createPanelQuery(`redis_memory_used_bytes${REDIS_SELECTOR}`, "{{instance}}")],
+      queries: [createPanelQuery(`redis_memory_used_bytes${REDIS_PROMQL_SELECTOR}`, "{{instance}}")],
     }),
     createTimeSeriesPanel({
       title: "Memory usage (% of maxmemory)",
@@ -218,7 +238,7 @@ const MEMORY_ROW: DashboardRow = {
       unit: "percentunit",
       max: 1,
       width: 8,
-      queries: [createPanelQuery(`redis:memory_used:ratio{${CLUSTER_MATCHER}}`, "{{instance}}")],
+      queries: [createPanelQuery(`redis:memory_used:ratio{${CLUSTER_PROMQL_MATCHER}}`, "{{instance}}")],
     }),
     createTimeSeriesPanel({
       title: "Keys per database",
@@ -226,9 +246,12 @@ const MEMORY_ROW: DashboardRow = {
         "Keys on the master, and how many of them have a TTL. A drop to zero indicates a FLUSHALL or a master that started without data.",
       width: 8,
       queries: [
-        createPanelQuery(restrictToMaster(buildKeyCountExpr("redis_db_keys", CLUSTER_MATCHER)), "{{db}}"),
         createPanelQuery(
-          restrictToMaster(buildKeyCountExpr("redis_db_keys_expiring", CLUSTER_MATCHER)),
+          restrictPromqlToMaster(buildKeyCountExpr("redis_db_keys", CLUSTER_PROMQL_MATCHER)),
+          "{{db}}",
+        ),
+        createPanelQuery(
+          restrictPromqlToMaster(buildKeyCountExpr("redis_db_keys_expiring", CLUSTER_PROMQL_MATCHER)),
           "{{db}} with a TTL",
         ),
       ],

@@ -8,16 +8,16 @@ import {
   type DashboardRow,
 } from "./dashboard-model.ts";
 import {
-  QUORUM_STATUS_MAPPING,
-  CLUSTER_MATCHER,
-  NODE_MATCHERS,
+  QUORUM_STATUS_PANEL_MAPPING,
+  CLUSTER_PROMQL_MATCHER,
+  NODE_PROMQL_MATCHERS,
   buildRateExpr,
-  SENTINEL_SELECTOR as ALL,
-  SUPERVISOR_SELECTOR,
-  UP_DOWN_MAPPING,
+  SENTINEL_PROMQL_SELECTOR as ALL,
+  SUPERVISOR_PROMQL_SELECTOR,
+  UP_DOWN_PANEL_MAPPING,
 } from "./dashboard-queries.ts";
 
-const SELECTED_SENTINELS = `{job="redis-sentinel", ${NODE_MATCHERS}}`;
+const SELECTED_SENTINELS = `{job="redis-sentinel", ${NODE_PROMQL_MATCHERS}}`;
 
 const AGREEMENT_ROW: DashboardRow = {
   title: "Agreement",
@@ -28,7 +28,7 @@ const AGREEMENT_ROW: DashboardRow = {
         "The node that a majority of the Sentinels report as master, and that clients are directed to. If there is none, run `vedette sentinel-status`.",
       textMode: "name",
       width: 6,
-      queries: [createPanelQuery(`vedette_master${SUPERVISOR_SELECTOR}`, "{{node}}")],
+      queries: [createPanelQuery(`vedette_master${SUPERVISOR_PROMQL_SELECTOR}`, "{{node}}")],
     }),
     createStatPanel({
       title: "Reported masters",
@@ -55,11 +55,11 @@ const AGREEMENT_ROW: DashboardRow = {
       width: 7,
       queries: [
         createPanelQuery(
-          `max by (cluster) (vedette_quorum_reachable_sentinels${SUPERVISOR_SELECTOR})`,
+          `max by (cluster) (vedette_quorum_reachable_sentinels${SUPERVISOR_PROMQL_SELECTOR})`,
           "reachable",
         ),
         createPanelQuery(
-          `max by (cluster) (vedette_quorum_needed_sentinels${SUPERVISOR_SELECTOR})`,
+          `max by (cluster) (vedette_quorum_needed_sentinels${SUPERVISOR_PROMQL_SELECTOR})`,
           "needed",
         ),
       ],
@@ -69,7 +69,9 @@ const AGREEMENT_ROW: DashboardRow = {
       description:
         "Increases with every failover and switchover. Frequent increases mean that the master is flapping.",
       width: 6,
-      queries: [createPanelQuery(`max by (cluster) (vedette_config_epoch${SUPERVISOR_SELECTOR})`, "epoch")],
+      queries: [
+        createPanelQuery(`max by (cluster) (vedette_config_epoch${SUPERVISOR_PROMQL_SELECTOR})`, "epoch"),
+      ],
     }),
     createStateTimelinePanel({
       title: "Reported master over time",
@@ -109,7 +111,7 @@ const HEALTH_ROW: DashboardRow = {
       title: "Up",
       description:
         "Whether each Sentinel is responding. A Sentinel that is down cannot vote in a failover. Run `vedette start NODE` before a second one fails.",
-      mapping: UP_DOWN_MAPPING,
+      mapping: UP_DOWN_PANEL_MAPPING,
       width: 12,
       queries: [createPanelQuery(`redis_up${SELECTED_SENTINELS}`, "{{instance}}")],
     }),
@@ -117,7 +119,7 @@ const HEALTH_ROW: DashboardRow = {
       title: "Quorum check",
       description:
         "The result of `SENTINEL CKQUORUM` on each Sentinel. If it fails on one, that Sentinel is partitioned from the others. If it fails on all, no failover is possible.",
-      mapping: QUORUM_STATUS_MAPPING,
+      mapping: QUORUM_STATUS_PANEL_MAPPING,
       width: 12,
       queries: [
         createPanelQuery(
@@ -181,7 +183,7 @@ const HEALTH_ROW: DashboardRow = {
       description: "Each step is a master change. Run `vedette history` to investigate unexpected steps.",
       width: 24,
       height: 6,
-      queries: [createPanelQuery(`vedette_config_epoch{job="vedette", ${CLUSTER_MATCHER}}`, "epoch")],
+      queries: [createPanelQuery(`vedette_config_epoch{job="vedette", ${CLUSTER_PROMQL_MATCHER}}`, "epoch")],
     }),
   ],
 };

@@ -6,7 +6,7 @@ import { HttpsProxyAgent } from "hpagent";
 import { formatS3Url, type S3Settings } from "../../../../config/s3-url.ts";
 import { ChecksumStream, pipeWithCleanup } from "../../encoding/checksum-stream.ts";
 import { createS3Error } from "./s3-errors.ts";
-import { getProxyForUrl } from "../../../../config/http-proxy-env.ts";
+import { getHttpProxyForUrl } from "../../../../config/http-proxy-env.ts";
 
 const CONNECT_TIMEOUT_MS = 4_000;
 /** How long a connection may be idle, in ms. A transfer as a whole has no time limit. */
@@ -170,7 +170,7 @@ class ProxiedAgent extends Agent {
     ...[options, callback]: Parameters<Agent["createConnection"]>
   ): ReturnType<Agent["createConnection"]> {
     const host = options.host?.includes(":") ? `[${options.host}]` : options.host;
-    const proxy = getProxyForUrl(`https://${host}:${options.port ?? 443}`, this.env);
+    const proxy = getHttpProxyForUrl(`https://${host}:${options.port ?? 443}`, this.env);
     if (proxy === null) return super.createConnection(options, callback);
     return new HttpsProxyAgent({ ...POOL_OPTIONS, proxy }).createConnection(options, (error, stream) => {
       // Name the proxy, or the error would suggest that the bucket is unreachable.

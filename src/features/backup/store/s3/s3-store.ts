@@ -17,14 +17,14 @@ import {
   isValidStoreFileName,
   MAX_MANIFEST_BYTES,
   type BackupStore,
-  type DeleteOutcome,
-  type StoredFile,
-  type StoreWriteOptions,
+  type BackupFileDeleteOutcome,
+  type BackupStoreFile,
+  type BackupStoreWriteOptions,
 } from "../backup-store.ts";
 import { getContentMd5Param, type S3Bucket } from "./s3-bucket.ts";
 import { isS3NotFoundError, isS3UnsupportedError } from "./s3-errors.ts";
 import { abortMultipartUpload, startMultipartUpload, uploadMultipart } from "./s3-upload.ts";
-import { listHiddenVersions, type HiddenVersion } from "./s3-versions.ts";
+import { listDeleteMarkedS3Versions, type DeleteMarkedS3Version } from "./s3-versions.ts";
 import { DAY_MS } from "../../../../base/units.ts";
 
 /**
@@ -45,7 +45,7 @@ export class S3Store implements BackupStore {
     private readonly bucket: S3Bucket,
     private readonly partBytes: number,
     private readonly clock: Clock,
-    private readonly hidden: ReadonlyMap<string, HiddenVersion> = new Map(),
+    private readonly hidden: ReadonlyMap<string, DeleteMarkedS3Version> = new Map(),
   ) {}
 
   get location(): string {
@@ -68,8 +68,8 @@ export class S3Store implements BackupStore {
     return null;
   }
 
-  async list(): Promise<StoredFile[]> {
-    const files: StoredFile[] = [];
+  async list(): Promise<BackupStoreFile[]> {
+    const files: BackupStoreFile[] = [];
     let token: string | undefined;
     for (let pages = 1; pages === 1 || token !== undefined; pages += 1) {
       const page = await this.listPage({ ContinuationToken: token });
@@ -92,7 +92,7 @@ export class S3Store implements BackupStore {
       this.bucket,
       this.partBytes,
       this.clock,
-      await listHiddenVersions(this.bucket, prefix),
+      await listDeleteMarkedS3Versions(this.bucket, prefix),
     );
   }
 
@@ -119,7 +119,7 @@ export class S3Store implements BackupStore {
     return Readable.from(this.translateStreamErrors(action, Body), { objectMode: false });
   }
 
-  async create(name: string, content: Readable, { signal }: StoreWriteOptions): Promise<boolean> {
+  async create(name: string, content: Readable, { signal }: BackupStoreWriteOptions): Promise<boolean> {
     // Check first, because a server that ignores `If-None-Match` would overwrite the object.
     if (await this.hasObject(this.getObjectParams("storing", name))) return false;
     return uploadMultipart(this.bucket, name, content, { signal, partBytes: this.partBytes });
@@ -138,7 +138,7 @@ export class S3Store implements BackupStore {
     );
   }
 
-  async delete(name: string): Promise<DeleteOutcome> {
+  async delete(name: string): Promise<BackupFileDeleteOutcome> {
     const object = this.getObjectParams("deleting", name);
     const { DeleteMarker } = await this.bucket.sendWithTimeout(`deleting ${name}`, (client, options) =>
       client.send(new DeleteObjectCommand(object), options),

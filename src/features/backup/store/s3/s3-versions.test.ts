@@ -1,6 +1,6 @@
 import { Readable } from "node:stream";
 import { expect, it } from "vitest";
-import { collectHiddenVersions } from "./s3-versions.ts";
+import { collectDeleteMarkedS3Versions } from "./s3-versions.ts";
 
 const createEntry = (name: string, VersionId: string, IsLatest = false) => ({
   Key: `redis/${name}`,
@@ -29,7 +29,7 @@ it("finds the newest version behind a current delete marker, even across pages",
       DeleteMarkers: [createEntry("removed", "3"), createEntry("sub/other", "2", true)],
     },
   ];
-  expect(await collectHiddenVersions(Readable.from(pages), "redis/")).toEqual(
+  expect(await collectDeleteMarkedS3Versions(Readable.from(pages), "redis/")).toEqual(
     new Map([["removed", { versionId: "2", bytes: 7 }]]),
   );
 });

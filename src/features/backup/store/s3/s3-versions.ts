@@ -8,7 +8,7 @@ import { isS3UnsupportedError } from "./s3-errors.ts";
 const MAX_PAGES = 2_000;
 
 /** The newest version of an object whose current version is a delete marker. */
-export interface HiddenVersion {
+export interface DeleteMarkedS3Version {
   versionId: string;
   bytes: number;
 }
@@ -19,17 +19,20 @@ type VersionPage = Pick<ListObjectVersionsCommandOutput, "Versions" | "DeleteMar
  * Returns the hidden objects whose file name starts with `prefix`, keyed by file name. Returns an empty map
  * on a server without versioning.
  */
-export function listHiddenVersions(bucket: S3Bucket, prefix: string): Promise<Map<string, HiddenVersion>> {
-  return collectHiddenVersions(listVersionPages(bucket, prefix), bucket.prefix);
+export function listDeleteMarkedS3Versions(
+  bucket: S3Bucket,
+  prefix: string,
+): Promise<Map<string, DeleteMarkedS3Version>> {
+  return collectDeleteMarkedS3Versions(listVersionPages(bucket, prefix), bucket.prefix);
 }
 
 /** Finds the hidden objects in the pages of ListObjectVersions, which lists the versions of a key from newest to oldest. */
-export async function collectHiddenVersions(
+export async function collectDeleteMarkedS3Versions(
   pages: AsyncIterable<VersionPage>,
   folder: string,
-): Promise<Map<string, HiddenVersion>> {
+): Promise<Map<string, DeleteMarkedS3Version>> {
   const deleted = new Set<string | undefined>();
-  const hidden = new Map<string, HiddenVersion>();
+  const hidden = new Map<string, DeleteMarkedS3Version>();
   for await (const { Versions = [], DeleteMarkers = [] } of pages) {
     for (const { Key, IsLatest } of DeleteMarkers) if (IsLatest === true) deleted.add(Key);
     for (const { Key = "", VersionId, Size = 0 } of Versions) {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { findMisdirectedClients, diffRejectionCounters } from "./client-activity.ts";
+import { findClientsWritingToReplica, diffRejectionCounters } from "./client-activity.ts";
 
 it("identifies clients that write to a replica by the last command of each connection", () => {
   const formatClientLine = (addr: string, name: string, flags: string, cmd: string) =>
@@ -10,7 +10,7 @@ it("identifies clients that write to a replica by the last command of each conne
     formatClientLine("10.0.0.7:4000", "", "N", "get"),
     formatClientLine("10.0.0.8:6379", "", "M", "set"), // the replica's master, which streams all writes to it
   ];
-  expect(findMisdirectedClients(list.join("\n"))).toEqual([
+  expect(findClientsWritingToReplica(list.join("\n"))).toEqual([
     { client: "10.0.0.5:4000 (worker)", command: "SET" },
     { client: "10.0.0.6:4000", command: "XGROUP|CREATE" },
   ]);

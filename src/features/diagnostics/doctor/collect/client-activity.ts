@@ -14,28 +14,28 @@ import { HOUR_MS } from "../../../../base/units.ts";
  * A client that writes to a replica, because it kept its connection to a former master or does not use master
  * discovery.
  */
-export interface MisdirectedClient {
+export interface ClientWritingToReplica {
   /** The client's address, such as `10.0.0.5:50412`, followed by its name if it has one. */
   client: string;
   command: string;
 }
 
-export interface RejectionCount {
+export interface ClientRejectionCount {
   node: NodeId;
   /** The error code, such as `READONLY`, or `maxclients` for rejected connections. */
   reason: string;
   count: number;
 }
 
-export interface ClientsStatus {
+export interface ClientErrorDiagnostics {
   /** Rejections in the last hour, limited to the time during which the nodes were polled. */
-  rejections: RejectionCount[];
+  rejections: ClientRejectionCount[];
   /** Clients that are currently writing to a replica. */
-  misdirected: (MisdirectedClient & { node: NodeId })[];
+  misdirected: (ClientWritingToReplica & { node: NodeId })[];
 }
 
 /** Returns the clients in a replica's `CLIENT LIST` reply whose last command was a write. */
-export function findMisdirectedClients(reply: unknown): MisdirectedClient[] {
+export function findClientsWritingToReplica(reply: unknown): ClientWritingToReplica[] {
   const writes = new Set(WRITE_COMMANDS);
   return parseClientList(reply)
     .filter(({ cmd = "", flags = "" }) => writes.has(cmd.toLowerCase()) && !/[MS]/.test(flags))
@@ -63,13 +63,13 @@ const COUNTER_QUERIES: BatchCommand[] = [
 ];
 
 /** Tracks rejected commands and connections by polling the error counters of each node. */
-export class RejectionTracker {
-  private recentRejections: (RejectionCount & { at: number })[] = [];
+export class ClientRejectionTracker {
+  private recentRejections: (ClientRejectionCount & { at: number })[] = [];
   private readonly previousCounters = new Map<NodeId, Record<string, number>>();
 
   constructor(private readonly ctx: Context) {}
 
-  async poll({ nodes, master }: Pick<Snapshot, "nodes" | "master">): Promise<ClientsStatus> {
+  async poll({ nodes, master }: Pick<Snapshot, "nodes" | "master">): Promise<ClientErrorDiagnostics> {
     const runningNodes = this.ctx.topology.redis.nodes.filter(({ id }) =>
       nodes.some(({ node, state }) => node === id && state === "up"),
     );
@@ -87,7 +87,7 @@ export class RejectionTracker {
     };
   }
 
-  private async pollNode(node: RedisNode, isReplica: boolean): Promise<ClientsStatus> {
+  private async pollNode(node: RedisNode, isReplica: boolean): Promise<ClientErrorDiagnostics> {
     const options = { ...this.ctx, timeoutMs: QUERY_TIMEOUT_MS };
     const response = await queryNodeBatch(node, COUNTER_QUERIES, options);
     if ("error" in response) return { rejections: [], misdirected: [] };
@@ -102,13 +102,13 @@ export class RejectionTracker {
     if (!isReplica || !rejections.some(({ reason }) => reason === "READONLY"))
       return { rejections, misdirected: [] };
     const list = await queryNodeBatch(node, [["CLIENT", "LIST", "TYPE", "normal"]], options);
-    const misdirected = "error" in list ? [] : findMisdirectedClients(list.replies[0]);
+    const misdirected = "error" in list ? [] : findClientsWritingToReplica(list.replies[0]);
     return { rejections, misdirected: misdirected.map((each) => ({ node: node.id, ...each })) };
   }
 }
 
-function sumRejections(rejections: readonly RejectionCount[]): RejectionCount[] {
-  const totals = new Map<string, RejectionCount>();
+function sumRejections(rejections: readonly ClientRejectionCount[]): ClientRejectionCount[] {
+  const totals = new Map<string, ClientRejectionCount>();
   for (const { node, reason, count } of rejections) {
     const key = `${node} ${reason}`;
     totals.set(key, { node, reason, count: count + (totals.get(key)?.count ?? 0) });
@@ -123,7 +123,7 @@ function sumRejections(rejections: readonly RejectionCount[]): RejectionCount[] 
 export function diffRejectionCounters(
   before: Record<string, number> | undefined,
   now: Record<string, number>,
-): Omit<RejectionCount, "node">[] {
+): Omit<ClientRejectionCount, "node">[] {
   if (before === undefined || before["process_id"] !== now["process_id"]) return [];
   return Object.entries(now).flatMap(([name, count]) => {
     const reason = name === "rejected_connections" ? "maxclients" : REJECTION_STAT_PATTERN.exec(name)?.[1];

@@ -1,11 +1,11 @@
-import type { AccessDiagnostics, NodeAccess } from "../../../../cluster/diagnostic-data.ts";
+import type { AccessDiagnostics, NodeAuthExposure } from "../../../../cluster/diagnostic-data.ts";
 import type { Snapshot } from "../../../../cluster/snapshot.ts";
 import { NO_CREDENTIALS } from "../../../../redis/access.ts";
 import { withConnection } from "../../../../redis/connection.ts";
 import { RedisError } from "../../../../redis/redis-error.ts";
 import { listAllNodes, type ClusterNode } from "../../../../config/topology.ts";
 import { getProxyHost } from "../../../../config/settings/proxy-settings.ts";
-import { SLOW_QUERY_TIMEOUT_MS, withNode, type Context } from "../../../../engine/context.ts";
+import { SLOW_QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../../../engine/context.ts";
 import { parseInfoMetrics } from "../../../../engine/parse-diagnostics.ts";
 
 /**
@@ -20,8 +20,8 @@ export async function collectAccessDiagnostics(ctx: Context, snapshot: Snapshot)
   return { nodes: nodes.filter((each) => each !== null), proxyAcceptsPlaintext };
 }
 
-async function queryNodeAccess(ctx: Context, node: ClusterNode): Promise<NodeAccess | null> {
-  const [acl, info] = await withNode(
+async function queryNodeAccess(ctx: Context, node: ClusterNode): Promise<NodeAuthExposure | null> {
+  const [acl, info] = await withNodeConnection(
     ctx,
     node,
     (redis) =>

@@ -1,7 +1,7 @@
-import { canAdminister, findAclExcess, type AclCategories } from "../acl-excess.ts";
+import { allowsAdminCommands, findExcessAclPermissions, type AclCategories } from "../acl-excess.ts";
 import type { AclUserDiagnostics } from "../../../../cluster/diagnostic-data.ts";
 import type { RedisConnection } from "../../../../redis/connection.ts";
-import { listTopologyUsers } from "../../../../runtimes/auth-config.ts";
+import { listTopologyAclUsers } from "../../../../runtimes/auth-config.ts";
 import type { RedisNode } from "../../../../config/topology.ts";
 import type { Context } from "../../../../engine/context.ts";
 import { parseAclUsers } from "../../../../engine/parse-diagnostics.ts";
@@ -12,7 +12,7 @@ import { parseAclUsers } from "../../../../engine/parse-diagnostics.ts";
  * @param aclList the reply to `ACL LIST`
  * @returns null if the node does not list its users
  */
-export async function collectUserDiagnostics(
+export async function collectAclUserDiagnostics(
   ctx: Context,
   node: RedisNode,
   redis: RedisConnection,
@@ -21,13 +21,13 @@ export async function collectUserDiagnostics(
   const users = parseAclUsers(aclList, ctx);
   if (users === null || !Array.isArray(aclList) || ctx.topology.security.auth !== "acl") return users;
   const categories = await readCategories(redis);
-  const defined = listTopologyUsers(ctx.topology, node, ctx.secrets);
+  const defined = listTopologyAclUsers(ctx.topology, node, ctx.secrets);
   return users.map((user, index) => {
     const rules = String(aclList[index]).split(" ").slice(2);
     const expected = defined.find(([name]) => name === user.name)?.slice(1);
     return expected === undefined
-      ? { ...user, isAdmin: canAdminister(rules, categories) }
-      : { ...user, excess: findAclExcess(rules, expected, categories) };
+      ? { ...user, isAdmin: allowsAdminCommands(rules, categories) }
+      : { ...user, excess: findExcessAclPermissions(rules, expected, categories) };
   });
 }
 

@@ -4,15 +4,15 @@ import { pollUntil } from "../../../../base/clock.ts";
 import type { ClusterDiagnostics, SentinelDiagnostics } from "../../../../cluster/diagnostic-data.ts";
 import type { Snapshot, Address } from "../../../../cluster/snapshot.ts";
 import { findNodeByAddress, type NodeId, type SentinelNode } from "../../../../config/topology.ts";
-import { QUERY_TIMEOUT_MS, withNode, type Context } from "../../../../engine/context.ts";
+import { QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../../../engine/context.ts";
 import { observeCluster } from "../../../../engine/observe-cluster.ts";
-import { detectInstalledServer } from "../../../../engine/installed-server.ts";
+import { detectInstalledServerBuild } from "../../../../engine/installed-server.ts";
 import { isProxyRoutingToMaster } from "../../../../engine/proxy-probe.ts";
 import { collectAccessDiagnostics } from "./collect-access.ts";
 import { collectBackupDiagnostics } from "../../../backup/backup-diagnostics.ts";
 import { collectHostDiagnostics } from "./collect-host.ts";
 import { startNodeDiagnostics, readNodeLogTail, type NodeDiagnosticsCollector } from "./collect-node.ts";
-import { collectServiceDiagnostics } from "./collect-systemd-unit.ts";
+import { collectSystemdUnitDiagnostics } from "./collect-systemd-unit.ts";
 import { parseSentinelMaster } from "../../../../redis/sentinel-replies.ts";
 import { parseKeyValueReply } from "../../../../engine/parse-diagnostics.ts";
 import { describeError } from "../../../../base/errors.ts";
@@ -44,7 +44,7 @@ export async function collectDiagnostics(
     const startedAt = ctx.clock.monotonic();
     const [backups, installed, sentinels] = await Promise.all([
       collectBackupDiagnostics(ctx),
-      detectInstalledServer(ctx).catch(() => null),
+      detectInstalledServerBuild(ctx).catch(() => null),
       Promise.all(ctx.topology.sentinel.nodes.map((node) => collectSentinelDiagnostics(ctx, node))),
     ]);
     // allow-sleep: rates are measured over this interval
@@ -76,7 +76,7 @@ export async function collectDiagnostics(
       proxyReachesMaster: await checkProxyReachesMaster(ctx, snapshot),
       backups,
       installed,
-      service: collectServiceDiagnostics(ctx.topology, snapshot, root),
+      service: collectSystemdUnitDiagnostics(ctx.topology, snapshot, root),
       serverPath: await findServerPath(ctx),
     };
     return { snapshot, diagnostics };
@@ -140,7 +140,7 @@ async function collectSentinelDiagnostics(
   node: SentinelNode,
 ): Promise<SentinelDiagnostics | null> {
   try {
-    const [reply, settings] = await withNode(ctx, node, (redis) =>
+    const [reply, settings] = await withNodeConnection(ctx, node, (redis) =>
       redis.callPipelined([
         ["SENTINEL", "MASTER", ctx.topology.name],
         ["SENTINEL", "CONFIG", "GET", "announce-*"],

@@ -8,9 +8,9 @@ import type {
 import type { RedisConnection } from "../../../../redis/connection.ts";
 import type { NodeId, RedisNode } from "../../../../config/topology.ts";
 import { connectNode, type Context } from "../../../../engine/context.ts";
-import { collectUserDiagnostics } from "./collect-acl-users.ts";
+import { collectAclUserDiagnostics } from "./collect-acl-users.ts";
 import { findBigKeys } from "../../../monitoring/key-sample.ts";
-import { findMisdirectedClients } from "./client-activity.ts";
+import { findClientsWritingToReplica } from "./client-activity.ts";
 import {
   parseInfoMetrics,
   parseReplicaBuffers,
@@ -113,9 +113,9 @@ async function finishNodeDiagnostics(
     rates: measuredRates,
     slowLog: parseSlowCommands(slowlog),
     bigKeys: shouldSampleKeys ? await findBigKeys(redis, second.metrics) : null,
-    users: await collectUserDiagnostics(ctx, node, redis, aclList),
+    users: await collectAclUserDiagnostics(ctx, node, redis, aclList),
     aclDenials: parseAclLog(aclLog, ctx.clock.now()),
-    misdirectedWriters: findMisdirectedClients(normalClients).map(({ client }) => client),
+    misdirectedWriters: findClientsWritingToReplica(normalClients).map(({ client }) => client),
     replicaBuffers: parseReplicaBuffers(replicaClients),
     clockAheadMs,
     log: await readNodeLogTail(ctx, node.id),

@@ -6,7 +6,7 @@ import { createClusterBuilder } from "../../../../../test/support/cluster-builde
 import { diagnoseFixture } from "../../../../../test/support/doctor-helpers.ts";
 import { formatUnitOwnerComment, getSystemdUnitName } from "../../../lifecycle/systemd-unit.ts";
 import type { Topology } from "../../../../config/topology.ts";
-import { collectServiceDiagnostics } from "./collect-systemd-unit.ts";
+import { collectSystemdUnitDiagnostics } from "./collect-systemd-unit.ts";
 import { SYSTEM_UNIT_DIR } from "../../../lifecycle/install-service.ts";
 
 describe("OUTSIDE_SERVICE", () => {
@@ -26,7 +26,7 @@ describe("OUTSIDE_SERVICE", () => {
   }
 
   function findWarning(topology: Topology = fixture.topology) {
-    const service = collectServiceDiagnostics(topology, fixture.snapshot, root);
+    const service = collectSystemdUnitDiagnostics(topology, fixture.snapshot, root);
     return diagnoseFixture({ fixture, overrides: { service } }).find(
       ({ code }) => code === "OUTSIDE_SERVICE",
     );

@@ -16,7 +16,7 @@ import { SYSTEM_UNIT_DIR, getUserUnitDir } from "../../../lifecycle/install-serv
  * Inspects the cluster's installed systemd unit for missing binaries and for processes that run outside the
  * unit. Returns null if no unit is installed.
  */
-export function collectServiceDiagnostics(
+export function collectSystemdUnitDiagnostics(
   topology: Topology,
   snapshot: Snapshot,
   root: string,
