@@ -107,7 +107,9 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
     await once(server, "listening");
     const { code, err } = runVedetteSync(dir, "up");
     server.close();
-    expect(err).toMatch(new RegExp(`redis-slave-1 needs 127\\.0\\.0\\.1:${port + 1}, which .* has`));
+    expect(err).toMatch(
+      new RegExp(`redis-slave-1 needs 127\\.0\\.0\\.1:${port + 1}, which is already in use by .+`),
+    );
     expect(code).toBe(1);
     await expectNoContainers();
   });

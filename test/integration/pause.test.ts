@@ -102,7 +102,7 @@ describe("pause without a supervisor", () => {
     expect((await runVedetteInProcess(cluster.dir, "pause", "--for", "30")).code).toBe(2);
     expect((await runVedetteInProcess(cluster.dir, "pause", "--for", "3d")).code).toBe(2);
     expect((await runVedetteInProcess(cluster.dir, "pause", "--for", "10m", "--dry-run")).out).toContain(
-      "wait 10m",
+      "down-after-milliseconds to 10m",
     );
     expect(isPauseRecorded()).toBe(false);
 

@@ -230,7 +230,7 @@ it("enables and disables ACL and TLS online, and directs legacy clients to ports
   await runOk("switchover", "--yes");
   await runOk("stop", "redis-master", "--yes");
   await configureNewPorts();
-  await runAndKillAt("redis-slave-1 listens", "alone", "up", "--commit");
+  await runAndKillAt("redis-slave-1 is listening", "alone", "up", "--commit");
   await runOk("up");
   const last = openCurrentCluster();
   await last.waitForConvergence();

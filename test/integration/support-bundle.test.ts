@@ -203,7 +203,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
       expect.arrayContaining([cluster.topology.security.application.name, "(unknown user)"]),
     );
     expect(bundle.files.find(({ name }) => name === "logs/redis-slave-1.log")?.omitted).toMatch(
-      /without 1 lines/,
+      /omitted 1 line /,
     );
   });
 

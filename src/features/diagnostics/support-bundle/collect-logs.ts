@@ -9,7 +9,7 @@ import {
   toCollectedBundleFiles,
   type CollectedBundleFiles,
 } from "./bundle-file.ts";
-import { formatBytes } from "../../../base/units.ts";
+import { pluralize, formatBytes } from "../../../base/units.ts";
 
 /**
  * How much of each log is included by default, in bytes. With `--since`, `MAX_TAIL_BYTES` applies instead.
@@ -38,7 +38,7 @@ export async function collectLogFile(ctx: Context, id: NodeId, since: number): P
   const { text, omittedLines } = sanitizeLog(lines, { node: id, isServer }, since, clockOffsetMs);
   const omitted = [
     ...(isTruncated ? [`truncated to the last ${formatBytes(maxBytes)}`] : []),
-    ...(omittedLines > 0 ? [`omitted ${omittedLines} lines that may contain user data`] : []),
+    ...(omittedLines > 0 ? [`omitted ${pluralize(omittedLines, "line")} that may contain user data`] : []),
   ].join(", ");
   const part = { name, description: `log of ${id}`, content: Buffer.from(text, "latin1") };
   return toCollectedBundleFiles(omitted === "" ? part : { ...part, omitted });
