@@ -584,7 +584,7 @@ describe("backup commands", () => {
     expect((await run("backup", "verify", "--all", "--full")).code).toBe(0);
     expect(await run("backup", "verify")).toMatchObject({ code: 2 });
     const prune = await run("backup", "prune");
-    expect([prune.code, prune.out]).toEqual([0, expect.stringMatching(/hourly 1.*newest verified backup/)]);
+    expect([prune.code, prune.out]).toEqual([0, expect.stringMatching(/hourly 1.*newest verified/)]);
     expect(prune.err).toContain("--apply");
     expect(listBackupFiles()).toHaveLength(4);
     await expectLastGoodIsKept(id);
@@ -600,7 +600,7 @@ describe("backup commands", () => {
     expect((await run("backup", "list")).out).toContain("no backups");
   });
 
-  it("ignores the backups of another cluster with the same name until they are adopted", async () => {
+  it("ignores the backups of another cluster with the same name until they are imported", async () => {
     const created = await run("backup", "--json");
     expect(created.code, created.err).toBe(0);
     const own = JSON.parse(created.out) as BackupManifest;
