@@ -1,4 +1,4 @@
-import { getClientsInfo, parseInfo, getSentinelInfo, getServerInfo } from "../redis/info.ts";
+import { getClientsInfo, parseInfo, getSentinelTiltInfo, getServerInfo } from "../redis/info.ts";
 import { isPasswordlessDefaultUser } from "../redis/access.ts";
 import type { RedisError } from "../redis/redis-error.ts";
 import {
@@ -54,7 +54,7 @@ export function buildSentinelStatus(
     quorumMessage: quorum.message,
     quorum: monitored?.quorum ?? null,
     parallelSyncs: monitored?.parallelSyncs ?? null,
-    tilt: getSentinelInfo(info).tilt === true,
+    tilt: getSentinelTiltInfo(info).tilt === true,
     replicas: parseSentinelReplicas(replicas).map(
       ({ host, port, flags, linkUp, priority, offset, runId }) => ({
         host,

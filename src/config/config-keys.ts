@@ -54,7 +54,7 @@ export function defineConfigKey<Written, Value>(
 }
 
 /** Defines a key whose value is used without conversion. The default is not appended to its description. */
-export function unconvertedConfigKey<Value>(
+export function defineUnconvertedConfigKey<Value>(
   createSchema: () => z.ZodType<Value>,
   fallback: Value,
   description?: string,
@@ -69,28 +69,28 @@ export function unconvertedConfigKey<Value>(
 }
 
 /** Defines a key that resolves to null if the file does not set it. */
-export function nullableKey<Value>(
+export function defineNullableKey<Value>(
   createSchema: () => z.ZodType<Value>,
   description?: string,
   format?: (value: Value | null) => string,
 ): ConfigKey<Value | null> {
-  return unconvertedConfigKey<Value | null>(createSchema, null, description, format);
+  return defineUnconvertedConfigKey<Value | null>(createSchema, null, description, format);
 }
 
 /**
  * Defines a key that resolves to null if unset. A text that describes the unset behavior is appended to the
  * description and displayed instead of null.
  */
-export function optionalKey<Value>(
+export function defineOptionalKey<Value>(
   createSchema: () => z.ZodType<Value>,
   whenUnset: string,
   description: string,
 ): ConfigKey<Value | null> {
-  return nullableKey(createSchema, `${description}; default: ${whenUnset}`, (value) => String(value ?? whenUnset));
+  return defineNullableKey(createSchema, `${description}; default: ${whenUnset}`, (value) => String(value ?? whenUnset));
 }
 
 /** Defines a string key that is mandatory within its section. */
-export function requiredKey(
+export function defineRequiredKey(
   createSchema: () => z.ZodType<string>,
   description: string,
   read = (raw: string | undefined, path: string, values: ConfigValueResolver) => values.resolve(path, raw, ""),
@@ -107,11 +107,11 @@ export function keyWithDefault<Value>(
   fallback: Value,
   description?: string,
 ): ConfigKey<Value> {
-  return unconvertedConfigKey(createSchema, fallback, appendDefault(fallback, description));
+  return defineUnconvertedConfigKey(createSchema, fallback, appendDefault(fallback, description));
 }
 
 /** Defines a key whose value is one of a fixed set of strings. */
-export function enumKey<const Options extends readonly string[]>(
+export function defineEnumKey<const Options extends readonly string[]>(
   options: Options,
   fallback: Options[number],
   description?: string,
@@ -120,12 +120,12 @@ export function enumKey<const Options extends readonly string[]>(
 }
 
 /** Defines a key whose value is true or false. */
-export function booleanKey(fallback: boolean, description?: string): ConfigKey<boolean> {
+export function defineBooleanKey(fallback: boolean, description?: string): ConfigKey<boolean> {
   return keyWithDefault(shapes.booleanSchema, fallback, description);
 }
 
 /** Defines a key whose value is an integer from `min` to `max`. */
-export function integerKey(
+export function defineIntegerKey(
   min: number,
   max: number,
   fallback: number,
@@ -135,12 +135,12 @@ export function integerKey(
 }
 
 /** Defines a key whose value is a TCP port. */
-export function portKey(fallback: number, description?: string): ConfigKey<number> {
+export function definePortKey(fallback: number, description?: string): ConfigKey<number> {
   return keyWithDefault(shapes.portSchema, fallback, description);
 }
 
 /** Defines a key whose value is a TCP port or `off`, which resolves to null. */
-export function portOrOffKey(fallback: number | "off", description?: string): ConfigKey<number | null> {
+export function definePortOrOffKey(fallback: number | "off", description?: string): ConfigKey<number | null> {
   const toNullablePort = (port: number | "off") => (port === "off" ? null : port);
   return defineConfigKey(
     shapes.portOrOffSchema,
@@ -154,7 +154,7 @@ export function portOrOffKey(fallback: number | "off", description?: string): Co
  * Defines a key whose value is a duration, resolved to ms. `name` is the key in the file, which has no unit
  * suffix.
  */
-export function durationKey(name: string, fallback: string, description?: string): ConfigKey<number> {
+export function defineDurationKey(name: string, fallback: string, description?: string): ConfigKey<number> {
   const read = (raw: string | undefined, path: string, values: ConfigValueResolver) =>
     values.resolveDuration(path, raw, Number(parseDuration(fallback)));
   return {
@@ -167,14 +167,14 @@ export function durationKey(name: string, fallback: string, description?: string
  * Defines a key whose value is a size, resolved to bytes. `name` is the key in the file, which has no unit
  * suffix.
  */
-export function sizeKey(name: string, fallback: string, description?: string): ConfigKey<number> {
+export function defineSizeKey(name: string, fallback: string, description?: string): ConfigKey<number> {
   const read = (raw: string | number | undefined, path: string, values: ConfigValueResolver) =>
     values.resolveSize(path, raw, Number(parseSize(fallback)));
   return { ...defineConfigKey(shapes.sizeSchema, appendDefault(fallback, description), read, formatSize), name };
 }
 
 /** Defines a key whose value is one or more bind addresses, resolved to a list. */
-export function addressListKey(fallback: string, description?: string): ConfigKey<string[]> {
+export function defineAddressListKey(fallback: string, description?: string): ConfigKey<string[]> {
   return defineConfigKey(
     shapes.bindAddressesSchema,
     appendDefault(fallback, description),
@@ -184,7 +184,7 @@ export function addressListKey(fallback: string, description?: string): ConfigKe
 }
 
 /** Defines a key whose value is `on` or `off`, resolved to a boolean. */
-export function onOffKey(fallback: "on" | "off", description?: string): ConfigKey<boolean> {
+export function defineOnOffKey(fallback: "on" | "off", description?: string): ConfigKey<boolean> {
   return defineConfigKey(
     shapes.onOffSchema,
     appendDefault(fallback, description),
@@ -194,7 +194,7 @@ export function onOffKey(fallback: "on" | "off", description?: string): ConfigKe
 }
 
 /** Defines a key whose value is a directory, resolved to an absolute path. */
-export function directoryKey(fallback: string, description?: string): ConfigKey<string> {
+export function defineDirectoryKey(fallback: string, description?: string): ConfigKey<string> {
   return defineConfigKey(
     () => shapes.pathSchema("a directory"),
     appendDefault(fallback, description),
@@ -206,7 +206,7 @@ export function directoryKey(fallback: string, description?: string): ConfigKey<
  * Defines a key whose value is a file, resolved to an absolute path or to null if unset. The second argument
  * is the text displayed for null.
  */
-export function fileKey(description: string, whenUnset = "none"): ConfigKey<string | null> {
+export function defineFileKey(description: string, whenUnset = "none"): ConfigKey<string | null> {
   return defineConfigKey(
     () => shapes.pathSchema("a file"),
     description,

@@ -6,7 +6,7 @@ import {
   getDefaultRedisDirectives,
   SIZE_DIRECTIVES,
   type DirectiveSet,
-  type WorkloadProfile,
+  type TuningProfileName,
 } from "./settings/tuning-profiles.ts";
 import type { SettingOrigin } from "./value-resolver.ts";
 import type { ConfigProblemCollector } from "./config-problems.ts";
@@ -40,7 +40,7 @@ export function listBuiltInRedisLayers(
   replicas: number,
   problems: ConfigProblemCollector,
 ): DirectiveLayer[] {
-  const profiles: WorkloadProfile[] = [profile ?? []].flat();
+  const profiles: TuningProfileName[] = [profile ?? []].flat();
   for (const conflict of findProfileConflicts(profiles)) {
     problems.error("profile", `contains conflicting profiles: ${conflict}`);
   }

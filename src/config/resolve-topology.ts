@@ -242,7 +242,7 @@ class TopologyResolver {
   /** Resolves the addresses on which a node listens and at which it is reached. */
   #resolveAddress(kind: "redis" | "sentinel", id: string, index: number, node: PerNodeOverrides) {
     const key = `${kind}.nodes.${id}`;
-    const portKey = `${kind}.port`;
+    const definePortKey = `${kind}.port`;
     const firstPort = (kind === "redis" ? this.#redis : this.#sentinel).port;
     const defaultPort = this.#isKubernetes() ? firstPort : firstPort + index;
     const bind = this.#resolveBind(key, node.bind);
@@ -256,7 +256,7 @@ class TopologyResolver {
     if (node.port === undefined) {
       this.#values.origins.set(
         `${key}.port`,
-        this.#values.getInheritedOrigin(portKey, `assigned sequentially from ${portKey}`),
+        this.#values.getInheritedOrigin(definePortKey, `assigned sequentially from ${definePortKey}`),
       );
     }
     const port =

@@ -7,7 +7,7 @@ import {
   parseInfo,
   getPersistenceInfo,
   getReplicationInfo,
-  getSentinelInfo,
+  getSentinelTiltInfo,
   getServerInfo,
   getStatsInfo,
 } from "./info.ts";
@@ -121,7 +121,7 @@ describe("parseInfo", () => {
       "# Server\r\nredis_version:7.2.4\r\nvalkey_version:8.1.0\r\n# Sentinel\r\nsentinel_tilt:1\r\n",
     );
     expect(getServerInfo(info)).toMatchObject({ product: "Valkey", version: "8.1.0" });
-    expect(getSentinelInfo(info).tilt).toBe(true);
+    expect(getSentinelTiltInfo(info).tilt).toBe(true);
   });
 
   it("ignores a field with the same name in another section", () => {

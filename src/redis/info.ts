@@ -208,7 +208,7 @@ export function getKeyspaceInfo(info: ParsedInfo): Record<string, number> {
  * Returns whether a Sentinel is in TILT mode, from the `sentinel` section of `INFO`. In TILT mode, it takes
  * no action.
  */
-export function getSentinelInfo(info: ParsedInfo) {
+export function getSentinelTiltInfo(info: ParsedInfo) {
   const field = createFieldReader(info, "sentinel");
   return { tilt: field.flag("sentinel_tilt") };
 }

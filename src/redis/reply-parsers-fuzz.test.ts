@@ -8,7 +8,7 @@ import {
   parseInfo,
   getPersistenceInfo,
   getReplicationInfo,
-  getSentinelInfo,
+  getSentinelTiltInfo,
   getServerInfo,
   getStatsInfo,
 } from "./info.ts";
@@ -73,7 +73,7 @@ describe("untrusted INFO replies", () => {
       getClientsInfo,
       getStatsInfo,
       getPersistenceInfo,
-      getSentinelInfo,
+      getSentinelTiltInfo,
     ];
     fc.assert(
       fc.property(info, (text) => {

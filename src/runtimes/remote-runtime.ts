@@ -2,13 +2,13 @@ import type { ConfChange } from "../render/redis/conf-merge.ts";
 import type { NodeId } from "../config/topology.ts";
 import { NO_AUX_SERVICES } from "./aux-service-host.ts";
 import type { BinariesAndContainersInfo, OwnedResource } from "./runtime.ts";
-import { ControlHostRuntimeBase } from "./host/control-plane.ts";
+import { HostStateRuntimeBase } from "./host/control-plane.ts";
 
 /**
  * The base class for runtimes whose node processes, ports and files are not on this host. There are no local
  * conflicts or resources to clean up, and process progress is unavailable.
  */
-export abstract class RemoteRuntime extends ControlHostRuntimeBase {
+export abstract class RemoteRuntime extends HostStateRuntimeBase {
   readonly isLocal = false;
   readonly accessMigration = null;
   readonly auxServices = NO_AUX_SERVICES;

@@ -10,7 +10,11 @@ import {
   type FailoverPauseRecord,
   type AppUserBlockOnSentinels,
 } from "../state/state-records.ts";
-import { LEGACY_ACCESS_RECORD, withLegacyUsers, type LegacyAccess } from "../state/legacy-access-record.ts";
+import {
+  LEGACY_ACCESS_RECORD,
+  addPreMigrationUsersToConf,
+  type LegacyAccess,
+} from "../state/legacy-access-record.ts";
 
 /**
  * Temporary state that overrides the topology. It is not part of the configuration templates, so that it is
@@ -86,7 +90,7 @@ export function applyTemporaryConfigOverrides(
 ): string {
   const { name, security, sentinel } = topology;
   const { id, kind } = node;
-  const conf = withLegacyUsers(restorePingPeriod(node, text), node, overrides.legacyAccess);
+  const conf = addPreMigrationUsersToConf(restorePingPeriod(node, text), node, overrides.legacyAccess);
   const appUserPrefix = `user ${security.application.name} `;
   const isBlockActive = (record: AppUserBlockOnDataNodes | AppUserBlockOnSentinels | null) => {
     const ageMs = overrides.now - (record?.since ?? -Infinity);

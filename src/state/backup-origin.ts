@@ -26,7 +26,7 @@ export interface OwnBackupOrigin extends BackupOrigin {
 }
 
 /** Another cluster whose backups an operator has assigned to this cluster. */
-export const ImportedOrigin = z.object({
+export const ImportedBackupOrigin = z.object({
   cluster: z.string(),
   /** The origin ID. Null stands for backups without an origin, as older versions wrote them. */
   id: z.string().nullable(),
@@ -36,4 +36,4 @@ export const ImportedOrigin = z.object({
    */
   at: z.number(),
 });
-export type ImportedOrigin = z.infer<typeof ImportedOrigin>;
+export type ImportedBackupOrigin = z.infer<typeof ImportedBackupOrigin>;

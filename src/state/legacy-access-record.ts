@@ -114,7 +114,7 @@ export async function readOldPortsAndUsersKeptOpen(
 }
 
 /** Returns a node's configuration with the legacy users added. They replace users with the same name. */
-export function withLegacyUsers(
+export function addPreMigrationUsersToConf(
   conf: string,
   { kind }: Pick<ClusterNode, "kind">,
   legacyAccess: LegacyAccess | null,

@@ -8,7 +8,7 @@ import type {
   AlertDeliveryFailures,
 } from "../cluster/maintenance-status.ts";
 import type { StateRecord } from "./cluster-store.ts";
-import { ImportedOrigin } from "./backup-origin.ts";
+import { ImportedBackupOrigin } from "./backup-origin.ts";
 
 /**
  * A pause of automatic failover. It is recorded before the first Sentinel is changed and kept until the last
@@ -290,7 +290,7 @@ export const DISMISSED_FINDINGS_RECORD: StateRecord<Record<string, FindingDismis
 };
 
 /** The other clusters whose backups this cluster has imported. */
-export const IMPORTED_BACKUP_ORIGINS_RECORD: StateRecord<ImportedOrigin[]> = {
+export const IMPORTED_BACKUP_ORIGINS_RECORD: StateRecord<ImportedBackupOrigin[]> = {
   name: "imported",
-  schema: z.array(ImportedOrigin),
+  schema: z.array(ImportedBackupOrigin),
 };

@@ -36,7 +36,7 @@ export function openContext(
   io: Io,
   options: CliOptions,
   warn: (line: string) => void = () => {},
-): CliContext {
+): ManagedClusterContext {
   return createCliContext(io, options, resolveTopology(options, warn));
 }
 
@@ -51,7 +51,7 @@ export function openPasswordOptionalContext(
   options: CliOptions,
   warn: (line: string) => void = () => {},
   warnUnreadable: (line: string) => void = (line) => io.log(line),
-): CliContext {
+): ManagedClusterContext {
   const topology = resolveTopology(options, warn);
   return createCliContext(io, options, topology, readAvailableSecrets(topology, warnUnreadable));
 }
@@ -65,7 +65,7 @@ export async function openReadOnlyContext(
   io: Io,
   options: CliOptions,
   warn?: (line: string) => void,
-): Promise<CliContext> {
+): Promise<ManagedClusterContext> {
   return withRunningAddresses(openPasswordOptionalContext(io, options, warn));
 }
 
@@ -74,7 +74,7 @@ export async function openReadOnlyContext(
  * while the configuration file and passwords may change. Keeps the previous context if the file is invalid,
  * because the user may still be editing it.
  */
-export function createContextReloader(io: Io, options: CliOptions): () => Promise<CliContext> {
+export function createContextReloader(io: Io, options: CliOptions): () => Promise<ManagedClusterContext> {
   let ctx = openPasswordOptionalContext(io, options);
   let isFirst = true;
   return async () => {
@@ -88,7 +88,7 @@ export function createContextReloader(io: Io, options: CliOptions): () => Promis
   };
 }
 
-async function withRunningAddresses(ctx: CliContext): Promise<CliContext> {
+async function withRunningAddresses(ctx: ManagedClusterContext): Promise<ManagedClusterContext> {
   const unapplied = await ctx.runtime.describeAddressDrift();
   // During an access migration the Sentinels are stopped, and only some nodes are at their new addresses.
   if (unapplied === null || unapplied.includes(PARTIAL_ACCESS_MIGRATION_MESSAGE)) return ctx;
@@ -102,7 +102,7 @@ export async function openContextForStart(
   io: Io,
   options: CliOptions,
   warn: (line: string) => void = () => {},
-): Promise<CliContext> {
+): Promise<ManagedClusterContext> {
   const topology = resolveTopology(options, warn);
   assertStateDirUsable(topology, getStatePaths(topology));
   await ensureSecrets(topology, Date.now(), (line) => io.log(line));
@@ -115,7 +115,7 @@ function resolveTopology(options: CliOptions, warn: (line: string) => void): Top
   return topology;
 }
 
-export type CliContext = Context & { runtime: SupervisableRuntime };
+export type ManagedClusterContext = Context & { runtime: SupervisableRuntime };
 
 /**
  * Creates a context for a given topology, which does not have to come from a configuration file. Reads the
@@ -126,7 +126,7 @@ export function createCliContext(
   options: CliOptions,
   topology: Topology,
   knownSecrets?: Secrets,
-): CliContext {
+): ManagedClusterContext {
   const secrets = knownSecrets ?? readSecrets(topology);
   const report = options.json === true ? () => {} : (line: string) => io.log(`  ${line}`);
   const runtime = openRuntime(topology, secrets, report);

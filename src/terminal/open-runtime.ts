@@ -4,7 +4,7 @@ import { KubernetesRuntime } from "../runtimes/kubernetes/kubernetes-runtime.ts"
 import { LocalRuntime } from "../runtimes/local/local-runtime.ts";
 import { UsageError } from "../base/errors.ts";
 import type { Secrets } from "../runtimes/credentials.ts";
-import type { ControlHostRuntimeBase } from "../runtimes/host/control-plane.ts";
+import type { HostStateRuntimeBase } from "../runtimes/host/control-plane.ts";
 import type { RuntimePathsAndExitReasons } from "../runtimes/host/supervisor-files.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateFormatSupported, readStateDirMarker } from "../state/state-marker.ts";
@@ -13,7 +13,7 @@ import { POD_NAMESPACE_ENV, loadTopology } from "../config/load-topology.ts";
 import type { ResolvedTopology, RuntimeKind, Topology } from "../config/topology.ts";
 import { RUNTIME_KINDS } from "../config/settings/cluster-settings.ts";
 
-export type SupervisableRuntime = Runtime & ControlHostRuntimeBase & RuntimePathsAndExitReasons;
+export type SupervisableRuntime = Runtime & HostStateRuntimeBase & RuntimePathsAndExitReasons;
 
 /**
  * Creates the runtime (local, Docker or Kubernetes) for a topology, including access to its state directory.

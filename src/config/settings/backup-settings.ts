@@ -1,16 +1,16 @@
 import { Cron } from "croner";
 import * as z from "zod";
 import {
-  nullableKey,
-  enumKey,
-  directoryKey,
-  durationKey,
-  fileKey,
-  booleanKey,
-  optionalKey,
-  unconvertedConfigKey,
-  requiredKey,
-  integerKey,
+  defineNullableKey,
+  defineEnumKey,
+  defineDirectoryKey,
+  defineDurationKey,
+  defineFileKey,
+  defineBooleanKey,
+  defineOptionalKey,
+  defineUnconvertedConfigKey,
+  defineRequiredKey,
+  defineIntegerKey,
   type ConfigKey,
 } from "../config-keys.ts";
 import type { DirectiveSet } from "./tuning-profiles.ts";
@@ -32,7 +32,7 @@ export type BackupRetention = typeof DEFAULT_BACKUP_RETENTION;
 
 function cronKey(description: string, example: string) {
   const createSchema = () => stringSchema(`a cron expression such as "${example}"`, isCronExpression);
-  return optionalKey(createSchema, "never", `${description}, as a cron expression`);
+  return defineOptionalKey(createSchema, "never", `${description}, as a cron expression`);
 }
 
 /**
@@ -59,21 +59,21 @@ const createRecipientsSchema = () =>
 
 const s3Section = defineSection(
   {
-    url: requiredKey(
+    url: defineRequiredKey(
       () => stringSchema("s3://bucket or s3://bucket/folder", (url) => parseS3Url(url) !== null),
       "The backup location, as s3://bucket or s3://bucket/folder; replaces backup.dir",
     ),
-    endpoint: nullableKey(
+    endpoint: defineNullableKey(
       () => stringSchema("an http:// or https:// URL", /^https?:\/\/\S+$/),
       "The URL of an S3-compatible server other than Amazon S3",
       (endpoint) => endpoint ?? "Amazon S3",
     ),
-    region: nullableKey(
+    region: defineNullableKey(
       () => z.string(zodRequirementError("be a region such as eu-central-1")),
       "The bucket's region, such as eu-central-1",
       (region) => region ?? "from the environment",
     ),
-    pathStyle: nullableKey(
+    pathStyle: defineNullableKey(
       booleanSchema,
       "Use path-style URLs (endpoint/bucket instead of bucket.endpoint); default: true if endpoint is set",
     ),
@@ -96,37 +96,37 @@ const s3Key: ConfigKey<S3Settings | null> = {
 export type BackupSettings = ResolvedConfigValues<typeof BACKUP_KEYS>;
 
 const BACKUP_KEYS = {
-  dir: directoryKey("backups", "The directory in which backups are stored"),
+  dir: defineDirectoryKey("backups", "The directory in which backups are stored"),
   /** An S3 bucket to use instead of `backup.dir`. */
   s3: s3Key,
-  compression: enumKey(BACKUP_COMPRESSIONS, "gzip"),
-  recipients: unconvertedConfigKey<string[]>(
+  compression: defineEnumKey(BACKUP_COMPRESSIONS, "gzip"),
+  recipients: defineUnconvertedConfigKey<string[]>(
     createRecipientsSchema,
     [],
     "The age public keys for which backups are encrypted; default: no encryption",
     (given) => given.join(", ") || "none",
   ),
-  identityFile: fileKey("A file with the age private keys that decrypt backups"),
+  identityFile: defineFileKey("A file with the age private keys that decrypt backups"),
   keep: defineSection(
     {
-      hourly: integerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.hourly),
-      daily: integerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.daily),
-      weekly: integerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.weekly),
-      monthly: integerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.monthly),
+      hourly: defineIntegerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.hourly),
+      daily: defineIntegerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.daily),
+      weekly: defineIntegerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.weekly),
+      monthly: defineIntegerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.monthly),
     },
     "Retention policy: keep the newest backup of each of the last N hours, days, weeks and months",
   ),
   schedule: cronKey("When the supervisor creates a backup", "0 2 * * *"),
   drill: cronKey("When the supervisor tests a restore in a sandbox", "0 3 1 * *"),
-  timeZone: optionalKey(
+  timeZone: defineOptionalKey(
     () => stringSchema("a time zone such as Europe/Berlin", isTimeZone),
     "the host's time zone",
     "The time zone of the schedules",
   ),
-  jitterMs: durationKey("jitter", "1m", "The maximum delay added to a scheduled run"),
-  pointInTime: booleanKey(false, "Archive append-only files continuously for point-in-time recovery (vedette restore --to-time)"),
-  archiveIntervalMs: durationKey("archiveInterval", "1m", "How often new writes are archived, which limits the data loss if all hosts fail"),
-  archiveRetentionMs: durationKey("archiveRetention", "7d", "How long archived writes are kept"),
+  jitterMs: defineDurationKey("jitter", "1m", "The maximum delay added to a scheduled run"),
+  pointInTime: defineBooleanKey(false, "Archive append-only files continuously for point-in-time recovery (vedette restore --to-time)"),
+  archiveIntervalMs: defineDurationKey("archiveInterval", "1m", "How often new writes are archived, which limits the data loss if all hosts fail"),
+  archiveRetentionMs: defineDurationKey("archiveRetention", "7d", "How long archived writes are kept"),
 };
 
 /** The `backup` section of `vedette.yaml`, which configures how backups are created and retained. */

@@ -6,16 +6,16 @@ import { DOCKER_SECTION } from "./docker-settings.ts";
 import { DURABILITY_LEVELS } from "./durability.ts";
 import { FAILOVER_PROFILES } from "./failover-profiles.ts";
 import {
-  addressListKey,
-  nullableKey,
-  enumKey,
-  directoryKey,
-  durationKey,
-  fileKey,
-  onOffKey,
-  unconvertedConfigKey,
-  sizeKey,
-  integerKey,
+  defineAddressListKey,
+  defineNullableKey,
+  defineEnumKey,
+  defineDirectoryKey,
+  defineDurationKey,
+  defineFileKey,
+  defineOnOffKey,
+  defineUnconvertedConfigKey,
+  defineSizeKey,
+  defineIntegerKey,
 } from "../config-keys.ts";
 import { KUBERNETES_SECTION } from "./kubernetes-settings.ts";
 import { MONITORING_SECTION } from "./monitoring-settings.ts";
@@ -44,18 +44,18 @@ function profilesSchema() {
 
 /** The top-level keys of the configuration file, except `redis` and `sentinel`. */
 const KEYS = {
-  name: unconvertedConfigKey(clusterNameSchema, "mymaster", "The cluster name, which is also the Sentinel master name"),
-  naming: enumKey(
+  name: defineUnconvertedConfigKey(clusterNameSchema, "mymaster", "The cluster name, which is also the Sentinel master name"),
+  naming: defineEnumKey(
     NAMING_SCHEMES,
     "roles",
     "How data nodes are named: redis-master and redis-slave-1 (roles), or redis-1 and redis-2 (numbered)",
   ),
-  runtime: unconvertedConfigKey<(typeof RUNTIME_KINDS)[number]>(
+  runtime: defineUnconvertedConfigKey<(typeof RUNTIME_KINDS)[number]>(
     () => enumSchema(RUNTIME_KINDS),
     "local",
     "Where the nodes run: as processes on this host (local), in containers on this host (docker), or as pods (kubernetes)",
   ),
-  binaries: fileKey(
+  binaries: defineFileKey(
     "The directory that contains redis-server and redis-cli; by default they are looked up on PATH",
     "on PATH",
   ),
@@ -64,61 +64,61 @@ const KEYS = {
   resources: RESOURCES_SECTION,
   docker: DOCKER_SECTION,
   kubernetes: KUBERNETES_SECTION,
-  production: unconvertedConfigKey(booleanSchema, false, "Require the cluster name to be typed to confirm a drill"),
+  production: defineUnconvertedConfigKey(booleanSchema, false, "Require the cluster name to be typed to confirm a drill"),
   failover: defineSection(
     {
       /** The profile that supplies the `sentinel` settings that the file does not set. */
-      detection: enumKey(FAILOVER_PROFILES, "standard", "How quickly Sentinel detects an unreachable master"),
+      detection: defineEnumKey(FAILOVER_PROFILES, "standard", "How quickly Sentinel detects an unreachable master"),
       /**
        * Whether to request a Sentinel failover as soon as the runtime reports that the master's process has
        * exited.
        */
-      onCrash: onOffKey("on", "Request a Sentinel failover as soon as the master process exits"),
+      onCrash: defineOnOffKey("on", "Request a Sentinel failover as soon as the master process exits"),
       /**
        * Whether to propagate a Sentinel's failover decision to the other Sentinels instead of waiting for its
        * next poll.
        */
-      propagate: onOffKey("on", "Send a Sentinel's failover decision to the other Sentinels immediately"),
+      propagate: defineOnOffKey("on", "Send a Sentinel's failover decision to the other Sentinels immediately"),
     },
     "Failure detection and failover",
     zodRequirementError("be a mapping such as { detection: fast, onCrash: on, propagate: on }"),
   ),
-  durability: enumKey(DURABILITY_LEVELS, "async", "How well acknowledged writes are protected against failures"),
-  stateDir: directoryKey(".vedette", "The directory for data, logs and generated configuration files"),
+  durability: defineEnumKey(DURABILITY_LEVELS, "async", "How well acknowledged writes are protected against failures"),
+  stateDir: defineDirectoryKey(".vedette", "The directory for data, logs and generated configuration files"),
   backup: BACKUP_SECTION,
-  profile: nullableKey(profilesSchema, "Redis tuning for a workload"),
-  size: nullableKey(() => enumSchema(NODE_SIZES), "A preset for the maxmemory of each node"),
-  bind: addressListKey("127.0.0.1", "The addresses that every node listens on"),
-  announce: nullableKey(hostSchema, "The address that other nodes, Sentinels and clients use to reach the nodes"),
+  profile: defineNullableKey(profilesSchema, "Redis tuning for a workload"),
+  size: defineNullableKey(() => enumSchema(NODE_SIZES), "A preset for the maxmemory of each node"),
+  bind: defineAddressListKey("127.0.0.1", "The addresses that every node listens on"),
+  announce: defineNullableKey(hostSchema, "The address that other nodes, Sentinels and clients use to reach the nodes"),
   security: SECURITY_SECTION,
   supervisor: defineSection({
-    restarts: integerKey(
+    restarts: defineIntegerKey(
       0,
       1000,
       5,
       "The number of restarts within the window after which a node is reported as crash-looping",
     ),
-    windowMs: durationKey("window", "60s", "The time window in which restarts are counted"),
-    restrictApplication: onOffKey(
+    windowMs: defineDurationKey("window", "60s", "The time window in which restarts are counted"),
+    restrictApplication: defineOnOffKey(
       "off",
       "Allow the supervisor to block, disconnect or disable scripting for an application that overloads the cluster",
     ),
   }),
   logs: defineSection({
-    maxBytes: sizeKey("maxSize", "10mb", "The size at which a log file is rotated"),
-    keep: integerKey(0, 1000, 5, "The number of rotated log files to keep per node"),
+    maxBytes: defineSizeKey("maxSize", "10mb", "The size at which a log file is rotated"),
+    keep: defineIntegerKey(0, 1000, 5, "The number of rotated log files to keep per node"),
   }),
   lostWrites: defineSection(
     {
-      maxBytes: sizeKey("maxSize", "1gb", "The maximum total size of the saved writes"),
-      keepMs: durationKey("keep", "30d", "How long the saved writes are kept"),
+      maxBytes: defineSizeKey("maxSize", "1gb", "The maximum total size of the saved writes"),
+      keepMs: defineDurationKey("keep", "30d", "How long the saved writes are kept"),
     },
     "Retention of writes that were lost in a failover and saved for `vedette lost-writes`",
   ),
   slo: defineSection(
     {
-      writeGapMs: durationKey("writeGap", "10s", "The longest allowed time without an acknowledged write"),
-      lostWrites: integerKey(0, 1_000_000, 0, "The number of acknowledged writes that may be lost"),
+      writeGapMs: defineDurationKey("writeGap", "10s", "The longest allowed time without an acknowledged write"),
+      lostWrites: defineIntegerKey(0, 1_000_000, 0, "The number of acknowledged writes that may be lost"),
     },
     "The limits that a drill must meet to pass",
   ),

@@ -1,4 +1,4 @@
-import { keyWithDefault, portKey } from "../config-keys.ts";
+import { keyWithDefault, definePortKey } from "../config-keys.ts";
 import { getLocalConnectHost, isLoopback } from "../names-and-addresses.ts";
 import { defineSection, withOnRowInConfigShow, onOffConfigSection, type ResolvedConfigValues } from "./config-sections.ts";
 import { hostSchema } from "../value-schemas.ts";
@@ -9,7 +9,7 @@ const KEYS = {
     "127.0.0.1",
     "The address that the console listens on (a non-loopback address requires TLS)",
   ),
-  port: portKey(6500, "The port that the console listens on"),
+  port: definePortKey(6500, "The port that the console listens on"),
 };
 
 export type ConsoleSettings = ResolvedConfigValues<typeof KEYS>;

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { enumKey, unconvertedConfigKey } from "../config-keys.ts";
+import { defineEnumKey, defineUnconvertedConfigKey } from "../config-keys.ts";
 import { defineSection } from "./config-sections.ts";
 import { isValidClusterSubnet, normalizeSubnet } from "../docker-subnet.ts";
 
@@ -20,13 +20,13 @@ function subnetSchema() {
 
 const KEYS = {
   /** `bridge` gives each node a fixed address in a dedicated network. `host` uses the host's network. */
-  network: enumKey(["bridge", "host"], "bridge", "A dedicated Docker network (bridge), or the host's network (host, Linux only)"),
-  subnet: unconvertedConfigKey(
+  network: defineEnumKey(["bridge", "host"], "bridge", "A dedicated Docker network (bridge), or the host's network (host, Linux only)"),
+  subnet: defineUnconvertedConfigKey(
     subnetSchema,
     "172.28.0.0/24",
     "The subnet of the bridge network (a larger one, such as /20, allows more containers); default: 172.28.0.0/24",
   ),
-  engine: enumKey(ENGINES, "redis", "The server that the image contains"),
+  engine: defineEnumKey(ENGINES, "redis", "The server that the image contains"),
 };
 
 

@@ -1,6 +1,6 @@
 import * as z from "zod";
 import { NODEJS_IMAGE } from "./default-images.ts";
-import { onOffKey, optionalKey, unconvertedConfigKey, nullableKey, keyWithDefault, type ConfigKey } from "../config-keys.ts";
+import { defineOnOffKey, defineOptionalKey, defineUnconvertedConfigKey, defineNullableKey, keyWithDefault, type ConfigKey } from "../config-keys.ts";
 import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
 import { YAML_MAPPING_REQUIRED_ERROR, zodRequirementError, stringSchema } from "../value-schemas.ts";
 import type { ConfigValueResolver } from "../value-resolver.ts";
@@ -70,17 +70,17 @@ function podSchedulingSchema() {
 const formatJson = (value: unknown) => (value === null ? "none" : JSON.stringify(value));
 
 const KEYS = {
-  context: optionalKey(
+  context: defineOptionalKey(
     () => stringSchema("the name of a kubectl context", /^\S{1,253}$/),
     "the current context",
     "The kubectl context to use",
   ),
-  namespace: optionalKey(
+  namespace: defineOptionalKey(
     dnsLabelSchema("a name that consists of lowercase letters, digits and dashes"),
     "the context's namespace",
     "The namespace to deploy to",
   ),
-  storageClass: optionalKey(
+  storageClass: defineOptionalKey(
     () => stringSchema("the name of a StorageClass", OBJECT_NAME),
     "the default StorageClass",
     "The StorageClass of all volumes",
@@ -92,30 +92,30 @@ const KEYS = {
     "The volume size of the supervisor pod, where backups are created and stored",
   ),
   image: keyWithDefault(imageSchema, NODEJS_IMAGE, "The Node.js image that runs Vedette"),
-  vedetteImage: optionalKey(
+  vedetteImage: defineOptionalKey(
     imageSchema,
     "none (Vedette is deployed with the Kubernetes objects)",
     "An image that contains Vedette, built from its Dockerfile, to use instead of kubernetes.image",
   ),
-  usersSecret: optionalKey(secretNameSchema, "generated", "An existing Secret with the passwords"),
-  tlsSecret: optionalKey(
+  usersSecret: defineOptionalKey(secretNameSchema, "generated", "An existing Secret with the passwords"),
+  tlsSecret: defineOptionalKey(
     secretNameSchema,
     "generated",
     "An existing Secret with ca.crt, tls.crt and tls.key, as created by cert-manager",
   ),
-  environmentSecret: optionalKey(
+  environmentSecret: defineOptionalKey(
     secretNameSchema,
     "none",
     "A Secret with environment variables for the supervisor pod, such as S3 credentials",
   ),
-  resources: nullableKey(
+  resources: defineNullableKey(
     resourcesSchema,
     "The Kubernetes requests and limits of each data node; default: derived from maxmemory",
     (value) => (value === null ? "derived from maxmemory" : formatJson(value)),
   ),
-  labels: unconvertedConfigKey<Record<string, string>>(labelsSchema, {}, "Additional labels for all objects", formatJson),
-  networkPolicy: onOffKey("off", 'Allow only pods with the label NAME-client: "true" to connect to the nodes'),
-  pods: nullableKey(podSchedulingSchema, "Additional fields for the spec of all pods", formatJson),
+  labels: defineUnconvertedConfigKey<Record<string, string>>(labelsSchema, {}, "Additional labels for all objects", formatJson),
+  networkPolicy: defineOnOffKey("off", 'Allow only pods with the label NAME-client: "true" to connect to the nodes'),
+  pods: defineNullableKey(podSchedulingSchema, "Additional fields for the spec of all pods", formatJson),
 };
 
 /** The settings for running a cluster on Kubernetes. The top-level `images` and `resources` also apply. */

@@ -1,14 +1,14 @@
 import * as z from "zod";
 import { ALERT_NAMES, ALERT_DEFAULTS, type AlertDefault, type AlertName } from "./alert-defaults.ts";
 import {
-  nullableKey,
+  defineNullableKey,
   keyWithDefault,
-  durationKey,
-  fileKey,
+  defineDurationKey,
+  defineFileKey,
   defineConfigKey,
-  portKey,
-  requiredKey,
-  sizeKey,
+  definePortKey,
+  defineRequiredKey,
+  defineSizeKey,
   type ConfigKey,
 } from "../config-keys.ts";
 import {
@@ -27,16 +27,16 @@ import * as shapes from "../value-schemas.ts";
 export const DEFAULT_SCRAPE_INTERVAL_MS = 15_000;
 
 const prometheusSection = defineSection({
-  port: portKey(9092, "The Prometheus port"),
+  port: definePortKey(9092, "The Prometheus port"),
   /** The scrape interval, which is also the rule evaluation interval. */
-  scrapeMs: durationKey("scrapeInterval", formatDuration(DEFAULT_SCRAPE_INTERVAL_MS), "The interval between scrapes"),
-  retentionMs: durationKey("retention", "15d", "How long metrics are kept"),
-  maxBytes: sizeKey("maxSize", "1gb", "The maximum disk space for metrics"),
+  scrapeMs: defineDurationKey("scrapeInterval", formatDuration(DEFAULT_SCRAPE_INTERVAL_MS), "The interval between scrapes"),
+  retentionMs: defineDurationKey("retention", "15d", "How long metrics are kept"),
+  maxBytes: defineSizeKey("maxSize", "1gb", "The maximum disk space for metrics"),
 });
 
 const GRAFANA_KEYS = {
-  port: portKey(3001, "The Grafana port"),
-  passwordFile: fileKey("A file with the Grafana admin password; by default a password is generated", "generated"),
+  port: definePortKey(3001, "The Grafana port"),
+  passwordFile: defineFileKey("A file with the Grafana admin password; by default a password is generated", "generated"),
 };
 export type GrafanaSettings = ResolvedConfigValues<typeof GRAFANA_KEYS>;
 
@@ -55,25 +55,25 @@ const httpUrlSchema = () => {
 };
 
 const ALERTMANAGER_KEYS = {
-  port: portKey(9093, "The Alertmanager port"),
-  webhook: nullableKey(httpUrlSchema, "The URL to which alerts are posted as JSON"),
-  webhookFile: fileKey("A file with the webhook URL, for a URL that contains a secret"),
+  port: definePortKey(9093, "The Alertmanager port"),
+  webhook: defineNullableKey(httpUrlSchema, "The URL to which alerts are posted as JSON"),
+  webhookFile: defineFileKey("A file with the webhook URL, for a URL that contains a secret"),
   email: optionalSection(
     defineSection({
-      to: requiredKey(emailSchema, "The recipient of alerts"),
-      from: requiredKey(emailSchema, "The sender of alerts"),
-      smarthost: requiredKey(smarthostSchema, "The SMTP server, as host:port"),
-      username: nullableKey(() => stringSchema("a user name", /^.+$/), "The SMTP user name"),
-      passwordFile: fileKey("A file with the SMTP password"),
+      to: defineRequiredKey(emailSchema, "The recipient of alerts"),
+      from: defineRequiredKey(emailSchema, "The sender of alerts"),
+      smarthost: defineRequiredKey(smarthostSchema, "The SMTP server, as host:port"),
+      username: defineNullableKey(() => stringSchema("a user name", /^.+$/), "The SMTP user name"),
+      passwordFile: defineFileKey("A file with the SMTP password"),
     }),
   ),
   slack: optionalSection(
     defineSection({
-      channel: requiredKey(
+      channel: defineRequiredKey(
         () => stringSchema("a channel such as #redis", /^[#@]\S+$/),
         "The Slack channel to which alerts are posted",
       ),
-      urlFile: requiredKey(
+      urlFile: defineRequiredKey(
         () => shapes.pathSchema("a file"),
         "A file with the Slack incoming webhook URL",
         (raw, path, values) => values.resolvePath(path, raw, ""),
@@ -127,7 +127,7 @@ function alertKey({ forMs, threshold }: AlertDefault) {
 
 /** Defines a section that contains only `port` and resolves to that number. */
 function portSectionKey(name: string, fallback: number, description: string): ConfigKey<number> {
-  const portSection = defineSection({ port: portKey(fallback, description) });
+  const portSection = defineSection({ port: definePortKey(fallback, description) });
   return {
     name,
     createSchema: () => portSection.createSchema(),

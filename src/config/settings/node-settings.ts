@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { nullableKey, durationKey, defineConfigKey, portKey, integerKey } from "../config-keys.ts";
+import { defineNullableKey, defineDurationKey, defineConfigKey, definePortKey, defineIntegerKey } from "../config-keys.ts";
 import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
 import * as shapes from "../value-schemas.ts";
 import { YAML_MAPPING_REQUIRED_ERROR, zodRequirementError } from "../value-schemas.ts";
@@ -49,42 +49,42 @@ function sentinelNodesSchema() {
 }
 
 const REDIS_KEYS = {
-  replicas: integerKey(0, 99, 3, "The number of replicas, not counting the master"),
-  port: portKey(6379, "The port of the initial master (the replicas use the following ports)"),
+  replicas: defineIntegerKey(0, 99, 3, "The number of replicas, not counting the master"),
+  port: definePortKey(6379, "The port of the initial master (the replicas use the following ports)"),
   dataDir: defineConfigKey(
     () => shapes.pathSchema("a directory"),
     "The base directory for data; each node uses dataDir/NODE",
     (raw, path, values) => values.resolveOptionalPath(path, raw),
   ),
-  config: nullableKey(() => redisConfigSchema),
-  nodes: nullableKey(redisNodesSchema),
+  config: defineNullableKey(() => redisConfigSchema),
+  nodes: defineNullableKey(redisNodesSchema),
 };
 
 const SENTINEL_KEYS = {
-  count: integerKey(1, 99, 3, "The number of Sentinels"),
-  port: portKey(26_379, "The port of the first Sentinel (the others use the following ports)"),
-  quorum: nullableKey(
+  count: defineIntegerKey(1, 99, 3, "The number of Sentinels"),
+  port: definePortKey(26_379, "The port of the first Sentinel (the others use the following ports)"),
+  quorum: defineNullableKey(
     () => shapes.integerSchema(1, 99),
     "The number of Sentinels that must agree that the master is down; default: a majority",
   ),
   /** The down-after that is effective while the cluster runs, in ms. */
-  downAfterMs: durationKey("downAfter", "5s", "How long a node must be unreachable before a Sentinel considers it down"),
-  failoverTimeoutMs: durationKey("failoverTimeout", "10s", "The timeout of each failover phase"),
-  parallelSyncs: integerKey(1, 99, 1, "The number of replicas that are reconfigured for a new master at the same time"),
+  downAfterMs: defineDurationKey("downAfter", "5s", "How long a node must be unreachable before a Sentinel considers it down"),
+  failoverTimeoutMs: defineDurationKey("failoverTimeout", "10s", "The timeout of each failover phase"),
+  parallelSyncs: defineIntegerKey(1, 99, 1, "The number of replicas that are reconfigured for a new master at the same time"),
   // The defaults are Sentinel's built-in values (sentinel.c, lines 81-103).
   periods: defineSection(
     {
-      ping: durationKey("ping", "1s", "Sentinel's PING period"),
-      info: durationKey("info", "10s", "Sentinel's INFO period"),
-      ask: durationKey("ask", "1s", "How often a Sentinel asks the other Sentinels whether the master is down"),
-      publish: durationKey("publish", "2s", "How often a Sentinel publishes its hello message"),
+      ping: defineDurationKey("ping", "1s", "Sentinel's PING period"),
+      info: defineDurationKey("info", "10s", "Sentinel's INFO period"),
+      ask: defineDurationKey("ask", "1s", "How often a Sentinel asks the other Sentinels whether the master is down"),
+      publish: defineDurationKey("publish", "2s", "How often a Sentinel publishes its hello message"),
       /** How long a Sentinel takes no action after its clock jumps, in ms. */
-      tilt: durationKey("tilt", "30s", "Sentinel's TILT period"),
+      tilt: defineDurationKey("tilt", "30s", "Sentinel's TILT period"),
     },
     "Sentinel's internal timers, set with SENTINEL DEBUG",
   ),
-  config: nullableKey(() => sentinelConfigSchema),
-  nodes: nullableKey(sentinelNodesSchema),
+  config: defineNullableKey(() => sentinelConfigSchema),
+  nodes: defineNullableKey(sentinelNodesSchema),
 };
 
 export const REDIS_SECTION = defineSection(REDIS_KEYS);

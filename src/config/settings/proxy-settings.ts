@@ -1,4 +1,4 @@
-import { addressListKey, durationKey, portKey, portOrOffKey } from "../config-keys.ts";
+import { defineAddressListKey, defineDurationKey, definePortKey, definePortOrOffKey } from "../config-keys.ts";
 import { getLocalConnectHost } from "../names-and-addresses.ts";
 import { defineSection, withOnRowInConfigShow, onOffConfigSection, type ResolvedConfigValues } from "./config-sections.ts";
 
@@ -10,13 +10,13 @@ const LOOPBACK = "127.0.0.1";
 export const PROXY_CLIENT_NAME = "vedette-proxy";
 
 const KEYS = {
-  bind: addressListKey(LOOPBACK, "The addresses that the proxy listens on"),
-  writePort: portKey(6400, "The port that forwards to the current master"),
+  bind: defineAddressListKey(LOOPBACK, "The addresses that the proxy listens on"),
+  writePort: definePortKey(6400, "The port that forwards to the current master"),
   /** The port that forwards to replicas; null if it is off. */
-  readPort: portOrOffKey(6401, "The port that forwards to replicas that are connected to the master"),
+  readPort: definePortOrOffKey(6401, "The port that forwards to replicas that are connected to the master"),
   /** The port of HAProxy's statistics page; null if it is off. */
-  statsPort: portOrOffKey("off", "The port of the HAProxy statistics page, on 127.0.0.1"),
-  checkIntervalMs: durationKey("checkInterval", "500ms", "The interval between health checks of each node and Sentinel"),
+  statsPort: definePortOrOffKey("off", "The port of the HAProxy statistics page, on 127.0.0.1"),
+  checkIntervalMs: defineDurationKey("checkInterval", "500ms", "The interval between health checks of each node and Sentinel"),
 };
 
 export type ProxySettings = ResolvedConfigValues<typeof KEYS>;

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import * as z from "zod";
-import { nullableKey, keyWithDefault, fileKey, unconvertedConfigKey, type ConfigKey, type ConfigKeyValuePair } from "../config-keys.ts";
+import { defineNullableKey, keyWithDefault, defineFileKey, defineUnconvertedConfigKey, type ConfigKey, type ConfigKeyValuePair } from "../config-keys.ts";
 import type { ConfigProblemCollector } from "../config-problems.ts";
 import { optionalSection, defineSection, onOffConfigSection, type ResolvedConfigValues } from "./config-sections.ts";
 import {
@@ -24,7 +24,7 @@ const SHORTHANDS = {
 } as const;
 
 function stringListKey(description: string, pattern: RegExp, fallback: string[]): ConfigKey<string[]> {
-  return unconvertedConfigKey(
+  return defineUnconvertedConfigKey(
     () => z.array(stringSchema(description, pattern), zodRequirementError(`be a list in which each item is ${description}`)),
     fallback,
     undefined,
@@ -67,28 +67,28 @@ const applicationSection = defineSection(
  * the other keys.
  */
 const KEYS = {
-  auth: nullableKey(
+  auth: defineNullableKey(
     () => enumSchema(AUTH_MODES),
     "How clients, replicas and Sentinels authenticate; default: off",
   ),
-  passwordFile: fileKey("A file with the shared password, or the application's password with auth: acl"),
-  passwordEnv: nullableKey(
+  passwordFile: defineFileKey("A file with the shared password, or the application's password with auth: acl"),
+  passwordEnv: defineNullableKey(
     () => stringSchema("the name of an environment variable", /^[A-Za-z_]\w*$/),
     "The environment variable that contains the password",
   ),
-  passwordCommand: nullableKey(commandSchema, "A command that prints the password, such as: pass show redis"),
+  passwordCommand: defineNullableKey(commandSchema, "A command that prints the password, such as: pass show redis"),
   application: optionalSection(applicationSection),
-  tls: nullableKey(onOffSchema, "Use TLS for all connections and disable plaintext; default: off"),
-  clientCertificates: nullableKey(
+  tls: defineNullableKey(onOffSchema, "Use TLS for all connections and disable plaintext; default: off"),
+  clientCertificates: defineNullableKey(
     () => enumSchema(CLIENT_CERT_MODES),
     "Whether clients must present a certificate; default: optional, or off with your own certificates",
   ),
   certificates: optionalSection(
     defineSection(
       {
-        ca: fileKey("The CA certificate used to verify all certificates"),
-        cert: fileKey("The certificate of every node and Sentinel"),
-        key: fileKey("The certificate's private key"),
+        ca: defineFileKey("The CA certificate used to verify all certificates"),
+        cert: defineFileKey("The certificate of every node and Sentinel"),
+        key: defineFileKey("The certificate's private key"),
       },
       "Your own certificates, to use instead of generated ones",
     ),

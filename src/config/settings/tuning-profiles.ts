@@ -7,7 +7,7 @@
 export const NODE_SIZES = ["dev", "small", "medium", "large"] as const;
 export const WORKLOAD_PROFILES = ["cache", "store", "read-heavy", "write-heavy"] as const;
 export type NodeSize = (typeof NODE_SIZES)[number];
-export type WorkloadProfile = (typeof WORKLOAD_PROFILES)[number];
+export type TuningProfileName = (typeof WORKLOAD_PROFILES)[number];
 
 /** Maps a directive's name to its lines, each a list of arguments. */
 export type DirectiveSet = Record<string, string[][]>;
@@ -38,7 +38,7 @@ export const SIZE_DIRECTIVES: Record<NodeSize, DirectiveSet> = {
   },
 };
 
-export const PROFILE_DIRECTIVES: Record<WorkloadProfile, DirectiveSet> = {
+export const PROFILE_DIRECTIVES: Record<TuningProfileName, DirectiveSet> = {
   /** For data that can be fetched again from its source, so that keys can be evicted. */
   cache: {
     "maxmemory-policy": singleLine("allkeys-lru"),
@@ -76,7 +76,7 @@ export const PROFILE_DIRECTIVES: Record<WorkloadProfile, DirectiveSet> = {
  * Returns a description of each directive that two of the profiles set to different values. Empty if the
  * profiles are compatible.
  */
-export function findProfileConflicts(profiles: readonly WorkloadProfile[]): string[] {
+export function findProfileConflicts(profiles: readonly TuningProfileName[]): string[] {
   const conflicts: string[] = [];
   profiles.forEach((first, i) => {
     for (const second of profiles.slice(i + 1)) {

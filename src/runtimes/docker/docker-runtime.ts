@@ -32,11 +32,11 @@ import type {
 } from "../runtime.ts";
 import { affectsDataLoading } from "../orphaned-data.ts";
 import type { WorkingConfig } from "../working-config.ts";
-import { ControlHostRuntimeBase } from "../host/control-plane.ts";
+import { HostStateRuntimeBase } from "../host/control-plane.ts";
 import { readText, replaceWorldReadableFile } from "../../state/state-files.ts";
 import { listLogFiles } from "../../state/log-files.ts";
 import {
-  readReplicationPositions,
+  readRecordedPositions,
   readRestartState,
   readDesiredState,
   clearRestartState,
@@ -70,7 +70,7 @@ import { readTemporaryConfigOverrides } from "../temporary-overrides.ts";
  * The engine restarts a container that exits by itself. Inside the container, assets/node-start.sh decides
  * which role the node starts with.
  */
-export class DockerRuntime extends ControlHostRuntimeBase implements Runtime {
+export class DockerRuntime extends HostStateRuntimeBase implements Runtime {
   readonly isLocal = false;
   readonly autoRestarts = true;
   readonly accessMigration: RuntimeAccessMigrator;
@@ -166,7 +166,7 @@ export class DockerRuntime extends ControlHostRuntimeBase implements Runtime {
   async readRecords(): Promise<ClusterOnDiskState> {
     return {
       ...(await this.volumes.readRecords(this.getRecordedAddresses())),
-      positions: readReplicationPositions(this.paths),
+      positions: readRecordedPositions(this.paths),
     };
   }
 

@@ -60,7 +60,7 @@ import { spawnLogged } from "./detached-process.ts";
  * Base class for runtimes that keep state on the host where commands run, regardless of where the nodes run.
  * Manages the operation lease, the desired state of the nodes, pauses and the supervisor process.
  */
-export abstract class ControlHostRuntimeBase {
+export abstract class HostStateRuntimeBase {
   readonly paths: StatePaths;
   readonly store: ClusterStore;
 

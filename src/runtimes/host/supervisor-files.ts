@@ -6,7 +6,7 @@ import { replaceJsonWithoutFsync, replaceJson } from "../../state/state-files.ts
 import { rotateLog } from "../../state/log-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import {
-  readReplicationPositions,
+  readRecordedPositions,
   clearRestartState,
   readRestartState,
   SUPERVISOR_OWN_PROBLEMS_KEY,
@@ -39,7 +39,7 @@ export function createSupervisorFileAccessors(
   return {
     holdsLock,
     describeExit: (node: NodeId, pid: number | null) => runtime.getExitReason(node, pid),
-    readPositions: () => readReplicationPositions(paths),
+    readPositions: () => readRecordedPositions(paths),
     writePositions: (positions: ReplicationPositions) => {
       if (holdsLock()) replaceJsonWithoutFsync(paths.positions, positions);
     },

@@ -78,7 +78,7 @@ export function clearRestartState(node: NodeId, paths: StatePaths): void {
 }
 
 /** Reads the replication positions that the supervisor recorded while the nodes were running, or null. */
-export function readReplicationPositions(paths: StatePaths): ReplicationPositions | null {
+export function readRecordedPositions(paths: StatePaths): ReplicationPositions | null {
   const value = readJson(paths.positions);
   return isPositions(value) ? value : null;
 }

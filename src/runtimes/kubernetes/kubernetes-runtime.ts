@@ -42,7 +42,7 @@ import type { Secrets } from "../credentials.ts";
 import type { ConfigValidationSandbox } from "../validation-sandbox.ts";
 import { requireRedisBinaries, getEnvWithBinariesPath } from "../host/binaries.ts";
 import { listLogFiles } from "../../state/log-files.ts";
-import { readReplicationPositions, readDesiredState } from "../host/supervisor-records.ts";
+import { readRecordedPositions, readDesiredState } from "../host/supervisor-records.ts";
 import { previewPromotedPasswordFiles } from "../host/password-rotation-files.ts";
 import { readSecrets } from "../host/cluster-secrets.ts";
 import { writeStateDirMarker } from "../../state/state-marker.ts";
@@ -263,7 +263,7 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
       ({ id }, read) => read(this.getDisk(id)).catch(() => null),
       [],
     );
-    return { ...records, positions: readReplicationPositions(this.paths) };
+    return { ...records, positions: readRecordedPositions(this.paths) };
   }
 
   /** Does nothing, because each pod updates its addresses before its server starts (see `preparePod`). */

@@ -55,7 +55,7 @@ import type { StatePaths } from "../../state/state-paths.ts";
 import { getSupervisorLockName } from "../host/supervisor-process.ts";
 import { clearRestartState, readRestartState, readDesiredState } from "../host/supervisor-records.ts";
 import { findAuxServiceBinary, type FoundAuxServiceBinary } from "./aux-service-binaries.ts";
-import { disownProcess, findLiveProcess, getLocalProcessStatus, signalProcess } from "./pid-files.ts";
+import { releasePidFile, findLiveProcess, getLocalProcessStatus, signalProcess } from "./pid-files.ts";
 import { renderLocalProxyFiles } from "./local-proxy-files.ts";
 import { formatLogTail, spawnStartScript } from "./spawn-start-script.ts";
 import { getSupervisorEnv } from "../host/child-environment.ts";
@@ -189,7 +189,7 @@ class LocalAuxServices implements AuxServiceHost {
     const conf = readText(join(this.paths.root, "proxy", PROXY_CONFIG_FILE)) ?? "";
     if (running === null || !conf.includes(HAPROXY_HARD_STOP)) return;
     signalProcess(running.pid, "SIGUSR1");
-    disownProcess(PROXY_ID, this.paths);
+    releasePidFile(PROXY_ID, this.paths);
   }
 
   async holdProxy(): Promise<void> {

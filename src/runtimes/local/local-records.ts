@@ -7,7 +7,7 @@ import { buildRedisOnDiskState, parseSentinelOnDiskState, type ClusterOnDiskStat
 import type { NodeAddress } from "../address-rewrite.ts";
 import { readText } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
-import { readReplicationPositions } from "../host/supervisor-records.ts";
+import { readRecordedPositions } from "../host/supervisor-records.ts";
 import { getPreviousStateDir, readStateDirMarker, resolveRealPath } from "../../state/state-marker.ts";
 import { withOpenFile, readBytesAt } from "../../base/file-reads.ts";
 import { LocalWorkingConfig } from "./local-working-copy.ts";
@@ -52,7 +52,7 @@ export function readLocalClusterOnDiskState(
   return {
     redis: topology.redis.nodes.map(readRedis),
     sentinels: topology.sentinel.nodes.map(readSentinel),
-    positions: readReplicationPositions(paths),
+    positions: readRecordedPositions(paths),
   };
 }
 

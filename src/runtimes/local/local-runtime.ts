@@ -32,7 +32,7 @@ import type {
 import { readTemporaryConfigOverrides } from "../temporary-overrides.ts";
 import { affectsDataLoading } from "../orphaned-data.ts";
 import type { ConfigValidationSandbox } from "../validation-sandbox.ts";
-import { ControlHostRuntimeBase } from "../host/control-plane.ts";
+import { HostStateRuntimeBase } from "../host/control-plane.ts";
 import { requireRedisBinaries, getEnvWithBinariesPath } from "../host/binaries.ts";
 import { readText, removeTree, replaceFile } from "../../state/state-files.ts";
 import { listLogFiles } from "../../state/log-files.ts";
@@ -70,7 +70,7 @@ import { LocalWorkingConfig } from "./local-working-copy.ts";
 const BOOTSTRAP_PERIOD_MS = 30_000;
 
 /** Runs nodes as local processes that outlive the process that started them. */
-export class LocalRuntime extends ControlHostRuntimeBase implements Runtime {
+export class LocalRuntime extends HostStateRuntimeBase implements Runtime {
   readonly isLocal = true;
   readonly autoRestarts = false;
   private readonly exitReasons = new Map<NodeId, string>();

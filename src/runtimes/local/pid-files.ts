@@ -33,7 +33,7 @@ export function findLiveProcess(node: NodeId, paths: StatePaths): ProcessIdentit
 }
 
 /** Deletes the PID file of a process that will exit by itself, so that its replacement can start first. */
-export function disownProcess(id: NodeId, paths: StatePaths): void {
+export function releasePidFile(id: NodeId, paths: StatePaths): void {
   rmSync(paths.pid(id), { force: true });
   liveProcessCache.delete(paths.pid(id));
 }

@@ -9,7 +9,7 @@ import {
   type ClusterOnDiskState,
 } from "../node-records.ts";
 import type { Runtime } from "../runtime.ts";
-import { readReplicationPositions } from "../host/supervisor-records.ts";
+import { readRecordedPositions } from "../host/supervisor-records.ts";
 
 const refuse = async (): Promise<never> => {
   throw new VedetteError(
@@ -61,7 +61,7 @@ export class WatchOnlyRuntime extends RemoteRuntime implements Runtime {
     return {
       redis: redis.nodes.map(({ id }) => createEmptyRedisOnDiskState(id)),
       sentinels: sentinel.nodes.map(({ id }) => createEmptySentinelOnDiskState(id)),
-      positions: readReplicationPositions(this.paths),
+      positions: readRecordedPositions(this.paths),
     };
   }
 

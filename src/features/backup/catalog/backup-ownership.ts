@@ -1,4 +1,4 @@
-import type { ImportedOrigin, BackupOrigin, OwnBackupOrigin } from "../../../state/backup-origin.ts";
+import type { ImportedBackupOrigin, BackupOrigin, OwnBackupOrigin } from "../../../state/backup-origin.ts";
 import type { Context } from "../../../engine/context.ts";
 import { IMPORTED_BACKUP_ORIGINS_RECORD } from "../../../state/state-records.ts";
 
@@ -24,7 +24,7 @@ export interface BackupOwnerIdentity {
   cluster: string;
   /** The cluster's identity; null if it has never been started and so has created no backups. */
   origin: OwnBackupOrigin | null;
-  imported: readonly ImportedOrigin[];
+  imported: readonly ImportedBackupOrigin[];
   /**
    * Returns true if the cluster's own history records that it created the backup. Unlike a manifest, the
    * history cannot be forged with write access to the store.
