@@ -46,7 +46,7 @@ export const FINDING_CATALOG = {
   NO_MASTER: { group: "master", risk: "clients cannot find a master, so writes fail" },
   MASTER_UNKNOWN: { group: "master", risk: "clients are sent to a server that is not part of this cluster" },
   MASTER_DOWN: { group: "master", risk: "writes fail until a replica is promoted" },
-  MASTER_IS_REPLICA: { group: "master", risk: "clients are sent to a replica, so writes fail" },
+  MASTER_IS_REPLICA: { group: "master", risk: "the Sentinels send clients to a replica, so writes fail" },
   TWO_MASTERS: {
     group: "master",
     risk: "writes to the master that the Sentinels do not report are lost when it is demoted",

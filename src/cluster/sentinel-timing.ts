@@ -34,7 +34,7 @@ export type SentinelTimingChange =
 
 /**
  * Returns the timing changes to apply to a Sentinel, in order. The list is empty if its timing is already
- * correct.
+ * correct, or if its down-after is unknown.
  *
  * Down-after must stay safely above the ping period; otherwise a healthy new master is failed over again. It
  * is therefore raised before the periods change, and lowered only after an observation has confirmed the

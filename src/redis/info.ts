@@ -205,8 +205,7 @@ export function getKeyspaceInfo(info: ParsedInfo): Record<string, number> {
 }
 
 /**
- * Returns whether a Sentinel is in TILT mode, from the `sentinel` section of `INFO`. In TILT mode, it takes
- * no action.
+ * Returns `{ tilt }` from the `sentinel` section of `INFO`. A Sentinel in TILT mode takes no action.
  */
 export function getSentinelTiltInfo(info: ParsedInfo) {
   const field = createFieldReader(info, "sentinel");

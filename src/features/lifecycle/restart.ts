@@ -169,7 +169,8 @@ export function needsIntervention({
 
 async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<RestartPlan>> {
   requireNode(ctx.topology, id);
-  await assertNodeCanRestart(ctx, id); // check before the switchover
+  // Fail now, so that the master is not moved for a restart that cannot succeed.
+  await assertNodeCanRestart(ctx, id);
   const snapshot = await observeCluster(await loadContextForRunningNodes(ctx));
   const evictionWarning = await getEvictionWarning(ctx);
   const plan: RestartPlan = {

@@ -25,7 +25,7 @@ import {
   type WorkingConfig,
 } from "../working-config.ts";
 
-/** The cluster that a local working copy belongs to. */
+/** The topology, paths and passwords needed to manage a local node's configuration file. */
 export interface WorkingConfigContext {
   topology: Topology;
   paths: StatePaths;

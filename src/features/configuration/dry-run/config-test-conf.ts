@@ -7,8 +7,8 @@ import { renderAuthLines } from "../../../runtimes/auth-config.ts";
 import type { ClusterNode, Directive, Topology } from "../../../config/topology.ts";
 
 /**
- * Renders a node's configuration for `assets/config-test.sh`: every setting from the topology, without the
- * node's addresses and paths.
+ * Renders a node's configuration for `assets/config-test.sh`: the topology's settings, without the node's
+ * addresses, paths and TLS, and with the overrides that a temporary server needs.
  */
 
 /** Isolates the test server: it listens on a Unix socket in its working directory instead of a port. */

@@ -41,7 +41,7 @@ it.each<[string, ClusterFixture, RegExp]>([
   [
     "the reported node is not master yet",
     createSwitchedCluster({ state: "loading" }),
-    /does not have that role yet/,
+    /is not running as master yet/,
   ],
   [
     "a Sentinel has a failover in progress",

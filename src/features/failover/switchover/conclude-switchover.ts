@@ -241,6 +241,6 @@ function finishIfPromoted(reportedMaster: string, snapshot: Snapshot): Switchove
   if (status?.state === "up" && status.role === "master") return { do: "finish", master: reportedMaster };
   return {
     do: "wait",
-    reason: `the Sentinels report ${reportedMaster} as master, but it does not have that role yet`,
+    reason: `the Sentinels report ${reportedMaster} as master, but it is not running as master yet`,
   };
 }
