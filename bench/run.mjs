@@ -21,5 +21,5 @@ await build({
   target: "node20",
   logLevel: "warning",
 });
-const { main } = await import(pathToFileURL(outfile).href);
-process.exitCode = await main(process.argv.slice(2), root);
+const { runBenchmarks } = await import(pathToFileURL(outfile).href);
+process.exitCode = await runBenchmarks(process.argv.slice(2), root);
