@@ -95,7 +95,7 @@ describe("vedette history", () => {
 
     const lines = runVedetteSync(cluster.dir, "history").out.split("\n");
     expect(
-      lines.filter((line) => line.includes(" failover ")),
+      lines.filter((line) => /^\S+ \S+ +failover /.test(line)),
       lines.join("\n"),
     ).toHaveLength(3);
     // The result must not depend on the time zone, even if it differs from that of the node logs.
