@@ -12,7 +12,7 @@ import { resolvePackageFile } from "../runtimes/host/package-files.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateDirUsable } from "../state/state-marker.ts";
 import { assertStateDirNotHijackable } from "../runtimes/host/reserved-path.ts";
-import type { Topology } from "../config/topology.ts";
+import type { Topology, RuntimeKind } from "../config/topology.ts";
 import type { Invocation } from "../terminal/command.ts";
 import { createUnsupportedOnKubernetesError } from "../features/kubernetes/pod-exec.ts";
 import { loadTopologyFromOptions } from "../terminal/open-context.ts";
@@ -21,28 +21,57 @@ import { loadTopologyFromOptions } from "../terminal/open-context.ts";
  * Implements `vedette render`: writes the Redis configuration or Compose files, or prints the Kubernetes
  * manifests.
  */
-export async function runRenderCommand({ io, options }: Invocation): Promise<number> {
-  const { topology } = loadTopologyFromOptions(options);
-  if (topology.runtime === "kubernetes") {
-    if (options.out !== undefined)
-      throw createUnsupportedOnKubernetesError(
-        "render --out",
-        "redirect the manifest to a file instead: `vedette render >FILE`",
-      );
-    io.out(
-      await renderClusterManifest(
-        topology,
-        options.bundle === true,
-        parseKubeMinorVersion(options.kubeVersion),
-      ),
+export async function runRenderCommand(invocation: Invocation): Promise<number> {
+  const { topology } = loadTopologyFromOptions(invocation.options);
+  await RENDERERS[topology.runtime](topology, invocation);
+  return 0;
+}
+
+const RENDERERS: Record<RuntimeKind, (topology: Topology, invocation: Invocation) => Promise<void>> = {
+  local: writeLocalFiles,
+  docker: writeComposeFiles,
+  kubernetes: printManifest,
+};
+
+async function writeLocalFiles(topology: Topology, invocation: Invocation): Promise<void> {
+  assertNoKubernetesOptions(topology, invocation);
+  writeFiles(join(topology.baseDir, "config"), await renderLocalRuntimeConfigFiles(topology), invocation);
+}
+
+/** Writes the Compose files next to the configuration file, where users run `docker compose`. */
+async function writeComposeFiles(topology: Topology, invocation: Invocation): Promise<void> {
+  const { io, options } = invocation;
+  assertNoKubernetesOptions(topology, invocation);
+  const script = readFileSync(resolvePackageFile("assets/node-start.sh"), "utf8");
+  const dir = toComposePath(relative(topology.baseDir, join(topology.stateDir, "docker")));
+  const passwordFile = getMountedPasswordPath(topology, dir);
+  const files = await renderDockerFiles(topology, { script, passwordFile, dir, supervisorHost: null });
+  if (!options.dryRun) await writeMountedSecrets(topology);
+  writeFiles(topology.baseDir, files, invocation);
+  if (!options.dryRun) io.log("To start the cluster without Vedette, run: docker compose up -d");
+}
+
+async function printManifest(topology: Topology, { io, options }: Invocation): Promise<void> {
+  if (options.out !== undefined)
+    throw createUnsupportedOnKubernetesError(
+      "render --out",
+      "redirect the manifest to a file instead: `vedette render >FILE`",
     );
-    const secret = topology.security.tls?.secret;
-    if (secret !== undefined && secret.from !== "user" && options.bundle !== true)
-      io.log(
-        `the pods will wait for the Secret ${secret.name}, which only \`vedette up\` creates; set kubernetes.tlsSecret to use your own Secret`,
-      );
-    return 0;
-  }
+  io.out(
+    await renderClusterManifest(
+      topology,
+      options.bundle === true,
+      parseKubeMinorVersion(options.kubeVersion),
+    ),
+  );
+  const secret = topology.security.tls?.secret;
+  if (secret !== undefined && secret.from !== "user" && options.bundle !== true)
+    io.log(
+      `the pods will wait for the Secret ${secret.name}, which only \`vedette up\` creates; set kubernetes.tlsSecret to use your own Secret`,
+    );
+}
+
+function assertNoKubernetesOptions(topology: Topology, { options }: Invocation): void {
   if (options.kubeVersion !== undefined)
     throw new UsageError(
       `rendering ${topology.name} for Kubernetes ${options.kubeVersion}: the cluster does not use the kubernetes runtime`,
@@ -54,9 +83,11 @@ export async function runRenderCommand({ io, options }: Invocation): Promise<num
     throw new UsageError(`rendering the bundle of ${topology.name}: the bundle is only used on Kubernetes`, {
       next: "run `vedette render --bundle --runtime kubernetes`",
     });
-  const { subdirectory, files } = await renderRuntimeFiles(topology);
-  if (!options.dryRun) await writeMountedSecrets(topology);
-  const directory = options.out === undefined ? join(topology.baseDir, subdirectory) : resolve(options.out);
+}
+
+/** Writes the files that changed, or only compares them with `--dry-run`, and prints the status of each. */
+function writeFiles(defaultDirectory: string, files: RenderedFile[], { io, options }: Invocation): void {
+  const directory = options.out === undefined ? defaultDirectory : resolve(options.out);
   const written = options.dryRun
     ? compareRenderedFilesToDisk(directory, files)
     : writeChangedRenderedFiles(directory, files);
@@ -65,9 +96,6 @@ export async function runRenderCommand({ io, options }: Invocation): Promise<num
   const changedCount = written.filter(({ status }) => status !== "unchanged").length;
   if (options.dryRun)
     io.log(changedCount === 0 ? "no files would be written" : `files that would be written: ${changedCount}`);
-  else if (topology.runtime === "docker")
-    io.log("To start the cluster without Vedette, run: docker compose up -d");
-  return 0;
 }
 
 /**
@@ -97,28 +125,12 @@ async function writeMountedSecrets(topology: Topology): Promise<void> {
     password?.from === "generated" ||
     tls !== null ||
     topology.monitoring?.alertmanager != null;
-  if (topology.runtime !== "docker" || !hasGeneratedSecrets) return;
+  if (!hasGeneratedSecrets) return;
   const paths = getStatePaths(topology);
   assertStateDirNotHijackable(topology);
   assertStateDirUsable(topology, paths);
   await ensureSecrets(topology, Date.now());
   new ComposeProject(topology, paths, readSecrets(topology), "").writeSecrets();
-}
-
-/**
- * Renders the files for the runtime and returns them with their target directory. Compose files go next to
- * the configuration file, where users run `docker compose`.
- */
-async function renderRuntimeFiles(
-  topology: Topology,
-): Promise<{ subdirectory: string; files: RenderedFile[] }> {
-  if (topology.runtime !== "docker")
-    return { subdirectory: "config", files: await renderLocalRuntimeConfigFiles(topology) };
-  const script = readFileSync(resolvePackageFile("assets/node-start.sh"), "utf8");
-  const dir = toComposePath(relative(topology.baseDir, join(topology.stateDir, "docker")));
-  const secret = getMountedPasswordPath(topology, dir);
-  const parts = { script, passwordFile: secret, dir, supervisorHost: null };
-  return { subdirectory: ".", files: await renderDockerFiles(topology, parts) };
 }
 
 /**

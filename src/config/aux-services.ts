@@ -3,7 +3,7 @@ import { CONSOLE_ID, getConsoleUrl } from "./settings/console-settings.ts";
 import type { MonitoringSettings } from "./settings/monitoring-settings.ts";
 import { getLocalConnectHost } from "./names-and-addresses.ts";
 import { PROXY_ID, getProxyHost, listProxyPorts } from "./settings/proxy-settings.ts";
-import { findNode, type ClusterNode, type NodeId, type Topology } from "./topology.ts";
+import { findNode, type ClusterNode, type NodeId, type Topology, type RuntimeKind } from "./topology.ts";
 
 export const AUX_SERVICE_KINDS = [
   "proxy",
@@ -48,6 +48,9 @@ export interface ContainerAuxService extends AuxService {
  */
 export const MONITORING_HOST = "127.0.0.1";
 
+/** Whether the runtime can run the console as an auxiliary service. */
+const HAS_CONSOLE_SERVICE: Record<RuntimeKind, boolean> = { local: true, docker: false, kubernetes: false };
+
 /**
  * Returns the configured auxiliary services in start order. The proxy comes first because clients are waiting
  * for it.
@@ -55,7 +58,7 @@ export const MONITORING_HOST = "127.0.0.1";
 export function listAuxServices(topology: Topology): AuxService[] {
   const { console: consoleSettings, runtime } = topology;
   const consoleServices: AuxService[] =
-    consoleSettings === null || runtime !== "local"
+    consoleSettings === null || !HAS_CONSOLE_SERVICE[runtime]
       ? []
       : [{ id: CONSOLE_ID, kind: "console", port: consoleSettings.port, target: null }];
   return [...listProxyServices(topology), ...consoleServices, ...listMonitoringServices(topology)];

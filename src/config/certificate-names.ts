@@ -1,6 +1,7 @@
 import { getContainerName } from "./settings/docker-settings.ts";
 import type { ConsoleSettings } from "./settings/console-settings.ts";
 import type { ClusterNode, Topology } from "./topology.ts";
+import { RUNTIME_TRAITS } from "./runtime-traits.ts";
 import { parseBindEntry, isWildcardAddress } from "./names-and-addresses.ts";
 import { PROXY_ID, type ProxySettings } from "./settings/proxy-settings.ts";
 
@@ -9,9 +10,9 @@ const LOOPBACK_NAMES = ["localhost", "127.0.0.1", "::1"];
 /**
  * Returns the host names and addresses that clients may use for the proxy, which its certificate must cover.
  */
-export function listProxyCertificateNames({ name, runtime }: Topology, { bind }: ProxySettings): string[] {
+export function listProxyCertificateNames(topology: Topology, { bind }: ProxySettings): string[] {
   const bound = bind.map(parseBindEntry).filter((address) => !isWildcardAddress(address));
-  const containerNames = runtime === "docker" ? [getContainerName(name, PROXY_ID)] : [];
+  const containerNames = listContainerHostNames(topology, PROXY_ID);
   return [...new Set([...bound, PROXY_ID, ...containerNames, ...LOOPBACK_NAMES])];
 }
 
@@ -37,7 +38,11 @@ export function listConsoleCertificateNames(
 /** Returns the host names and addresses that clients may use for a node, which its certificate must cover. */
 export function listNodeCertificateNames(topology: Topology, node: ClusterNode): string[] {
   const bound = node.bind.map(parseBindEntry).filter((address) => !isWildcardAddress(address));
-  const containerNames = topology.runtime === "docker" ? [getContainerName(topology.name, node.id)] : [];
+  const containerNames = listContainerHostNames(topology, node.id);
   const all = [node.host, node.connectAddress.host, ...bound, node.id, ...containerNames, ...LOOPBACK_NAMES];
   return [...new Set(all)];
+}
+
+function listContainerHostNames({ name, runtime }: Topology, id: string): string[] {
+  return RUNTIME_TRAITS[runtime].usesDockerNetwork ? [getContainerName(name, id)] : [];
 }

@@ -1,6 +1,6 @@
 import { REDIS_SECTION, SENTINEL_SECTION } from "./settings/node-settings.ts";
 import { isSensitiveDirective } from "./reserved-directives.ts";
-import type { ClusterNode, Directive, ResolvedTopology, Topology } from "./topology.ts";
+import type { ClusterNode, Directive, ResolvedTopology, Topology, RuntimeKind } from "./topology.ts";
 import type { ConfigKeyValuePair } from "./config-keys.ts";
 import { ROOT_SECTION } from "./settings/cluster-settings.ts";
 import type { SettingOrigin } from "./value-resolver.ts";
@@ -67,15 +67,13 @@ function listSettingRows({
   ...topology
 }: Topology): ConfigKeyValuePair[] {
   const { nodes, ...timing } = sentinel;
+  const runtimeSections: Record<RuntimeKind, Partial<Topology>> = {
+    local: {},
+    docker: { images, resources, docker },
+    kubernetes: { images, resources, docker, kubernetes },
+  };
   return [
-    ...ROOT_SECTION.toRows(
-      {
-        ...topology,
-        ...(topology.runtime !== "local" && { images, resources, docker }),
-        ...(topology.runtime === "kubernetes" && { kubernetes }),
-      },
-      "",
-    ),
+    ...ROOT_SECTION.toRows({ ...topology, ...runtimeSections[topology.runtime] }, ""),
     ...REDIS_SECTION.toRows({ replicas: redis.nodes.length - 1 }, "redis"),
     ...SENTINEL_SECTION.toRows({ ...timing, count: nodes.length }, "sentinel"),
   ];

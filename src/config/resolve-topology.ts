@@ -18,12 +18,14 @@ import {
 } from "./directive-layers.ts";
 import {
   getMajority,
+  usesBridgeNetwork,
   type RedisNode,
   type ResolvedTopology,
   type RuntimeKind,
   type SentinelNode,
   type Topology,
 } from "./topology.ts";
+import { RUNTIME_TRAITS } from "./runtime-traits.ts";
 import {
   REDIS_SECTION,
   SENTINEL_SECTION,
@@ -48,7 +50,7 @@ import type { ConfigProblem } from "./config-problems.ts";
 import { checkTopologyRules } from "./validation-rules.ts";
 import type { RawConfig } from "./config-schema.ts";
 import { resolveSecretPaths } from "./settings/security-settings.ts";
-import { ROOT_SECTION, type ClusterSettings } from "./settings/cluster-settings.ts";
+import { ROOT_SECTION, RUNTIME_KINDS, type ClusterSettings } from "./settings/cluster-settings.ts";
 
 /**
  * Resolves the contents of a configuration file into a topology by applying defaults, sizes, profiles, units
@@ -82,6 +84,31 @@ export interface TopologyWithProblems {
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
+/** The defaults, secret locations and node names that differ between runtimes. */
+interface RuntimeConventions {
+  applyDefaults?: typeof applyKubernetesDefaults;
+  resolveSecurity: typeof toPodSecuritySettings;
+  listRedisIds: typeof listRedisNodeIds;
+  listSentinelIds: typeof listSentinelIds;
+}
+
+const HOST_CONVENTIONS: RuntimeConventions = {
+  resolveSecurity: (security, stateDir) => resolveSecretPaths(security, stateDir),
+  listRedisIds: listRedisNodeIds,
+  listSentinelIds,
+};
+
+const CONVENTIONS: Record<RuntimeKind, RuntimeConventions> = {
+  local: HOST_CONVENTIONS,
+  docker: HOST_CONVENTIONS,
+  kubernetes: {
+    applyDefaults: applyKubernetesDefaults,
+    resolveSecurity: toPodSecuritySettings,
+    listRedisIds: (replicas) => listPodNodeIds("redis", replicas + 1),
+    listSentinelIds: (count) => listPodNodeIds("sentinel", count),
+  },
+};
+
 class TopologyResolver {
   readonly #file: string | null;
   readonly #sources: DirectiveLayerReadContext;
@@ -102,8 +129,8 @@ class TopologyResolver {
     this.#sources = sources;
     this.#file = file;
     this.#values = new ConfigValueResolver(sources.baseDir, sources.problems);
-    if ((runtime ?? raw.runtime) === "kubernetes")
-      applyKubernetesDefaults(raw.security != null, this.#values);
+    const selected = runtime ?? RUNTIME_KINDS.find((kind) => kind === raw.runtime);
+    if (selected !== undefined) CONVENTIONS[selected].applyDefaults?.(raw.security != null, this.#values);
     this.#settings = ROOT_SECTION.read(raw, "", this.#values);
     if (runtime !== undefined && runtime !== this.#settings.runtime) {
       this.#settings.runtime = runtime;
@@ -143,9 +170,7 @@ class TopologyResolver {
       monitoring: settings.monitoring,
       redis: { nodes: this.#resolveRedisNodes() },
       sentinel: this.#resolveSentinels(),
-      security: this.#isKubernetes()
-        ? toPodSecuritySettings(security, this.#stateDir, settings)
-        : resolveSecretPaths(security, this.#stateDir),
+      security: CONVENTIONS[settings.runtime].resolveSecurity(security, this.#stateDir, settings),
       supervisor: settings.supervisor,
       logs: settings.logs,
       lostWrites: settings.lostWrites,
@@ -162,9 +187,7 @@ class TopologyResolver {
       ...listBuiltInRedisLayers(this.#settings, replicas, this.#sources.problems),
       readDirectiveLayer("redis", "redis.config", this.#redis.config, this.#sources),
     ];
-    const ids = this.#isKubernetes()
-      ? listPodNodeIds("redis", replicas + 1)
-      : listRedisNodeIds(replicas, this.#settings.naming);
+    const ids = CONVENTIONS[this.#settings.runtime].listRedisIds(replicas, this.#settings.naming);
     checkNodeNames("redis", ids, overrides ?? {}, this.#sources.problems);
     const nodes = ids.map((id, index): RedisNode => {
       const key = `redis.nodes.${id}`;
@@ -201,7 +224,7 @@ class TopologyResolver {
       createBuiltInDirectiveLayer(SENTINEL_DEFAULTS, { from: "default" }),
       readDirectiveLayer("sentinel", "sentinel.config", config, this.#sources),
     ];
-    const ids = this.#isKubernetes() ? listPodNodeIds("sentinel", count) : listSentinelIds(count);
+    const ids = CONVENTIONS[this.#settings.runtime].listSentinelIds(count);
     checkNodeNames("sentinel", ids, overrides ?? {}, this.#sources.problems);
     const nodes = ids.map((id, index): SentinelNode => {
       const key = `sentinel.nodes.${id}`;
@@ -227,16 +250,17 @@ class TopologyResolver {
     };
   }
 
-  #isKubernetes(): boolean {
-    return this.#settings.runtime === "kubernetes";
-  }
-
-  /** Returns a node's address in the Docker or Kubernetes network. */
-  #getContainerHost(id: string, kind: "redis" | "sentinel", index: number): string {
-    const { name, docker } = this.#settings;
-    return this.#isKubernetes()
-      ? getKubernetesServiceHost(name, id, this.env)
-      : getNodeSubnetAddress(docker.subnet, kind, index);
+  /** Returns the address that the runtime assigns to a node, or null if the node uses the host's network. */
+  #getAssignedHost(id: string, kind: "redis" | "sentinel", index: number): string | null {
+    const { name, docker, runtime } = this.#settings;
+    switch (runtime) {
+      case "local":
+        return null;
+      case "docker":
+        return usesBridgeNetwork(this.#settings) ? getNodeSubnetAddress(docker.subnet, kind, index) : null;
+      case "kubernetes":
+        return getKubernetesServiceHost(name, id, this.env);
+    }
   }
 
   /** Resolves the addresses on which a node listens and at which it is reached. */
@@ -244,10 +268,11 @@ class TopologyResolver {
     const key = `${kind}.nodes.${id}`;
     const definePortKey = `${kind}.port`;
     const firstPort = (kind === "redis" ? this.#redis : this.#sentinel).port;
-    const defaultPort = this.#isKubernetes() ? firstPort : firstPort + index;
+    const { hasAddressPerNode } = RUNTIME_TRAITS[this.#settings.runtime];
+    const defaultPort = hasAddressPerNode ? firstPort : firstPort + index;
     const bind = this.#resolveBind(key, node.bind);
     const announce = node.announce ?? this.#settings.announce;
-    const bridged = this.#settings.runtime === "docker" && this.#settings.docker.network === "bridge";
+    const bridged = usesBridgeNetwork(this.#settings);
     const announceOrigin =
       announce === null
         ? null
@@ -262,8 +287,7 @@ class TopologyResolver {
     const port =
       node.port === undefined ? defaultPort : this.#values.resolve(`${key}.port`, node.port, defaultPort);
     const firstBind = parseBindEntry(bind[0] ?? "");
-    const containerHost = this.#getContainerHost(id, kind, index);
-    const host = normalizeHost(announce ?? (bridged || this.#isKubernetes() ? containerHost : firstBind));
+    const host = normalizeHost(announce ?? this.#getAssignedHost(id, kind, index) ?? firstBind);
     return {
       bind,
       host,

@@ -4,6 +4,7 @@ import type { ClusterSettings } from "./settings/cluster-settings.ts";
 import type { SettingOrigin } from "./value-resolver.ts";
 import { parseSize } from "../base/units.ts";
 import type { SentinelSettings } from "./settings/node-settings.ts";
+import { RUNTIME_TRAITS } from "./runtime-traits.ts";
 
 /**
  * The topology: the desired state of a cluster after defaults, profiles and units have been resolved.
@@ -211,13 +212,13 @@ export function createNatMap(topology: Topology): Record<string, { host: string;
 }
 
 /** Returns whether the nodes run on a Docker bridge network, whose addresses other hosts cannot reach. */
-export function usesBridgeNetwork(topology: Topology): boolean {
-  return topology.runtime === "docker" && topology.docker.network === "bridge";
+export function usesBridgeNetwork({ runtime, docker }: Pick<Topology, "runtime" | "docker">): boolean {
+  return RUNTIME_TRAITS[runtime].usesDockerNetwork && docker.network === "bridge";
 }
 
 /** Returns whether each node has its own network namespace, in which it listens on all interfaces. */
 export function hasIsolatedNetwork(topology: Topology): boolean {
-  return topology.runtime === "kubernetes" || usesBridgeNetwork(topology);
+  return RUNTIME_TRAITS[topology.runtime].hasAddressPerNode || usesBridgeNetwork(topology);
 }
 
 /** Returns the number of Sentinels that form a majority, which a Sentinel needs to lead a failover. */

@@ -1,4 +1,4 @@
-import type { ResolvedTopology } from "./topology.ts";
+import type { ResolvedTopology, RuntimeKind, Topology } from "./topology.ts";
 import type { ConfigProblemCollector } from "./config-problems.ts";
 import * as addresses from "./rules/address-rules.ts";
 import * as auxServices from "./rules/aux-service-rules.ts";
@@ -9,6 +9,23 @@ import * as failover from "./rules/failover-rules.ts";
 import * as kubernetes from "./rules/kubernetes-rules.ts";
 import type { ValidationRuleContext, ValidationRule } from "./rules/validation-rule.ts";
 import * as security from "./rules/security-rules.ts";
+
+const RUNTIME_RULES: Record<RuntimeKind, ValidationRule[]> = {
+  local: [],
+  docker: [
+    docker.checkDockerClusterName,
+    docker.checkContainerMemoryLimit,
+    docker.checkNoDataDirInDocker,
+    docker.checkContainerFilePaths,
+    docker.checkDockerProtectedMode,
+  ],
+  kubernetes: [
+    kubernetes.checkKubernetesClusterName,
+    kubernetes.checkNoHostSettingsOnKubernetes,
+    kubernetes.checkKubernetesFeatureSupport,
+    kubernetes.checkKubernetesDownAfter,
+  ],
+};
 
 const RULES: ValidationRule[] = [
   addresses.checkPortRange,
@@ -34,15 +51,7 @@ const RULES: ValidationRule[] = [
   data.checkPersistenceEnabled,
   data.checkProductionEvictionPolicy,
   data.checkPointInTimePrerequisites,
-  docker.checkDockerClusterName,
-  docker.checkContainerMemoryLimit,
-  docker.checkNoDataDirInDocker,
-  docker.checkContainerFilePaths,
-  docker.checkDockerProtectedMode,
-  kubernetes.checkKubernetesClusterName,
-  kubernetes.checkNoHostSettingsOnKubernetes,
-  kubernetes.checkKubernetesFeatureSupport,
-  kubernetes.checkKubernetesDownAfter,
+  checkRuntimeRules,
   security.checkManagedAclUsers,
   security.checkManagedTlsDirectives,
   security.checkHelloChannelAccess,
@@ -69,6 +78,10 @@ export function checkTopologyRules(resolved: ResolvedTopology, problems: ConfigP
   };
   for (const rule of RULES)
     rule(resolved.topology, { problems, oncePerKey: createOncePerKeyReporter(problems), getSourceKey });
+}
+
+function checkRuntimeRules(topology: Topology, context: ValidationRuleContext): void {
+  for (const rule of RUNTIME_RULES[topology.runtime]) rule(topology, context);
 }
 
 function createOncePerKeyReporter(problems: ConfigProblemCollector): ValidationRuleContext["oncePerKey"] {

@@ -8,6 +8,7 @@ import { listAllNodes, usesBridgeNetwork, type Topology } from "../config/topolo
 import type { OwnBackupOrigin } from "./backup-origin.ts";
 import { createPrivateDir, readJson, replaceJson } from "./state-files.ts";
 import { getTlsFiles, type TlsFiles } from "../config/settings/security-settings.ts";
+import { RUNTIME_KINDS } from "../config/settings/cluster-settings.ts";
 import type { StatePaths } from "./state-paths.ts";
 
 /** The version of the state directory's format. Increase it whenever a state file is renamed or changes incompatibly. */
@@ -155,29 +156,45 @@ export function assertStateFormatSupported(
 ): void {
   const { schema, runtime = topology.runtime } = markerVersionSchema.safeParse(marker).data ?? {};
   if (schema === undefined || schema === STATE_FORMAT_VERSION) return;
+  const location = getDataLocation(topology, runtime);
   throw new UsageError(
     `opening ${paths.root}: ${schema < STATE_FORMAT_VERSION ? "an earlier" : "a later"} version of Vedette wrote this ` +
       `state directory (schema ${schema}; this version supports only schema ${STATE_FORMAT_VERSION}). It was not changed. ` +
-      `The RDB and AOF files are in ${describeDataLocation(topology, runtime)}`,
-    { next: describeDataMigration(topology, runtime) },
+      `The RDB and AOF files are in ${location.description}`,
+    { next: describeDataMigration(location) },
   );
 }
 
-function describeDataLocation({ name, redis }: Topology, runtime: string): string {
-  if (runtime === "docker") return `the Docker volumes of cluster ${name}`;
-  if (runtime === "kubernetes") return "the persistent volumes of the Redis pods";
-  return redis.nodes.map(({ dataDir }) => dataDir).join(", ");
+interface DataLocation {
+  description: string;
+  isInStateDir: boolean;
+}
+
+/** Returns where a runtime keeps the data. A later version may have recorded a runtime that this one lacks. */
+function getDataLocation({ name, redis, stateDir }: Topology, recordedRuntime: string): DataLocation {
+  const dataDirs = redis.nodes.map(({ dataDir }) => dataDir);
+  switch (RUNTIME_KINDS.find((kind) => kind === recordedRuntime)) {
+    case "local":
+      return {
+        description: dataDirs.join(", "),
+        isInStateDir: dataDirs.every((dir) => isInsideDir(dir, stateDir)),
+      };
+    case "docker":
+      return { description: `the Docker volumes of cluster ${name}`, isInStateDir: false };
+    case "kubernetes":
+      return { description: "the persistent volumes of the Redis pods", isInStateDir: false };
+    case undefined:
+      return { description: dataDirs.join(", "), isInStateDir: false };
+  }
 }
 
 /**
  * Returns the steps that move the data to a new cluster. The backup must be named by its ID, because the new
  * cluster has a new identity and `latest` selects only its own backups.
  */
-function describeDataMigration({ stateDir, redis }: Topology, runtime: string): string {
+function describeDataMigration({ isInStateDir }: DataLocation): string {
   // Volumes and external data directories would outlive the state directory, and still belong to the old cluster.
-  const isSelfContained =
-    runtime === "local" && redis.nodes.every(({ dataDir }) => isInsideDir(dataDir, stateDir));
-  const removal = isSelfContained
+  const removal = isInStateDir
     ? "run `vedette backup` and `vedette down`, then move the directory away"
     : "run `vedette backup`, make sure that you have the backup outside the cluster, then run `vedette clean`";
   return `with the version that created the directory, ${removal}; with this version, run \`vedette up\` and \`vedette restore ID\`, where ID is the backup's file name without extensions, such as dump-20260101-120000`;

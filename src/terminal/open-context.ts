@@ -7,6 +7,7 @@ import { assertStateDirUsable } from "../state/state-marker.ts";
 import { PARTIAL_ACCESS_MIGRATION_MESSAGE } from "../config/drift-advice.ts";
 import { isInSupervisorPod, loadTopology } from "../config/load-topology.ts";
 import type { ResolvedTopology, Topology } from "../config/topology.ts";
+import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 import type { Io } from "./io.ts";
 import {
   loadTopologyWithRuntime,
@@ -111,7 +112,8 @@ export async function openContextForStart(
 
 function resolveTopology(options: CliOptions, warn: (line: string) => void): Topology {
   const { topology } = loadTopologyWithRuntime(options.file ?? null, options.runtime, warn);
-  if (topology.runtime === "kubernetes" && !isInSupervisorPod()) throw new KubectlExecutionRequired(topology);
+  if (RUNTIME_TRAITS[topology.runtime].runsCommandsInCluster && !isInSupervisorPod())
+    throw new KubectlExecutionRequired(topology);
   return topology;
 }
 

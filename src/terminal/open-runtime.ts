@@ -11,6 +11,7 @@ import { assertStateFormatSupported, readStateDirMarker } from "../state/state-m
 import { assertStateDirNotHijackable } from "../runtimes/host/reserved-path.ts";
 import { POD_NAMESPACE_ENV, loadTopology } from "../config/load-topology.ts";
 import type { ResolvedTopology, RuntimeKind, Topology } from "../config/topology.ts";
+import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 import { RUNTIME_KINDS } from "../config/settings/cluster-settings.ts";
 
 export type SupervisableRuntime = Runtime & HostStateRuntimeBase & RuntimePathsAndExitReasons;
@@ -52,8 +53,9 @@ export function loadTopologyWithRuntime(
   const paths = getStatePaths(topology);
   assertStateFormatSupported(topology, paths);
   const startedWith = readStateDirMarker(paths)?.runtime;
-  // A cluster on Kubernetes keeps its state in the supervisor's pod.
-  if (topology.runtime !== "kubernetes" || startedWith !== undefined) assertStateDirNotHijackable(topology);
+  // If commands run in the cluster, the state directory is there and not on this host.
+  if (!RUNTIME_TRAITS[topology.runtime].runsCommandsInCluster || startedWith !== undefined)
+    assertStateDirNotHijackable(topology);
   if (startedWith === undefined || startedWith === topology.runtime) return resolved;
   if (requested !== undefined) throw createRuntimeMismatchError(topology, startedWith);
   if (resolved.origins.get("runtime")?.from === "file")

@@ -3,6 +3,7 @@ import { shellQuoteIfNeeded } from "../../base/shell-quote.ts";
 import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../config/container-view.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import { getDirectiveValue, type RedisNode, type Topology } from "../../config/topology.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { canSentinelsReplaceMaster } from "../failover-readiness.ts";
 import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
 import { classifyNodeError, isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
@@ -97,10 +98,9 @@ function getIncompatibleDataHint({ topology }: SnapshotWithTopology, logError: s
   if (classifyNodeError(logError) === "too few databases")
     return `set redis.config.databases back to its previous value, ${restartStep}`;
   const [, command] = /^Unknown command '([^']*)'/.exec(logError) ?? [];
-  const upgradeStep =
-    topology.runtime === "local"
-      ? "reinstall the newer Redis version"
-      : "set images.redis to the newer Redis version";
+  const upgradeStep = RUNTIME_TRAITS[topology.runtime].usesImages
+    ? "set images.redis to the newer Redis version"
+    : "reinstall the newer Redis version";
   return command === undefined
     ? `${upgradeStep} that wrote the data, ${restartStep}`
     : `${upgradeStep} that supports ${command}, or load the module that provides it, ${restartStep}`;
@@ -129,36 +129,43 @@ function getCorruptDataHint(view: SnapshotWithTopology, id: string, logError: st
  * files first, because they may be the only copy of the data.
  */
 function getFileRepairHint({ topology }: SnapshotWithTopology, node: RedisNode, logError: string): string {
-  const dataDir = topology.runtime === "local" ? node.dataDir : CONTAINER_DATA_DIR;
-  // A pod whose server cannot start has no container in which to run the repair.
-  if (topology.runtime === "kubernetes" || !node.appendOnly || /\bRDB\b|base/.test(logError))
+  const dataDir = RUNTIME_TRAITS[topology.runtime].usesImages ? CONTAINER_DATA_DIR : node.dataDir;
+  const repairCommand = buildAofRepairCommand(topology, node, dataDir);
+  if (repairCommand === null || !node.appendOnly || /\bRDB\b|base/.test(logError))
     return `run vedette restore latest, which keeps a copy of the corrupt data; if there is no backup, copy ${dataDir} before you attempt a repair`;
-  const dir = `${dataDir}/${getDirectiveValue(node, "appenddirname") ?? "appendonlydir"}`;
-  const manifest = `${dir}/${getDirectiveValue(node, "appendfilename") ?? "appendonly.aof"}.manifest`;
   // Try the manifest first, because older checkers mistake an incremental file with a key such as "file:1"
   // for a manifest.
   const fallback =
     "if it rejects the base file, as Valkey 9.1 does, pass it the last file that the manifest lists instead";
-  return `${buildAofRepairCommand(topology, node, dir, manifest)}, which truncates the AOF at the first unreadable command (${fallback}), then run vedette start ${node.id}`;
+  return `${repairCommand}, which truncates the AOF at the first unreadable command (${fallback}), then run vedette start ${node.id}`;
 }
 
-function buildAofRepairCommand(topology: Topology, node: RedisNode, dir: string, manifest: string): string {
-  const { images } = topology;
-  const { engine } = topology.docker;
-  const isDocker = topology.runtime === "docker";
-  const binary = isDocker ? getEngineBinaryName(engine, "redis-check-aof") : "redis-check-aof";
-  const repairCommand = `cp -a ${shellQuoteIfNeeded(dir)} ${shellQuoteIfNeeded(`${dir}.damaged`)} && ${binary} --fix ${shellQuoteIfNeeded(manifest)}`;
-  if (!isDocker) return repairCommand;
-  const container = getContainerName(topology.name, node.id);
-  return `docker run --rm -it --volumes-from ${container} ${images.redis} sh -c ${shellQuoteIfNeeded(repairCommand)}`;
+/** Returns the shell command that copies and repairs a node's AOF, or null if there is nowhere to run it. */
+function buildAofRepairCommand(topology: Topology, node: RedisNode, dataDir: string): string | null {
+  const dir = `${dataDir}/${getDirectiveValue(node, "appenddirname") ?? "appendonlydir"}`;
+  const manifest = `${dir}/${getDirectiveValue(node, "appendfilename") ?? "appendonly.aof"}.manifest`;
+  const buildCommand = (binary: string) =>
+    `cp -a ${shellQuoteIfNeeded(dir)} ${shellQuoteIfNeeded(`${dir}.damaged`)} && ${binary} --fix ${shellQuoteIfNeeded(manifest)}`;
+  switch (topology.runtime) {
+    case "local":
+      return buildCommand("redis-check-aof");
+    case "docker": {
+      const container = getContainerName(topology.name, node.id);
+      const command = buildCommand(getEngineBinaryName(topology.docker.engine, "redis-check-aof"));
+      return `docker run --rm -it --volumes-from ${container} ${topology.images.redis} sh -c ${shellQuoteIfNeeded(command)}`;
+    }
+    case "kubernetes":
+      // A pod whose server cannot start has no container in which to run the repair.
+      return null;
+  }
 }
 
 /** Returns the location of the configuration file that the server reads and rewrites. */
 function describeServerConfPath({ topology }: SnapshotWithTopology, id: string): string {
   const kind = topology.sentinel.nodes.some((node) => node.id === id) ? "sentinel" : "redis";
-  return topology.runtime === "local"
-    ? `${topology.stateDir}/${kind}/${id}/${kind}.conf`
-    : `${CONTAINER_NODE_DIR}/${kind}.conf in its container`;
+  return RUNTIME_TRAITS[topology.runtime].usesImages
+    ? `${CONTAINER_NODE_DIR}/${kind}.conf in its container`
+    : `${topology.stateDir}/${kind}/${id}/${kind}.conf`;
 }
 
 /** Formats a reason as a message suffix (`: reason`), or returns an empty string if there is none. */

@@ -5,6 +5,7 @@ import {
   type RedisNode,
   type Topology,
 } from "../topology.ts";
+import { RUNTIME_TRAITS } from "../runtime-traits.ts";
 import { parseBindEntry, isIpAddress, isLoopback, isWildcardAddress } from "../names-and-addresses.ts";
 import { isInSubnet } from "../docker-subnet.ts";
 import { getNodeSettingKey, type ValidationRuleContext } from "./validation-rule.ts";
@@ -27,7 +28,7 @@ export function checkPortRange(topology: Topology, { problems, getSourceKey }: V
 
 /** Reports an error if two nodes use the same port on overlapping addresses. */
 export function checkPortConflicts(topology: Topology, { problems, getSourceKey }: ValidationRuleContext): void {
-  if (topology.runtime === "kubernetes") return; // Each pod has its own ports.
+  if (RUNTIME_TRAITS[topology.runtime].hasAddressPerNode) return;
   const nodes = listAllNodes(topology);
   nodes.forEach((node, i) => {
     const other = nodes.slice(0, i).find((earlier) => hasPortConflict(earlier, node));
@@ -109,7 +110,7 @@ export function checkExposedNodesRequireAuth(
 
 function hasContainerAddress(topology: Topology, { host }: ClusterNode): boolean {
   return (
-    topology.runtime === "kubernetes" ||
+    RUNTIME_TRAITS[topology.runtime].hasAddressPerNode ||
     (usesBridgeNetwork(topology) && isInSubnet(topology.docker.subnet, host))
   );
 }

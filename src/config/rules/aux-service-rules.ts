@@ -1,5 +1,5 @@
 import { ALERT_DEFAULTS, ALERT_NAMES, type AlertDefault } from "../settings/alert-defaults.ts";
-import { listAllNodes, type Topology } from "../topology.ts";
+import { listAllNodes, type Topology, type RuntimeKind } from "../topology.ts";
 import { listMonitoringServices } from "../aux-services.ts";
 import { CONSOLE_ID, isConsoleOnLoopback } from "../settings/console-settings.ts";
 import { PROXY_ID, listProxyPorts } from "../settings/proxy-settings.ts";
@@ -103,12 +103,15 @@ export function checkAlertmanagerHasReceiver({ monitoring }: Topology, { problem
   });
 }
 
+/** Whether the runtime can run Alertmanager and Grafana. If it cannot, its own rules reject these keys. */
+const HAS_MONITORING_ADD_ONS: Record<RuntimeKind, boolean> = { local: true, docker: true, kubernetes: false };
+
 /** Reports an error if the file enables Alertmanager or Grafana while Prometheus is off. */
 export function checkAddOnsRequirePrometheus(
   { monitoring, runtime }: Topology,
   { problems }: ValidationRuleContext,
 ): void {
-  if (monitoring === null || monitoring.prometheus !== null || runtime === "kubernetes") return;
+  if (monitoring === null || monitoring.prometheus !== null || !HAS_MONITORING_ADD_ONS[runtime]) return;
   for (const part of ["alertmanager", "grafana"] as const) {
     const key = `monitoring.${part}`;
     if (monitoring[part] === null || !problems.positions.keys.has(key)) continue;

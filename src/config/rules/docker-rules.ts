@@ -11,7 +11,7 @@ import { getNodeSettingKey, listConfiguredDirectives, type ValidationRuleContext
  */
 export function checkContainerMemoryLimit(topology: Topology, { problems }: ValidationRuleContext): void {
   const { memoryBytes } = topology.resources;
-  if (topology.runtime !== "docker" || memoryBytes === null || problems.hasError("resources.memory")) return;
+  if (memoryBytes === null || problems.hasError("resources.memory")) return;
   const constrained = topology.redis.nodes.find((node) => {
     const maxMemory = getMaxMemory(node);
     return maxMemory === 0 || memoryBytes < maxMemory * MIN_MEMORY_LIMIT_RATIO;
@@ -39,8 +39,8 @@ const MIN_MEMORY_LIMIT_RATIO = 1.25;
  * Reports an error if the cluster name does not start with a letter or digit, which Docker requires of the
  * container, volume and network names derived from it.
  */
-export function checkDockerClusterName({ runtime, name }: Topology, { problems }: ValidationRuleContext): void {
-  if (runtime !== "docker" || /^[a-zA-Z0-9]/.test(name)) return;
+export function checkDockerClusterName({ name }: Topology, { problems }: ValidationRuleContext): void {
+  if (/^[a-zA-Z0-9]/.test(name)) return;
   problems.error("name", "must start with a letter or digit with runtime: docker", {
     found: name,
     hint: "container names are derived from it",
@@ -51,7 +51,6 @@ export function checkDockerClusterName({ runtime, name }: Topology, { problems }
  * Reports an error if a data directory is configured with `runtime: docker`, which stores data in volumes.
  */
 export function checkNoDataDirInDocker(topology: Topology, { problems }: ValidationRuleContext): void {
-  if (topology.runtime !== "docker") return;
   const keys = ["redis.dataDir", ...topology.redis.nodes.map((node) => getNodeSettingKey(node, "dataDir"))];
   for (const key of keys.filter((each) => problems.positions.keys.has(each))) {
     problems.error(key, "is not supported with runtime: docker, which stores data in Docker volumes", {
@@ -90,7 +89,6 @@ const FILE_DIRECTIVES = new Set([
  * and not to the host.
  */
 export function checkContainerFilePaths(topology: Topology, { oncePerKey }: ValidationRuleContext): void {
-  if (topology.runtime !== "docker") return;
   for (const { name, args, key } of listConfiguredDirectives(topology)) {
     if (!FILE_DIRECTIVES.has(name === "sentinel" ? (args[0] ?? "") : name)) continue;
     oncePerKey.info(key, "refers to a path inside the container, not on this host", {

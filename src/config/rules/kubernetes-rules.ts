@@ -5,8 +5,8 @@ import { getNodeSettingKey, type ValidationRuleContext } from "./validation-rule
 
 /** Reports an error if the cluster name is not a valid prefix for Kubernetes object names. */
 
-export function checkKubernetesClusterName({ runtime, name }: Topology, { problems }: ValidationRuleContext): void {
-  if (runtime !== "kubernetes" || isValidKubernetesPrefix(name)) return;
+export function checkKubernetesClusterName({ name }: Topology, { problems }: ValidationRuleContext): void {
+  if (isValidKubernetesPrefix(name)) return;
   problems.error("name", "must be at most 41 lowercase letters, digits and dashes on Kubernetes", {
     found: name,
     hint: "pod and Service names are derived from it",
@@ -33,7 +33,6 @@ const HOST_ONLY_KEYS: Record<string, string> = {
 
 /** Reports an error for each key that refers to the host and so has no meaning on Kubernetes. */
 export function checkNoHostSettingsOnKubernetes(topology: Topology, { problems }: ValidationRuleContext): void {
-  if (topology.runtime !== "kubernetes") return;
   const perNodeKeys = listAllNodes(topology).flatMap((node) =>
     ["bind", "announce", "dataDir"].map(
       (setting) => [getNodeSettingKey(node, setting), "the node's pod determines this value"] as const,
@@ -46,10 +45,9 @@ export function checkNoHostSettingsOnKubernetes(topology: Topology, { problems }
 
 /** Reports an error for each feature that is not supported on Kubernetes, instead of ignoring it. */
 export function checkKubernetesFeatureSupport(
-  { runtime, kubernetes, security, monitoring, proxy, console: consoleSettings }: Topology,
+  { kubernetes, security, monitoring, proxy, console: consoleSettings }: Topology,
   { problems }: ValidationRuleContext,
 ): void {
-  if (runtime !== "kubernetes") return;
   const reportUnsupported = (key: string, hint: string) =>
     problems.error(key, "is not supported on Kubernetes yet", { hint });
   if (security.tls === null && kubernetes.tlsSecret !== null)
@@ -83,10 +81,10 @@ const PARTITION_DETECTION_MS = 5_000;
  * master stops accepting writes.
  */
 export function checkKubernetesDownAfter(
-  { runtime, sentinel }: Topology,
+  { sentinel }: Topology,
   { problems, getSourceKey }: ValidationRuleContext,
 ): void {
-  if (runtime !== "kubernetes" || sentinel.downAfterMs >= PARTITION_DETECTION_MS) return;
+  if (sentinel.downAfterMs >= PARTITION_DETECTION_MS) return;
   const text = `a master on a partitioned Kubernetes node accepts writes for up to ${formatDuration(PARTITION_DETECTION_MS)}, and a failover can complete sooner; those writes are dropped and saved for \`vedette lost-writes\``;
   problems.info(getSourceKey("sentinel.downAfter"), text, {
     hint: `use ${formatDuration(PARTITION_DETECTION_MS)} or more, so that the old master stops first`,

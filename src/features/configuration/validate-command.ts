@@ -12,6 +12,7 @@ import { readSecrets } from "../../runtimes/host/cluster-secrets.ts";
 import { UntrustedBinariesError } from "../../runtimes/host/trusted-binaries.ts";
 import { loadTopologyWithProblems, formatDisplayPath } from "../../config/load-topology.ts";
 import type { ResolvedTopology, Topology } from "../../config/topology.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import {
   formatConfigProblem,
   sortProblemsByPosition,
@@ -83,9 +84,10 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
       },
     ];
   }
-  // On Kubernetes the certificates are in a Secret, not in local files.
-  const certProblems =
-    topology.runtime === "kubernetes" ? [] : await checkUserCertificates(topology, Date.now());
+  // Certificates that are stored in the cluster cannot be read from this host.
+  const certProblems = RUNTIME_TRAITS[topology.runtime].runsCommandsInCluster
+    ? []
+    : await checkUserCertificates(topology, Date.now());
   const problems = certProblems.map(({ part, file, reason, next, blocksStart }): ConfigProblem => {
     const message = `${file}: ${reason}`;
     return {
@@ -112,7 +114,11 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
 }
 
 async function openValidationSandbox(topology: Topology): Promise<ConfigValidationSandbox> {
-  if (topology.runtime === "docker")
-    return createDockerValidationSandbox(new DockerEngine(resolveDockerSocket(process.env)), topology);
-  return createLocalValidationSandbox(topology, requireRedisBinaries(getEnvWithBinariesPath(topology)));
+  switch (topology.runtime) {
+    case "docker":
+      return createDockerValidationSandbox(new DockerEngine(resolveDockerSocket(process.env)), topology);
+    case "local":
+    case "kubernetes":
+      return createLocalValidationSandbox(topology, requireRedisBinaries(getEnvWithBinariesPath(topology)));
+  }
 }

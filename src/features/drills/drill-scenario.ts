@@ -1,5 +1,12 @@
 import type { AlertName } from "../../config/settings/alert-defaults.ts";
-import { usesBridgeNetwork, getSentinelMajority, type Topology, type NodeId } from "../../config/topology.ts";
+import {
+  usesBridgeNetwork,
+  getSentinelMajority,
+  type Topology,
+  type NodeId,
+  type RuntimeKind,
+} from "../../config/topology.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 
 /** Drill scenarios are defined as data, which the runner, the reports and the live tests all read. */
@@ -176,13 +183,13 @@ const REQUIREMENT_CHECKS = {
   network: (topology) =>
     usesBridgeNetwork(topology)
       ? null
-      : `requires runtime docker with a dedicated network: ${topology.runtime === "kubernetes" ? "Vedette does not disconnect pods from the network" : "processes that share the host's network cannot be disconnected"}`,
+      : `requires runtime docker with a dedicated network: ${NO_DISCONNECT_REASONS[topology.runtime]}`,
   "append-only": ({ redis }) =>
     redis.nodes.every((node) => node.appendOnly)
       ? null
       : "AOF is disabled for a node in vedette.yaml, so that node would lose its data when it is killed",
   supervisor: ({ runtime }, environment) => {
-    if (runtime === "kubernetes")
+    if (RUNTIME_TRAITS[runtime].runsCommandsInCluster)
       return "the drill runs in the supervisor's pod, so killing the supervisor would also kill the drill";
     return environment.hasSupervisor ? null : "the supervisor is not running";
   },
@@ -193,6 +200,15 @@ const REQUIREMENT_CHECKS = {
   disposable: (_, environment) =>
     environment.isDisposable ? null : "requires --sandbox, because the drill deletes the data of every node",
 } satisfies Record<string, (topology: Topology, environment: DrillEnvironment) => string | null>;
+
+const HOST_NETWORK_REASON = "processes that share the host's network cannot be disconnected";
+
+/** Why a drill cannot disconnect a node that is not on a Docker bridge network. */
+const NO_DISCONNECT_REASONS: Record<RuntimeKind, string> = {
+  local: HOST_NETWORK_REASON,
+  docker: HOST_NETWORK_REASON,
+  kubernetes: "Vedette does not disconnect pods from the network",
+};
 
 /** Returns the number of Sentinels that must be reachable for a failover. */
 function getRequiredVotes(topology: Topology): number {

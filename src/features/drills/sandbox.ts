@@ -11,6 +11,7 @@ import { ensureSecrets, readSecrets } from "../../runtimes/host/cluster-secrets.
 import { mountSmallTmpfs, TemporaryCluster } from "../../runtimes/local/temporary-cluster.ts";
 import { loadTopology } from "../../config/load-topology.ts";
 import type { Topology } from "../../config/topology.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { countSandboxPorts, renderSandboxConfig } from "../../config/sandbox-config.ts";
 
 /** The size of each node's file system in the disk-full drill, in MB. */
@@ -34,7 +35,7 @@ export async function startDrillSandbox(
   options: { smallDisk: boolean },
   report: (line: string) => void,
 ): Promise<DrillSandbox> {
-  if (topology.runtime !== "local")
+  if (RUNTIME_TRAITS[topology.runtime].usesImages)
     report("the sandbox cluster runs as local processes on this host, not in containers");
   const dir = mkdtempSync(join(tmpdir(), "vedette-sandbox-"));
   let ports: PortBlock | null = null;

@@ -4,6 +4,7 @@ import { VedetteError } from "../../base/errors.ts";
 import { withConfigKey } from "../../config/edit-config.ts";
 import { formatDisplayPath, parseTopology } from "../../config/load-topology.ts";
 import type { Topology } from "../../config/topology.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { readTextIfExists } from "../../engine/write-files.ts";
 
 /** Matches a version as written in an image tag: `8`, `8.0.1`, `8.0-alpine`. */
@@ -27,7 +28,7 @@ export function prepareServerVersionChange(
 ): { topology: Topology; write: () => void } {
   const { file: configuredFile, baseDir, runtime } = topology;
   const file = configuredFile ?? join(baseDir, "vedette.yaml");
-  const key = runtime !== "local" ? (["images", "redis"] as const) : (["binaries"] as const);
+  const key = RUNTIME_TRAITS[runtime].usesImages ? (["images", "redis"] as const) : (["binaries"] as const);
   const text = withConfigKey(readTextIfExists(file) ?? "", key, value);
   const write = () => {
     try {

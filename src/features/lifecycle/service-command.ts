@@ -79,14 +79,21 @@ function openForService(options: CliOptions): { topology: Topology; owner?: numb
  * default PATH is minimal.
  */
 function listRequiredBinaries(topology: Topology, clusterOwner: number | undefined): string[] {
-  if (topology.runtime === "docker") return [requireBinary("docker", process.env)];
-  // The owner's binaries are not trusted for root, which only needs their paths. The unit checks them when it runs as the owner.
-  const { server, cli } = requireRedisBinaries(
-    clusterOwner !== undefined && topology.binaries !== null
-      ? { PATH: [topology.binaries, process.env["PATH"]].join(delimiter) }
-      : getEnvWithBinariesPath(topology),
-  );
-  return [server, cli];
+  switch (topology.runtime) {
+    case "docker":
+      return [requireBinary("docker", process.env)];
+    case "local":
+    case "kubernetes": {
+      // The owner's binaries are not trusted for root, which only needs their paths. The unit checks them
+      // when it runs as the owner.
+      const { server, cli } = requireRedisBinaries(
+        clusterOwner !== undefined && topology.binaries !== null
+          ? { PATH: [topology.binaries, process.env["PATH"]].join(delimiter) }
+          : getEnvWithBinariesPath(topology),
+      );
+      return [server, cli];
+    }
+  }
 }
 
 /** Returns why a systemd unit cannot be installed on this host, or null if it can. */

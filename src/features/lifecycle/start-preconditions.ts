@@ -2,7 +2,7 @@ import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import type { ClusterOnDiskState, RedisOnDiskState } from "../../runtimes/node-records.ts";
 import type { DataOrphaningSettingChange } from "../../runtimes/orphaned-data.ts";
-import type { NodeId, Topology } from "../../config/topology.ts";
+import type { NodeId, Topology, RuntimeKind } from "../../config/topology.ts";
 import type { OnDiskDataFormat } from "../../runtimes/data-format.ts";
 
 /**
@@ -90,10 +90,12 @@ export function assertDataFormatSupported(
   const requiredServer = unsupported
     .map(({ format }) => describeWritingServer(server, format))
     .find((each) => each !== null);
-  const reinstallHint =
-    runtime === "docker"
-      ? `set images.redis back to ${requiredServer ?? "the newer version"}`
-      : `reinstall ${requiredServer ?? "the newer version"}`;
+  const reinstallActions: Record<RuntimeKind, string> = {
+    local: "reinstall",
+    docker: "set images.redis back to",
+    kubernetes: "reinstall",
+  };
+  const reinstallHint = `${reinstallActions[runtime]} ${requiredServer ?? "the newer version"}`;
   throw new VedetteError(
     `starting cluster ${name}: the installed server (${installedVersion}) cannot load the format of the existing data; nothing was changed\n${lines.join("\n")}`,
     { next: `${reinstallHint}, then run \`vedette up\`; the data is intact` },

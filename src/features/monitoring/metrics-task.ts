@@ -123,15 +123,20 @@ function getListenOptions(
   port: number,
   listenOnAllInterfaces: boolean,
 ): MetricsServerOptions {
-  if (topology.runtime === "kubernetes")
-    return { hosts: () => [ALL_INTERFACES], port, subnet: `${ALL_INTERFACES}/0` };
-  if (!usesBridgeNetwork(topology)) return { hosts: () => [MONITORING_HOST], port, subnet: null };
-  const { subnet } = topology.docker;
-  const hosts = () =>
-    listenOnAllInterfaces
-      ? [ALL_INTERFACES]
-      : [MONITORING_HOST, findHostAddressInSubnet(subnet) ?? MONITORING_HOST];
-  return { hosts, port, subnet };
+  switch (topology.runtime) {
+    case "kubernetes":
+      return { hosts: () => [ALL_INTERFACES], port, subnet: `${ALL_INTERFACES}/0` };
+    case "local":
+    case "docker": {
+      if (!usesBridgeNetwork(topology)) return { hosts: () => [MONITORING_HOST], port, subnet: null };
+      const { subnet } = topology.docker;
+      const hosts = () =>
+        listenOnAllInterfaces
+          ? [ALL_INTERFACES]
+          : [MONITORING_HOST, findHostAddressInSubnet(subnet) ?? MONITORING_HOST];
+      return { hosts, port, subnet };
+    }
+  }
 }
 
 const backupListSchema = z.object({

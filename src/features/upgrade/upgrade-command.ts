@@ -74,10 +74,15 @@ export function assertSingleUpgradeTarget({ to, rollback }: CliOptions): void {
  */
 async function resolveUpgradeTarget(ctx: Context, { to }: CliOptions): Promise<string | null> {
   const { topology, runtime } = ctx;
-  if (to !== undefined)
-    return topology.runtime === "docker"
-      ? resolveUpgradeImage(topology, to)
-      : nullIfOnPath(resolveBinaryDirectory(to));
+  if (to !== undefined) {
+    switch (topology.runtime) {
+      case "docker":
+        return resolveUpgradeImage(topology, to);
+      case "local":
+      case "kubernetes":
+        return nullIfOnPath(resolveBinaryDirectory(to));
+    }
+  }
   const previous = await runtime.store.read(PREVIOUS_BINARY_RECORD);
   if (previous === null)
     throw new VedetteError(`rolling back ${topology.name}: no previous upgrade is recorded`, {

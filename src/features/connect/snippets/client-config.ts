@@ -117,17 +117,21 @@ function getClientCredentials(topology: Topology): ClientCredentials | null {
   const { auth, password, application } = security;
   if (auth === "off" || password === null) return null;
   const username = auth === "acl" ? application.name : null;
-  if (runtime === "kubernetes") {
-    const secret = getUsersSecretName(topology);
-    const command = `kubectl get secret ${secret} -o jsonpath='{.data.${username ?? "password"}}' | base64 -d`;
-    return { username, variable: PASSWORD_VARIABLE, source: `the Secret ${secret}`, command };
+  switch (runtime) {
+    case "kubernetes": {
+      const secret = getUsersSecretName(topology);
+      const command = `kubectl get secret ${secret} -o jsonpath='{.data.${username ?? "password"}}' | base64 -d`;
+      return { username, variable: PASSWORD_VARIABLE, source: `the Secret ${secret}`, command };
+    }
+    case "local":
+    case "docker":
+      return {
+        username,
+        variable: password.from === "environment" ? password.name : PASSWORD_VARIABLE,
+        source: getSecretFilePath(password) ?? describeSecretSource(password),
+        command: buildPasswordCommand(password),
+      };
   }
-  return {
-    username,
-    variable: password.from === "environment" ? password.name : PASSWORD_VARIABLE,
-    source: getSecretFilePath(password) ?? describeSecretSource(password),
-    command: buildPasswordCommand(password),
-  };
 }
 
 function buildPasswordCommand(password: SecretSource): string | null {

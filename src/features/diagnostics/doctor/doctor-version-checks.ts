@@ -3,6 +3,7 @@ import type { ServerBuild } from "../../../cluster/server-build.ts";
 import { compareFeatureVersions, isOlderRelease } from "../../../cluster/version-compatibility.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { createDoctorFinding, type DoctorContext, type DoctorFinding } from "./diagnosis.ts";
+import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
 /**
  * The minimum version of each maintained release line: the Redis security releases of August 2026
@@ -80,10 +81,9 @@ function checkServer(inputs: Inputs, server: Server, nodes: string[]): DoctorFin
     ownLine === undefined ? "its release line is no longer maintained" : `the minimum is ${minimum}`;
   return createDoctorFinding("VERSION_OUTDATED", "warning", null, {
     message: `${name} on ${formatList(nodes)} lacks security fixes: ${reason}`,
-    action:
-      inputs.topology.runtime === "local"
-        ? `install ${PRODUCT_NAMES[product]} ${minimum} or a later patch release, then run vedette upgrade`
-        : `vedette upgrade --to ${minimum}, or a later patch release`,
+    action: RUNTIME_TRAITS[inputs.topology.runtime].usesImages
+      ? `vedette upgrade --to ${minimum}, or a later patch release`
+      : `install ${PRODUCT_NAMES[product]} ${minimum} or a later patch release, then run vedette upgrade`,
     risk: "a client may be able to crash the server or run code on its host",
     evidence: { product, version, minimum },
   });
@@ -94,7 +94,7 @@ function explainUnknownOrigin(
   { topology, diagnostics: { serverPath } }: Inputs,
   server: Server,
 ): string | null {
-  if (topology.runtime === "local") {
+  if (!RUNTIME_TRAITS[topology.runtime].usesImages) {
     if (serverPath === null) return "its binary was not found";
     return SYSTEM_BINARY.test(serverPath)
       ? "it is a distribution build, and distributions backport fixes"

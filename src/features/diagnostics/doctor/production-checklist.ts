@@ -3,7 +3,9 @@ import {
   getSentinelMajority,
   type ClusterNode,
   type Topology,
+  type RuntimeKind,
 } from "../../../config/topology.ts";
+import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { listAlertChannels } from "../../../config/settings/monitoring-settings.ts";
 import type { ClusterDiagnostics, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
@@ -252,6 +254,13 @@ function checkRunbooks({ topology }: ChecklistInputs): ChecklistResult {
   return pass(`each alert links to its runbook under ${monitoring.runbooks}`);
 }
 
+/** Whether the checklist requires `resources.memory` and `resources.cpus`. */
+const REQUIRES_CONTAINER_LIMITS: Record<RuntimeKind, boolean> = {
+  local: false,
+  docker: true,
+  kubernetes: false,
+};
+
 function checkResourceLimits({ topology, diagnostics }: ChecklistInputs): ChecklistResult {
   const unlimited = diagnostics.nodes
     .filter(({ settings }) => settings["maxmemory"] === "0")
@@ -262,14 +271,13 @@ function checkResourceLimits({ topology, diagnostics }: ChecklistInputs): Checkl
       "set maxmemory under redis.config in vedette.yaml, then run vedette up",
     );
   const { resources, runtime } = topology;
-  if (runtime === "docker" && (resources.memoryBytes === null || resources.cpus === null))
+  if (!REQUIRES_CONTAINER_LIMITS[runtime]) return pass("maxmemory is set");
+  if (resources.memoryBytes === null || resources.cpus === null)
     return fail(
       "maxmemory is set, but containers have no limits",
       "set resources.memory and resources.cpus in vedette.yaml, then run vedette up",
     );
-  return pass(
-    runtime === "docker" ? "maxmemory and the containers' memory and CPU limits are set" : "maxmemory is set",
-  );
+  return pass("maxmemory and the containers' memory and CPU limits are set");
 }
 
 /**
@@ -293,12 +301,16 @@ function checkOverloadPolicy({ topology: { supervisor, security } }: ChecklistIn
 }
 
 function checkLogCollection({ topology }: ChecklistInputs): ChecklistResult {
-  const location =
-    topology.runtime === "docker" ? "the containers' logs" : `the files in ${topology.stateDir}/log`;
+  const logFiles = `the files in ${topology.stateDir}/log`;
+  const locations: Record<RuntimeKind, string> = {
+    local: logFiles,
+    docker: "the containers' logs",
+    kubernetes: logFiles,
+  };
   return {
     result: "unverified",
     observed: "logs are rotated and stored on this host",
-    action: `configure your log collector to read ${location}`,
+    action: `configure your log collector to read ${locations[topology.runtime]}`,
   };
 }
 
@@ -315,7 +327,7 @@ function checkConnectionPooling({ diagnostics }: ChecklistInputs): ChecklistResu
 }
 
 function checkHostRedundancy({ topology, snapshot }: ChecklistInputs): ChecklistResult {
-  if (topology.runtime !== "kubernetes")
+  if (!RUNTIME_TRAITS[topology.runtime].spansHosts)
     return fail(
       "all nodes are on this host",
       "run replicas and Sentinels on at least three hosts (runtime: kubernetes); until then, store backups on another host (backup.s3)",
@@ -345,7 +357,7 @@ function checkWriteDurability({ topology, diagnostics }: ChecklistInputs): Check
   )
     return pass(`durability: ${topology.durability}; a master without replicas does not accept writes`);
   return fail(
-    `an isolated master keeps accepting writes${topology.runtime === "kubernetes" ? " for a few seconds" : ""}`,
+    `an isolated master keeps accepting writes${RUNTIME_TRAITS[topology.runtime].fencesIsolatedMaster ? " for a few seconds" : ""}`,
     "set durability: fenced (or confirmed) in vedette.yaml, then run vedette up",
   );
 }

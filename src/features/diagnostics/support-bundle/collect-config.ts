@@ -72,9 +72,20 @@ export async function collectRenderedConfigFiles(topology: Topology): Promise<Su
 }
 
 async function renderForRuntime(topology: Topology): Promise<RenderedFile[]> {
-  if (topology.runtime === "local") return renderLocalRuntimeConfigFiles(topology);
-  const secret = topology.security.auth === "off" ? null : "./secret";
-  return renderDockerFiles(topology, { script: "", passwordFile: secret, dir: ".", supervisorHost: null });
+  switch (topology.runtime) {
+    case "local":
+      return renderLocalRuntimeConfigFiles(topology);
+    case "docker":
+    case "kubernetes": {
+      const secret = topology.security.auth === "off" ? null : "./secret";
+      return renderDockerFiles(topology, {
+        script: "",
+        passwordFile: secret,
+        dir: ".",
+        supervisorHost: null,
+      });
+    }
+  }
 }
 
 /**

@@ -10,6 +10,7 @@ import {
   type ClusterNode,
   type NodeId,
   type Topology,
+  type RuntimeKind,
 } from "../../../config/topology.ts";
 import { PROXY_ID } from "../../../config/settings/proxy-settings.ts";
 import type { TlsSettings } from "../../../config/settings/security-settings.ts";
@@ -170,6 +171,9 @@ function explainCertificateBypass(
   return null;
 }
 
+/** Whether a running node can move to another port. Docker publishes a container's ports when it creates it. */
+const CAN_CHANGE_PORTS_LIVE: Record<RuntimeKind, boolean> = { local: true, docker: false, kubernetes: true };
+
 /**
  * Returns a conflict if TLS is switched on or off and some node has no vacated port to forward. A port serves
  * either TLS or plaintext, never both.
@@ -181,13 +185,12 @@ function findTlsConflict(
 ): LegacyAccessConflict | null {
   if ((currentTls === null) === (topology.security.tls === null)) return null;
   if (listAllNodes(topology).every(({ id }) => forwarders.some(({ node }) => node === id))) return null;
-  const canChangePorts = topology.runtime !== "docker";
   return {
     reason:
       currentTls === null
         ? "plaintext clients would be rejected because their ports would require TLS"
         : "TLS clients would be rejected because their ports would accept only plaintext",
-    hintPrefix: canChangePorts
+    hintPrefix: CAN_CHANGE_PORTS_LIVE[topology.runtime]
       ? "also change redis.port and sentinel.port, so that the old ports are forwarded until no client uses them; or "
       : "",
   };

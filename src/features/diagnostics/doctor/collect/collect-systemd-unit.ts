@@ -9,6 +9,7 @@ import {
 } from "../../../lifecycle/systemd-unit.ts";
 import { tryReadText } from "../../../../base/file-reads.ts";
 import type { Topology } from "../../../../config/topology.ts";
+import { RUNTIME_TRAITS } from "../../../../config/runtime-traits.ts";
 import { readTextIfExists } from "../../../../engine/write-files.ts";
 import { SYSTEM_UNIT_DIR, getUserUnitDir } from "../../../lifecycle/install-service.ts";
 
@@ -26,8 +27,9 @@ export function collectSystemdUnitDiagnostics(
     { directory: getUserUnitDir(), user: true },
   ];
   const unit = getSystemdUnitName(topology);
-  // Containers belong to Docker's cgroups, and without a running systemd the unit has no effect.
-  const expectsUnit = topology.runtime === "local" && existsSync(join(root, "run/systemd/system"));
+  const { usesImages, spansHosts } = RUNTIME_TRAITS[topology.runtime];
+  // Only plain processes on this host can be in the unit's cgroup, and only if systemd is running.
+  const expectsUnit = !usesImages && !spansHosts && existsSync(join(root, "run/systemd/system"));
   const isOutside = ({ pid }: { pid: number | null }) =>
     expectsUnit && pid !== null && !isInUnit(tryReadText(join(root, `proc/${pid}/cgroup`)) ?? "", unit);
   for (const { directory, user } of locations) {

@@ -1,0 +1,57 @@
+import type { ClusterSettings } from "./settings/cluster-settings.ts";
+
+/**
+ * The properties of a runtime that code outside `runtimes/` depends on. A choice that only one module makes
+ * belongs in that module, as a `Record<RuntimeKind, …>` or a `switch` without a default.
+ */
+interface RuntimeTraits {
+  /**
+   * The nodes run in containers from `images.redis`, so their files are at container paths. Otherwise they run
+   * from installed binaries.
+   */
+  usesImages: boolean;
+  /** Docker provides the nodes' network: `docker.network` applies, and container names can be host names. */
+  usesDockerNetwork: boolean;
+  /**
+   * The platform gives each node its own network namespace and address, regardless of `bind`. All nodes can
+   * therefore use the same port.
+   */
+  hasAddressPerNode: boolean;
+  /** The nodes can run on several hosts. */
+  spansHosts: boolean;
+  /**
+   * Commands run in the cluster, next to the supervisor. The state directory, passwords and certificates are
+   * there too, and not on the user's host.
+   */
+  runsCommandsInCluster: boolean;
+  /** A master detects a network partition and stops accepting writes, even with `min-replicas-to-write 0`. */
+  fencesIsolatedMaster: boolean;
+}
+
+/** The traits of each runtime. */
+export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<RuntimeTraits>> = {
+  local: {
+    usesImages: false,
+    usesDockerNetwork: false,
+    hasAddressPerNode: false,
+    spansHosts: false,
+    runsCommandsInCluster: false,
+    fencesIsolatedMaster: false,
+  },
+  docker: {
+    usesImages: true,
+    usesDockerNetwork: true,
+    hasAddressPerNode: false,
+    spansHosts: false,
+    runsCommandsInCluster: false,
+    fencesIsolatedMaster: false,
+  },
+  kubernetes: {
+    usesImages: true,
+    usesDockerNetwork: false,
+    hasAddressPerNode: true,
+    spansHosts: true,
+    runsCommandsInCluster: true,
+    fencesIsolatedMaster: true,
+  },
+};
