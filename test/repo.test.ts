@@ -14,6 +14,7 @@ import {
   checkNoFixedSleep,
   checkNoDirectOutput,
   checkNoModuleMock,
+  checkNoRuntimeComparison,
   listStartupPackages,
   parseSource,
   checkNoJsonBuilderInCli,
@@ -99,6 +100,19 @@ describe("source rules", () => {
       "src/features/lifecycle/a.ts",
       'import { readFileSync, writeFileSync } from "node:fs"; writeFileSync(`${topology.stateDir}/a`, "");',
     ],
+    ["a comparison with a runtime name", checkNoRuntimeComparison, "src/cli/a.ts", 'kind !== "docker";'],
+    [
+      "a search in a list of runtimes",
+      checkNoRuntimeComparison,
+      "src/cli/a.ts",
+      '["local"].includes(topology.runtime);',
+    ],
+    [
+      "a switch on the runtime with a default",
+      checkNoRuntimeComparison,
+      "src/cli/a.ts",
+      'switch (runtime) { case "local": break; default: }',
+    ],
     ["a call to console.log", checkNoDirectOutput, "src/supervisor/a.ts", "console.log(theirs);"],
     ["a mocked module", checkNoModuleMock, "test/a.test.ts", 'vi.mock("./b.ts", () => ({}));'],
     [
@@ -176,6 +190,8 @@ describe("source files", () => {
     expect(productSources.flatMap(checkNoJsonBuilderInCli)).toEqual([]));
   test("writes to the state directory only from the runtimes", () =>
     expect(productSources.flatMap(checkNoDirectStateWrites)).toEqual([]));
+  test("compares runtime names only in the runtimes", () =>
+    expect(productSources.flatMap(checkNoRuntimeComparison)).toEqual([]));
   test("mocks no modules", () => expect(sources.flatMap(checkNoModuleMock)).toEqual([]));
 });
 

@@ -1,5 +1,6 @@
 import { dirname, posix } from "node:path";
 import ts from "typescript";
+import { RUNTIME_KINDS } from "../src/config/settings/cluster-settings.ts";
 
 /**
  * A source file to lint. Each rule in this module takes one and returns its violations as
@@ -364,6 +365,37 @@ export function checkNoDirectStateWrites(source: ParsedSource): string[] {
           `${source.path}:${getLineNumber(source, node)}: ${name} writes next to the state directory: use ctx.runtime.store`,
       );
   });
+}
+
+function isRuntimeName(node: ts.Node): boolean {
+  return ts.isStringLiteralLike(node) && RUNTIME_KINDS.some((kind) => kind === node.text);
+}
+
+function isRuntimeComparison(node: ts.Node): boolean {
+  if (ts.isBinaryExpression(node))
+    return [node.left, node.right].some(isRuntimeName) && /^[!=]==?$/.test(node.operatorToken.getText());
+  if (ts.isCaseBlock(node))
+    return (
+      node.clauses.some(ts.isDefaultClause) &&
+      node.clauses.some((clause) => ts.isCaseClause(clause) && isRuntimeName(clause.expression))
+    );
+  return ts.isCallExpression(node) && /\.(includes|has)\(([\w.#]+\.)?runtime\)$/.test(node.getText());
+}
+
+/**
+ * Reports code outside the runtimes that compares a runtime's name, because a new runtime would silently take
+ * the other branch. A `switch` without a default is allowed: the linter checks that it is exhaustive.
+ */
+export function checkNoRuntimeComparison(source: ParsedSource): string[] {
+  if (source.path.startsWith("src/runtimes/")) return [];
+  const violations: string[] = [];
+  walk(source.tree, (node) => {
+    if (!isRuntimeComparison(node)) return;
+    violations.push(
+      `${source.path}:${getLineNumber(source, node)}: compares the runtime's name: use RUNTIME_TRAITS, a Record<RuntimeKind, …> or a switch without a default`,
+    );
+  });
+  return violations;
 }
 
 /**
