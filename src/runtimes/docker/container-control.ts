@@ -5,7 +5,7 @@ import type { ClusterNode, Topology, NodeId } from "../../config/topology.ts";
 import { createUnsavedDataError, type ProcessFault, type StopMode, type StopResult } from "../node-host.ts";
 import { disconnectContainer, reconnectContainer } from "./docker-network.ts";
 import { pollUntil, type Clock } from "../../base/clock.ts";
-import { readLoadOrSaveProgress } from "../process-progress.ts";
+import { findServerPid, readLoadOrSaveProgress } from "../process-progress.ts";
 import type { DockerContainer } from "./container-status.ts";
 
 /**
@@ -89,7 +89,7 @@ export async function injectContainerFault(
 export interface ContainerStopTarget {
   node: NodeId;
   name: string;
-  /** Returns the PID of the container's process, or null once it has exited. */
+  /** Returns the PID of the container's init process, or null once it has exited. */
   getPid: () => Promise<number | null>;
   /** True if killing the node would lose unsaved data. */
   killLosesData: boolean;
@@ -106,8 +106,9 @@ export async function stopContainer(
   { timeoutMs, clock }: { timeoutMs: number; clock: Clock },
 ): Promise<StopResult["outcome"]> {
   const progress = async () => {
-    const currentPid = await getPid();
-    return currentPid === null ? null : readLoadOrSaveProgress(currentPid)?.done;
+    const initPid = await getPid();
+    const serverPid = initPid === null ? null : findServerPid(initPid);
+    return serverPid === null ? null : readLoadOrSaveProgress(serverPid)?.done;
   };
   const waitForExit = () =>
     pollUntil(async () => (await getPid()) === null, { timeoutMs, intervalMs: 20, clock, progress });
