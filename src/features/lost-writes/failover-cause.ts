@@ -37,7 +37,9 @@ export async function diagnoseMasterReplacement(
   const server = parseInfo(typeof info === "string" ? info : "");
   const startedAt = ctx.clock.now() - (getServerInfo(server).uptimeSeconds ?? 0) * 1000;
   const advice = buildAdvice(ctx.topology);
-  if (startedAt > since) return { cause: "the master's process exited", advice: advice.crash };
+  // Redis computes the uptime from two timestamps in whole seconds (server.c, genRedisInfoString), so
+  // `startedAt` can be up to one second too early.
+  if (startedAt > since - 1000) return { cause: "the master's process exited", advice: advice.crash };
   // Allow one second of tolerance: slow log timestamps are in whole seconds.
   const [longest] = parseSlowlog(slowlog)
     .filter(({ time, durationMicros }) => time >= since - 1000 && durationMicros / 1000 >= MIN_STALL_MS)
