@@ -304,6 +304,22 @@ describe("failed and concurrent backups", () => {
     expect([listBackupFiles(), listWorkDirs()]).toEqual([[], []]);
   });
 
+  it("fails and leaves no files when the manifest's name is taken in every attempt", async () => {
+    let attempts = 0;
+    class ContendedStore extends DirectoryBackupStore {
+      override async create(...args: Parameters<DirectoryBackupStore["create"]>): Promise<boolean> {
+        if (!args[0].endsWith(".json")) return super.create(...args);
+        attempts += 1;
+        expect(attempts).toBeLessThanOrEqual(5);
+        return false;
+      }
+    }
+    await expect(takeBackup(cluster.ctx, neverAborted, { store: new ContendedStore(dir) })).rejects.toThrow(
+      /dump-\S+\.json already exists/,
+    );
+    expect([listBackupFiles(), listWorkDirs()]).toEqual([[], []]);
+  });
+
   it("fails and leaves no files when the source node dies", async () => {
     const master = await cluster.getMaster();
     const replicas = cluster.listDataNodeIds().filter((node) => node !== master);

@@ -25,7 +25,8 @@ import type { BackupStore } from "./store/backup-store.ts";
 
 /**
  * The maximum number of snapshot attempts. Another save may replace the RDB file before it is read, and on a
- * slow network a write may arrive between reading the key counts and `BGSAVE`.
+ * slow network a write may arrive between reading the key counts and `BGSAVE`. Another cluster may also take
+ * the backup's ID.
  */
 const MAX_SNAPSHOT_ATTEMPTS = 5;
 
@@ -96,6 +97,7 @@ async function takeVerifiedBackup(
       signal.throwIfAborted();
       isComplete = await storeManifest(job, manifest);
       if (isComplete) return { manifest, settingsError: verification.settingsError };
+      if (attempt >= MAX_SNAPSHOT_ATTEMPTS) throw createManifestNameTakenError(job, manifest);
     } finally {
       if (!isComplete) await request.store.delete(saved.stored.file);
       await rm(job.rdb, { force: true });
@@ -151,6 +153,13 @@ function createSnapshotMismatchError(action: string, node: RedisNode): VedetteEr
     {
       next: "check whether the node's `save` settings cause constant saves, or back up another node with --from",
     },
+  );
+}
+
+function createManifestNameTakenError({ action, request }: BackupJob, { id }: BackupManifest): VedetteError {
+  return new VedetteError(
+    `${action}: gave up after ${MAX_SNAPSHOT_ATTEMPTS} attempts, because ${id}.json already exists in ${request.store.location}`,
+    { next: "check which other clusters write to the backup store, then run `vedette backup` again" },
   );
 }
 
