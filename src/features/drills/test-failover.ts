@@ -182,10 +182,13 @@ async function buildTestResult(
   };
 }
 
-/** Appends the failover to the history, if one happened. */
+/**
+ * Appends the failover to the history, if one happened. `doctor` recognizes a failed test by `FAILED` in the
+ * cause.
+ */
 async function appendFailoverHistory(
   ctx: Context,
-  { after, before, epochAfter, fault, timings, writes }: FailoverTestResult,
+  { ok, after, before, epochAfter, fault, timings, writes }: FailoverTestResult,
   { spec, startedAt, monotonicStart, faultAt }: RawDrillResults,
 ): Promise<void> {
   if (after === null) return;
@@ -194,7 +197,7 @@ async function appendFailoverHistory(
     from: before,
     to: after,
     epoch: epochAfter,
-    cause: `test-failover (${fault}): ${writes.lost ?? "unknown"} of ${writes.acknowledged} acknowledged writes lost`,
+    cause: `test-failover (${fault}): ${ok ? "" : "FAILED, "}${writes.lost ?? "unknown"} of ${writes.acknowledged} acknowledged writes lost`,
     faultAt: Math.round(startedAt + faultAt - monotonicStart),
     durationsMs: toHistoryDurations({ ...timings, writeGapMs: writes.gapMs }),
     candidates: listPromotionCandidates(before, spec.before, spec.before),

@@ -22,3 +22,15 @@ it("counts only passed sandbox drills that caused a failover or restored a backu
   }
   expect(await findLastSuccessfulDrills(store)).toEqual({ failover: 0, restore: 1 });
 });
+
+it("counts only the failover of a test-failover that passed", async () => {
+  const store = createMemoryStore();
+  const by = "vedette test-failover";
+  const failover = { kind: "failover", from: "redis-master", to: "redis-slave-1", by } as const;
+  const writes = "0 of 9 acknowledged writes lost";
+  await store.appendEvent({ ...failover, time: 0, cause: `test-failover (kill): ${writes}` });
+  await store.appendEvent({ ...failover, time: 1, cause: `test-failover (kill): FAILED, ${writes}` });
+  // The command ends an expired failover pause before it checks its preconditions.
+  await store.appendEvent({ time: 2, kind: "resume", by });
+  expect((await findLastSuccessfulDrills(store)).failover).toBe(0);
+});

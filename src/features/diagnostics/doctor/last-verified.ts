@@ -15,7 +15,7 @@ export async function findLastSuccessfulDrills(store: ClusterStore): Promise<Las
 }
 
 function isSuccessfulFailoverTest({ kind, cause, by, from, to }: HistoryEvent): boolean {
-  if (by === "vedette test-failover") return true;
+  if (by === "vedette test-failover") return kind === "failover" && cause?.includes("FAILED") === false;
   const [, scenario] = /^([\w-]+): passed/.exec(cause ?? "") ?? [];
   // The history entry of a sandbox drill has no node names, so check the scenario as well.
   return (
