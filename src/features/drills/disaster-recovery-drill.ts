@@ -1,17 +1,18 @@
 import { VedetteError } from "../../base/errors.ts";
 import type { Lease } from "../../state/cluster-store.ts";
-import { listAllNodes } from "../../config/topology.ts";
+import { listAllNodes, type NodeId } from "../../config/topology.ts";
 import { createBackup } from "../backup/create-backup.ts";
 import { loadBackupOwnerIdentity } from "../backup/catalog/backup-ownership.ts";
 import { hasPassedVerification } from "../backup/backup-manifest.ts";
 import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
 import { DirectoryBackupStore } from "../backup/store/directory-store.ts";
 import { withPrivateTempDir } from "../../runtimes/work-dir.ts";
-import { requireNode, withNodeConnection, type Context } from "../../engine/context.ts";
+import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { prepareRestoreSource } from "../backup/restore/prepare-restore-source.ts";
 import { planRestore, executeRestore } from "../backup/restore/restore.ts";
 import { deletePreRestoreData } from "../backup/restore/finish-restore.ts";
+import { DRILL_KEY_PREFIX } from "../lost-writes/written-keys.ts";
 
 const CATCH_UP_TIMEOUT_MS = 10_000;
 
@@ -32,7 +33,9 @@ export class DisasterRecoveryDrill {
   async backUp(): Promise<number> {
     const { ctx } = this;
     const before = ctx.clock.monotonic();
-    await this.waitForReplicas();
+    const master = (await observeCluster(ctx)).master?.node;
+    // Any replica may be the backup source.
+    if (master != null) await waitForReplicas(ctx, master);
     const request = { store: this.createStore(), from: null, full: false, holdsLease: true };
     const manifest = await createBackup(ctx, request, this.operation.signal);
     if (!hasPassedVerification(manifest))
@@ -83,18 +86,14 @@ export class DisasterRecoveryDrill {
   private createStore(): DirectoryBackupStore {
     return new DirectoryBackupStore(this.ctx.topology.backup.dir);
   }
+}
 
-  /**
-   * Waits until every replica has all writes acknowledged so far, because any replica may be the backup
-   * source.
-   */
-  private async waitForReplicas(): Promise<void> {
-    const { topology } = this.ctx;
-    const master = (await observeCluster(this.ctx)).master?.node;
-    if (master == null) return;
-    const replicas = topology.redis.nodes.length - 1;
-    await withNodeConnection(this.ctx, requireNode(topology, master), (redis) =>
-      redis.callWithTimeout(2 * CATCH_UP_TIMEOUT_MS, "WAIT", replicas, CATCH_UP_TIMEOUT_MS),
-    );
-  }
+/** Waits until every replica has all writes that the master has acknowledged so far, or until a timeout. */
+export async function waitForReplicas(ctx: Context, master: NodeId): Promise<void> {
+  const replicas = ctx.topology.redis.nodes.length - 1;
+  await withNodeConnection(ctx, master, async (redis) => {
+    // WAIT covers only the replication stream up to this connection's last write (redis.io/commands/wait).
+    await redis.call("SET", `${DRILL_KEY_PREFIX}drill:backup`, "");
+    await redis.callWithTimeout(2 * CATCH_UP_TIMEOUT_MS, "WAIT", replicas, CATCH_UP_TIMEOUT_MS);
+  });
 }
