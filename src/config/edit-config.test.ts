@@ -21,6 +21,27 @@ it("adds a missing key and removes it again", () => {
   );
 });
 
+it.each(["images:\n", "images: ~\n", "images:\n  # redis: redis:7.4.2\n", "images:\n  redis:\n"])(
+  "sets a key that is empty or in an empty section: %j",
+  (section) => {
+    const edited = withConfigKey(`${section}name: shop # short\n`, ["images", "redis"], "redis:8.0.1");
+    expect(loadYaml(edited).images.redis).toBe("redis:8.0.1");
+    expect(edited).toContain("name: shop # short\n");
+  },
+);
+
+it.each(["binaries:\n", "binaries: # none\n"])("sets a top-level key that has no value: %j", (line) => {
+  const edited = withConfigKey(`${line}name: shop\n`, ["binaries"], "/opt/redis/bin");
+  expect(loadYaml(edited)).toMatchObject({ name: "shop", binaries: "/opt/redis/bin" });
+});
+
+it("preserves the comments of an empty section", () => {
+  const text = "name: shop\n# pinned\nimages:\n  # redis: redis:7.4.2\nruntime: docker\n";
+  const edited = withConfigKey(text, ["images", "redis"], "redis:8.0.1");
+  expect(edited).toContain("# pinned\nimages:");
+  expect(edited).toContain("# redis: redis:7.4.2");
+});
+
 function loadYaml(text: string) {
   return parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology;
 }

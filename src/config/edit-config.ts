@@ -1,4 +1,4 @@
-import { isMap, isScalar, parseDocument, stringify } from "yaml";
+import { isMap, isScalar, parseDocument, stringify, YAMLMap } from "yaml";
 
 /**
  * Returns the text of a configuration file with one key changed. The rest of the file, including comments, is
@@ -14,16 +14,19 @@ export function withConfigKey(
   const document = parseDocument(text);
   const node = document.getIn(path, true);
   const [from, to] = (isScalar(node) && node.range) || [];
-  if (value !== null && from !== undefined)
+  // A key without a value, such as a bare `binaries:`, has no text to replace.
+  const isBareKey = value !== null && from !== undefined && from === to;
+  if (value !== null && from !== undefined && !isBareKey)
     return `${text.slice(0, from)}${stringify(value).trim()}${text.slice(to)}`;
   const [key, ...nestedPath] = path;
   const root = document.contents;
-  if (nestedPath.length === 0 && (root === null || (isMap(root) && root.flow !== true)))
+  if (!isBareKey && nestedPath.length === 0 && (root === null || (isMap(root) && root.flow !== true)))
     return value === null
       ? removeLine(text, from, to)
       : `${ensureTrailingNewline(text)}${stringify({ [key]: value })}`;
   // Serialize the document again instead of patching the text, because the position of a new key depends on
   // the file's YAML style.
+  replaceNullParents(document, path);
   if (value === null) document.deleteIn(path);
   else document.setIn(path, value);
   return document.toString({ lineWidth: 0 });
@@ -65,20 +68,21 @@ function editKeys(text: string, values: ConfigValues, replace: boolean): string 
   for (const [path, value] of Object.entries(values)) {
     const keys = path.split(".");
     if (value === undefined || (document.hasIn(keys) && !replace)) continue;
-    removeNullParents(document, keys);
+    replaceNullParents(document, keys);
     document.setIn(keys, value);
   }
   return document.toString();
 }
 
 /**
- * Deletes empty parent sections such as a bare `redis:`. YAML parses them as null, and a key cannot be set
- * inside null.
+ * Replaces empty parent sections such as a bare `redis:` with mappings, and keeps their comments. YAML parses
+ * them as null, and a key cannot be set inside null.
  */
-function removeNullParents(document: ReturnType<typeof parseDocument>, keys: readonly string[]): void {
+function replaceNullParents(document: ReturnType<typeof parseDocument>, keys: readonly string[]): void {
   for (let depth = 1; depth < keys.length; depth++) {
     const parentPath = keys.slice(0, depth);
     const parent = document.getIn(parentPath, true);
-    if (isScalar(parent) && parent.value === null) document.deleteIn(parentPath);
+    if (isScalar(parent) && parent.value === null)
+      document.setIn(parentPath, Object.assign(new YAMLMap(), { commentBefore: parent.comment }));
   }
 }
