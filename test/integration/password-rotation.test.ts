@@ -41,14 +41,15 @@ async function startSecuredCluster(security: string): Promise<void> {
 }
 
 /**
- * Returns, for each node, whether it accepts the credentials. Only `WRONGPASS` counts as a rejection, because
- * not every user may run `PING`.
+ * Returns, for each node, whether it accepts the credentials. `NOPERM` counts as acceptance, because not
+ * every user may run `PING`. Fails on any other error, such as a refused connection.
  */
 async function tryAuthenticate(
   access: ConnectionCredentials,
   targets: readonly ClusterNode[] = listNodes(),
 ): Promise<boolean[]> {
   const replies = await Promise.all(targets.map((node) => tryNodeCommand(node, access)));
+  for (const reply of replies) expect(reply).toMatch(/^PONG$|NOPERM|WRONGPASS/);
   return replies.map((reply) => !/WRONGPASS/.test(reply));
 }
 
