@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, cpSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
 import { readLostWrites } from "../../src/state/lost-writes-store.ts";
@@ -20,6 +20,7 @@ import {
 import { LiveCluster, LONG_DOWN_AFTER_YAML } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { itExtended } from "../support/extended-tests.ts";
+import { TrackingWriter } from "../support/tracking-writer.ts";
 
 describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?? "Docker"})`, () => {
   const dockerEnv = setUpDockerEngine();
@@ -97,14 +98,20 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
         );
     });
 
-  it("promotes another node on a switchover request", async () => {
+  it("promotes another node on a switchover request without losing an acknowledged write", async () => {
     const oldMaster = await cluster.getMaster();
+    const writer = new TrackingWriter(cluster).start();
+    onTestFinished(() => writer.stop());
+    await writer.waitForWrite();
     const result = await switchover(
       cluster.ctx,
       { to: null, reason: null, by: "test" },
       new AbortController().signal,
     );
     expect(result.promoted).not.toBe(oldMaster);
+    await writer.waitForWrite();
+    await writer.stop();
+    expect(await writer.findLostWrites(true)).toEqual([]);
   });
 
   it("fails over immediately when the master's container is killed", async () => {
