@@ -112,7 +112,10 @@ it("adopts a Bitnami chart release, and the old Sentinels direct clients to the 
     `+monitor master cache ${await cluster.getField("service/cache-redis-0", ".spec.clusterIP")} `,
   );
   await retryUntilResolved(
-    async () => expect(await cluster.kubectl("logs", "cache-redis-1", "-c", "redis")).toContain("in sync"),
+    async () =>
+      expect(await cluster.kubectl("logs", "cache-redis-1", "-c", "redis")).toContain(
+        "in sync with the master",
+      ),
     60_000,
   );
   await runOnOldPod(0, 6379, "SET", "until", "the end");
