@@ -12,7 +12,7 @@ import { KUBECTL_APPLY_ARGS, diffKubernetesObjects, formatObjectRef, KubectlOper
 import { packVedetteBundle } from "./pack-bundle.ts";
 import { ensureTlsSecret, ensureUsersSecret } from "./kubernetes-secrets.ts";
 import { computeRolloutStatus, type RolloutStatus } from "./rollout.ts";
-import { pollUntil } from "../../base/clock.ts";
+import { pollUntil, systemClock, type Clock } from "../../base/clock.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import { VedetteError } from "../../base/errors.ts";
@@ -150,8 +150,16 @@ async function listPrometheusKinds(operation: KubectlOperation): Promise<string[
 /** A rollout that makes no progress for this long (ms) is considered stuck. */
 const ROLLOUT_STALL_TIMEOUT_MS = 5 * 60_000;
 
-/** Waits until all pods are up to date and ready, and reports what delays them. */
-async function waitForRollout(operation: KubectlOperation, report: (line: string) => void): Promise<void> {
+/**
+ * Waits until all pods are up to date and ready, and reports what delays them.
+ *
+ * @throws {VedetteError} if the number of ready pods does not change for `ROLLOUT_STALL_TIMEOUT_MS`
+ */
+export async function waitForRollout(
+  operation: Pick<KubectlOperation, "topology" | "action" | "run">,
+  report: (line: string) => void,
+  clock: Clock = systemClock,
+): Promise<void> {
   const { topology, action } = operation;
   const reported = new Set<string>();
   let rollout: RolloutStatus = { done: false, ready: 0, desired: 0, problems: [], outdated: [] };
@@ -174,11 +182,8 @@ async function waitForRollout(operation: KubectlOperation, report: (line: string
     return rollout.done;
   };
   const progress = async () => rollout.ready;
-  if (
-    (await pollUntil(checkRollout, { timeoutMs: ROLLOUT_STALL_TIMEOUT_MS, intervalMs: 1_000, progress })) !==
-    null
-  )
-    return;
+  const pollOptions = { timeoutMs: ROLLOUT_STALL_TIMEOUT_MS, intervalMs: 1_000, clock, progress };
+  if ((await pollUntil(checkRollout, pollOptions)) !== null) return;
   const { ready, desired, problems } = rollout;
   throw new VedetteError(
     `${action}: ${ready} of ${desired} pods are ready; ${problems[0] ?? "Kubernetes reports no reason for the others"}`,

@@ -1,0 +1,48 @@
+import { expect, it } from "vitest";
+import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { waitForRollout } from "./deploy.ts";
+
+const MINUTE_MS = 60_000;
+
+const UNSCHEDULED_POD = {
+  kind: "Pod",
+  metadata: { name: "shop-redis-2" },
+  status: { conditions: [{ type: "PodScheduled", status: "False", message: "Insufficient memory" }] },
+};
+
+/** Waits on a fake clock for the rollout of three pods, of which `countReady` returns the ready ones. */
+function startRollout(countReady: (elapsedMs: number) => number, pods: object[] = []) {
+  let time = 0;
+  const clock = { now: () => time, monotonic: () => time, sleep: async (ms: number) => void (time += ms) };
+  const run = async () => {
+    const status = { replicas: 3, readyReplicas: countReady(time) };
+    return JSON.stringify({ items: [{ kind: "StatefulSet", spec: { replicas: 3 }, status }, ...pods] });
+  };
+  const operation = { topology: parseTestTopology("name: shop").topology, action: "deploying shop", run };
+  const reports: string[] = [];
+  return { finished: waitForRollout(operation, (line) => reports.push(line), clock), reports, clock };
+}
+
+it("fails with the pod's problem after five minutes without progress, and reports the problem once", async () => {
+  const { finished, reports, clock } = startRollout(() => 2, [UNSCHEDULED_POD]);
+  const problem = "shop-redis-2: cannot be scheduled: Insufficient memory";
+  await expect(finished).rejects.toMatchObject({
+    message: `deploying shop: 2 of 3 pods are ready; ${problem}`,
+    next: expect.stringContaining("kubectl describe pods"),
+  });
+  expect(clock.now()).toBeGreaterThanOrEqual(5 * MINUTE_MS);
+  expect(clock.now()).toBeLessThan(6 * MINUTE_MS);
+  expect(reports).toEqual([problem]);
+});
+
+it("fails a stalled rollout even if Kubernetes reports no problem", async () => {
+  await expect(startRollout(() => 2).finished).rejects.toThrow(
+    "2 of 3 pods are ready; Kubernetes reports no reason for the others",
+  );
+});
+
+it("waits longer than five minutes while more pods become ready", async () => {
+  const { finished, clock } = startRollout((elapsedMs) => Math.floor(elapsedMs / (4 * MINUTE_MS)));
+  await finished;
+  expect(clock.now()).toBe(12 * MINUTE_MS);
+});
