@@ -1,7 +1,8 @@
 import { expect, it } from "vitest";
+import { parseTestTopology } from "../../../../test/support/topology-text.ts";
 import { renderConfigTemplate } from "../../../config/config-template.ts";
 import { parseYamlDocument } from "../../../config/yaml-document.ts";
-import { redactTopologyText } from "./collect-config.ts";
+import { collectRenderedConfigFiles, redactTopologyText } from "./collect-config.ts";
 
 it("removes secrets and comments and preserves the remaining text", () => {
   const text = `# old password: hunter2
@@ -46,4 +47,20 @@ it("redacts the anchored value when a secret is a YAML alias", () => {
   const text =
     "redis: { config: { proc-title-template: &x hunter2 } }\nmonitoring: { alertmanager: { webhook: *x } }\n";
   expect(redactTopologyText(text)).not.toContain("hunter2");
+});
+
+it("renders the files of the Docker runtime without secrets", async () => {
+  const { topology } = parseTestTopology(`runtime: docker
+security: { passwordCommand: echo hunter2 }
+monitoring: { alertmanager: { webhook: "https://example.com/hunter2" } }
+`);
+  const files = await collectRenderedConfigFiles(topology);
+  expect(files.map(({ name }) => name)).toEqual(
+    expect.arrayContaining([
+      "config/rendered/docker-compose.yml",
+      expect.stringMatching(/redis-master\.conf$/),
+      expect.stringMatching(/alertmanager\.yml$/),
+    ]),
+  );
+  for (const { name, content } of files) expect(content, name).not.toContain("hunter2");
 });

@@ -2,6 +2,7 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
+import { NODE_CREDENTIAL_FILES } from "../../../render/compose/compose-node-service.ts";
 import { collectStateFiles } from "./collect-host.ts";
 
 let dir: string;
@@ -41,6 +42,26 @@ it("includes the contents of state records and only the names of other files", (
   expect(listing.find((line) => line.endsWith("  cluster.json"))).toMatch(/^0644 \d+:\d+ +2 \d{4}-/);
   expect(listing.some((line) => line.endsWith("  redis/redis-master/data/dump.rdb"))).toBe(true);
   expect(listing).toHaveLength(19);
+});
+
+it("includes the Docker runtime's state records, but not the secrets that its containers mount", () => {
+  const records = [
+    "docker/container-hashes.json",
+    "docker/run/redis-master/peers.env",
+    "docker/run/redis-master/wait",
+  ];
+  const secrets = [
+    "docker/secret",
+    "docker/grafana-password",
+    "docker/docker-compose.vedette.yml",
+    "docker/config/docker/alertmanager/alertmanager.yml",
+    ...Object.values(NODE_CREDENTIAL_FILES).map((name) => `docker/tls/redis-master/${name}`),
+  ];
+  for (const path of records) writeTestFile(path, "");
+  for (const path of secrets) writeTestFile(path, "hunter2");
+  const { files } = collectStateFiles(dir);
+  expect(files.map(({ name }) => name)).toEqual(["files.txt", ...records].map((path) => `state/${path}`));
+  for (const { name, content } of files) expect(String(content), name).not.toContain("hunter2");
 });
 
 it("reports the state as missing when the directory does not exist", () => {
