@@ -18,15 +18,25 @@ export interface RequestedFailoverResult {
   durationsMs: { requested: number; promoted: number; propagated: number };
 }
 
-/** The hooks that a switchover adds to a failover. */
-interface SwitchoverHooks {
-  /**
-   * Throws if it is too late for the switchover. Called immediately before the failover request, with no wait
-   * in between.
-   */
-  assertInTime(): void;
-  /** Runs as soon as the replica is promoted, concurrently with the propagation to the other nodes. */
-  onPromoted(promoted: RedisNode): Promise<void>;
+/** A failover that a Sentinel has accepted. The caller must close `epochListener`. */
+export interface AcceptedFailover {
+  leader: ClusterNode;
+  leaderRunId: string;
+  /** The replicas that the Sentinel may promote. */
+  replicas: RedisNode[];
+  epochListener: { epoch(): number | null; close(): void };
+  /** The time of the failover request (Unix time in ms). */
+  requestedAt: number;
+  requestedAfterMs: number;
+  /** Returns the time since the failover request, in ms. */
+  getElapsedMs(): number;
+}
+
+/** A failover in which a replica has become master. The other nodes may not know that yet. */
+export interface PromotedFailover extends AcceptedFailover {
+  promoted: RedisNode;
+  epoch: number;
+  promotedAfterMs: number;
 }
 
 /**
@@ -54,8 +64,30 @@ export async function requestFailover(
   ctx: Context,
   sentinel: NodeId,
   snapshot: Snapshot,
-  hooks?: SwitchoverHooks,
 ): Promise<RequestedFailoverResult> {
+  const accepted = await startFailover(ctx, sentinel, snapshot);
+  try {
+    const failover = await waitForPromotion(ctx, accepted);
+    await propagatePromotion(ctx, failover);
+    return summarizeFailover(failover);
+  } finally {
+    accepted.epochListener.close();
+  }
+}
+
+/**
+ * Sends `SENTINEL FAILOVER` to one Sentinel.
+ *
+ * @param assertInTime throws if it is too late for the request; called immediately before it is sent, with no
+ *   wait in between
+ * @throws if the Sentinel refuses, or its view has changed since `snapshot`
+ */
+export async function startFailover(
+  ctx: Context,
+  sentinel: NodeId,
+  snapshot: Snapshot,
+  assertInTime?: () => void,
+): Promise<AcceptedFailover> {
   const startedAt = ctx.clock.monotonic();
   const requestedAt = ctx.clock.now();
   const getElapsedMs = () => Math.round(ctx.clock.monotonic() - startedAt);
@@ -67,27 +99,48 @@ export async function requestFailover(
   );
   const epochListener = await retryWhileFull(ctx, () => listenForEpoch(ctx, leader));
   try {
-    const id = await retryWhileFull(ctx, () => sendFailoverCommand(ctx, leader, snapshot, hooks));
+    const leaderRunId = await retryWhileFull(ctx, () =>
+      sendFailoverCommand(ctx, leader, snapshot, assertInTime),
+    );
     const requestedAfterMs = getElapsedMs();
-    const promoted = await waitForPromotedReplica(ctx, replicas);
-    const promotedAfterMs = getElapsedMs();
-    const epoch = epochListener.epoch();
-    if (epoch === null)
-      throw new VedetteError(`${sentinel} started a failover but did not publish its epoch`);
-    const others = replicas.filter((node) => node.id !== promoted.id);
-    const propagation = ctx.topology.failover.propagate
-      ? propagateFailover(ctx, { leader, leaderRunId: id, epoch, promoted, otherReplicas: others })
-      : Promise.resolve();
-    await Promise.all([hooks?.onPromoted(promoted), propagation]);
-    const durationsMs = {
-      requested: requestedAfterMs,
-      promoted: promotedAfterMs,
-      propagated: getElapsedMs(),
-    };
-    return { promoted: promoted.id, epoch, requestedAt, durationsMs };
-  } finally {
+    return { leader, leaderRunId, replicas, epochListener, requestedAt, requestedAfterMs, getElapsedMs };
+  } catch (error) {
     epochListener.close();
+    throw error;
   }
+}
+
+/**
+ * Waits until a replica reports the master role.
+ *
+ * @throws {VedetteError} if none does in time, or the Sentinel has not published the failover's epoch
+ */
+export async function waitForPromotion(ctx: Context, failover: AcceptedFailover): Promise<PromotedFailover> {
+  const promoted = await waitForPromotedReplica(ctx, failover.replicas);
+  const promotedAfterMs = failover.getElapsedMs();
+  const epoch = failover.epochListener.epoch();
+  if (epoch === null)
+    throw new VedetteError(`${failover.leader.id} started a failover but did not publish its epoch`);
+  return { ...failover, promoted, epoch, promotedAfterMs };
+}
+
+/** Propagates a promotion to the other Sentinels and replicas, unless `failover.propagate` is off. */
+export async function propagatePromotion(ctx: Context, failover: PromotedFailover): Promise<void> {
+  if (!ctx.topology.failover.propagate) return;
+  const { leader, leaderRunId, epoch, promoted, replicas } = failover;
+  const otherReplicas = replicas.filter((node) => node.id !== promoted.id);
+  await propagateFailover(ctx, { leader, leaderRunId, epoch, promoted, otherReplicas });
+}
+
+/** Returns the result of a failover whose propagation has just finished. */
+export function summarizeFailover(failover: PromotedFailover): RequestedFailoverResult {
+  const { promoted, epoch, requestedAt, requestedAfterMs, promotedAfterMs } = failover;
+  const durationsMs = {
+    requested: requestedAfterMs,
+    promoted: promotedAfterMs,
+    propagated: failover.getElapsedMs(),
+  };
+  return { promoted: promoted.id, epoch, requestedAt, durationsMs };
 }
 
 /**
@@ -141,7 +194,7 @@ async function sendFailoverCommand(
   ctx: Context,
   leader: ClusterNode,
   snapshot: Snapshot,
-  hooks?: SwitchoverHooks,
+  assertInTime?: () => void,
 ): Promise<string> {
   const { name } = ctx.topology;
   const before = snapshot.sentinels.find(({ node }) => node === leader.id);
@@ -158,7 +211,7 @@ async function sendFailoverCommand(
       throw new VedetteError(`requesting a failover from ${leader.id}: ${change}`, {
         next: "run `vedette status`",
       });
-    hooks?.assertInTime();
+    assertInTime?.();
     await redis.call("SENTINEL", "FAILOVER", name);
     return String(id);
   };

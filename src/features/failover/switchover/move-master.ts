@@ -30,7 +30,14 @@ import {
 } from "../../../engine/context.ts";
 import { observeWithoutLogs, observeCluster } from "../../../engine/observe-cluster.ts";
 import { identifyProxyBackend } from "../../../engine/proxy-probe.ts";
-import { requestFailover } from "../../../engine/actions/promotion/request-failover.ts";
+import {
+  propagatePromotion,
+  startFailover,
+  summarizeFailover,
+  waitForPromotion,
+  type AcceptedFailover,
+  type PromotedFailover,
+} from "../../../engine/actions/promotion/request-failover.ts";
 import { FAILOVER_COMMAND_TIMEOUT_MS } from "../../../engine/actions/promotion/propagate-failover.ts";
 import { fenceOnReplicaDisconnect, fenceBeforeWritePauseEnds } from "./switchover-settings.ts";
 import {
@@ -64,9 +71,8 @@ const PROXY_SWITCH_TIMEOUT_MS = 3_000;
 const PROXY_WRITE_PAUSE_MS = 30_000;
 
 /**
- * Runs the critical section of a switchover: pauses writes, waits for the candidate to reach the master's
- * replication offset, requests a Sentinel failover, and demotes the old master as soon as the candidate is
- * promoted.
+ * Runs the critical section of a switchover: prepares the nodes, moves the master role in five phases (see
+ * `runPhases`), and waits for the Sentinels to agree.
  *
  * It is safe even if this process dies. Redis ends the pause by itself, and the old master rejects writes
  * once the promoted replica disconnects (`min-replicas-to-write`). On failure it throws without restoring
@@ -94,7 +100,7 @@ export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<vo
       await setSwitchoverSetting(ctx, step.from, PING_PERIOD_DIRECTIVE, SWITCHOVER_PING_PERIOD_SECONDS);
     const state = { ...step, connection, connectToMaster, to, snapshot, isProxied };
     const moveAndConfirm = async (pooledCtx: Context) => {
-      const moved = await pauseAndMove(pooledCtx, state);
+      const moved = await runPhases(pooledCtx, state);
       await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...(await requireRunningSwitchover(ctx)), moved });
       await waitForSentinelAgreement(pooledCtx, step.from);
       if (moved.promoted === to.id) await waitForMinReplicas(pooledCtx, to);
@@ -153,75 +159,215 @@ interface MoveMasterState extends Omit<MoveMasterStep, "to"> {
   snapshot: Snapshot;
 }
 
-async function pauseAndMove(ctx: Context, state: MoveMasterState): Promise<MasterMoveMeasurements> {
-  const { connection, connectToMaster, to, snapshot, from, pauseMs, isProxied } = state;
-  const startedAt = ctx.clock.monotonic();
-  const getElapsedMs = () => Math.round((ctx.clock.monotonic() - startedAt) * 10) / 10;
+/**
+ * Takes the switchover through its phases: paused, caught up, requested, promoted and demoted. Clients cannot
+ * write from the first phase until the last, so every wait added here extends the outage.
+ *
+ * No phase checks the operation's abort signal: an interrupt takes effect only before the step starts. If a
+ * phase throws or this process dies, `concludeSwitchover` rolls the switchover back or finishes it, depending
+ * on what the Sentinels have decided.
+ */
+async function runPhases(ctx: Context, state: MoveMasterState): Promise<MasterMoveMeasurements> {
+  const pause = await enterPaused(ctx, state);
+  const caughtUpMs = await enterCaughtUp(ctx, state, pause);
+  const request = await enterRequested(ctx, state, pause);
+  try {
+    const failover = await enterPromoted(ctx, request);
+    const demotion = await enterDemoted(ctx, state, pause, request, failover);
+    const { durationsMs, ...result } = summarizeFailover(failover);
+    return {
+      ...result,
+      candidates: listPromotionCandidates(state.from, state.snapshot, state.snapshot),
+      pausedMs: demotion.pausedMs,
+      offset: pause.position.offset,
+      demotionOffset: demotion.position.offset,
+      lost: hasNoWritesBetween(pause.position, demotion.position) ? 0 : null,
+      durationsMs: { caughtUp: caughtUpMs, ...durationsMs },
+    };
+  } finally {
+    await request.close();
+  }
+}
+
+interface WritePause {
+  /** The old master's position when the pause began. */
+  position: WritePosition;
+  /** The earliest time at which Redis ends the pause (monotonic ms). */
+  endsAt: number;
+  /** Returns the time since the pause was requested, in ms. */
+  getElapsedMs(): number;
+}
+
+/**
+ * Phase 1, paused: the old master executes no writes for `pauseMs`, and its final replication offset is
+ * known. It still serves reads.
+ *
+ * On failure, no failover has been requested, so the switchover is rolled back. If this process dies, Redis
+ * ends the pause by itself and executes the waiting writes.
+ */
+async function enterPaused(
+  { clock }: Context,
+  { connection, pauseMs }: MoveMasterState,
+): Promise<WritePause> {
+  const startedAt = clock.monotonic();
   const [paused, replication, persistence] = await connection.callPipelined([
     ["CLIENT", "PAUSE", String(pauseMs), "WRITE"],
     ["INFO", "replication"],
     ["INFO", "persistence"],
   ]);
   if (paused !== "OK") throw paused;
-  const pausedPosition = parseWritePosition(replication, persistence);
-  await waitForCatchUp(ctx, to, pausedPosition.offset, pauseMs);
-  const caughtUpMs = getElapsedMs();
+  return {
+    position: parseWritePosition(replication, persistence),
+    endsAt: startedAt + pauseMs,
+    getElapsedMs: () => Math.round((clock.monotonic() - startedAt) * 10) / 10,
+  };
+}
+
+/**
+ * Phase 2, caught up: the candidate has every write that the old master acknowledged.
+ *
+ * Fails if the candidate is unreachable or still behind after 40% of the pause. A failure or the death of
+ * this process has the same effect as in phase 1.
+ *
+ * @returns the time since the pause began, in ms
+ */
+async function enterCaughtUp(
+  ctx: Context,
+  { to, pauseMs }: MoveMasterState,
+  pause: WritePause,
+): Promise<number> {
+  const { offset } = pause.position;
+  const timeoutMs = Math.floor(pauseMs * 0.4);
+  const hasCaughtUp = async (redis: RedisConnection) => {
+    const info = String(await redis.callWithTimeout(timeoutMs, "INFO", "replication"));
+    const { replicaOffset, linkUp } = getReplicationInfo(parseInfo(info));
+    return linkUp === true && replicaOffset !== null && replicaOffset >= offset;
+  };
+  const reached = await withNodeConnection(
+    ctx,
+    to,
+    (redis) => pollUntil(() => hasCaughtUp(redis), { timeoutMs, intervalMs: 1, clock: ctx.clock }),
+    timeoutMs,
+  ).catch(() => null); // an unreachable candidate counts as not caught up
+  if (reached !== null) return pause.getElapsedMs();
+  throw new VedetteError(
+    `waiting for ${to.id} to catch up: the replica did not reach the master's replication offset ${offset} within ${timeoutMs} ms`,
+    {
+      next: "run `vedette status` to check the replication lag, and retry when the write load is lower",
+    },
+  );
+}
+
+interface FailoverRequest {
+  failover: AcceptedFailover;
+  /** Cancels the fence that is scheduled for the end of the write pause, unless it has already started. */
+  cancelFence(): void;
+  /** Closes the connection to the Sentinel, cancels the fence, and waits for a fence that has started. */
+  close(): Promise<void>;
+}
+
+/**
+ * Phase 3, requested: the switchover record names a Sentinel, and that Sentinel has accepted the failover,
+ * which cannot be canceled. The old master will be fenced shortly before the pause ends, in case the
+ * promotion is late.
+ *
+ * Fails without a request if too little of the pause remains or the Sentinel's view has changed. A request
+ * whose reply is lost may still take effect, so the record is written first: it tells `concludeSwitchover` to
+ * wait for that Sentinel, also if this process dies.
+ */
+async function enterRequested(
+  ctx: Context,
+  { from, pauseMs, snapshot }: MoveMasterState,
+  { endsAt }: WritePause,
+): Promise<FailoverRequest> {
   const sentinel = selectFailoverSentinel(snapshot);
   await ctx.runtime.store.write(SWITCHOVER_RECORD, {
     ...(await requireRunningSwitchover(ctx)),
     requestedSentinel: sentinel,
   });
   const fenceCancellation = new AbortController();
-  const pause = { from, pauseMs, endsAt: startedAt + pauseMs };
+  const cancelFence = () => fenceCancellation.abort();
   const { assertInTime, settled } = fenceBeforeWritePauseEnds(
     ctx.clock,
-    pause,
+    { from, pauseMs, endsAt },
     () => fenceOldMaster(ctx, from),
     fenceCancellation.signal,
   );
-  let demotion = { at: getElapsedMs(), position: pausedPosition };
-  const demoteOldMaster = async (newMaster: RedisNode) => {
-    const elapsedMs = getElapsedMs();
-    try {
-      if (isProxied) {
-        fenceCancellation.abort();
-        await waitForProxySwitch(ctx, connection);
-      }
-      demotion = { position: await demote(connection, newMaster), at: elapsedMs };
-    } catch (error) {
-      // A Sentinel demoted the old master first and closed all its client connections, including this one
-      // (`sentinelSendSlaveOf`).
-      if (!(error instanceof RedisError) || error.kind !== "closed") throw error;
-      const newConnection = await connectToMaster();
-      demotion = {
-        position: await demote(newConnection, newMaster).finally(() => newConnection.close()),
-        at: elapsedMs,
-      };
-    }
-  };
-  const hooks = { onPromoted: demoteOldMaster, assertInTime };
   try {
-    const { promoted, epoch, requestedAt, durationsMs } = await requestFailover(
-      ctx,
-      sentinel,
-      snapshot,
-      hooks,
-    );
-    const lost = hasNoWritesBetween(pausedPosition, demotion.position) ? 0 : null;
-    return {
-      promoted,
-      epoch,
-      requestedAt,
-      candidates: listPromotionCandidates(from, snapshot, snapshot),
-      pausedMs: demotion.at,
-      offset: pausedPosition.offset,
-      demotionOffset: demotion.position.offset,
-      lost,
-      durationsMs: { caughtUp: caughtUpMs, ...durationsMs },
+    const failover = await startFailover(ctx, sentinel, snapshot, assertInTime);
+    const close = () => {
+      failover.epochListener.close();
+      cancelFence();
+      return settled;
     };
-  } finally {
-    fenceCancellation.abort();
+    return { failover, cancelFence, close };
+  } catch (error) {
+    cancelFence();
     await settled;
+    throw error;
+  }
+}
+
+/**
+ * Phase 4, promoted: the replica that Sentinel chose, normally the candidate, is master, and the new config
+ * epoch is known. The old master still has the master role, but it is paused or fenced.
+ *
+ * On failure, or if this process dies, Sentinel continues at its own pace and may still promote a replica.
+ * The old master rejects writes as soon as that replica disconnects (`min-replicas-to-write`).
+ */
+function enterPromoted(ctx: Context, { failover }: FailoverRequest): Promise<PromotedFailover> {
+  return waitForPromotion(ctx, failover);
+}
+
+interface Demotion {
+  /** The old master's position when it became a replica. */
+  position: WritePosition;
+  /** The time from the pause until the new master accepted writes, in ms. */
+  pausedMs: number;
+}
+
+/**
+ * Phase 5, demoted: the old master is a replica of the new one, and its clients are disconnected. The
+ * promotion is propagated to the other Sentinels and replicas concurrently.
+ *
+ * The promotion cannot be undone. On failure, or if this process dies, `concludeSwitchover` or a Sentinel
+ * demotes the old master.
+ */
+async function enterDemoted(
+  ctx: Context,
+  state: MoveMasterState,
+  pause: WritePause,
+  request: FailoverRequest,
+  failover: PromotedFailover,
+): Promise<Demotion> {
+  const propagation = propagatePromotion(ctx, failover);
+  const pausedMs = pause.getElapsedMs();
+  const [position] = await Promise.all([
+    demoteOldMaster(ctx, state, request, failover.promoted),
+    propagation,
+  ]);
+  return { position, pausedMs };
+}
+
+/** Demotes the old master once the proxy, if any, has switched. Returns its final write position. */
+async function demoteOldMaster(
+  ctx: Context,
+  { connection, connectToMaster, isProxied }: MoveMasterState,
+  request: FailoverRequest,
+  newMaster: RedisNode,
+): Promise<WritePosition> {
+  try {
+    if (isProxied) {
+      request.cancelFence();
+      await waitForProxySwitch(ctx, connection);
+    }
+    return await demote(connection, newMaster);
+  } catch (error) {
+    // A Sentinel demoted the old master first and closed all its client connections, including this one
+    // (`sentinelSendSlaveOf`).
+    if (!(error instanceof RedisError) || error.kind !== "closed") throw error;
+    const newConnection = await connectToMaster();
+    return demote(newConnection, newMaster).finally(() => newConnection.close());
   }
 }
 
@@ -256,32 +402,6 @@ function parseWritePosition(replication: unknown, persistence: unknown): WritePo
  */
 function hasNoWritesBetween(before: WritePosition, after: WritePosition): boolean {
   return after.offset === before.offset || (before.changes !== null && after.changes === before.changes);
-}
-
-/**
- * Waits until the candidate reaches the replication offset at which writes were paused. Throws after 40% of
- * the pause.
- */
-async function waitForCatchUp(ctx: Context, to: RedisNode, offset: number, pauseMs: number): Promise<void> {
-  const timeoutMs = Math.floor(pauseMs * 0.4);
-  const hasCaughtUp = async (redis: RedisConnection) => {
-    const info = String(await redis.callWithTimeout(timeoutMs, "INFO", "replication"));
-    const { replicaOffset, linkUp } = getReplicationInfo(parseInfo(info));
-    return linkUp === true && replicaOffset !== null && replicaOffset >= offset;
-  };
-  const reached = await withNodeConnection(
-    ctx,
-    to,
-    (redis) => pollUntil(() => hasCaughtUp(redis), { timeoutMs, intervalMs: 1, clock: ctx.clock }),
-    timeoutMs,
-  ).catch(() => null); // an unreachable candidate counts as not caught up
-  if (reached !== null) return;
-  throw new VedetteError(
-    `waiting for ${to.id} to catch up: the replica did not reach the master's replication offset ${offset} within ${timeoutMs} ms`,
-    {
-      next: "run `vedette status` to check the replication lag, and retry when the write load is lower",
-    },
-  );
 }
 
 /**
