@@ -1,3 +1,4 @@
+import { describeError } from "../../base/errors.ts";
 import type { RunningOperationStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { QUERY_TIMEOUT_MS, type Context } from "../../engine/context.ts";
 import { FrozenMasterDemoter } from "../../engine/actions/promotion/pending-demotion.ts";
@@ -16,6 +17,7 @@ import {
 } from "./stale-masters.ts";
 import { queryNodeBatch, type ObserveOptions } from "../../cluster/batch-query.ts";
 import { parseMasterAddress, parseSentinelMaster } from "../../redis/sentinel-replies.ts";
+import { ErrorDeduplicator } from "../../engine/background-task.ts";
 
 /** Retry delays for a demotion, in ms: after a connection error, and after a BUSY reply during a script. */
 const RETRY_DELAY_MS = 50;
@@ -55,6 +57,7 @@ export class SplitBrainGuard {
   private readonly demoting = new Map<NodeId, SentinelMajorityMaster>();
   /** The epoch of the last decision sent to each node. */
   private readonly sentEpochs = new Map<NodeId, number>();
+  private readonly errors = new ErrorDeduplicator((reason) => this.ctx.report(reason));
   private closed = false;
 
   constructor(
@@ -82,15 +85,22 @@ export class SplitBrainGuard {
     if (decision !== null) this.enforceDecision(decision, snapshot.operation);
   }
 
-  /** Handles a Sentinel's announcement of a new master by checking whether a majority agrees. */
+  /**
+   * Handles a Sentinel's announcement of a new master by checking whether a majority agrees. Logs a failure
+   * instead of rejecting; the next observation enforces the decision.
+   */
   async onMasterAnnounced(): Promise<void> {
     const { topology, access, clock, pool, runtime } = this.ctx;
     const options = { access, clock, timeoutMs: QUERY_TIMEOUT_MS, ...(pool && { pool }) };
-    const [decision, operation] = await Promise.all([
-      queryMajorityDecision(topology, options),
-      runtime.store.getOperation(),
-    ]);
-    if (decision !== null) this.enforceDecision(decision, operation);
+    try {
+      const [decision, operation] = await Promise.all([
+        queryMajorityDecision(topology, options),
+        runtime.store.getOperation(),
+      ]);
+      if (decision !== null) this.enforceDecision(decision, operation);
+    } catch (error) {
+      this.errors.reportOnce(`could not check the announced master: ${describeError(error)}`);
+    }
   }
 
   /** Records a decision and demotes every replaced master to a replica of the decided one. */
@@ -108,7 +118,7 @@ export class SplitBrainGuard {
 
   /**
    * Retries a node's demotion until it succeeds, the node is no longer a master, or a newer decision takes
-   * over. Does not reject on Redis errors.
+   * over.
    */
   private async demoteWithRetry(id: NodeId): Promise<void> {
     const decision = this.state.latestDecision;
@@ -118,48 +128,45 @@ export class SplitBrainGuard {
     const isStillNeeded = () =>
       !this.closed && this.demoting.get(id) === decision && listReplacedMasters(this.state).includes(id);
     while (isStillNeeded()) {
-      const error = await this.tryDemote(id, decision, beforeDemotion);
-      if (error === null && isStillNeeded()) {
+      try {
+        await this.demote(id, decision, beforeDemotion);
+        if (!isStillNeeded()) break;
         this.state = markMasterDemoted(this.state, id);
         this.events.onDemoted(id, decision);
-      } else if (error !== null) {
+        this.errors.reset();
+      } catch (error) {
+        // Redis errors are expected from a node that is down or hung.
+        if (!(error instanceof RedisError))
+          this.errors.reportOnce(`${id}: could not demote it; retrying: ${describeError(error)}`);
         // Retry quickly on BUSY, because the node serves clients again as soon as the script ends.
-        await this.ctx.clock.sleep(error.reply === "BUSY" ? BUSY_RETRY_DELAY_MS : RETRY_DELAY_MS);
+        const isBusy = error instanceof RedisError && error.reply === "BUSY";
+        await this.ctx.clock.sleep(isBusy ? BUSY_RETRY_DELAY_MS : RETRY_DELAY_MS);
       }
     }
     if (this.demoting.get(id) === decision) this.demoting.delete(id);
   }
 
-  /**
-   * Makes one attempt to demote a node. Returns null once it replicates from the decided master, or else the
-   * Redis error.
-   */
-  private async tryDemote(
+  /** Makes one attempt to demote a node. Resolves once it replicates from the decided master. */
+  private async demote(
     id: NodeId,
     { master, epoch }: SentinelMajorityMaster,
     beforeDemotion: (() => Promise<void>) | null,
-  ): Promise<RedisError | null> {
+  ): Promise<void> {
     const newMaster = this.ctx.topology.redis.nodes.find((node) => node.id === master);
     const demotion = this.demotions.get(id);
-    try {
-      if (beforeDemotion !== null) {
-        await (
-          await demotion?.fence(FENCE_MS)
-        )?.applied;
-        await beforeDemotion();
-      }
-      const command = newMaster && (await demotion?.demote(newMaster));
-      if (this.sentEpochs.get(id) !== epoch)
-        this.ctx.report(
-          `${id}: demoting it to a replica because ${master} replaced it as master (config epoch ${epoch})`,
-        );
-      this.sentEpochs.set(id, epoch);
-      await command?.applied;
-      return null;
-    } catch (error) {
-      if (error instanceof RedisError) return error;
-      throw error;
+    if (beforeDemotion !== null) {
+      await (
+        await demotion?.fence(FENCE_MS)
+      )?.applied;
+      await beforeDemotion();
     }
+    const command = newMaster && (await demotion?.demote(newMaster));
+    if (this.sentEpochs.get(id) !== epoch)
+      this.ctx.report(
+        `${id}: demoting it to a replica because ${master} replaced it as master (config epoch ${epoch})`,
+      );
+    this.sentEpochs.set(id, epoch);
+    await command?.applied;
   }
 }
 
