@@ -7,6 +7,11 @@ import { isInSubnet } from "../../config/docker-subnet.ts";
 
 /** Connection limit per listen address. A Prometheus server needs one connection. */
 const MAX_CONNECTIONS = 32;
+/**
+ * How long the description of the port's owner is reused, in ms. The lookup blocks the event loop while it scans
+ * all processes, and the supervisor tries to listen again after every observation.
+ */
+const PORT_OWNER_TTL_MS = 60_000;
 
 /**
  * Where the metrics server listens and which clients it accepts: this host and the containers in the nodes'
@@ -29,6 +34,7 @@ export class MetricsServer {
   private readonly reported = new Set<string>();
   /** The listen error for each unavailable address. */
   private readonly listenErrors = new Map<string, string>();
+  private portOwner: { description: string | null; foundAt: number } | null = null;
 
   constructor(
     private readonly options: MetricsServerOptions,
@@ -82,13 +88,20 @@ export class MetricsServer {
     serveWithLimits(server, MAX_CONNECTIONS, handleRequest);
     server.once("error", (error) => {
       this.servers.delete(host);
-      const owner = getErrorCode(error) === "EADDRINUSE" ? this.describePortOwner(this.options.port) : null;
+      const owner = getErrorCode(error) === "EADDRINUSE" ? this.getPortOwner() : null;
       this.recordListenError(host, owner === null ? describeError(error) : `the port is in use by ${owner}`);
     });
     server.once("listening", () => this.listenErrors.delete(host));
     this.servers.set(host, server);
     server.listen({ host, port: this.options.port });
     server.unref();
+  }
+
+  private getPortOwner(): string | null {
+    const now = performance.now();
+    if (this.portOwner === null || now - this.portOwner.foundAt > PORT_OWNER_TTL_MS)
+      this.portOwner = { description: this.describePortOwner(this.options.port), foundAt: now };
+    return this.portOwner.description;
   }
 
   /** Records a listen error and reports it only once across retries. */
