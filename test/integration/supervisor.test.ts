@@ -369,6 +369,16 @@ describe("cluster started without a supervisor", () => {
     expect((await observeCluster(slowCtx)).master?.node).toBe("redis-master");
   });
 
+  it("exits the supervisor with code 2 if the configuration is invalid", () => {
+    const file = join(cluster.dir, "invalid.yaml");
+    writeFileSync(file, "unknownKey: 1\n");
+    const { status, stdout } = spawnSync(process.execPath, ["dist/supervisor.js", "-f", file], {
+      encoding: "utf8",
+    });
+    expect(stdout).toContain("unknownKey");
+    expect(status).toBe(2);
+  });
+
   it("keeps a supervisor running after unhandled rejections, and logs each distinct error once", async () => {
     // An unhandled rejection is always a bug in Vedette, so the test has to inject them: two different
     // errors, each many times.
