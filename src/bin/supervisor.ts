@@ -3,7 +3,7 @@ import { parseArgs } from "node:util";
 import { systemClock } from "../base/clock.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { getErrorCode, describeError, toSingleLine, UsageError } from "../base/errors.ts";
-import { createContext } from "../engine/context.ts";
+import { createContext, type Context } from "../engine/context.ts";
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import { tryAcquireLock, isLockAcquired } from "../state/file-locks.ts";
 import { startPodHousekeeping } from "../runtimes/kubernetes/pod-housekeeping.ts";
@@ -18,7 +18,7 @@ import { createSupervisorFileAccessors } from "../runtimes/host/supervisor-files
 import { SUPERVISOR_RESTART_SIGNAL, KubernetesRuntime } from "../runtimes/kubernetes/kubernetes-runtime.ts";
 import { WatchOnlyRuntime } from "../runtimes/watch/watch-only-runtime.ts";
 import { RunawayScriptGuard } from "../supervisor/guards/runaway-script-guard.ts";
-import { SentinelMemoryGuard, flushLargeScriptCaches } from "../supervisor/guards/memory-guards.ts";
+import { ScriptCacheGuard, SentinelMemoryGuard } from "../supervisor/guards/memory-guards.ts";
 import { DataNodeApplicationBlocker } from "../supervisor/guards/application-blocker.ts";
 import { LegacyAccessCloser } from "../features/security/access-migration/legacy-access-closer.ts";
 import { LegacyAccessTracker } from "../features/security/access-migration/legacy-access-tracker.ts";
@@ -30,19 +30,16 @@ import { StuckNodeKiller } from "../supervisor/guards/stuck-node-killer.ts";
 import { WriteOutageMonitor } from "../supervisor/write-outage-monitor.ts";
 import { toContainerNetworkTopology } from "../config/container-view.ts";
 import { loadUntrustedTopology } from "../config/load-topology.ts";
-import { loadTopologyWithRuntime, openRuntime } from "../terminal/open-runtime.ts";
+import { loadTopologyWithRuntime, openRuntime, type SupervisableRuntime } from "../terminal/open-runtime.ts";
 import { escapeControlChars } from "../terminal/text-format.ts";
 import { PeriodicAofArchiver } from "../features/backup/archive-task.ts";
 import { CertificateRenewalTask } from "../features/security/certificate-renewal-task.ts";
 import { AlertDeliveryFailureMonitor } from "../features/monitoring/alert-delivery-task.ts";
 import { KeyCountDropMonitor } from "../features/backup/key-count-task.ts";
 import { LostWritesExtractionTask } from "../features/lost-writes/lost-writes-task.ts";
-import { ScheduledJobLauncher } from "../features/backup/schedule-task.ts";
-import {
-  startPrometheusMetricsPublisher,
-  type PrometheusMetricsPublisher,
-} from "../features/monitoring/metrics-task.ts";
-import { ErrorDeduplicator } from "../engine/background-task.ts";
+import { listScheduledJobs, ScheduledJobLauncher } from "../features/backup/schedule-task.ts";
+import { startPrometheusMetricsPublisher } from "../features/monitoring/metrics-task.ts";
+import { ErrorDeduplicator, type SupervisorTask } from "../engine/background-task.ts";
 
 const RETRY_INTERVAL_MS = 1_000;
 
@@ -93,64 +90,86 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
   if (watchOnly) log(WATCH_ONLY_NOTICE);
   const environment = createSupervisorFileAccessors(topology, runtime, lock.token);
   let supervisor: Supervisor | null = null;
-  let metricsTask: PrometheusMetricsPublisher | null = null;
   const pool = new ConnectionPool((host, port) => supervisor?.onConnectionClosed(host, port));
   const ctx = { ...createContext(topology, runtime, secrets, log), pool };
-  const sentinelAdmission = new SentinelApplicationBlocker(ctx);
   try {
-    metricsTask = await startPrometheusMetricsPublisher(topology, runtime.store, watchOnly, log, (reason) =>
-      environment.noteUnserved(reason),
+    const publisher = await startPrometheusMetricsPublisher(
+      topology,
+      runtime.store,
+      watchOnly,
+      log,
+      (reason) => environment.noteUnserved(reason),
     );
-    // In watch-only mode the supervisor cannot access the nodes' files, which these tasks need.
-    const tasks = watchOnly
-      ? []
-      : [
-          new KeyCountDropMonitor(runtime, log),
-          new AlertDeliveryFailureMonitor(topology, runtime, log),
-          new ScheduledJobLauncher(topology, runtime, log),
-          new PeriodicAofArchiver(topology, runtime, log),
-          new CertificateRenewalTask(topology, runtime, log),
-          new LostWritesExtractionTask(ctx, runtime, log),
-        ];
-    const unauthenticatedClients = new ConnectionSlotGuard(ctx, pool);
-    const overloads = new ApplicationOverloadRecorder(ctx);
-    const subscribers = new SentinelMemoryGuard(ctx, overloads);
-    const runawayScripts = new RunawayScriptGuard(ctx, pool, overloads);
-    const nodeAdmission = new DataNodeApplicationBlocker(ctx, overloads);
-    const stuckNodes = new StuckNodeKiller(ctx, async (nodes, snapshot) => {
-      await runawayScripts.onNodesKilled(nodes);
-      await nodeAdmission.onNodesKilled(nodes, snapshot);
-    });
-    const portForwarders = new LegacyAccessTracker(ctx);
-    const legacyAccess = new LegacyAccessCloser(ctx);
-    const writes = new WriteOutageMonitor(ctx, () => environment.holdsLock());
-    const onObservation = (snapshot: Snapshot) => {
-      metricsTask?.onObservation(snapshot);
-      void unauthenticatedClients.onSnapshot(snapshot);
-      void flushLargeScriptCaches(ctx, snapshot);
-      void sentinelAdmission.onSnapshot(snapshot);
-      void writes.onSnapshot(snapshot);
-      void nodeAdmission.onSnapshot(snapshot);
-      void subscribers.onSnapshot();
-      if (!watchOnly) void portForwarders.onSnapshot(snapshot);
-      if (!watchOnly) void legacyAccess.onSnapshot(snapshot);
-      if (!watchOnly) void stuckNodes.onSnapshot(snapshot);
-      void runawayScripts.onSnapshot(snapshot);
-      for (const task of tasks) task.onObservation(snapshot);
-      if (runtime instanceof KubernetesRuntime) void runtime.pods.labelRoles(snapshot);
-    };
-    const activeSupervisor = new Supervisor(ctx, { ...environment, onSnapshot: onObservation });
+    const tasks = [
+      ...(publisher?.tasks ?? []),
+      ...createGuardTasks(ctx, pool, watchOnly),
+      new WriteOutageMonitor(ctx, () => environment.holdsLock()),
+      ...(watchOnly ? [] : createMaintenanceTasks(ctx, runtime)),
+      ...(runtime instanceof KubernetesRuntime ? [createRoleLabelTask(runtime)] : []),
+    ];
+    const activeSupervisor = new Supervisor(ctx, environment, tasks, publisher?.metrics ?? null);
     supervisor = activeSupervisor;
     if (runtime instanceof DockerRuntime || runtime instanceof KubernetesRuntime)
       void watchRuntimeEvents(runtime, signal, () => activeSupervisor.onProcessChanged(), log);
     await activeSupervisor.run(signal);
   } finally {
-    metricsTask?.close();
     pool.close();
-    sentinelAdmission.close();
     if (environment.holdsLock()) lock.release();
   }
   return 0;
+}
+
+/** Creates the tasks that protect the nodes and Sentinels from overload. */
+function createGuardTasks(ctx: Context, pool: ConnectionPool, watchOnly: boolean): SupervisorTask[] {
+  const overloads = new ApplicationOverloadRecorder(ctx);
+  const runawayScripts = new RunawayScriptGuard(ctx, pool, overloads);
+  const dataNodeBlocker = new DataNodeApplicationBlocker(ctx, overloads);
+  const stuckNodes = new StuckNodeKiller(ctx, async (nodes, snapshot) => {
+    await runawayScripts.onNodesKilled(nodes);
+    await dataNodeBlocker.onNodesKilled(nodes, snapshot);
+  });
+  return [
+    ...new ConnectionSlotGuard(ctx, pool).tasks,
+    new ScriptCacheGuard(ctx),
+    ...new SentinelApplicationBlocker(ctx).tasks,
+    dataNodeBlocker,
+    new SentinelMemoryGuard(ctx, overloads),
+    ...(watchOnly ? [] : [stuckNodes]),
+    runawayScripts,
+  ];
+}
+
+/** Creates the tasks that need the nodes' files or addresses, which a watch-only supervisor cannot access. */
+function createMaintenanceTasks(ctx: Context, runtime: SupervisableRuntime): SupervisorTask[] {
+  const { topology, report } = ctx;
+  return [
+    ...new LegacyAccessTracker(ctx).tasks,
+    new LegacyAccessCloser(ctx),
+    new KeyCountDropMonitor(runtime, report),
+    new AlertDeliveryFailureMonitor(topology, runtime, report),
+    ...listScheduledJobs(topology).map((job) => new ScheduledJobLauncher(job, topology, runtime, report)),
+    new PeriodicAofArchiver(topology, runtime, report),
+    new CertificateRenewalTask(topology, runtime, report),
+    new LostWritesExtractionTask(ctx, runtime),
+  ];
+}
+
+/** Creates the task that labels each pod with its role, which the Kubernetes Services select on. */
+function createRoleLabelTask({ pods }: KubernetesRuntime): SupervisorTask {
+  let pending: Snapshot | null = null;
+  return {
+    name: "role-labels",
+    timeoutMs: 60_000,
+    observe: (snapshot) => void (pending = snapshot),
+    // A failover can finish during a run, and the new master's label must not wait for another observation.
+    async run(_, signal) {
+      while (pending !== null && !signal.aborted) {
+        const snapshot = pending;
+        pending = null;
+        await pods.labelRoles(snapshot);
+      }
+    },
+  };
 }
 
 /**

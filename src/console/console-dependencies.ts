@@ -35,7 +35,7 @@ export function createConsoleDependencies(
     password,
     linkToken: () => deriveShareLinkToken(password(), getOwnProcessIdentity()),
     jobRunner: new CliJobRunner(topology),
-    runCli: (...args) => captureCliOutput(topology, ...args),
+    runCli: (...args) => captureCliOutput(topology, args),
     readFindingsDoc: () => readFileSync(resolvePackageFile("docs/findings.md"), "utf8"),
   };
 }

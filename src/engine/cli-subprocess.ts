@@ -43,10 +43,14 @@ export function isStartedBySupervisor(): boolean {
 
 /**
  * Runs a short `vedette` command in a child process and returns its stdout, even if the exit code reports an
- * unhealthy cluster. Throws if the command fails without output.
+ * unhealthy cluster. Throws if the command fails without output. `signal` terminates the command.
  */
-export async function captureCliOutput(topology: ClusterRef, ...command: string[]): Promise<string> {
-  const options = { cwd: topology.baseDir, maxBuffer: MAX_OUTPUT_BYTES };
+export async function captureCliOutput(
+  topology: ClusterRef,
+  command: readonly string[],
+  signal?: AbortSignal,
+): Promise<string> {
+  const options = { cwd: topology.baseDir, maxBuffer: MAX_OUTPUT_BYTES, signal };
   try {
     return (await promisify(execFile)(process.execPath, buildCliArgs(topology, command), options)).stdout;
   } catch (error) {

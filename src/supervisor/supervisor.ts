@@ -19,6 +19,7 @@ import {
   haveReplicationPositionsChanged,
 } from "../features/failover/replication-positions.ts";
 import { WakeableSleep } from "../engine/wakeable-sleep.ts";
+import { SupervisorTaskRunner, type TaskMetrics } from "./task-runner.ts";
 import { setNodeConfig } from "./live-config.ts";
 import {
   FailoverListener,
@@ -42,6 +43,7 @@ import {
   getRequestedFailoverFlag,
   MasterChangeDetector,
 } from "../features/failover/master-change-detector.ts";
+import type { SupervisorTask } from "../engine/background-task.ts";
 
 /** What the supervisor needs from its environment in addition to the `Runtime` interface. */
 export interface SupervisorHostCallbacks {
@@ -53,8 +55,6 @@ export interface SupervisorHostCallbacks {
   recordCrashLoop(node: NodeId, reason: string, nextRetryAt: number | null): void;
   clearCrashLoop(node: NodeId): void;
   rotateLogs(): void;
-  /** Called after each observation of the cluster. */
-  onSnapshot?(snapshot: Snapshot): void;
 }
 
 /** Intervals in ms for checking the processes and for observing the whole cluster. */
@@ -90,6 +90,7 @@ export class Supervisor {
   private masterMayHaveExited = false;
   private readonly masterChanges: MasterChangeDetector;
   private readonly lostWrites: LostWritesRecorder;
+  private readonly taskRunner: SupervisorTaskRunner;
   private snapshot: Snapshot | null = null;
   private pendingRepairs: PendingSafeStartConfigRevert[] = [];
   private positions: ReplicationPositions | null;
@@ -102,6 +103,8 @@ export class Supervisor {
   constructor(
     private readonly ctx: Context,
     private readonly environment: SupervisorHostCallbacks,
+    tasks: readonly SupervisorTask[],
+    metrics: TaskMetrics | null,
   ) {
     this.positions = environment.readPositions();
     this.lastPassAt = ctx.clock.monotonic();
@@ -110,6 +113,7 @@ export class Supervisor {
     this.timing = new SentinelTimingReconciler(ctx);
     this.masterChanges = new MasterChangeDetector(ctx.runtime.store);
     this.lostWrites = new LostWritesRecorder(ctx, this.positions);
+    this.taskRunner = new SupervisorTaskRunner(ctx, [...this.lostWrites.tasks, ...tasks], metrics);
     const { master, epoch } = this.positions ?? { master: null, epoch: -1 };
     this.failoverListener = new FailoverListener(
       ctx,
@@ -140,6 +144,7 @@ export class Supervisor {
       await this.passSleep.sleep(PASS_INTERVAL_MS, signal);
     }
     this.failoverListener.close();
+    this.taskRunner.stop();
     if (this.environment.holdsLock()) this.recordEvent({ kind: "supervisor", cause: "stopped" });
   }
 
@@ -236,10 +241,9 @@ export class Supervisor {
     const snapshot = await observeCluster(this.ctx);
     this.failoverListener.onSnapshot(snapshot);
     await this.detectMasterChange(snapshot);
-    this.lostWrites.onSnapshot(snapshot);
     const before = this.snapshot;
     this.snapshot = snapshot;
-    this.environment.onSnapshot?.(snapshot);
+    this.taskRunner.onSnapshot(snapshot);
     this.masterWatcher.onSnapshot(snapshot, processes);
     this.observeIntervalMs =
       listConvergenceIssues(this.ctx.topology, snapshot).length === 0

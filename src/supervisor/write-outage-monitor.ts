@@ -7,7 +7,7 @@ import {
 } from "../features/diagnostics/status/write-availability.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import { WRITE_OUTAGE_RECORD, type WriteOutage } from "../state/state-records.ts";
-import { NonOverlappingTaskRunner } from "../engine/background-task.ts";
+import type { SupervisorTask } from "../engine/background-task.ts";
 
 /**
  * Maximum gap between observations of the same outage, in ms. After a longer gap, the outage counts as ended
@@ -59,13 +59,12 @@ export function trackWriteOutage(
 }
 
 /** Appends a history event when writes start failing, for any reason, and another when they succeed again. */
-export class WriteOutageMonitor {
+export class WriteOutageMonitor implements SupervisorTask {
+  readonly name = "write-outage";
+  readonly timeoutMs = 30_000;
   private outage: WriteOutage | null | undefined;
   private firstFailure: { at: number; reason: string } | null = null;
   private hasSucceeded = false;
-  private readonly task = new NonOverlappingTaskRunner((reason) =>
-    this.ctx.report(`could not record write availability: ${reason}`),
-  );
 
   /**
    * @param holdsLock returns false once the state directory was deleted, so that a history write does not
@@ -76,11 +75,8 @@ export class WriteOutageMonitor {
     private readonly holdsLock: () => boolean,
   ) {}
 
-  /** Checks whether writes succeed after an observation. Never rejects. */
-  async onSnapshot(snapshot: Snapshot): Promise<void> {
-    await this.task.run(async () =>
-      this.recordResult(snapshot, await probeWriteAvailability(this.ctx, snapshot)),
-    );
+  async run(snapshot: Snapshot): Promise<void> {
+    await this.recordResult(snapshot, await probeWriteAvailability(this.ctx, snapshot));
   }
 
   private async recordResult({ operation }: Snapshot, { ok, reason }: WriteAvailability): Promise<void> {

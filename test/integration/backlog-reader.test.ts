@@ -8,6 +8,7 @@ import { readDivergencePoints } from "../../src/state/lost-writes-store.ts";
 import { LostWritesRecorder } from "../../src/features/lost-writes/lost-writes-recorder.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
+import { runTasks } from "../support/supervisor-tasks.ts";
 
 const shared = useSharedCluster(() =>
   LiveCluster.createAndStart(`${ONE_SENTINEL_YAML}redis: { port: BASE, replicas: 1 }\n`),
@@ -53,12 +54,12 @@ it("leaves no extra replica in the Sentinel's list after reading the master's ba
 
 it("does not read the backlog after a lossless switchover", async () => {
   const tracker = new LostWritesRecorder(cluster.ctx, null);
-  tracker.onSnapshot(await cluster.waitForConvergence());
+  await runTasks(tracker.tasks, await cluster.waitForConvergence());
   await cluster.writeReplicated("before", "1");
   await switchover(cluster.ctx, { to: null, reason: null }, new AbortController().signal);
   const snapshot = await cluster.waitForConvergence();
   const before = await countPartialResyncs();
-  tracker.onSnapshot(snapshot);
+  await runTasks(tracker.tasks, snapshot);
   const recorded = await pollUntil(async () => (await readDivergencePoints(cluster.runtime.store))[0], {
     timeoutMs: 20_000,
   });

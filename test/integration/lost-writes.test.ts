@@ -17,6 +17,7 @@ import { runDrillScenario } from "../support/drill-helpers.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../support/live-cluster.ts";
 import { createMemoryStore } from "../support/memory-store.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
+import { runTasks } from "../support/supervisor-tasks.ts";
 
 let getCluster: () => LiveCluster;
 
@@ -291,10 +292,10 @@ it("collects and reapplies lost writes with a state store that is not file-based
   const ctx = { ...dedicated.ctx, runtime: Object.create(dedicated.runtime, { store: { value: store } }) };
   const tracker = new LostWritesRecorder(ctx, null);
   await dedicated.writeReplicated("shared", "1");
-  tracker.onSnapshot(await dedicated.waitForConvergence());
+  await runTasks(tracker.tasks, await dedicated.waitForConvergence());
   const oldMaster = await writeUnreplicated(["SET", "alone", "a value"]);
   await dedicated.kill(oldMaster);
-  tracker.onSnapshot(await dedicated.waitForNewMaster(oldMaster));
+  await runTasks(tracker.tasks, await dedicated.waitForNewMaster(oldMaster));
   expect(
     await pollUntil(async () => (await readDivergencePoints(store))[0], { timeoutMs: 30_000 }),
   ).not.toBeNull();

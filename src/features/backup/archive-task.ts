@@ -3,20 +3,18 @@ import type { Topology } from "../../config/topology.ts";
 import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../state/state-records.ts";
-import { NonOverlappingTaskRunner } from "../../engine/background-task.ts";
+import type { SupervisorTask } from "../../engine/background-task.ts";
 
 /**
  * A supervisor task that runs `vedette backup archive` at the configured interval. The command runs in a
  * detached process, so it continues if the supervisor exits.
  */
-export class PeriodicAofArchiver {
-  private readonly archiveJob = new NonOverlappingTaskRunner((reason) =>
-    this.log(`could not update the AOF archive: ${reason}`),
-  );
+export class PeriodicAofArchiver implements SupervisorTask {
+  readonly name = "aof-archive";
+  readonly timeoutMs = 3_600_000;
   /** When the last run started, in ms since the Unix epoch. */
   private lastStartedAt = 0;
-  /** The last failure that was logged, so that a persistent failure is logged only once. */
-  private lastFailure: string | null = null;
+  private isFailing = false;
 
   constructor(
     private readonly topology: Topology,
@@ -24,20 +22,19 @@ export class PeriodicAofArchiver {
     private readonly log: (line: string) => void,
   ) {}
 
-  onObservation({ observedAt, archive }: Snapshot): void {
-    if (this.archiveJob.isRunning) return;
+  async run({ observedAt, archive }: Snapshot): Promise<void> {
     const { pointInTime, archiveIntervalMs } = this.topology.backup;
     if (pointInTime ? observedAt - this.lastStartedAt < archiveIntervalMs : !archive) return;
     this.lastStartedAt = observedAt;
-    void this.archiveJob.run(() => (pointInTime ? this.archive() : this.disableArchive()));
+    await (pointInTime ? this.archive() : this.disableArchive());
   }
 
   private async archive(): Promise<void> {
     const logFile = `${this.runtime.paths.logs}/archive.log`;
     const failure = await runDetachedCliCommand(this.topology, logFile, "backup", "archive");
-    if (failure !== this.lastFailure)
-      this.log(failure === null ? "AOF archiving has resumed" : `AOF archiving failed: ${failure}`);
-    this.lastFailure = failure;
+    if (failure === null && this.isFailing) this.log("AOF archiving has resumed");
+    this.isFailing = failure !== null;
+    if (failure !== null) throw new Error(failure);
   }
 
   /**

@@ -34,16 +34,15 @@ it("records a key count drop once, after two consecutive observations outside an
     isWaiting: false,
   };
 
-  task.onObservation(empty);
-  task.onObservation({ ...empty, operation });
-  task.onObservation(empty);
-  task.onObservation({ ...empty, keyBaseline: { ...keysKept, time: 2 } });
+  await task.run(empty);
+  await task.run({ ...empty, operation });
+  await task.run(empty);
+  await task.run({ ...empty, keyBaseline: { ...keysKept, time: 2 } });
   expect(records).toEqual([]);
-  task.onObservation({ ...empty, keyBaseline: { ...keysKept, time: 2 } });
+  await task.run({ ...empty, keyBaseline: { ...keysKept, time: 2 } });
   const [dropRecord] = records;
   expect(records).toEqual([{ ...keysKept, time: 2, drop: { time: snapshot.observedAt, keys: 0 } }]);
-  await Promise.resolve();
-  for (let i = 0; i < 3; i += 1) task.onObservation({ ...empty, keyBaseline: dropRecord ?? null });
+  for (let i = 0; i < 3; i += 1) await task.run({ ...empty, keyBaseline: dropRecord ?? null });
   expect(records).toHaveLength(1);
   expect(await store.readHistory()).toMatchObject([
     {

@@ -1,9 +1,7 @@
-import { setImmediate as immediate } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { pollUntil } from "../../base/clock.ts";
 import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
-import { ScheduledJobLauncher } from "./schedule-task.ts";
+import { listScheduledJobs, ScheduledJobLauncher } from "./schedule-task.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 
 const { topology, snapshot } = buildDefaultCluster();
@@ -25,23 +23,14 @@ async function runDueBackup(failing: string): Promise<{ records: Map<string, unk
     return command.includes(failing) ? "the store is locked" : null;
   };
   const backup = { ...topology.backup, schedule: "0 2 * * *", jitterMs: 0 };
-  const lines: string[] = [];
-  const schedule = new ScheduledJobLauncher(
-    { ...topology, backup },
-    runtime,
-    (line) => lines.push(line),
-    run,
-  );
+  const scheduled = { ...topology, backup };
+  const job = listScheduledJobs(scheduled)[0]!;
+  const schedule = new ScheduledJobLauncher(job, scheduled, runtime, () => {}, run);
   // A job must not start during another operation, where it would be refused and reported as failed.
   const up = { name: "up", kind: "change", pid: 1, since: 0, token: 1, isWaiting: false } as const;
-  schedule.onObservation({ ...snapshot, operation: up });
-  await immediate();
+  await schedule.run({ ...snapshot, operation: up });
   expect(commands).toEqual([]);
-  schedule.onObservation(snapshot);
-  const expectedLines = failing === "backup" ? 2 : 3;
-  expect(
-    await pollUntil(async () => lines.length >= expectedLines, { timeoutMs: 5_000, intervalMs: 1 }),
-  ).toBe(true);
+  await expect(schedule.run(snapshot)).rejects.toThrow(`${failing}: the store is locked`);
   return { records, commands };
 }
 

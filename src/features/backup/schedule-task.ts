@@ -1,7 +1,6 @@
 import { getActiveOperation } from "../../cluster/cluster-view.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
-import { describeError } from "../../base/errors.ts";
 import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
 import {
   planScheduledRun,
@@ -11,6 +10,7 @@ import {
 import type { Topology } from "../../config/topology.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
 import { getScheduledRunRecord, type ScheduledTask } from "../../state/state-records.ts";
+import type { SupervisorTask } from "../../engine/background-task.ts";
 
 /** The interval between schedule checks, in ms. Schedules have a resolution of one minute. */
 const CHECK_INTERVAL_MS = 5_000;
@@ -27,7 +27,8 @@ interface ScheduledJob {
   schedule: CronSchedule;
 }
 
-function listScheduledJobs({ name, backup }: Topology): ScheduledJob[] {
+/** Returns the jobs for which the topology defines a schedule. */
+export function listScheduledJobs({ name, backup }: Topology): ScheduledJob[] {
   const { timeZone, jitterMs } = backup;
   const defineJob = (kind: ScheduledTask, cron: string | null): ScheduledJob[] =>
     cron === null ? [] : [{ kind, schedule: { name: `${name} ${kind}`, cron, timeZone, jitterMs } }];
@@ -35,36 +36,29 @@ function listScheduledJobs({ name, backup }: Topology): ScheduledJob[] {
 }
 
 /**
- * A supervisor task that runs scheduled jobs when they are due. Each job runs in a separate process, so that
- * reading and compressing a backup does not delay failure detection.
+ * A supervisor task that runs a scheduled job when it is due. The job runs in a detached process, so that
+ * reading and compressing a backup does not delay failure detection. A timeout does not end that process.
  */
-export class ScheduledJobLauncher {
-  private readonly jobs: ScheduledJob[];
-  private readonly busy = new Set<ScheduledTask>();
+export class ScheduledJobLauncher implements SupervisorTask {
+  readonly name: string;
+  readonly timeoutMs = 6 * 3_600_000;
   private lastCheckedAt = -Infinity;
 
   constructor(
+    private readonly job: ScheduledJob,
     private readonly topology: Topology,
     private readonly runtime: SupervisableRuntime,
     private readonly log: (line: string) => void,
     private readonly runCommand: typeof runDetachedCliCommand = runDetachedCliCommand,
   ) {
-    this.jobs = listScheduledJobs(topology);
+    this.name = `scheduled-${job.kind}`;
   }
 
-  onObservation({ observedAt, operation }: Snapshot): void {
+  async run({ observedAt, operation }: Snapshot): Promise<void> {
     if (observedAt - this.lastCheckedAt < CHECK_INTERVAL_MS) return;
     if (getActiveOperation(operation) !== null) return; // the job would be refused and reported as failed
     this.lastCheckedAt = observedAt;
-    for (const job of this.jobs) {
-      if (this.busy.has(job.kind)) continue;
-      this.busy.add(job.kind);
-      this.runIfDue(job, observedAt)
-        .catch((error: unknown) =>
-          this.log(`could not run the scheduled ${job.kind}: ${describeError(error)}`),
-        )
-        .finally(() => this.busy.delete(job.kind));
-    }
+    await this.runIfDue(this.job, observedAt);
   }
 
   private async runIfDue({ kind, schedule }: ScheduledJob, now: number): Promise<void> {
@@ -76,13 +70,13 @@ export class ScheduledJobLauncher {
     if (started === null) return;
     await runtime.store.write(getScheduledRunRecord(kind), started);
     this.log(`starting the scheduled ${kind} (due at ${new Date(started.lastDueAt).toISOString()})`);
-    const failure = await this.run(kind, started);
+    await this.runJob(kind, started);
     // Pruning has its own result; a failure does not count against the backup.
-    if (failure === null && kind === "backup") await this.run("prune", started);
+    if (kind === "backup") await this.runJob("prune", started);
   }
 
-  /** Runs a job and records its result. Returns the reason for a failure, or null on success. */
-  private async run(kind: ScheduledTask, started: ScheduledTaskStatus): Promise<string | null> {
+  /** Runs a job and records its result. Throws if the job fails. */
+  private async runJob(kind: ScheduledTask, started: ScheduledTaskStatus): Promise<void> {
     const { runtime, topology } = this;
     const failure = await this.runCommand(
       topology,
@@ -90,9 +84,7 @@ export class ScheduledJobLauncher {
       ...JOB_COMMANDS[kind],
     );
     await runtime.store.write(getScheduledRunRecord(kind), { ...started, running: false, error: failure });
-    this.log(
-      failure === null ? `the scheduled ${kind} finished` : `the scheduled ${kind} failed: ${failure}`,
-    );
-    return failure;
+    if (failure !== null) throw new Error(`${kind}: ${failure}`);
+    this.log(`the scheduled ${kind} finished`);
   }
 }

@@ -15,8 +15,8 @@ import {
 import { NO_DATA_FILE_MANAGER } from "../../runtimes/node-data.ts";
 import type { ReplicationPositions } from "../../runtimes/node-records.ts";
 import type { NodeId, RedisNode } from "../../config/topology.ts";
-import { NonOverlappingTaskRunner, ErrorDeduplicator } from "../../engine/background-task.ts";
 import { classifyMasterChangeWriteLoss } from "./classify-master-change.ts";
+import { ErrorDeduplicator, type SupervisorTask } from "../../engine/background-task.ts";
 
 /**
  * Preserves the data needed to recover the writes that a failover drops. Works in the background.
@@ -26,6 +26,15 @@ import { classifyMasterChangeWriteLoss } from "./classify-master-change.ts";
  * this.
  */
 export class LostWritesRecorder {
+  readonly tasks: SupervisorTask[] = [
+    { name: "lost-writes-resync", timeoutMs: 30_000, run: (snapshot) => this.checkRejoinedMasters(snapshot) },
+    {
+      name: "lost-writes-divergence",
+      timeoutMs: 5 * 60_000,
+      observe: (snapshot) => this.observe(snapshot),
+      run: (snapshot) => this.recordPendingDivergence(snapshot),
+    },
+  ];
   private checkpoints: OffsetCheckpointLog | null;
   /** The offset checkpoints of a replaced master, kept until its divergence point is recorded. */
   private oldMasterCheckpoints: OffsetCheckpointLog | null = null;
@@ -41,11 +50,6 @@ export class LostWritesRecorder {
   private readonly errors = new ErrorDeduplicator((reason) =>
     this.ctx.report(`saving the writes lost in a failover: ${reason}`),
   );
-  private readonly divergenceTask = new NonOverlappingTaskRunner((reason) => this.errors.reportOnce(reason));
-  private readonly rejoinTask = new NonOverlappingTaskRunner((reason) => {
-    this.awaitingRejoin = true;
-    this.errors.reportOnce(reason);
-  });
 
   constructor(
     private readonly ctx: Context,
@@ -64,24 +68,34 @@ export class LostWritesRecorder {
           };
   }
 
-  onSnapshot(snapshot: Snapshot): void {
+  private observe(snapshot: Snapshot): void {
     for (const { node, role, persistence } of snapshot.nodes)
       if (role === "master" && persistence !== null) this.aofEnabled.set(node, persistence.aofEnabled);
-    if (this.awaitingRejoin) void this.rejoinTask.run(async () => this.recordFullResyncs(snapshot));
     const before = this.checkpoints;
     this.checkpoints = appendOffsetCheckpoint(before, snapshot);
     if (this.checkpoints?.master !== before?.master) this.oldMasterCheckpoints = before;
+  }
+
+  private async recordPendingDivergence(snapshot: Snapshot): Promise<void> {
     const { oldMasterCheckpoints } = this;
     if (oldMasterCheckpoints === null) return;
-    void this.divergenceTask.run(async () => {
-      const isComplete = await recordDivergence(this.ctx, snapshot, oldMasterCheckpoints, async (move) => {
-        // A corrupt switchover record proves nothing, so the backlog is read.
-        const record = await this.ctx.runtime.store.read(SWITCHOVER_RECORD).catch(() => null);
-        return classifyMasterChangeWriteLoss(record, move, this.ctx.clock.now());
-      });
-      if (isComplete && this.oldMasterCheckpoints === oldMasterCheckpoints) this.oldMasterCheckpoints = null;
-      this.awaitingRejoin = true;
+    const isComplete = await recordDivergence(this.ctx, snapshot, oldMasterCheckpoints, async (move) => {
+      // A corrupt switchover record proves nothing, so the backlog is read.
+      const record = await this.ctx.runtime.store.read(SWITCHOVER_RECORD).catch(() => null);
+      return classifyMasterChangeWriteLoss(record, move, this.ctx.clock.now());
     });
+    if (isComplete && this.oldMasterCheckpoints === oldMasterCheckpoints) this.oldMasterCheckpoints = null;
+    this.awaitingRejoin = true;
+  }
+
+  private async checkRejoinedMasters(snapshot: Snapshot): Promise<void> {
+    if (!this.awaitingRejoin) return;
+    try {
+      await this.recordFullResyncs(snapshot);
+    } catch (error) {
+      this.awaitingRejoin = true;
+      throw error;
+    }
   }
 
   /**

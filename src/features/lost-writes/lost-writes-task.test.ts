@@ -35,11 +35,10 @@ it("retries until an old master's files are processed, even if they appear late 
     return null;
   };
   const ctx = { topology, runtime, clock: { now: () => 0 } } as unknown as Context;
-  const task = new LostWritesExtractionTask(ctx, runtime, () => {}, run);
+  const task = new LostWritesExtractionTask(ctx, runtime, run);
   let now = snapshot.observedAt;
   const observeOnce = async () => {
-    task.onObservation({ ...snapshot, observedAt: (now += 1_000) });
-    await new Promise((resolve) => setImmediate(resolve));
+    await task.run({ ...snapshot, observedAt: (now += 1_000) });
   };
 
   await observeOnce();
@@ -65,10 +64,9 @@ it("does not search for files until the divergence point is recorded or the wait
     return [];
   };
   const runtime = { data: { list }, store: createMemoryStore() } as unknown as SupervisableRuntime;
-  const task = new LostWritesExtractionTask({ topology, runtime } as unknown as Context, runtime, () => {});
+  const task = new LostWritesExtractionTask({ topology, runtime } as unknown as Context, runtime);
   const observeAfter = async (ms: number) => {
-    task.onObservation({ ...snapshot, epoch: 1, observedAt: snapshot.observedAt + ms });
-    await new Promise((resolve) => setImmediate(resolve));
+    await task.run({ ...snapshot, epoch: 1, observedAt: snapshot.observedAt + ms });
     return listCalls;
   };
   expect([await observeAfter(0), await observeAfter(30_000)]).toEqual([0, 0]);

@@ -1,12 +1,11 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
-import { describeError } from "../../base/errors.ts";
 import type { Context } from "../../engine/context.ts";
 import { findUnreplicatedTails } from "./unreplicated-tail.ts";
 import { readDivergencePoints } from "../../state/lost-writes-store.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
-import { ErrorDeduplicator } from "../../engine/background-task.ts";
+import type { SupervisorTask } from "../../engine/background-task.ts";
 
 /**
  * How long to wait for the divergence point to be recorded, and the delay before a retry after a failure, in
@@ -24,8 +23,9 @@ const ROLE_SETTLE_MS = 20_000;
  * node is a replica. Uses a separate process, because there may be gigabytes to read and the supervisor must
  * stay ready for the next failover.
  */
-export class LostWritesExtractionTask {
-  private busy = false;
+export class LostWritesExtractionTask implements SupervisorTask {
+  readonly name = "lost-writes-extraction";
+  readonly timeoutMs = 3_600_000;
   /**
    * For each node: its role and run ID, when they last changed, and whether all of its saved files have been
    * processed.
@@ -33,32 +33,25 @@ export class LostWritesExtractionTask {
   private readonly nodeStates = new Map<NodeId, { key: string; since: number; isDone: boolean }>();
   private waitingSince: number | null = null;
   private nextAttemptAt = 0;
-  private readonly failureLog = new ErrorDeduplicator((reason) =>
-    this.log(`could not save the writes lost in a failover: ${reason}`),
-  );
 
   constructor(
     private readonly ctx: Context,
     private readonly runtime: SupervisableRuntime,
-    private readonly log: (line: string) => void,
-    private readonly run: typeof runDetachedCliCommand = runDetachedCliCommand,
+    private readonly runCommand: typeof runDetachedCliCommand = runDetachedCliCommand,
   ) {}
 
-  onObservation(snapshot: Snapshot): void {
-    if (this.busy || snapshot.observedAt < this.nextAttemptAt) return;
+  async run(snapshot: Snapshot): Promise<void> {
+    if (snapshot.observedAt < this.nextAttemptAt) return;
     const pending = snapshot.nodes.flatMap((status) => this.trackPendingNode(status, snapshot.observedAt));
     if (pending.length === 0) return;
-    this.busy = true;
-    this.collect(snapshot)
-      .then((isComplete) => {
-        for (const state of pending)
-          state.isDone = isComplete && snapshot.observedAt - state.since >= ROLE_SETTLE_MS;
-      })
-      .catch((error: unknown) => {
-        this.nextAttemptAt = snapshot.observedAt + WAIT_TIMEOUT_MS;
-        this.failureLog.reportOnce(describeError(error));
-      })
-      .finally(() => (this.busy = false));
+    try {
+      const isComplete = await this.collect(snapshot);
+      for (const state of pending)
+        state.isDone = isComplete && snapshot.observedAt - state.since >= ROLE_SETTLE_MS;
+    } catch (error) {
+      this.nextAttemptAt = snapshot.observedAt + WAIT_TIMEOUT_MS;
+      throw error;
+    }
   }
 
   private trackPendingNode(
@@ -95,9 +88,8 @@ export class LostWritesExtractionTask {
     if (!(await this.isDivergenceRecorded(snapshot))) return false;
     if ((await findUnreplicatedTails(this.ctx, snapshot)).length === 0) return true;
     const logFile = `${this.runtime.paths.logs}/lost-writes.log`;
-    const failure = await this.run(this.ctx.topology, logFile, "lost-writes");
+    const failure = await this.runCommand(this.ctx.topology, logFile, "lost-writes");
     if (failure !== null) throw new Error(failure);
-    this.failureLog.reset();
     return false;
   }
 }

@@ -1,6 +1,5 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { AlertDeliveryFailures } from "../../cluster/maintenance-status.ts";
-import { describeError } from "../../base/errors.ts";
 import { AlertmanagerApi, type NotificationCountersByKind } from "./alertmanager-api.ts";
 import { findFailingAlertChannelKinds } from "./alert-deliveries.ts";
 import { findAlertNotificationFailures } from "../../runtimes/logs/notification-failures.ts";
@@ -8,13 +7,13 @@ import { LogReader } from "../../runtimes/logs/log-reader.ts";
 import { FAILED_ALERT_DELIVERIES_RECORD } from "../../state/state-records.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
 import { getAlertmanagerPassword } from "../../runtimes/host/aux-service-secrets.ts";
-import { ErrorDeduplicator } from "../../engine/background-task.ts";
 import type { Topology } from "../../config/topology.ts";
 import {
   listAlertChannels,
   type AlertChannel,
   type AlertChannelKind,
 } from "../../config/settings/monitoring-settings.ts";
+import { ErrorDeduplicator, type SupervisorTask } from "../../engine/background-task.ts";
 
 /** The interval between delivery checks, in ms. Alertmanager abandons a notification after one minute. */
 const CHECK_INTERVAL_MS = 10_000;
@@ -28,7 +27,9 @@ const LOG_TAIL_LINES = 200;
  * A supervisor task that records the receivers to which Alertmanager cannot deliver notifications, since
  * Alertmanager cannot send an alert about that failure.
  */
-export class AlertDeliveryFailureMonitor {
+export class AlertDeliveryFailureMonitor implements SupervisorTask {
+  readonly name = "alert-delivery";
+  readonly timeoutMs = 30_000;
   private readonly receivers: AlertChannel[];
   private lastCheckedAt = -Infinity;
   private previousAttempts: NotificationCountersByKind = {};
@@ -50,15 +51,13 @@ export class AlertDeliveryFailureMonitor {
     this.receivers = settings === null ? [] : listAlertChannels(settings);
   }
 
-  onObservation({ auxServices, observedAt }: Snapshot): void {
+  async run({ auxServices, observedAt }: Snapshot): Promise<void> {
     const intervalMs = Math.max(1_000, CHECK_INTERVAL_MS * (this.topology.monitoring?.timeScale ?? 1));
     if (this.receivers.length === 0 || observedAt - this.lastCheckedAt < intervalMs) return;
     const running = auxServices.find(({ kind, pid }) => kind === "alertmanager" && pid !== null);
     if (running === undefined) return; // a separate finding reports this
     this.lastCheckedAt = observedAt;
-    this.checkDeliveries(running.node, running.url).catch((error: unknown) =>
-      this.failureLog.reportOnce(describeError(error)),
-    );
+    await this.checkDeliveries(running.node, running.url);
   }
 
   private async checkDeliveries(id: string, url: string): Promise<void> {

@@ -1,35 +1,32 @@
-import { setImmediate } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { reserveTestPorts } from "../../../test/support/live-cluster.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { startPrometheusMetricsPublisher } from "./metrics-task.ts";
+import { runTasks } from "../../../test/support/supervisor-tasks.ts";
 
 const parseTestTopology = (text: string) =>
   parseTopology(text, "/nowhere/vedette.yaml", "vedette.yaml").topology;
 
-it("keeps running and logs one error if metrics collection keeps failing", async () => {
+it("exports the observation and fails the run if the history cannot be read", async () => {
   const topology = parseTestTopology(`monitoring: { supervisor: { port: ${await reserveTestPorts(1)} } }`);
   const history = createMemoryStore().followHistory();
-  const messages: string[] = [];
-  const task = await startPrometheusMetricsPublisher(
+  const publisher = await startPrometheusMetricsPublisher(
     topology,
     createMemoryStore({ followHistory: () => history }),
     false,
-    (line) => messages.push(line),
+    () => {},
   );
-  if (task === null) throw new Error("expected monitoring to be enabled");
-  const observeOnce = () => setImmediate(task.onObservation(buildDefaultCluster().snapshot));
+  if (publisher === null) throw new Error("expected monitoring to be enabled");
+  const { snapshot } = buildDefaultCluster();
   try {
-    await observeOnce();
-    expect(messages).toEqual([]);
+    await runTasks(publisher.tasks, snapshot);
     history.readNew = () => Promise.reject(new Error("input/output error"));
-    await observeOnce();
-    await observeOnce();
-    expect(messages).toEqual(["could not update the supervisor metrics: input/output error"]);
+    await expect(runTasks(publisher.tasks, { ...snapshot, epoch: 7 })).rejects.toThrow("input/output error");
+    expect(await publisher.metrics.registry.metrics()).toContain("vedette_config_epoch 7");
   } finally {
-    task.close();
+    for (const task of publisher.tasks) task.close?.();
   }
 });
 

@@ -1,8 +1,6 @@
 import { freemem, totalmem } from "node:os";
 import * as z from "zod";
 import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
-import type { Snapshot } from "../../cluster/snapshot.ts";
-import { describeError } from "../../base/errors.ts";
 import { getLongestScheduleInterval } from "../backup/scheduled-backup.ts";
 import { findNewestLocalBackup, type NewestBackup } from "../backup/catalog/backup-coverage.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
@@ -18,7 +16,7 @@ import { MONITORING_HOST } from "../../config/aux-services.ts";
 import { VERSION } from "../../base/version.ts";
 import { isFutureTimestamp } from "../backup/catalog/future-timestamp.ts";
 import { captureCliOutput } from "../../engine/cli-subprocess.ts";
-import { ErrorDeduplicator } from "../../engine/background-task.ts";
+import type { SupervisorTask } from "../../engine/background-task.ts";
 
 /**
  * The interval between checks for a new backup in a directory, in ms. Backups are infrequent, so this is
@@ -35,10 +33,10 @@ const BUCKET_CHECK_INTERVAL_MS = 600_000;
 /** How many recent history entries are searched for the last master change. */
 const HISTORY_TAIL_LENGTH = 500;
 
-/** A supervisor task that updates the Prometheus metrics and serves them over HTTP. */
+/** The supervisor's Prometheus metrics, and the tasks that update them and serve them over HTTP. */
 export interface PrometheusMetricsPublisher {
-  onObservation(snapshot: Snapshot): void;
-  close(): void;
+  metrics: SupervisorMetrics;
+  tasks: SupervisorTask[];
 }
 
 /**
@@ -69,41 +67,52 @@ export async function startPrometheusMetricsPublisher(
     describePortHolder,
   );
   server.ensureListening();
-  const { schedule, timeZone, s3 } = topology.backup;
-  const inBucket = s3 !== null;
-  const backupIntervalMs = inBucket ? BUCKET_CHECK_INTERVAL_MS : BACKUP_CHECK_INTERVAL_MS;
-  let backupCheckedAt = -Infinity;
-  const failureLog = new ErrorDeduplicator((reason) =>
-    report(`could not update the supervisor metrics: ${reason}`),
-  );
   let serverError: string | null | undefined;
-  const updateMetrics = async (snapshot: Snapshot) => {
-    metrics.recordSnapshot(snapshot, evaluateFindings(topology, snapshot));
-    metrics.recordEvents(await history.readNew());
-    metrics.recordHostMemory(freemem(), totalmem());
-    const test = await store.read(TEST_ALERT_RECORD);
-    metrics.recordTestAlert(test !== null && test.until > snapshot.observedAt ? test.id : null);
-    server.ensureListening();
-    if (server.getListenError() !== serverError) onServerErrorChange((serverError = server.getListenError()));
-    if (snapshot.observedAt - backupCheckedAt < backupIntervalMs) return;
-    backupCheckedAt = snapshot.observedAt;
-    metrics.recordBackupPeriod(getLongestScheduleInterval(schedule, timeZone, snapshot.observedAt));
-    const newest = inBucket
-      ? findNewestBackupInBucket(topology)
-      : findNewestLocalBackup(topology, await listBackupOrigins(topology, store), snapshot.observedAt);
-    newest
-      .then((backup) => metrics.recordBackup(backup))
-      .catch((error: unknown) => report(`could not list the backups: ${describeError(error)}`));
+  let isClosed = false;
+  const task: SupervisorTask = {
+    name: "metrics",
+    timeoutMs: 30_000,
+    observe: (snapshot) => metrics.recordSnapshot(snapshot, evaluateFindings(topology, snapshot)),
+    async run({ observedAt }) {
+      metrics.recordEvents(await history.readNew());
+      metrics.recordHostMemory(freemem(), totalmem());
+      const test = await store.read(TEST_ALERT_RECORD);
+      metrics.recordTestAlert(test !== null && test.until > observedAt ? test.id : null);
+      if (isClosed) return;
+      server.ensureListening();
+      if (server.getListenError() !== serverError)
+        onServerErrorChange((serverError = server.getListenError()));
+    },
+    close() {
+      isClosed = true;
+      server.close();
+    },
   };
+  return { metrics, tasks: [task, createBackupMetricsTask(topology, store, metrics)] };
+}
+
+/** Creates the task that updates the backup metrics. It is separate because listing a bucket can be slow. */
+function createBackupMetricsTask(
+  topology: Topology,
+  store: ClusterStore,
+  metrics: SupervisorMetrics,
+): SupervisorTask {
+  const { schedule, timeZone, s3 } = topology.backup;
+  const intervalMs = s3 === null ? BACKUP_CHECK_INTERVAL_MS : BUCKET_CHECK_INTERVAL_MS;
+  let checkedAt = -Infinity;
   return {
-    onObservation(snapshot) {
-      // A failure to collect metrics must not stop the supervisor from managing the cluster.
-      updateMetrics(snapshot).then(
-        () => failureLog.reset(),
-        (error: unknown) => failureLog.reportOnce(describeError(error)),
+    name: "backup-metrics",
+    timeoutMs: BUCKET_CHECK_INTERVAL_MS,
+    async run({ observedAt }, signal) {
+      if (observedAt - checkedAt < intervalMs) return;
+      checkedAt = observedAt;
+      metrics.recordBackupPeriod(getLongestScheduleInterval(schedule, timeZone, observedAt));
+      metrics.recordBackup(
+        s3 === null
+          ? await findNewestLocalBackup(topology, await listBackupOrigins(topology, store), observedAt)
+          : await findNewestBackupInBucket(topology, signal),
       );
     },
-    close: () => server.close(),
   };
 }
 
@@ -147,9 +156,12 @@ const backupListSchema = z.object({
  * Returns the newest usable backup in S3, like `findNewestLocalBackup` for a directory. Uses a child process,
  * because the S3 client is larger than the entire supervisor. Throws if the bucket cannot be listed.
  */
-async function findNewestBackupInBucket(topology: Topology): Promise<NewestBackup | null> {
+async function findNewestBackupInBucket(
+  topology: Topology,
+  signal: AbortSignal,
+): Promise<NewestBackup | null> {
   const { backups } = backupListSchema.parse(
-    JSON.parse(await captureCliOutput(topology, "backup", "list", "--skip-hidden", "--json")),
+    JSON.parse(await captureCliOutput(topology, ["backup", "list", "--skip-hidden", "--json"], signal)),
   );
   const newest = backups.find(
     ({ time, verified }) => verified !== false && !isFutureTimestamp(Date.parse(time), Date.now()),

@@ -9,6 +9,8 @@ import type { NodeId } from "../../config/topology.ts";
 /** Histogram buckets in seconds, from a fast failover to several Sentinel attempts. */
 const FAILOVER_BUCKETS = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
 const PAUSE_BUCKETS = [0.05, 0.1, 0.2, 0.3, 0.5, 1, 2.5];
+/** Histogram buckets in seconds, from a task with nothing to do to a backup. */
+const TASK_BUCKETS = [0.1, 1, 10, 60, 600];
 
 /**
  * The supervisor's Prometheus metrics. Names and units follow Prometheus conventions; docs/monitoring.md
@@ -113,6 +115,23 @@ export class SupervisorMetrics {
     "Time of the last master change",
     ["from", "to", "kind"],
   );
+  private readonly taskDuration = new Histogram({
+    name: "vedette_supervisor_task_duration_seconds",
+    help: "Duration of the finished runs of a supervisor task",
+    labelNames: ["task"],
+    buckets: TASK_BUCKETS,
+    registers: [this.registry],
+  });
+  private readonly taskFailures = this.counter(
+    "supervisor_task_failures_total",
+    "Number of times a supervisor task failed",
+    ["task"],
+  );
+  private readonly taskTimeouts = this.counter(
+    "supervisor_task_timeouts_total",
+    "Number of runs of a supervisor task that exceeded its timeout",
+    ["task"],
+  );
   /** Created only if the cluster uses TLS. */
   private certificateExpiry: Gauge<"node"> | null = null;
   /** Created with the first backup, because a default of 0 would report a backup from 1970. */
@@ -192,6 +211,24 @@ export class SupervisorMetrics {
   recordTestAlert(id: string | null): void {
     this.testAlert.reset();
     if (id !== null) this.testAlert.set({ id }, 1);
+  }
+
+  /** Exports a task's counters as 0, so that `increase()` sees the first failure or timeout. */
+  initTask(task: string): void {
+    this.taskFailures.inc({ task }, 0);
+    this.taskTimeouts.inc({ task }, 0);
+  }
+
+  recordTaskDuration(task: string, ms: number): void {
+    this.taskDuration.observe({ task }, ms / 1000);
+  }
+
+  recordTaskFailure(task: string): void {
+    this.taskFailures.inc({ task });
+  }
+
+  recordTaskTimeout(task: string): void {
+    this.taskTimeouts.inc({ task });
   }
 
   private recordDesiredState(snapshot: Snapshot): void {

@@ -12,7 +12,7 @@ const externalTls = { ...managedTls, providedFiles: { ca: "ca", cert: "cert", ke
  * Returns the commands that the task runs, given the days until the certificate files expire and the days
  * until the certificate that the nodes serve expires.
  */
-function getCommandsRun(
+async function getCommandsRun(
   fileDays: number,
   servedDays: number,
   overrides: Partial<Snapshot> = {},
@@ -36,32 +36,35 @@ function getCommandsRun(
     ...node,
     certificateExpiresAt: observedAt + servedDays * DAY_MS,
   }));
-  task.onObservation({ ...snapshot, nodes, operation: null, pause: null, ...overrides });
-  task.onObservation({ ...snapshot, nodes, operation: null, pause: null, ...overrides });
+  const observed = { ...snapshot, nodes, operation: null, pause: null, ...overrides };
+  await task.run(observed).catch((error: unknown) => expect(error).toEqual(new Error("a node is down")));
+  await task.run(observed);
   return commands;
 }
 
-it("renews once, before the expiry warning, if a file or a served certificate expires soon", () => {
-  expect([getCommandsRun(32, 32), getCommandsRun(30.5, 300), getCommandsRun(300, 30.5)]).toEqual([
-    [],
-    ["certs renew"],
-    ["certs renew"],
-  ]);
+it("renews once, before the expiry warning, if a file or a served certificate expires soon", async () => {
+  expect([
+    await getCommandsRun(32, 32),
+    await getCommandsRun(30.5, 300),
+    await getCommandsRun(300, 30.5),
+  ]).toEqual([[], ["certs renew"], ["certs renew"]]);
 });
 
-it("reloads external certificates only when the files are newer than the served certificate", () => {
+it("reloads external certificates only when the files are newer than the served certificate", async () => {
   expect([
-    getCommandsRun(1, 1, {}, externalTls),
-    getCommandsRun(90, 90, {}, externalTls),
-    getCommandsRun(90, 29, {}, externalTls),
+    await getCommandsRun(1, 1, {}, externalTls),
+    await getCommandsRun(90, 90, {}, externalTls),
+    await getCommandsRun(90, 29, {}, externalTls),
   ]).toEqual([[], [], ["certs renew"]]);
 });
 
-it("does not renew during a pause, without a master, or while a Sentinel is down", () => {
+it("does not renew during a pause, without a master, or while a Sentinel is down", async () => {
   const pause = { until: Infinity } as unknown as Snapshot["pause"];
-  expect(getCommandsRun(1, 1, { pause })).toEqual([]);
-  expect(getCommandsRun(1, 1, { master: null })).toEqual([]);
+  expect(await getCommandsRun(1, 1, { pause })).toEqual([]);
+  expect(await getCommandsRun(1, 1, { master: null })).toEqual([]);
   expect(
-    getCommandsRun(1, 1, { sentinels: snapshot.sentinels.map((sentinel) => ({ ...sentinel, up: false })) }),
+    await getCommandsRun(1, 1, {
+      sentinels: snapshot.sentinels.map((sentinel) => ({ ...sentinel, up: false })),
+    }),
   ).toEqual([]);
 });

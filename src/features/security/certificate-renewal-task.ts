@@ -4,7 +4,7 @@ import { describeError } from "../../base/errors.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
-import { NonOverlappingTaskRunner, ErrorDeduplicator } from "../../engine/background-task.ts";
+import type { SupervisorTask } from "../../engine/background-task.ts";
 
 /**
  * The interval between reads of the certificate files, and the delay before a failed renewal is retried, in
@@ -20,11 +20,9 @@ const CHECK_INTERVAL_MS = 3_600_000;
  * Runs `vedette certs renew` in a separate process, because the command also restarts the supervisor when it
  * finishes.
  */
-export class CertificateRenewalTask {
-  private readonly failureLog = new ErrorDeduplicator((reason) =>
-    this.log(`could not renew certificates: ${reason}`),
-  );
-  private readonly renewal = new NonOverlappingTaskRunner((reason) => this.failureLog.reportOnce(reason));
+export class CertificateRenewalTask implements SupervisorTask {
+  readonly name = "certificate-renewal";
+  readonly timeoutMs = 30 * 60_000;
   private nextAttemptAt = 0;
   private filesReadAt = -Infinity;
   /**
@@ -40,9 +38,9 @@ export class CertificateRenewalTask {
     private readonly runCommand: typeof runDetachedCliCommand = runDetachedCliCommand,
   ) {}
 
-  onObservation(snapshot: Snapshot): void {
+  async run(snapshot: Snapshot): Promise<void> {
     const { tls } = this.topology.security;
-    if (tls === null || this.renewal.isRunning || snapshot.observedAt < this.nextAttemptAt) return;
+    if (tls === null || snapshot.observedAt < this.nextAttemptAt) return;
     const [fileExpiry, servedExpiry] = [this.getFileExpiry(snapshot), getServedExpiry(snapshot)];
     const hasNewerFile = fileExpiry !== Infinity && fileExpiry > servedExpiry;
     const shouldRenew =
@@ -55,7 +53,7 @@ export class CertificateRenewalTask {
       tls.providedFiles === null
         ? "renewing the certificates because they expire soon"
         : "reloading the new certificate on the nodes";
-    void this.renewal.run(() => this.renew(message));
+    await this.renew(message);
   }
 
   /**
@@ -70,7 +68,8 @@ export class CertificateRenewalTask {
       const certificates = (this.runtime.readCertificates() ?? []).filter(({ owner }) => owner !== "ca");
       this.filesExpireAt = Math.min(...certificates.map(({ notAfter }) => notAfter));
     } catch (error) {
-      this.failureLog.reportOnce(describeError(error));
+      // Continue, because the certificates that the nodes serve may still be due for renewal.
+      this.log(`could not read the certificate files: ${describeError(error)}`);
     }
     return this.filesExpireAt;
   }
@@ -83,8 +82,7 @@ export class CertificateRenewalTask {
       "certs",
       "renew",
     );
-    if (failure === null) this.failureLog.reset();
-    else this.failureLog.reportOnce(failure);
+    if (failure !== null) throw new Error(failure);
   }
 }
 

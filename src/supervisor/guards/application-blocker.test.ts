@@ -58,10 +58,10 @@ it("blocks the application on nodes killed while there was no master, until a ma
     nodes: ["redis-master", "redis-slave-1"],
   });
   expect(await store.readHistory()).toHaveLength(1);
-  await blocker.onSnapshot(unreachable);
-  await blocker.onSnapshot(fenced);
+  await blocker.run(unreachable);
+  await blocker.run(fenced);
   expect(aclCommands).toEqual([]);
-  await blocker.onSnapshot(healthy);
+  await blocker.run(healthy);
   expect(aclCommands).toEqual(["SETUSER app on", "SETUSER app on"]);
   expect(await store.read(APP_USER_DATA_NODE_BLOCK_RECORD)).toBeNull();
   await stop();
@@ -87,7 +87,7 @@ it("records the overload and does not block the application when restrictApplica
 it("lifts an existing block after restrictApplication is turned off", async () => {
   const { blocker, store, aclCommands, stop } = await setUpBlocker(false);
   await store.write(APP_USER_DATA_NODE_BLOCK_RECORD, { since: 1, nodes: ["redis-master"] });
-  await blocker.onSnapshot(healthy);
+  await blocker.run(healthy);
   expect(aclCommands).toEqual(["SETUSER app on"]);
   await stop();
 });

@@ -4,9 +4,9 @@ import { isWritableMaster, hasMaster } from "../../cluster/cluster-view.ts";
 import { appendHistory, type Context } from "../../engine/context.ts";
 import { APP_USER_DATA_NODE_BLOCK_RECORD } from "../../state/state-records.ts";
 import type { NodeId } from "../../config/topology.ts";
-import { NonOverlappingTaskRunner } from "../../engine/background-task.ts";
 import { addApplicationAclRule } from "../live-config.ts";
 import type { ApplicationOverloadRecorder } from "./overload-recorder.ts";
+import type { SupervisorTask } from "../../engine/background-task.ts";
 
 /**
  * How long to wait for a healthy cluster before unblocking the application anyway, in ms. The replicas' full
@@ -24,12 +24,11 @@ const HEALTHY_TIMEOUT_MS = 15_000;
  * Without `supervisor.restrictApplication: on`, only records the overload. An existing block is lifted
  * regardless of that setting.
  */
-export class DataNodeApplicationBlocker {
+export class DataNodeApplicationBlocker implements SupervisorTask {
+  readonly name = "data-node-unblock";
+  readonly timeoutMs = 30_000;
   /** Since when a master has accepted writes (monotonic ms); null if none does. */
   private masterSince: number | null = null;
-  private readonly unblockTask = new NonOverlappingTaskRunner((reason) =>
-    this.ctx.report(`could not unblock the application user: ${reason}`),
-  );
 
   constructor(
     private readonly ctx: Context,
@@ -50,11 +49,9 @@ export class DataNodeApplicationBlocker {
     report(cause);
   }
 
-  async onSnapshot(snapshot: Snapshot): Promise<void> {
+  async run(snapshot: Snapshot): Promise<void> {
     if (this.ctx.topology.security.auth !== "acl") return;
-    await this.unblockTask.run(async () => {
-      if (this.shouldUnblock(snapshot)) await this.unblock(snapshot);
-    });
+    if (this.shouldUnblock(snapshot)) await this.unblock(snapshot);
   }
 
   private shouldUnblock(snapshot: Snapshot): boolean {

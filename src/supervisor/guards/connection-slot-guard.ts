@@ -1,9 +1,9 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { describeError } from "../../base/errors.ts";
 import { QUERY_TIMEOUT_MS, requireNode, type Context } from "../../engine/context.ts";
 import type { ConnectionPool } from "../../redis/connection-pool.ts";
-import { getConnectTarget, type NodeId } from "../../config/topology.ts";
+import { getConnectTarget, listAllNodes, type NodeId } from "../../config/topology.ts";
 import type { AuthMode } from "../../config/settings/security-settings.ts";
+import type { SupervisorTask } from "../../engine/background-task.ts";
 
 /** Delay between rounds of closing connections, in ms. */
 const ROUND_INTERVAL_MS = 500;
@@ -20,8 +20,8 @@ const KILL_BATCH_SIZE = 500;
  * The application's connections are closed only with `supervisor.restrictApplication: on`.
  */
 export class ConnectionSlotGuard {
-  /** Nodes for which a cleanup is in progress. A cleanup can outlast an observation interval. */
-  private readonly inProgress = new Set<NodeId>();
+  /** One task per node, because a cleanup lasts as long as the attack and must not delay the other nodes. */
+  readonly tasks: SupervisorTask[];
   /**
    * Serializes CLIENT LIST calls. Each reply can be several megabytes, and those of all nodes together exceed
    * the supervisor's heap.
@@ -31,42 +31,44 @@ export class ConnectionSlotGuard {
   constructor(
     private readonly ctx: Context,
     private readonly pool: ConnectionPool,
-  ) {}
-
-  async onSnapshot({ nodes, sentinels, legacyAccess }: Snapshot): Promise<void> {
-    // With legacy access, or on a node that requires no password, an unauthenticated connection may be the application's.
-    if (this.ctx.topology.security.auth === "off" || legacyAccess) return;
-    const crowded = [...nodes, ...sentinels].filter(
-      (each) => !each.allowsAnonymous && areConnectionSlotsScarce(each) && !this.inProgress.has(each.node),
-    );
-    await Promise.all(crowded.map((each) => this.freeSlots(each.node, each)));
+  ) {
+    this.tasks = listAllNodes(ctx.topology).map(({ id }) => ({
+      name: `connection-slots:${id}`,
+      timeoutMs: 10 * 60_000,
+      run: (snapshot, signal) => this.checkNode(id, snapshot, signal),
+    }));
   }
 
-  private async freeSlots(id: NodeId, slots: ConnectionSlots): Promise<void> {
+  private async checkNode(
+    id: NodeId,
+    { nodes, sentinels, legacyAccess }: Snapshot,
+    signal: AbortSignal,
+  ): Promise<void> {
+    // With legacy access, or on a node that requires no password, an unauthenticated connection may be the application's.
+    if (this.ctx.topology.security.auth === "off" || legacyAccess) return;
+    const status = [...nodes, ...sentinels].find(({ node }) => node === id);
+    if (status !== undefined && !status.allowsAnonymous && areConnectionSlotsScarce(status))
+      await this.freeSlots(id, status, signal);
+  }
+
+  private async freeSlots(id: NodeId, slots: ConnectionSlots, signal: AbortSignal): Promise<void> {
     const { clock, report } = this.ctx;
-    this.inProgress.add(id);
-    try {
-      let totalKilled = 0;
-      let current = slots;
-      // Clients that fill a node reconnect immediately, so repeat. Each round gives a replica or the proxy's
-      // health check a chance to get a slot.
-      for (;;) {
-        const before = this.queue;
-        const round = before.then(() => this.killExcessClients(id, current));
-        this.queue = round.catch(() => {});
-        const { clients, killed } = await round;
-        totalKilled += killed;
-        current = { ...slots, clients };
-        if (killed === 0 || !areSlotsNearlyFull(current)) break;
-        await clock.sleep(ROUND_INTERVAL_MS);
-      }
-      if (totalKilled > 0)
-        report(`${id}: closed ${totalKilled} connections to free up connection slots (maxclients)`);
-    } catch (error) {
-      report(`${id}: could not free up connection slots: ${describeError(error)}`);
-    } finally {
-      this.inProgress.delete(id);
+    let totalKilled = 0;
+    let current = slots;
+    // Clients that fill a node reconnect immediately, so repeat. Each round gives a replica or the proxy's
+    // health check a chance to get a slot.
+    while (!signal.aborted) {
+      const before = this.queue;
+      const round = before.then(() => this.killExcessClients(id, current));
+      this.queue = round.catch(() => {});
+      const { clients, killed } = await round;
+      totalKilled += killed;
+      current = { ...slots, clients };
+      if (killed === 0 || !areSlotsNearlyFull(current)) break;
+      await clock.sleep(ROUND_INTERVAL_MS, signal);
     }
+    if (totalKilled > 0)
+      report(`${id}: closed ${totalKilled} connections to free up connection slots (maxclients)`);
   }
 
   private async killExcessClients(

@@ -1,10 +1,10 @@
 import { hasLargeScriptCache } from "../../cluster/checks/application-load-checks.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { describeError } from "../../base/errors.ts";
 import { withNodeConnection, queryNode, type Context } from "../../engine/context.ts";
-import type { NodeId, SentinelNode } from "../../config/topology.ts";
+import type { NodeId } from "../../config/topology.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import type { ApplicationOverloadRecorder } from "./overload-recorder.ts";
+import { runOnNodes, type SupervisorTask } from "../../engine/background-task.ts";
 
 /**
  * Flushes the script cache of each node on which it has grown too large.
@@ -14,21 +14,21 @@ import type { ApplicationOverloadRecorder } from "./overload-recorder.ts";
  *
  * Does nothing without `supervisor.restrictApplication: on`.
  */
-export async function flushLargeScriptCaches(
-  ctx: Context,
-  { nodes }: Pick<Snapshot, "nodes">,
-): Promise<void> {
-  if (!ctx.topology.supervisor.restrictApplication) return;
-  const flush = async (id: NodeId) => {
-    try {
+export class ScriptCacheGuard implements SupervisorTask {
+  readonly name = "script-cache";
+  readonly timeoutMs = 30_000;
+
+  constructor(private readonly ctx: Context) {}
+
+  async run({ nodes }: Pick<Snapshot, "nodes">): Promise<void> {
+    const { ctx } = this;
+    if (!ctx.topology.supervisor.restrictApplication) return;
+    const large = nodes.filter(hasLargeScriptCache).map(({ node }) => node);
+    await runOnNodes(large, async (id) => {
       await queryNode(ctx, id, "SCRIPT", "FLUSH", "ASYNC");
       ctx.report(`${id}: flushed the script cache, which an application had filled`);
-    } catch (error) {
-      ctx.report(`${id}: could not flush the script cache: ${describeError(error)}`);
-    }
-  };
-  const large = nodes.filter(hasLargeScriptCache);
-  await Promise.all(large.map(({ node }) => flush(node)));
+    });
+  }
 }
 
 /**
@@ -51,7 +51,9 @@ const DISCONNECT_COOLDOWN_MS = 30_000;
  *
  * Without `supervisor.restrictApplication: on`, only records the overload.
  */
-export class SentinelMemoryGuard {
+export class SentinelMemoryGuard implements SupervisorTask {
+  readonly name = "sentinel-memory";
+  readonly timeoutMs = 30_000;
   /** When each Sentinel's subscribers were last disconnected (monotonic ms). */
   private readonly lastDisconnectAt = new Map<NodeId, number>();
 
@@ -60,32 +62,31 @@ export class SentinelMemoryGuard {
     private readonly overloads: ApplicationOverloadRecorder,
   ) {}
 
-  async onSnapshot(): Promise<void> {
+  async run(): Promise<void> {
     const { clock, runtime, topology } = this.ctx;
     if (topology.security.auth !== "acl") return;
     const now = clock.monotonic();
-    const checkSentinel = async ({ id }: SentinelNode) => {
+    const checkSentinel = async (id: NodeId) => {
       const isLarge = ((await runtime.getUsage(id))?.memoryBytes ?? 0) > MAX_SENTINEL_MEMORY_BYTES;
       if (!isLarge) return;
       if (!topology.supervisor.restrictApplication) await this.overloads.record("sentinel-memory", id);
       else if (now - (this.lastDisconnectAt.get(id) ?? -Infinity) > DISCONNECT_COOLDOWN_MS)
         await this.disconnectSubscribers(id, now);
     };
-    await Promise.all(topology.sentinel.nodes.map(checkSentinel));
+    await runOnNodes(
+      topology.sentinel.nodes.map(({ id }) => id),
+      checkSentinel,
+    );
   }
 
   private async disconnectSubscribers(id: NodeId, now: number): Promise<void> {
     const { topology, report } = this.ctx;
     const { name } = topology.security.application;
     this.lastDisconnectAt.set(id, now);
-    try {
-      const kill = (redis: RedisConnection) => redis.call("CLIENT", "KILL", "TYPE", "pubsub", "USER", name);
-      const killed = await withNodeConnection(this.ctx, id, kill, CLIENT_KILL_TIMEOUT_MS);
-      report(
-        `${id}: memory usage exceeds 512 MB; closed ${String(killed)} Pub/Sub connections of user ${name}`,
-      );
-    } catch (error) {
-      report(`${id}: could not close the Pub/Sub connections of user ${name}: ${describeError(error)}`);
-    }
+    const kill = (redis: RedisConnection) => redis.call("CLIENT", "KILL", "TYPE", "pubsub", "USER", name);
+    const killed = await withNodeConnection(this.ctx, id, kill, CLIENT_KILL_TIMEOUT_MS);
+    report(
+      `${id}: memory usage exceeds 512 MB; closed ${String(killed)} Pub/Sub connections of user ${name}`,
+    );
   }
 }

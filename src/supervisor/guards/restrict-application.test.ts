@@ -8,10 +8,11 @@ import { NO_CREDENTIALS } from "../../redis/access.ts";
 import { ConnectionPool } from "../../redis/connection-pool.ts";
 import { APPLICATION_OVERLOAD_RECORD, APP_USER_SENTINEL_BLOCK_RECORD } from "../../state/state-records.ts";
 import { parseTopology } from "../../config/load-topology.ts";
-import { flushLargeScriptCaches, SentinelMemoryGuard } from "./memory-guards.ts";
+import { ScriptCacheGuard, SentinelMemoryGuard } from "./memory-guards.ts";
 import { ApplicationOverloadRecorder } from "./overload-recorder.ts";
 import { SentinelApplicationBlocker } from "./sentinel-access-blocker.ts";
 import { ConnectionSlotGuard } from "./connection-slot-guard.ts";
+import { runTasks } from "../../../test/support/supervisor-tasks.ts";
 
 const ENABLED = "supervisor: { restrictApplication: on }";
 const { snapshot: healthy } = buildDefaultCluster();
@@ -40,7 +41,7 @@ async function setUp(yaml: string, clientUser = "app") {
   const runtime = { store, getUsage: async () => ({ memoryBytes: 2 ** 30 }) };
   const ctx = { topology, clock, access: NO_CREDENTIALS, runtime, report: () => {} } as unknown as Context;
   const blocker = new SentinelApplicationBlocker(ctx);
-  onTestFinished(() => (blocker.close(), pool.close(), server.stop()));
+  onTestFinished(() => (blocker.tasks.forEach((task) => task.close?.()), pool.close(), server.stop()));
   return { ctx, pool, blocker, store, clock, changes };
 }
 
@@ -63,18 +64,18 @@ describe.each<[string, string, (fixture: Fixture) => Promise<void>]>([
   [
     "a large script cache",
     "SCRIPT FLUSH ASYNC",
-    ({ ctx }) => flushLargeScriptCaches(ctx, withFirstNode({ scriptBytes: 2 ** 27 })),
+    ({ ctx }) => new ScriptCacheGuard(ctx).run(withFirstNode({ scriptBytes: 2 ** 27 })),
   ],
   [
     "a Sentinel that uses too much memory",
     "CLIENT KILL TYPE pubsub USER app",
-    ({ ctx }) => new SentinelMemoryGuard(ctx, new ApplicationOverloadRecorder(ctx)).onSnapshot(),
+    ({ ctx }) => new SentinelMemoryGuard(ctx, new ApplicationOverloadRecorder(ctx)).run(),
   ],
-  ["flooded Sentinels", "ACL SETUSER app off", ({ blocker }) => blocker.onSnapshot(flooded)],
+  ["flooded Sentinels", "ACL SETUSER app off", ({ blocker }) => runTasks(blocker.tasks, flooded)],
   [
     "a full node",
     "CLIENT KILL ID 99",
-    ({ ctx, pool }) => new ConnectionSlotGuard(ctx, pool).onSnapshot(full),
+    ({ ctx, pool }) => runTasks(new ConnectionSlotGuard(ctx, pool).tasks, full),
   ],
 ])("with %s", (_, command, supervise) => {
   it("changes nothing by default", async () => {
@@ -94,14 +95,14 @@ describe.each<[string, string, (fixture: Fixture) => Promise<void>]>([
 it("lifts an existing block at the Sentinels after restrictApplication is turned off", async () => {
   const { blocker, store, changes } = await setUp("");
   await store.write(APP_USER_SENTINEL_BLOCK_RECORD, { since: 1, sentinels: ["redis-sentinel-1"] });
-  await blocker.onSnapshot(healthy);
+  await runTasks(blocker.tasks, healthy);
   expect(changes).toEqual(["ACL SETUSER app on"]);
 });
 
 it("closes unauthenticated connections by default, except while the application may use legacy access", async () => {
   const { ctx, pool, changes } = await setUp("", "default");
   const guard = new ConnectionSlotGuard(ctx, pool);
-  await guard.onSnapshot({
+  await runTasks(guard.tasks, {
     ...full,
     legacyAccess: {
       since: 1,
@@ -114,7 +115,7 @@ it("closes unauthenticated connections by default, except while the application 
     },
   });
   expect(changes).toEqual([]);
-  await guard.onSnapshot(full);
+  await runTasks(guard.tasks, full);
   expect(changes).toHaveLength(100);
 });
 
@@ -123,7 +124,7 @@ it("records each large Sentinel once, and updates the record while the overload 
   const guard = new SentinelMemoryGuard(ctx, new ApplicationOverloadRecorder(ctx));
   const recordAt = async (time: number) => {
     clock.time = time;
-    await guard.onSnapshot();
+    await guard.run();
     return (await store.read(APPLICATION_OVERLOAD_RECORD))?.map(({ at }) => at);
   };
   expect(await recordAt(1_000)).toEqual([1_000, 1_000, 1_000]);

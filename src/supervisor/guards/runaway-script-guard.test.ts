@@ -9,9 +9,13 @@ import { APPLICATION_OVERLOAD_RECORD, SCRIPTS_DISABLED_RECORD } from "../../stat
 import { getConnectTarget } from "../../config/topology.ts";
 import { RunawayScriptGuard } from "./runaway-script-guard.ts";
 import { ApplicationOverloadRecorder } from "./overload-recorder.ts";
+import { runTasks } from "../../../test/support/supervisor-tasks.ts";
 
 const { topology: defaults, snapshot: healthy } = buildDefaultCluster();
-const unreachable = { nodes: healthy.nodes.map((node) => ({ ...node, state: "unreachable" as const })) };
+const unreachable = {
+  ...healthy,
+  nodes: healthy.nodes.map((node) => ({ ...node, state: "unreachable" as const })),
+};
 
 /**
  * Creates a guard that has observed a healthy cluster, after which each node has killed one script. One fake
@@ -41,7 +45,7 @@ async function setUpGuard(restrictApplication = true) {
     report: () => {},
   } as unknown as Context;
   const scripts = new RunawayScriptGuard(ctx, pool, new ApplicationOverloadRecorder(ctx));
-  await scripts.onSnapshot(healthy);
+  await runTasks([scripts], healthy);
   kills = 1;
   const isConnectionPooled = async () =>
     (await pool.get({ ...getConnectTarget(nodes[0]!), ...NO_CREDENTIALS, timeoutMs: 5_000 })).reused;
@@ -56,31 +60,31 @@ async function setUpGuard(restrictApplication = true) {
 
 it("counts killed scripts as soon as the nodes respond again", async () => {
   const { scripts, readDenial } = await setUpGuard();
-  await scripts.onSnapshot(unreachable);
-  await scripts.onSnapshot(healthy);
+  await runTasks([scripts], unreachable);
+  await runTasks([scripts], healthy);
   expect(await readDenial()).not.toBeNull();
 });
 
 it("counts scripts killed between two observations by polling at an interval", async () => {
   const { scripts, readDenial, advanceClock } = await setUpGuard();
-  await scripts.onSnapshot(healthy);
+  await runTasks([scripts], healthy);
   expect(await readDenial()).toBeNull();
   advanceClock(10_000);
-  await scripts.onSnapshot(healthy);
+  await runTasks([scripts], healthy);
   expect(await readDenial()).not.toBeNull();
 });
 
 it("polls over the pooled observation connections, because a full node would refuse new ones", async () => {
   const { scripts, isConnectionPooled, advanceClock } = await setUpGuard();
   advanceClock(10_000);
-  await scripts.onSnapshot(healthy);
+  await runTasks([scripts], healthy);
   expect(await isConnectionPooled()).toBe(true);
 });
 
 it("records the overload and keeps the scripting permission when restrictApplication is off", async () => {
   const { scripts, store, readDenial } = await setUpGuard(false);
-  await scripts.onSnapshot(unreachable);
-  await scripts.onSnapshot(healthy);
+  await runTasks([scripts], unreachable);
+  await runTasks([scripts], healthy);
   expect(await readDenial()).toBeNull();
   expect(await store.read(APPLICATION_OVERLOAD_RECORD)).toEqual([
     { cause: "endless-scripts", node: null, at: 1 },

@@ -1,5 +1,4 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
-import { describeError } from "../../base/errors.ts";
 import { queryNode, appendHistory, type Context } from "../../engine/context.ts";
 import type { ConnectionPool } from "../../redis/connection-pool.ts";
 import { DENY_SCRIPTING_RULE } from "../../runtimes/temporary-overrides.ts";
@@ -7,6 +6,7 @@ import { SCRIPTS_DISABLED_RECORD } from "../../state/state-records.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { addApplicationAclRule } from "../live-config.ts";
 import type { ApplicationOverloadRecorder } from "./overload-recorder.ts";
+import type { SupervisorTask } from "../../engine/background-task.ts";
 
 /**
  * Number of script kills within `KILL_WINDOW_MS` that revokes the application's scripting permission. One
@@ -39,13 +39,14 @@ interface NodeScriptState {
  *
  * Without `supervisor.restrictApplication: on`, only records the overload.
  */
-export class RunawayScriptGuard {
+export class RunawayScriptGuard implements SupervisorTask {
+  readonly name = "runaway-scripts";
+  readonly timeoutMs = 30_000;
   private readonly nodeStates = new Map<NodeId, NodeScriptState>();
   /** Nodes that reported being busy in a script and have not replied normally since. */
   private readonly inScript = new Set<NodeId>();
   /** Times of recent script kills (monotonic ms). */
   private killTimes: number[] = [];
-  private work: Promise<void> = Promise.resolve();
 
   constructor(
     private readonly ctx: Context,
@@ -69,28 +70,24 @@ export class RunawayScriptGuard {
     else if (!(await this.areScriptsDenied())) await this.denyScripts();
   }
 
-  async onSnapshot({ nodes }: Pick<Snapshot, "nodes">): Promise<void> {
+  observe({ nodes }: Pick<Snapshot, "nodes">): void {
     if (this.ctx.topology.security.auth !== "acl") return;
     for (const { node, state, isInScript } of nodes) {
       if (state === "up") this.inScript.delete(node);
       else Object.assign(this.nodeStates.get(node) ?? {}, { dueAt: 0 });
       if (isInScript === true) this.inScript.add(node);
     }
-    // Serialize the runs, because each one counts the kills since the previous run.
-    this.work = this.work.then(() => this.reconcile(nodes.filter(({ state }) => state === "up")));
-    await this.work;
   }
 
-  private async reconcile(responsive: readonly RedisStatus[]): Promise<void> {
-    try {
-      // A node that is unreachable again gets the rule when it responds, or from its configuration at its
-      // next start (`applyTemporaryConfigOverrides`).
-      await Promise.allSettled(responsive.map((status) => this.pollKillCount(status)));
-      const scriptsDenied = await this.areScriptsDenied();
-      await Promise.allSettled(responsive.map(({ node }) => this.applyToNode(node, scriptsDenied)));
-    } catch (error) {
-      this.ctx.report(`could not handle runaway scripts: ${describeError(error)}`);
-    }
+  /** A skipped run misses no kills, because the nodes' kill counts are cumulative. */
+  async run({ nodes }: Pick<Snapshot, "nodes">): Promise<void> {
+    if (this.ctx.topology.security.auth !== "acl") return;
+    const responsive = nodes.filter(({ state }) => state === "up");
+    // A node that is unreachable again gets the rule when it responds, or from its configuration at its
+    // next start (`applyTemporaryConfigOverrides`).
+    await Promise.allSettled(responsive.map((status) => this.pollKillCount(status)));
+    const scriptsDenied = await this.areScriptsDenied();
+    await Promise.allSettled(responsive.map(({ node }) => this.applyToNode(node, scriptsDenied)));
   }
 
   private async pollKillCount({ node, runId }: RedisStatus): Promise<void> {

@@ -7,7 +7,7 @@ import { ConnectionPool } from "../../redis/connection-pool.ts";
 import { APP_USER_SENTINEL_BLOCK_RECORD, type AppUserBlockOnSentinels } from "../../state/state-records.ts";
 import { getConnectTarget, type NodeId, type SentinelNode } from "../../config/topology.ts";
 import { areSentinelsStalled } from "../../cluster/failover-readiness.ts";
-import { NonOverlappingTaskRunner } from "../../engine/background-task.ts";
+import type { SupervisorTask } from "../../engine/background-task.ts";
 
 /**
  * Timeout for commands to an overloaded Sentinel, in ms. It first processes everything that its other clients
@@ -30,22 +30,37 @@ export class SentinelApplicationBlocker {
    * Connections opened in advance, because a busy Sentinel needs three event loop rounds to set up a new one.
    */
   private readonly pool = new ConnectionPool();
-  private readonly reportError = (reason: string) =>
-    this.ctx.report(`could not update the application's access to the Sentinels: ${reason}`);
   /**
-   * Separate tasks, because both can outlast an observation interval and blocking must not delay unblocking.
-   * They share one connection per Sentinel, so the last command wins.
+   * Separate tasks, because each can outlast an observation interval and must not delay the others. They share
+   * one connection per Sentinel, so the last command wins.
    */
-  private readonly blockTask = new NonOverlappingTaskRunner(this.reportError);
-  private readonly unblockTask = new NonOverlappingTaskRunner(this.reportError);
+  readonly tasks: SupervisorTask[] = [
+    {
+      name: "sentinel-block",
+      timeoutMs: 60_000,
+      observe: (snapshot) => this.observe(snapshot),
+      run: (snapshot) => this.blockIfStalled(snapshot),
+    },
+    { name: "sentinel-unblock", timeoutMs: 5 * 60_000, run: (snapshot) => this.unblockIfDue(snapshot) },
+    {
+      name: "sentinel-connections",
+      timeoutMs: 30_000,
+      run: (snapshot) => this.openConnections(snapshot),
+      close: () => this.pool.close(),
+    },
+  ];
+  /** True if the last observation calls for a block. */
+  private isBlockNeeded = false;
+  /** True while an unblock is in progress. A block must then write a new record, which the unblock keeps. */
+  private isUnblocking = false;
   /** Since when the cluster has had no master (monotonic ms); null while it has one. */
   private masterlessSince: number | null = null;
   private readonly lastRestartAt = new Map<NodeId, number>();
 
   constructor(private readonly ctx: Context) {}
 
-  async onSnapshot(snapshot: Snapshot): Promise<void> {
-    const { topology, clock, runtime } = this.ctx;
+  private observe(snapshot: Snapshot): void {
+    const { topology, clock } = this.ctx;
     if (topology.security.auth !== "acl") return;
     const now = clock.monotonic();
     this.masterlessSince = hasMaster(snapshot) ? null : (this.masterlessSince ?? now);
@@ -53,19 +68,37 @@ export class SentinelApplicationBlocker {
     const { restrictApplication } = topology.supervisor;
     const canAct =
       restrictApplication && getActiveOperation(snapshot.operation) === null && snapshot.pause === null;
+    this.isBlockNeeded = canAct && areSentinelsStalled(topology, snapshot, masterlessMs);
+  }
+
+  private async blockIfStalled(snapshot: Snapshot): Promise<void> {
+    if (this.isBlockNeeded)
+      await this.block(snapshot, await this.ctx.runtime.store.read(APP_USER_SENTINEL_BLOCK_RECORD));
+  }
+
+  /** Returns the recorded block if it should be lifted now, or else null. */
+  private async findBlockToLift(snapshot: Snapshot): Promise<AppUserBlockOnSentinels | null> {
+    const { topology, runtime } = this.ctx;
+    if (topology.security.auth !== "acl" || this.isBlockNeeded) return null;
     const block = await runtime.store.read(APP_USER_SENTINEL_BLOCK_RECORD);
-    if (canAct && areSentinelsStalled(topology, snapshot, masterlessMs))
-      return this.blockTask.run(() => this.block(snapshot, block));
-    if (block !== null && this.shouldUnblock(snapshot, block))
-      return this.unblockTask.run(() => this.unblock(block));
-    if (!restrictApplication) return;
+    return block !== null && this.shouldUnblock(snapshot, block) ? block : null;
+  }
+
+  private async unblockIfDue(snapshot: Snapshot): Promise<void> {
+    const block = await this.findBlockToLift(snapshot);
+    if (block === null) return;
+    this.isUnblocking = true;
+    await this.unblock(block).finally(() => (this.isUnblocking = false));
+  }
+
+  private async openConnections(snapshot: Snapshot): Promise<void> {
+    const { topology } = this.ctx;
+    if (topology.security.auth !== "acl" || !topology.supervisor.restrictApplication) return;
+    // Blocking and unblocking connect by themselves, and a concurrent attempt would open a second connection.
+    if (this.isBlockNeeded || (await this.findBlockToLift(snapshot)) !== null) return;
     const up = new Set(snapshot.sentinels.filter((each) => each.up).map(({ node }) => node));
     const ready = topology.sentinel.nodes.filter(({ id }) => up.has(id));
     await Promise.allSettled(ready.map((node) => this.getConnection(node)));
-  }
-
-  close(): void {
-    this.pool.close();
   }
 
   private shouldUnblock(snapshot: Snapshot, { since }: AppUserBlockOnSentinels): boolean {
@@ -81,7 +114,7 @@ export class SentinelApplicationBlocker {
   private async block(snapshot: Snapshot, before: AppUserBlockOnSentinels | null): Promise<void> {
     const { topology, clock, runtime, report } = this.ctx;
     const { nodes } = topology.sentinel;
-    if (before === null || this.shouldUnblock(snapshot, before) || this.unblockTask.isRunning) {
+    if (before === null || this.shouldUnblock(snapshot, before) || this.isUnblocking) {
       const record = { since: clock.now(), sentinels: nodes.map(({ id }) => id) };
       await runtime.store.write(APP_USER_SENTINEL_BLOCK_RECORD, record, { synced: false });
       report(

@@ -3,6 +3,7 @@ import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import type { ProcessUsage } from "../../runtimes/node-host.ts";
 import { StuckNodeKiller } from "./stuck-node-killer.ts";
+import { runTasks } from "../../../test/support/supervisor-tasks.ts";
 
 /** Observes a node once per second for a minute and returns the nodes that were killed. */
 async function observeForOneMinute(
@@ -31,7 +32,7 @@ async function observeForOneMinute(
     pause: null,
     ...snapshot,
   } as unknown as Snapshot;
-  for (; second < 60; second += 1) await killer.onSnapshot(fullSnapshot);
+  for (; second < 60; second += 1) await runTasks([killer], fullSnapshot);
   return killedNodes;
 }
 const busy = () => ({ isRunnable: true, memoryBytes: 100 });

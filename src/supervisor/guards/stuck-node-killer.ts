@@ -1,8 +1,8 @@
 import { getActiveOperation } from "../../cluster/cluster-view.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
-import { describeError } from "../../base/errors.ts";
 import type { Context } from "../../engine/context.ts";
 import type { NodeId } from "../../config/topology.ts";
+import { runOnNodes, type SupervisorTask } from "../../engine/background-task.ts";
 
 /** Extra wait in addition to the time that the Sentinels may need for a failover, in ms. */
 const GRACE_PERIOD_MS = 10_000;
@@ -27,7 +27,9 @@ interface UnresponsiveState {
  * KILL and SIGTERM, because `luaMaskCountHook` counts only Lua instructions. An application can run such a
  * script on every node, leaving no replica to promote.
  */
-export class StuckNodeKiller {
+export class StuckNodeKiller implements SupervisorTask {
+  readonly name = "stuck-nodes";
+  readonly timeoutMs = 60_000;
   private readonly unresponsive = new Map<NodeId, UnresponsiveState>();
 
   constructor(
@@ -36,24 +38,25 @@ export class StuckNodeKiller {
     private readonly onStuck: (nodes: readonly NodeId[], snapshot: Snapshot) => Promise<void>,
   ) {}
 
-  async onSnapshot(snapshot: Snapshot): Promise<void> {
-    if (getActiveOperation(snapshot.operation) !== null || snapshot.pause !== null) return;
-    const results = await Promise.all(snapshot.nodes.map((status) => this.isStuck(status)));
-    const stuck = snapshot.nodes.filter((_, i) => results[i]);
-    if (stuck.length === 0) return;
-    for (const { node } of stuck) this.unresponsive.delete(node);
-    await this.onStuck(
-      stuck.map(({ node }) => node),
-      snapshot,
-    );
-    for (const { node } of stuck)
-      await this.kill(node, snapshot).catch((error: unknown) =>
-        this.ctx.report(`${node}: could not kill the stuck process: ${describeError(error)}`),
-      );
+  /** Restarts the wait for a node that responds or makes progress, even if that observation starts no run. */
+  observe({ nodes }: Snapshot): void {
+    for (const status of nodes) if (!isUnresponsive(status)) this.unresponsive.delete(status.node);
   }
 
-  private async isStuck({ node, state, pid, progress }: RedisStatus): Promise<boolean> {
-    const usage = state === "unreachable" && progress === null ? await this.ctx.runtime.getUsage(node) : null;
+  async run(snapshot: Snapshot, signal: AbortSignal): Promise<void> {
+    if (getActiveOperation(snapshot.operation) !== null || snapshot.pause !== null) return;
+    const results = await Promise.all(snapshot.nodes.map((status) => this.isStuck(status)));
+    const stuck = snapshot.nodes.filter((_, i) => results[i]).map(({ node }) => node);
+    // After a timeout, the snapshot is too old to justify a kill.
+    if (stuck.length === 0 || signal.aborted) return;
+    for (const node of stuck) this.unresponsive.delete(node);
+    await this.onStuck(stuck, snapshot);
+    await runOnNodes(stuck, (node) => this.kill(node, snapshot));
+  }
+
+  private async isStuck(status: RedisStatus): Promise<boolean> {
+    const { node, pid } = status;
+    const usage = isUnresponsive(status) ? await this.ctx.runtime.getUsage(node) : null;
     const known = this.unresponsive.get(node);
     const now = this.ctx.clock.monotonic();
     if (pid === null || !usage?.isRunnable) {
@@ -83,4 +86,8 @@ export class StuckNodeKiller {
     );
     await runtime.injectFault(node, "kill");
   }
+}
+
+function isUnresponsive({ state, progress }: RedisStatus): boolean {
+  return state === "unreachable" && progress === null;
 }

@@ -11,6 +11,7 @@ import type { Runtime } from "../../../runtimes/runtime.ts";
 import { NO_SECRETS } from "../../../runtimes/credentials.ts";
 import { parseTopology } from "../../../config/load-topology.ts";
 import { LegacyAccessTracker } from "./legacy-access-tracker.ts";
+import { runTasks } from "../../../../test/support/supervisor-tasks.ts";
 
 const { topology } = parseTopology("redis: { port: 17000 }", "/srv/app/vedette.yaml", "vedette.yaml");
 const forwarders = [{ node: "redis-master", host: "127.0.0.1", port: 6379, isPlaintext: true }];
@@ -70,7 +71,7 @@ it("records clients that connect between two observations, and rejects connectio
   const forwarder = { node: "redis-master", host: "127.0.0.1", port: port ?? 0, isPlaintext: false };
   const { snapshot } = buildDefaultCluster();
   const observe = () =>
-    tracker.onSnapshot({ ...snapshot, legacyAccess: { ...legacyAccess, endpoints: [forwarder] } });
+    runTasks(tracker.tasks, { ...snapshot, legacyAccess: { ...legacyAccess, endpoints: [forwarder] } });
   const readClients = async () => (await store.read(LEGACY_ACCESS_CLIENTS_RECORD))?.clients;
   const connectClient = async () => {
     const client = connect({ host: "127.0.0.1", port: forwarder.port });
@@ -97,6 +98,6 @@ it("records clients that connect between two observations, and rejects connectio
     intervalMs: 5,
   });
   expect(await readClients()).toEqual([]);
-  await tracker.onSnapshot({ ...snapshot, legacyAccess: null });
+  await runTasks(tracker.tasks, { ...snapshot, legacyAccess: null });
   node.close();
 });

@@ -1,9 +1,9 @@
-import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { OldPortsAndUsersKeptOpen } from "../../../cluster/maintenance-status.ts";
 import type { Context } from "../../../engine/context.ts";
 import { PortForwarders } from "./port-forwarders.ts";
 import { listLegacyUserClients } from "../old-password-clients.ts";
 import { LEGACY_ACCESS_CLIENTS_RECORD, needsTlsTranslation } from "../../../state/legacy-access-record.ts";
+import type { SupervisorTask } from "../../../engine/background-task.ts";
 
 /** Interval for listing the clients that authenticate as a legacy user, in ms. */
 const LEGACY_USERS_INTERVAL_MS = 30_000;
@@ -20,6 +20,22 @@ const PROXY_CLIENTS_LABEL = "possibly clients of the proxy";
  * Clients that have migrated connect to the nodes directly.
  */
 export class LegacyAccessTracker {
+  /** Separate tasks, so that listing the clients of a slow node does not delay the forwarding. */
+  readonly tasks: SupervisorTask[] = [
+    {
+      name: "legacy-port-forwarding",
+      timeoutMs: 30_000,
+      run: ({ legacyAccess }) => this.forwarders.reconcile(legacyAccess?.endpoints ?? []),
+      close: () => this.forwarders.close(),
+    },
+    {
+      name: "legacy-access-clients",
+      timeoutMs: 30_000,
+      run: async ({ legacyAccess }) => {
+        if (legacyAccess) await this.recordClients(legacyAccess);
+      },
+    },
+  ];
   private readonly forwarders: PortForwarders;
   private legacyUserClients: string[] = [];
   private usersListedAt = -Infinity;
@@ -31,11 +47,6 @@ export class LegacyAccessTracker {
     maxClients: number | null = null,
   ) {
     this.forwarders = new PortForwarders(ctx, maxClients);
-  }
-
-  async onSnapshot({ legacyAccess }: Snapshot): Promise<void> {
-    await this.forwarders.reconcile(legacyAccess?.endpoints ?? []);
-    if (legacyAccess) await this.recordClients(legacyAccess);
   }
 
   private async recordClients(legacyAccess: OldPortsAndUsersKeptOpen): Promise<void> {
