@@ -39,7 +39,7 @@ import { KeyCountDropMonitor } from "../features/backup/key-count-task.ts";
 import { LostWritesExtractionTask } from "../features/lost-writes/lost-writes-task.ts";
 import { listScheduledJobs, ScheduledJobLauncher } from "../features/backup/schedule-task.ts";
 import { startPrometheusMetricsPublisher } from "../features/monitoring/metrics-task.ts";
-import { ErrorDeduplicator, type SupervisorTask } from "../engine/background-task.ts";
+import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-task.ts";
 
 const RETRY_INTERVAL_MS = 1_000;
 

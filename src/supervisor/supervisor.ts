@@ -43,7 +43,7 @@ import {
   getRequestedFailoverFlag,
   MasterChangeDetector,
 } from "../features/failover/master-change-detector.ts";
-import type { SupervisorTask } from "../engine/background-task.ts";
+import type { SupervisorTask } from "../engine/supervisor-task.ts";
 
 /** What the supervisor needs from its environment in addition to the `Runtime` interface. */
 export interface SupervisorHostCallbacks {

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
 import { systemClock } from "../base/clock.ts";
-import { runOnNodes, type SupervisorTask } from "../engine/background-task.ts";
+import { runOnNodes, type SupervisorTask } from "../engine/supervisor-task.ts";
 import { SupervisorMetrics } from "../features/monitoring/supervisor-metrics.ts";
 import { SupervisorTaskRunner } from "./task-runner.ts";
 

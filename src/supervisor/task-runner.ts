@@ -1,6 +1,6 @@
 import { describeError } from "../base/errors.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import type { SupervisorTask } from "../engine/background-task.ts";
+import type { SupervisorTask } from "../engine/supervisor-task.ts";
 import type { Context } from "../engine/context.ts";
 import type { SupervisorMetrics } from "../features/monitoring/supervisor-metrics.ts";
 

@@ -7,7 +7,7 @@ import {
 } from "../features/diagnostics/status/write-availability.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import { WRITE_OUTAGE_RECORD, type WriteOutage } from "../state/state-records.ts";
-import type { SupervisorTask } from "../engine/background-task.ts";
+import type { SupervisorTask } from "../engine/supervisor-task.ts";
 
 /**
  * Maximum gap between observations of the same outage, in ms. After a longer gap, the outage counts as ended

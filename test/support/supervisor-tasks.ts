@@ -1,5 +1,5 @@
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
-import type { SupervisorTask } from "../../src/engine/background-task.ts";
+import type { SupervisorTask } from "../../src/engine/supervisor-task.ts";
 
 /** Passes one observation to each task in order, and waits for its run. Rejects if a task fails. */
 export async function runTasks(tasks: readonly SupervisorTask[], snapshot: Snapshot): Promise<void> {

@@ -3,7 +3,7 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { KeyCountBaseline } from "../../cluster/maintenance-status.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../state/state-records.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
-import type { SupervisorTask } from "../../engine/background-task.ts";
+import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 
 /**
  * A supervisor task that records a large drop in the key count. New keys could hide the drop by the time of

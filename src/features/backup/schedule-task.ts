@@ -10,7 +10,7 @@ import {
 import type { Topology } from "../../config/topology.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
 import { getScheduledRunRecord, type ScheduledTask } from "../../state/state-records.ts";
-import type { SupervisorTask } from "../../engine/background-task.ts";
+import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 
 /** The interval between schedule checks, in ms. Schedules have a resolution of one minute. */
 const CHECK_INTERVAL_MS = 5_000;

@@ -17,7 +17,7 @@ import {
 } from "./stale-masters.ts";
 import { queryNodeBatch, type ObserveOptions } from "../../cluster/batch-query.ts";
 import { parseMasterAddress, parseSentinelMaster } from "../../redis/sentinel-replies.ts";
-import { ErrorDeduplicator } from "../../engine/background-task.ts";
+import { ErrorDeduplicator } from "../../engine/supervisor-task.ts";
 
 /** Retry delays for a demotion, in ms: after a connection error, and after a BUSY reply during a script. */
 const RETRY_DELAY_MS = 50;

@@ -16,7 +16,7 @@ import { NO_DATA_FILE_MANAGER } from "../../runtimes/node-data.ts";
 import type { ReplicationPositions } from "../../runtimes/node-records.ts";
 import type { NodeId, RedisNode } from "../../config/topology.ts";
 import { classifyMasterChangeWriteLoss } from "./classify-master-change.ts";
-import { ErrorDeduplicator, type SupervisorTask } from "../../engine/background-task.ts";
+import { ErrorDeduplicator, type SupervisorTask } from "../../engine/supervisor-task.ts";
 
 /**
  * Preserves the data needed to recover the writes that a failover drops. Works in the background.

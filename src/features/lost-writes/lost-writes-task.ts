@@ -5,7 +5,7 @@ import { readDivergencePoints } from "../../state/lost-writes-store.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
-import type { SupervisorTask } from "../../engine/background-task.ts";
+import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 
 /**
  * How long to wait for the divergence point to be recorded, and the delay before a retry after a failure, in

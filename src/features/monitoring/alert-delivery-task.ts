@@ -13,7 +13,7 @@ import {
   type AlertChannel,
   type AlertChannelKind,
 } from "../../config/settings/monitoring-settings.ts";
-import { ErrorDeduplicator, type SupervisorTask } from "../../engine/background-task.ts";
+import { ErrorDeduplicator, type SupervisorTask } from "../../engine/supervisor-task.ts";
 
 /** The interval between delivery checks, in ms. Alertmanager abandons a notification after one minute. */
 const CHECK_INTERVAL_MS = 10_000;

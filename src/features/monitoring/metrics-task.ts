@@ -16,7 +16,7 @@ import { MONITORING_HOST } from "../../config/aux-services.ts";
 import { VERSION } from "../../base/version.ts";
 import { isFutureTimestamp } from "../backup/catalog/future-timestamp.ts";
 import { captureCliOutput } from "../../engine/cli-subprocess.ts";
-import type { SupervisorTask } from "../../engine/background-task.ts";
+import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 
 /**
  * The interval between checks for a new backup in a directory, in ms. Backups are infrequent, so this is

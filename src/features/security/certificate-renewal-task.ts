@@ -4,7 +4,7 @@ import { describeError } from "../../base/errors.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
-import type { SupervisorTask } from "../../engine/background-task.ts";
+import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 
 /**
  * The interval between reads of the certificate files, and the delay before a failed renewal is retried, in

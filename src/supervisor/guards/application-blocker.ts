@@ -6,7 +6,7 @@ import { APP_USER_DATA_NODE_BLOCK_RECORD } from "../../state/state-records.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { addApplicationAclRule } from "../live-config.ts";
 import type { ApplicationOverloadRecorder } from "./overload-recorder.ts";
-import type { SupervisorTask } from "../../engine/background-task.ts";
+import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 
 /**
  * How long to wait for a healthy cluster before unblocking the application anyway, in ms. The replicas' full

@@ -3,7 +3,7 @@ import { QUERY_TIMEOUT_MS, requireNode, type Context } from "../../engine/contex
 import type { ConnectionPool } from "../../redis/connection-pool.ts";
 import { getConnectTarget, listAllNodes, type NodeId } from "../../config/topology.ts";
 import type { AuthMode } from "../../config/settings/security-settings.ts";
-import type { SupervisorTask } from "../../engine/background-task.ts";
+import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 
 /** Delay between rounds of closing connections, in ms. */
 const ROUND_INTERVAL_MS = 500;

@@ -4,7 +4,7 @@ import { withNodeConnection, queryNode, type Context } from "../../engine/contex
 import type { NodeId } from "../../config/topology.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import type { ApplicationOverloadRecorder } from "./overload-recorder.ts";
-import { runOnNodes, type SupervisorTask } from "../../engine/background-task.ts";
+import { runOnNodes, type SupervisorTask } from "../../engine/supervisor-task.ts";
 
 /**
  * Flushes the script cache of each node on which it has grown too large.

@@ -6,7 +6,7 @@ import { SCRIPTS_DISABLED_RECORD } from "../../state/state-records.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { addApplicationAclRule } from "../live-config.ts";
 import type { ApplicationOverloadRecorder } from "./overload-recorder.ts";
-import type { SupervisorTask } from "../../engine/background-task.ts";
+import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 
 /**
  * Number of script kills within `KILL_WINDOW_MS` that revokes the application's scripting permission. One

@@ -7,7 +7,7 @@ import { ConnectionPool } from "../../redis/connection-pool.ts";
 import { APP_USER_SENTINEL_BLOCK_RECORD, type AppUserBlockOnSentinels } from "../../state/state-records.ts";
 import { getConnectTarget, type NodeId, type SentinelNode } from "../../config/topology.ts";
 import { areSentinelsStalled } from "../../cluster/failover-readiness.ts";
-import type { SupervisorTask } from "../../engine/background-task.ts";
+import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 
 /**
  * Timeout for commands to an overloaded Sentinel, in ms. It first processes everything that its other clients

@@ -2,7 +2,7 @@ import { getActiveOperation } from "../../cluster/cluster-view.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import type { NodeId } from "../../config/topology.ts";
-import { runOnNodes, type SupervisorTask } from "../../engine/background-task.ts";
+import { runOnNodes, type SupervisorTask } from "../../engine/supervisor-task.ts";
 
 /** Extra wait in addition to the time that the Sentinels may need for a failover, in ms. */
 const GRACE_PERIOD_MS = 10_000;

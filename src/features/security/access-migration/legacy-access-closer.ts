@@ -3,7 +3,7 @@ import { listUnavailableNodes } from "../../../cluster/cluster-view.ts";
 import { disableLegacyAccess } from "./legacy-access-steps.ts";
 import { withLease, type Context } from "../../../engine/context.ts";
 import { LEGACY_ACCESS_RECORD } from "../../../state/legacy-access-record.ts";
-import type { SupervisorTask } from "../../../engine/background-task.ts";
+import type { SupervisorTask } from "../../../engine/supervisor-task.ts";
 
 /**
  * Minimum time between attempts, in ms. Each attempt holds the repair lease, which a fast failover also

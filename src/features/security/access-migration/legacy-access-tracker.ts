@@ -3,7 +3,7 @@ import type { Context } from "../../../engine/context.ts";
 import { PortForwarders } from "./port-forwarders.ts";
 import { listLegacyUserClients } from "../old-password-clients.ts";
 import { LEGACY_ACCESS_CLIENTS_RECORD, needsTlsTranslation } from "../../../state/legacy-access-record.ts";
-import type { SupervisorTask } from "../../../engine/background-task.ts";
+import type { SupervisorTask } from "../../../engine/supervisor-task.ts";
 
 /** Interval for listing the clients that authenticate as a legacy user, in ms. */
 const LEGACY_USERS_INTERVAL_MS = 30_000;
