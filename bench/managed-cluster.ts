@@ -10,7 +10,7 @@ import { createContext, type Context } from "../src/engine/context.ts";
 import { observeCluster } from "../src/engine/observe-cluster.ts";
 import { connect } from "../src/redis/connection.ts";
 import { reservePorts } from "../src/runtimes/local/port-reservation.ts";
-import { LocalRuntime } from "../src/runtimes/local/local-runtime.ts";
+import { createLocalRuntime } from "../src/runtimes/local/local-runtime.ts";
 import { resolvePackageFile } from "../src/runtimes/host/package-files.ts";
 import { loadTopology } from "../src/config/load-topology.ts";
 import { listAllNodes, type NodeId, type Topology } from "../src/config/topology.ts";
@@ -18,6 +18,8 @@ import { listAuxServices } from "../src/config/aux-services.ts";
 import { measureTimeUntil } from "./unmanaged-cluster.ts";
 import type { WriteLoad } from "./write-load.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
+import type { SupervisableRuntime } from "../src/runtimes/runtime.ts";
+import { inspectAuxServices } from "../src/runtimes/aux-service-host.ts";
 
 /** The number of ports that one cluster uses: four for Redis nodes, followed by three for Sentinels. */
 export const PORTS_PER_CLUSTER = 7;
@@ -33,7 +35,7 @@ export class ManagedCluster {
   private constructor(
     readonly dir: string,
     readonly topology: Topology,
-    private readonly runtime: LocalRuntime,
+    private readonly runtime: SupervisableRuntime,
     private readonly secrets: Secrets,
     private readonly release: () => void,
     private readonly interrupted: AbortSignal,
@@ -57,7 +59,7 @@ export class ManagedCluster {
     const { topology } = loadTopology(join(dir, "vedette.yaml"), dir);
     await ensureSecrets(topology, Date.now());
     const secrets = readSecrets(topology);
-    const runtime = new LocalRuntime(topology, secrets);
+    const runtime = createLocalRuntime(topology, secrets);
     const release = () => ports.release();
     const cluster = new ManagedCluster(dir, topology, runtime, secrets, release, scratch.interrupted);
     scratch.defer(() => cluster.destroy());
@@ -91,7 +93,7 @@ export class ManagedCluster {
   }
 
   inspectAuxServices(): Promise<AuxServiceStatus[]> {
-    return this.runtime.auxServices.inspect();
+    return inspectAuxServices(this.runtime.auxServices);
   }
 
   createContext(): Context {
@@ -100,7 +102,7 @@ export class ManagedCluster {
 
   /** Sends SIGKILL to a node's process without recording it in the state, to simulate a crash. */
   async kill(node: NodeId): Promise<void> {
-    await this.runtime.injectFault(node, "kill");
+    await this.runtime.control.injectFault(node, "kill");
   }
 
   get masterPort(): number {
@@ -116,7 +118,7 @@ export class ManagedCluster {
   }
 
   injectFault(node: NodeId, kind: "kill" | "hang" | "continue"): Promise<void> {
-    return this.runtime.injectFault(node, kind);
+    return this.runtime.control.injectFault(node, kind);
   }
 
   /** Sends one command to a Redis node or Sentinel over a new connection. */
@@ -156,7 +158,7 @@ export class ManagedCluster {
   }
 
   async getSupervisorPid(): Promise<number> {
-    const { pid } = await this.runtime.getSupervisorStatus();
+    const { pid } = await this.runtime.supervisor.getStatus();
     if (pid === null) throw new Error(`the cluster in ${this.dir} has no running supervisor`);
     return pid;
   }
@@ -172,10 +174,10 @@ export class ManagedCluster {
 
   async destroy(): Promise<void> {
     const stopAll = async () => {
-      await this.runtime.stopSupervisor(5_000);
+      await this.runtime.supervisor.stop(5_000);
       const all = [...listAllNodes(this.topology), ...listAuxServices(this.topology)];
-      await Promise.all(all.map(({ id }) => this.runtime.stop(id, "kill", 10_000)));
-      return (await this.runtime.inspect()).every(({ state }) => state === "stopped");
+      await Promise.all(all.map(({ id }) => this.runtime.control.stop(id, "kill", 10_000)));
+      return (await this.runtime.nodes.inspect()).every(({ state }) => state === "stopped");
     };
     // Require two clean passes in a row: after an interrupted `up`, a start script may still be about to
     // launch a node.

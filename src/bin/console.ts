@@ -2,7 +2,7 @@ import { parseArgs } from "node:util";
 import { describeError } from "../base/errors.ts";
 import { serveConsole } from "../console/console-server.ts";
 import { createContext } from "../engine/context.ts";
-import { LocalRuntime } from "../runtimes/local/local-runtime.ts";
+import { createLocalRuntime } from "../runtimes/local/local-runtime.ts";
 import { readAvailableSecrets } from "../runtimes/host/cluster-secrets.ts";
 import { loadTopology } from "../config/load-topology.ts";
 import { createConsoleDependencies } from "../console/console-dependencies.ts";
@@ -24,7 +24,7 @@ async function main(args: string[]): Promise<void> {
   const { topology } = loadTopology(values.file ?? null, process.cwd(), "local");
   if (topology.console === null) return log("the console is no longer enabled in vedette.yaml; exiting");
   const secrets = readAvailableSecrets(topology, log);
-  const ctx = createContext(topology, new LocalRuntime(topology, secrets), secrets, log);
+  const ctx = createContext(topology, createLocalRuntime(topology, secrets), secrets, log);
   const shutdown = new AbortController();
   for (const name of ["SIGTERM", "SIGINT"] as const) process.once(name, () => shutdown.abort());
   process.on("SIGHUP", () => {}); // keep running when the terminal closes

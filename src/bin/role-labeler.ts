@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { systemClock } from "../base/clock.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { describeError } from "../base/errors.ts";
-import { createContext, type Context } from "../engine/context.ts";
+import { createContext, type ObservingContext } from "../engine/context.ts";
 import { observeWithoutLogs } from "../engine/observe-cluster.ts";
 import { SentinelSubscription } from "../features/history/sentinel-subscription.ts";
 import { ConnectionPool } from "../redis/connection-pool.ts";
@@ -10,7 +10,7 @@ import { POD_STATE_DIR, TOPOLOGY_FILE } from "../render/kubernetes/pod-paths.ts"
 import { ClusterPods, computeRoleLabels } from "../runtimes/kubernetes/cluster-pods.ts";
 import { copyMountedPasswordsToStateDir } from "../runtimes/kubernetes/prepare-pod.ts";
 import { readSecrets } from "../runtimes/host/cluster-secrets.ts";
-import { WatchOnlyRuntime } from "../runtimes/watch/watch-only-runtime.ts";
+import { createWatchOnlyRuntime } from "../runtimes/watch/watch-only-runtime.ts";
 import { FailoverPropagator } from "../features/failover/crash/failover-propagator.ts";
 import { loadTopology } from "../config/load-topology.ts";
 import { findNodeByAddress, type NodeId } from "../config/topology.ts";
@@ -39,7 +39,10 @@ async function main(namespace: string): Promise<void> {
     try {
       copyMountedPasswordsToStateDir(topology); // the passwords may have been rotated
       const secrets = readSecrets(topology);
-      const ctx = { ...createContext(topology, new WatchOnlyRuntime(topology, secrets), secrets, log), pool };
+      const ctx = {
+        ...createContext(topology, createWatchOnlyRuntime(topology, secrets), secrets, log),
+        pool,
+      };
       const snapshot = await observeWithoutLogs(ctx);
       const roles = JSON.stringify(computeRoleLabels(snapshot));
       // If no master is visible, the role labeler itself may be partitioned.
@@ -67,7 +70,7 @@ class StandbyPropagator {
   private snapshot: Snapshot | null = null;
   private colocatedNodes: NodeId[] = [];
 
-  constructor(private readonly ctx: Context) {
+  constructor(private readonly ctx: ObservingContext) {
     const { topology } = ctx;
     const propagator = new FailoverPropagator(ctx, {
       getLastSnapshot: () => this.snapshot,
@@ -87,7 +90,7 @@ class StandbyPropagator {
     );
   }
 
-  update({ access }: Context, snapshot: Snapshot, colocatedNodes: NodeId[]): void {
+  update({ access }: ObservingContext, snapshot: Snapshot, colocatedNodes: NodeId[]): void {
     this.ctx.access = access;
     this.snapshot = snapshot;
     this.colocatedNodes = colocatedNodes;

@@ -3,11 +3,10 @@ import { parseArgs } from "node:util";
 import { systemClock } from "../base/clock.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { getErrorCode, describeError, toSingleLine, UsageError } from "../base/errors.ts";
-import { createContext } from "../engine/context.ts";
+import { canControlNodes, createContext } from "../engine/context.ts";
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import { tryAcquireLock, isLockAcquired } from "../state/file-locks.ts";
 import { startPodHousekeeping } from "../runtimes/kubernetes/pod-housekeeping.ts";
-import { DockerRuntime } from "../runtimes/docker/docker-runtime.ts";
 import {
   createReloadingSecrets,
   readMountedSecrets,
@@ -15,8 +14,12 @@ import {
 } from "../runtimes/host/cluster-secrets.ts";
 import { getSupervisorLockName } from "../runtimes/host/supervisor-process.ts";
 import { createSupervisorFileAccessors } from "../runtimes/host/supervisor-files.ts";
-import { SUPERVISOR_RESTART_SIGNAL, KubernetesRuntime } from "../runtimes/kubernetes/kubernetes-runtime.ts";
-import { WatchOnlyRuntime } from "../runtimes/watch/watch-only-runtime.ts";
+import {
+  SUPERVISOR_RESTART_SIGNAL,
+  isKubernetesRuntime,
+  type KubernetesRuntime,
+} from "../runtimes/kubernetes/kubernetes-runtime.ts";
+import { createWatchOnlyRuntime } from "../runtimes/watch/watch-only-runtime.ts";
 import { RunawayScriptGuard } from "../supervisor/guards/runaway-script-guard.ts";
 import { SentinelMemoryGuard, flushLargeScriptCaches } from "../supervisor/guards/memory-guards.ts";
 import { DataNodeApplicationBlocker } from "../supervisor/guards/application-blocker.ts";
@@ -43,6 +46,7 @@ import {
   type PrometheusMetricsPublisher,
 } from "../features/monitoring/metrics-task.ts";
 import { ErrorDeduplicator } from "../engine/background-task.ts";
+import type { NodeObserver } from "../runtimes/node-host.ts";
 
 const RETRY_INTERVAL_MS = 1_000;
 
@@ -66,7 +70,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
   const { topology, secrets, runtime } = watchOnly
     ? openWatchOnlyCluster(values.file ?? null)
     : openManagedCluster(values.file ?? null, values.runtime, (line) => log(line));
-  if (runtime instanceof KubernetesRuntime) await acquireSupervisorLease(runtime);
+  if (isKubernetesRuntime(runtime)) await acquireSupervisorLease(runtime);
   const lock = tryAcquireLock(
     runtime.paths.lockDir("supervisor"),
     getSupervisorLockName(topology, secrets),
@@ -81,7 +85,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
   // Append by path instead of using the inherited descriptor, because log rotation renames the file.
   const log = (line: string) => {
     const dir = runtime.paths.logs;
-    if (watchOnly || runtime instanceof KubernetesRuntime) process.stdout.write(`${formatLogLine(line)}\n`);
+    if (watchOnly || isKubernetesRuntime(runtime)) process.stdout.write(`${formatLogLine(line)}\n`);
     if (!watchOnly && existsSync(dir)) appendIfPossible(`${dir}/supervisor.log`, `${formatLogLine(line)}\n`);
   };
   // Log unhandled errors and keep running. The cluster needs the supervisor even if some files are
@@ -102,27 +106,31 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
       environment.noteUnserved(reason),
     );
     // In watch-only mode the supervisor cannot access the nodes' files, which these tasks need.
-    const tasks = watchOnly
-      ? []
-      : [
-          new KeyCountDropMonitor(runtime, log),
-          new AlertDeliveryFailureMonitor(topology, runtime, log),
-          new ScheduledJobLauncher(topology, runtime, log),
-          new PeriodicAofArchiver(topology, runtime, log),
-          new CertificateRenewalTask(topology, runtime, log),
-          new LostWritesExtractionTask(ctx, runtime, log),
-        ];
+    const tasks =
+      runtime.control === null
+        ? []
+        : [
+            new KeyCountDropMonitor(runtime, log),
+            new AlertDeliveryFailureMonitor(topology, runtime, log),
+            new ScheduledJobLauncher(topology, runtime, log),
+            new PeriodicAofArchiver(topology, runtime, log),
+            new CertificateRenewalTask(topology, runtime, log),
+            new LostWritesExtractionTask({ ...ctx, runtime }, runtime, log),
+          ];
     const unauthenticatedClients = new ConnectionSlotGuard(ctx, pool);
     const overloads = new ApplicationOverloadRecorder(ctx);
     const subscribers = new SentinelMemoryGuard(ctx, overloads);
     const runawayScripts = new RunawayScriptGuard(ctx, pool, overloads);
     const nodeAdmission = new DataNodeApplicationBlocker(ctx, overloads);
-    const stuckNodes = new StuckNodeKiller(ctx, async (nodes, snapshot) => {
-      await runawayScripts.onNodesKilled(nodes);
-      await nodeAdmission.onNodesKilled(nodes, snapshot);
-    });
-    const portForwarders = new LegacyAccessTracker(ctx);
-    const legacyAccess = new LegacyAccessCloser(ctx);
+    const managed = canControlNodes(ctx) ? ctx : null;
+    const stuckNodes =
+      managed &&
+      new StuckNodeKiller(managed, async (nodes, snapshot) => {
+        await runawayScripts.onNodesKilled(nodes);
+        await nodeAdmission.onNodesKilled(nodes, snapshot);
+      });
+    const portForwarders = managed && new LegacyAccessTracker(managed);
+    const legacyAccess = managed && new LegacyAccessCloser(managed);
     const writes = new WriteOutageMonitor(ctx, () => environment.holdsLock());
     const onObservation = (snapshot: Snapshot) => {
       metricsTask?.onObservation(snapshot);
@@ -132,17 +140,17 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
       void writes.onSnapshot(snapshot);
       void nodeAdmission.onSnapshot(snapshot);
       void subscribers.onSnapshot();
-      if (!watchOnly) void portForwarders.onSnapshot(snapshot);
-      if (!watchOnly) void legacyAccess.onSnapshot(snapshot);
-      if (!watchOnly) void stuckNodes.onSnapshot(snapshot);
+      void portForwarders?.onSnapshot(snapshot);
+      void legacyAccess?.onSnapshot(snapshot);
+      void stuckNodes?.onSnapshot(snapshot);
       void runawayScripts.onSnapshot(snapshot);
       for (const task of tasks) task.onObservation(snapshot);
-      if (runtime instanceof KubernetesRuntime) void runtime.pods.labelRoles(snapshot);
+      if (isKubernetesRuntime(runtime)) void runtime.pods.labelRoles(snapshot);
     };
     const activeSupervisor = new Supervisor(ctx, { ...environment, onSnapshot: onObservation });
     supervisor = activeSupervisor;
-    if (runtime instanceof DockerRuntime || runtime instanceof KubernetesRuntime)
-      void watchRuntimeEvents(runtime, signal, () => activeSupervisor.onProcessChanged(), log);
+    if (runtime.nodes.watch !== null)
+      void watchRuntimeEvents(runtime.nodes.watch, signal, () => activeSupervisor.onProcessChanged(), log);
     await activeSupervisor.run(signal);
   } finally {
     metricsTask?.close();
@@ -176,7 +184,7 @@ async function acquireSupervisorLease(runtime: KubernetesRuntime): Promise<void>
       return renewal;
     };
   }
-  await runtime.bindStateDir(); // on other runtimes, `vedette up` does this
+  await runtime.stateDir.bind(); // on other runtimes, `vedette up` does this
 }
 
 /**
@@ -212,7 +220,7 @@ function openWatchOnlyCluster(file: string | null) {
   // The bind-mounted file keeps its owner on the host. This mode executes nothing that the file names.
   const topology = toContainerNetworkTopology(loadUntrustedTopology(file, process.cwd(), "docker").topology);
   const secrets = { ...readMountedSecrets(process.env), owners: getTrustedServerUids(topology) };
-  return { topology, secrets, runtime: new WatchOnlyRuntime(topology, secrets) };
+  return { topology, secrets, runtime: createWatchOnlyRuntime(topology, secrets) };
 }
 
 /**
@@ -221,7 +229,7 @@ function openWatchOnlyCluster(file: string | null) {
  * exit.
  */
 async function watchRuntimeEvents(
-  runtime: DockerRuntime | KubernetesRuntime,
+  watch: NonNullable<NodeObserver["watch"]>,
   signal: AbortSignal,
   onChange: () => void,
   log: (line: string) => void,
@@ -229,7 +237,7 @@ async function watchRuntimeEvents(
   let lastError = ""; // log each outage only once
   while (!signal.aborted) {
     try {
-      await runtime.watch(signal, onChange);
+      await watch(signal, onChange);
       lastError = "";
     } catch (error) {
       const reason = describeError(error);

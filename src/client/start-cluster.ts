@@ -5,7 +5,7 @@ import { systemClock } from "../base/clock.ts";
 import { createContext, requireNode, type Context } from "../engine/context.ts";
 import { bringClusterUp } from "../features/lifecycle/up.ts";
 import { reservePorts, type PortBlock } from "../runtimes/local/port-reservation.ts";
-import { LocalRuntime } from "../runtimes/local/local-runtime.ts";
+import { createLocalRuntime } from "../runtimes/local/local-runtime.ts";
 import { TemporaryCluster } from "../runtimes/local/temporary-cluster.ts";
 import { removeTree } from "../state/state-files.ts";
 import { ensureSecrets, readSecrets } from "../runtimes/host/cluster-secrets.ts";
@@ -69,9 +69,9 @@ export async function startCluster(options: StartOptions = {}): Promise<RunningC
     const { topology } = loadTopology(file, dir);
     await ensureSecrets(topology, Date.now());
     const secrets = readSecrets(topology);
-    const runtime = new LocalRuntime(topology, secrets);
+    const runtime = createLocalRuntime(topology, secrets);
     const ctx = createContext(topology, runtime, secrets, options.report);
-    const temporaryCluster = await TemporaryCluster.createWithReaper(dir, ports, runtime);
+    const temporaryCluster = await TemporaryCluster.createWithReaper(dir, ports, { topology, runtime });
     return await bringUpOrCleanUp(new OwnedCluster(ctx, dir, temporaryCluster), options.supervisor === true);
   } catch (error) {
     ports?.release();
@@ -129,7 +129,7 @@ class OwnedCluster extends ObservedCluster implements RunningCluster {
   }
 
   async killNode(node: NodeId): Promise<void> {
-    await this.ctx.runtime.stop(requireNode(this.ctx.topology, node).id, "kill", KILL_TIMEOUT_MS);
+    await this.ctx.runtime.control.stop(requireNode(this.ctx.topology, node).id, "kill", KILL_TIMEOUT_MS);
   }
 
   async stopNode(node: NodeId): Promise<void> {

@@ -153,7 +153,7 @@ export class ClusterPoller {
       const reply = await this.query(node, node.kind === "redis" ? ["ROLE"] : getMasterCommand);
       return "error" in reply ? reply.error.kind : stripOffsets(reply.replies[0]);
     });
-    const runtimeState = [runtime.store.getOperation(), runtime.getSupervisorStatus()];
+    const runtimeState = [runtime.store.getOperation(), runtime.supervisor.getStatus()];
     return JSON.stringify([await Promise.all(replies), await Promise.all(runtimeState)]);
   }
 

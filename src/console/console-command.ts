@@ -15,6 +15,7 @@ import { deriveShareLinkToken, createConsoleDependencies } from "./console-depen
 import { createStopAbortSignal, type Io } from "../terminal/io.ts";
 import { openPasswordOptionalContext } from "../terminal/open-context.ts";
 import { openInBrowser } from "../terminal/open-in-browser.ts";
+import { inspectAuxServices } from "../runtimes/aux-service-host.ts";
 
 /** The listen address to use if the configuration has no console. */
 const DEFAULT_CONSOLE_SETTINGS: ConsoleSettings = { bind: "127.0.0.1", port: 6500 };
@@ -33,7 +34,7 @@ export async function runConsoleCommand({ io, options }: Invocation): Promise<nu
     );
   }
   const settings = topology.console ?? DEFAULT_CONSOLE_SETTINGS;
-  const service = (await runtime.auxServices.inspect()).find(
+  const service = (await inspectAuxServices(runtime.auxServices)).find(
     ({ node, pid }) => node === CONSOLE_ID && pid !== null,
   );
   const identity = service?.pid == null ? null : getProcessIdentity(service.pid);
@@ -56,7 +57,7 @@ export async function runConsoleCommand({ io, options }: Invocation): Promise<nu
   const dependencies = createConsoleDependencies(topology, { ...settings, port });
   await serveConsole(ctx, dependencies, createStopAbortSignal(), (url) => {
     // A cluster that was never started has no state directory in which to store the password.
-    if (runtime.wasStarted())
+    if (runtime.stateDir.wasStarted())
       printConsoleAccess(
         io,
         url,

@@ -4,11 +4,10 @@ import { createClusterBuilder } from "../../test/support/cluster-builder.ts";
 import { createFakeLease } from "../../test/support/fake-lease.ts";
 import { FakeRedis } from "../../test/support/fake-redis.ts";
 import type { NodeProcess } from "../cluster/snapshot.ts";
-import { NO_AUX_SERVICES } from "../runtimes/aux-service-host.ts";
-import type { Runtime } from "../runtimes/runtime.ts";
 import { createContext, withLease } from "./context.ts";
 import { observeCluster } from "./observe-cluster.ts";
 import { createMemoryStore } from "../../test/support/memory-store.ts";
+import { createFakeRuntime } from "../../test/support/fake-runtime.ts";
 
 /** Listens on the port of the only Redis node and reports process ID 7. */
 let server: FakeRedis;
@@ -32,15 +31,14 @@ async function observeWithPids(...pids: (number | null)[]) {
     isInBackoff: false,
     serverPid: pid,
   });
-  const runtime: Partial<Runtime> = {
-    inspect: async () => [createNodeProcess(pids.shift() ?? null)],
-    auxServices: NO_AUX_SERVICES,
-    getSupervisorStatus: async () => ({ running: false, pid: null, startedAt: null }),
+  const runtime = createFakeRuntime({
+    nodes: { inspect: async () => [createNodeProcess(pids.shift() ?? null)] },
+    supervisor: { getStatus: async () => ({ running: false, pid: null, startedAt: null }) },
     store: createMemoryStore(),
-    describeAddressDrift: async () => null,
-    describePortOwner: async () => "another program",
-  };
-  return (await observeCluster(createContext(topology, runtime as Runtime, NO_SECRETS))).nodes[0];
+    stateDir: { describeAddressDrift: async () => null },
+    conflicts: { describePortOwner: async () => "another program" },
+  });
+  return (await observeCluster(createContext(topology, runtime, NO_SECRETS))).nodes[0];
 }
 
 it("does not report a node that started during the observation as a foreign listener", async () => {
@@ -60,14 +58,16 @@ it("reports the owner of a foreign listener on a node's port, but none of its de
 
 it("reports the lease holder while waiting for the lease", async () => {
   const lines: string[] = [];
-  const runtime: Partial<Runtime> = {
-    acquireLease: async (name, _, wait) => {
-      wait?.onWait?.("the supervisor (in progress: restart of redis-slave-2)");
-      return createFakeLease();
+  const runtime = createFakeRuntime({
+    stateDir: {
+      acquireLease: async (name, _, wait) => {
+        wait?.onWait?.("the supervisor (in progress: restart of redis-slave-2)");
+        return createFakeLease();
+      },
     },
-  };
+  });
   const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
-  const ctx = createContext(topology, runtime as Runtime, NO_SECRETS, (line) => lines.push(line));
+  const ctx = createContext(topology, runtime, NO_SECRETS, (line) => lines.push(line));
   expect(await withLease(ctx, "up", "change", async ({ token }) => token)).toBe(1);
   expect(lines).toEqual(["waiting for the supervisor (in progress: restart of redis-slave-2) ..."]);
 });

@@ -6,7 +6,7 @@ import { connect, withConnection, type RedisConnection, type RedisArgument } fro
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import type { Lease, ExclusiveTask } from "../state/cluster-store.ts";
 import { EXTERNAL_MASTER_RECORD } from "../state/state-records.ts";
-import type { Runtime } from "../runtimes/runtime.ts";
+import type { ObservingRuntime, Runtime } from "../runtimes/runtime.ts";
 import { getUserConnectionCredentials, type Secrets } from "../runtimes/credentials.ts";
 import { listAuxServices } from "../config/aux-services.ts";
 import {
@@ -23,11 +23,12 @@ import type { HistoryEvent } from "../state/history-file.ts";
 import type { EffectiveAccess } from "../runtimes/access-settings.ts";
 
 /**
- * The dependencies shared by all operations: topology, runtime, credentials, clock and progress reporting.
+ * The dependencies of code that also runs in the watch-only supervisor: topology, runtime, credentials, clock
+ * and progress reporting.
  */
-export interface Context {
+export interface ObservingContext {
   topology: Topology;
-  runtime: Runtime;
+  runtime: ObservingRuntime;
   /** The credentials and TLS settings with which Vedette connects to nodes. */
   access: ConnectionCredentials;
   /** Returns the credentials and TLS settings of another Redis user, which may have fewer permissions. */
@@ -50,18 +51,28 @@ export interface Context {
   isLowPriority?: boolean;
 }
 
+/** The dependencies shared by all operations, which need a runtime that controls the nodes. */
+export interface Context extends ObservingContext {
+  runtime: Runtime;
+}
+
+/** Returns true unless the runtime can only observe the nodes. */
+export function canControlNodes(ctx: ObservingContext): ctx is Context {
+  return ctx.runtime.control !== null;
+}
+
 /** The timeout of one query to one node, after which the node counts as unreachable. */
 export const QUERY_TIMEOUT_MS = 1_000;
 /** The query timeout for cases in which the first reply is known to be slow. */
 export const SLOW_QUERY_TIMEOUT_MS = 3 * QUERY_TIMEOUT_MS;
 
 /** Creates an operation context that connects as the `operator` user and uses the system clock. */
-export function createContext(
+export function createContext<R extends ObservingRuntime>(
   topology: Topology,
-  runtime: Runtime,
+  runtime: R,
   secrets: Secrets,
   report: (line: string) => void = () => {},
-): Context {
+): Omit<ObservingContext, "runtime"> & { runtime: R } {
   const resolveUserAccess = (user: AclUser) => getUserConnectionCredentials(topology, secrets, user);
   return {
     topology,
@@ -81,7 +92,7 @@ export function createContext(
  * per node at once, whereas the supervisor keeps its connections. A low-priority process on a busy host is
  * slow itself and would consider all nodes unreachable.
  */
-export function getQueryTimeoutMs({ access, pool, isLowPriority = false }: Context): number {
+export function getQueryTimeoutMs({ access, pool, isLowPriority = false }: ObservingContext): number {
   return isLowPriority || (access.tls !== null && pool === undefined)
     ? SLOW_QUERY_TIMEOUT_MS
     : QUERY_TIMEOUT_MS;
@@ -101,7 +112,7 @@ export function connectNode(
  * afterwards, unless it comes from `withPooledConnections`.
  */
 export async function withNodeConnection<T>(
-  ctx: Context,
+  ctx: ObservingContext,
   node: ServerEndpoint | NodeId,
   use: (redis: RedisConnection) => Promise<T>,
   timeoutMs: number = getQueryTimeoutMs(ctx),
@@ -114,7 +125,7 @@ export async function withNodeConnection<T>(
 
 /** Sends one command to a node and returns the reply. */
 export function queryNode(
-  ctx: Context,
+  ctx: ObservingContext,
   node: ServerEndpoint | NodeId,
   command: string,
   ...args: RedisArgument[]
@@ -150,7 +161,7 @@ export async function withPooledConnections<T>(
  * Returns a context that also trusts the OS user of the external master that is being adopted. That server
  * may run as a different user than the nodes, and passwords are sent only to trusted users' processes.
  */
-export async function trustExternalMasterOsUser(ctx: Context): Promise<Context> {
+export async function trustExternalMasterOsUser<C extends ObservingContext>(ctx: C): Promise<C> {
   const { trustedUids } = ctx.access;
   const owner = (await ctx.runtime.store.read(EXTERNAL_MASTER_RECORD))?.owner ?? null;
   if (owner === null || trustedUids === undefined) return ctx;
@@ -178,7 +189,10 @@ export function requireNode(topology: Topology, id: NodeId): ClusterNode {
 }
 
 /** Appends an event to the cluster's history, with the current time. */
-export function appendHistory({ runtime, clock }: Context, event: Omit<HistoryEvent, "time">): Promise<void> {
+export function appendHistory(
+  { runtime, clock }: ObservingContext,
+  event: Omit<HistoryEvent, "time">,
+): Promise<void> {
   return runtime.store.appendEvent({ time: clock.now(), ...event });
 }
 
@@ -187,14 +201,14 @@ export function appendHistory({ runtime, clock }: Context, event: Omit<HistoryEv
  * the work.
  */
 export async function withLease<T>(
-  ctx: Context,
+  ctx: ObservingContext,
   name: string,
   kind: OperationKind,
   work: (lease: Lease) => Promise<T>,
   signal?: AbortSignal,
 ): Promise<T> {
   const onWait = (holder: string) => ctx.report(`waiting for ${holder} ...`);
-  const lease = await ctx.runtime.acquireLease(name, kind, { onWait, ...(signal && { signal }) });
+  const lease = await ctx.runtime.stateDir.acquireLease(name, kind, { onWait, ...(signal && { signal }) });
   try {
     return await work(lease);
   } finally {
@@ -224,7 +238,7 @@ export async function withTaskLock<T>(
  * configuration file may have been edited since they started, so use this to query a node before stopping it.
  */
 export async function loadContextForRunningNodes(ctx: Context): Promise<Context> {
-  return toContextForRunningNodes(ctx, await ctx.runtime.getEffectiveAccess());
+  return toContextForRunningNodes(ctx, await ctx.runtime.effectiveConfig.getAccess());
 }
 
 /**

@@ -11,7 +11,7 @@ export async function detectInstalledServerBuild(
   action?: string,
 ): Promise<InstalledServerBuild> {
   const step = "checking the server version";
-  const binary = await runtime.resolveBinary("redis-server");
+  const binary = await runtime.binaries.resolve("redis-server");
   const output = await runBinary(action === undefined ? step : `${action}: ${step}`, binary, ["--version"]);
   const getField = (name: string) => new RegExp(`\\b${name}=(\\S+)`).exec(output)?.[1] ?? null;
   const name = /^\w+/.exec(output)?.[0] ?? "Redis";

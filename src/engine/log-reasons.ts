@@ -15,10 +15,10 @@ import {
   findReplicationError,
   findRdbSaveError,
 } from "../runtimes/logs/log-errors.ts";
-import type { Runtime } from "../runtimes/runtime.ts";
+import type { ObservingRuntime } from "../runtimes/runtime.ts";
 import type { NodeId } from "../config/topology.ts";
 
-type LogSource = Pick<Runtime, "listLogFiles">;
+type LogSource = Pick<ObservingRuntime, "logs">;
 
 /** The number of log lines to search. A Redis crash report alone is about 400 lines long. */
 const LOG_TAIL_LINES = 1_000;
@@ -27,17 +27,17 @@ const LOG_TAIL_LINES = 1_000;
  * Returns a copy of the snapshot in which failing nodes and auxiliary services carry the error messages from
  * their logs.
  */
-export async function addNodeLogErrorsToSnapshot(logs: LogSource, snapshot: Snapshot): Promise<Snapshot> {
+export async function addNodeLogErrorsToSnapshot(source: LogSource, snapshot: Snapshot): Promise<Snapshot> {
   const [nodes, sentinels] = await Promise.all([
-    Promise.all(snapshot.nodes.map((node) => addNodeLogErrors(logs, node, listFailureKinds(node)))),
+    Promise.all(snapshot.nodes.map((node) => addNodeLogErrors(source, node, listFailureKinds(node)))),
     Promise.all(
       snapshot.sentinels.map((node) =>
-        addNodeLogErrors(logs, node, hasExitedUnexpectedly(node) ? ["exit"] : []),
+        addNodeLogErrors(source, node, hasExitedUnexpectedly(node) ? ["exit"] : []),
       ),
     ),
   ]);
   const auxServices = await Promise.all(
-    snapshot.auxServices.map((service) => addAuxServiceExitReason(logs, service)),
+    snapshot.auxServices.map((service) => addAuxServiceExitReason(source, service)),
   );
   return { ...snapshot, nodes, sentinels, auxServices };
 }
@@ -46,7 +46,10 @@ export async function addNodeLogErrorsToSnapshot(logs: LogSource, snapshot: Snap
  * Adds the last logged error to an auxiliary service that should be running but has exited. Its exit code
  * alone does not say what to fix.
  */
-async function addAuxServiceExitReason(logs: LogSource, status: AuxServiceStatus): Promise<AuxServiceStatus> {
+async function addAuxServiceExitReason(
+  source: LogSource,
+  status: AuxServiceStatus,
+): Promise<AuxServiceStatus> {
   if (
     status.pid !== null ||
     !status.shouldRun ||
@@ -54,7 +57,7 @@ async function addAuxServiceExitReason(logs: LogSource, status: AuxServiceStatus
     status.crashLoop
   )
     return status;
-  const message = await readAuxServiceExitReason(logs, status.node);
+  const message = await readAuxServiceExitReason(source, status.node);
   return message === null
     ? status
     : { ...status, reason: status.reason === null ? message : `${status.reason}: ${message}` };
@@ -64,21 +67,21 @@ async function addAuxServiceExitReason(logs: LogSource, status: AuxServiceStatus
  * Returns the logged reason why a node's last process failed to start or crashed, or null if the log has
  * none.
  */
-export async function readNodeExitReason(logs: LogSource, node: NodeId): Promise<string | null> {
-  return describeExitReason(await readLogTail(logs, node));
+export async function readNodeExitReason(source: LogSource, node: NodeId): Promise<string | null> {
+  return describeExitReason(await readLogTail(source, node));
 }
 
 /**
  * Returns the last error in an auxiliary service's log, or null. Use it only for a service that exits
  * repeatedly, because the error may be old.
  */
-export async function readAuxServiceExitReason(logs: LogSource, service: NodeId): Promise<string | null> {
-  return findAuxServiceError(await readLogTail(logs, service));
+export async function readAuxServiceExitReason(source: LogSource, service: NodeId): Promise<string | null> {
+  return findAuxServiceError(await readLogTail(source, service));
 }
 
 /** Returns the corrupted files that made an auxiliary service exit, relative to its data directory. */
-export async function findCorruptAuxServiceFiles(logs: LogSource, service: NodeId): Promise<string[]> {
-  return findCorruptFilesInAuxServiceLog(await readLogTail(logs, service));
+export async function findCorruptAuxServiceFiles(source: LogSource, service: NodeId): Promise<string[]> {
+  return findCorruptFilesInAuxServiceLog(await readLogTail(source, service));
 }
 
 const ERROR_EXTRACTORS: Record<keyof NodeLogErrors, (lines: readonly LogLine[]) => string | null> = {
@@ -109,12 +112,12 @@ function hasExitedUnexpectedly({ pid, shouldRun, foreignListener }: RedisStatus 
 }
 
 async function addNodeLogErrors<T extends RedisStatus | SentinelStatus>(
-  logs: LogSource,
+  source: LogSource,
   status: T,
   kinds: readonly (keyof NodeLogErrors)[],
 ): Promise<T> {
   if (kinds.length === 0) return status;
-  const lines = await readLogTail(logs, status.node);
+  const lines = await readLogTail(source, status.node);
   const logErrors: NodeLogErrors = {};
   for (const kind of kinds) {
     const message = ERROR_EXTRACTORS[kind](lines);
@@ -127,9 +130,10 @@ async function addNodeLogErrors<T extends RedisStatus | SentinelStatus>(
   return { ...status, logErrors, reason };
 }
 
-async function readLogTail(logs: LogSource, node: NodeId): Promise<LogLine[]> {
+async function readLogTail({ logs }: LogSource, node: NodeId): Promise<LogLine[]> {
+  if (logs === null) return [];
   try {
-    return await new LogReader(node, () => logs.listLogFiles(node)).tail(LOG_TAIL_LINES);
+    return await new LogReader(node, () => logs.listFiles(node)).tail(LOG_TAIL_LINES);
   } catch {
     return []; // an observation must not fail; a user who then opens the log gets the error
   }

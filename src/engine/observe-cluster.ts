@@ -29,15 +29,22 @@ import { readOldPortsAndUsersKeptOpen } from "../state/legacy-access-record.ts";
 import { RESTORE_RECORD } from "../state/restore-record.ts";
 import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";
 import type { ClusterNode } from "../config/topology.ts";
-import { getQueryTimeoutMs, SLOW_QUERY_TIMEOUT_MS, requireNode, type Context } from "./context.ts";
+import {
+  getQueryTimeoutMs,
+  SLOW_QUERY_TIMEOUT_MS,
+  requireNode,
+  type Context,
+  type ObservingContext,
+} from "./context.ts";
 import { addNodeLogErrorsToSnapshot } from "./log-reasons.ts";
+import { inspectAuxServices } from "../runtimes/aux-service-host.ts";
 
 /**
  * Observes the entire cluster once and returns a snapshot. Nodes that are down do not cause an error. For a
  * foreign process on a node's address, only its owner is reported.
  * @param pool keeps connections for the next observation; connecting is half of an observation's cost
  */
-export async function observeCluster(ctx: Context, pool = ctx.pool): Promise<Snapshot> {
+export async function observeCluster(ctx: ObservingContext, pool = ctx.pool): Promise<Snapshot> {
   return addNodeLogErrorsToSnapshot(ctx.runtime, await observeWithoutLogs(ctx, pool));
 }
 
@@ -45,7 +52,7 @@ export async function observeCluster(ctx: Context, pool = ctx.pool): Promise<Sna
  * Observes the cluster like `observeCluster`, but without reading the nodes' logs, which may be remote and
  * slow. Use it while clients are waiting.
  */
-export async function observeWithoutLogs(ctx: Context, pool = ctx.pool): Promise<Snapshot> {
+export async function observeWithoutLogs(ctx: ObservingContext, pool = ctx.pool): Promise<Snapshot> {
   const first = await observeOnce(ctx, pool);
   const observed = shouldRetryObservation(first, pool)
     ? await observeOnce(ctx, pool, SLOW_QUERY_TIMEOUT_MS)
@@ -99,22 +106,23 @@ function shouldRetryObservation(
  * Adds the runtime's progress information to nodes that are loading or unreachable, so that a node busy with
  * its data is not reported as hung.
  */
-async function addLoadProgress(ctx: Context, snapshot: Snapshot): Promise<Snapshot> {
+async function addLoadProgress(ctx: ObservingContext, snapshot: Snapshot): Promise<Snapshot> {
   const needsProgress = ({ state, pid, progress }: RedisStatus) =>
     pid !== null && progress === null && (state === "unreachable" || state === "loading");
-  if (!snapshot.nodes.some(needsProgress)) return snapshot;
+  const { processMonitor } = ctx.runtime;
+  if (processMonitor === null || !snapshot.nodes.some(needsProgress)) return snapshot;
   const addNodeProgress = async (status: RedisStatus): Promise<RedisStatus> => {
-    const progress = needsProgress(status) ? await ctx.runtime.getProgress(status.node) : null;
+    const progress = needsProgress(status) ? await processMonitor.getProgress(status.node) : null;
     if (progress === null) return status;
     return progress.work === "load" ? { ...status, progress, ...LOADING_STATE } : { ...status, progress };
   };
   return { ...snapshot, nodes: await Promise.all(snapshot.nodes.map(addNodeProgress)) };
 }
 
-async function addForeignPortOwners(ctx: Context, snapshot: Snapshot): Promise<Snapshot> {
+async function addForeignPortOwners(ctx: ObservingContext, snapshot: Snapshot): Promise<Snapshot> {
   const addOwner = async <T extends RedisStatus | SentinelStatus>(status: T): Promise<T> => {
     if (status.foreignListener === null) return status;
-    const foreign = await ctx.runtime.describePortOwner(status.node);
+    const foreign = (await ctx.runtime.conflicts?.describePortOwner(status.node)) ?? "another process";
     return {
       ...status,
       foreignListener: foreign,
@@ -129,7 +137,7 @@ async function addForeignPortOwners(ctx: Context, snapshot: Snapshot): Promise<S
 }
 
 async function observeOnce(
-  ctx: Context,
+  ctx: ObservingContext,
   pool: ConnectionPool | undefined,
   timeoutMs = getQueryTimeoutMs(ctx),
 ): Promise<Snapshot> {
@@ -143,15 +151,16 @@ async function observeOnce(
   });
 }
 
-async function collectRuntimeFacts(ctx: Context): Promise<ProcessAndStoredState> {
+async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndStoredState> {
   const { runtime } = ctx;
   const { dropped, ...facts } = await awaitAllProperties({
-    processes: runtime.inspect(),
-    auxServices: runtime.auxServices.inspect(),
-    supervisor: runtime.getSupervisorStatus(),
+    processes: runtime.nodes.inspect(),
+    auxServices: inspectAuxServices(runtime.auxServices),
+    supervisor: runtime.supervisor.getStatus(),
     operation: runtime.store.getOperation(),
     pause: readActivePause(ctx),
-    addressMismatch: ctx.unapplied === undefined ? runtime.describeAddressDrift() : Promise.resolve(null),
+    addressMismatch:
+      ctx.unapplied === undefined ? runtime.stateDir.describeAddressDrift() : Promise.resolve(null),
     unappliedChanges: Promise.resolve(ctx.unapplied ?? null),
     restore: readRestoreStatus(ctx),
     rotation: readRotationStatus(ctx),
@@ -171,7 +180,7 @@ async function collectRuntimeFacts(ctx: Context): Promise<ProcessAndStoredState>
   return { ...facts, lostWrites: dropped.entries, unreadableLostWrites: dropped.unreadable };
 }
 
-async function readActivePause({ runtime, clock }: Context): Promise<FailoverPauseStatus | null> {
+async function readActivePause({ runtime, clock }: ObservingContext): Promise<FailoverPauseStatus | null> {
   return getActiveFailoverPause(await runtime.store.read(FAILOVER_PAUSE_RECORD), clock.now());
 }
 
@@ -185,7 +194,7 @@ async function awaitAllProperties<T extends Record<string, Promise<unknown>>>(
   return Object.fromEntries(entries) as { [K in keyof T]: Awaited<T[K]> };
 }
 
-async function readRestoreStatus({ runtime }: Context): Promise<UncommittedRestoreStatus | null> {
+async function readRestoreStatus({ runtime }: ObservingContext): Promise<UncommittedRestoreStatus | null> {
   try {
     const record = await runtime.store.read(RESTORE_RECORD);
     return record === null ? null : { source: record.source, isComplete: record.phase === "done" };
@@ -198,7 +207,7 @@ async function readRestoreStatus({ runtime }: Context): Promise<UncommittedResto
  * Reads the password rotation record. An unreadable record counts as a rotation in progress, and
  * `rotate --commit` reports the error.
  */
-async function readRotationStatus({ runtime }: Context): Promise<PasswordRotationStatus | null> {
+async function readRotationStatus({ runtime }: ObservingContext): Promise<PasswordRotationStatus | null> {
   try {
     return await runtime.store.read(PASSWORD_ROTATION_RECORD);
   } catch {

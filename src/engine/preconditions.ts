@@ -117,7 +117,7 @@ export async function assertStopKeepsData(
     ({ node, state, pid }) => stopping.includes(node) && pid !== null && state === "unreachable",
   );
   for (const { node, reason } of unreachable) {
-    if (await runtime.persistsOnShutdown(node)) continue;
+    if (await runtime.effectiveConfig.persistsOnShutdown(node)) continue;
     throw createRefusalError(
       `stopping ${node}: cannot verify that all its data is on disk, because the node is running but unreachable: ${reason}`,
       `wait until ${node} responds or another node is master (see \`vedette status\`), or run \`vedette stop ${node} --force\` and lose any data that is not on disk`,
@@ -130,7 +130,8 @@ export async function assertNoResourceConflicts(
   { runtime, topology }: Context,
   nodes: readonly NodeId[],
 ): Promise<void> {
-  const conflicts = await runtime.findStartBlockers(nodes);
+  if (runtime.conflicts === null) return; // each node has its own address and volume
+  const conflicts = await runtime.conflicts.findStartBlockers(nodes);
   if (conflicts.length === 0) return;
   throw new VedetteError(
     `starting cluster ${topology.name}: required resources are already in use\n${conflicts.map((line) => `  ${line}`).join("\n")}`,
@@ -223,7 +224,7 @@ export async function assertAccessSettingsUnchanged(
 ): Promise<void> {
   const { runtime } = ctx;
   if ((await runtime.store.read(PASSWORD_ROTATION_RECORD)) !== null) return;
-  const pending = running.map(async (id) => [id, await runtime.getPendingChanges(id)] as const);
+  const pending = running.map(async (id) => [id, await runtime.config.getPendingChanges(id)] as const);
   await assertAccessSettingsMatch(ctx, activity, new Map(await Promise.all(pending)));
 }
 

@@ -61,17 +61,17 @@ const FLUSH_TIMEOUT_MS = 60_000;
 
 /** Executes the steps that any operation may use. The type makes the compiler reject a missing one. */
 export const coreStepExecutors: StepExecutors<CoreStepKind> = {
-  "bind-state-dir": async (ctx) => ctx.runtime.bindStateDir(),
-  prepare: async (ctx, step) => ctx.runtime.prepare(step.node, step.initialMaster),
+  "bind-state-dir": async (ctx) => ctx.runtime.stateDir.bind(),
+  prepare: async (ctx, step) => ctx.runtime.config.prepare(step.node, step.initialMaster),
   "set-desired-state": async (ctx, step) =>
-    ctx.runtime.setDesiredState(Object.fromEntries(step.nodes.map((node) => [node, step.up]))),
-  "reset-role": async (ctx, step) => ctx.runtime.resetRole(step.node, null),
+    ctx.runtime.supervisor.setDesiredState(Object.fromEntries(step.nodes.map((node) => [node, step.up]))),
+  "reset-role": async (ctx, step) => ctx.runtime.config.resetRole(step.node, null),
   start: async (ctx, step) => {
-    const { pid, alreadyRunning } = await ctx.runtime.start(step.node, { force: step.force });
+    const { pid, alreadyRunning } = await ctx.runtime.control.start(step.node, { force: step.force });
     if (pid === null) ctx.report(`${step.node} started but has already exited`);
     else if (!alreadyRunning) ctx.report(`${step.node} started (pid ${pid})`);
     else {
-      const nodeProcess = (await ctx.runtime.inspect()).find(({ node }) => node === step.node);
+      const nodeProcess = (await ctx.runtime.nodes.inspect()).find(({ node }) => node === step.node);
       const stateText =
         nodeProcess?.state === "waiting"
           ? "is already waiting until it can start safely"
@@ -87,7 +87,7 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
       ctx.report(
         `killing ${node}: it is blocked by a script that has already written data and cannot be interrupted`,
       );
-    const stopping = ctx.runtime.stop(node, isResponsive ? step.mode : "kill", timeoutMs);
+    const stopping = ctx.runtime.control.stop(node, isResponsive ? step.mode : "kill", timeoutMs);
     const result = await withProgressReports(ctx, node, `${node} has not exited yet`, stopping);
     if (result.outcome === "graceful") ctx.report(`${step.node} stopped (${result.durationMs} ms)`);
     else if (result.outcome === "killed") ctx.report(`${step.node} killed (${result.durationMs} ms)`);
@@ -98,16 +98,16 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   "set-sentinel": async (ctx, step) => setSentinelOption(ctx, step.node, step.option, step.value),
   "start-supervisor": async (ctx) => {
     // a running supervisor restarts if its configuration has changed
-    const { running } = await ctx.runtime.getSupervisorStatus();
-    const { pid, alreadyRunning } = await ctx.runtime.startSupervisor();
+    const { running } = await ctx.runtime.supervisor.getStatus();
+    const { pid, alreadyRunning } = await ctx.runtime.supervisor.start();
     if (!alreadyRunning && !running) ctx.report(`supervisor started (pid ${pid})`);
   },
-  "stop-supervisor": async (ctx, step) => ctx.runtime.stopSupervisor(step.timeoutMs),
+  "stop-supervisor": async (ctx, step) => ctx.runtime.supervisor.stop(step.timeoutMs),
   "prepare-aux-services": prepareAuxServices,
   "start-aux-service": async (ctx, step) => startAuxService(ctx, step.node),
   "reload-aux-service": async (ctx, step) => reloadAuxService(ctx, step.node),
-  "drain-proxy": async (ctx) => ctx.runtime.auxServices.drainProxy(),
-  "hold-proxy": async (ctx) => ctx.runtime.auxServices.holdProxy(),
+  "drain-proxy": async (ctx) => ctx.runtime.auxServices?.drainProxy(),
+  "hold-proxy": async (ctx) => ctx.runtime.auxServices?.holdProxy(),
   "release-proxy": resumeNormalProxyRouting,
   "await-aux-services": async (ctx, step) => awaitAuxServices(ctx, step.timeoutMs),
   "shorten-info-period": shortenInfoPeriod,
@@ -133,21 +133,23 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   },
   "restore-aside": async (ctx, step) => ctx.runtime.data.restoreAside(step.node, step.stamp, step.merge),
   "install-data": async (ctx, step) => ctx.runtime.data.install(step.node, step.files),
-  "set-initial-master": async (ctx, step) => ctx.runtime.resetRole(step.node, step.initialMaster),
+  "set-initial-master": async (ctx, step) => ctx.runtime.config.resetRole(step.node, step.initialMaster),
   "await-synced": async (ctx, step) => waitForReplicaSync(ctx, step.node, step.stallTimeoutMs),
   "delete-aside": async (ctx, step) => ctx.runtime.data.deleteAside(step.node),
-  "renew-certificates": async (ctx) => ctx.runtime.renewCertificates(),
+  "renew-certificates": async (ctx) => ctx.runtime.certificates.renew(),
   "reload-certificate": async (ctx, step) => reloadNodeCertificate(ctx, step.node),
   "set-users": async (ctx, step) => {
     for (const node of step.nodes) await setNodeAclUsers(ctx, node);
   },
-  "mark-config-applied": async (ctx, step) => ctx.runtime.markConfigApplied(step.node),
+  "mark-config-applied": async (ctx, step) => ctx.runtime.config.markApplied(step.node),
   "start-nodes": async (ctx, step) =>
     Promise.all(step.nodes.map((node) => coreStepExecutors.start(ctx, { do: "start", node, force: false }))),
   "force-promotion": async (ctx, step) => forcePromotion(ctx, step.node),
   await: async (ctx, step) => waitForCondition(ctx, step.condition, step.stallTimeoutMs),
   delete: async (ctx, step) => {
-    await ctx.runtime.delete(step.resource);
+    const { resources } = ctx.runtime;
+    if (resources === null) throw new Error(`deleting ${step.resource.name}: this runtime owns no resources`);
+    await resources.delete(step.resource);
     ctx.report(`deleted ${formatResourceName(step.resource)}`);
   },
   // The flush reaches the replicas through replication.

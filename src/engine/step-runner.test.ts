@@ -6,7 +6,7 @@ import { beforeEach, describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
 import { createFakeLease } from "../../test/support/fake-lease.ts";
 import { VedetteError } from "../base/errors.ts";
-import { LocalRuntime } from "../runtimes/local/local-runtime.ts";
+import { createLocalRuntime } from "../runtimes/local/local-runtime.ts";
 import { createContext, type Context } from "./context.ts";
 import { readHistoryFile } from "../state/history-file.ts";
 import { runSteps } from "./step-runner.ts";
@@ -23,11 +23,11 @@ let journals: unknown[];
 beforeEach(() => {
   dir = join(mkdtempSync(join(tmpdir(), "vedette-run-")), "state");
   const topology = { ...buildDefaultCluster().topology, stateDir: dir };
-  const runtime = new LocalRuntime(topology, NO_SECRETS);
+  const runtime = createLocalRuntime(topology, NO_SECRETS);
   messages = [];
   started = [];
   journals = [];
-  runtime.start = async (node) => {
+  runtime.control.start = async (node) => {
     journals.push(readJournal());
     if (node === "bad") throw new Error("no such program");
     if (node === "refused") throw new VedetteError("starting refused: the node is disabled");
@@ -130,7 +130,7 @@ describe("step runner", () => {
   });
 
   it("throws the original error even if the journal cannot be written", async () => {
-    ctx.runtime.start = async () => {
+    ctx.runtime.control.start = async () => {
       rmSync(dir, { recursive: true });
       writeFileSync(dir, "a file instead of the directory");
       throw new VedetteError("the real reason");

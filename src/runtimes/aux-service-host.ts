@@ -12,8 +12,7 @@ export interface PendingAuxServiceChange {
 
 /**
  * Runs auxiliary services (exporters, Prometheus, Alertmanager, Grafana). They are not cluster members, so
- * their failure does not affect the cluster. Like nodes, they are stopped through the runtime's `stop`
- * method.
+ * their failure does not affect the cluster. Like nodes, they are stopped through `NodeControl.stop`.
  */
 export interface AuxServiceHost {
   /** Returns the process status of every auxiliary service in the topology. */
@@ -47,17 +46,7 @@ export interface AuxServiceHost {
   setAside(id: NodeId, part: string): Promise<string | null>;
 }
 
-/** The host for runtimes that run no auxiliary services. */
-export const NO_AUX_SERVICES: AuxServiceHost = {
-  inspect: async () => [],
-  getPendingChanges: async () => [],
-  prepare: async () => {},
-  start: async (id) => {
-    throw new Error(`starting ${id}: this runtime does not run auxiliary services`);
-  },
-  reload: async () => {},
-  getRenewalAction: () => "restart",
-  drainProxy: async () => {},
-  holdProxy: async () => {},
-  setAside: async () => null,
-};
+/** Returns the status of every auxiliary service that a runtime runs, which is none if it has no host. */
+export async function inspectAuxServices(host: AuxServiceHost | null): Promise<AuxServiceStatus[]> {
+  return host === null ? [] : host.inspect();
+}

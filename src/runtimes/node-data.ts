@@ -1,5 +1,4 @@
 import type { Readable } from "node:stream";
-import { VedetteError } from "../base/errors.ts";
 import type { ClusterNode, NodeId } from "../config/topology.ts";
 
 /** The disk usage of a node's data and the free space on its disk. */
@@ -80,24 +79,3 @@ export type HardLinkOwnerTask = "archive" | "backup" | "lost-writes";
 export function getTaskHardLinkDir(task: HardLinkOwnerTask): string {
   return `held/${task}`;
 }
-
-const rejectNoDataAccess = async (): Promise<never> => {
-  throw new VedetteError("accessing a node's data: this runtime has no access to the data files");
-};
-
-/** The data access of runtimes that reach nodes only over the network. Every method rejects. */
-export const NO_DATA_FILE_MANAGER: NodeDataFileManager = {
-  getDiskUsage: rejectNoDataAccess,
-  setAside: rejectNoDataAccess,
-  linkAside: rejectNoDataAccess,
-  restoreAside: rejectNoDataAccess,
-  deleteAside: rejectNoDataAccess,
-  fetch: rejectNoDataAccess,
-  list: rejectNoDataAccess,
-  read: rejectNoDataAccess,
-  readConfig: rejectNoDataAccess,
-  pinFile: rejectNoDataAccess,
-  pinAofFiles: rejectNoDataAccess,
-  unpinFiles: rejectNoDataAccess,
-  install: rejectNoDataAccess,
-};

@@ -3,6 +3,14 @@ import type { ConfChange } from "../render/redis/conf-merge.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { ClusterOnDiskState } from "./node-records.ts";
 import { VedetteError } from "../base/errors.ts";
+import type { EffectiveAccess } from "./access-settings.ts";
+
+// The parts of a runtime that act on nodes. Most arguments and results are JSON, so the nodes' host may be
+// remote. test/support/host-contract.ts defines the required behavior and runs it against processes and
+// containers through a JSON boundary.
+//
+// Nodes are identified by name. A returned `pid` is only for display and for detecting restarts, and may not
+// be a local PID.
 
 /**
  * How to stop a process. `graceful` requests a shutdown and kills the process after a timeout. `kill` kills
@@ -54,20 +62,58 @@ export interface InitialMaster {
   bootstrap?: boolean;
 }
 
-/**
- * Manages the nodes that run on one host. Arguments and results are JSON, so the host may be remote.
- * test/support/host-contract.ts defines the required behavior and runs it against processes and containers
- * through a JSON boundary.
- *
- * Nodes are identified by name. A returned `pid` is only for display and for detecting restarts, and may not
- * be a local PID.
- *
- * No method chooses the master. Every start uses safe start: the node becomes a replica of the master that
- * the Sentinels report, becomes master if they report the node itself, or waits.
- */
-export interface NodeHost {
+/** Observes the processes of the nodes. */
+export interface NodeObserver {
   /** Returns the status of every process in the topology. A dead process is not an error. */
   inspect(): Promise<NodeProcess[]>;
+  /**
+   * Calls `onChange` whenever a node's process may have changed, until `signal` aborts or the platform ends
+   * the subscription. Null if the platform has no such events.
+   */
+  readonly watch: ((signal: AbortSignal, onChange: () => void) => Promise<void>) | null;
+}
+
+/**
+ * Starts and stops nodes. No method chooses the master. Every start uses safe start: the node becomes a
+ * replica of the master that the Sentinels report, becomes master if they report the node itself, or waits.
+ */
+export interface NodeControl {
+  /**
+   * Starts a node and returns its PID as soon as the process exists. Does nothing if it is already running.
+   * Without a preceding `NodeConfigManager.prepare`, the node starts with its existing data location even if the
+   * topology has changed.
+   * `force` starts a Redis node as master regardless of the Sentinels. It is the only way to bypass safe
+   * start.
+   */
+  start(node: NodeId, options?: { force?: boolean }): Promise<StartResult>;
+  /** Stops a node's process, and escalates after `timeoutMs`. */
+  stop(node: NodeId, mode: StopMode, timeoutMs: number): Promise<StopResult>;
+  /**
+   * Returns the nodes that are still running but are no longer in the topology. `NodeControl.stop` accepts their
+   * IDs.
+   */
+  listOrphanedNodes(): Promise<NodeId[]>;
+  /**
+   * Injects a fault into a node's process, or removes it. Rejects if there is no managed process, or for a
+   * network fault if the node has no network of its own.
+   */
+  injectFault(node: NodeId, fault: ProcessFault): Promise<void>;
+}
+
+/** Keeps a former master from starting as master during a failover. */
+export interface RestartHolds {
+  /**
+   * Prevents `node` from starting as master until `untilMs` (Unix ms) or until the hold is released. Set the
+   * hold before requesting a failover, so that the old master cannot return during it.
+   */
+  set(node: NodeId, untilMs: number, reason: string): Promise<void>;
+  release(node: NodeId): Promise<void>;
+  /** Returns whether a hold on `node` is in effect. Rejects if the hold cannot be read. */
+  isHeld(node: NodeId): Promise<boolean>;
+}
+
+/** Reads what the operating system knows about the nodes' processes. */
+export interface ProcessMonitor {
   /**
    * Returns the load or save progress of a node that is too busy to reply. Returns null if it is doing
    * neither or the progress is unavailable.
@@ -78,17 +124,23 @@ export interface NodeHost {
    * unavailable. Must be cheap, because every observation calls it.
    */
   getUsage(node: NodeId): Promise<ProcessUsage | null>;
-  /**
-   * Returns true if the node would persist all its data on shutdown. Does not query the node, so it also
-   * works for an unresponsive one.
-   */
-  persistsOnShutdown(node: NodeId): Promise<boolean>;
+  /** Describes how the node's last process exited, or returns null if that is unknown. */
+  getExitReason(node: NodeId, pid: number | null): string | null;
+}
+
+/** Reads what the nodes have recorded on disk. Works for stopped nodes too. */
+export interface NodeRecordReader {
   /** Reads the roles that data nodes and Sentinels have recorded on disk. */
-  readRecords(): Promise<ClusterOnDiskState>;
+  read(): Promise<ClusterOnDiskState>;
   /**
-   * Returns the ID of the data set that each Redis node holds, as in its record. This method is called often.
+   * Returns the ID of the data set that each Redis node holds, as in its record. Null if the runtime cannot
+   * read the IDs cheaply enough for every observation.
    */
-  readDataIds(): Promise<Record<NodeId, string | null>>;
+  readonly readDataIds: (() => Promise<Record<NodeId, string | null>>) | null;
+}
+
+/** Writes the working copies of the nodes' configuration files. */
+export interface NodeConfigManager {
   /** Returns the topology changes that have not been applied to the node's configuration yet. */
   getPendingChanges(node: NodeId): Promise<ConfChange[]>;
   /**
@@ -97,13 +149,38 @@ export interface NodeHost {
    */
   prepare(node: NodeId, initialMaster: InitialMaster | null): Promise<void>;
   /** Records that the running server has applied and persisted `changes` (default: all pending changes). */
-  markConfigApplied(node: NodeId, changes?: readonly ConfChange[]): Promise<void>;
+  markApplied(node: NodeId, changes?: readonly ConfChange[]): Promise<void>;
   /**
    * Discards a node's record of its last start after an operator override (`--force-master`). Given an
    * initial master, it also resets a stopped node's role, epochs and known Sentinels so that the node starts
    * with that master. Callers that have replaced the cluster's data need this.
    */
   resetRole(node: NodeId, initialMaster: InitialMaster | null): Promise<void>;
+}
+
+/** Reads the settings that nodes actually use, which differ from the topology after it was edited. */
+export interface EffectiveConfigReader {
+  /**
+   * Returns the addresses and access settings that the running nodes actually use, even if the topology has
+   * changed. Returns null if no node is running.
+   *
+   * @param node the node whose access settings to return (default: the first running node)
+   */
+  getAccess(node?: NodeId): Promise<EffectiveAccess | null>;
+  /**
+   * Returns true if the node's next start loads only its AOF. The topology cannot answer this, because it may
+   * have been edited.
+   */
+  startsFromAof(node: NodeId): Promise<boolean>;
+  /**
+   * Returns true if the node would persist all its data on shutdown. Does not query the node, so it also
+   * works for an unresponsive one.
+   */
+  persistsOnShutdown(node: NodeId): Promise<boolean>;
+}
+
+/** Finds other users of the ports, directories and names that the nodes need. */
+export interface ConflictFinder {
   /**
    * Describes the foreign process that listens on a node's address, as
    * `command (pid N) of cluster NAME in DIRECTORY`.
@@ -114,39 +191,12 @@ export interface NodeHost {
    * use.
    */
   findStartBlockers(nodes: readonly NodeId[]): Promise<string[]>;
-  /**
-   * Starts a node and returns its PID as soon as the process exists. Does nothing if it is already running.
-   * Without a preceding `NodeHost.prepare`, the node starts with its existing data location even if the
-   * topology has changed.
-   * `force` starts a Redis node as master regardless of the Sentinels. It is the only way to bypass safe
-   * start.
-   */
-  start(node: NodeId, options?: { force?: boolean }): Promise<StartResult>;
-  /** Stops a node's process, and escalates after `timeoutMs`. */
-  stop(node: NodeId, mode: StopMode, timeoutMs: number): Promise<StopResult>;
-  /**
-   * Returns the nodes that are still running but are no longer in the topology. `NodeHost.stop` accepts their
-   * IDs.
-   */
-  listOrphanedNodes(): Promise<NodeId[]>;
-  /**
-   * Injects a fault into a node's process, or removes it. Rejects if there is no managed process, or for a
-   * network fault if the node has no network of its own.
-   */
-  injectFault(node: NodeId, fault: ProcessFault): Promise<void>;
-  /**
-   * Prevents `node` from starting as master until `untilMs` (Unix ms) or until the hold is released. Set the
-   * hold before requesting a failover, so that the old master cannot return during it.
-   */
-  hold(node: NodeId, untilMs: number, reason: string): Promise<void>;
-  releaseHold(node: NodeId): Promise<void>;
-  /** Returns whether a hold on `node` is in effect. Rejects if the hold cannot be read. */
-  isHeld(node: NodeId): Promise<boolean>;
-  /**
-   * Returns the binary directory or image that the node currently runs from, so that this version can be run
-   * again after another one is installed. Returns null if it is unknown.
-   */
-  getBinarySource(node: NodeId): Promise<string | null>;
+}
+
+/** Locates the logs of the nodes, the auxiliary services and the supervisor. */
+export interface NodeLogs {
+  /** Returns the log files of a node, oldest first. */
+  listFiles(node: NodeId): Promise<string[]>;
 }
 
 /**

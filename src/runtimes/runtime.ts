@@ -5,7 +5,18 @@ import type { AclUser } from "../config/acl-users.ts";
 import type { ClusterStore, Lease, LeaseWaitOptions } from "../state/cluster-store.ts";
 import type { AuxServiceHost } from "./aux-service-host.ts";
 import type { NodeDataFileManager } from "./node-data.ts";
-import type { NodeHost } from "./node-host.ts";
+import type {
+  ConflictFinder,
+  EffectiveConfigReader,
+  NodeConfigManager,
+  NodeControl,
+  NodeLogs,
+  NodeObserver,
+  NodeRecordReader,
+  ProcessMonitor,
+  RestartHolds,
+} from "./node-host.ts";
+import type { StatePaths } from "../state/state-paths.ts";
 import type { OwnBackupOrigin } from "../state/backup-origin.ts";
 import type { ConfigValidationSandbox } from "./validation-sandbox.ts";
 import type { EffectiveAccess } from "./access-settings.ts";
@@ -51,7 +62,7 @@ export interface BinaryInvocation {
 
 /**
  * The changes that a running node has not applied yet, and its effective access settings until then (see
- * `Runtime.getEffectiveAccess`).
+ * `EffectiveConfigReader.getAccess`).
  */
 export interface PendingAccessMigration {
   changes: ConfChange[];
@@ -106,9 +117,13 @@ export interface RuntimeAccessMigrator {
 export type DesiredNodeState = boolean | "temporarily-down";
 
 /**
- * The environment in which a cluster runs. Provides access to its nodes, auxiliary services and shared state.
+ * The parts of a runtime that are needed to observe a cluster. The watch-only supervisor and the role labeler
+ * have only these, because they reach the nodes only over the network.
+ *
+ * A part that the runtime does not support is null. The caller decides whether to skip the work, report the
+ * value as unknown, or refuse.
  */
-export interface Runtime extends NodeHost {
+export interface ObservingRuntime {
   /**
    * True if nodes and binaries run as local processes. They then share this host's paths, PIDs and free
    * memory, and reading their files is cheap. Otherwise it requires a container or a command in a pod.
@@ -119,100 +134,155 @@ export interface Runtime extends NodeHost {
    * `always` means that it also restarts a node that was stopped deliberately.
    */
   readonly autoRestarts: boolean | "always";
-  /** The auxiliary services, such as exporters and Prometheus. */
-  readonly auxServices: AuxServiceHost;
-  /** The data files of the Redis nodes. */
-  readonly data: NodeDataFileManager;
   /** The lease, state records and history, shared by all processes that work on the cluster. */
   readonly store: ClusterStore;
-  /**
-   * Returns the addresses and access settings that the running nodes actually use, even if the topology has
-   * changed. Returns null if no node is running.
-   *
-   * @param node the node whose access settings to return (default: the first running node)
-   */
-  getEffectiveAccess(node?: NodeId): Promise<EffectiveAccess | null>;
-  /**
-   * Returns true if the node's next start loads only its AOF. The topology cannot answer this, because it may
-   * have been edited.
-   */
-  startsFromAof(node: NodeId): Promise<boolean>;
-  /** Support for access migrations. Null if this runtime does not reconfigure nodes. */
+  readonly stateDir: StateDirectory;
+  readonly supervisor: SupervisorControl;
+  readonly nodes: NodeObserver;
+  /** Null if the nodes' processes are not visible from this host. */
+  readonly processMonitor: ProcessMonitor | null;
+  /** Null if the nodes' ports and directories are not on this host. */
+  readonly conflicts: ConflictFinder | null;
+  /** Null if the runtime runs no auxiliary services for this cluster. */
+  readonly auxServices: AuxServiceHost | null;
+  // A `Runtime` always has the remaining parts.
+  readonly control: NodeControl | null;
+  readonly holds: RestartHolds | null;
+  readonly nodeRecords: NodeRecordReader | null;
+  readonly data: NodeDataFileManager | null;
+  readonly logs: NodeLogs | null;
+}
+
+/** The environment in which a cluster runs, with all the parts that operations need. */
+export interface Runtime extends ObservingRuntime {
+  readonly control: NodeControl;
+  readonly holds: RestartHolds;
+  readonly nodeRecords: NodeRecordReader;
+  readonly data: NodeDataFileManager;
+  readonly logs: NodeLogs;
+  readonly config: NodeConfigManager;
+  readonly effectiveConfig: EffectiveConfigReader;
+  readonly passwords: PasswordRotator;
+  readonly certificates: CertificateManager;
+  readonly binaries: RedisBinaryProvider;
+  /** Null if this runtime does not reconfigure the addresses and access settings of running nodes. */
   readonly accessMigration: RuntimeAccessMigrator | null;
-  /** Returns the status of the cluster's supervisor, based on its lock. */
-  getSupervisorStatus(): Promise<SupervisorStatus>;
+  /** Null on Kubernetes, where `vedette clean` deletes the objects with kubectl. */
+  readonly resources: ResourceCleaner | null;
+  /** Null if the runtime cannot inspect the environment of the nodes. */
+  readonly diagnostics: RuntimeDiagnostics | null;
+}
+
+/** A runtime with the paths of its state directory, in which the supervisor keeps its lock and its logs. */
+export interface SupervisableRuntime extends Runtime {
+  readonly paths: StatePaths;
+}
+
+/** Ties the state directory to the cluster that was started from it. */
+export interface StateDirectory {
+  /** Returns true if a cluster was ever started from this state directory. */
+  wasStarted(): boolean;
+  /**
+   * Marks the state directory as belonging to this topology, and updates the addresses in the files of
+   * stopped nodes. Throws if the cluster is running at other addresses.
+   */
+  bind(): Promise<void>;
   /**
    * Returns a sentence that describes how the running nodes' addresses differ from the topology. Returns null
    * if they match or no node is running.
    */
   describeAddressDrift(): Promise<string | null>;
-  /**
-   * Marks the state directory as belonging to this topology, and updates the addresses in the files of
-   * stopped nodes. Throws if the cluster is running at other addresses.
-   */
-  bindStateDir(): Promise<void>;
-  /**
-   * Returns the sandbox in which configurations are validated before nodes receive them. Throws with
-   * installation instructions if no server is available.
-   */
-  getValidationSandbox(): Promise<ConfigValidationSandbox>;
-  /** Records which nodes should be running. The supervisor restarts only those. */
-  setDesiredState(desired: Partial<Record<NodeId, DesiredNodeState>>): Promise<void>;
   /** Returns the origin that identifies this cluster's backups, or null if the cluster was never started. */
   getOrigin(): Promise<OwnBackupOrigin | null>;
-  /**
-   * Starts a separate process that resumes failover when the recorded pause expires, unless that has already
-   * been done. The process exits when the pause record is deleted.
-   */
-  startPauseTimer(): Promise<void>;
   /**
    * Acquires the operation lease from the store. If the cluster's addresses differ from the topology, only
    * operations that stop nodes are allowed.
    */
   acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease>;
-  /**
-   * Generates the next passwords and stores them next to the current ones. `given` is the path of a file with
-   * the application's new password.
-   */
-  generateNextPasswords(users: readonly AclUser[], given: string | null): Promise<void>;
-  /** Makes the next passwords current, and keeps the old ones as the previous passwords. */
-  activateNextPasswords(users: readonly AclUser[]): Promise<void>;
-  deletePreviousPasswords(users: readonly AclUser[]): Promise<void>;
-  /**
-   * Reads the certificates on this host. Returns null if the cluster does not use TLS. Throws if a file is
-   * not a valid certificate.
-   */
-  readCertificates(): CertificateStatus[] | null;
-  /**
-   * Regenerates all certificates except the CA's, or validates the user-provided ones, and installs them
-   * where the nodes read them. Running nodes are not affected.
-   */
-  renewCertificates(): Promise<void>;
-  /**
-   * Returns how to run a Redis binary in the nodes' environment. Throws with installation instructions if it
-   * is missing.
-   */
-  resolveBinary(name: RedisBinaryName, options?: BinaryRunOptions): Promise<BinaryInvocation>;
+}
+
+/** Controls the background processes: the supervisor and the pause timer. */
+export interface SupervisorControl {
+  /** Returns the status of the cluster's supervisor, based on its lock. */
+  getStatus(): Promise<SupervisorStatus>;
   /** Starts the supervisor unless it is running, and resolves once it holds its lock. */
-  startSupervisor(): Promise<{ pid: number; alreadyRunning: boolean }>;
-  stopSupervisor(timeoutMs: number): Promise<void>;
+  start(): Promise<{ pid: number; alreadyRunning: boolean }>;
+  stop(timeoutMs: number): Promise<void>;
   /**
    * Kills the supervisor with SIGKILL, for drills, and resolves once its lock is free. Does nothing if it is
    * not running.
    */
-  killSupervisor(): Promise<void>;
-  /** Lists the existing resources that `clean` deletes, in a valid deletion order. */
-  listOwnedResources(): Promise<OwnedResource[]>;
-  delete(resource: OwnedResource): Promise<void>;
+  kill(): Promise<void>;
+  /** Records which nodes should be running. The supervisor restarts only those. */
+  setDesiredState(desired: Partial<Record<NodeId, DesiredNodeState>>): Promise<void>;
   /**
-   * Returns the health check command of each node's container, or null for a container without one. The map
-   * is empty if nodes do not run in containers.
+   * Starts a separate process that resumes failover when the recorded pause expires, unless that has already
+   * been done. The process exits when the pause record is deleted.
    */
-  getHealthCheckCommands(): Promise<ReadonlyMap<NodeId, readonly string[] | null>>;
+  startPauseTimer(): Promise<void>;
+}
+
+/** Stores the passwords during each phase of a rotation. */
+export interface PasswordRotator {
+  /**
+   * Generates the next passwords and stores them next to the current ones. `given` is the path of a file with
+   * the application's new password.
+   */
+  generateNext(users: readonly AclUser[], given: string | null): Promise<void>;
+  /** Makes the next passwords current, and keeps the old ones as the previous passwords. */
+  activateNext(users: readonly AclUser[]): Promise<void>;
+  deletePrevious(users: readonly AclUser[]): Promise<void>;
+}
+
+/** Reads and renews the cluster's TLS certificates. */
+export interface CertificateManager {
+  /**
+   * Reads the certificates on this host. Returns null if the cluster does not use TLS. Throws if a file is
+   * not a valid certificate.
+   */
+  read(): CertificateStatus[] | null;
+  /**
+   * Regenerates all certificates except the CA's, or validates the user-provided ones, and installs them
+   * where the nodes read them. Running nodes are not affected.
+   */
+  renew(): Promise<void>;
+}
+
+/** Provides the Redis binaries that the nodes use. */
+export interface RedisBinaryProvider {
+  /**
+   * Returns how to run a Redis binary in the nodes' environment. Throws with installation instructions if it
+   * is missing.
+   */
+  resolve(name: RedisBinaryName, options?: BinaryRunOptions): Promise<BinaryInvocation>;
+  /**
+   * Returns the sandbox in which configurations are validated before nodes receive them. Throws with
+   * installation instructions if no server is available.
+   */
+  getValidationSandbox(): Promise<ConfigValidationSandbox>;
+  /**
+   * Returns the binary directory or image that the node currently runs from, so that this version can be run
+   * again after another one is installed. Returns null if it is unknown.
+   */
+  getSource(node: NodeId): Promise<string | null>;
+}
+
+/** Lists and deletes the resources that belong to the cluster. */
+export interface ResourceCleaner {
+  /** Lists the existing resources that `clean` deletes, in a valid deletion order. */
+  list(): Promise<OwnedResource[]>;
+  delete(resource: OwnedResource): Promise<void>;
+}
+
+/** Describes the nodes' environment for `doctor` and the support bundle. */
+export interface RuntimeDiagnostics {
   /** Returns the nodes' binaries and their versions, or the Docker engine and its containers. */
   getEnvironmentInfo(): Promise<BinariesAndContainersInfo>;
-  /** Returns the log files of a node, oldest first. */
-  listLogFiles(node: NodeId): Promise<string[]>;
+  /**
+   * Returns the health check command of each node's container, or null for a container without one. Null if
+   * the nodes do not run in containers.
+   */
+  readonly getHealthCheckCommands: (() => Promise<ReadonlyMap<NodeId, readonly string[] | null>>) | null;
 }
 
 /**

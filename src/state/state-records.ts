@@ -190,7 +190,7 @@ export const WRITE_OUTAGE_RECORD: StateRecord<WriteOutage> = {
 };
 
 /**
- * The binary directory or image that the nodes ran before the last upgrade (see `NodeHost.getBinarySource`),
+ * The binary directory or image that the nodes ran before the last upgrade (see `RedisBinaryProvider.getSource`),
  * and its version.
  */
 export const PREVIOUS_BINARY_RECORD: StateRecord<{ by: string; version: string | null }> = {

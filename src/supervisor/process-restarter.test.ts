@@ -5,9 +5,9 @@ import { createFakeLease } from "../../test/support/fake-lease.ts";
 import type { Clock } from "../base/clock.ts";
 import type { NodeProcess, Snapshot } from "../cluster/snapshot.ts";
 import { createContext, type Context } from "../engine/context.ts";
-import type { Runtime } from "../runtimes/runtime.ts";
 import { ProcessRestarter } from "./process-restarter.ts";
 import { createMemoryStore } from "../../test/support/memory-store.ts";
+import { createFakeRuntime } from "../../test/support/fake-runtime.ts";
 
 let now: number;
 let table: Map<string, NodeProcess>;
@@ -37,28 +37,32 @@ beforeEach(() => {
   table = new Map(topology.redis.nodes.map(({ id }, index) => [id, createProcess(id, 10 + index)]));
   onStart = (node) => table.set(node, createProcess(node, now));
   const clock: Clock = { now: () => now, monotonic: () => now, sleep: async () => {} };
-  const runtime: Partial<Runtime> = {
-    inspect: async () => [...table.values()],
+  const runtime = createFakeRuntime({
+    nodes: { inspect: async () => [...table.values()] },
     store: createMemoryStore({
       getOperation: async () =>
         operation === null
           ? null
           : { name: operation, kind: "change", pid: 1, since: 1, token: 1, isWaiting },
     }),
-    acquireLease: async (name, kind) => {
-      if (operation !== null && !(kind === "repair" && isWaiting))
-        throw new Error(`${operation} is in progress`);
-      heldLeases += 1;
-      beforeLease();
-      return createFakeLease(1, () => (heldLeases -= 1));
+    stateDir: {
+      acquireLease: async (name, kind) => {
+        if (operation !== null && !(kind === "repair" && isWaiting))
+          throw new Error(`${operation} is in progress`);
+        heldLeases += 1;
+        beforeLease();
+        return createFakeLease(1, () => (heldLeases -= 1));
+      },
     },
-    start: async (node) => {
-      events.push(`start ${node}`);
-      onStart(node);
-      return { pid: 1, alreadyRunning: false };
+    control: {
+      start: async (node) => {
+        events.push(`start ${node}`);
+        onStart(node);
+        return { pid: 1, alreadyRunning: false };
+      },
     },
-  };
-  const ctx: Context = { ...createContext(topology, runtime as Runtime, NO_SECRETS), clock };
+  });
+  const ctx: Context = { ...createContext(topology, runtime, NO_SECRETS), clock };
   restarter = new ProcessRestarter(
     ctx,
     {

@@ -69,7 +69,10 @@ export class ProcessRestarter {
     private readonly ctx: Context,
     private readonly events: ProcessRestarterEvents,
     private readonly exitInfo: ProcessExitDescriber,
-    private readonly processes: StartableProcesses = ctx.runtime,
+    private readonly processes: StartableProcesses = {
+      inspect: () => ctx.runtime.nodes.inspect(),
+      start: (node) => ctx.runtime.control.start(node),
+    },
   ) {}
 
   /**
@@ -175,7 +178,9 @@ export class ProcessRestarter {
    * started since the last check.
    */
   private async withLeaseIfStopped(node: NodeId, work: () => Promise<void>): Promise<void> {
-    const lease = await this.ctx.runtime.acquireLease(`restart of ${node}`, "repair").catch(() => null);
+    const lease = await this.ctx.runtime.stateDir
+      .acquireLease(`restart of ${node}`, "repair")
+      .catch(() => null);
     if (lease === null) return; // an operation has just started; retry in the next pass
     try {
       const process = (await this.processes.inspect()).find((each) => each.node === node);
@@ -201,7 +206,7 @@ export class ProcessRestarter {
     });
     // Stop the runtime's own restarts. Each futile attempt loads all data and replies -LOADING, which
     // Sentinel treats as alive.
-    if (runtime.autoRestarts) await runtime.stop(node, "kill", KILL_TIMEOUT_MS);
+    if (runtime.autoRestarts) await runtime.control.stop(node, "kill", KILL_TIMEOUT_MS);
   }
 
   private async restart(node: NodeId, watched: WatchedProcess): Promise<void> {

@@ -2,7 +2,7 @@ import { getActiveOperation } from "../cluster/cluster-view.ts";
 import { listConvergenceIssues } from "../cluster/convergence.ts";
 import type { NodeProcess, Snapshot } from "../cluster/snapshot.ts";
 import { describeError } from "../base/errors.ts";
-import { requireNode, type Context } from "../engine/context.ts";
+import { canControlNodes, requireNode, type ObservingContext } from "../engine/context.ts";
 import { observeCluster } from "../engine/observe-cluster.ts";
 import { DEFAULT_FAILOVER_CAUSE } from "../features/history/failover-reasons.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
@@ -80,8 +80,8 @@ const TILT_THRESHOLD_MS = 3_000;
  * suspended, but acts only after another observation.
  */
 export class Supervisor {
-  private readonly nodeRestarter: ProcessRestarter;
-  private readonly auxServiceRestarter: ProcessRestarter;
+  private readonly nodeRestarter: ProcessRestarter | null;
+  private readonly auxServiceRestarter: ProcessRestarter | null;
   private readonly masterWatcher: MasterProcessExitWatcher;
   private readonly timing: SentinelTimingReconciler;
   private readonly failoverListener: FailoverListener;
@@ -100,7 +100,7 @@ export class Supervisor {
   private lastHousekeepingAt = -Infinity;
 
   constructor(
-    private readonly ctx: Context,
+    private readonly ctx: ObservingContext,
     private readonly environment: SupervisorHostCallbacks,
   ) {
     this.positions = environment.readPositions();
@@ -123,13 +123,16 @@ export class Supervisor {
       describeExit,
       readExitReason: (node: NodeId) => readAuxServiceExitReason(runtime, node),
     };
-    this.nodeRestarter = new ProcessRestarter(ctx, this.createRestarterCallbacks(), nodeExits);
-    this.auxServiceRestarter = new ProcessRestarter(
-      ctx,
-      this.createRestarterCallbacks(),
-      auxServiceExits,
-      createSelfRepairingAuxLauncher(ctx),
-    );
+    const managed = canControlNodes(ctx) ? ctx : null;
+    this.nodeRestarter = managed && new ProcessRestarter(managed, this.createRestarterCallbacks(), nodeExits);
+    this.auxServiceRestarter =
+      managed &&
+      new ProcessRestarter(
+        managed,
+        this.createRestarterCallbacks(),
+        auxServiceExits,
+        createSelfRepairingAuxLauncher(managed),
+      );
   }
 
   /** Runs the supervision loop until `signal` aborts or the supervisor loses its lock. */
@@ -182,11 +185,11 @@ export class Supervisor {
         await this.observeAndReconcile(processes, tilted);
       this.lastPids = pids;
       const canAct = (await reconcileFailoverPause(this.ctx)) === null && !tilted && this.snapshot !== null;
-      await this.nodeRestarter.runPass(processes, this.snapshot, canAct);
+      await this.nodeRestarter?.runPass(processes, this.snapshot, canAct);
       const auxServices =
         this.snapshot?.auxServices.filter((each) => (each.unavailableReason ?? each.portConflict) === null) ??
         [];
-      await this.auxServiceRestarter.runPass(auxServices, null, canAct);
+      await this.auxServiceRestarter?.runPass(auxServices, null, canAct);
       if (now - this.lastHousekeepingAt >= HOUSEKEEPING_INTERVAL_MS) {
         this.lastHousekeepingAt = now;
         this.environment.rotateLogs();
@@ -202,7 +205,7 @@ export class Supervisor {
   private inspectProcesses(): Promise<NodeProcess[]> {
     const mayHaveExited = this.masterMayHaveExited;
     this.masterMayHaveExited = false;
-    return mayHaveExited ? this.masterWatcher.waitForMasterExit() : this.ctx.runtime.inspect();
+    return mayHaveExited ? this.masterWatcher.waitForMasterExit() : this.ctx.runtime.nodes.inspect();
   }
 
   private async reactToMasterExit(processes: readonly NodeProcess[], tilted: boolean): Promise<void> {
@@ -275,7 +278,8 @@ export class Supervisor {
   }
 
   private async recordPositions(snapshot: Snapshot): Promise<void> {
-    const next = updateReplicationPositions(this.positions, snapshot, await this.ctx.runtime.readDataIds());
+    const dataIds = (await this.ctx.runtime.nodeRecords?.readDataIds?.()) ?? {};
+    const next = updateReplicationPositions(this.positions, snapshot, dataIds);
     if (haveReplicationPositionsChanged(this.positions, next)) this.environment.writePositions(next);
     this.positions = next;
   }
@@ -289,7 +293,8 @@ export class Supervisor {
     const held: NodeId[] = [];
     for (const { node, fenced } of snapshot.nodes) {
       // The start script keeps the fence during a restart hold. An unreadable hold counts as active.
-      if (fenced && (await runtime.isHeld(node).catch(() => true))) held.push(node);
+      if (fenced && runtime.holds !== null && (await runtime.holds.isHeld(node).catch(() => true)))
+        held.push(node);
     }
     // Time during which the supervisor was suspended does not count toward a repair's delay.
     const before = tilted ? [] : this.pendingRepairs;
@@ -309,8 +314,10 @@ export class Supervisor {
   }
 
   private async makeFreshestPromotable(before: Snapshot | null, snapshot: Snapshot): Promise<void> {
-    if (!needsFreshestReplica(this.ctx.topology, before, snapshot)) return;
-    const records = await this.ctx.runtime.readRecords();
+    const { nodeRecords } = this.ctx.runtime;
+    // Only its records can prove that a replica still has its data.
+    if (nodeRecords === null || !needsFreshestReplica(this.ctx.topology, before, snapshot)) return;
+    const records = await nodeRecords.read();
     const freshest = findFreshestReplicas(this.ctx.topology, snapshot, {
       ...records,
       positions: this.positions,

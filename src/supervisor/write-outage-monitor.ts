@@ -1,6 +1,6 @@
 import prettyMs from "pretty-ms";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import type { Context } from "../engine/context.ts";
+import type { ObservingContext } from "../engine/context.ts";
 import {
   probeWriteAvailability,
   type WriteAvailability,
@@ -72,7 +72,7 @@ export class WriteOutageMonitor {
    *   recreate it
    */
   constructor(
-    private readonly ctx: Context,
+    private readonly ctx: ObservingContext,
     private readonly holdsLock: () => boolean,
   ) {}
 

@@ -8,14 +8,10 @@ import { PARTIAL_ACCESS_MIGRATION_MESSAGE } from "../config/drift-advice.ts";
 import { isInSupervisorPod, loadTopology } from "../config/load-topology.ts";
 import type { ResolvedTopology, Topology } from "../config/topology.ts";
 import type { Io } from "./io.ts";
-import {
-  loadTopologyWithRuntime,
-  openRuntime,
-  parseRuntimeKind,
-  type SupervisableRuntime,
-} from "./open-runtime.ts";
+import { loadTopologyWithRuntime, openRuntime, parseRuntimeKind } from "./open-runtime.ts";
 import type { CliOptions } from "./options.ts";
 import { KubectlExecutionRequired } from "./command.ts";
+import type { SupervisableRuntime } from "../runtimes/runtime.ts";
 
 /**
  * Loads the topology from the configuration file that the options select. Throws one error that lists all
@@ -89,7 +85,7 @@ export function createContextReloader(io: Io, options: CliOptions): () => Promis
 }
 
 async function withRunningAddresses(ctx: ManagedClusterContext): Promise<ManagedClusterContext> {
-  const unapplied = await ctx.runtime.describeAddressDrift();
+  const unapplied = await ctx.runtime.stateDir.describeAddressDrift();
   // During an access migration the Sentinels are stopped, and only some nodes are at their new addresses.
   if (unapplied === null || unapplied.includes(PARTIAL_ACCESS_MIGRATION_MESSAGE)) return ctx;
   return { ...(await loadContextForRunningNodes(ctx)), runtime: ctx.runtime, unapplied };

@@ -1,19 +1,15 @@
-import type { Runtime } from "../runtimes/runtime.ts";
-import { DockerRuntime } from "../runtimes/docker/docker-runtime.ts";
-import { KubernetesRuntime } from "../runtimes/kubernetes/kubernetes-runtime.ts";
-import { LocalRuntime } from "../runtimes/local/local-runtime.ts";
+import type { SupervisableRuntime } from "../runtimes/runtime.ts";
+import { createDockerRuntime } from "../runtimes/docker/docker-runtime.ts";
+import { createKubernetesRuntime } from "../runtimes/kubernetes/kubernetes-runtime.ts";
+import { createLocalRuntime } from "../runtimes/local/local-runtime.ts";
 import { UsageError } from "../base/errors.ts";
 import type { Secrets } from "../runtimes/credentials.ts";
-import type { HostStateRuntimeBase } from "../runtimes/host/control-plane.ts";
-import type { RuntimePathsAndExitReasons } from "../runtimes/host/supervisor-files.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateFormatSupported, readStateDirMarker } from "../state/state-marker.ts";
 import { assertStateDirNotHijackable } from "../runtimes/host/reserved-path.ts";
 import { POD_NAMESPACE_ENV, loadTopology } from "../config/load-topology.ts";
 import type { ResolvedTopology, RuntimeKind, Topology } from "../config/topology.ts";
 import { RUNTIME_KINDS } from "../config/settings/cluster-settings.ts";
-
-export type SupervisableRuntime = Runtime & HostStateRuntimeBase & RuntimePathsAndExitReasons;
 
 /**
  * Creates the runtime (local, Docker or Kubernetes) for a topology, including access to its state directory.
@@ -25,11 +21,11 @@ export function openRuntime(
 ): SupervisableRuntime {
   switch (topology.runtime) {
     case "docker":
-      return new DockerRuntime(topology, secrets, report);
+      return createDockerRuntime(topology, secrets, report);
     case "kubernetes":
-      return new KubernetesRuntime(topology, secrets, process.env[POD_NAMESPACE_ENV] ?? "");
+      return createKubernetesRuntime(topology, secrets, process.env[POD_NAMESPACE_ENV] ?? "");
     case "local":
-      return new LocalRuntime(topology, secrets);
+      return createLocalRuntime(topology, secrets);
   }
 }
 

@@ -49,7 +49,7 @@ async function expectFailoverUnderFlood(cluster: LiveCluster, connections: numbe
   const isBusy = async () => (await cluster.observe()).sentinels.every(({ up }) => !up);
   expect(await pollUntil(isBusy, { timeoutMs: 20_000 })).toBe(true);
 
-  await cluster.runtime.hold(oldMaster, Date.now() + 120_000, "the test prevents an automatic restart");
+  await cluster.runtime.holds.set(oldMaster, Date.now() + 120_000, "the test prevents an automatic restart");
   await cluster.kill(oldMaster);
   const hasNewMaster = async () =>
     (await cluster.observe()).nodes.some(
@@ -59,7 +59,7 @@ async function expectFailoverUnderFlood(cluster: LiveCluster, connections: numbe
     true,
   );
   stop();
-  await cluster.runtime.releaseHold(oldMaster);
+  await cluster.runtime.holds.release(oldMaster);
 }
 
 it("with restrictApplication, fails over while an application floods the Sentinels with commands", async () => {
@@ -73,7 +73,7 @@ it("with restrictApplication, fails over while an application floods the Sentine
 it("unblocks the application user when the supervisor that blocked it has been replaced", async () => {
   const cluster = shared();
   await cluster.waitForConvergence();
-  await cluster.runtime.stopSupervisor(10_000);
+  await cluster.runtime.supervisor.stop(10_000);
   const { nodes } = cluster.topology.sentinel;
   await cluster.runtime.store.write(APP_USER_SENTINEL_BLOCK_RECORD, {
     since: Date.now(),
@@ -81,7 +81,7 @@ it("unblocks the application user when the supervisor that blocked it has been r
   });
   for (const { id } of nodes) await cluster.call(id, "ACL", "SETUSER", "app", "off");
   expect(await canAppReachAllSentinels(cluster)).toBe(false);
-  await cluster.runtime.startSupervisor();
+  await cluster.runtime.supervisor.start();
   expect(
     await pollUntil(() => canAppReachAllSentinels(cluster), { timeoutMs: 20_000 }),
     cluster.collectLogs(),

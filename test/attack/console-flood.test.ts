@@ -10,6 +10,7 @@ import {
 } from "../support/http-flood.ts";
 import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
+import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
 
 // Authentication is off so that the attacker reaches every route. No supervisor runs, so a crashed console stays down.
 const shared = useSharedCluster(async () =>
@@ -25,7 +26,7 @@ afterEach(() => closeRawClients(clients));
 async function expectConsoleToServe(): Promise<void> {
   const probe = await fetch(`http://127.0.0.1:${getConsolePort()}/primary/${await shared().getMaster()}`);
   expect(probe.status).toBe(200);
-  const auxServices = await shared().runtime.auxServices.inspect();
+  const auxServices = await inspectAuxServices(shared().runtime.auxServices);
   expect(auxServices.find(({ node }) => node === CONSOLE_ID)?.pid).toBeTypeOf("number");
 }
 

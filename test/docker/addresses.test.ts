@@ -158,7 +158,7 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
       const base = await reserveTestPorts(10);
       const moved = original.replaceAll(/port: \d+(\d)\b/g, (_, last) => `port: ${base + Number(last)}`);
       const bind = "bind: [127.0.0.1, 127.0.0.2]\n";
-      const listPids = async () => (await before.runtime.inspect()).map(({ pid }) => pid);
+      const listPids = async () => (await before.runtime.nodes.inspect()).map(({ pid }) => pid);
       const pids = await listPids();
       for (const edited of [original + bind, moved]) {
         writeFileSync(file, edited);
@@ -210,7 +210,7 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
         expect(
           await docker("exec", getContainerName(oldMaster), "sh", "-c", `${healthCheck} && echo healthy`),
         ).toContain("healthy");
-        await cluster.ctx.runtime.stopSupervisor(10_000);
+        await cluster.ctx.runtime.supervisor.stop(10_000);
         for (const { id } of cluster.topology.sentinel.nodes) await docker("stop", getContainerName(id));
         await docker("restart", getContainerName(oldMaster));
         await once(foreignListener.listen(replica?.port, "127.0.0.1"), "listening");

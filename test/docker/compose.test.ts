@@ -24,7 +24,7 @@ describe.skipIf(dockerSkipReason !== null)(
         return composeCluster;
       },
       async (composeCluster) => {
-        await composeCluster.runtime.stopSupervisor(5_000);
+        await composeCluster.runtime.supervisor.stop(5_000);
         await dockerEnv.engine().compose(composeCluster.dir, "--profile", "supervisor", "down", "--volumes");
         rmSync(composeCluster.dir, { recursive: true, force: true });
       },

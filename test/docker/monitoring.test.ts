@@ -17,6 +17,7 @@ import {
   SMALL_CLUSTER_YAML,
 } from "../support/docker-setup.ts";
 import { reserveTestPorts, type LiveCluster } from "../support/live-cluster.ts";
+import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
 
 const kinds = ["exporter", "prometheus", "alertmanager", "proxy"] as const;
 const isBinaryMissing = kinds.some((kind) => "missing" in findAuxServiceBinary(kind, process.env));
@@ -43,7 +44,7 @@ security: { passwordFile: ${passwordFile}, tls: on }
   afterAll(async () => cluster?.destroy());
 
   it("runs all auxiliary services in containers, and Prometheus scrapes every target including the supervisor", async () => {
-    const services = await cluster.runtime.auxServices.inspect();
+    const services = await inspectAuxServices(cluster.runtime.auxServices);
     expect(services.map(({ node, state, reason }) => `${node} ${state} ${reason ?? ""}`.trim())).toEqual(
       services.map(({ node }) => `${node} running`),
     );
@@ -64,8 +65,8 @@ security: { passwordFile: ${passwordFile}, tls: on }
   });
 
   it("reports no auxiliary service as a dropped node or as having pending changes", async () => {
-    expect(await cluster.runtime.listOrphanedNodes()).toEqual([]);
-    expect(await cluster.runtime.auxServices.getPendingChanges()).toEqual([]);
+    expect(await cluster.runtime.control.listOrphanedNodes()).toEqual([]);
+    expect(await cluster.runtime.auxServices!.getPendingChanges()).toEqual([]);
   });
 
   it("fires the failover alert and then reports the new master", async () => {
@@ -119,12 +120,12 @@ security: { passwordFile: ${passwordFile}, tls: on }
   });
 
   it("provides the proxy's log file", async () => {
-    const [file = ""] = await cluster.runtime.listLogFiles(PROXY_ID);
+    const [file = ""] = await cluster.runtime.logs.listFiles(PROXY_ID);
     expect(readFileSync(file, "utf8")).toContain("DOWN"); // every replica is DOWN in the master backend
   });
 
   it("deletes the auxiliary services' resources together with the cluster", async () => {
     await cluster.destroy();
-    expect(await cluster.runtime.listOwnedResources()).toEqual([]);
+    expect(await cluster.runtime.resources?.list()).toEqual([]);
   });
 });

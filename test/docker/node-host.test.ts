@@ -5,7 +5,7 @@ import { withJsonSerialization, defineNodeHostContract } from "../support/host-c
 import { LiveCluster } from "../support/live-cluster.ts";
 
 describe.skipIf(dockerSkipReason !== null)(
-  `Docker NodeHost with JSON-serialized calls (${dockerSkipReason ?? "Docker"})`,
+  `Docker runtime with JSON-serialized calls (${dockerSkipReason ?? "Docker"})`,
   () => {
     setUpDockerEngine();
     const renderYaml = () => `runtime: docker\ndocker: { subnet: ${allocateTestSubnet()} }\n`;

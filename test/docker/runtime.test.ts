@@ -153,9 +153,9 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
       for (const id of cluster.listDataNodeIds())
         if (id !== oldMaster) await cluster.call(id, "REPLICAOF", "127.0.0.1", "1");
       await cluster.call(oldMaster, "SET", fault, "alone");
-      await cluster.runtime.injectFault(oldMaster, fault);
+      await cluster.runtime.control.injectFault(oldMaster, fault);
       await cluster.waitForNewMaster(oldMaster);
-      if (fault === "hang") await cluster.runtime.injectFault(oldMaster, "continue");
+      if (fault === "hang") await cluster.runtime.control.injectFault(oldMaster, "continue");
       const findLostWrites = async () =>
         (await readLostWrites(cluster.runtime.store)).find(({ node }) => node === oldMaster);
       expect(await pollUntil(findLostWrites, { timeoutMs: 60_000 })).toMatchObject({
@@ -326,7 +326,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
       // The runtime itself refuses, so a supervisor is blocked too. Otherwise Compose would take over the
       // containers and recreate them.
       const otherRuntime = LiveCluster.open(otherDir, "docker").runtime;
-      await expect(otherRuntime.prepare("redis-slave-1", null)).rejects.toThrow(ownerMessage);
+      await expect(otherRuntime.config.prepare("redis-slave-1", null)).rejects.toThrow(ownerMessage);
       // A full copy of the directory has the same cluster identity, but still does not own the Docker
       // resources.
       cpSync(cluster.dir, otherDir, { recursive: true });

@@ -43,8 +43,8 @@ async function startCluster(yaml: string) {
 }
 
 async function listPids(cluster: LiveCluster) {
-  const nodes = await cluster.runtime.inspect();
-  return [...nodes, await cluster.runtime.getSupervisorStatus()].map(({ pid }) => pid);
+  const nodes = await cluster.runtime.nodes.inspect();
+  return [...nodes, await cluster.runtime.supervisor.getStatus()].map(({ pid }) => pid);
 }
 
 async function expectServing(cluster: LiveCluster): Promise<void> {
@@ -135,7 +135,7 @@ it("fails health and the security checks after an interrupted up --commit, until
   const cluster = reopen();
   expect(await checkSecurity(cluster)).toEqual(["fail", "fail"]);
 
-  await cluster.runtime.stopSupervisor(10_000);
+  await cluster.runtime.supervisor.stop(10_000);
   // Interrupts the command after the decision is recorded and before any node is changed.
   const { store } = cluster.runtime;
   const write = store.write.bind(store);
@@ -151,7 +151,7 @@ it("fails health and the security checks after an interrupted up --commit, until
   expect(await run(1, "health")).toContain("LEGACY_ACCESS_OPEN");
   expect(await checkSecurity(cluster)).toEqual(["fail", "fail"]);
 
-  await cluster.runtime.startSupervisor();
+  await cluster.runtime.supervisor.start();
   await cluster.waitFor("legacy access is disabled", ({ legacyAccess }) => legacyAccess === null);
   for (const node of listAllNodes(cluster.topology))
     expect(await tryNodeCommand(node, anonymous)).toMatch(/NOAUTH/);

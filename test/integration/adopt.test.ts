@@ -226,7 +226,7 @@ it("resumes a killed adoption with the same command, and refuses to finish while
   // Kills `adopt` after it has configured the external server and before the Sentinels report that server as
   // master.
   const isSentinelStopped = async () =>
-    (await runtime.inspect()).some(({ node, pid }) => node === "redis-sentinel-3" && pid === null);
+    (await runtime.nodes.inspect()).some(({ node, pid }) => node === "redis-sentinel-3" && pid === null);
   await waitFor("adopt to stop a Sentinel", isSentinelStopped, { timeoutMs: 60_000, intervalMs: 2 }).finally(
     () => firstAttempt.kill("SIGKILL"),
   );

@@ -181,10 +181,10 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
         // `monitoring.test.ts` covers the plaintext case.
         ["RedisReplicationLag", "RedisReplicaUnresponsive", "RedisExporterDown"],
         async () => {
-          await cluster.runtime.injectFault(frozen.id, "hang");
+          await cluster.runtime.control.injectFault(frozen.id, "hang");
           await call((await getMaster()).id, "SET", "bulk", "x".repeat(1_000_000));
         },
-        () => cluster.runtime.injectFault(frozen.id, "continue"),
+        () => cluster.runtime.control.injectFault(frozen.id, "continue"),
       );
     });
 
@@ -440,13 +440,15 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
             ({ state, unavailableReason }) => state === "running" || unavailableReason !== null,
           );
         expect(await pollUntil(areAuxServicesRunning, { timeoutMs: 60_000 })).toBe(true);
-        await cluster.runtime.stopSupervisor(10_000);
+        await cluster.runtime.supervisor.stop(10_000);
       }, 90_000);
 
       it("fires RedisMultipleMasters when a replica is promoted manually", async () => {
         const { id } = await findReplica();
         const signalAllSentinels = (fault: "hang" | "continue") =>
-          Promise.all(cluster.listSentinelIds().map((each) => cluster.runtime.injectFault(each, fault)));
+          Promise.all(
+            cluster.listSentinelIds().map((each) => cluster.runtime.control.injectFault(each, fault)),
+          );
         await verifyAlertCycle(
           ["RedisMultipleMasters"],
           async () => {

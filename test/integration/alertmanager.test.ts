@@ -102,11 +102,11 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus", "alertmanag
         const [stopped = "", hung = ""] = replicas.map(({ node }) => node);
         expect(await runVedetteInProcess(cluster.dir, "stop", stopped)).toMatchObject({ code: 0 });
         await waitForAlertsToFire(cluster, ["VedetteNodeStopped"]);
-        await cluster.runtime.injectFault(hung, "hang");
+        await cluster.runtime.control.injectFault(hung, "hang");
         try {
           await expectDelivery(hook, '"status":"firing"', "RedisNodeDown", hung);
         } finally {
-          await cluster.runtime.injectFault(hung, "continue");
+          await cluster.runtime.control.injectFault(hung, "continue");
         }
         expect(hook.received.filter((text) => text.includes(stopped))).toEqual([]);
         expect(await runVedetteInProcess(cluster.dir, "start", stopped)).toMatchObject({ code: 0 });
@@ -122,7 +122,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus", "alertmanag
         const { nodes } = await cluster.observe();
         const replica = nodes.find(({ role }) => role === "replica")?.node ?? "";
         const { name } = cluster.topology;
-        await cluster.runtime.stopSupervisor(5_000);
+        await cluster.runtime.supervisor.stop(5_000);
         await cluster.kill(replica);
         await expectDelivery(hook, '"status":"firing"', "RedisReplicasMissing", name);
         await expectDelivery(

@@ -65,7 +65,7 @@ for (const server of CURRENT_SERVERS)
     async function restore(...args: string[]): Promise<void> {
       await runOnStore("restore", ...args, "--yes");
       await run(cluster, "restore", "--commit", "--yes");
-      await cluster.runtime.stopSupervisor(5_000);
+      await cluster.runtime.supervisor.stop(5_000);
       await cluster.waitForConvergence();
     }
 

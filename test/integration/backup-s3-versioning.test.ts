@@ -65,7 +65,7 @@ describe("backups in a bucket with versioning", EXTENDED, () => {
     await cluster.writeReplicated("key", "not restored");
     await run("restore", ...args, "--yes");
     await run("restore", "--commit", "--yes");
-    await cluster.runtime.stopSupervisor(5_000);
+    await cluster.runtime.supervisor.stop(5_000);
     return cluster.call(await cluster.getMaster(), "GET", "key");
   }
 

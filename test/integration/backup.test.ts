@@ -111,9 +111,9 @@ function readManifest(id: string): BackupManifest {
   return JSON.parse(readFileSync(join(dir, `${id}.json`), "utf8")) as BackupManifest;
 }
 
-/** Returns the cluster's context with some runtime members replaced. */
+/** Returns the cluster's context with some parts of the runtime replaced. */
 function withRuntime(changes: Partial<Runtime>): Context {
-  return { ...cluster.ctx, runtime: Object.assign(Object.create(cluster.runtime) as Runtime, changes) };
+  return { ...cluster.ctx, runtime: { ...cluster.runtime, ...changes } };
 }
 
 describe("creating a backup", () => {
@@ -403,11 +403,11 @@ describe("verification without a redis-server binary", () => {
         getAddress: ({ connectAddress }: Parameters<BinaryInvocation["getAddress"]>[0]) => connectAddress,
       };
     };
-    return withRuntime({ resolveBinary: findBinary });
+    return withRuntime({ binaries: { ...cluster.runtime.binaries, resolve: findBinary } });
   };
 
   it("falls back to redis-check-rdb and marks the backup as unverified", async () => {
-    const { path } = await cluster.runtime.resolveBinary("redis-check-rdb");
+    const { path } = await cluster.runtime.binaries.resolve("redis-check-rdb");
     expect((await takeBackup(withRdbChecker(path), neverAborted)).verified).toBeNull();
   });
 
@@ -417,8 +417,9 @@ describe("verification without a redis-server binary", () => {
       problems: [expect.stringContaining("false: exit code 1")],
     });
     const ctxWithoutBinaries = withRuntime({
-      resolveBinary: async () => {
-        throw new VedetteError("locating the binary: not found");
+      binaries: {
+        ...cluster.runtime.binaries,
+        resolve: () => Promise.reject(new VedetteError("locating the binary: not found")),
       },
     });
     expect((await takeBackup(ctxWithoutBinaries, neverAborted)).verified).toBeNull();

@@ -131,7 +131,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy") || !hasCelery())(
 
     it("continues processing tasks after the master is killed with SIGKILL", async () => {
       const oldMaster = await cluster.getMaster();
-      await cluster.runtime.injectFault(oldMaster, "kill");
+      await cluster.runtime.control.injectFault(oldMaster, "kill");
       await cluster.waitForNewMaster(oldMaster);
       masterChanges++;
       await expectAllToProgress();

@@ -83,7 +83,7 @@ describe("the client examples in docs/clients.md", () => {
     await cluster.waitFor("a replica can be promoted", ({ nodes }) =>
       nodes.some(({ state, link }) => state === "up" && link === "up"),
     );
-    await cluster.runtime.injectFault(oldMaster, fault);
+    await cluster.runtime.control.injectFault(oldMaster, fault);
     await cluster.waitForNewMaster(oldMaster);
   };
 

@@ -90,7 +90,7 @@ describe("when another directory's cluster runs at the same addresses", () => {
 
   it("clean deletes only this directory's state and leaves the other cluster running", async () => {
     const otherCluster = LiveCluster.open(otherDir);
-    await otherCluster.runtime.bindStateDir(); // simulate an earlier `up` and `pause` while the running cluster was down
+    await otherCluster.runtime.stateDir.bind(); // simulate an earlier `up` and `pause` while the running cluster was down
     await otherCluster.runtime.store.write(FAILOVER_PAUSE_RECORD, {
       id: "p",
       by: "ann",
@@ -112,8 +112,8 @@ it("treats a copied directory as a separate cluster, which can start on its own 
   const copy = `${cluster.dir}-copy`;
   try {
     await cluster.writeReplicated("kept", "1");
-    const processes = await cluster.runtime.inspect();
-    const supervisor = await cluster.runtime.getSupervisorStatus();
+    const processes = await cluster.runtime.nodes.inspect();
+    const supervisor = await cluster.runtime.supervisor.getStatus();
     cpSync(cluster.dir, copy, { recursive: true });
     for (const args of [["up"], ["down"], ["flush-all", "--yes"], ["stop", "redis-master", "--yes"]]) {
       const refused = await runVedetteInProcess(copy, ...args);
@@ -129,8 +129,8 @@ it("treats a copied directory as a separate cluster, which can start on its own 
     const copiedCluster = LiveCluster.open(copy);
     expect(await copiedCluster.call(await copiedCluster.getMaster(), "GET", "kept")).toBe("1");
     expect((await runVedetteInProcess(copy, "clean", "--yes")).code).toBe(0);
-    expect(await cluster.runtime.inspect()).toEqual(processes);
-    expect(await cluster.runtime.getSupervisorStatus()).toEqual(supervisor);
+    expect(await cluster.runtime.nodes.inspect()).toEqual(processes);
+    expect(await cluster.runtime.supervisor.getStatus()).toEqual(supervisor);
     expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("1");
   } finally {
     await cluster.destroy();

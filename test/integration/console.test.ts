@@ -14,6 +14,7 @@ import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
 import { itExtended } from "../support/extended-tests.ts";
+import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
 
 // These tests read pages without a login. secured-cluster.test.ts and test/attack/ cover the console with authentication.
 const getCluster = useSharedCluster(async () =>
@@ -25,7 +26,8 @@ const getCluster = useSharedCluster(async () =>
 const POLL_OPTIONS = { timeoutMs: 20_000, intervalMs: 50 };
 
 const inspectConsole = async () =>
-  (await getCluster().runtime.auxServices.inspect()).find(({ node }) => node === CONSOLE_ID) ?? null;
+  (await inspectAuxServices(getCluster().runtime.auxServices)).find(({ node }) => node === CONSOLE_ID) ??
+  null;
 const getConsoleUrl = () => `http://127.0.0.1:${getCluster().topology.console?.port}`;
 const fetchStatusCode = async (path: string) => (await fetch(`${getConsoleUrl()}${path}`)).status;
 
@@ -57,7 +59,7 @@ it("runs with the cluster, streams a failover, and serves health checks as HTTP 
 
   const received = subscribe("/live/all", "/api/events");
   expect(await pollUntil(async () => received.text.includes("Writes OK"), POLL_OPTIONS)).toBe(true);
-  await getCluster().runtime.injectFault(oldMaster, "kill");
+  await getCluster().runtime.control.injectFault(oldMaster, "kill");
   const newMaster = (await getCluster().waitForNewMaster(oldMaster)).master?.node ?? "";
   const hasReportedFailover = async () =>
     received.text.includes(`master ${newMaster} since`) && received.text.includes('"event":"+switch-master"');
@@ -75,9 +77,9 @@ it("reports an unresponsive master immediately, and a write outage if it stays u
   const [master, received] = [await getCluster().getMaster(), subscribe("/live/all")];
   const waitForText = (text: string) => pollUntil(async () => received.text.includes(text), POLL_OPTIONS);
   expect(await waitForText("Writes OK")).toBe(true);
-  await getCluster().runtime.injectFault(master, "hang");
+  await getCluster().runtime.control.injectFault(master, "hang");
   const reportedOutage = await waitForText("NO WRITES");
-  await getCluster().runtime.injectFault(master, "continue");
+  await getCluster().runtime.control.injectFault(master, "continue");
   await received.end();
   expect(reportedOutage).toBe(true);
   expect(received.text.split("NO WRITES")[0]).toMatch(
@@ -222,7 +224,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
       await page.goto(getConsoleUrl());
       await waitForHeading("Writes OK");
       await expectAccessible(page);
-      await getCluster().runtime.injectFault(oldMaster, "kill");
+      await getCluster().runtime.control.injectFault(oldMaster, "kill");
       await waitForHeading(/NO WRITES for \d+s/i);
       const before = writer.acknowledged.length;
       await waitForHeading(/NO WRITES for (?:[2-9]|\d\d)s/i);
@@ -256,7 +258,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
             ) === up,
         );
       const listPids = async () =>
-        (await getCluster().runtime.inspect()).map(({ node, pid }) => `${node} ${pid}`);
+        (await getCluster().runtime.nodes.inspect()).map(({ node, pid }) => `${node} ${pid}`);
       const replica = (await getCluster().observe()).nodes.find(({ role }) => role === "replica")?.node ?? "";
 
       await submitJob("Back up", "before the change");

@@ -37,22 +37,22 @@ afterAll(() => cluster.destroy());
 describe("vedette doctor on a healthy cluster", () => {
   it("reports only advice, and restarts a dead supervisor with --fix", async () => {
     await DoctorHarness.create(cluster);
-    await cluster.runtime.killSupervisor();
+    await cluster.runtime.supervisor.kill();
     expect((await runVedetteInProcess(cluster.dir, "doctor")).code).toBe(1);
     const unconfirmed = await runVedetteInProcess(cluster.dir, "doctor", "--fix");
     expect(unconfirmed.err).toContain("start the supervisor");
     expect(unconfirmed.code, "the fix was not confirmed").toBe(2);
-    expect((await cluster.runtime.getSupervisorStatus()).running).toBe(false);
+    expect((await cluster.runtime.supervisor.getStatus()).running).toBe(false);
     const fixed = runVedetteSync(cluster.dir, "doctor", "--fix", "--yes", "--json");
     expect(fixed.code).toBe(0);
     expect(JSON.parse(fixed.out)).toMatchObject({
       healthy: true,
       fixed: ["start the supervisor"],
     });
-    expect((await cluster.runtime.getSupervisorStatus()).running).toBe(true);
+    expect((await cluster.runtime.supervisor.getStatus()).running).toBe(true);
     // Stop the supervisor, so that it does not repair the faults that the following tests expect `doctor` to
     // report.
-    await cluster.runtime.stopSupervisor(10_000);
+    await cluster.runtime.supervisor.stop(10_000);
     harness = await DoctorHarness.create(cluster, ["SUPERVISOR_DOWN"]);
   });
 

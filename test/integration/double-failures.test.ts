@@ -25,11 +25,11 @@ async function killMasterAndSuccessor(): Promise<NodeId> {
     if (event.channel === "+failover-state-reconf-slaves") resolveLeader(sentinel);
   });
   try {
-    await cluster().runtime.injectFault(oldMaster, "kill");
+    await cluster().runtime.control.injectFault(oldMaster, "kill");
     const reply = await cluster().call(await leader, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", topology.name);
     const port = Array.isArray(reply) ? String(reply[1]) : "";
     const successor = topology.redis.nodes.find((node) => String(node.port) === port)?.id ?? "";
-    await cluster().runtime.injectFault(successor, "kill");
+    await cluster().runtime.control.injectFault(successor, "kill");
     return successor;
   } finally {
     stop();
@@ -57,7 +57,7 @@ it("restarts a replica under its current master after the Sentinels have lost th
   const { ctx, topology } = cluster();
   // Let the supervisor request the failover. If the test also requested one, there would be two.
   const oldMaster = await cluster().getMaster();
-  await cluster().runtime.injectFault(oldMaster, "kill");
+  await cluster().runtime.control.injectFault(oldMaster, "kill");
   await cluster().waitForNewMaster(oldMaster);
   const { master, nodes } = await cluster().waitForConvergence();
   const replica = nodes.find(({ role }) => role === "replica")?.node ?? "";

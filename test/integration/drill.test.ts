@@ -142,7 +142,7 @@ describe("drill cleanup and preconditions", () => {
     const [replica = ""] = cluster.listDataNodeIds().filter((node) => node !== master);
     await cluster.call(replica, "CONFIG", "SET", "replica-priority", "0");
     try {
-      const pids = JSON.stringify((await cluster.runtime.inspect()).map((each) => each.pid));
+      const pids = JSON.stringify((await cluster.runtime.nodes.inspect()).map((each) => each.pid));
       await expect(
         runDrill(
           cluster.ctx,
@@ -151,7 +151,7 @@ describe("drill cleanup and preconditions", () => {
           neverAborted,
         ),
       ).rejects.toThrow(new RegExp(`nothing was changed\n.*${replica} is not eligible for promotion`));
-      expect(JSON.stringify((await cluster.runtime.inspect()).map((each) => each.pid))).toBe(pids);
+      expect(JSON.stringify((await cluster.runtime.nodes.inspect()).map((each) => each.pid))).toBe(pids);
     } finally {
       await cluster.call(replica, "CONFIG", "SET", "replica-priority", "100");
     }

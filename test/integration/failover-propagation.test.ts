@@ -28,7 +28,7 @@ async function hangMaster(): Promise<ReceivedSentinelEvent[]> {
   const events: ReceivedSentinelEvent[] = [];
   const stop = await watchSentinels(cluster.ctx, (event) => events.push(event));
   try {
-    await cluster.runtime.injectFault(oldMaster, "hang");
+    await cluster.runtime.control.injectFault(oldMaster, "hang");
     await cluster.waitFor(
       "all Sentinels agree and all replicas are connected",
       (snapshot) => {
@@ -43,7 +43,7 @@ async function hangMaster(): Promise<ReceivedSentinelEvent[]> {
       25_000,
     );
   } finally {
-    await cluster.runtime.injectFault(oldMaster, "continue");
+    await cluster.runtime.control.injectFault(oldMaster, "continue");
     stop();
   }
   await cluster.waitFor("the old master replicates from the new master", (snapshot) =>
@@ -85,7 +85,8 @@ describe("automatic Sentinel failover", () => {
 
     // All three Sentinels restart without subscribers, so the supervisor must subscribe again.
     const oldRunIds = (await cluster.observe()).sentinels.map((sentinel) => sentinel.runId);
-    for (const sentinel of cluster.listSentinelIds()) await cluster.runtime.injectFault(sentinel, "kill");
+    for (const sentinel of cluster.listSentinelIds())
+      await cluster.runtime.control.injectFault(sentinel, "kill");
     await cluster.waitFor("the Sentinels are back", ({ sentinels }) =>
       sentinels.every((sentinel) => sentinel.up && !oldRunIds.includes(sentinel.runId)),
     );

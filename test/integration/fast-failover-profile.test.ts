@@ -59,8 +59,9 @@ describe("the fast failover profile", () => {
 
   itExtended("is restored by the supervisor after a Sentinel restart or a manual change", async () => {
     cluster = await LiveCluster.createAndStart(FAST_PROFILE_CONFIG, { supervisor: true });
-    const { pid } = (await cluster.runtime.inspect()).find(({ node }) => node === "redis-sentinel-1") ?? {};
-    await cluster.runtime.injectFault("redis-sentinel-1", "kill");
+    const { pid } =
+      (await cluster.runtime.nodes.inspect()).find(({ node }) => node === "redis-sentinel-1") ?? {};
+    await cluster.runtime.control.injectFault("redis-sentinel-1", "kill");
     const waitForFastTiming = (sentinel: number) =>
       cluster.waitFor("the Sentinel has the fast timing again", ({ sentinels }) => {
         const status = sentinels[sentinel];

@@ -48,7 +48,7 @@ describe("fast failover when the master exits", () => {
     await writer.waitForWrite();
     const prober = new WriteProber(cluster).start();
     const startedAt = performance.now();
-    await cluster.runtime.injectFault(master, "kill");
+    await cluster.runtime.control.injectFault(master, "kill");
     const moved = await cluster.waitForNewMaster(master);
     expect(performance.now() - startedAt).toBeLessThan(cluster.topology.sentinel.downAfterMs);
     await writer.waitForWrite();
@@ -77,7 +77,7 @@ describe("fast failover when the master exits", () => {
     onTestFinished(async () => void (await renameInfoCommand("INFO")));
     await callSentinel("RESET", cluster.topology.name);
     const startedAt = performance.now();
-    await cluster.runtime.injectFault(master, "kill");
+    await cluster.runtime.control.injectFault(master, "kill");
     await cluster.waitForNewMaster(master);
     expect(performance.now() - startedAt, cluster.collectLogs()).toBeLessThan(
       cluster.topology.sentinel.downAfterMs,
@@ -90,7 +90,7 @@ describe("fast failover when the master exits", () => {
     const plans = new Map(
       await Promise.all(cluster.listDataNodeIds().map(async (node) => [node, await propose(node)] as const)),
     );
-    await cluster.runtime.injectFault(master, "kill");
+    await cluster.runtime.control.injectFault(master, "kill");
     const node = (await cluster.waitForNewMaster(master)).master?.node ?? "";
     const { plan, question } = plans.get(node)!;
     expect(question).toBeNull();
@@ -101,14 +101,15 @@ describe("fast failover when the master exits", () => {
   });
 
   it("is equally fast with a supervisor that has just started", async () => {
-    await cluster.runtime.stopSupervisor(10_000);
+    await cluster.runtime.supervisor.stop(10_000);
     const master = await cluster.getMaster();
     rmSync(cluster.runtime.paths.positions);
     await cluster.up({ supervisor: true });
-    const isWatchingMaster = async () => (await cluster.runtime.readRecords()).positions?.master === master;
+    const isWatchingMaster = async () =>
+      (await cluster.runtime.nodeRecords.read()).positions?.master === master;
     expect(await pollUntil(isWatchingMaster, { timeoutMs: 20_000 })).toBe(true);
     const startedAt = performance.now();
-    await cluster.runtime.injectFault(master, "kill");
+    await cluster.runtime.control.injectFault(master, "kill");
     await cluster.waitForNewMaster(master);
     expect(performance.now() - startedAt).toBeLessThan(cluster.topology.sentinel.downAfterMs);
   });
@@ -127,10 +128,10 @@ describe("fast failover on a dedicated cluster", () => {
     const writer = new TrackingWriter(cluster).start();
     await writer.waitForWrite();
     const prober = new WriteProber(cluster).start();
-    await cluster.runtime.injectFault("redis-master", "kill");
+    await cluster.runtime.control.injectFault("redis-master", "kill");
     const secondMaster = (await cluster.waitForNewMaster("redis-master")).master?.node ?? "";
     const startedAt = performance.now();
-    await cluster.runtime.injectFault(secondMaster, "kill");
+    await cluster.runtime.control.injectFault(secondMaster, "kill");
     await cluster.waitForNewMaster(secondMaster);
     expect(performance.now() - startedAt, cluster.collectLogs()).toBeLessThan(
       cluster.topology.sentinel.downAfterMs,
@@ -168,7 +169,7 @@ describe("fast failover on a dedicated cluster", () => {
     await cluster.waitFor("the remaining replica has the last write", (snapshot) =>
       snapshot.nodes.some(({ node, offset: reached }) => node === best && (reached ?? 0) >= offset),
     );
-    await cluster.runtime.injectFault("redis-master", "kill");
+    await cluster.runtime.control.injectFault("redis-master", "kill");
     const moved = await cluster.waitForNewMaster("redis-master");
     expect(moved.master?.node).toBe(best);
     expect(await cluster.call(best, "GET", "last")).toBe("word");
@@ -180,7 +181,7 @@ describe("fast failover on a dedicated cluster", () => {
       supervisor: true,
     });
     const startedAt = performance.now();
-    await cluster.runtime.injectFault("redis-master", "kill");
+    await cluster.runtime.control.injectFault("redis-master", "kill");
     await cluster.waitForNewMaster("redis-master");
     expect(performance.now() - startedAt).toBeGreaterThan(1_000);
     await cluster.waitForConvergence();
@@ -191,7 +192,7 @@ describe("fast failover on a dedicated cluster", () => {
       supervisor: true,
     });
     const startedAt = performance.now();
-    await cluster.runtime.injectFault("redis-master", "kill");
+    await cluster.runtime.control.injectFault("redis-master", "kill");
     await cluster.waitForNewMaster("redis-master");
     expect(performance.now() - startedAt).toBeLessThan(cluster.topology.sentinel.downAfterMs);
     await cluster.waitForConvergence();
@@ -205,10 +206,10 @@ describe("fast failover when the master hangs", () => {
   it("waits for Sentinel's down-after, because the process has not exited", async () => {
     cluster = await LiveCluster.createAndStart(SHORT_DOWN_AFTER_YAML, { supervisor: true });
     const startedAt = performance.now();
-    await cluster.runtime.injectFault("redis-master", "hang");
+    await cluster.runtime.control.injectFault("redis-master", "hang");
     await cluster.waitForNewMaster("redis-master");
     expect(performance.now() - startedAt).toBeGreaterThan(1_000);
-    await cluster.runtime.injectFault("redis-master", "continue");
+    await cluster.runtime.control.injectFault("redis-master", "continue");
     await cluster.waitForConvergence();
   });
 });

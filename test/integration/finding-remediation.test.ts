@@ -86,11 +86,11 @@ async function modifyAofFile(
 ): Promise<void> {
   const node = requireNode(cluster.topology, id);
   if (node.kind !== "redis") throw new Error(`${id} is not a data node`);
-  await cluster.runtime.stopSupervisor(10_000);
-  await cluster.runtime.stop(id, "graceful", 10_000);
+  await cluster.runtime.supervisor.stop(10_000);
+  await cluster.runtime.control.stop(id, "graceful", 10_000);
   const dir = join(node.dataDir, "appendonlydir");
   change(join(dir, readdirSync(dir).find((name) => name.endsWith(kind)) ?? ""));
-  await cluster.runtime.startSupervisor();
+  await cluster.runtime.supervisor.start();
 }
 
 const corruptIncrementalAof = (cluster: LiveCluster, id: string) =>
@@ -117,7 +117,7 @@ async function suspendRequiredReplica(cluster: LiveCluster): Promise<void> {
     "min-replicas-max-lag",
     "2",
   );
-  await cluster.runtime.injectFault("redis-slave-1", "hang");
+  await cluster.runtime.control.injectFault("redis-slave-1", "hang");
 }
 
 describe("recommended actions of findings", () => {
@@ -126,16 +126,24 @@ describe("recommended actions of findings", () => {
   beforeEach(async () => {
     cluster = shared();
     await cluster.waitForConvergence();
-    await cluster.runtime.stopSupervisor(10_000); // the supervisor would repair most faults before the test sees them
+    await cluster.runtime.supervisor.stop(10_000); // the supervisor would repair most faults before the test sees them
   });
 
   it.each<[code: FindingCode, node: string | null, harm: (cluster: LiveCluster) => Promise<unknown>]>([
     ["SUPERVISOR_DOWN", null, async () => {}],
     ["ALL_DOWN", null, (target) => target.killAll()],
     ["NO_QUORUM", null, (target) => target.kill("redis-sentinel-1", "redis-sentinel-2")],
-    ["SENTINEL_DOWN", "redis-sentinel-3", (target) => target.runtime.injectFault("redis-sentinel-3", "hang")],
+    [
+      "SENTINEL_DOWN",
+      "redis-sentinel-3",
+      (target) => target.runtime.control.injectFault("redis-sentinel-3", "hang"),
+    ],
     ["NODE_DOWN", "redis-slave-1", (target) => target.kill("redis-slave-1")],
-    ["NODE_UNREACHABLE", "redis-slave-1", (target) => target.runtime.injectFault("redis-slave-1", "hang")],
+    [
+      "NODE_UNREACHABLE",
+      "redis-slave-1",
+      (target) => target.runtime.control.injectFault("redis-slave-1", "hang"),
+    ],
     ["TOO_FEW_REPLICAS", "redis-master", suspendRequiredReplica],
     ["NODE_CRASH_LOOP", "redis-slave-1", (target) => corruptIncrementalAof(target, "redis-slave-1")],
     [
@@ -170,7 +178,7 @@ describe("recommended actions of findings", () => {
     await injectFault(cluster);
     await runRecommendedAction(cluster, await waitForFinding(cluster, code, node));
     await expectResolved(cluster, code); // resolved by the action alone, without the Sentinels or the supervisor
-    await cluster.runtime.startSupervisor();
+    await cluster.runtime.supervisor.start();
     await expectResolved(cluster);
   });
 
@@ -208,7 +216,7 @@ describe("recommended actions of findings", () => {
     const file = join(cluster.topology.stateDir, "redis/redis-slave-1/redis.conf");
     await cluster.kill("redis-slave-1");
     appendFileSync(file, "maxmemory lots\n");
-    await cluster.runtime.startSupervisor();
+    await cluster.runtime.supervisor.start();
     const finding = await waitForFinding(cluster, "NODE_CRASH_LOOP", "redis-slave-1");
     expect(finding.message).toContain("'maxmemory lots': argument must be a memory value");
     expect(finding.action).toContain(file);

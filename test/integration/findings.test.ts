@@ -10,6 +10,7 @@ import { reserveTestPorts, LiveCluster, NO_AUTH_YAML } from "../support/live-clu
 import { StandaloneServer } from "../support/standalone-server.ts";
 import { DoctorHarness } from "../support/doctor-harness.ts";
 import { shouldSkipForMissingBinary } from "../support/monitored-cluster.ts";
+import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
 
 // Covers the findings that the remediation and `doctor` tests do not. Each test injects a fault, expects the
 // matching finding, and verifies that the recommended action resolves it.
@@ -157,10 +158,10 @@ describe("Sentinel findings", () => {
 
   it("reports SENTINEL_TILT after a Sentinel was suspended", async () => {
     const id = "redis-sentinel-3";
-    await cluster.runtime.injectFault(id, "hang");
+    await cluster.runtime.control.injectFault(id, "hang");
     await harness.waitForOnlyFinding(`SENTINEL_DOWN ${id}`);
     await systemClock.sleep(2_100); // allow-sleep: TILT requires a 2 s clock jump
-    await cluster.runtime.injectFault(id, "continue");
+    await cluster.runtime.control.injectFault(id, "continue");
     expect((await harness.waitForOnlyFinding(`SENTINEL_TILT ${id}`)).action).toContain(
       "vedette status --watch",
     );
@@ -250,7 +251,7 @@ ${NO_AUTH_YAML}`,
     afterAll(() => small?.destroy());
 
     const inspectAuxService = async (id: string) =>
-      (await small.runtime.auxServices.inspect()).find(({ node }) => node === id);
+      (await inspectAuxServices(small.runtime.auxServices)).find(({ node }) => node === id);
     const startSmallCluster = async () => {
       const { code, err } = await runVedetteInProcess(small.dir, "up", "--no-supervisor");
       expect(code, err).toBe(0);
@@ -282,7 +283,7 @@ ${NO_AUTH_YAML}`,
     it("reports AUX_SERVICE_PORT_CONFLICT for a port in use, and AUX_SERVICE_MISSING and PROXY_MISSING for missing binaries", async () => {
       const [exporter, proxy] = ["redis-exporter-master", "redis-proxy"];
       const { url = "" } = (await inspectAuxService(exporter)) ?? {};
-      for (const id of [exporter, proxy]) await small.runtime.stop(id, "kill", 5_000);
+      for (const id of [exporter, proxy]) await small.runtime.control.stop(id, "kill", 5_000);
       const foreignListener = await occupyPort(Number(new URL(url).port));
       const blocked = await smallHarness.waitForFinding(`AUX_SERVICE_PORT_CONFLICT ${exporter}`);
       expect(blocked.action).toContain("monitoring.exporters.port");

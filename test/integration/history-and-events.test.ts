@@ -29,7 +29,7 @@ function readFailovers(): ReconstructedFailover[] {
 async function killMaster(shouldRestart: boolean): Promise<{ from: string; to: string; at: number }> {
   const from = await cluster.getMaster();
   const at = Date.now();
-  await cluster.runtime.injectFault(from, "kill");
+  await cluster.runtime.control.injectFault(from, "kill");
   const moved = await cluster.waitFor(
     "a failover",
     (snapshot) => snapshot.master !== null && snapshot.master.node !== from,
@@ -63,9 +63,12 @@ describe("vedette history", () => {
 
     await cluster.up({ supervisor: true });
     await cluster.waitForConvergence();
-    await pollUntil(async () => (await cluster.runtime.readRecords()).positions?.master === unsupervised.to, {
-      timeoutMs: 10_000,
-    });
+    await pollUntil(
+      async () => (await cluster.runtime.nodeRecords.read()).positions?.master === unsupervised.to,
+      {
+        timeoutMs: 10_000,
+      },
+    );
     const supervised = await killMaster(false);
     const [, second, ...more] = readFailovers();
     expect(more).toEqual([]);

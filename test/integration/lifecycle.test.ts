@@ -45,7 +45,7 @@ let cluster: LiveCluster;
 afterEach(() => cluster.destroy());
 
 async function listRunningNodes(): Promise<string[]> {
-  return (await cluster.runtime.inspect()).filter((each) => each.pid !== null).map((each) => each.node);
+  return (await cluster.runtime.nodes.inspect()).filter((each) => each.pid !== null).map((each) => each.node);
 }
 
 function editConfig(change: (text: string) => string): void {
@@ -85,14 +85,16 @@ describe("vedette up and vedette down", () => {
       quorum: { ok: true, reachable: 3 },
     });
     await waitForHealthSuccess(cluster.dir);
-    const before = await cluster.runtime.inspect();
+    const before = await cluster.runtime.nodes.inspect();
     const again = runVedetteSync(cluster.dir, "up");
     expect(again.code, again.err).toBe(0);
-    expect((await cluster.runtime.inspect()).map((each) => each.pid)).toEqual(before.map((each) => each.pid));
+    expect((await cluster.runtime.nodes.inspect()).map((each) => each.pid)).toEqual(
+      before.map((each) => each.pid),
+    );
     const down = runVedetteSync(cluster.dir, "down");
     expect(down.code, down.err).toBe(0);
     expect(await listRunningNodes()).toEqual([]);
-    expect((await cluster.runtime.getSupervisorStatus()).running).toBe(false);
+    expect((await cluster.runtime.supervisor.getStatus()).running).toBe(false);
     expect(runVedetteSync(cluster.dir, "down").code).toBe(0);
     expect(runVedetteSync(cluster.dir, "health").code).toBe(1);
   });
@@ -137,7 +139,7 @@ describe("vedette up and vedette down", () => {
 
   it("completes a restart after its output is closed and the terminal hangs up", async () => {
     cluster = await LiveCluster.createAndStart(MINIMAL_CLUSTER);
-    const before = (await cluster.runtime.inspect()).map(({ pid }) => pid);
+    const before = (await cluster.runtime.nodes.inspect()).map(({ pid }) => pid);
     const restart = spawnVedette(cluster.dir, "restart", "--all-at-once", "--yes");
     const exited = once(restart, "exit");
     await once(restart.stderr as Readable, "data"); // the first node has stopped
@@ -145,14 +147,14 @@ describe("vedette up and vedette down", () => {
     restart.stderr?.destroy();
     restart.kill("SIGHUP");
     expect(await exited).toEqual([0, null]);
-    const after = (await cluster.runtime.inspect()).map(({ pid }) => pid);
+    const after = (await cluster.runtime.nodes.inspect()).map(({ pid }) => pid);
     expect(after).toHaveLength(before.length);
     for (const pid of after) expect([null, ...before]).not.toContain(pid);
   });
 
   it("refuses a second operation and names the lease holder", async () => {
     cluster = await LiveCluster.create();
-    const lease = await cluster.runtime.acquireLease("a long operation", "change");
+    const lease = await cluster.runtime.stateDir.acquireLease("a long operation", "change");
     const refused = await runVedetteInProcess(cluster.dir, "up");
     expect(refused.code).toBe(1);
     expect(refused.err).toContain("`a long operation`");
@@ -169,8 +171,8 @@ describe("vedette up and vedette down", () => {
     const up = runVedetteWithOpenFd(lock, cluster.dir, "up");
     closeSync(lock);
     expect(up.code, up.err).toBe(0);
-    const { pid } = await cluster.runtime.getSupervisorStatus();
-    for (const processId of [pid, ...(await cluster.runtime.inspect()).map((node) => node.pid)])
+    const { pid } = await cluster.runtime.supervisor.getStatus();
+    for (const processId of [pid, ...(await cluster.runtime.nodes.inspect()).map((node) => node.pid)])
       expect(listOpenFiles(processId)).not.toContain(join(cluster.dir, "lock"));
     expect(await cluster.call("redis-master", "SET", "a", "b")).toBe("OK");
     await runVedetteInProcess(cluster.dir, "down");
@@ -253,7 +255,9 @@ it("retries the shutdown of a replica that is writing its AOF after a full resyn
       String(await cluster.call(replica, "INFO", "persistence")),
     );
   expect(await pollUntil(isRewritingAof, { timeoutMs: 20_000, intervalMs: 5 })).toBe(true);
-  expect(await cluster.runtime.stop(replica, "graceful", 20_000)).toMatchObject({ outcome: "graceful" });
+  expect(await cluster.runtime.control.stop(replica, "graceful", 20_000)).toMatchObject({
+    outcome: "graceful",
+  });
 });
 
 describe("configuration changes", () => {
@@ -329,7 +333,9 @@ describe("configuration changes", () => {
 
   it("stops a removed node, keeps its data, and removes it from the Sentinels", async () => {
     cluster = await LiveCluster.createAndStart("redis: { port: BASE, replicas: 2 }\n");
-    const removedPid = (await cluster.runtime.inspect()).find((each) => each.node === "redis-slave-2")?.pid;
+    const removedPid = (await cluster.runtime.nodes.inspect()).find(
+      (each) => each.node === "redis-slave-2",
+    )?.pid;
     editConfig((text) => text.replace("replicas: 2", "replicas: 1"));
     const up = await runVedetteInProcess(cluster.dir, "up", "--no-supervisor");
     expect(up.code, up.err).toBe(0);

@@ -41,10 +41,10 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
     const isFlushed = async () =>
       /^aof_buffer_length:0/m.test(String(await cluster.call(oldMaster, "INFO", "persistence")));
     expect(await pollUntil(isFlushed, { timeoutMs: 10_000 })).toBe(true);
-    await cluster.runtime.injectFault(oldMaster, "hang");
+    await cluster.runtime.control.injectFault(oldMaster, "hang");
     await cluster.waitForNewMaster(oldMaster);
     if (beforeCollection !== undefined) await withMaster(beforeCollection);
-    await cluster.runtime.injectFault(oldMaster, "continue");
+    await cluster.runtime.control.injectFault(oldMaster, "continue");
     const findEntry = async () => (await readLostWrites(cluster.runtime.store))[0];
     expect(await pollUntil(findEntry, { timeoutMs: 60_000 })).toMatchObject({ incompleteReason: null });
     await cluster.waitForConvergence();

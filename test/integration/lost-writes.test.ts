@@ -82,7 +82,7 @@ describe("lost writes with the AOF enabled", () => {
       ["INCR", "counter"],
       ["INCR", "counter"],
     );
-    await getCluster().runtime.injectFault(oldMaster, "kill");
+    await getCluster().runtime.control.injectFault(oldMaster, "kill");
     await getCluster().waitForNewMaster(oldMaster);
     const { id } = await waitForLostWrites(oldMaster);
     const status = JSON.parse((await run("status", "--json")).out);
@@ -161,9 +161,9 @@ describe("lost writes with the AOF enabled", () => {
     const master = await getCluster().getMaster();
     for (let i = 0; i < 50; i++) await getCluster().call(master, "INCR", "same");
     const oldMaster = await writeUnreplicated(...Array.from({ length: 7 }, () => ["INCR", "same"]));
-    await getCluster().runtime.injectFault(oldMaster, "hang");
+    await getCluster().runtime.control.injectFault(oldMaster, "hang");
     await getCluster().waitForNewMaster(oldMaster);
-    await getCluster().runtime.injectFault(oldMaster, "continue");
+    await getCluster().runtime.control.injectFault(oldMaster, "continue");
     expect(await waitForLostWrites(oldMaster)).toMatchObject({ commands: 7, incompleteReason: null });
     expect((await run("lost-writes", "--apply", "--yes")).code).toBe(0);
     expect(await readKey("same")).toBe("57");
@@ -173,7 +173,7 @@ describe("lost writes with the AOF enabled", () => {
     await getCluster().waitForConvergence();
     const master = await getCluster().getMaster();
     const { host, port } = requireNode(getCluster().topology, master);
-    const { pid } = await getCluster().runtime.getSupervisorStatus();
+    const { pid } = await getCluster().runtime.supervisor.getStatus();
     process.kill(pid ?? NaN, "SIGSTOP"); // keeps the supervisor from recording offsets
     try {
       await getCluster().call(master, "INCR", "copied");
@@ -192,7 +192,7 @@ describe("lost writes with the AOF enabled", () => {
         if (id !== master) await getCluster().call(id, "REPLICAOF", "127.0.0.1", "1");
       for (const key of ["last-1", "last-2"]) await getCluster().call(master, "SET", key, "1");
       await waitForAofFlush(master);
-      await getCluster().runtime.injectFault(master, "kill");
+      await getCluster().runtime.control.injectFault(master, "kill");
       await getCluster().waitForNewMaster(master);
     } finally {
       process.kill(pid ?? NaN, "SIGCONT");
@@ -328,9 +328,9 @@ describe("lost writes with the AOF disabled", () => {
       ]),
     );
     await writeUnreplicated(["SET", "alone", "a value"], ["INCR", "counter"]);
-    await getCluster().runtime.injectFault(oldMaster, "hang");
+    await getCluster().runtime.control.injectFault(oldMaster, "hang");
     const { master } = await getCluster().waitForNewMaster(oldMaster);
-    await getCluster().runtime.injectFault(oldMaster, "continue");
+    await getCluster().runtime.control.injectFault(oldMaster, "continue");
     expect(await waitForLostWrites(oldMaster)).toMatchObject({
       commands: 2,
       incompleteReason: null,
@@ -348,13 +348,13 @@ describe("lost writes with the AOF disabled", () => {
       ...ctx.access,
       timeoutMs: 60_000,
     });
-    await runtime.injectFault(oldMaster, "hang");
+    await runtime.control.injectFault(oldMaster, "hang");
     await getCluster().waitForNewMaster(oldMaster);
     let acceptedCount = 0;
     const writeLoop = (async () => {
       for (;;) acceptedCount = Number(await client.call("INCR", "awake"));
     })();
-    await runtime.injectFault(oldMaster, "continue");
+    await runtime.control.injectFault(oldMaster, "continue");
     await expect(writeLoop).rejects.toThrow();
     client.close();
     expect(await waitForLostWrites(oldMaster)).toMatchObject({
@@ -370,14 +370,14 @@ describe("lost writes with the AOF disabled", () => {
     const waitForOffsetRecorded = async () => {
       const { offset } = (await getCluster().observe()).nodes.find(({ node }) => node === oldMaster) ?? {};
       const isRecorded = async () =>
-        ((await getCluster().runtime.readRecords()).positions?.nodes[oldMaster]?.offset ?? 0) >=
+        ((await getCluster().runtime.nodeRecords.read()).positions?.nodes[oldMaster]?.offset ?? 0) >=
         (offset ?? Infinity);
       expect(await pollUntil(isRecorded, { timeoutMs: 10_000 })).toBe(true);
     };
     await waitForOffsetRecorded();
     await getCluster().call(oldMaster, "MSET", "alone", "2", "beside", "2");
     await waitForOffsetRecorded();
-    await getCluster().runtime.injectFault(oldMaster, "kill");
+    await getCluster().runtime.control.injectFault(oldMaster, "kill");
     expect(await waitForLostWrites(oldMaster)).toMatchObject({
       commands: null,
       unrecoverable: 2,

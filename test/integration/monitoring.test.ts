@@ -28,6 +28,7 @@ import {
   waitForAlertsToResolve,
   createMonitoredCluster,
 } from "../support/monitored-cluster.ts";
+import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
 
 describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitored cluster", () => {
   let cluster: LiveCluster;
@@ -61,7 +62,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     );
 
   it("runs all exporters and Prometheus, and scrapes every target", async () => {
-    const auxServices = await cluster.runtime.auxServices.inspect();
+    const auxServices = await inspectAuxServices(cluster.runtime.auxServices);
     expect(auxServices.map(({ kind, state }) => `${kind} ${state}`)).toEqual([
       ...Array.from({ length: 6 }, () => "exporter running"),
       "prometheus running",
@@ -283,7 +284,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     const api = await requirePrometheus(cluster.ctx);
     const findPrometheusPid = (all: readonly AuxServiceStatus[]) =>
       all.find(({ kind }) => kind === "prometheus")?.pid;
-    const pid = findPrometheusPid(await cluster.runtime.auxServices.inspect());
+    const pid = findPrometheusPid(await inspectAuxServices(cluster.runtime.auxServices));
     const earlier = Date.now() / 1000 - 2;
     const earlierSamples = await api.query("count(up)", earlier);
     expect(earlierSamples).toHaveLength(1);
@@ -294,7 +295,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
       text.replace("timeScale: 0.03 }", "timeScale: 0.03, alerts: { RedisEvicting: off } }"),
     );
     cluster = LiveCluster.open(cluster.dir);
-    expect(await cluster.runtime.auxServices.getPendingChanges()).toEqual([
+    expect(await cluster.runtime.auxServices!.getPendingChanges()).toEqual([
       { id: "redis-prometheus", action: "reload" },
     ]);
     await cluster.up({ supervisor: true });
@@ -305,15 +306,16 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     });
     expect(reloaded).toBe(true);
     expect(await fetchRules()).toContain('"RedisMemoryHigh"');
-    const after = await cluster.runtime.auxServices.inspect();
+    const after = await inspectAuxServices(cluster.runtime.auxServices);
     expect(findPrometheusPid(after)).toBe(pid);
     expect(await api.query("count(up)", earlier)).toEqual(earlierSamples);
-    expect(await cluster.runtime.auxServices.getPendingChanges()).toEqual([]);
+    expect(await cluster.runtime.auxServices!.getPendingChanges()).toEqual([]);
   });
 
   it("restarts Prometheus after it is killed", async () => {
     const getPrometheusPid = async () =>
-      (await cluster.runtime.auxServices.inspect()).find(({ kind }) => kind === "prometheus")?.pid ?? null;
+      (await inspectAuxServices(cluster.runtime.auxServices)).find(({ kind }) => kind === "prometheus")
+        ?.pid ?? null;
     const before = await getPrometheusPid();
     if (before === null) throw new Error("Prometheus is not running");
     execFileSync("kill", ["-9", String(before)]);
@@ -381,7 +383,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     };
     const pollOptions = { timeoutMs: 15_000, intervalMs: 100 };
     expect(await pollUntil(reportsCurrentMaster, pollOptions)).toBe(true);
-    await cluster.runtime.stopSupervisor(10_000);
+    await cluster.runtime.supervisor.stop(10_000);
     await cluster.kill("redis-prometheus");
     await switchover(cluster.ctx, { to: null, reason: "a test", by: "test" }, AbortSignal.timeout(30_000));
     await cluster.up({ supervisor: true });
@@ -398,12 +400,12 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
       version: 1,
       compaction: { level: 1, sources: [block] },
     };
-    await cluster.runtime.stopSupervisor(10_000);
+    await cluster.runtime.supervisor.stop(10_000);
     await cluster.kill("redis-prometheus");
     mkdirSync(join(dir, "data", block, "chunks"), { recursive: true });
     writeFileSync(join(dir, "data", block, "meta.json"), JSON.stringify(meta));
     writeFileSync(join(dir, "data", block, "index"), ""); // as left by a full disk or a power loss
-    await cluster.runtime.startSupervisor();
+    await cluster.runtime.supervisor.start();
     const isServing = async () => {
       const api = await requirePrometheus(cluster.ctx).catch(() => null);
       return api !== null && (await api.query("up").catch(() => [])).length > 0;
@@ -419,7 +421,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
   });
 
   it("alerts on a lost quorum, on nodes that are down and on a stopped supervisor", async () => {
-    await cluster.runtime.stopSupervisor(5_000);
+    await cluster.runtime.supervisor.stop(5_000);
     await cluster.kill("redis-sentinel-1", "redis-sentinel-2");
     await waitForAlertsToFire(cluster, [
       "RedisSentinelQuorumLost",

@@ -50,8 +50,8 @@ describe("master failure during a pause", () => {
     });
     await pauseFailover(cluster.ctx, createPauseRequest(HALF_HOUR_MS));
     expect(hasDownAfter(HALF_HOUR_MS)(await cluster.observe())).toBe(true);
-    await cluster.runtime.injectFault("redis-slave-3", "kill");
-    await cluster.runtime.injectFault("redis-master", "kill");
+    await cluster.runtime.control.injectFault("redis-slave-3", "kill");
+    await cluster.runtime.control.injectFault("redis-master", "kill");
     const later = await cluster.waitFor(
       "the master is down for three times down-after",
       isMasterDownFor(3 * cluster.topology.sentinel.downAfterMs),
@@ -81,7 +81,7 @@ describe("master failure during a pause", () => {
         `sentinel: { port: SENTINELS, downAfter: 600ms, failoverTimeout: 5s, ${periods} }\n`,
       );
       await pauseFailover(cluster.ctx, createPauseRequest(HALF_HOUR_MS));
-      await cluster.runtime.injectFault("redis-master", "kill");
+      await cluster.runtime.control.injectFault("redis-master", "kill");
       await cluster.waitFor(
         "the master is down for over 10 times down-after",
         isMasterDownFor(10 * cluster.topology.sentinel.downAfterMs + 2_000),
@@ -164,11 +164,11 @@ describe("pause without a supervisor", () => {
   });
 
   it("is refused without changes if a running Sentinel does not reply", async () => {
-    await cluster.runtime.injectFault("redis-sentinel-2", "hang");
+    await cluster.runtime.control.injectFault("redis-sentinel-2", "hang");
     await expect(pauseFailover(cluster.ctx, createPauseRequest(HALF_HOUR_MS))).rejects.toThrow(
       /cannot apply the pause to redis-sentinel-2:/,
     );
-    await cluster.runtime.injectFault("redis-sentinel-2", "continue");
+    await cluster.runtime.control.injectFault("redis-sentinel-2", "continue");
     await cluster.waitFor("nothing changed", isResumed);
   });
 

@@ -34,7 +34,7 @@ it("switches over before the master shuts down, without losing acknowledged writ
   const writer = new TrackingWriter(cluster).start();
   await writer.waitForWrite();
   await runPodScript(from, "switchover");
-  await cluster.runtime.stop(from, "graceful", 20_000); // as Kubernetes does after the preStop hook
+  await cluster.runtime.control.stop(from, "graceful", 20_000); // as Kubernetes does after the preStop hook
   await writer.waitForWrite();
   await writer.stop();
   expect(await cluster.getMaster()).not.toBe(from);
@@ -104,21 +104,21 @@ it("leaves propagation to the leader if an unmanaged replica is connected", asyn
 
 it("uses another Sentinel if the last one is unresponsive", async () => {
   const [from, last] = [await cluster.getMaster(), cluster.listSentinelIds().at(-1) ?? ""];
-  await cluster.runtime.injectFault(last, "hang");
+  await cluster.runtime.control.injectFault(last, "hang");
   await runPodScript(from, "switchover");
   expect(String(await cluster.call(from, "ROLE"))).toMatch(/^slave/);
-  await cluster.runtime.injectFault(last, "continue");
+  await cluster.runtime.control.injectFault(last, "continue");
 });
 
 it("waits for a lagging replica before it requests the failover", async () => {
   const from = await cluster.getMaster();
   const slow = cluster.listDataNodeIds().find((node) => node !== from) ?? "";
-  await cluster.runtime.injectFault(slow, "hang");
+  await cluster.runtime.control.injectFault(slow, "hang");
   await cluster.call(from, "SET", "last", "write");
   const switchover = runPodScript(from, "switchover");
   const isDemoted = async () => String(await cluster.call(from, "ROLE")).startsWith("slave");
   expect(await pollUntil(isDemoted, { timeoutMs: 1_500 })).toBeNull();
-  await cluster.runtime.injectFault(slow, "continue");
+  await cluster.runtime.control.injectFault(slow, "continue");
   await switchover;
   expect(await isDemoted()).toBe(true);
 });
@@ -131,7 +131,7 @@ it("waits for a running switchover, so that two failovers are never requested at
   const switchover = runPodScript(from, "switchover");
   const isDemoted = async () => String(await cluster.call(from, "ROLE")).startsWith("slave");
   expect(await pollUntil(isDemoted, { timeoutMs: 1_500 })).toBeNull();
-  await cluster.runtime.releaseHold(from);
+  await cluster.runtime.holds.release(from);
   await switchover;
   expect(await isDemoted()).toBe(true);
   await expect(runPodScript(from, "hold", hold)).rejects.toThrow("has already started its own switchover");
@@ -158,7 +158,7 @@ it("keeps running when the node is stopped intentionally, and exits when the nod
   const master = await cluster.getMaster();
   const node = cluster.listDataNodeIds().find((each) => each !== master) ?? "";
   const dir = cluster.runtime.paths.redis(node);
-  await cluster.runtime.stop(node, "graceful", 20_000);
+  await cluster.runtime.control.stop(node, "graceful", 20_000);
   writeFileSync(`${dir}/cut-off`, ""); // left over by a server that exited while isolated
   const log = openSync(`${dir}/pod.log`, "w");
   const pod = spawn("sh", ["assets/pod.sh", dir, "serve"], { stdio: ["ignore", log, log] });
@@ -175,7 +175,7 @@ it("keeps running when the node is stopped intentionally, and exits when the nod
   expect(pod.exitCode).toBeNull();
   await rm(`${dir}/stopped`);
   expect(await waitUntilReady()).toBe(true);
-  await cluster.runtime.injectFault(node, "kill");
+  await cluster.runtime.control.injectFault(node, "kill");
   expect(await exited).toEqual([137, null]);
 });
 
@@ -187,7 +187,7 @@ it.each(["vedette stop", "Kubernetes"])(
     const master = await cluster.getMaster();
     const node = cluster.listDataNodeIds().find((each) => each !== master) ?? "";
     const dir = cluster.runtime.paths.redis(node);
-    await cluster.runtime.stop(node, "graceful", 20_000);
+    await cluster.runtime.control.stop(node, "graceful", 20_000);
     await rm(`${dir}/stopped`, { force: true });
     const pod = spawn("sh", ["assets/pod.sh", dir, "serve"], { stdio: "ignore" });
     const exited = once(pod, "exit");
@@ -223,13 +223,13 @@ it("fences an isolated master, and lifts the fence if it is still the master aft
     (await cluster.call(master, "SET", "k", "v").catch(String)) === "OK" ? "taken" : "refused";
   await runPodScript(master, "ready");
   expect(await tryWrite()).toBe("taken");
-  await Promise.all(others.map((node) => cluster.runtime.injectFault(node, "hang")));
+  await Promise.all(others.map((node) => cluster.runtime.control.injectFault(node, "hang")));
   const isRefusingWrites = async () =>
     runPodScript(master, "ready").then(async () => (await tryWrite()) === "refused");
   expect(await pollUntil(isRefusingWrites, { timeoutMs: 30_000, intervalMs: 200 })).toBe(true);
   const heldAofDir = `${cluster.runtime.paths.redis(master)}/data/held/cut-off`;
   expect(existsSync(`${heldAofDir}/appendonly.aof.manifest`)).toBe(true); // kept in case it was failed over
-  await Promise.all(others.map((node) => cluster.runtime.injectFault(node, "continue")));
+  await Promise.all(others.map((node) => cluster.runtime.control.injectFault(node, "continue")));
   const isAcceptingWrites = async () =>
     runPodScript(master, "ready").then(async () => (await tryWrite()) === "taken");
   expect(await pollUntil(isAcceptingWrites, { timeoutMs: 30_000, intervalMs: 200 })).toBe(true);

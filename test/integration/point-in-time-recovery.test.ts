@@ -103,7 +103,7 @@ describe("archiving by the supervisor", () => {
   });
 
   it("reports ARCHIVE_BEHIND when the supervisor is stopped", async () => {
-    await cluster.runtime.stopSupervisor(5_000);
+    await cluster.runtime.supervisor.stop(5_000);
     const getFindingsAt = (time: number) =>
       cluster
         .observe()
@@ -313,12 +313,12 @@ describe("AOF archive", () => {
     const countFullResyncs = async () =>
       Number(/sync_full:(\d+)/.exec(String(await cluster.call(master, "INFO", "stats")))?.[1]);
     const before = await countFullResyncs();
-    await cluster.runtime.injectFault(node, "hang");
+    await cluster.runtime.control.injectFault(node, "hang");
     try {
       const script = "for i=1,200 do redis.call('SET','big',string.rep('x',100000)) end";
       await cluster.call(master, "EVAL", script, "0");
     } finally {
-      await cluster.runtime.injectFault(node, "continue");
+      await cluster.runtime.control.injectFault(node, "continue");
     }
     expect(await pollUntil(async () => (await countFullResyncs()) > before, { timeoutMs: 20_000 })).toBe(
       true,

@@ -181,7 +181,7 @@ it("enables and disables ACL and TLS online, and directs legacy clients to ports
   editConfigFile((text) => `${text}\nproxy: { writePort: ${proxy.port}, readPort: ${proxy.port + 1} }\n`);
   await runOk("up");
   const before = openCurrentCluster();
-  onTestFinished(async () => void (await before.runtime.stop(PROXY_ID, "kill", 10_000)));
+  onTestFinished(async () => void (await before.runtime.control.stop(PROXY_ID, "kill", 10_000)));
   await before.waitForConvergence();
   const [master] = before.topology.redis.nodes;
   const [sentinel] = before.topology.sentinel.nodes;
@@ -269,5 +269,5 @@ it("enables and disables ACL and TLS online, and directs legacy clients to ports
 it("does not start the cluster if down ran before the recovery process", async () => {
   await runOk("down");
   await runOk("up", "--recover");
-  expect((await openCurrentCluster().runtime.inspect()).filter(({ pid }) => pid !== null)).toEqual([]);
+  expect((await openCurrentCluster().runtime.nodes.inspect()).filter(({ pid }) => pid !== null)).toEqual([]);
 });

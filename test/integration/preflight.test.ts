@@ -259,7 +259,7 @@ it.skipIf(REDIS_8.isSkipped || VALKEY_9.isSkipped).each([
   const cluster = await startCluster(TWO_NODES + ONE_SENTINEL_YAML + NO_AUTH_YAML + from.yaml);
   const file = join(cluster.dir, "vedette.yaml");
   const original = readFileSync(file, "utf8");
-  const listPids = async () => (await cluster.runtime.inspect()).map(({ pid }) => pid);
+  const listPids = async () => (await cluster.runtime.nodes.inspect()).map(({ pid }) => pid);
   const pids = await listPids();
   const refused = await runVedetteInProcess(cluster.dir, "upgrade", "--to", to.binDir, "--yes");
   expect(refused).toMatchObject({ code: 1, err: expect.stringMatching(reason) });

@@ -18,6 +18,7 @@ import { LOW_MAXCLIENTS_YAML, reserveTestPorts, LiveCluster } from "../support/l
 import { listClusterSecrets } from "../support/access-probes.ts";
 import { IS_EXTENDED_RUN } from "../support/extended-tests.ts";
 import { shouldSkipForMissingBinary } from "../support/monitored-cluster.ts";
+import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
 
 const POLL_OPTIONS = { timeoutMs: 30_000, intervalMs: 50 };
 
@@ -87,7 +88,9 @@ async function waitForClose(redis: RedisConnection): Promise<boolean> {
 }
 
 async function getProxyPid(): Promise<number> {
-  const status = (await cluster.runtime.auxServices.inspect()).find(({ node }) => node === PROXY_ID);
+  const status = (await inspectAuxServices(cluster.runtime.auxServices)).find(
+    ({ node }) => node === PROXY_ID,
+  );
   return status?.pid ?? 0;
 }
 
@@ -208,7 +211,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users and T
 
   it("closes connections to a frozen master and routes to the new master", async () => {
     const [idle, reading] = [await connectTo(), await connectTo(port + 1)];
-    const pid = (await cluster.runtime.inspect()).find(({ node }) => node === masterId)?.pid ?? 0;
+    const pid = (await cluster.runtime.nodes.inspect()).find(({ node }) => node === masterId)?.pid ?? 0;
     process.kill(pid, "SIGSTOP");
     try {
       expect(await waitForClose(idle)).toBe(true);
@@ -250,7 +253,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () 
   });
 
   it("rejects only new connections at its file descriptor limit, and keeps running health checks", async () => {
-    const { pid: supervisorPid } = await cluster.runtime.getSupervisorStatus();
+    const { pid: supervisorPid } = await cluster.runtime.supervisor.getStatus();
     // The restarted proxy inherits the supervisor's resource limits.
     expect(spawnSync("prlimit", ["--pid", String(supervisorPid), "--nofile=256:256"]).status).toBe(0);
     const before = await getProxyPid();
@@ -279,8 +282,8 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () 
       ).toBeNull();
     } finally {
       for (const redis of connections) redis.close();
-      await cluster.runtime.killSupervisor();
-      await cluster.runtime.startSupervisor();
+      await cluster.runtime.supervisor.kill();
+      await cluster.runtime.supervisor.start();
       process.kill(await getProxyPid(), "SIGKILL");
     }
   });
@@ -441,7 +444,7 @@ it.skipIf(shouldSkipForMissingBinary("proxy"))(
     // Make the proxy's first health check find no replica, which can happen when both start at the same time.
     await cluster.kill("redis-slave-1");
     await cluster.kill(PROXY_ID);
-    await cluster.runtime.auxServices.start(PROXY_ID);
+    await cluster.runtime.auxServices!.start(PROXY_ID);
     expect(await pollUntil(() => isProxyRoutingToMaster(cluster.ctx), POLL_OPTIONS)).toBe(true);
     await cluster.start("redis-slave-1");
     await cluster.waitForConvergence();
@@ -462,7 +465,7 @@ it.skipIf(shouldSkipForMissingBinary("proxy"))(
     const cluster = await LiveCluster.create(
       `proxy: { writePort: ${await reserveTestPorts(1)}, readPort: off }\n`,
     );
-    const { auxServices } = cluster.runtime;
+    const auxServices = cluster.runtime.auxServices!;
     onTestFinished(() => cluster.destroy());
     await auxServices.prepare();
     const started = await Promise.all([auxServices.start(PROXY_ID), auxServices.start(PROXY_ID)]);

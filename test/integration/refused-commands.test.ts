@@ -14,7 +14,7 @@ beforeEach(() => {
 });
 
 async function listRunningNodes(): Promise<string[]> {
-  return (await cluster.runtime.inspect()).filter((each) => each.pid !== null).map((each) => each.node);
+  return (await cluster.runtime.nodes.inspect()).filter((each) => each.pid !== null).map((each) => each.node);
 }
 
 it("runs only Redis and Sentinel processes in a test cluster, to limit CPU load", () => {

@@ -3,10 +3,10 @@ import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { Diagnosis } from "../../src/features/diagnostics/doctor/diagnosis.ts";
-import type { Context } from "../../src/engine/context.ts";
 import { reinitReplica, reinitOperation } from "../../src/features/lifecycle/reinit.ts";
 import { runVedetteSync, runVedetteInProcess, spawnVedette } from "../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
+import { overrideRuntimePart } from "../support/fake-runtime.ts";
 
 let cluster: LiveCluster;
 afterEach(() => cluster.destroy());
@@ -16,7 +16,7 @@ const getDataDir = () => join(cluster.topology.stateDir, "redis", NODE, "data");
 const listSetAsideDirs = () => readdirSync(getDataDir()).filter((name) => name.startsWith("aside-"));
 
 async function getDataId() {
-  return (await cluster.runtime.readRecords()).redis.find((record) => record.node === NODE)?.dataId;
+  return (await cluster.runtime.nodeRecords.read()).redis.find((record) => record.node === NODE)?.dataId;
 }
 
 /**
@@ -83,9 +83,9 @@ describe("reinit", () => {
 
   it("keeps the old data and reports its path on failure, and deletes it after a successful retry", async () => {
     await startDivergedCluster();
-    const failingRuntime = Object.create(cluster.runtime, {
-      start: { value: () => Promise.reject(new Error("out of memory")) },
-    }) as Context["runtime"];
+    const failingRuntime = overrideRuntimePart(cluster.runtime, "control", {
+      start: () => Promise.reject(new Error("out of memory")),
+    });
     await expect(
       reinitReplica({ ...cluster.ctx, runtime: failingRuntime }, { node: NODE, keepOldData: true }),
     ).rejects.toThrow(/out of memory; the node's old data is kept in .*aside-\d+/);
@@ -100,9 +100,9 @@ describe("reinit", () => {
     await cluster.writeReplicated("a", "1");
     for (const { dataDir: dir } of cluster.topology.redis.nodes) rmSync(dir, { recursive: true });
     const refused = await runVedetteInProcess(cluster.dir, "restart", "--all-at-once", "--yes");
-    await cluster.runtime.injectFault(NODE, "hang"); // now only the master has the data available
+    await cluster.runtime.control.injectFault(NODE, "hang"); // now only the master has the data available
     const stopped = await runVedetteInProcess(cluster.dir, "stop", "redis-master", "--yes");
-    await cluster.runtime.injectFault(NODE, "continue");
+    await cluster.runtime.control.injectFault(NODE, "continue");
     for (const result of [refused, stopped])
       expect(result).toMatchObject({
         code: 1,

@@ -65,7 +65,7 @@ it("stops an unresponsive master only if all its data is on disk", async () => {
   const master = await cluster.getMaster();
   await cluster.call(master, "CONFIG", "SET", "appendonly", "no");
   await cluster.writeReplicated("later", "1");
-  await cluster.runtime.injectFault(master, "hang");
+  await cluster.runtime.control.injectFault(master, "hang");
   for (const command of [["down"], ["stop", master, "--yes"]]) {
     const refused = await runVedetteInProcess(cluster.dir, ...command);
     expect(refused).toMatchObject({
@@ -73,13 +73,13 @@ it("stops an unresponsive master only if all its data is on disk", async () => {
       err: expect.stringContaining("cannot verify that all its data is on disk"),
     });
   }
-  expect((await cluster.runtime.inspect()).every(({ pid }) => pid !== null)).toBe(true);
-  await cluster.runtime.injectFault(master, "continue");
+  expect((await cluster.runtime.nodes.inspect()).every(({ pid }) => pid !== null)).toBe(true);
+  await cluster.runtime.control.injectFault(master, "continue");
   await cluster.waitForConvergence();
   expect(await readKeyAfter("later", "restart", "--all-at-once", "--yes")).toBe("1");
 
   await cluster.writeReplicated("latest", "2");
-  await cluster.runtime.injectFault(master, "hang");
+  await cluster.runtime.control.injectFault(master, "hang");
   expect((await runVedetteInProcess(cluster.dir, "down")).code).toBe(0);
   expect(await readKeyAfter("latest", "up")).toBe("2");
 });

@@ -13,6 +13,7 @@ import { restartOperation } from "../../src/features/lifecycle/restart.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
+import { overrideRuntimePart } from "../support/fake-runtime.ts";
 
 let cluster: LiveCluster;
 
@@ -22,7 +23,7 @@ beforeAll(async () => {
 
 afterAll(async () => cluster?.destroy());
 
-const listPids = async () => (await cluster.runtime.inspect()).map(({ pid }) => pid);
+const listPids = async () => (await cluster.runtime.nodes.inspect()).map(({ pid }) => pid);
 
 it("retries the switchover when its preconditions pass before the lease is acquired and fail afterward", async () => {
   await cluster.waitForConvergence();
@@ -33,13 +34,13 @@ it("retries the switchover when its preconditions pass before the lease is acqui
       cluster.listDataNodeIds().map((id) => cluster.call(id, "CONFIG", "SET", "replica-priority", priority)),
     );
   let leaseCount = 0;
-  const lease: typeof runtime.acquireLease = async (...args) => {
-    const acquired = await runtime.acquireLease(...args);
+  const lease: typeof runtime.stateDir.acquireLease = async (...args) => {
+    const acquired = await runtime.stateDir.acquireLease(...args);
     if (++leaseCount > 1) return acquired;
     await setReplicaPriority("0");
     return { ...acquired, release: () => setReplicaPriority("100").then(() => acquired.release()) };
   };
-  const ctx = { ...cluster.ctx, runtime: Object.create(runtime, { acquireLease: { value: lease } }) };
+  const ctx = { ...cluster.ctx, runtime: overrideRuntimePart(runtime, "stateDir", { acquireLease: lease }) };
   await switchOverBeforeRestart(ctx, from, new AbortController().signal);
   expect(leaseCount).toBeGreaterThan(1);
   expect(await cluster.getMaster()).not.toBe(from);
@@ -153,11 +154,11 @@ it("switches over first when the replica to restart was promoted while the resta
   const [master, signal, { runtime }] = [await cluster.getMaster(), new AbortController().signal, cluster];
   const replica = cluster.listDataNodeIds().find((id) => id !== master) ?? "";
   const leases: string[] = [];
-  const lease: typeof runtime.acquireLease = async (...args) => {
+  const lease: typeof runtime.stateDir.acquireLease = async (...args) => {
     if (leases.push(args[0]) === 1) await switchOverBeforeRestart(cluster.ctx, master, signal, replica);
-    return runtime.acquireLease(...args);
+    return runtime.stateDir.acquireLease(...args);
   };
-  const ctx = { ...cluster.ctx, runtime: Object.create(runtime, { acquireLease: { value: lease } }) };
+  const ctx = { ...cluster.ctx, runtime: overrideRuntimePart(runtime, "stateDir", { acquireLease: lease }) };
   const options = { switchoverTiming: "last", advice: "" } as const;
   expect(await performRollingRestart(ctx, "restarting", [replica], signal, options)).toEqual([replica]);
   expect(leases.join()).toMatch(new RegExp(`^restart ${replica},switchover.*,restart ${replica}$`));

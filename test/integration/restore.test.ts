@@ -180,7 +180,7 @@ describe("restore", () => {
     // Replicas that sync at the same time would share a single fork.
     const info = String(await cluster.call(node, "INFO", "stats"));
     expect(Number(/total_forks:(\d+)/.exec(info)?.[1])).toBeGreaterThanOrEqual(2);
-    expect((await cluster.runtime.inspect()).filter(({ shouldRun }) => !shouldRun)).toEqual([]);
+    expect((await cluster.runtime.nodes.inspect()).filter(({ shouldRun }) => !shouldRun)).toEqual([]);
     const { plan } = await rollBackRestoreOperation.propose(cluster.ctx, null, true);
     await runSuccessfully("restore", "--commit", "--yes");
     expect(await listSetAsideData()).toEqual([]);
@@ -332,7 +332,7 @@ describe("restore", () => {
     });
     expect(score).toBe("1000");
 
-    const { path, args } = await cluster.runtime.resolveBinary("redis-server", { expendable: true });
+    const { path, args } = await cluster.runtime.binaries.resolve("redis-server", { expendable: true });
     const socket = join(cluster.dir, "s");
     const server = spawn(path, [...args, "--port", "0", "--unixsocket", socket], { cwd: cluster.dir });
     const exited = once(server, "exit");

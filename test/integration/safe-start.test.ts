@@ -69,7 +69,7 @@ describe("safe start around a failover", () => {
     await writer.stop();
     const { bringClusterDown } = await import("../../src/features/lifecycle/down.ts");
     await bringClusterDown(cluster.ctx, false);
-    expect((await cluster.runtime.inspect()).every((each) => each.state === "stopped")).toBe(true);
+    expect((await cluster.runtime.nodes.inspect()).every((each) => each.state === "stopped")).toBe(true);
     await cluster.up();
     expect(await cluster.getMaster()).toBe(promoted);
     expect(await writer.findLostWrites(true)).toEqual([]);
@@ -202,7 +202,7 @@ describe("master that restarts before the Sentinels mark it as down", () => {
   it("keeps the master down until its restart hold is released", async () => {
     const master = await cluster.getMaster();
     const findMasterStatus = (snapshot: Snapshot) => snapshot.nodes.find(({ node }) => node === master);
-    await cluster.runtime.hold(master, Date.now() + 60_000, "a failover is about to be requested");
+    await cluster.runtime.holds.set(master, Date.now() + 60_000, "a failover is about to be requested");
     await cluster.kill(master);
     await cluster.start(master);
     const snapshot = await cluster.waitFor(
@@ -210,7 +210,7 @@ describe("master that restarts before the Sentinels mark it as down", () => {
       (observed) => findMasterStatus(observed)?.state === "waiting",
     );
     expect(findMasterStatus(snapshot)?.reason).toContain("a failover is about to be requested");
-    await cluster.runtime.releaseHold(master);
+    await cluster.runtime.holds.release(master);
     await cluster.waitFor("the master is up again", (observed) => findMasterStatus(observed)?.state === "up");
   });
 });
@@ -256,7 +256,7 @@ describe("safe start after data loss", () => {
       });
       await cluster.writeReplicated("precious", "1");
       const areAllPositionsRecorded = async () => {
-        const { positions } = await cluster.runtime.readRecords();
+        const { positions } = await cluster.runtime.nodeRecords.read();
         return Object.values(positions?.nodes ?? {}).filter((each) => each.keys === 1).length === 4;
       };
       expect(
@@ -264,7 +264,7 @@ describe("safe start after data loss", () => {
         "the recorded positions of all nodes include the key",
       ).toBe(true);
       await waitForKeyInAof("redis-slave-2");
-      await cluster.runtime.setDesiredState({
+      await cluster.runtime.supervisor.setDesiredState({
         "redis-master": false,
         "redis-slave-1": false,
         "redis-slave-2": false,
@@ -273,7 +273,7 @@ describe("safe start after data loss", () => {
       await cluster.kill(...cluster.listDataNodeIds());
       wipeData("redis-slave-1");
       wipeData("redis-slave-3");
-      await cluster.runtime.setDesiredState({
+      await cluster.runtime.supervisor.setDesiredState({
         "redis-slave-1": true,
         "redis-slave-2": true,
         "redis-slave-3": true,
@@ -319,7 +319,7 @@ describe("safe start after the Sentinel state is lost", () => {
     expect(refusal).toBeInstanceOf(VedetteError);
     expect(String(refusal)).toContain("the nodes' records do not agree on a master");
     expect((refusal as VedetteError).next).toContain("--force-master");
-    expect((await cluster.runtime.inspect()).every((each) => each.state === "stopped")).toBe(true);
+    expect((await cluster.runtime.nodes.inspect()).every((each) => each.state === "stopped")).toBe(true);
     await cluster.up({ force: promoted });
     expect(await cluster.getMaster()).toBe(promoted);
     expect(await cluster.call(promoted, "GET", "after")).toBe("failover");
@@ -336,7 +336,7 @@ describe("safe start after the Sentinel state is lost", () => {
     // Configure the Sentinels as a static template would: with the initial master at config epoch 0.
     const master = cluster.topology.redis.nodes[0];
     for (const sentinel of cluster.listSentinelIds())
-      await cluster.runtime.prepare(sentinel, { master, epoch: 0 });
+      await cluster.runtime.config.prepare(sentinel, { master, epoch: 0 });
     await cluster.start(...cluster.listSentinelIds(), ...cluster.listDataNodeIds());
     const snapshot = await cluster.waitFor("every node waits", (observed) =>
       observed.nodes.every((each) => each.state === "waiting"),
@@ -358,7 +358,7 @@ describe("safe start with unreachable Sentinels", () => {
       (observed) => observed.nodes[0]?.state === "waiting",
     );
     expect(snapshot.nodes[0]?.reason).toMatch(/only 0 of 3 Sentinels are responding/);
-    await cluster.runtime.start("redis-master", { force: true });
+    await cluster.runtime.control.start("redis-master", { force: true });
     await cluster.waitFor(
       "the master is up and not fenced",
       (observed) => observed.nodes[0]?.role === "master" && !observed.nodes[0].fenced,
@@ -375,7 +375,7 @@ describe("safe start after a second fault", () => {
     "the supervisor lifts the fence later than the start script if a Sentinel is frozen",
     async () => {
       cluster = await LiveCluster.createAndStart("", { supervisor: true });
-      await cluster.runtime.injectFault("redis-sentinel-3", "hang");
+      await cluster.runtime.control.injectFault("redis-sentinel-3", "hang");
       await cluster.waitFor("the frozen Sentinel is unreachable", ({ sentinels }) =>
         sentinels.some(({ up }) => !up),
       );

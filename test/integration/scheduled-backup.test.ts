@@ -50,7 +50,7 @@ it("catches up on a missed backup, and completes it even if the supervisor is ki
   await cluster.runtime.store.write(getScheduledRunRecord("backup"), missedRunRecord);
   const hasBackupStarted = async () => existsSync(join(cluster.topology.stateDir, "work"));
   expect(await pollUntil(hasBackupStarted, { timeoutMs: 20_000, intervalMs: 5 })).toBe(true);
-  await cluster.runtime.killSupervisor();
+  await cluster.runtime.supervisor.kill();
   expect(
     await pollUntil(async () => existsSync(cluster.topology.backup.dir) && listBackupIds().length === 1, {
       timeoutMs: 30_000,
@@ -74,7 +74,7 @@ it("keeps BACKUP_FAILED after a manual backup, and clears it when backup --sched
     attempts: 4,
     error: "no credentials",
   };
-  await cluster.runtime.startSupervisor();
+  await cluster.runtime.supervisor.start();
   await cluster.runtime.store.write(getScheduledRunRecord("backup"), failedRunRecord);
   expect((await runVedetteInProcess(cluster.dir, "backup")).code).toBe(0);
   expect(await isFailureReported()).toBe(true);
@@ -85,7 +85,7 @@ it("keeps BACKUP_FAILED after a manual backup, and clears it when backup --sched
   expect(await runVedetteInProcess(cluster.dir, "backup", "--scheduled", "--full")).toMatchObject({
     code: 2,
   });
-  await cluster.runtime.killSupervisor();
+  await cluster.runtime.supervisor.kill();
   const withoutSupervisor = await runVedetteInProcess(cluster.dir, "backup", "--scheduled");
   expect(withoutSupervisor).toMatchObject({
     code: 1,
@@ -97,7 +97,7 @@ it("prunes old backups according to the retention policy after a scheduled backu
   const first = await runVedetteInProcess(cluster.dir, "backup", "--json");
   expect(first.code, first.err).toBe(0);
   const previousIds = listBackupIds();
-  await cluster.runtime.startSupervisor();
+  await cluster.runtime.supervisor.start();
   await cluster.runtime.store.write(getScheduledRunRecord("backup"), missedRunRecord);
   const isPruned = async () =>
     listBackupIds().length === 1 && !previousIds.includes(listBackupIds()[0] ?? "");

@@ -70,7 +70,7 @@ async function writeUserKeys(count: number): Promise<void> {
 
 /** Returns true if the node's process exists and is not stopped by a signal. */
 async function isProcessRunning(node: NodeId): Promise<boolean> {
-  const pid = (await cluster.runtime.inspect()).find((each) => each.node === node)?.pid;
+  const pid = (await cluster.runtime.nodes.inspect()).find((each) => each.node === node)?.pid;
   if (pid === null || pid === undefined) return false;
   return !/^State:\s+T/m.test(readFileSync(`/proc/${pid}/status`, "utf8"));
 }
@@ -219,12 +219,12 @@ describe("test-failover", () => {
 
   it("changes nothing if the master differs from the confirmed one or no replica can be promoted", async () => {
     const { master } = await prepareFailoverTest(cluster.ctx);
-    const pids = JSON.stringify((await cluster.runtime.inspect()).map((each) => each.pid));
+    const pids = JSON.stringify((await cluster.runtime.nodes.inspect()).map((each) => each.pid));
     const other = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
     await expect(
       testFailover(cluster.ctx, { fault: "kill", master: other }, () => {}, neverAborted),
     ).rejects.toThrow(`the master changed from ${other} to ${master}; nothing was changed`);
-    expect(JSON.stringify((await cluster.runtime.inspect()).map((each) => each.pid))).toBe(pids);
+    expect(JSON.stringify((await cluster.runtime.nodes.inspect()).map((each) => each.pid))).toBe(pids);
     const replicas = cluster.listDataNodeIds().filter((node) => node !== master);
     for (const node of replicas) await cluster.call(node, "CONFIG", "SET", "replica-priority", "0");
     try {

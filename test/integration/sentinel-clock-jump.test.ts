@@ -48,7 +48,7 @@ describe.skipIf(!canShiftClocks())("setting the Sentinels' clock back", () => {
     clock.setBack(3);
     const areAllInTilt = (snapshot: Snapshot) => snapshot.sentinels.every(({ tilt }) => tilt);
     await cluster.waitFor("all Sentinels are in TILT", areAllInTilt);
-    await cluster.runtime.injectFault(oldMaster, "kill");
+    await cluster.runtime.control.injectFault(oldMaster, "kill");
     const snapshot = await cluster.waitFor("the master accepts writes again", ({ nodes }) =>
       nodes.some(
         ({ node, role, fenced, runId }) =>
@@ -60,20 +60,20 @@ describe.skipIf(!canShiftClocks())("setting the Sentinels' clock back", () => {
   });
 
   it("reports SENTINEL_CLOCK_SET_BACK after a jump of hours, and fails over a hung master once the supervisor has repaired it", async () => {
-    await cluster.runtime.stopSupervisor(10_000);
+    await cluster.runtime.supervisor.stop(10_000);
     clock.setBack(7200);
     await cluster.waitFor(
       "all Sentinels have a clock finding",
       (snapshot) => countClockFindings(snapshot) === 3,
     );
-    await clock.withClock(() => cluster.runtime.startSupervisor());
+    await clock.withClock(() => cluster.runtime.supervisor.start());
     await cluster.waitFor(
       "all Sentinels are repaired",
       (snapshot) => countClockFindings(snapshot) === 0 && snapshot.quorum.reachable === 3,
     );
     await cluster.waitForConvergence();
     const oldMaster = await cluster.getMaster();
-    await cluster.runtime.injectFault(oldMaster, "hang");
+    await cluster.runtime.control.injectFault(oldMaster, "hang");
     await cluster.waitForNewMaster(oldMaster);
   });
 });

@@ -99,12 +99,12 @@ describe("Sentinel connector", () => {
     const writer = startWriter(redis);
     await writer.waitForWrites();
     const master = await cluster.getMaster();
-    await cluster.runtime.injectFault(master, "hang");
+    await cluster.runtime.control.injectFault(master, "hang");
     await cluster.waitForNewMaster(master);
     await writer.waitForWrites();
     await expectConnectedToMaster(redis);
     await writer.stop();
-    await cluster.runtime.injectFault(master, "continue");
+    await cluster.runtime.control.injectFault(master, "continue");
   });
 
   it("leaves a healthy master after a forced failover, without losing earlier writes", async () => {
@@ -135,7 +135,7 @@ describe("Sentinel connector", () => {
   });
 
   it("is not delayed by a hung Sentinel", async () => {
-    await cluster.runtime.injectFault("redis-sentinel-1", "hang");
+    await cluster.runtime.control.injectFault("redis-sentinel-1", "hang");
     const timeoutMs = 20_000;
     const startedAt = performance.now();
     const redis = createClient({ timeoutMs });
@@ -146,7 +146,7 @@ describe("Sentinel connector", () => {
     await redis.set("k", 2);
     expect(performance.now() - startedAt).toBeLessThan(timeoutMs);
     await expectConnectedToMaster(redis);
-    await cluster.runtime.injectFault("redis-sentinel-1", "continue");
+    await cluster.runtime.control.injectFault("redis-sentinel-1", "continue");
   });
 });
 

@@ -71,7 +71,7 @@ describe("sentinel reset", () => {
     ]);
     expect(after.epoch).toBe(before.epoch);
     expect(after.sentinels.map((sentinel) => sentinel.downAfterMs)).toEqual([1500, 1500, 1500]);
-    await cluster.runtime.injectFault("redis-master", "kill");
+    await cluster.runtime.control.injectFault("redis-master", "kill");
     await cluster.waitFor(
       "a failover still works after the reset",
       (snapshot) => snapshot.master?.node?.startsWith("redis-slave") === true,

@@ -42,7 +42,7 @@ async function withStickyClients(
     );
   } finally {
     stopClients.abort();
-    await cluster().runtime.injectFault(oldMaster, "continue"); // resume it even on failure: later tests need it
+    await cluster().runtime.control.injectFault(oldMaster, "continue"); // resume it even on failure: later tests need it
     await writing;
   }
   return { acceptedWrites: clients.accepted.filter(({ at }) => at > since).length };
@@ -59,15 +59,15 @@ async function waitForDemotionSent(oldMaster: NodeId): Promise<void> {
 
 it("accepts no new writes on a frozen master that resumes after it was replaced", async () => {
   const { acceptedWrites } = await withStickyClients(async (oldMaster, mark) => {
-    await cluster().runtime.injectFault(oldMaster, "hang");
+    await cluster().runtime.control.injectFault(oldMaster, "hang");
     await waitForDemotionSent(oldMaster);
     // Kill the successor too. The old master must obey the most recent demotion that it was sent.
     const next = await cluster().getMaster();
-    await cluster().runtime.injectFault(next, "kill");
+    await cluster().runtime.control.injectFault(next, "kill");
     await cluster().waitForNewMaster(next);
     await waitForDemotionSent(oldMaster);
     mark();
-    await cluster().runtime.injectFault(oldMaster, "continue");
+    await cluster().runtime.control.injectFault(oldMaster, "continue");
   });
   // The master still executes the writes that it had already read when it froze: at most one per client.
   expect(acceptedWrites).toBeLessThanOrEqual(CLIENTS);
@@ -75,13 +75,13 @@ it("accepts no new writes on a frozen master that resumes after it was replaced"
 
 it("demotes a frozen old master even if the supervisor starts only after the failover", async () => {
   const { acceptedWrites } = await withStickyClients(async (oldMaster, mark) => {
-    await cluster().runtime.killSupervisor();
-    await cluster().runtime.injectFault(oldMaster, "hang");
+    await cluster().runtime.supervisor.kill();
+    await cluster().runtime.control.injectFault(oldMaster, "hang");
     await cluster().waitForNewMaster(oldMaster);
-    await cluster().runtime.startSupervisor();
+    await cluster().runtime.supervisor.start();
     await waitForDemotionSent(oldMaster);
     mark();
-    await cluster().runtime.injectFault(oldMaster, "continue");
+    await cluster().runtime.control.injectFault(oldMaster, "continue");
   });
   // The supervisor connected too late for its command to be read together with the clients' pending writes.
   // One write per client may succeed first, and another one on a busy host.

@@ -27,7 +27,7 @@ import { TrackingWriter } from "../support/tracking-writer.ts";
 let cluster: LiveCluster;
 
 async function getNodePids(): Promise<Partial<Record<string, number | null>>> {
-  return Object.fromEntries((await cluster.runtime.inspect()).map((each) => [each.node, each.pid]));
+  return Object.fromEntries((await cluster.runtime.nodes.inspect()).map((each) => [each.node, each.pid]));
 }
 
 function listHistoryLines(): string[] {
@@ -57,10 +57,10 @@ async function waitForRestart(node: string, previousPid: number | null | undefin
 }
 
 async function killSupervisor(): Promise<number> {
-  const { pid } = await cluster.runtime.getSupervisorStatus();
+  const { pid } = await cluster.runtime.supervisor.getStatus();
   if (pid === null) throw new Error("the supervisor is not running");
   process.kill(pid, "SIGKILL");
-  await pollUntil(async () => !(await cluster.runtime.getSupervisorStatus()).running, {
+  await pollUntil(async () => !(await cluster.runtime.supervisor.getStatus()).running, {
     timeoutMs: 5_000,
     intervalMs: 10,
   });
@@ -74,7 +74,7 @@ describe("supervisor on a shared cluster", () => {
   it("restarts a killed replica and Sentinel, and records both in the history", async () => {
     const before = await getNodePids();
     for (const node of ["redis-slave-2", "redis-sentinel-3"]) {
-      await cluster.runtime.injectFault(node, "kill");
+      await cluster.runtime.control.injectFault(node, "kill");
       await waitForRestart(node, before[node]);
     }
     await cluster.waitForConvergence();
@@ -91,7 +91,7 @@ describe("supervisor on a shared cluster", () => {
     const node = "redis-slave-2";
     for (let kills = 0; kills < 2; kills++) {
       const before = (await getNodePids())[node];
-      await cluster.runtime.injectFault(node, "kill");
+      await cluster.runtime.control.injectFault(node, "kill");
       await waitForRestart(node, before);
       await cluster.waitForConvergence();
     }
@@ -108,14 +108,14 @@ describe("supervisor on a shared cluster", () => {
     const { stopNode } = await import("../../src/features/lifecycle/node-operations.ts");
     await stopNode(cluster.ctx, "redis-slave-1", false);
     const { "redis-slave-2": pid } = await getNodePids();
-    await cluster.runtime.injectFault("redis-slave-2", "kill");
+    await cluster.runtime.control.injectFault("redis-slave-2", "kill");
     await waitForRestart("redis-slave-2", pid); // proves that the supervisor has checked both nodes
     expect((await getNodePids())["redis-slave-1"]).toBeNull();
     await startNode(cluster.ctx, "redis-slave-1", false);
   });
 
   it("resumes restarting nodes once the lock directory is readable again", async () => {
-    const { pid } = await cluster.runtime.getSupervisorStatus();
+    const { pid } = await cluster.runtime.supervisor.getStatus();
     const lockDir = cluster.runtime.paths.lockDir("operation");
     const before = (await getNodePids())["redis-slave-2"];
     // Simulate a permission error by replacing the directory with a file, because root ignores file
@@ -127,11 +127,11 @@ describe("supervisor on a shared cluster", () => {
     rmSync(lockDir);
     renameSync(`${lockDir}.away`, lockDir);
     await waitForRestart("redis-slave-2", before);
-    expect((await cluster.runtime.getSupervisorStatus()).pid).toBe(pid);
+    expect((await cluster.runtime.supervisor.getStatus()).pid).toBe(pid);
   });
 
   itExtended("keeps running while each of its state files in turn is inaccessible", async () => {
-    const { pid } = await cluster.runtime.getSupervisorStatus();
+    const { pid } = await cluster.runtime.supervisor.getStatus();
     const { paths } = cluster.runtime;
     const files = [
       paths.history,
@@ -157,13 +157,13 @@ describe("supervisor on a shared cluster", () => {
       rmSync(file, { recursive: true });
       if (stats !== undefined) renameSync(`${file}.away`, file);
       expect(await pollUntil(hasRestarted, { timeoutMs: 20_000 }), `without ${file}`).toBe(true);
-      expect((await cluster.runtime.getSupervisorStatus()).pid, `without ${file}`).toBe(pid);
+      expect((await cluster.runtime.supervisor.getStatus()).pid, `without ${file}`).toBe(pid);
       await cluster.waitForConvergence();
     }
   });
 
   it("exits if the cluster already has a supervisor", async () => {
-    const { pid } = await cluster.runtime.getSupervisorStatus();
+    const { pid } = await cluster.runtime.supervisor.getStatus();
     const second = spawnSync(
       process.execPath,
       ["dist/supervisor.js", "-f", join(cluster.dir, "vedette.yaml")],
@@ -173,12 +173,12 @@ describe("supervisor on a shared cluster", () => {
     );
     expect(second.status).toBe(0);
     expect(second.stdout).toContain(`already has a supervisor (pid ${pid})`);
-    expect((await cluster.runtime.getSupervisorStatus()).pid).toBe(pid);
+    expect((await cluster.runtime.supervisor.getStatus()).pid).toBe(pid);
   });
 
   it("reapplies the Sentinel periods after a Sentinel restarts", { timeout: 60_000 }, async () => {
     const { "redis-sentinel-1": pid } = await getNodePids();
-    await cluster.runtime.injectFault("redis-sentinel-1", "kill");
+    await cluster.runtime.control.injectFault("redis-sentinel-1", "kill");
     await waitForRestart("redis-sentinel-1", pid);
     const reapplied = await pollUntil(
       async () => {
@@ -203,8 +203,8 @@ describe("supervisor on a shared cluster", () => {
     );
     await cluster.up({ supervisor: true });
     expect(await getNodePids()).toEqual(before);
-    expect((await cluster.runtime.getSupervisorStatus()).pid).not.toBe(supervisorPid);
-    await cluster.runtime.injectFault("redis-slave-1", "kill"); // an adopted node, not a child of the supervisor
+    expect((await cluster.runtime.supervisor.getStatus()).pid).not.toBe(supervisorPid);
+    await cluster.runtime.control.injectFault("redis-slave-1", "kill"); // an adopted node, not a child of the supervisor
     await waitForRestart("redis-slave-1", before["redis-slave-1"]);
     await cluster.waitForConvergence();
     await writer.stop();
@@ -220,7 +220,7 @@ describe("supervisor on a new cluster for each test", () => {
     const writer = new TrackingWriter(cluster).start();
     await writer.waitForWrite();
     const before = (await getNodePids())["redis-master"];
-    await cluster.runtime.injectFault("redis-master", "kill");
+    await cluster.runtime.control.injectFault("redis-master", "kill");
     const afterFailover = await cluster.waitForNewMaster("redis-master");
     await waitForRestart("redis-master", before);
     await cluster.waitForConvergence();
@@ -254,7 +254,7 @@ describe("supervisor on a new cluster for each test", () => {
     );
     for (let n = 0; n < 3; n++) {
       const { "redis-slave-1": pid } = await getNodePids();
-      await cluster.runtime.injectFault("redis-slave-1", "kill");
+      await cluster.runtime.control.injectFault("redis-slave-1", "kill");
       if (n < 2) await waitForRestart("redis-slave-1", pid);
     }
     const findCrashLoopFinding = (snapshot: Snapshot) =>
@@ -277,12 +277,12 @@ describe("supervisor on a new cluster for each test", () => {
 
   it("exits when the cluster's state directory is deleted", async () => {
     cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML, { supervisor: true });
-    const { pid } = await cluster.runtime.getSupervisorStatus();
+    const { pid } = await cluster.runtime.supervisor.getStatus();
     const { bringClusterDown } = await import("../../src/features/lifecycle/down.ts");
     // Set the desired state of all nodes to stopped. Otherwise the supervisor would first react to the
     // master's exit.
     const all = [...cluster.listDataNodeIds(), ...cluster.listSentinelIds()];
-    await cluster.runtime.setDesiredState(Object.fromEntries(all.map((node) => [node, false])));
+    await cluster.runtime.supervisor.setDesiredState(Object.fromEntries(all.map((node) => [node, false])));
     await cluster.killAll();
     const { rmSync } = await import("node:fs");
     // Retry the deletion: it can fail if the supervisor writes a file at the same moment.
@@ -318,7 +318,7 @@ describe("supervisor on a new cluster for each test", () => {
       { timeoutMs: 10_000 },
     );
     expect(written).toBe(true);
-    expect((await cluster.runtime.listLogFiles("redis-slave-1")).length).toBeGreaterThan(1);
+    expect((await cluster.runtime.logs.listFiles("redis-slave-1")).length).toBeGreaterThan(1);
   });
 });
 
@@ -334,18 +334,18 @@ describe("cluster started without a supervisor", () => {
     }
     const [, replica, frozen] = cluster.topology.redis.nodes;
     const getFrozenNodeTimeout = () => pool.getTimeoutMs(frozen?.host ?? "", frozen?.port ?? 0, 1_000);
-    await cluster.runtime.injectFault("redis-slave-2", "hang");
+    await cluster.runtime.control.injectFault("redis-slave-2", "hang");
     await observeCluster({ ...cluster.ctx, pool });
     expect(
       getFrozenNodeTimeout(),
       "the next observation uses a shorter timeout for the frozen node",
     ).toBeLessThan(1_000);
-    await cluster.runtime.injectFault("redis-slave-2", "continue");
+    await cluster.runtime.control.injectFault("redis-slave-2", "continue");
     expect(
       await pollUntil(async () => getFrozenNodeTimeout() === 1_000, { timeoutMs: 5_000, intervalMs: 5 }),
     ).toBe(true);
     expect((await observeCluster({ ...cluster.ctx, pool })).nodes[2]?.state).toBe("up");
-    await cluster.runtime.injectFault("redis-slave-1", "kill");
+    await cluster.runtime.control.injectFault("redis-slave-1", "kill");
     expect(await pollUntil(async () => closedPorts.length > 0, { timeoutMs: 5_000, intervalMs: 5 })).toBe(
       true,
     );
@@ -406,7 +406,9 @@ describe("cluster started without a supervisor", () => {
       const [, start, boot] = readFileSync(cluster.runtime.paths.pid("redis-slave-2"), "utf8").split(" ");
       writeFileSync(cluster.runtime.paths.pid("redis-slave-1"), `${unrelatedProcess.pid} ${start} ${boot}`);
       expect((await getNodePids())["redis-slave-1"]).toBeNull();
-      expect((await cluster.runtime.stop("redis-slave-1", "kill", 1_000)).outcome).toBe("already-stopped");
+      expect((await cluster.runtime.control.stop("redis-slave-1", "kill", 1_000)).outcome).toBe(
+        "already-stopped",
+      );
       await cluster.start("redis-slave-1");
       await cluster.waitFor("the replica is in sync again", (now) => now.nodes[1]?.link === "up");
       expect(unrelatedProcess.exitCode).toBeNull();
@@ -435,7 +437,7 @@ describe("cluster started without a supervisor", () => {
     await setSyncDelay(0);
     const synced = await cluster.waitFor("the replica is in sync", (now) => now.nodes[1]?.link === "up");
     expect(synced.nodes[1]?.priority).toBe(0);
-    await cluster.runtime.startSupervisor();
+    await cluster.runtime.supervisor.start();
     await cluster.waitFor("the replica is eligible for promotion", (now) => now.nodes[1]?.priority === 100);
   });
 });

@@ -46,7 +46,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
     mkdirSync(outputDir);
     await plantSensitiveData();
     await cluster.kill("redis-slave-2");
-    await cluster.runtime.injectFault("redis-sentinel-3", "hang");
+    await cluster.runtime.control.injectFault("redis-sentinel-3", "hang");
     const { code, out: text, err } = runSupportBundle("--output", outputDir, "--json");
     expect(code, err).toBe(0);
     bundle = JSON.parse(text) as BundleResult;
@@ -54,7 +54,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
   }, 90_000);
 
   afterAll(async () => {
-    await cluster?.runtime.injectFault("redis-sentinel-3", "continue");
+    await cluster?.runtime.control.injectFault("redis-sentinel-3", "continue");
     await cluster?.destroy();
   });
 

@@ -15,6 +15,7 @@ import { LiveCluster, ONE_SENTINEL_YAML, NO_AUTH_YAML } from "../support/live-cl
 import { WriteProber } from "../support/write-prober.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
+import { overrideRuntimePart } from "../support/fake-runtime.ts";
 
 let cluster: LiveCluster;
 const writers: TrackingWriter[] = [];
@@ -132,7 +133,7 @@ describe("switchover", () => {
     expect(result.promoted).not.toBe(from);
     await cluster.waitForConvergence();
     const hasRecordedNewMaster = async () =>
-      (await cluster.runtime.readRecords()).positions?.master === result.promoted;
+      (await cluster.runtime.nodeRecords.read()).positions?.master === result.promoted;
     expect(await pollUntil(hasRecordedNewMaster, { timeoutMs: 15_000 })).not.toBeNull();
     const masterChanges = readHistoryFile(cluster.runtime.paths.history).filter(({ kind }) =>
       ["failover", "switchover"].includes(kind),
@@ -224,10 +225,10 @@ describe("failed switchover", () => {
     const [writer] = await startWriters(1);
     // Freeze the candidate at the last moment, after all earlier observations have found it healthy.
     let hung = false;
-    const runtime = Object.assign(Object.create(cluster.runtime) as typeof cluster.runtime, {
-      hold: async (...args: Parameters<typeof cluster.runtime.hold>) => {
-        await cluster.runtime.hold(...args);
-        await cluster.runtime.injectFault("redis-slave-1", "hang");
+    const runtime = overrideRuntimePart(cluster.runtime, "holds", {
+      set: async (...args) => {
+        await cluster.runtime.holds.set(...args);
+        await cluster.runtime.control.injectFault("redis-slave-1", "hang");
         hung = true;
       },
     });
@@ -248,7 +249,7 @@ describe("failed switchover", () => {
     const isFenceRemoved = async () => (await getSetting("redis-master", "min-replicas-to-write")) === "0";
     expect(await pollUntil(isFenceRemoved, { timeoutMs: 30_000 })).toBe(true);
     await writer?.waitForWrite();
-    await cluster.runtime.injectFault("redis-slave-1", "continue");
+    await cluster.runtime.control.injectFault("redis-slave-1", "continue");
     await failed;
     await cluster.waitForConvergence();
     expect((await cluster.runtime.store.read(SWITCHOVER_RECORD))?.state).toBe("undone");

@@ -154,7 +154,7 @@ it("keeps a copy of a server binary that a package update replaced, for rollback
   renameSync(path, `${path}.old`);
   cpSync(`${path}.old`, path);
   rmSync(`${path}.old`);
-  const savedBinDir = (await runtime.getBinarySource("redis-master")) ?? "";
+  const savedBinDir = (await runtime.binaries.getSource("redis-master")) ?? "";
   expect(savedBinDir).toContain(cluster.topology.stateDir);
   expect(readFileSync(join(savedBinDir, "redis-server")).equals(readFileSync(path))).toBe(true);
 });
@@ -168,7 +168,9 @@ itExtended(
     const installed = join(ownCluster.dir, "installed");
     const nextVersion = installFakeNextVersion(installed);
     const isAnyDown = (nodes: string[]) => async () =>
-      (await ownCluster.runtime.inspect()).some(({ node, pid }) => nodes.includes(node) && pid === null);
+      (await ownCluster.runtime.nodes.inspect()).some(
+        ({ node, pid }) => nodes.includes(node) && pid === null,
+      );
     const isMovingMaster = async () =>
       (await ownCluster.runtime.store.getOperation())?.kind === "move-master";
     const writer = new TrackingWriter(ownCluster).start();

@@ -13,7 +13,7 @@ describe("supervisor while an operation is waiting", () => {
   it("lets a replica replace a master that cannot load its data", async () => {
     cluster = await LiveCluster.createAndStart("", { supervisor: true });
     await cluster.writeReplicated("a", "1");
-    await cluster.runtime.stopSupervisor(5_000);
+    await cluster.runtime.supervisor.stop(5_000);
     await cluster.killAll();
     const dir = join(cluster.topology.stateDir, "redis/redis-master/data/appendonlydir");
     const last = readdirSync(dir).find((file) => file.endsWith(".incr.aof")) ?? "";
@@ -44,7 +44,7 @@ describe("supervisor while an operation is waiting", () => {
     const killed = ["redis-master", "redis-slave-2"];
     await cluster.kill(...killed);
     const haveRestarted = async () => {
-      const processes = await cluster.runtime.inspect();
+      const processes = await cluster.runtime.nodes.inspect();
       return killed.every((id) => processes.some(({ node, state }) => node === id && state === "running"));
     };
     expect(await pollUntil(haveRestarted, { timeoutMs: 30_000 }), cluster.collectLogs()).toBe(true);
@@ -57,10 +57,10 @@ describe("supervisor while an operation is waiting", () => {
 
 it("warns of the load time before restarting a master that was slow to load its data", async () => {
   cluster = await LiveCluster.createAndStart(`${ONE_SENTINEL_YAML}redis: { port: BASE, replicas: 0 }\n`);
-  const [log = ""] = await cluster.runtime.listLogFiles("redis-master");
+  const [log = ""] = await cluster.runtime.logs.listFiles("redis-master");
   appendFileSync(log, "1:M 01 Dec 2026 10:00:00.000 * DB loaded from append only file: 102.345 seconds\n");
   const getMasterPid = async () =>
-    (await cluster.runtime.inspect()).find(({ node }) => node === "redis-master")?.pid;
+    (await cluster.runtime.nodes.inspect()).find(({ node }) => node === "redis-master")?.pid;
   const before = await getMasterPid();
 
   const unconfirmed = await runVedetteInProcess(cluster.dir, "restart", "redis-master");

@@ -4,6 +4,7 @@ import { pollUntil } from "../../src/base/clock.ts";
 import { CONSOLE_ID } from "../../src/config/settings/console-settings.ts";
 import { openBrowser } from "../support/browser.ts";
 import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
+import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
 
 const minutes = Number(process.env["SOAK_CONSOLE"] ?? 0);
 
@@ -37,11 +38,11 @@ it.runIf(minutes > 0)(
       const inspector = await page.context().newCDPSession(page);
       const sizes: number[] = [];
       const detectMemoryGrowth = async () => {
-        await cluster.runtime.injectFault(await cluster.getMaster(), "kill");
+        await cluster.runtime.control.injectFault(await cluster.getMaster(), "kill");
         await cluster.waitForConvergence();
         await inspector.send("HeapProfiler.collectGarbage");
         const { usedSize } = await inspector.send("Runtime.getHeapUsage");
-        const consoleProcess = (await cluster.runtime.auxServices.inspect()).find(
+        const consoleProcess = (await inspectAuxServices(cluster.runtime.auxServices)).find(
           ({ node }) => node === CONSOLE_ID,
         );
         const status = readFileSync(`/proc/${consoleProcess?.pid}/status`, "utf8");

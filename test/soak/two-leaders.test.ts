@@ -29,7 +29,7 @@ it.skipIf(isSpecificSoakSelected)(
       const master = await cluster.getMaster();
       // Restart this Sentinel so that it reaches `maxclients` before the other Sentinels reconnect to it. They
       // then cannot request its vote.
-      await cluster.runtime.injectFault(UNREACHABLE_SENTINEL, "kill");
+      await cluster.runtime.control.injectFault(UNREACHABLE_SENTINEL, "kill");
       await cluster.waitFor("the Sentinel has exited", ({ sentinels }) => sentinels.some(({ up }) => !up));
       await cluster.waitFor("the Sentinel has restarted", ({ sentinels }) => sentinels.every(({ up }) => up));
       const prober = new WriteProber(cluster).start(

@@ -95,17 +95,17 @@ async function crashTwice(
   };
   const startedAt = Date.now();
   try {
-    if (frozenSentinel !== null) await cluster.runtime.injectFault(frozenSentinel, "hang");
-    await cluster.runtime.injectFault(first, "kill");
+    if (frozenSentinel !== null) await cluster.runtime.control.injectFault(frozenSentinel, "hang");
+    await cluster.runtime.control.injectFault(first, "kill");
     const second = await pollUntil(findSuccessor, { timeoutMs: RECOVERY_TIMEOUT_MS, intervalMs: 5 });
     if (typeof second !== "string") throw new Error(`no replica was promoted to replace ${first}`);
     await cluster.ctx.clock.sleep(secondCrashDelayMs);
     const snapshot = await cluster.observe();
     const secondCrashAt = performance.now();
-    await cluster.runtime.injectFault(second, "kill");
+    await cluster.runtime.control.injectFault(second, "kill");
     await writer.waitForWrite(RECOVERY_TIMEOUT_MS);
     const gapMs = writer.getLongestGapMs(secondCrashAt);
-    if (frozenSentinel !== null) await cluster.runtime.injectFault(frozenSentinel, "continue");
+    if (frozenSentinel !== null) await cluster.runtime.control.injectFault(frozenSentinel, "continue");
     await cluster.waitForConvergence(RECOVERY_TIMEOUT_MS);
     const timeline = formatTimeline(snapshot, events, startedAt, cluster);
     await prober.stop();

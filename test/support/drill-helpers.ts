@@ -51,7 +51,7 @@ export async function interruptDrillAtFault(cluster: LiveCluster, id: DrillScena
 export async function expectDrillCleanedUp(cluster: LiveCluster): Promise<void> {
   const snapshot = await cluster.waitForConvergence();
   expect(snapshot.operation).toBeNull();
-  for (const process of await cluster.runtime.inspect()) {
+  for (const process of await cluster.runtime.nodes.inspect()) {
     expect(readFileSync(`/proc/${process.pid}/status`, "utf8")).not.toMatch(/^State:\s+T/m);
     expect(existsSync(cluster.runtime.paths.hold(process.node))).toBe(false);
   }

@@ -167,14 +167,14 @@ class DurabilitySoak {
   }
 
   private async hang(master: NodeId): Promise<void> {
-    await this.cluster.runtime.injectFault(master, "hang");
+    await this.cluster.runtime.control.injectFault(master, "hang");
     await this.cluster.waitForNewMaster(master);
     await delay(this.random() * 3_000);
-    await this.cluster.runtime.injectFault(master, "continue");
+    await this.cluster.runtime.control.injectFault(master, "continue");
   }
 
   private async kill(nodes: readonly NodeId[]): Promise<void> {
-    await Promise.all(nodes.map((node) => this.cluster.runtime.injectFault(node, "kill")));
+    await Promise.all(nodes.map((node) => this.cluster.runtime.control.injectFault(node, "kill")));
     this.killedAt = Date.now();
   }
 

@@ -177,10 +177,10 @@ class FailoverSoakRunner {
 
   private async injectFault(master: NodeId, fault: MasterFault): Promise<void> {
     const { cluster } = this;
-    await cluster.runtime.injectFault(master, fault === "kill" ? "kill" : "hang");
+    await cluster.runtime.control.injectFault(master, fault === "kill" ? "kill" : "hang");
     if (fault !== "hang-then-kill") return;
     await systemClock.sleep(this.random() * 2 * cluster.topology.sentinel.downAfterMs);
-    await cluster.runtime.injectFault(master, "kill");
+    await cluster.runtime.control.injectFault(master, "kill");
   }
 
   private async waitForNewMaster(oldMaster: RedisNode): Promise<void> {

@@ -9,15 +9,17 @@ import { observeCluster } from "../../src/engine/observe-cluster.ts";
 import { shortenInfoPeriod } from "../../src/engine/actions/sentinel-periods.ts";
 import { bringClusterUp } from "../../src/features/lifecycle/up.ts";
 import { ConnectionPool } from "../../src/redis/connection-pool.ts";
-import { openRuntime, type SupervisableRuntime } from "../../src/terminal/open-runtime.ts";
+import { openRuntime } from "../../src/terminal/open-runtime.ts";
 import { reservePorts } from "../../src/runtimes/local/port-reservation.ts";
 import { listContainerAuxServices } from "../../src/config/aux-services.ts";
-import { LocalRuntime } from "../../src/runtimes/local/local-runtime.ts";
 import { removeTree } from "../../src/state/state-files.ts";
 import { ensureSecrets, readSecrets } from "../../src/runtimes/host/cluster-secrets.ts";
 import { loadTopology } from "../../src/config/load-topology.ts";
 import { listAllNodes, type NodeId, type RuntimeKind, type Topology } from "../../src/config/topology.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
+import type { SupervisableRuntime } from "../../src/runtimes/runtime.ts";
+import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
+import { formatLogTail } from "../../src/runtimes/local/spawn-start-script.ts";
 
 /**
  * The security settings for live tests, from `TEST_SECURITY`. For example, `make soak` sets it to
@@ -214,7 +216,7 @@ export class LiveCluster {
   /** Returns the number of occurrences of a string in each Sentinel's log. */
   async countInSentinelLogs(text: string): Promise<number[]> {
     const counts = this.listSentinelIds().map(async (sentinel) => {
-      const files = await this.runtime.listLogFiles(sentinel);
+      const files = await this.runtime.logs.listFiles(sentinel);
       return (
         files
           .map((file) => readFileSync(file, "utf8"))
@@ -303,7 +305,7 @@ export class LiveCluster {
 
   /** Kills the nodes with SIGKILL and waits until their processes have exited. */
   async kill(...nodes: NodeId[]): Promise<void> {
-    await Promise.all(nodes.map((node) => this.runtime.stop(node, "kill", 5_000)));
+    await Promise.all(nodes.map((node) => this.runtime.control.stop(node, "kill", 5_000)));
   }
 
   async killAll(): Promise<void> {
@@ -311,7 +313,7 @@ export class LiveCluster {
   }
 
   async start(...nodes: NodeId[]): Promise<void> {
-    for (const node of nodes) await this.runtime.start(node);
+    for (const node of nodes) await this.runtime.control.start(node);
   }
 
   /**
@@ -335,8 +337,7 @@ export class LiveCluster {
 
   collectLogs(): string {
     const { runtime } = this;
-    const readLogTail = (node: NodeId) =>
-      runtime instanceof LocalRuntime ? runtime.formatLogTail(node) : "";
+    const readLogTail = (node: NodeId) => (runtime.isLocal ? formatLogTail(node, runtime.paths) : "");
     const serviceLogs = ["supervisor", ...listContainerAuxServices(this.topology).map(({ id }) => id)].map(
       (name) => {
         const file = join(runtime.paths.logs, `${name}.log`);
@@ -352,11 +353,15 @@ export class LiveCluster {
 
   async destroy(): Promise<void> {
     this.pool.close();
-    await this.runtime.stopSupervisor(5_000);
-    const auxServices = await this.runtime.auxServices.inspect();
-    await this.kill(...auxServices.map(({ node }) => node), ...(await this.runtime.listOrphanedNodes()));
+    await this.runtime.supervisor.stop(5_000);
+    const auxServices = await inspectAuxServices(this.runtime.auxServices);
+    await this.kill(
+      ...auxServices.map(({ node }) => node),
+      ...(await this.runtime.control.listOrphanedNodes()),
+    );
     await this.killAll();
-    for (const resource of await this.runtime.listOwnedResources()) await this.runtime.delete(resource);
+    for (const resource of (await this.runtime.resources?.list()) ?? [])
+      await this.runtime.resources?.delete(resource);
     await removeTree(this.dir);
   }
 }

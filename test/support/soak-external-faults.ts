@@ -37,7 +37,7 @@ export function createClockJumpFault(
     description: `set the Sentinels' clock back by ${seconds} s and killed ${master}`,
     inject: async () => {
       clock.setBack(seconds);
-      await cluster.runtime.injectFault(master, "kill");
+      await cluster.runtime.control.injectFault(master, "kill");
     },
     // Wait for TILT mode to end, or the Sentinels would not fail over at the next fault.
     heal: async () => {
@@ -68,7 +68,7 @@ export function createFullSentinelsFault(
         await cluster.waitFor("the Sentinels have reached maxclients", ({ sentinels }) =>
           sentinels.every(isAtClientLimit),
         );
-        await cluster.runtime.injectFault(master, "kill");
+        await cluster.runtime.control.injectFault(master, "kill");
         await cluster.ctx.clock.sleep(holdMs);
       } finally {
         flood.stop();
@@ -171,12 +171,12 @@ export function createForeignReplicaFault(cluster: LiveCluster, master: NodeId):
       await waitForReplication(cluster, master, redis.nodes.length);
       // Kill the supervisor first, because it immediately restarts a master that a foreign replica could
       // replace.
-      await cluster.runtime.killSupervisor();
-      await cluster.runtime.injectFault(master, "kill");
+      await cluster.runtime.supervisor.kill();
+      await cluster.runtime.control.injectFault(master, "kill");
       await cluster.waitFor("the foreign replica is master", (snapshot) => snapshot.master?.port === port);
     },
     heal: async () => {
-      await cluster.runtime.startSupervisor();
+      await cluster.runtime.supervisor.start();
       const trySwitchBack = async () => {
         const move = { operation: "switchover", to: null, lastMoveAt: null } as const;
         if (!(await isForeignMaster())) return true;

@@ -55,7 +55,7 @@ function createInaccessibleFileFault(cluster: LiveCluster, master: NodeId, rando
       if (stats !== undefined) renameSync(file, movedPath);
       if (stats?.isDirectory() === true) writeFileSync(file, "");
       else mkdirSync(file);
-      await cluster.runtime.injectFault(master, "kill");
+      await cluster.runtime.control.injectFault(master, "kill");
     },
     heal: async () => {
       rmSync(file, { recursive: true });
@@ -90,7 +90,7 @@ function createFullProxyFault(cluster: LiveCluster, master: NodeId): SoakFault {
       };
       if (!(await pollUntil(fillProxy, { timeoutMs: 30_000 })))
         throw new Error("the proxy did not reach its connection limit");
-      await cluster.runtime.injectFault(master, "kill");
+      await cluster.runtime.control.injectFault(master, "kill");
     },
     heal: async () => {
       for (const socket of sockets) socket.destroy();
@@ -127,7 +127,7 @@ function createExpiredCertFault(cluster: LiveCluster, master: NodeId): SoakFault
       await withNodeConnection(cluster.ctx, requireNode(cluster.topology, id), (redis) =>
         redis.call("CONFIG", "SET", "tls-cert-file", cert),
       );
-      await cluster.runtime.injectFault(master, "kill");
+      await cluster.runtime.control.injectFault(master, "kill");
     },
     heal: async () => {
       const { code, err } = await runVedetteInProcess(cluster.dir, "restart", id, "--yes");

@@ -66,10 +66,10 @@ function createFreezeFault(cluster: LiveCluster, master: NodeId, random: () => n
   return {
     description: `froze ${master} until ${extraFreezeMs} ms after its replacement`,
     inject: async () => {
-      await cluster.runtime.injectFault(master, "hang");
+      await cluster.runtime.control.injectFault(master, "hang");
       await waitForPromotion(cluster, master);
       await cluster.ctx.clock.sleep(extraFreezeMs);
-      await cluster.runtime.injectFault(master, "continue");
+      await cluster.runtime.control.injectFault(master, "continue");
     },
     heal: noop,
   };
@@ -84,10 +84,10 @@ function createDoubleKillFault(cluster: LiveCluster, master: NodeId, random: () 
   return {
     description: `killed ${master}, and its successor ${delayMs} ms after its promotion`,
     inject: async () => {
-      await cluster.runtime.injectFault(master, "kill");
+      await cluster.runtime.control.injectFault(master, "kill");
       const successor = await waitForPromotion(cluster, master);
       await cluster.ctx.clock.sleep(delayMs);
-      await cluster.runtime.injectFault(successor, "kill");
+      await cluster.runtime.control.injectFault(successor, "kill");
     },
     heal: noop,
   };
@@ -112,14 +112,14 @@ async function waitForPromotion(cluster: LiveCluster, oldMaster: NodeId): Promis
 }
 
 async function killAndRestartSupervisor(cluster: LiveCluster): Promise<void> {
-  await cluster.runtime.killSupervisor();
+  await cluster.runtime.supervisor.kill();
   // No process restarts the supervisor. Run `up` to start a new one, which takes over the running processes.
   await bringClusterUp(cluster.ctx, { force: null, supervisor: true });
 }
 
 async function killNode(cluster: LiveCluster, victim: NodeId): Promise<void> {
   const previousRunId = getRunId(await cluster.observe(), victim);
-  await cluster.runtime.injectFault(victim, "kill");
+  await cluster.runtime.control.injectFault(victim, "kill");
   await cluster.waitFor(
     `${victim} has restarted with a new run ID`,
     (snapshot) => ![null, previousRunId].includes(getRunId(snapshot, victim)),

@@ -3,7 +3,7 @@ import type { ConnectionOptions } from "node:tls";
 import { pollUntil } from "../../base/clock.ts";
 import type { AuxServiceStatus } from "../../cluster/snapshot.ts";
 import { describeError } from "../../base/errors.ts";
-import type { AuxServiceHost } from "../../runtimes/aux-service-host.ts";
+import { inspectAuxServices, type AuxServiceHost } from "../../runtimes/aux-service-host.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { AuxServiceKind } from "../../config/aux-services.ts";
 import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
@@ -27,9 +27,9 @@ async function runOrReport(ctx: Context, failureMessage: string, work: () => Pro
 
 /** Updates the configuration of all enabled auxiliary services. A failure is reported, not thrown. */
 export async function prepareAuxServices(ctx: Context): Promise<void> {
-  await runOrReport(ctx, "could not prepare monitoring, proxy or console", () =>
-    ctx.runtime.auxServices.prepare(),
-  );
+  const { auxServices } = ctx.runtime;
+  if (auxServices === null) return;
+  await runOrReport(ctx, "could not prepare monitoring, proxy or console", () => auxServices.prepare());
 }
 
 /** Starts an auxiliary service unless it is already running. A failure is reported, not thrown. */
@@ -46,6 +46,7 @@ export async function startAuxService(ctx: Context, id: NodeId): Promise<void> {
  */
 async function repairAndStart(ctx: Context, id: NodeId): Promise<{ pid: number; alreadyRunning: boolean }> {
   const { auxServices } = ctx.runtime;
+  if (auxServices === null) throw new Error(`starting ${id}: this runtime does not run auxiliary services`);
   for (const part of await findCorruptAuxServiceFiles(ctx.runtime, id)) {
     const movedTo = await auxServices.setAside(id, part);
     if (movedTo === null) continue;
@@ -60,13 +61,18 @@ async function repairAndStart(ctx: Context, id: NodeId): Promise<{ pid: number; 
  * Returns the auxiliary service host for the process restarter. Its `start` first moves corrupted data aside.
  */
 export function createSelfRepairingAuxLauncher(ctx: Context): Pick<AuxServiceHost, "inspect" | "start"> {
-  return { inspect: () => ctx.runtime.auxServices.inspect(), start: (id) => repairAndStart(ctx, id) };
+  return {
+    inspect: () => inspectAuxServices(ctx.runtime.auxServices),
+    start: (id) => repairAndStart(ctx, id),
+  };
 }
 
 /** Reloads an auxiliary service's configuration. A failure is reported, not thrown. */
 export async function reloadAuxService(ctx: Context, id: NodeId): Promise<void> {
+  const { auxServices } = ctx.runtime;
+  if (auxServices === null) return;
   await runOrReport(ctx, `could not reload ${id}`, async () => {
-    await ctx.runtime.auxServices.reload(id);
+    await auxServices.reload(id);
     ctx.report(`${id} reloaded its configuration`);
   });
 }
@@ -82,7 +88,9 @@ export async function resumeNormalProxyRouting(ctx: Context): Promise<void> {
 
 /** Returns true if the proxy process is running. */
 export async function isProxyRunning({ runtime }: Context): Promise<boolean> {
-  return (await runtime.auxServices.inspect()).some(({ node, pid }) => node === PROXY_ID && pid !== null);
+  return (await inspectAuxServices(runtime.auxServices)).some(
+    ({ node, pid }) => node === PROXY_ID && pid !== null,
+  );
 }
 
 /**
@@ -91,7 +99,7 @@ export async function isProxyRunning({ runtime }: Context): Promise<boolean> {
  */
 export async function applyProxyOverrides(ctx: Context): Promise<void> {
   const { auxServices } = ctx.runtime;
-  if (ctx.topology.proxy === null) return;
+  if (ctx.topology.proxy === null || auxServices === null) return;
   if (
     !(await auxServices.getPendingChanges()).some(
       ({ id, blockedReason }) => id === PROXY_ID && blockedReason === undefined,
@@ -120,6 +128,7 @@ const READY_PATHS: Record<Exclude<AuxServiceKind, "proxy">, string> = {
  */
 export async function awaitAuxServices(ctx: Context, timeoutMs: number): Promise<void> {
   const { auxServices } = ctx.runtime;
+  if (auxServices === null) return;
   // Skip services whose configuration change is blocked, because they do not listen on the configured
   // address.
   const blockedIds = (await auxServices.getPendingChanges())

@@ -3,7 +3,7 @@ import { getPostPauseDownAfterMs } from "../../cluster/failover-pause.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { isTimeWindowActive } from "../../base/time-window.ts";
 import type { NodeId, Topology, SentinelNode } from "../../config/topology.ts";
-import { appendHistory, withNodeConnection, type Context } from "../context.ts";
+import { appendHistory, withNodeConnection, type Context, type ObservingContext } from "../context.ts";
 import { observeCluster } from "../observe-cluster.ts";
 import { applyTimingToAllSentinels, setSentinelTiming } from "./sentinel-periods.ts";
 import { FAILOVER_PAUSE_RECORD, type FailoverPauseRecord } from "../../state/state-records.ts";
@@ -19,7 +19,11 @@ import { parseSentinelMaster } from "../../redis/sentinel-replies.ts";
  * @param retryForMs how long to retry; 0 makes a single attempt
  * @returns the work that remains, one sentence each
  */
-export async function endExpiredFailoverPause(ctx: Context, by: string, retryForMs = 0): Promise<string[]> {
+export async function endExpiredFailoverPause(
+  ctx: ObservingContext,
+  by: string,
+  retryForMs = 0,
+): Promise<string[]> {
   let lastReported = "";
   const attempt = async () => {
     const record = await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD);
@@ -44,7 +48,7 @@ export function getPostPauseFailoverTimeoutMs({ sentinel }: Topology): number {
 }
 
 async function restorePauseSettings(
-  ctx: Context,
+  ctx: ObservingContext,
   record: FailoverPauseRecord,
   by: string,
 ): Promise<string[]> {
@@ -91,7 +95,7 @@ export async function reconcileSentinelTiming(ctx: Context, by: string): Promise
  */
 export async function startPauseTimer(ctx: Context): Promise<void> {
   try {
-    await ctx.runtime.startPauseTimer();
+    await ctx.runtime.supervisor.startPauseTimer();
   } catch (error) {
     ctx.report(
       `could not start the pause timer (${describeError(error)}); the supervisor or the next command will end the pause when it expires`,
@@ -105,7 +109,7 @@ export async function startPauseTimer(ctx: Context): Promise<void> {
  */
 export async function raiseDownAfter(ctx: Context, ms: number): Promise<void> {
   const failures = await setDownAfter(ctx, ms);
-  const processes = await ctx.runtime.inspect();
+  const processes = await ctx.runtime.nodes.inspect();
   for (const { node, problem } of failures) {
     const alive = processes.some((each) => each.node === node && each.pid !== null);
     if (alive)
@@ -128,7 +132,7 @@ export async function expireFailoverPauseNow(ctx: Context): Promise<void> {
  * Sets `down-after-milliseconds` on every Sentinel and verifies it. Never throws for an unreachable Sentinel.
  * @returns the Sentinels that do not have the value, each with the reason
  */
-export function setDownAfter(ctx: Context, ms: number): Promise<SentinelUpdateFailure[]> {
+export function setDownAfter(ctx: ObservingContext, ms: number): Promise<SentinelUpdateFailure[]> {
   const { sentinel, name } = ctx.topology;
   return updateSentinels(sentinel.nodes, (node) =>
     withNodeConnection(ctx, node, (redis) => setDownAfterOnSentinel(redis, name, ms)),

@@ -45,14 +45,16 @@ async function getSentCommands(
     const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
     const [node] = topology.redis.nodes;
     const runtime = {
-      inspect: async () => [{ node: node.id, state }],
-      startsFromAof: async () => loads === "appendonly",
-      getProgress: async () => null,
-      // The running node's address differs from the one in the topology.
-      getEffectiveAccess: async () => ({
-        nodes: new Map([[node.id, { ...server.address, connectAddress: server.address }]]),
-        access: { username: null, password: null, tls: null },
-      }),
+      nodes: { inspect: async () => [{ node: node.id, state }] },
+      processMonitor: null,
+      effectiveConfig: {
+        startsFromAof: async () => loads === "appendonly",
+        // The running node's address differs from the one in the topology.
+        getAccess: async () => ({
+          nodes: new Map([[node.id, { ...server.address, connectAddress: server.address }]]),
+          access: { username: null, password: null, tls: null },
+        }),
+      },
     } as unknown as Runtime;
     await persistBeforeStop(createContext(topology, runtime, NO_SECRETS), node.id);
     return commands.filter((command) => /^(CONFIG SET|SAVE)/.test(command));

@@ -22,9 +22,9 @@ const SAVE_STALL_TIMEOUT_MS = 600_000;
  * @throws if the node cannot be queried, because it is then unknown whether data is unsaved
  */
 export async function persistBeforeStop(ctx: Context, id: NodeId): Promise<void> {
-  const process = (await ctx.runtime.inspect()).find((each) => each.node === id);
+  const process = (await ctx.runtime.nodes.inspect()).find((each) => each.node === id);
   if (process?.state !== "running") return; // stopped or waiting to start, so it has no data in memory
-  const loadsAof = await ctx.runtime.startsFromAof(id);
+  const loadsAof = await ctx.runtime.effectiveConfig.startsFromAof(id);
   const running = await loadContextForRunningNodes(ctx);
   await withNodeConnection(running, id, async (redis) => {
     const info = await queryPersistenceInfo(redis);
@@ -85,7 +85,7 @@ async function saveNow(ctx: Context, redis: RedisConnection, id: NodeId): Promis
   let isFinished = false;
   const saved = redis.callWithTimeout(MAX_TIMER_MS, "SAVE").finally(() => (isFinished = true));
   saved.catch(() => {}); // awaited below, or abandoned together with its connection
-  const progress = async () => (await ctx.runtime.getProgress(id))?.done;
+  const progress = async () => (await ctx.runtime.processMonitor?.getProgress(id))?.done;
   const options = { timeoutMs: SAVE_STALL_TIMEOUT_MS, intervalMs: 10, clock: ctx.clock, progress };
   if ((await pollUntil(async () => isFinished, options)) === null) {
     const message = `saving the data of ${id}: no progress for ${SAVE_STALL_TIMEOUT_MS / 1000} s`;

@@ -45,7 +45,7 @@ export async function reconfigureNodes(ctx: Context, nodes: readonly NodeId[]): 
 
 async function reconfigureNode(ctx: Context, id: NodeId, results: ConfigChangeResult[]): Promise<void> {
   const node = requireNode(ctx.topology, id);
-  const changes = await ctx.runtime.getPendingChanges(id);
+  const changes = await ctx.runtime.config.getPendingChanges(id);
   const applied: ConfChange[] = [];
   const paused =
     getActiveFailoverPause(await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD), ctx.clock.now()) !== null;
@@ -62,10 +62,10 @@ async function reconfigureNode(ctx: Context, id: NodeId, results: ConfigChangeRe
     // the location of the data.
     if (applied.length > 0) await persistNodeConfig(redis, node);
   });
-  if (applied.length === changes.length) await ctx.runtime.markConfigApplied(id);
+  if (applied.length === changes.length) await ctx.runtime.config.markApplied(id);
   // Record a partial result too. Otherwise, reverting `vedette.yaml` would look like no change, and the node
   // would keep these values.
-  else if (applied.length > 0) await ctx.runtime.markConfigApplied(id, applied);
+  else if (applied.length > 0) await ctx.runtime.config.markApplied(id, applied);
 }
 
 /** Returns true if the changed directive is derived from another setting rather than set by the user. */

@@ -4,7 +4,7 @@ import { isTimeWindowActive } from "../../base/time-window.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { parseSentinelMaster, parseSentinelPeriods } from "../../redis/sentinel-replies.ts";
 import type { SentinelNode, Topology } from "../../config/topology.ts";
-import { withNodeConnection, type Context } from "../context.ts";
+import { withNodeConnection, type ObservingContext } from "../context.ts";
 import {
   toSentinelDebugArgs,
   getDesiredSentinelTiming,
@@ -33,7 +33,7 @@ const MAX_TIMING_ROUNDS = 4;
  * Shortens every Sentinel's `INFO` period, so that it quickly learns which replicas it can promote.
  * `applyTimingToAllSentinels` restores it, as do the supervisor and a restart of the Sentinel.
  */
-export async function shortenInfoPeriod(ctx: Context): Promise<void> {
+export async function shortenInfoPeriod(ctx: ObservingContext): Promise<void> {
   const info = Math.min(STARTUP_INFO_PERIOD_MS, ctx.topology.sentinel.periods.info);
   // Leave the other periods unchanged, because the effective down-after time may be too short for their
   // configured values.
@@ -46,8 +46,8 @@ export async function shortenInfoPeriod(ctx: Context): Promise<void> {
  * Sets the configured periods and down-after time on every running Sentinel. The periods do not survive a
  * Sentinel restart, so a Sentinel starts with a down-after time that is safe without them.
  */
-export async function applyTimingToAllSentinels(ctx: Context): Promise<void> {
-  const processes = await ctx.runtime.inspect();
+export async function applyTimingToAllSentinels(ctx: ObservingContext): Promise<void> {
+  const processes = await ctx.runtime.nodes.inspect();
   const running = ctx.topology.sentinel.nodes.filter((node) =>
     processes.some((each) => each.node === node.id && each.state !== "stopped"),
   );
@@ -55,7 +55,7 @@ export async function applyTimingToAllSentinels(ctx: Context): Promise<void> {
   await Promise.all(running.map((node) => applyTimingWithRetry(ctx, node)));
 }
 
-async function applyTimingWithRetry(ctx: Context, node: SentinelNode): Promise<void> {
+async function applyTimingWithRetry(ctx: ObservingContext, node: SentinelNode): Promise<void> {
   const set = () => applySentinelTiming(ctx, node).catch(() => null);
   await pollUntil(set, { timeoutMs: REPLY_TIMEOUT_MS, intervalMs: 50, clock: ctx.clock });
 }
@@ -66,7 +66,10 @@ async function applyTimingWithRetry(ctx: Context, node: SentinelNode): Promise<v
  * @returns the applied changes, in order
  * @throws {RedisError} if the Sentinel does not reply
  */
-export async function applySentinelTiming(ctx: Context, node: SentinelNode): Promise<SentinelTimingChange[]> {
+export async function applySentinelTiming(
+  ctx: ObservingContext,
+  node: SentinelNode,
+): Promise<SentinelTimingChange[]> {
   const pause = await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD);
   // Leave an expired pause to `endExpiredFailoverPause`, which restores the timing in a specific order because the
   // master may have failed during the pause.
@@ -80,7 +83,7 @@ export async function applySentinelTiming(ctx: Context, node: SentinelNode): Pro
 
 /** Applies the given timing to one Sentinel, like `applySentinelTiming`, and returns the applied changes. */
 export async function setSentinelTiming(
-  ctx: Context,
+  ctx: ObservingContext,
   node: SentinelNode,
   desired: Topology["sentinel"],
 ): Promise<SentinelTimingChange[]> {
@@ -96,7 +99,7 @@ export async function setSentinelTiming(
   });
 }
 
-async function queryTiming(ctx: Context, redis: RedisConnection): Promise<SentinelTimingStatus> {
+async function queryTiming(ctx: ObservingContext, redis: RedisConnection): Promise<SentinelTimingStatus> {
   const [master, periods] = await redis.callPipelined([
     ["SENTINEL", "MASTER", ctx.topology.name],
     ["SENTINEL", "DEBUG"],
@@ -108,7 +111,7 @@ async function queryTiming(ctx: Context, redis: RedisConnection): Promise<Sentin
 }
 
 async function applyTimingStep(
-  ctx: Context,
+  ctx: ObservingContext,
   redis: RedisConnection,
   step: SentinelTimingChange,
 ): Promise<void> {

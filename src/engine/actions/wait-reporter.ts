@@ -85,7 +85,7 @@ async function reportUntilAborted(
   for (;;) {
     await ctx.clock.sleep(POLL_INTERVAL_MS, signal);
     if (signal.aborted) return;
-    const progress = await ctx.runtime.getProgress(node).catch(() => null);
+    const progress = (await ctx.runtime.processMonitor?.getProgress(node).catch(() => null)) ?? null;
     const working = progress === null ? [] : [{ node, progress }];
     pace.record(ctx.clock.monotonic(), working);
     reporter.update([fallbackMessage], working);

@@ -181,7 +181,7 @@ export async function getRepointMasterSteps(
   to: Address | NodeId,
   knownEpoch = 0,
 ): Promise<Step[]> {
-  const epoch = Math.max(computeRestoreEpoch(snapshot, await ctx.runtime.readRecords()), knownEpoch + 1);
+  const epoch = Math.max(computeRestoreEpoch(snapshot, await ctx.runtime.nodeRecords.read()), knownEpoch + 1);
   return planMasterReassignment(ctx.topology, to, epoch);
 }
 

@@ -1,9 +1,9 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Topology } from "../../config/topology.ts";
-import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../state/state-records.ts";
 import { NonOverlappingTaskRunner } from "../../engine/background-task.ts";
+import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 
 /**
  * A supervisor task that runs `vedette backup archive` at the configured interval. The command runs in a

@@ -2,9 +2,9 @@ import { setImmediate as immediate } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { pollUntil } from "../../base/clock.ts";
-import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
 import { ScheduledJobLauncher } from "./schedule-task.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 
 const { topology, snapshot } = buildDefaultCluster();
 

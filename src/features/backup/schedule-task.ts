@@ -2,7 +2,6 @@ import { getActiveOperation } from "../../cluster/cluster-view.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
 import { describeError } from "../../base/errors.ts";
-import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
 import {
   planScheduledRun,
   createInitialScheduleState,
@@ -11,6 +10,7 @@ import {
 import type { Topology } from "../../config/topology.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
 import { getScheduledRunRecord, type ScheduledTask } from "../../state/state-records.ts";
+import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 
 /** The interval between schedule checks, in ms. Schedules have a resolution of one minute. */
 const CHECK_INTERVAL_MS = 5_000;

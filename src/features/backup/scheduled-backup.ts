@@ -41,7 +41,7 @@ export async function triggerScheduledBackup(
     throw new UsageError(`${action}: backup.schedule is not set`, {
       next: "run `vedette backup` for a single backup, or see docs/backups.md to configure a schedule",
     });
-  if (!(await runtime.getSupervisorStatus()).running)
+  if (!(await runtime.supervisor.getStatus()).running)
     throw new VedetteError(`${action}: the supervisor is not running`, { next: "run `vedette up`" });
   const record = getScheduledRunRecord("backup");
   const before = await pollUntil(() => runtime.store.read(record), {
@@ -69,7 +69,7 @@ export async function triggerScheduledBackup(
   }
   ctx.report("the supervisor started the backup; it continues if you interrupt this command");
   const readFinishedRun = async () => {
-    if (!(await runtime.getSupervisorStatus()).running)
+    if (!(await runtime.supervisor.getStatus()).running)
       throw new VedetteError(`${action}: the supervisor exited; the backup continues in the background`, {
         next: "run `vedette up`, then `vedette backup list`",
       });

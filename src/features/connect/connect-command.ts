@@ -31,7 +31,7 @@ async function connectToNode(
   const selected = selectConnectionTarget(ctx.topology, await observeCluster(ctx), request);
   io.log(selected.description);
   const terminal = process.stdin.isTTY && process.stdout.isTTY;
-  const binary = await ctx.runtime.resolveBinary("redis-cli", { terminal });
+  const binary = await ctx.runtime.binaries.resolve("redis-cli", { terminal });
   return runRedisCli(
     buildRedisCliCommand(binary, requireNode(ctx.topology, selected.node), ctx.access, passthroughArgs),
   );

@@ -43,8 +43,10 @@ export class DisasterRecoveryDrill {
 
   async destroy(): Promise<void> {
     const { runtime, topology, clock } = this.ctx;
-    await runtime.killSupervisor();
-    await Promise.all(listAllNodes(topology).map(({ id }) => runtime.stop(id, "kill", CATCH_UP_TIMEOUT_MS)));
+    await runtime.supervisor.kill();
+    await Promise.all(
+      listAllNodes(topology).map(({ id }) => runtime.control.stop(id, "kill", CATCH_UP_TIMEOUT_MS)),
+    );
     for (const { id } of topology.redis.nodes) {
       await runtime.data.setAside(id, clock.now());
       await runtime.data.deleteAside(id);

@@ -82,7 +82,7 @@ export function createDrillOperation(
       question: sandboxEnvironment === null ? buildConfirmation(topology, scenarios) : null,
     }),
     run: async (ctx, { sandboxEnvironment, ...request }, _, signal) => {
-      const hasSupervisor = sandboxEnvironment === null && (await ctx.runtime.getSupervisorStatus()).running;
+      const hasSupervisor = sandboxEnvironment === null && (await ctx.runtime.supervisor.getStatus()).running;
       const environment = sandboxEnvironment ?? { hasSupervisor, hasSmallDisk: false, isDisposable: false };
       const suiteRequest = {
         ...request,

@@ -88,7 +88,7 @@ export class FaultInjector {
       case "hang":
         for (const node of this.getTargetNodes(step.target)) {
           this.frozenNodes.add(node.id);
-          await this.ctx.runtime.injectFault(node.id, "hang");
+          await this.ctx.runtime.control.injectFault(node.id, "hang");
           this.recordEvent("fault", node.id, "frozen (SIGSTOP)");
         }
         return;
@@ -103,7 +103,7 @@ export class FaultInjector {
         return this.partition.inject();
       case "unplug":
         this.isUnplugged = true;
-        await this.ctx.runtime.injectFault(this.master.id, "disconnect");
+        await this.ctx.runtime.control.injectFault(this.master.id, "disconnect");
         this.recordEvent("fault", this.master.id, "disconnected from the network");
         return;
       case "fill-disk":
@@ -117,7 +117,7 @@ export class FaultInjector {
         return this.disaster.restore();
       case "kill-supervisor":
         this.isSupervisorKilled = true;
-        await this.ctx.runtime.killSupervisor();
+        await this.ctx.runtime.supervisor.kill();
         this.recordEvent("fault", null, "supervisor killed (SIGKILL)");
     }
   }
@@ -158,14 +158,14 @@ export class FaultInjector {
    * that they assign.
    */
   async releaseRestartHold(): Promise<void> {
-    if (this.hasRestartHold) await this.ctx.runtime.releaseHold(this.master.id);
+    if (this.hasRestartHold) await this.ctx.runtime.holds.release(this.master.id);
     this.hasRestartHold = false;
   }
 
   private async stopNodes(method: "kill" | "stop", target: DrillTarget): Promise<void> {
     const nodes = this.getTargetNodes(target);
     for (const node of nodes) this.stoppedNodes.add(node.id);
-    await Promise.all(nodes.map((node) => this.ctx.runtime.injectFault(node.id, method)));
+    await Promise.all(nodes.map((node) => this.ctx.runtime.control.injectFault(node.id, method)));
     const text = method === "kill" ? "killed (SIGKILL)" : "stopped gracefully (SIGTERM)";
     for (const node of nodes) this.recordEvent("fault", node.id, text);
   }
@@ -206,11 +206,11 @@ export class FaultInjector {
 
   private async setRestartHold(ms: number, reason: string): Promise<void> {
     this.hasRestartHold = true;
-    await this.ctx.runtime.hold(this.master.id, this.ctx.clock.now() + ms, reason);
+    await this.ctx.runtime.holds.set(this.master.id, this.ctx.clock.now() + ms, reason);
   }
 
   private async resumeProcess(node: ClusterNode): Promise<void> {
-    await this.ctx.runtime.injectFault(node.id, "continue");
+    await this.ctx.runtime.control.injectFault(node.id, "continue");
     this.frozenNodes.delete(node.id);
     this.recordEvent("heal", node.id, "resumed (SIGCONT)");
   }
@@ -239,7 +239,7 @@ export class FaultInjector {
   private async hasOldMasterExited(): Promise<boolean> {
     const { clock, runtime } = this.ctx;
     const hasExited = async () =>
-      (await runtime.inspect()).find(({ node }) => node === this.master.id)?.pid === null;
+      (await runtime.nodes.inspect()).find(({ node }) => node === this.master.id)?.pid === null;
     const probeState = async () => {
       if (await hasExited()) return "ended";
       const reply = queryNode(this.ctx, this.master, "PING");
@@ -262,14 +262,14 @@ export class FaultInjector {
 
   private async reconnectNetwork(): Promise<void> {
     if (!this.isUnplugged) return;
-    await this.ctx.runtime.injectFault(this.master.id, "reconnect");
+    await this.ctx.runtime.control.injectFault(this.master.id, "reconnect");
     this.isUnplugged = false;
     this.recordEvent("heal", this.master.id, "reconnected to the network");
     await demoteIfReplaced(this.ctx, this.master);
   }
 
   private async startSupervisor(): Promise<void> {
-    await this.ctx.runtime.startSupervisor();
+    await this.ctx.runtime.supervisor.start();
     this.isSupervisorKilled = false;
     this.recordEvent("heal", null, "supervisor started");
   }

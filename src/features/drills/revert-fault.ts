@@ -23,8 +23,8 @@ const EXIT_TIMEOUT_MS = 60_000;
 export async function restartAfterExit(ctx: Context, node: ClusterNode): Promise<void> {
   if (ctx.runtime.autoRestarts === "always") return;
   const hasExited = async () =>
-    (await ctx.runtime.inspect()).some((status) => status.node === node.id && status.pid === null);
-  const progress = async () => (await ctx.runtime.getProgress(node.id))?.done;
+    (await ctx.runtime.nodes.inspect()).some((status) => status.node === node.id && status.pid === null);
+  const progress = async () => (await ctx.runtime.processMonitor?.getProgress(node.id))?.done;
   const options = { timeoutMs: EXIT_TIMEOUT_MS, intervalMs: 20, clock: ctx.clock, progress };
   if ((await pollUntil(hasExited, options)) === null) {
     throw new VedetteError(
@@ -34,7 +34,7 @@ export async function restartAfterExit(ctx: Context, node: ClusterNode): Promise
       },
     );
   }
-  await ctx.runtime.start(node.id);
+  await ctx.runtime.control.start(node.id);
 }
 
 /**
@@ -51,7 +51,7 @@ export async function resumeFrozenMaster(ctx: Context, oldMaster: RedisNode): Pr
   try {
     if (currentMaster !== null && currentMaster.node !== oldMaster.id)
       await queueDemotion(demotion, currentMaster);
-    await ctx.runtime.injectFault(oldMaster.id, "continue");
+    await ctx.runtime.control.injectFault(oldMaster.id, "continue");
     await demoteIfReplaced(ctx, oldMaster);
   } finally {
     demotion.close();

@@ -37,7 +37,6 @@ import { hasPassedDrillChecks, evaluateDrillChecks } from "./drill-checks.ts";
 import { getMaxPersistenceDelayMs } from "./drill-workload.ts";
 import { formatLostWriteAmount } from "../../cluster/checks/lost-writes-checks.ts";
 import { readLostWrites } from "../../state/lost-writes-store.ts";
-import { NO_DATA_FILE_MANAGER } from "../../runtimes/node-data.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { collectLostWrites, hasUncollectedLostWrites } from "../lost-writes/collect-lost-writes.ts";
 
@@ -288,7 +287,6 @@ export async function checkDroppedClientWrites(
   action: string,
   since: number,
 ): Promise<DrillCheck[]> {
-  if (ctx.runtime.data === NO_DATA_FILE_MANAGER) return [];
   const collect = async () => {
     await collectLostWrites(ctx, action);
     // Collection skips a node that it could not observe, and a node whose divergence point is not yet known.

@@ -6,7 +6,7 @@ import { createContext, type Context } from "../../engine/context.ts";
 import { bringClusterUp } from "../lifecycle/up.ts";
 import { findAuxServiceBinary } from "../../runtimes/local/aux-service-binaries.ts";
 import { reservePorts, type PortBlock } from "../../runtimes/local/port-reservation.ts";
-import { LocalRuntime } from "../../runtimes/local/local-runtime.ts";
+import { createLocalRuntime } from "../../runtimes/local/local-runtime.ts";
 import { ensureSecrets, readSecrets } from "../../runtimes/host/cluster-secrets.ts";
 import { mountSmallTmpfs, TemporaryCluster } from "../../runtimes/local/temporary-cluster.ts";
 import { loadTopology } from "../../config/load-topology.ts";
@@ -43,7 +43,7 @@ export async function startDrillSandbox(
     const monitored = canMonitor(topology, report);
     ports = await reservePorts(countSandboxPorts(topology, monitored), systemClock.now());
     const ctx = await createSandboxContext(topology, dir, { firstPort: ports.first, monitored }, report);
-    tempCluster = await TemporaryCluster.createWithReaper(dir, ports, ctx.runtime);
+    tempCluster = await TemporaryCluster.createWithReaper(dir, ports, ctx);
     const smallDisk = options.smallDisk && ctx.topology.redis.nodes.every(tryMountSmallDisk);
     await bringClusterUp(ctx, { force: null, supervisor: true });
     const created = tempCluster;
@@ -84,7 +84,7 @@ async function createSandboxContext(
   const copy = loadTopology(file, dir).topology;
   await ensureSecrets(copy, Date.now());
   const secrets = readSecrets(copy);
-  const runtime = new LocalRuntime(copy, secrets);
+  const runtime = createLocalRuntime(copy, secrets);
   return { ...createContext(copy, runtime, secrets, report), runtime };
 }
 

@@ -84,7 +84,7 @@ export function createFailoverTestOperation(
     propose: async (ctx, { fault }) => {
       const { name, production, failover } = ctx.topology;
       const { master, voters } = await prepareFailoverTest(ctx);
-      const fast = fault !== "hang" && failover.onCrash && (await ctx.runtime.getSupervisorStatus()).running;
+      const fast = fault !== "hang" && failover.onCrash && (await ctx.runtime.supervisor.getStatus()).running;
       return {
         plan: { master, voters: Object.fromEntries(voters), fast },
         question: production

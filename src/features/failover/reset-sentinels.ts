@@ -91,7 +91,7 @@ export async function resetSentinels(
 
 async function assertResetAllowed(ctx: Context): Promise<void> {
   const activity = `resetting the Sentinels of ${ctx.topology.name}`;
-  const droppedNodes = await ctx.runtime.listOrphanedNodes();
+  const droppedNodes = await ctx.runtime.control.listOrphanedNodes();
   if (droppedNodes.length > 0) {
     throw new VedetteError(
       `${activity}: the Sentinels would rediscover removed nodes that are still running (${droppedNodes.join(", ")})`,

@@ -1,7 +1,7 @@
 import { isSentinelClockSetBack } from "../../cluster/checks/sentinel-timing-checks.ts";
 import type { SentinelStatus, Snapshot, FailoverPauseStatus } from "../../cluster/snapshot.ts";
-import { describeError } from "../../base/errors.ts";
-import { withLease, type Context } from "../../engine/context.ts";
+import { VedetteError, describeError } from "../../base/errors.ts";
+import { withLease, type ObservingContext } from "../../engine/context.ts";
 import { applySentinelTiming } from "../../engine/actions/sentinel-periods.ts";
 import {
   getDesiredSentinelTiming,
@@ -46,7 +46,7 @@ export class SentinelTimingReconciler {
    */
   private suspectedSentinel: NodeId | null = null;
 
-  constructor(private readonly ctx: Context) {}
+  constructor(private readonly ctx: ObservingContext) {}
 
   async reconcile(snapshot: Snapshot): Promise<void> {
     await Promise.all(
@@ -64,12 +64,17 @@ export class SentinelTimingReconciler {
    */
   private async restart({ node }: SentinelStatus): Promise<void> {
     const { runtime } = this.ctx;
-    const lease = await runtime.acquireLease(`restart of ${node}`, "repair").catch(() => null);
+    if (runtime.control === null)
+      throw new VedetteError(
+        "managing a node: this supervisor runs in watch-only mode and cannot control containers",
+        { next: "use `docker compose`, or run Vedette directly on the host" },
+      );
+    const lease = await runtime.stateDir.acquireLease(`restart of ${node}`, "repair").catch(() => null);
     if (lease === null) return; // an operation has just started; retry in the next pass
     try {
       this.ctx.report(`${node}: restarting this Sentinel because its system clock was set back`);
-      await runtime.stop(node, "graceful", STOP_TIMEOUT_MS);
-      await runtime.start(node);
+      await runtime.control.stop(node, "graceful", STOP_TIMEOUT_MS);
+      await runtime.control.start(node);
     } finally {
       await lease.release();
     }
@@ -92,7 +97,7 @@ export class SentinelTimingReconciler {
  * Returns the active pause, or null. Ends an expired pause and restores its settings, unless an operation is
  * running, which does that itself.
  */
-export async function reconcileFailoverPause(ctx: Context): Promise<FailoverPauseStatus | null> {
+export async function reconcileFailoverPause(ctx: ObservingContext): Promise<FailoverPauseStatus | null> {
   const { runtime, clock } = ctx;
   const record = await runtime.store.read(FAILOVER_PAUSE_RECORD);
   if (record === null) return null;

@@ -1,5 +1,5 @@
 import type { RunningOperationStatus, Snapshot } from "../../cluster/snapshot.ts";
-import { QUERY_TIMEOUT_MS, type Context } from "../../engine/context.ts";
+import { QUERY_TIMEOUT_MS, type ObservingContext } from "../../engine/context.ts";
 import { FrozenMasterDemoter } from "../../engine/actions/promotion/pending-demotion.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { NodeId, SentinelNode, Topology } from "../../config/topology.ts";
@@ -58,7 +58,7 @@ export class SplitBrainGuard {
   private closed = false;
 
   constructor(
-    private readonly ctx: Context,
+    private readonly ctx: ObservingContext,
     recorded: SentinelMajorityMaster | null,
     private readonly events: SplitBrainGuardEvents,
   ) {

@@ -37,7 +37,7 @@ export function selectLogs(topology: Topology, requested: readonly NodeId[]): No
 
 /** Creates a reader for each of the named logs. */
 export function openLogs(ctx: Context, names: readonly NodeId[]): LogReader[] {
-  return names.map((name) => new LogReader(name, () => ctx.runtime.listLogFiles(name)));
+  return names.map((name) => new LogReader(name, () => ctx.runtime.logs.listFiles(name)));
 }
 
 /** Merges the logs by time and returns the last `count` lines. */
@@ -83,7 +83,7 @@ export async function searchLogs(
   const lines: LogLine[] = [];
   for (const node of nodes) {
     // Read one file at a time: there may be dozens, of up to 10 MB each.
-    for (const file of await ctx.runtime.listLogFiles(node)) {
+    for (const file of await ctx.runtime.logs.listFiles(node)) {
       const matches = await searchLogFile(node, file, pattern, since);
       for (const line of matches) lines.push(line);
     }

@@ -3,10 +3,10 @@ import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { FakeRedis } from "../../../test/support/fake-redis.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
-import type { Runtime } from "../../runtimes/runtime.ts";
 import type { SentinelNode, Topology } from "../../config/topology.ts";
 import { createContext } from "../../engine/context.ts";
 import { ClusterEventStream } from "./event-stream.ts";
+import { createFakeRuntime } from "../../../test/support/fake-runtime.ts";
 
 let redis: FakeRedis;
 beforeEach(async () => {
@@ -31,8 +31,8 @@ it("closes all subscriptions when one log cannot be read, so that the command ca
     await vi.waitFor(() => expect(redis.subscriberCount).toBe(sentinel.nodes.length));
     throw new Error("the engine is away");
   };
-  const runtime: Partial<Runtime> = { listLogFiles: logFiles, store: createMemoryStore() };
-  const ctx = createContext({ ...topology, sentinel } as Topology, runtime as Runtime, NO_SECRETS);
+  const runtime = createFakeRuntime({ logs: { listFiles: logFiles }, store: createMemoryStore() });
+  const ctx = createContext({ ...topology, sentinel } as Topology, runtime, NO_SECRETS);
   await expect(new ClusterEventStream(ctx).follow(new AbortController().signal, () => {})).rejects.toThrow(
     "away",
   );

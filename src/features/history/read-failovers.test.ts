@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import type { Runtime } from "../../runtimes/runtime.ts";
 import { createContext } from "../../engine/context.ts";
 import { readFailovers, findUnparsableSentinelLogs } from "./read-failovers.ts";
+import { createFakeRuntime } from "../../../test/support/fake-runtime.ts";
 
 let dir: string;
 beforeEach(() => void (dir = mkdtempSync(join(tmpdir(), "vedette-logs-"))));
@@ -16,8 +16,10 @@ afterEach(() => rmSync(dir, { recursive: true }));
 function createContextWithLog(...lines: string[]) {
   const file = join(dir, "log");
   writeFileSync(file, lines.map((line) => `${line}\n`).join(""));
-  const runtime: Partial<Runtime> = { listLogFiles: async (id) => (id === "redis-sentinel-1" ? [file] : []) };
-  return createContext(buildDefaultCluster().topology, runtime as Runtime, NO_SECRETS);
+  const runtime = createFakeRuntime({
+    logs: { listFiles: async (id) => (id === "redis-sentinel-1" ? [file] : []) },
+  });
+  return createContext(buildDefaultCluster().topology, runtime, NO_SECRETS);
 }
 
 const SWITCH_MESSAGE = "+switch-master mymaster 127.0.0.1 6379 127.0.0.1 6381";

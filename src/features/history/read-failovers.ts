@@ -36,7 +36,7 @@ export async function readFailovers(
 export async function findUnparsableSentinelLogs({ runtime, topology }: Context): Promise<NodeId[]> {
   const unparsable = await Promise.all(
     topology.sentinel.nodes.map(async ({ id }) => {
-      const lines = await new LogReader(id, () => runtime.listLogFiles(id)).tail(SAMPLE_LINES);
+      const lines = await new LogReader(id, () => runtime.logs.listFiles(id)).tail(SAMPLE_LINES);
       return lines.some(({ message }) => message !== "") && !lines.some(({ hasTimestamp }) => hasTimestamp)
         ? [id]
         : [];

@@ -6,12 +6,12 @@ import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { NO_SECRETS } from "../../runtimes/credentials.ts";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { FakeRedis } from "../../../test/support/fake-redis.ts";
-import type { Runtime } from "../../runtimes/runtime.ts";
 import type { SentinelNode } from "../../config/topology.ts";
 import { createContext, type Context } from "../../engine/context.ts";
 import type { ClusterEvent } from "./cluster-event.ts";
 import { GaplessSentinelSubscription } from "./event-stream.ts";
 import { SentinelSubscription } from "./sentinel-subscription.ts";
+import { createFakeRuntime, type RuntimeParts } from "../../../test/support/fake-runtime.ts";
 
 const MASTER_DETAILS = "master mymaster 127.0.0.1 6379";
 
@@ -31,8 +31,8 @@ afterEach(async () => {
   await sentinel.stop();
 });
 
-function createTestContext(runtime: Partial<Runtime> = {}): Context {
-  return createContext(buildDefaultCluster().topology, runtime as Runtime, NO_SECRETS);
+function createTestContext(parts: RuntimeParts = {}): Context {
+  return createContext(buildDefaultCluster().topology, createFakeRuntime(parts), NO_SECRETS);
 }
 
 describe("Sentinel subscription", () => {
@@ -128,7 +128,7 @@ describe("gapless subscription", () => {
       return [writeSentinelLog("+new-epoch", "+sdown", "+odown")];
     };
     const running = new GaplessSentinelSubscription(
-      createTestContext({ listLogFiles: logFiles }),
+      createTestContext({ logs: { listFiles: logFiles } }),
       node,
       startedAt,
       (event) => received.push(event),

@@ -1,7 +1,13 @@
 import type { RedisConnection } from "../../redis/connection.ts";
 import { parseSentinelEvent, type SentinelEvent } from "../../redis/sentinel-events.ts";
 import type { NodeId, SentinelNode, Topology } from "../../config/topology.ts";
-import { QUERY_TIMEOUT_MS, queryNode, connectNode, type Context } from "../../engine/context.ts";
+import {
+  QUERY_TIMEOUT_MS,
+  queryNode,
+  connectNode,
+  type Context,
+  type ObservingContext,
+} from "../../engine/context.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError } from "../../base/errors.ts";
 
@@ -38,7 +44,7 @@ export function isEventForCluster({ name }: Topology, event: SentinelEvent): boo
  * @throws {RedisError} if connecting or subscribing fails
  */
 export async function subscribeToSentinel(
-  ctx: Context,
+  ctx: ObservingContext,
   node: SentinelNode,
   onEvent: (received: ReceivedSentinelEvent) => void,
 ): Promise<RedisConnection> {
@@ -79,7 +85,7 @@ export class SentinelSubscription {
   private isClosed = false;
 
   constructor(
-    private readonly ctx: Context,
+    private readonly ctx: ObservingContext,
     private readonly node: SentinelNode,
     private readonly listener: SentinelSubscriptionCallbacks,
   ) {}

@@ -34,7 +34,7 @@ export async function assertServerCanLoadData(
     ({ node, format }) => starting.includes(node) && format !== null,
   );
   if (withData.length === 0) return;
-  const sandbox = await ctx.runtime.getValidationSandbox();
+  const sandbox = await ctx.runtime.binaries.getValidationSandbox();
   const formats = [...new Set(withData.flatMap(({ format }) => format?.rdbHeader ?? []))].toSorted();
   const inParts = withData.some(({ format }) => format?.isMultiPartAof === true);
   const cacheKey = createHash("sha256")
@@ -51,7 +51,7 @@ export async function findNodesWithTooNewDataFormat(
   ctx: Context,
   nodes: readonly NodeId[],
 ): Promise<NodeId[]> {
-  const { redis } = await ctx.runtime.readRecords();
+  const { redis } = await ctx.runtime.nodeRecords.read();
   const withData = redis.flatMap(({ node, format }) =>
     format && nodes.includes(node) ? [{ node, format }] : [],
   );
@@ -95,7 +95,7 @@ async function canReadRdbFormat(ctx: Context, dir: string, format: string): Prom
   try {
     const output = await runBinary(
       `reading ${format}`,
-      await ctx.runtime.resolveBinary("redis-check-rdb", { dir }),
+      await ctx.runtime.binaries.resolve("redis-check-rdb", { dir }),
       [file],
     );
     // valkey-check-rdb exits with 0 for a Redis format that the server only loads with this setting.

@@ -46,7 +46,7 @@ export const cleanOperation: Operation<{ wasStarted: boolean }, CleanPlan, { del
     // If nothing was started from here, the user presumably means the cluster that is listening on these
     // ports, which is not managed from here.
     if (!wasStarted) assertStopTargetsManagedNodes(ctx, await observeCluster(ctx));
-    const resources = await ctx.runtime.listOwnedResources();
+    const resources = (await ctx.runtime.resources?.list()) ?? [];
     if (resources.length === 0) return { plan: { resources, steps: [] }, question: null };
     return {
       plan: { resources, steps: await getCleanSteps(ctx, resources) },
@@ -68,11 +68,12 @@ export async function getDownSteps(ctx: Context, force: boolean): Promise<Step[]
   const snapshot = await observeBeforeStop(ctx);
   assertStopTargetsManagedNodes(ctx, snapshot);
   if (!force) {
-    if (ctx.runtime.isLocal) assertDataFilesExist(ctx.topology, snapshot, await ctx.runtime.readRecords());
+    if (ctx.runtime.isLocal)
+      assertDataFilesExist(ctx.topology, snapshot, await ctx.runtime.nodeRecords.read());
     const stopping = ctx.topology.redis.nodes.map(({ id }) => id);
     await assertStopKeepsData(ctx, snapshot, stopping);
   }
-  return planDown(ctx.topology, snapshot, await ctx.runtime.listOrphanedNodes(), force);
+  return planDown(ctx.topology, snapshot, await ctx.runtime.control.listOrphanedNodes(), force);
 }
 
 /** Stops all processes in an order that preserves all data, and returns the executed steps. */
@@ -92,7 +93,7 @@ async function getCleanSteps(ctx: Context, resources: readonly OwnedResource[]):
   const stops = planDown(
     ctx.topology,
     await observeCluster(ctx),
-    await ctx.runtime.listOrphanedNodes(),
+    await ctx.runtime.control.listOrphanedNodes(),
     true,
   );
   return [...stops, ...resources.map((resource): Step => ({ do: "delete", resource }))];

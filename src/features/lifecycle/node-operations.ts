@@ -37,7 +37,7 @@ export async function startNode(ctx: Context, id: NodeId, force: boolean): Promi
     // checked under the lease, because the supervisor may have just restarted the master
     if (force) await assertForceMasterAllowed(ctx, id);
     await assertNodeCanStart(ctx, id);
-    const [records, forced] = [await ctx.runtime.readRecords(), force ? id : null];
+    const [records, forced] = [await ctx.runtime.nodeRecords.read(), force ? id : null];
     const initialMaster = chooseInitialMaster(ctx.topology, records, forced);
     await runSteps(ctx, `start ${id}`, lease, [
       { do: "bind-state-dir" },
@@ -123,7 +123,7 @@ export async function restartNode(ctx: Context, id: NodeId, mayBeMaster = true):
   await assertConfigDryRunPasses(ctx);
   await withLease(ctx, `restart ${id}`, "change", async (lease) => {
     await assertNodeCanStart(ctx, id);
-    const initialMaster = chooseInitialMaster(ctx.topology, await ctx.runtime.readRecords(), null);
+    const initialMaster = chooseInitialMaster(ctx.topology, await ctx.runtime.nodeRecords.read(), null);
     const snapshot = await observeBeforeStop(ctx);
     if (!mayBeMaster && snapshot.master?.node === id)
       throw new NodeBecameMasterError(
@@ -153,7 +153,10 @@ async function assertNodeCanStart(ctx: Context, id: NodeId): Promise<void> {
   await assertNoInterruptedRestore(ctx);
   await assertLegacyAccessUnchanged(ctx);
   await assertManagedCluster(ctx, `starting ${id}`);
-  const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.readRecords()]);
+  const [processes, records] = await Promise.all([
+    ctx.runtime.nodes.inspect(),
+    ctx.runtime.nodeRecords.read(),
+  ]);
   const others = processes.filter(({ node, pid }) => node !== id && pid !== null).map(({ node }) => node);
   // With different access settings than the other nodes, it could neither replicate from them nor serve them
   // as master.
@@ -174,7 +177,7 @@ async function planNodeStop(
   if (!force) await assertStopKeepsData(ctx, snapshot, [id]);
   const isLast = snapshot.nodes.every(({ node, state }) => node === id || state !== "up");
   if (!force && isLast && ctx.runtime.isLocal)
-    assertDataFilesExist(ctx.topology, snapshot, await ctx.runtime.readRecords());
+    assertDataFilesExist(ctx.topology, snapshot, await ctx.runtime.nodeRecords.read());
   return [
     { do: "set-desired-state", nodes: [id], up: desiredState },
     ...(force ? [] : planSaveBeforeStop(snapshot, id)),

@@ -74,7 +74,10 @@ async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Sna
   const activity = `rebuilding ${request.node}`;
   const node = requireNode(ctx.topology, request.node);
   assertOperationAllowed(ctx, snapshot, { operation: "reinit", node: request.node }, activity);
-  const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.readRecords()]);
+  const [processes, records] = await Promise.all([
+    ctx.runtime.nodes.inspect(),
+    ctx.runtime.nodeRecords.read(),
+  ]);
   assertDataWillBeLoaded(ctx.topology, { records, processes }, [request.node]);
   const diskSpace = await ctx.runtime.data.getDiskUsage(request.node);
   const shortage = checkReinitDiskSpace(snapshot, diskSpace, request.keepOldData);

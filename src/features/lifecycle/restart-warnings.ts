@@ -32,7 +32,9 @@ export async function getEvictionWarning(ctx: Context): Promise<string | null> {
 }
 
 async function hasPendingMemoryChange({ runtime, topology }: Context): Promise<boolean> {
-  const pending = await Promise.all(topology.redis.nodes.map(({ id }) => runtime.getPendingChanges(id)));
+  const pending = await Promise.all(
+    topology.redis.nodes.map(({ id }) => runtime.config.getPendingChanges(id)),
+  );
   return pending.flat().some(({ name }) => name.startsWith("maxmemory"));
 }
 
@@ -62,7 +64,7 @@ export async function getLongDataLoadWarning(
   const node = ctx.topology.redis.nodes.find((each) => each.id === id);
   const status = nodes.find((each) => each.node === id);
   if (node === undefined || status === undefined) return null;
-  const lines = await new LogReader(id, () => ctx.runtime.listLogFiles(id)).tail(LOG_TAIL_LINES);
+  const lines = await new LogReader(id, () => ctx.runtime.logs.listFiles(id)).tail(LOG_TAIL_LINES);
   const lastLoadSeconds = lines
     .map(({ message }) => DB_LOADED_PATTERN.exec(message)?.[1])
     .findLast((each) => each !== undefined);

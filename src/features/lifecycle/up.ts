@@ -36,6 +36,7 @@ import {
   type Operation,
 } from "../../engine/operation.ts";
 import { securityExecutors } from "../security/security-executors.ts";
+import { inspectAuxServices } from "../../runtimes/aux-service-host.ts";
 
 export interface UpOptions extends AccessMigrationOptions {
   force: NodeId | null;
@@ -63,11 +64,11 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
   const { topology, runtime } = ctx;
   if (options.force !== null) await assertForceMasterAllowed(ctx, options.force);
   const [processes, auxServices, auxServiceChanges, records, droppedNodes] = await Promise.all([
-    runtime.inspect(),
-    runtime.auxServices.inspect(),
-    runtime.auxServices.getPendingChanges(),
-    runtime.readRecords(),
-    runtime.listOrphanedNodes(),
+    runtime.nodes.inspect(),
+    inspectAuxServices(runtime.auxServices),
+    runtime.auxServices?.getPendingChanges() ?? [],
+    runtime.nodeRecords.read(),
+    runtime.control.listOrphanedNodes(),
   ]);
   const pending = await listPendingChanges(ctx, processes);
   const running = processes.filter(({ state }) => state === "running").map(({ node }) => node);
@@ -108,7 +109,7 @@ async function listPendingChanges(
 ): Promise<Map<NodeId, ConfChange[]>> {
   const pending = new Map<NodeId, ConfChange[]>();
   for (const { node } of processes) {
-    const changes = await runtime.getPendingChanges(node);
+    const changes = await runtime.config.getPendingChanges(node);
     if (changes.length > 0) pending.set(node, changes);
   }
   return pending;
@@ -123,7 +124,10 @@ export async function assertClusterCanRestart(ctx: Context, rebuilt: readonly No
   await assertConfigDryRunPasses(ctx);
   await assertLegacyAccessUnchanged(ctx);
   await assertNewPortsFree(ctx);
-  const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.readRecords()]);
+  const [processes, records] = await Promise.all([
+    ctx.runtime.nodes.inspect(),
+    ctx.runtime.nodeRecords.read(),
+  ]);
   const nodesToCheck = ctx.topology.redis.nodes.map(({ id }) => id).filter((id) => !rebuilt.includes(id));
   await assertServerCanLoadData(ctx, { records, processes }, nodesToCheck);
 }
@@ -182,7 +186,10 @@ async function runUpSteps(
   beforeStep: (step: Step) => Promise<void>,
 ): Promise<Step[]> {
   return withLease(ctx, "up", needsMigration ? "access-migration" : "change", async (lease) => {
-    if (options.isRecovery === true && !(await ctx.runtime.inspect()).some(({ shouldRun }) => shouldRun))
+    if (
+      options.isRecovery === true &&
+      !(await ctx.runtime.nodes.inspect()).some(({ shouldRun }) => shouldRun)
+    )
       return [];
     await assertNoInterruptedRestore(ctx);
     const runOptions = { beforeStep, executors: securityExecutors };

@@ -1,7 +1,7 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError } from "../../base/errors.ts";
 import { SWITCHOVER_RECORD } from "../failover/switchover/switchover-record.ts";
-import type { Context } from "../../engine/context.ts";
+import type { ObservingContext } from "../../engine/context.ts";
 import { getAofDir } from "./collect-lost-writes.ts";
 import { recordDivergence } from "./record-divergence.ts";
 import { hasFullyResynced } from "./unreplicated-tail.ts";
@@ -12,7 +12,6 @@ import {
   readDivergencePoints,
   type DivergencePoint,
 } from "../../state/lost-writes-store.ts";
-import { NO_DATA_FILE_MANAGER } from "../../runtimes/node-data.ts";
 import type { ReplicationPositions } from "../../runtimes/node-records.ts";
 import type { NodeId, RedisNode } from "../../config/topology.ts";
 import { NonOverlappingTaskRunner, ErrorDeduplicator } from "../../engine/background-task.ts";
@@ -48,7 +47,7 @@ export class LostWritesRecorder {
   });
 
   constructor(
-    private readonly ctx: Context,
+    private readonly ctx: ObservingContext,
     recorded: ReplicationPositions | null,
   ) {
     const last = recorded?.nodes[recorded.master ?? ""];
@@ -116,8 +115,7 @@ export class LostWritesRecorder {
     const node = this.ctx.topology.redis.nodes.find((each) => each.id === id);
     if (node === undefined) return null;
     if (this.aofEnabled.get(id) ?? node.appendOnly) {
-      if (this.ctx.runtime.data !== NO_DATA_FILE_MANAGER)
-        this.preserveAofFiles(node, epoch).catch(() => this.pendingPreservation.set(id, epoch));
+      this.preserveAofFiles(node, epoch).catch(() => this.pendingPreservation.set(id, epoch));
       return null;
     }
     return async () =>
@@ -142,7 +140,8 @@ export class LostWritesRecorder {
 
   private async preserveAofFiles(node: RedisNode, epoch: number): Promise<void> {
     const { runtime } = this.ctx;
-    const process = (await runtime.inspect()).find((each) => each.node === node.id);
+    if (runtime.data === null) return; // the watch-only supervisor cannot reach the files
+    const process = (await runtime.nodes.inspect()).find((each) => each.node === node.id);
     if (process?.pid != null)
       await runtime.data.pinAofFiles(node.id, "lost-writes", getAofDir(node), `${epoch}.`);
   }

@@ -4,8 +4,8 @@ import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import { pollUntil } from "../../base/clock.ts";
 import type { Context } from "../../engine/context.ts";
 import { updateDivergencePoints } from "../../state/lost-writes-store.ts";
-import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
 import { LostWritesExtractionTask } from "./lost-writes-task.ts";
+import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 
 it("retries until an old master's files are processed, even if they appear late and one run misses them", async () => {
   const { topology, snapshot } = buildDefaultCluster();

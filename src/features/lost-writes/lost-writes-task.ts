@@ -4,9 +4,9 @@ import type { Context } from "../../engine/context.ts";
 import { findUnreplicatedTails } from "./unreplicated-tail.ts";
 import { readDivergencePoints } from "../../state/lost-writes-store.ts";
 import type { NodeId } from "../../config/topology.ts";
-import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
 import { ErrorDeduplicator } from "../../engine/background-task.ts";
+import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 
 /**
  * How long to wait for the divergence point to be recorded, and the delay before a retry after a failure, in

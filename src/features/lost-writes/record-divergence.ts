@@ -10,7 +10,7 @@ import {
 } from "../../state/lost-writes-store.ts";
 import { getConnectTarget, type NodeId } from "../../config/topology.ts";
 import { AofScanner, getCommandName, type ScannedAofCommand } from "../../redis/aof-format.ts";
-import { requireNode, withNodeConnection, type Context } from "../../engine/context.ts";
+import { requireNode, withNodeConnection, type ObservingContext } from "../../engine/context.ts";
 import {
   countKeyChangesAfterOffset,
   selectBacklogRange,
@@ -58,7 +58,7 @@ export type MasterChangeWriteLoss = "lossless" | "undecided" | "may-have-lost";
  * @returns false if a later call may locate the point more precisely
  */
 export async function recordDivergence(
-  ctx: Context,
+  ctx: ObservingContext,
   snapshot: Snapshot,
   checkpointLog: OffsetCheckpointLog,
   classify: (change: MasterChange) => Promise<MasterChangeWriteLoss>,
@@ -116,7 +116,7 @@ const UNKNOWN_ENDING: SharedEnding = { aofPosition: null, lastSharedCommands: []
  * the last checkpoint that both have reached.
  */
 async function readSharedEnding(
-  ctx: Context,
+  ctx: ObservingContext,
   snapshot: Snapshot,
   { replId, offset }: { replId: string; offset: number },
   { checkpoints }: OffsetCheckpointLog,
@@ -178,7 +178,7 @@ export interface BacklogSourceNode {
  * replica, and might accept a write that requires a real one.
  */
 export async function selectBacklogSourceNode(
-  ctx: Context,
+  ctx: ObservingContext,
   { nodes, master }: Pick<Snapshot, "nodes" | "master">,
 ): Promise<BacklogSourceNode | null> {
   const successor = nodes.find(({ node }) => node === master?.node);
@@ -202,7 +202,7 @@ export async function selectBacklogSourceNode(
  */
 export async function scanBacklog(
   scan: AofScanner,
-  ctx: Context,
+  ctx: ObservingContext,
   { node, firstOffset }: BacklogSourceNode,
   range: ReplicationRange,
 ): Promise<void> {
@@ -221,7 +221,7 @@ export async function scanBacklog(
  * Sentinel already monitors.
  */
 export function readBacklog(
-  { topology, access }: Context,
+  { topology, access }: ObservingContext,
   id: NodeId,
   range: ReplicationRange,
   timeoutMs: number,
@@ -231,7 +231,7 @@ export function readBacklog(
 }
 
 /** Fetches `INFO replication` from a node. */
-export async function fetchReplicationInfo(ctx: Context, id: NodeId): Promise<ParsedInfo> {
+export async function fetchReplicationInfo(ctx: ObservingContext, id: NodeId): Promise<ParsedInfo> {
   return withNodeConnection(ctx, id, (redis) => queryInfo(redis, "replication"));
 }
 

@@ -4,7 +4,7 @@ import { getReplicationInfo } from "../../redis/info.ts";
 import { encodeRespCommand, type ReplicationRange } from "../../redis/replication-stream.ts";
 import { readDivergencePoints, getSavedReplicationStreamBlob } from "../../state/lost-writes-store.ts";
 import type { RedisNode } from "../../config/topology.ts";
-import { withNodeConnection, type Context } from "../../engine/context.ts";
+import { withNodeConnection, type ObservingContext } from "../../engine/context.ts";
 import { getNumericReplicationField, readBacklog, fetchReplicationInfo } from "./record-divergence.ts";
 
 /**
@@ -19,7 +19,7 @@ const BACKLOG_SAVE_TIMEOUT_MS = 2_000;
  *
  * @throws {VedetteError} if the divergence point is unknown or the backlog does not reach back to it
  */
-export async function saveUnreplicatedBacklog(ctx: Context, node: RedisNode): Promise<void> {
+export async function saveUnreplicatedBacklog(ctx: ObservingContext, node: RedisNode): Promise<void> {
   const { clock, runtime } = ctx;
   const findDivergence = async () =>
     (await readDivergencePoints(runtime.store)).findLast(({ from }) => from === node.id);
@@ -53,7 +53,7 @@ export async function saveUnreplicatedBacklog(ctx: Context, node: RedisNode): Pr
 }
 
 async function* readBacklogWithinLimits(
-  ctx: Context,
+  ctx: ObservingContext,
   node: RedisNode,
   range: ReplicationRange,
   db: number,
@@ -73,7 +73,7 @@ async function* readBacklogWithinLimits(
  * Returns the first database that has keys. The replication stream contains `SELECT` only when the database
  * changes, so with a single database the backlog may no longer contain one.
  */
-async function findFirstUsedDatabase(ctx: Context, node: RedisNode): Promise<number> {
+async function findFirstUsedDatabase(ctx: ObservingContext, node: RedisNode): Promise<number> {
   const text = String(await withNodeConnection(ctx, node, (redis) => redis.call("INFO", "keyspace")));
   return Number(/^db(\d+):/m.exec(text)?.[1] ?? 0);
 }

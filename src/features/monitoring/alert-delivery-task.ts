@@ -43,7 +43,7 @@ export class AlertDeliveryFailureMonitor {
 
   constructor(
     private readonly topology: Topology,
-    private readonly runtime: Pick<Runtime, "store" | "listLogFiles">,
+    private readonly runtime: Pick<Runtime, "store" | "logs">,
     private readonly log: (line: string) => void,
   ) {
     const settings = topology.monitoring?.alertmanager ?? null;
@@ -97,7 +97,7 @@ export class AlertDeliveryFailureMonitor {
     id: string,
     failingKinds: ReadonlySet<AlertChannelKind>,
   ): Promise<AlertDeliveryFailures["receivers"]> {
-    const lines = await new LogReader(id, () => this.runtime.listLogFiles(id)).tail(LOG_TAIL_LINES);
+    const lines = await new LogReader(id, () => this.runtime.logs.listFiles(id)).tail(LOG_TAIL_LINES);
     const failures = findAlertNotificationFailures(lines);
     return this.receivers
       .filter((receiver) => failingKinds.has(receiver.kind))

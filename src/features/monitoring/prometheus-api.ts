@@ -7,6 +7,7 @@ import { ALERT_SEVERITIES } from "../../config/settings/alert-defaults.ts";
 import { listAuxServices, getMonitoringUrl } from "../../config/aux-services.ts";
 import type { Context } from "../../engine/context.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
+import { inspectAuxServices } from "../../runtimes/aux-service-host.ts";
 
 const REQUEST_TIMEOUT_MS = 5_000;
 /** Limits the response size, because another program may be listening on the Prometheus port. */
@@ -166,7 +167,7 @@ export async function requireMonitoringServiceUrl(
       next: `enable ${settingKey} in vedette.yaml, then run \`vedette up\``,
     });
   }
-  const status = (await runtime.auxServices.inspect()).find(({ node }) => node === service.id);
+  const status = (await inspectAuxServices(runtime.auxServices)).find(({ node }) => node === service.id);
   if (status?.pid != null) return getMonitoringUrl(service);
   const reason = status?.unavailableReason ?? status?.portConflict ?? status?.reason ?? null;
   throw new VedetteError(`${action}: ${name} is not running${reason === null ? "" : `: ${reason}`}`, {

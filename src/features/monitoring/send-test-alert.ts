@@ -47,19 +47,20 @@ export async function sendTestAlert(
     throw new VedetteError(`${action}: no alert receivers are configured`, {
       next: "add a receiver under monitoring.alertmanager in vedette.yaml, then run `vedette up`",
     });
-  if ((await runtime.auxServices.getPendingChanges()).some(({ id }) => id === ALERTMANAGER_ID))
+  const pending = (await runtime.auxServices?.getPendingChanges()) ?? [];
+  if (pending.some(({ id }) => id === ALERTMANAGER_ID))
     throw new VedetteError(`${action}: the Alertmanager changes in vedette.yaml have not been applied yet`, {
       next: "run `vedette up` to apply them",
     });
   const prometheus = await requirePrometheus(ctx);
-  if (!(await runtime.getSupervisorStatus()).running)
+  if (!(await runtime.supervisor.getStatus()).running)
     throw new VedetteError(
       `${action}: the supervisor is not running, and the test alert depends on its metrics`,
       {
         next: "run `vedette up` to start the supervisor",
       },
     );
-  const log = new LogReader(ALERTMANAGER_ID, () => runtime.listLogFiles(ALERTMANAGER_ID));
+  const log = new LogReader(ALERTMANAGER_ID, () => runtime.logs.listFiles(ALERTMANAGER_ID));
   await log.tail(0);
   const id = randomUUID();
   const timeoutMs = 2 * getScrapeIntervalMs(requireMonitoring(topology)) + DELIVERY_ALLOWANCE_MS;

@@ -62,7 +62,7 @@ async function streamRawCommands(
     const command = asJson ? parseMonitorLine(text) : null;
     io.out(command === null ? text : formatMonitoredCommandJson(node.id, command));
   };
-  const binary = await ctx.runtime.resolveBinary("redis-cli");
+  const binary = await ctx.runtime.binaries.resolve("redis-cli");
   const target = { binary, node, access: ctx.access };
   const signal = createStopAbortSignal();
   // If the node goes down, report it and resume MONITOR when the node is back.

@@ -49,9 +49,10 @@ async function prepareRenewalSteps(ctx: Context): Promise<Step[]> {
     );
   const { auxServices } = ctx.runtime;
   return planCertificateRenewal(ctx.topology, snapshot, {
-    auxServices: listSecretConsumers(await auxServices.inspect(), (kind) =>
-      auxServices.getRenewalAction(kind),
-    ),
+    auxServices:
+      auxServices === null
+        ? []
+        : listSecretConsumers(await auxServices.inspect(), (kind) => auxServices.getRenewalAction(kind)),
     supervisor: snapshot.supervisor.running,
   });
 }
@@ -71,7 +72,7 @@ export const renewCertificatesOperation: Operation<null, { steps: Step[] }, { st
 };
 
 function requireTls({ runtime, topology }: Context, action: string): CertificateStatus[] {
-  const certificates = runtime.readCertificates();
+  const certificates = runtime.certificates.read();
   if (certificates !== null) return certificates;
   throw new UsageError(`${action}: cluster ${topology.name} does not use TLS`, {
     next: "set `security: on` in vedette.yaml",

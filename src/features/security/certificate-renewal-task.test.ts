@@ -30,7 +30,7 @@ function getCommandsRun(
     return "a node is down";
   };
   const secured = { ...topology, security: { ...topology.security, tls } };
-  const runtime = { readCertificates, paths: { logs: "/nowhere" } } as never;
+  const runtime = { certificates: { read: readCertificates }, paths: { logs: "/nowhere" } } as never;
   const task = new CertificateRenewalTask(secured, runtime, () => {}, run);
   const nodes = snapshot.nodes.map((node) => ({
     ...node,

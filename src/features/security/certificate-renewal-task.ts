@@ -2,9 +2,9 @@ import { isRenewalDue } from "../../certificates/pem.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError } from "../../base/errors.ts";
 import type { Topology } from "../../config/topology.ts";
-import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
 import { NonOverlappingTaskRunner, ErrorDeduplicator } from "../../engine/background-task.ts";
+import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 
 /**
  * The interval between reads of the certificate files, and the delay before a failed renewal is retried, in
@@ -35,7 +35,7 @@ export class CertificateRenewalTask {
 
   constructor(
     private readonly topology: Topology,
-    private readonly runtime: Pick<SupervisableRuntime, "readCertificates" | "paths">,
+    private readonly runtime: Pick<SupervisableRuntime, "certificates" | "paths">,
     private readonly log: (line: string) => void,
     private readonly runCommand: typeof runDetachedCliCommand = runDetachedCliCommand,
   ) {}
@@ -67,7 +67,7 @@ export class CertificateRenewalTask {
     if (observedAt - this.filesReadAt < CHECK_INTERVAL_MS) return this.filesExpireAt;
     this.filesReadAt = observedAt;
     try {
-      const certificates = (this.runtime.readCertificates() ?? []).filter(({ owner }) => owner !== "ca");
+      const certificates = (this.runtime.certificates.read() ?? []).filter(({ owner }) => owner !== "ca");
       this.filesExpireAt = Math.min(...certificates.map(({ notAfter }) => notAfter));
     } catch (error) {
       this.failureLog.reportOnce(describeError(error));

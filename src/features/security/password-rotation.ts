@@ -24,6 +24,7 @@ import {
   type PreRotationConnection,
 } from "./old-password-clients.ts";
 import { securityExecutors } from "./security-executors.ts";
+import { inspectAuxServices } from "../../runtimes/aux-service-host.ts";
 
 /** How long to watch for failed authentications after the old password is removed, in ms. */
 const AUTH_FAILURE_WATCH_MS = 3_000;
@@ -167,7 +168,7 @@ async function recordRotationStart(
   passwordFile: string | null,
 ): Promise<PasswordRotationRecord> {
   await planRotationStart(ctx, scope.users);
-  await ctx.runtime.generateNextPasswords(scope.users, passwordFile);
+  await ctx.runtime.passwords.generateNext(scope.users, passwordFile);
   const record: PasswordRotationRecord = { schema: 1, ...scope, phase: "accept", since: null };
   await ctx.runtime.store.write(PASSWORD_ROTATION_RECORD, record);
   return record;
@@ -230,13 +231,13 @@ async function activateNewPasswords(
     await ctx.runtime.store.write(PASSWORD_ROTATION_RECORD, record);
   };
   if (record.phase === "accept") {
-    await reloadContext().runtime.generateNextPasswords(record.users, null);
+    await reloadContext().runtime.passwords.generateNext(record.users, null);
     const ctx = reloadContext();
     await runRotationSteps(ctx, lease, planAcceptNewPasswords(ctx.topology, record.users));
     await updateRecord(ctx, { phase: "use", since: ctx.clock.now() });
   }
   if (record.phase === "use") {
-    await reloadContext().runtime.activateNextPasswords(record.users);
+    await reloadContext().runtime.passwords.activateNext(record.users);
     const ctx = reloadContext();
     await runRotationSteps(
       ctx,
@@ -258,8 +259,8 @@ async function retireOldPasswords(
   const startedAt = ctx.clock.monotonic();
   await runRotationSteps(ctx, lease, planRetireOldPasswords(ctx.topology, record.users));
   if (!force) await restoreOldPasswordIfUsed(ctx, record, startedAt, lease);
-  await ctx.runtime.deletePreviousPasswords(record.users);
-  const { running } = await ctx.runtime.getSupervisorStatus();
+  await ctx.runtime.passwords.deletePrevious(record.users);
+  const { running } = await ctx.runtime.supervisor.getStatus();
   await runRotationSteps(reloadContext(), lease, planPasswordRotationCleanup(ctx.topology, running));
   await afterRetire?.(lease);
   await ctx.runtime.store.write(PASSWORD_ROTATION_RECORD, null);
@@ -302,13 +303,14 @@ async function requireAllNodesReachable(ctx: Context, action: string): Promise<v
 async function listPasswordConsumers(ctx: Context, users: readonly AclUser[]): Promise<SecretConsumers> {
   const { auxServices } = ctx.runtime;
   const [services, supervisor] = await Promise.all([
-    auxServices.inspect(),
-    ctx.runtime.getSupervisorStatus(),
+    inspectAuxServices(auxServices),
+    ctx.runtime.supervisor.getStatus(),
   ]);
   const isAffected = ctx.topology.security.auth !== "acl" || users.includes("exporter");
-  const readers = isAffected
-    ? listSecretConsumers(services, (kind) => auxServices.getRenewalAction(kind))
-    : [];
+  const readers =
+    isAffected && auxServices !== null
+      ? listSecretConsumers(services, (kind) => auxServices.getRenewalAction(kind))
+      : [];
   return { auxServices: readers, supervisor: supervisor.running };
 }
 

@@ -80,7 +80,7 @@ export const upgradeOperation: Operation<UpgradeRequest, UpgradePlan, UpgradeRes
     const master = from.find(({ node }) => node === switchoverFrom);
     if (!isRollback) await recordRollbackTarget(ctx, master ?? from[0]);
     // Restart the supervisor, which would otherwise keep starting nodes with the old binaries.
-    if ((await ctx.runtime.getSupervisorStatus()).running) await ctx.runtime.startSupervisor();
+    if ((await ctx.runtime.supervisor.getStatus()).running) await ctx.runtime.supervisor.start();
     for (const node of failing) await restartNode(ctx, node, false);
     for (const node of rebuilt) {
       await waitUntilRedundant(ctx, describeActivity(ctx.topology), signal);
@@ -111,7 +111,7 @@ async function recordRollbackTarget(
   { runtime }: Context,
   reference: UpgradePlan["from"][number] | undefined,
 ): Promise<void> {
-  const by = reference === undefined ? null : await runtime.getBinarySource(reference.node);
+  const by = reference === undefined ? null : await runtime.binaries.getSource(reference.node);
   if (reference !== undefined && by !== null)
     await runtime.store.write(PREVIOUS_BINARY_RECORD, { by, version: reference.version });
 }

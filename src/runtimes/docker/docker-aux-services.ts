@@ -17,7 +17,7 @@ import {
   type ContainerAuxService,
 } from "../../config/aux-services.ts";
 import { createHttpProxyResolver } from "../host/aux-service-secrets.ts";
-import { NO_AUX_SERVICES, type PendingAuxServiceChange, type AuxServiceHost } from "../aux-service-host.ts";
+import type { PendingAuxServiceChange, AuxServiceHost } from "../aux-service-host.ts";
 import {
   getPendingAuxServiceChange,
   computeAuxServiceFingerprint,
@@ -56,11 +56,15 @@ interface AuxServiceDependencies {
 /** Renames an entry in `/data`. The new name must not be one that Prometheus treats as its own data. */
 const SET_ASIDE_SCRIPT = '[ ! -e "/data/$1" ] || { mv "/data/$1" "/data/$2" && echo moved; }';
 
-/** Creates the host that runs a cluster's auxiliary services as Compose containers next to the nodes. */
-export function createDockerAuxServices(topology: Topology, deps: AuxServiceDependencies): AuxServiceHost {
-  return listContainerAuxServices(topology).length === 0
-    ? NO_AUX_SERVICES
-    : new DockerAuxServices(topology, deps);
+/**
+ * Creates the host that runs a cluster's auxiliary services as Compose containers next to the nodes.
+ * Returns null if the topology has none.
+ */
+export function createDockerAuxServices(
+  topology: Topology,
+  deps: AuxServiceDependencies,
+): AuxServiceHost | null {
+  return listContainerAuxServices(topology).length === 0 ? null : new DockerAuxServices(topology, deps);
 }
 
 class DockerAuxServices implements AuxServiceHost {

@@ -1,19 +1,21 @@
 import { existsSync, rmSync } from "node:fs";
-import type { Clock } from "../../base/clock.ts";
 import type { NodeProcess, Progress } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../base/errors.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import { listAllNodes, findNode, type NodeId, type Topology } from "../../config/topology.ts";
 import { hasNodeOrAuxService } from "../../config/aux-services.ts";
-import type { AuxServiceHost } from "../aux-service-host.ts";
-import type { NodeDataFileManager } from "../node-data.ts";
 import { ContainerNodeConfigFiles, type NodeDiskAccess } from "../node-files.ts";
 import { readLoadOrSaveProgress, readProcessUsage, findServerPid } from "../process-progress.ts";
-import type { NodeAddress } from "../address-rewrite.ts";
-import type { ClusterOnDiskState } from "../node-records.ts";
 import type { Secrets } from "../credentials.ts";
 import type {
+  EffectiveConfigReader,
+  NodeConfigManager,
+  NodeControl,
+  NodeLogs,
+  NodeObserver,
+  ProcessMonitor,
+  RestartHolds,
   InitialMaster,
   ProcessFault,
   StartResult,
@@ -23,16 +25,32 @@ import type {
 } from "../node-host.ts";
 import { formatRestartHold, isRestartHoldActive } from "../../render/node-start-env.ts";
 import type {
+  CertificateManager,
+  RedisBinaryProvider,
+  ResourceCleaner,
+  StateDirectory,
+  SupervisableRuntime,
   RuntimeAccessMigrator,
   OwnedResource,
   BinaryInvocation,
   BinaryRunOptions,
   RedisBinaryName,
-  Runtime,
 } from "../runtime.ts";
 import { affectsDataLoading } from "../orphaned-data.ts";
 import type { WorkingConfig } from "../working-config.ts";
-import { HostStateRuntimeBase } from "../host/control-plane.ts";
+import {
+  applyConfiguredAddresses,
+  createCertificateManager,
+  createEffectiveConfigReader,
+  createPasswordRotator,
+  createStateDirectory,
+  createSupervisorControl,
+  openHostState,
+  readEffectiveAccess,
+  readRecordedAddresses,
+  requireNode,
+  type HostState,
+} from "../host/control-plane.ts";
 import { readText, replaceWorldReadableFile } from "../../state/state-files.ts";
 import { listLogFiles } from "../../state/log-files.ts";
 import {
@@ -63,297 +81,366 @@ import { ComposeProject } from "./compose-project.ts";
 import { collectDockerInfo } from "./docker-environment-info.ts";
 import { readTemporaryConfigOverrides } from "../temporary-overrides.ts";
 
+/** The host's state and the access to the cluster's containers, which the parts of the runtime share. */
+interface DockerCluster extends HostState {
+  engine: DockerEngine;
+  project: ComposeProject;
+  cache: ContainerStateCache;
+  files: ContainerNodeConfigFiles;
+  provisioner: ContainerProvisioner;
+  volumes: NodeVolumeFileAccess;
+  suspendedSentinels: SentinelSuspender;
+  /** Returns a node's container, or null if it is missing or is a foreign container with the same name. */
+  findContainer: (id: NodeId) => Promise<DockerContainer | null>;
+  getDisk: (id: NodeId) => NodeDiskAccess;
+  report: (line: string) => void;
+}
+
 /**
- * Runs nodes as containers of the local Docker engine. Compose creates them from a file that also works
- * without Vedette.
+ * Creates a runtime that runs nodes as containers of the local Docker engine. Compose creates them from a
+ * file that also works without Vedette.
  *
  * The engine restarts a container that exits by itself. Inside the container, assets/node-start.sh decides
  * which role the node starts with.
  */
-export class DockerRuntime extends HostStateRuntimeBase implements Runtime {
-  readonly isLocal = false;
-  readonly autoRestarts = true;
-  readonly accessMigration: RuntimeAccessMigrator;
-  readonly auxServices: AuxServiceHost;
-  readonly data: NodeDataFileManager;
-  private readonly engine: DockerEngine;
-  private readonly cache: ContainerStateCache;
-  private readonly files: ContainerNodeConfigFiles;
-  private readonly project: ComposeProject;
-  private readonly provisioner: ContainerProvisioner;
-  private readonly volumes: NodeVolumeFileAccess;
-  private readonly logs: ContainerLogMirrors;
-  private readonly suspendedSentinels: SentinelSuspender;
+export function createDockerRuntime(
+  topology: Topology,
+  secrets: Secrets,
+  report: (line: string) => void,
+): SupervisableRuntime {
+  const docker = openDockerCluster(openHostState(topology, secrets), report);
+  const { paths, engine, cache, provisioner, volumes } = docker;
+  const nodes = createNodeObserver(docker);
+  const data = new DockerNodeDataFileManager(engine, topology);
+  const effectiveConfig = createEffectiveConfigReader(docker, nodes, data);
+  return {
+    isLocal: false,
+    autoRestarts: true,
+    paths,
+    store: docker.store,
+    stateDir: createDockerStateDirectory(docker, nodes),
+    supervisor: createSupervisorControl(docker),
+    nodes,
+    processMonitor: createProcessMonitor(docker),
+    conflicts: {
+      findStartBlockers: async (ids) =>
+        provisioner.findStartBlockers(ids.map((id) => requireNode(topology, id))),
+      describePortOwner: async (id) => provisioner.describePortOwner(requireNode(topology, id)),
+    },
+    auxServices: createDockerAuxServices(topology, docker),
+    control: createNodeControl(docker, effectiveConfig),
+    holds: createRestartHolds(docker),
+    nodeRecords: {
+      read: async () => ({
+        ...(await volumes.readRecords(readRecordedAddresses(paths))),
+        positions: readRecordedPositions(paths),
+      }),
+      readDataIds: async () => volumes.readDataIds(await cache.getAll()),
+    },
+    data,
+    logs: createNodeLogs(docker),
+    config: createNodeConfigManager(docker),
+    effectiveConfig,
+    passwords: createPasswordRotator(docker),
+    certificates: createDockerCertificateManager(docker),
+    binaries: createBinaryProvider(docker),
+    accessMigration: createAccessMigrator(docker),
+    resources: createResourceCleaner(docker),
+    diagnostics: {
+      getEnvironmentInfo: () => collectDockerInfo(engine, topology.name),
+      getHealthCheckCommands: async () =>
+        new Map((await cache.getAll()).map(({ node, healthCheck }) => [node, healthCheck])),
+    },
+  };
+}
 
-  constructor(
-    topology: Topology,
-    secrets: Secrets,
-    private readonly report: (line: string) => void = () => {},
-    clock?: Clock,
-  ) {
-    super(topology, secrets, clock);
-    this.engine = new DockerEngine(resolveDockerSocket(process.env));
-    this.project = new ComposeProject(topology, this.paths, secrets, this.engine.socket);
-    this.cache = new ContainerStateCache(this.engine, topology.name, (each) => this.project.isManaged(each));
-    this.files = new ContainerNodeConfigFiles(topology, secrets);
-    this.provisioner = new ContainerProvisioner(this.engine, topology, this.cache, this.project, report);
-    this.logs = new ContainerLogMirrors((...args) => readContainerLog(this.engine, ...args));
-    this.data = new DockerNodeDataFileManager(this.engine, topology);
-    const { engine, paths, cache, provisioner, project } = this;
-    this.suspendedSentinels = new SentinelSuspender(engine, project, this.files, this.clock);
-    const findContainer = (id: NodeId) => this.findContainer(id);
-    this.volumes = new NodeVolumeFileAccess(this.engine, topology, this.files, findContainer, report);
-    const deps = { engine, paths, cache, provisioner, project, findContainer };
-    this.auxServices = createDockerAuxServices(topology, deps);
-    this.accessMigration = createDockerAccessMigrator(
-      { ...deps, topology },
-      {
-        getPendingMigration: async (id) => {
-          const copy = await this.volumes.readWorkingCopy(this.requireNode(id));
-          return {
-            changes: this.files.getPendingChanges(copy, this.requireNode(id)),
-            effectiveAccess: this.readEffectiveAccess(copy.live),
-          };
-        },
-        markApplied: (id, changes) => this.files.markApplied(this.getDisk(id), this.requireNode(id), changes),
-        finish: () => this.applyConfiguredAddresses(),
-      },
-    );
-  }
+function openDockerCluster(host: HostState, report: (line: string) => void): DockerCluster {
+  const { topology, secrets, paths, clock } = host;
+  const engine = new DockerEngine(resolveDockerSocket(process.env));
+  const project = new ComposeProject(topology, paths, secrets, engine.socket);
+  const cache = new ContainerStateCache(engine, topology.name, (each) => project.isManaged(each));
+  const files = new ContainerNodeConfigFiles(topology, secrets);
+  const findContainer = async (id: NodeId) => {
+    const container = await inspectContainer(engine, getContainerName(topology.name, id));
+    return container !== null && project.isManaged(container) ? container : null;
+  };
+  return {
+    ...host,
+    engine,
+    project,
+    cache,
+    files,
+    provisioner: new ContainerProvisioner(engine, topology, cache, project, report),
+    volumes: new NodeVolumeFileAccess(engine, topology, files, findContainer, report),
+    suspendedSentinels: new SentinelSuspender(engine, project, files, clock),
+    findContainer,
+    getDisk: (id) => createContainerDiskAccess(engine, getContainerName(topology.name, id)),
+    report,
+  };
+}
 
-  async inspect(): Promise<NodeProcess[]> {
-    const containers = await this.cache.getAll();
-    const facts = { wanted: readDesiredState(this.paths), supervision: readRestartState(this.paths) };
-    return listAllNodes(this.topology).map((node) => {
-      const container = containers.find((each) => each.node === node.id) ?? null;
-      const waitReason = readText(this.project.getSharedPath(node.id, "wait"));
-      return this.suspendedSentinels.adjustProcessStatus(
-        getContainerProcessStatus(node.id, container, waitReason, this.getExitReason(node.id), facts),
+function createDockerStateDirectory(docker: DockerCluster, nodes: NodeObserver): StateDirectory {
+  const { topology, engine, cache, provisioner, volumes } = docker;
+  const stateDir = createStateDirectory(docker, nodes, (previous) => volumes.updateAddresses(previous));
+  return {
+    ...stateDir,
+
+    async bind(): Promise<void> {
+      await stateDir.bind();
+      await removeStaleNetworkResources(engine, topology, await cache.getAll());
+      await provisioner.provisionNodes(listAllNodes(topology).map(({ id }) => id));
+    },
+  };
+}
+
+function createNodeObserver({
+  topology,
+  paths,
+  cache,
+  project,
+  suspendedSentinels,
+}: DockerCluster): NodeObserver {
+  return {
+    async inspect(): Promise<NodeProcess[]> {
+      const containers = await cache.getAll();
+      const facts = { wanted: readDesiredState(paths), supervision: readRestartState(paths) };
+      return listAllNodes(topology).map((node) => {
+        const container = containers.find((each) => each.node === node.id) ?? null;
+        const waitReason = readText(project.getSharedPath(node.id, "wait"));
+        return suspendedSentinels.adjustProcessStatus(
+          getContainerProcessStatus(node.id, container, waitReason, cache.getExitReason(node.id), facts),
+        );
+      });
+    },
+
+    watch: (signal, onChange) => cache.watch(signal, onChange),
+  };
+}
+
+function createProcessMonitor({ cache, findContainer }: DockerCluster): ProcessMonitor {
+  return {
+    async getProgress(id: NodeId): Promise<Progress | null> {
+      const pid = findServerPid((await findContainer(id))?.pid ?? 0);
+      return pid === null ? null : readLoadOrSaveProgress(pid);
+    },
+
+    async getUsage(id: NodeId): Promise<ProcessUsage | null> {
+      const pid = findServerPid((await cache.getAll()).find(({ node }) => node === id)?.pid ?? 0);
+      return pid === null ? null : readProcessUsage(pid);
+    },
+
+    getExitReason: (id) => cache.getExitReason(id),
+  };
+}
+
+function createNodeControl(docker: DockerCluster, effectiveConfig: EffectiveConfigReader): NodeControl {
+  const { topology, paths, store, clock } = docker;
+  const { engine, project, cache, files, volumes, suspendedSentinels, findContainer } = docker;
+  const endRestartLoop = (id: NodeId) =>
+    stopRestartLoop(engine, getContainerName(topology.name, id), () => findContainer(id), clock);
+  return {
+    async start(id: NodeId, options: { force?: boolean } = {}): Promise<StartResult> {
+      await endRestartLoop(id); // the engine would treat a restarting container as started
+      const runningPid = (await findContainer(id))?.pid ?? null;
+      const isStarting = runningPid === null || existsSync(project.getSharedPath(id, "wait"));
+      if (options.force && isStarting) replaceWorldReadableFile(project.getSharedPath(id, "force"), "now\n");
+      else rmSync(project.getSharedPath(id, "force"), { force: true });
+      const node = requireNode(topology, id);
+      const readOverrides = () => readTemporaryConfigOverrides(store, clock.now());
+      if (runningPid !== null)
+        return {
+          pid: runningPid,
+          alreadyRunning: !(await suspendedSentinels.resume(node, readOverrides)),
+        };
+      suspendedSentinels.clearSuspension(id);
+      const copy = await volumes.readWorkingCopy(node);
+      if (!affectsDataLoading(files.getPendingChanges(copy, node)))
+        await updateNodeConfig(docker, id, copy, null);
+      rmSync(project.getSharedPath(id, "wait"), { force: true });
+      clearRestartState(id, paths);
+      await startContainer(engine, getContainerName(topology.name, id));
+      return { pid: (await findContainer(id))?.pid ?? null, alreadyRunning: false };
+    },
+
+    async listOrphanedNodes(): Promise<NodeId[]> {
+      const containers = await cache.getAll();
+      return containers.flatMap(({ node, pid }) =>
+        pid === null || hasNodeOrAuxService(topology, node) ? [] : [node],
       );
-    });
-  }
+    },
 
-  async getProgress(id: NodeId): Promise<Progress | null> {
-    const pid = findServerPid((await this.findContainer(id))?.pid ?? 0);
-    return pid === null ? null : readLoadOrSaveProgress(pid);
-  }
+    async stop(id: NodeId, mode: StopMode, timeoutMs: number): Promise<StopResult> {
+      const node = findNode(topology, id); // null if the node was removed from the topology
+      const startedAt = clock.monotonic();
+      const getElapsedMs = () => Math.round(clock.monotonic() - startedAt);
+      const getPid = async () => (await findContainer(id))?.pid ?? null;
+      await endRestartLoop(id);
+      if ((await getPid()) === null)
+        return { node: id, outcome: "already-stopped", durationMs: getElapsedMs() };
+      if (
+        mode === "restart" &&
+        node?.kind === "sentinel" &&
+        (await suspendedSentinels.suspend(id, getContainerName(topology.name, id)))
+      )
+        return { node: id, outcome: "graceful", durationMs: getElapsedMs() };
+      const wasServing = !existsSync(project.getSharedPath(id, "wait"));
+      const killLosesData = node?.kind === "redis" && !(await effectiveConfig.startsFromAof(id));
+      const target = { node: id, name: getContainerName(topology.name, id), getPid, killLosesData };
+      const outcome = await stopContainer(engine, target, mode, { timeoutMs, clock });
+      const isCleanStop = outcome === "graceful" && node?.kind === "redis" && wasServing;
+      if (isCleanStop) replaceWorldReadableFile(project.getSharedPath(id, "clean-stop"), "");
+      return { node: id, outcome, durationMs: getElapsedMs() };
+    },
 
-  async getUsage(id: NodeId): Promise<ProcessUsage | null> {
-    const pid = findServerPid((await this.cache.getAll()).find(({ node }) => node === id)?.pid ?? 0);
-    return pid === null ? null : readProcessUsage(pid);
-  }
+    async injectFault(id: NodeId, fault: ProcessFault): Promise<void> {
+      await injectContainerFault(engine, topology, requireNode(topology, id), fault);
+    },
+  };
+}
 
-  /** Calls `onChange` for each Docker event of the cluster's containers, until `signal` aborts. */
-  async watch(signal: AbortSignal, onChange: () => void): Promise<void> {
-    await this.cache.watch(signal, onChange);
-  }
+function createRestartHolds({ project, clock }: DockerCluster): RestartHolds {
+  return {
+    async set(id: NodeId, untilMs: number, reason: string): Promise<void> {
+      replaceWorldReadableFile(project.getSharedPath(id, "hold"), formatRestartHold(untilMs, reason));
+    },
 
-  getExitReason(node: NodeId): string | null {
-    return this.cache.getExitReason(node);
-  }
+    async isHeld(id: NodeId): Promise<boolean> {
+      return isRestartHoldActive(readText(project.getSharedPath(id, "hold")), clock.now());
+    },
 
-  override async bindStateDir(): Promise<void> {
-    await super.bindStateDir();
-    await removeStaleNetworkResources(this.engine, this.topology, await this.cache.getAll());
-    await this.provisioner.provisionNodes(listAllNodes(this.topology).map(({ id }) => id));
-  }
+    async release(id: NodeId): Promise<void> {
+      rmSync(project.getSharedPath(id, "hold"), { force: true });
+    },
+  };
+}
 
-  override async renewCertificates(): Promise<void> {
-    await super.renewCertificates();
-    this.project.writeSecrets();
-  }
+function createNodeLogs({ paths, engine, findContainer }: DockerCluster): NodeLogs {
+  const logs = new ContainerLogMirrors((...args) => readContainerLog(engine, ...args));
+  return {
+    async listFiles(id: NodeId): Promise<string[]> {
+      if (id === "supervisor") return listLogFiles(paths.log(id)); // the supervisor is a local process
+      return logs.getLogFiles(id, (await findContainer(id))?.id ?? null);
+    },
+  };
+}
 
-  async readRecords(): Promise<ClusterOnDiskState> {
-    return {
-      ...(await this.volumes.readRecords(this.getRecordedAddresses())),
-      positions: readRecordedPositions(this.paths),
-    };
-  }
+function createNodeConfigManager(docker: DockerCluster): NodeConfigManager {
+  const { topology, files, provisioner, volumes, findContainer, getDisk } = docker;
+  return {
+    async getPendingChanges(id: NodeId) {
+      return files.getPendingChanges(
+        await volumes.readWorkingCopy(requireNode(topology, id)),
+        requireNode(topology, id),
+      );
+    },
 
-  protected async updateAddresses(lastAddresses: readonly NodeAddress[]): Promise<void> {
-    await this.volumes.updateAddresses(lastAddresses);
-  }
+    async markApplied(id: NodeId, changes?: readonly ConfChange[]): Promise<void> {
+      await files.markApplied(getDisk(id), requireNode(topology, id), changes);
+    },
 
-  async readDataIds(): Promise<Record<NodeId, string | null>> {
-    return this.volumes.readDataIds(await this.cache.getAll());
-  }
+    async resetRole(id: NodeId, initialMaster: InitialMaster | null): Promise<void> {
+      if (initialMaster === null) return files.resetStartRecords(getDisk(id));
+      if ((await findContainer(id))?.pid)
+        throw new VedetteError(`setting the initial master of ${id}: the node is still running`);
+      await provisioner.provisionNodes([id]);
+      await files.setInitialMaster(getDisk(id), requireNode(topology, id), initialMaster);
+    },
 
-  async getPendingChanges(id: NodeId) {
-    return this.files.getPendingChanges(
-      await this.volumes.readWorkingCopy(this.requireNode(id)),
-      this.requireNode(id),
-    );
-  }
+    async prepare(id: NodeId, initialMaster: InitialMaster | null): Promise<void> {
+      await updateNodeConfig(
+        docker,
+        id,
+        await volumes.readWorkingCopy(requireNode(topology, id)),
+        initialMaster,
+      );
+    },
+  };
+}
 
-  async markConfigApplied(id: NodeId, changes?: readonly ConfChange[]): Promise<void> {
-    await this.files.markApplied(this.getDisk(id), this.requireNode(id), changes);
-  }
+/**
+ * Creates the node's container if needed and updates its configuration. The caller passes in the working
+ * copy because each volume access costs the engine a process, and creating the container does not change
+ * the copy.
+ */
+async function updateNodeConfig(
+  { topology, store, clock, files, provisioner, getDisk }: DockerCluster,
+  id: NodeId,
+  copy: WorkingConfig,
+  initialMaster: InitialMaster | null,
+): Promise<void> {
+  await provisioner.provisionNodes([id]);
+  const target = { disk: getDisk(id), node: requireNode(topology, id), copy };
+  await files.updateWorkingCopy(
+    target,
+    initialMaster,
+    await readTemporaryConfigOverrides(store, clock.now()),
+  );
+}
 
-  async resetRole(id: NodeId, initialMaster: InitialMaster | null): Promise<void> {
-    if (initialMaster === null) return this.files.resetStartRecords(this.getDisk(id));
-    if ((await this.findContainer(id))?.pid)
-      throw new VedetteError(`setting the initial master of ${id}: the node is still running`);
-    await this.provisioner.provisionNodes([id]);
-    await this.files.setInitialMaster(this.getDisk(id), this.requireNode(id), initialMaster);
-  }
+function createDockerCertificateManager(docker: DockerCluster): CertificateManager {
+  const certificates = createCertificateManager(docker);
+  return {
+    ...certificates,
 
-  async getValidationSandbox() {
-    await ensureImage(this.engine, this.topology.images.redis, this.report);
-    return createDockerValidationSandbox(this.engine, this.topology);
-  }
+    async renew(): Promise<void> {
+      await certificates.renew();
+      docker.project.writeSecrets();
+    },
+  };
+}
 
-  async findStartBlockers(ids: readonly NodeId[]): Promise<string[]> {
-    return this.provisioner.findStartBlockers(ids.map((id) => this.requireNode(id)));
-  }
+function createBinaryProvider({
+  topology,
+  engine,
+  project,
+  cache,
+  report,
+}: DockerCluster): RedisBinaryProvider {
+  return {
+    async resolve(name: RedisBinaryName, options: BinaryRunOptions = {}): Promise<BinaryInvocation> {
+      return buildContainerBinaryInvocation(engine, topology, name, {
+        ...options,
+        tls: project.getCertificateDir("client"),
+      });
+    },
 
-  async describePortOwner(id: NodeId): Promise<string> {
-    return this.provisioner.describePortOwner(this.requireNode(id));
-  }
+    async getValidationSandbox() {
+      await ensureImage(engine, topology.images.redis, report);
+      return createDockerValidationSandbox(engine, topology);
+    },
 
-  async prepare(id: NodeId, initialMaster: InitialMaster | null): Promise<void> {
-    await this.updateNodeConfig(id, await this.volumes.readWorkingCopy(this.requireNode(id)), initialMaster);
-  }
+    async getSource(id: NodeId): Promise<string | null> {
+      const container = (await cache.getAll()).find(({ node }) => node === id);
+      return container === undefined ? null : pinContainerImage(engine, container);
+    },
+  };
+}
 
-  async start(id: NodeId, options: { force?: boolean } = {}): Promise<StartResult> {
-    await this.stopRestartLoop(id); // the engine would treat a restarting container as started
-    const runningPid = (await this.findContainer(id))?.pid ?? null;
-    const isStarting = runningPid === null || existsSync(this.project.getSharedPath(id, "wait"));
-    if (options.force && isStarting)
-      replaceWorldReadableFile(this.project.getSharedPath(id, "force"), "now\n");
-    else rmSync(this.project.getSharedPath(id, "force"), { force: true });
-    const node = this.requireNode(id);
-    const readOverrides = () => readTemporaryConfigOverrides(this.store, this.clock.now());
-    if (runningPid !== null)
+function createAccessMigrator(docker: DockerCluster): RuntimeAccessMigrator {
+  const { topology, files, volumes, getDisk } = docker;
+  return createDockerAccessMigrator(docker, {
+    getPendingMigration: async (id) => {
+      const node = requireNode(topology, id);
+      const copy = await volumes.readWorkingCopy(node);
       return {
-        pid: runningPid,
-        alreadyRunning: !(await this.suspendedSentinels.resume(node, readOverrides)),
+        changes: files.getPendingChanges(copy, node),
+        effectiveAccess: readEffectiveAccess(docker, copy.live),
       };
-    this.suspendedSentinels.clearSuspension(id);
-    const copy = await this.volumes.readWorkingCopy(node);
-    if (!affectsDataLoading(this.files.getPendingChanges(copy, node)))
-      await this.updateNodeConfig(id, copy, null);
-    rmSync(this.project.getSharedPath(id, "wait"), { force: true });
-    clearRestartState(id, this.paths);
-    await startContainer(this.engine, this.getContainerName(id));
-    return { pid: (await this.findContainer(id))?.pid ?? null, alreadyRunning: false };
-  }
+    },
+    markApplied: (id, changes) => files.markApplied(getDisk(id), requireNode(topology, id), changes),
+    finish: () => applyConfiguredAddresses(docker, (previous) => volumes.updateAddresses(previous)),
+  });
+}
 
-  async listOrphanedNodes(): Promise<NodeId[]> {
-    const containers = await this.cache.getAll();
-    return containers.flatMap(({ node, pid }) =>
-      pid === null || hasNodeOrAuxService(this.topology, node) ? [] : [node],
-    );
-  }
+function createResourceCleaner({ topology, paths, engine, project }: DockerCluster): ResourceCleaner {
+  return {
+    async list(): Promise<OwnedResource[]> {
+      return listDockerResources(engine, topology, paths, (each) => project.isManaged(each));
+    },
 
-  async stop(id: NodeId, mode: StopMode, timeoutMs: number): Promise<StopResult> {
-    const node = findNode(this.topology, id); // null if the node was removed from the topology
-    const startedAt = this.clock.monotonic();
-    const getElapsedMs = () => Math.round(this.clock.monotonic() - startedAt);
-    const getPid = async () => (await this.findContainer(id))?.pid ?? null;
-    await this.stopRestartLoop(id);
-    if ((await getPid()) === null)
-      return { node: id, outcome: "already-stopped", durationMs: getElapsedMs() };
-    if (
-      mode === "restart" &&
-      node?.kind === "sentinel" &&
-      (await this.suspendedSentinels.suspend(id, this.getContainerName(id)))
-    )
-      return { node: id, outcome: "graceful", durationMs: getElapsedMs() };
-    const wasServing = !existsSync(this.project.getSharedPath(id, "wait"));
-    const killLosesData = node?.kind === "redis" && !(await this.startsFromAof(id));
-    const target = { node: id, name: this.getContainerName(id), getPid, killLosesData };
-    const outcome = await stopContainer(this.engine, target, mode, { timeoutMs, clock: this.clock });
-    const isCleanStop = outcome === "graceful" && node?.kind === "redis" && wasServing;
-    if (isCleanStop) replaceWorldReadableFile(this.project.getSharedPath(id, "clean-stop"), "");
-    return { node: id, outcome, durationMs: getElapsedMs() };
-  }
-
-  async injectFault(id: NodeId, fault: ProcessFault): Promise<void> {
-    await injectContainerFault(this.engine, this.topology, this.requireNode(id), fault);
-  }
-
-  async hold(id: NodeId, untilMs: number, reason: string): Promise<void> {
-    replaceWorldReadableFile(this.project.getSharedPath(id, "hold"), formatRestartHold(untilMs, reason));
-  }
-
-  async isHeld(id: NodeId): Promise<boolean> {
-    return isRestartHoldActive(readText(this.project.getSharedPath(id, "hold")), this.clock.now());
-  }
-
-  async releaseHold(id: NodeId): Promise<void> {
-    rmSync(this.project.getSharedPath(id, "hold"), { force: true });
-  }
-
-  async resolveBinary(name: RedisBinaryName, options: BinaryRunOptions = {}): Promise<BinaryInvocation> {
-    return buildContainerBinaryInvocation(this.engine, this.topology, name, {
-      ...options,
-      tls: this.project.getCertificateDir("client"),
-    });
-  }
-
-  async listOwnedResources(): Promise<OwnedResource[]> {
-    return listDockerResources(this.engine, this.topology, this.paths, (each) =>
-      this.project.isManaged(each),
-    );
-  }
-
-  async delete({ kind, name }: OwnedResource): Promise<void> {
-    if (kind === "path") rmSync(name, { recursive: true, force: true });
-    else await removeDockerResource(this.engine, kind, name);
-  }
-
-  async listLogFiles(id: NodeId): Promise<string[]> {
-    if (id === "supervisor") return listLogFiles(this.paths.log(id)); // the supervisor is a local process
-    return this.logs.getLogFiles(id, (await this.findContainer(id))?.id ?? null);
-  }
-
-  async getEnvironmentInfo() {
-    return collectDockerInfo(this.engine, this.topology.name);
-  }
-
-  async getBinarySource(id: NodeId): Promise<string | null> {
-    const container = (await this.cache.getAll()).find(({ node }) => node === id);
-    return container === undefined ? null : pinContainerImage(this.engine, container);
-  }
-
-  async getHealthCheckCommands(): Promise<ReadonlyMap<NodeId, readonly string[] | null>> {
-    return new Map((await this.cache.getAll()).map(({ node, healthCheck }) => [node, healthCheck]));
-  }
-
-  /**
-   * Creates the node's container if needed and updates its configuration. The caller passes in the working
-   * copy because each volume access costs the engine a process, and creating the container does not change
-   * the copy.
-   */
-  private async updateNodeConfig(
-    id: NodeId,
-    copy: WorkingConfig,
-    initialMaster: InitialMaster | null,
-  ): Promise<void> {
-    await this.provisioner.provisionNodes([id]);
-    const target = { disk: this.getDisk(id), node: this.requireNode(id), copy };
-    await this.files.updateWorkingCopy(
-      target,
-      initialMaster,
-      await readTemporaryConfigOverrides(this.store, this.clock.now()),
-    );
-  }
-
-  /** Returns a node's container, or null if it is missing or is a foreign container with the same name. */
-  private async findContainer(id: NodeId): Promise<DockerContainer | null> {
-    const container = await inspectContainer(this.engine, this.getContainerName(id));
-    return container !== null && this.project.isManaged(container) ? container : null;
-  }
-
-  private stopRestartLoop(id: NodeId): Promise<void> {
-    return stopRestartLoop(this.engine, this.getContainerName(id), () => this.findContainer(id), this.clock);
-  }
-
-  private getDisk(id: NodeId): NodeDiskAccess {
-    return createContainerDiskAccess(this.engine, this.getContainerName(id));
-  }
-
-  private getContainerName(id: NodeId): string {
-    return getContainerName(this.topology.name, id);
-  }
+    async delete({ kind, name }: OwnedResource): Promise<void> {
+      if (kind === "path") rmSync(name, { recursive: true, force: true });
+      else await removeDockerResource(engine, kind, name);
+    },
+  };
 }

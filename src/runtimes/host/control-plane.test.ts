@@ -5,7 +5,8 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { NO_SECRETS } from "../credentials.ts";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import type { Topology } from "../../config/topology.ts";
-import { LocalRuntime } from "../local/local-runtime.ts";
+import { createLocalRuntime } from "../local/local-runtime.ts";
+import type { SupervisableRuntime } from "../runtime.ts";
 
 const SENTINEL = "redis-sentinel-1";
 const NODE = "redis-slave-1";
@@ -13,7 +14,7 @@ const INITIAL_MASTER = { master: { host: "127.0.0.1", port: 6379 }, epoch: 0 };
 
 let dir: string;
 let topology: Topology;
-let runtime: LocalRuntime;
+let runtime: SupervisableRuntime;
 
 // The tests start real processes, with stub scripts instead of Redis.
 beforeEach(() => {
@@ -24,37 +25,39 @@ beforeEach(() => {
   writeFileSync(join(binaries, "redis-server"), "#!/bin/sh\nexec sleep 60\n", { mode: 0o755 });
   topology = { ...buildDefaultCluster().topology, stateDir: join(dir, "state"), binaries };
   topology.redis.nodes.forEach((node) => (node.dataDir = join(dir, "data", node.id)));
-  runtime = new LocalRuntime(topology, NO_SECRETS);
+  runtime = createLocalRuntime(topology, NO_SECRETS);
 });
 
 afterEach(async () => {
-  for (const { node } of await runtime.inspect()) await runtime.stop(node, "kill", 5_000);
+  for (const { node } of await runtime.nodes.inspect()) await runtime.control.stop(node, "kill", 5_000);
   rmSync(join(dir, ".."), { recursive: true, force: true });
 });
 
 describe("desired node state", () => {
   it("merges updates instead of replacing earlier entries", async () => {
-    await runtime.setDesiredState({ [NODE]: true });
-    await runtime.setDesiredState({ [SENTINEL]: true });
-    await runtime.setDesiredState({ [NODE]: false });
-    const desired = Object.fromEntries((await runtime.inspect()).map((each) => [each.node, each.shouldRun]));
+    await runtime.supervisor.setDesiredState({ [NODE]: true });
+    await runtime.supervisor.setDesiredState({ [SENTINEL]: true });
+    await runtime.supervisor.setDesiredState({ [NODE]: false });
+    const desired = Object.fromEntries(
+      (await runtime.nodes.inspect()).map((each) => [each.node, each.shouldRun]),
+    );
     expect(desired).toMatchObject({ [NODE]: false, [SENTINEL]: true, "redis-master": false });
   });
 });
 
 describe("the state directory", () => {
   it("accepts new node addresses only while no node is running", async () => {
-    await runtime.bindStateDir();
-    for (const id of ["redis-master", NODE, SENTINEL]) await runtime.prepare(id, INITIAL_MASTER);
+    await runtime.stateDir.bind();
+    for (const id of ["redis-master", NODE, SENTINEL]) await runtime.config.prepare(id, INITIAL_MASTER);
     topology.redis.nodes[0].port = 7000;
-    const moved = new LocalRuntime(topology, NO_SECRETS);
-    await moved.start(SENTINEL);
-    await expect(moved.acquireLease("up", "change")).rejects.toThrow(/redis-master \d+ → 7000/);
-    await moved.stop(SENTINEL, "kill", 5_000);
-    const getRecordedMaster = async () => (await moved.readRecords()).redis[1]?.replicaOf;
+    const moved = createLocalRuntime(topology, NO_SECRETS);
+    await moved.control.start(SENTINEL);
+    await expect(moved.stateDir.acquireLease("up", "change")).rejects.toThrow(/redis-master \d+ → 7000/);
+    await moved.control.stop(SENTINEL, "kill", 5_000);
+    const getRecordedMaster = async () => (await moved.nodeRecords.read()).redis[1]?.replicaOf;
     expect(await getRecordedMaster()).toEqual({ host: "127.0.0.1", port: 7000 });
-    await moved.bindStateDir();
-    expect(await moved.describeAddressDrift()).toBeNull();
+    await moved.stateDir.bind();
+    expect(await moved.stateDir.describeAddressDrift()).toBeNull();
     expect(await getRecordedMaster()).toEqual({ host: "127.0.0.1", port: 7000 });
   });
 });

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { systemClock, type Clock } from "../../base/clock.ts";
-import type { NodeProcess, OperationKind, SupervisorStatus } from "../../cluster/snapshot.ts";
+import type { OperationKind, SupervisorStatus } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import {
   findNode,
@@ -19,10 +19,10 @@ import type { NodeDataFileManager } from "../node-data.ts";
 import { isAppendingToAof, findServerPid } from "../process-progress.ts";
 import type { OwnBackupOrigin } from "../../state/backup-origin.ts";
 import type { NodeAddress } from "../address-rewrite.ts";
-import type { DesiredNodeState, CertificateStatus } from "../runtime.ts";
+import type { CertificateManager, PasswordRotator, StateDirectory, SupervisorControl } from "../runtime.ts";
+import type { EffectiveConfigReader, NodeObserver } from "../node-host.ts";
 import type { Secrets } from "../credentials.ts";
 import type { ClusterStore, Lease, LeaseWaitOptions } from "../../state/cluster-store.ts";
-import type { AclUser } from "../../config/acl-users.ts";
 import { parsePersistenceMode } from "../orphaned-data.ts";
 import type { EffectiveAccess } from "../access-settings.ts";
 import { listRestartOnlyAddressChanges } from "./address-changes.ts";
@@ -56,113 +56,47 @@ import { getHelperProcessEnv } from "./child-environment.ts";
 import { resolvePackageFile } from "./package-files.ts";
 import { spawnLogged } from "./detached-process.ts";
 
-/**
- * Base class for runtimes that keep state on the host where commands run, regardless of where the nodes run.
- * Manages the operation lease, the desired state of the nodes, pauses and the supervisor process.
- */
-export abstract class HostStateRuntimeBase {
+// The parts of a runtime that work on the host where commands run, regardless of where the nodes run.
+
+/** A cluster's settings and its state directory, from which the parts of a runtime are created. */
+export interface HostState {
+  readonly topology: Topology;
+  readonly secrets: Secrets;
   readonly paths: StatePaths;
   readonly store: ClusterStore;
+  readonly clock: Clock;
+}
 
-  constructor(
-    readonly topology: Topology,
-    readonly secrets: Secrets,
-    protected readonly clock: Clock = systemClock,
-  ) {
-    this.paths = getStatePaths(topology);
-    assertStateDirUsable(topology, this.paths);
-    this.store = new FileClusterStore(topology, this.paths, clock);
-  }
+/** Rewrites the saved state of the stopped nodes with each other's current addresses. */
+export type AddressUpdater = (previousAddresses: readonly NodeAddress[]) => Promise<void>;
 
-  async getSupervisorStatus(): Promise<SupervisorStatus> {
-    const lock = getSupervisorLock(this.paths);
-    if (lock === null) return { running: false, pid: null, startedAt: null };
-    const unserved = readRestartState(this.paths)[SUPERVISOR_OWN_PROBLEMS_KEY]?.reason ?? null;
-    return { running: true, pid: lock.pid, startedAt: lock.since, metricsError: unserved };
-  }
+/** Opens a cluster's state directory with a file-based store. Throws if the directory is not usable. */
+export function openHostState(topology: Topology, secrets: Secrets, clock: Clock = systemClock): HostState {
+  const paths = getStatePaths(topology);
+  assertStateDirUsable(topology, paths);
+  return { topology, secrets, paths, clock, store: new FileClusterStore(topology, paths, clock) };
+}
 
-  /** Returns true if a cluster was ever started from this state directory. */
-  wasStarted(): boolean {
-    return readStateDirMarker(this.paths) !== null;
-  }
+/**
+ * Creates the part that checks the state directory's marker against the topology.
+ * @param updateAddresses null if `bind` does not need to update the nodes' saved state
+ */
+export function createStateDirectory(
+  host: HostState,
+  nodes: NodeObserver,
+  updateAddresses: AddressUpdater | null,
+): StateDirectory {
+  const { topology, paths, store } = host;
 
-  async bindStateDir(): Promise<void> {
-    const previousDir = findAbandonedStateDir(this.topology, this.paths);
-    if (previousDir !== null) {
-      throw new UsageError(`opening ${this.paths.root}: the cluster's state and data are in ${previousDir}`, {
-        next: "stop the cluster if it is running and move that directory to the new path (mv), or revert the change to stateDir",
-      });
-    }
-    if (listChangedAddresses(this.topology, this.paths).length > 0)
-      await this.assertNoAddressDrift("opening the state directory");
-    await this.applyConfiguredAddresses();
-  }
-
-  /** Makes the configured addresses effective: updates the nodes' saved state and the state marker. */
-  protected async applyConfiguredAddresses(): Promise<void> {
-    if (listChangedAddresses(this.topology, this.paths).length > 0)
-      await this.updateAddresses(this.getRecordedAddresses());
-    writeStateDirMarker(this.topology, this.paths);
-  }
-
-  /** Returns the node addresses from the last `up`. */
-  protected getRecordedAddresses(): NodeAddress[] {
-    return readStateDirMarker(this.paths)?.nodes ?? [];
-  }
-
-  /** Rewrites the saved state of the stopped nodes with each other's current addresses. */
-  protected abstract updateAddresses(previousAddresses: readonly NodeAddress[]): Promise<void>;
-
-  abstract inspect(): Promise<NodeProcess[]>;
-
-  abstract readonly data: NodeDataFileManager;
-
-  async getEffectiveAccess(nodeId?: NodeId): Promise<EffectiveAccess | null> {
-    const running = await this.inspect();
-    const node = this.topology.redis.nodes.find(
-      ({ id }) =>
-        (nodeId === undefined || nodeId === id) &&
-        running.some((each) => each.node === id && each.state === "running"),
-    );
-    return node === undefined ? null : this.readEffectiveAccess(await this.data.readConfig(node));
-  }
-
-  /**
-   * Returns the effective access settings, or null if the cluster was never started.
-   * @param conf the configuration file as a running node has rewritten it
-   */
-  protected readEffectiveAccess(conf: string | null): EffectiveAccess | null {
-    const marker = readStateDirMarker(this.paths);
-    return marker === null
-      ? null
-      : readEffectiveAccessSettings(this.topology, this.paths, marker, conf ?? "");
-  }
-
-  async persistsOnShutdown(id: NodeId): Promise<boolean> {
-    const pid = (await this.inspect()).find(({ node }) => node === id)?.pid ?? null;
-    const { aofName, hasSavePoints } = parsePersistenceMode(
-      (await this.data.readConfig(this.requireRedisNode(id))) ?? "",
-    );
-    return aofName === null
-      ? hasSavePoints
-      : pid !== null && isAppendingToAof(findServerPid(pid) ?? pid, aofName);
-  }
-
-  async startsFromAof(id: NodeId): Promise<boolean> {
-    const node = this.requireRedisNode(id);
-    const conf = await this.data.readConfig(node);
-    return conf === null ? node.appendOnly : parsePersistenceMode(conf).aofName !== null;
-  }
-
-  async describeAddressDrift(): Promise<string | null> {
-    const migration = await this.store.read(ACCESS_MIGRATION_RECORD);
-    if (migration !== null && (await this.inspect()).some(({ pid }) => pid !== null))
+  async function describeAddressDrift(): Promise<string | null> {
+    const migration = await store.read(ACCESS_MIGRATION_RECORD);
+    if (migration !== null && (await nodes.inspect()).some(({ pid }) => pid !== null))
       return PARTIAL_ACCESS_MIGRATION_MESSAGE;
-    const restartOnly = listRestartOnlyAddressChanges(this.topology, readStateDirMarker(this.paths));
-    const moved = restartOnly.length > 0 ? restartOnly : listChangedAddresses(this.topology, this.paths);
-    const security = describeSecurityDrift(this.topology, this.paths);
+    const restartOnly = listRestartOnlyAddressChanges(topology, readStateDirMarker(paths));
+    const moved = restartOnly.length > 0 ? restartOnly : listChangedAddresses(topology, paths);
+    const security = describeSecurityDrift(topology, paths);
     if (moved.length === 0 && security === null) return null;
-    if ((await this.inspect()).every(({ pid }) => pid === null)) return null;
+    if ((await nodes.inspect()).every(({ pid }) => pid === null)) return null;
     const [first, ...others] = moved;
     if (first === undefined) return security;
     const more = others.length === 0 ? "" : `, ${others.length} more`;
@@ -170,78 +104,157 @@ export abstract class HostStateRuntimeBase {
     return restartOnly.length > 0 ? `${drift}; ${RESTART_REQUIRED_MESSAGE}` : drift;
   }
 
-  private async assertNoAddressDrift(action: string): Promise<void> {
-    const drift = await this.describeAddressDrift();
+  async function assertNoAddressDrift(action: string): Promise<void> {
+    const drift = await describeAddressDrift();
     if (drift === null) return;
-    throw new UsageError(`${action} (cluster ${this.topology.name}): ${drift}`, {
+    throw new UsageError(`${action} (cluster ${topology.name}): ${drift}`, {
       next: getAddressOrAccessDriftAdvice(drift),
     });
   }
 
-  async getOrigin(): Promise<OwnBackupOrigin | null> {
-    return getBackupOrigin(this.topology, this.paths);
-  }
+  return {
+    describeAddressDrift,
 
-  async startPauseTimer(): Promise<void> {
-    startPauseTimer(this.topology, this.paths);
-  }
+    wasStarted(): boolean {
+      return readStateDirMarker(paths) !== null;
+    },
 
-  async generateNextPasswords(users: readonly AclUser[], given: string | null): Promise<void> {
-    createNextPasswordFiles(this.topology, users, given);
-  }
+    async bind(): Promise<void> {
+      const previousDir = findAbandonedStateDir(topology, paths);
+      if (previousDir !== null) {
+        throw new UsageError(`opening ${paths.root}: the cluster's state and data are in ${previousDir}`, {
+          next: "stop the cluster if it is running and move that directory to the new path (mv), or revert the change to stateDir",
+        });
+      }
+      if (listChangedAddresses(topology, paths).length > 0)
+        await assertNoAddressDrift("opening the state directory");
+      await applyConfiguredAddresses(host, updateAddresses);
+    },
 
-  async activateNextPasswords(users: readonly AclUser[]): Promise<void> {
-    promoteNextPasswordFiles(this.topology, users);
-  }
+    async getOrigin(): Promise<OwnBackupOrigin | null> {
+      return getBackupOrigin(topology, paths);
+    },
 
-  async deletePreviousPasswords(users: readonly AclUser[]): Promise<void> {
-    deletePreviousPasswordFiles(this.topology, users);
-  }
+    async acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease> {
+      // A stop acts on processes, so their addresses do not matter.
+      if (kind !== "stop" && kind !== "access-migration") await assertNoAddressDrift(`starting ${name}`);
+      return store.acquireLease(name, kind, wait);
+    },
+  };
+}
 
-  readCertificates(): CertificateStatus[] | null {
-    return readCertificates(this.topology);
-  }
+/** Makes the configured addresses effective: updates the nodes' saved state and the state marker. */
+export async function applyConfiguredAddresses(
+  { topology, paths }: HostState,
+  updateAddresses: AddressUpdater | null,
+): Promise<void> {
+  if (updateAddresses !== null && listChangedAddresses(topology, paths).length > 0)
+    await updateAddresses(readRecordedAddresses(paths));
+  writeStateDirMarker(topology, paths);
+}
 
-  async renewCertificates(): Promise<void> {
-    await ensureCertificates(this.topology, this.clock.now(), { renew: true });
-  }
+/** Returns the node addresses from the last `up`. */
+export function readRecordedAddresses(paths: StatePaths): NodeAddress[] {
+  return readStateDirMarker(paths)?.nodes ?? [];
+}
 
-  async setDesiredState(desired: Partial<Record<NodeId, DesiredNodeState>>): Promise<void> {
-    updateDesiredState(this.paths, desired);
-  }
-
-  async acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease> {
-    // A stop acts on processes, so their addresses do not matter.
-    if (kind !== "stop" && kind !== "access-migration") await this.assertNoAddressDrift(`starting ${name}`);
-    return this.store.acquireLease(name, kind, wait);
-  }
-
-  async startSupervisor(): Promise<{ pid: number; alreadyRunning: boolean }> {
-    return startSupervisorProcess(this.topology, this.secrets, this.paths);
-  }
-
-  async stopSupervisor(timeoutMs: number): Promise<void> {
-    await stopSupervisorProcess(this.paths, timeoutMs);
-  }
-
-  async killSupervisor(): Promise<void> {
-    await killSupervisorProcess(this.paths);
-  }
-
-  protected requireNode(id: NodeId): ClusterNode {
-    const node = findNode(this.topology, id);
-    if (node === null)
-      throw new VedetteError(
-        `looking up node ${id}: cluster ${this.topology.name} has no node with that name`,
+/** Creates the part that reads the effective settings from the nodes' own configuration files. */
+export function createEffectiveConfigReader(
+  host: HostState,
+  nodes: NodeObserver,
+  data: Pick<NodeDataFileManager, "readConfig">,
+): EffectiveConfigReader {
+  const { topology } = host;
+  return {
+    async getAccess(nodeId?: NodeId): Promise<EffectiveAccess | null> {
+      const running = await nodes.inspect();
+      const node = topology.redis.nodes.find(
+        ({ id }) =>
+          (nodeId === undefined || nodeId === id) &&
+          running.some((each) => each.node === id && each.state === "running"),
       );
-    return node;
-  }
+      return node === undefined ? null : readEffectiveAccess(host, await data.readConfig(node));
+    },
 
-  protected requireRedisNode(id: NodeId): RedisNode {
-    const node = this.requireNode(id);
-    if (node.kind === "redis") return node;
-    throw new VedetteError(`accessing the data of ${id}: the node is a Sentinel and stores no data`);
-  }
+    async persistsOnShutdown(id: NodeId): Promise<boolean> {
+      const pid = (await nodes.inspect()).find(({ node }) => node === id)?.pid ?? null;
+      const { aofName, hasSavePoints } = parsePersistenceMode(
+        (await data.readConfig(requireRedisNode(topology, id))) ?? "",
+      );
+      return aofName === null
+        ? hasSavePoints
+        : pid !== null && isAppendingToAof(findServerPid(pid) ?? pid, aofName);
+    },
+
+    async startsFromAof(id: NodeId): Promise<boolean> {
+      const node = requireRedisNode(topology, id);
+      const conf = await data.readConfig(node);
+      return conf === null ? node.appendOnly : parsePersistenceMode(conf).aofName !== null;
+    },
+  };
+}
+
+/**
+ * Returns the effective access settings, or null if the cluster was never started.
+ * @param conf the configuration file as a running node has rewritten it
+ */
+export function readEffectiveAccess(
+  { topology, paths }: HostState,
+  conf: string | null,
+): EffectiveAccess | null {
+  const marker = readStateDirMarker(paths);
+  return marker === null ? null : readEffectiveAccessSettings(topology, paths, marker, conf ?? "");
+}
+
+/** Creates the part that runs the supervisor and the pause timer as detached processes on this host. */
+export function createSupervisorControl({ topology, secrets, paths }: HostState): SupervisorControl {
+  return {
+    async getStatus(): Promise<SupervisorStatus> {
+      const lock = getSupervisorLock(paths);
+      if (lock === null) return { running: false, pid: null, startedAt: null };
+      const unserved = readRestartState(paths)[SUPERVISOR_OWN_PROBLEMS_KEY]?.reason ?? null;
+      return { running: true, pid: lock.pid, startedAt: lock.since, metricsError: unserved };
+    },
+
+    start: async () => startSupervisorProcess(topology, secrets, paths),
+    stop: async (timeoutMs) => stopSupervisorProcess(paths, timeoutMs),
+    kill: async () => killSupervisorProcess(paths),
+    setDesiredState: async (desired) => updateDesiredState(paths, desired),
+    startPauseTimer: async () => startPauseTimer(topology, paths),
+  };
+}
+
+/** Creates the part that rotates the password files in the state directory. */
+export function createPasswordRotator({ topology }: HostState): PasswordRotator {
+  return {
+    generateNext: async (users, given) => createNextPasswordFiles(topology, users, given),
+    activateNext: async (users) => promoteNextPasswordFiles(topology, users),
+    deletePrevious: async (users) => deletePreviousPasswordFiles(topology, users),
+  };
+}
+
+/** Creates the part that manages the certificate files on this host. */
+export function createCertificateManager({ topology, clock }: HostState): CertificateManager {
+  return {
+    read: () => readCertificates(topology),
+    async renew(): Promise<void> {
+      await ensureCertificates(topology, clock.now(), { renew: true });
+    },
+  };
+}
+
+/** Returns the node with the given name. Throws if the topology has none. */
+export function requireNode(topology: Topology, id: NodeId): ClusterNode {
+  const node = findNode(topology, id);
+  if (node === null)
+    throw new VedetteError(`looking up node ${id}: cluster ${topology.name} has no node with that name`);
+  return node;
+}
+
+function requireRedisNode(topology: Topology, id: NodeId): RedisNode {
+  const node = requireNode(topology, id);
+  if (node.kind === "redis") return node;
+  throw new VedetteError(`accessing the data of ${id}: the node is a Sentinel and stores no data`);
 }
 
 /**

@@ -4,13 +4,13 @@ import type { ReplicationPositions } from "../node-records.ts";
 import { getLockHolder } from "../../state/file-locks.ts";
 import { replaceJsonWithoutFsync, replaceJson } from "../../state/state-files.ts";
 import { rotateLog } from "../../state/log-files.ts";
-import type { StatePaths } from "../../state/state-paths.ts";
 import {
   readRecordedPositions,
   clearRestartState,
   readRestartState,
   SUPERVISOR_OWN_PROBLEMS_KEY,
 } from "./supervisor-records.ts";
+import type { SupervisableRuntime } from "../runtime.ts";
 
 /**
  * Size at which the history file is rotated, in bytes. Holds tens of thousands of events; one rotated file is
@@ -18,27 +18,21 @@ import {
  */
 const HISTORY_MAX_BYTES = 10_000_000;
 
-/** What the supervisor needs from a runtime in addition to the `Runtime` interface. */
-export interface RuntimePathsAndExitReasons {
-  readonly paths: StatePaths;
-  /** Describes how the node's last process exited, or returns null if the runtime does not know. */
-  getExitReason(node: NodeId, pid: number | null): string | null;
-}
-
 /**
  * Returns the supervisor's accessors for the files that later commands and supervisors read. State is written
  * only while `token` still holds the supervisor lock.
  */
 export function createSupervisorFileAccessors(
   topology: Topology,
-  runtime: RuntimePathsAndExitReasons,
+  runtime: Pick<SupervisableRuntime, "paths" | "processMonitor">,
   token: number,
 ) {
   const { paths } = runtime;
   const holdsLock = () => getLockHolder(paths.lockDir("supervisor"))?.token === token;
   return {
     holdsLock,
-    describeExit: (node: NodeId, pid: number | null) => runtime.getExitReason(node, pid),
+    describeExit: (node: NodeId, pid: number | null) =>
+      runtime.processMonitor?.getExitReason(node, pid) ?? null,
     readPositions: () => readRecordedPositions(paths),
     writePositions: (positions: ReplicationPositions) => {
       if (holdsLock()) replaceJsonWithoutFsync(paths.positions, positions);

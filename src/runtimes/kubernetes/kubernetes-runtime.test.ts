@@ -3,7 +3,7 @@ import { systemClock } from "../../base/clock.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { NO_SECRETS } from "../credentials.ts";
 import { getPodProcessStatus } from "./pod-process.ts";
-import { KubernetesRuntime } from "./kubernetes-runtime.ts";
+import { createKubernetesRuntime } from "./kubernetes-runtime.ts";
 import { ClusterPods } from "./cluster-pods.ts";
 
 afterEach(() => vi.restoreAllMocks());
@@ -14,7 +14,7 @@ it("times out a hold on a pod whose host is unresponsive while Kubernetes report
   vi.spyOn(ClusterPods.prototype, "inspect").mockResolvedValue([running]);
   vi.spyOn(ClusterPods.prototype, "createShell").mockReturnValue(() => new Promise(() => {}));
   vi.spyOn(systemClock, "sleep").mockResolvedValue();
-  const holdAttempt = new KubernetesRuntime(topology, NO_SECRETS, "data").hold(
+  const holdAttempt = createKubernetesRuntime(topology, NO_SECRETS, "data").holds.set(
     "redis-0",
     Date.now() + 60_000,
     "a test",

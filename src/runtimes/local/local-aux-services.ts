@@ -29,7 +29,7 @@ import {
   getAuxServiceUrl,
   type AuxService,
 } from "../../config/aux-services.ts";
-import { NO_AUX_SERVICES, type PendingAuxServiceChange, type AuxServiceHost } from "../aux-service-host.ts";
+import type { PendingAuxServiceChange, AuxServiceHost } from "../aux-service-host.ts";
 import {
   getAlertmanagerPassword,
   assertServiceFilesReadable,
@@ -60,15 +60,18 @@ import { renderLocalProxyFiles } from "./local-proxy-files.ts";
 import { formatLogTail, spawnStartScript } from "./spawn-start-script.ts";
 import { getSupervisorEnv } from "../host/child-environment.ts";
 
-/** Creates the host that runs a cluster's auxiliary services as local processes. */
+/**
+ * Creates the host that runs a cluster's auxiliary services as local processes.
+ * Returns null if the topology has none.
+ */
 export function createLocalAuxServices(
   topology: Topology,
   paths: StatePaths,
   secrets: Secrets,
   onExit: (id: NodeId, exitReason: string) => void,
-): AuxServiceHost {
+): AuxServiceHost | null {
   return listAuxServices(topology).length === 0
-    ? NO_AUX_SERVICES
+    ? null
     : new LocalAuxServices(topology, paths, secrets, onExit);
 }
 

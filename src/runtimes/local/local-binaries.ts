@@ -14,8 +14,16 @@ import { tryOrNull } from "../../base/errors.ts";
 import { buildRedisCliTlsArgs } from "../../render/node-start-env.ts";
 import type { Topology } from "../../config/topology.ts";
 import { listContainerAuxServices } from "../../config/aux-services.ts";
-import type { BinaryInfo, BinaryInvocation, BinaryRunOptions, RedisBinaryName } from "../runtime.ts";
-import { requireBinary, findOnPath, getEnvWithBinariesPath } from "../host/binaries.ts";
+import type {
+  RedisBinaryProvider,
+  BinaryInfo,
+  BinaryInvocation,
+  BinaryRunOptions,
+  RedisBinaryName,
+} from "../runtime.ts";
+import type { HostState } from "../host/control-plane.ts";
+import { createLocalValidationSandbox } from "./local-sandbox.ts";
+import { requireRedisBinaries, requireBinary, findOnPath, getEnvWithBinariesPath } from "../host/binaries.ts";
 import type { Secrets } from "../credentials.ts";
 import { createPrivateDir } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
@@ -107,4 +115,17 @@ function readVersionLine(path: string, versionFlag: string): Promise<string | nu
       resolve(lines[0]?.trim().slice(0, 200) ?? null);
     });
   });
+}
+
+/** Creates the part of a runtime that runs the Redis binaries that are installed on this host. */
+export function createLocalBinaryProvider(
+  { topology, secrets }: HostState,
+  getSource: RedisBinaryProvider["getSource"],
+): RedisBinaryProvider {
+  return {
+    resolve: async (name, options = {}) => buildLocalBinaryInvocation(topology, secrets, name, options),
+    getValidationSandbox: async () =>
+      createLocalValidationSandbox(topology, requireRedisBinaries(getEnvWithBinariesPath(topology))),
+    getSource,
+  };
 }

@@ -6,7 +6,9 @@ import { NO_SECRETS } from "../credentials.ts";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { pollUntil } from "../../base/clock.ts";
 import type { Topology } from "../../config/topology.ts";
-import { LocalRuntime } from "./local-runtime.ts";
+import { createLocalRuntime } from "./local-runtime.ts";
+import type { SupervisableRuntime } from "../runtime.ts";
+import { formatLogTail } from "./spawn-start-script.ts";
 
 // These tests run real processes with stubs instead of Redis. No Sentinel replies, so a data node waits to
 // start.
@@ -18,7 +20,7 @@ const originalPath = process.env["PATH"];
 
 let dir: string;
 let topology: Topology;
-let runtime: LocalRuntime;
+let runtime: SupervisableRuntime;
 
 beforeEach(() => {
   dir = join(mkdtempSync(join(tmpdir(), "vedette-runtime-")), `it's "here"`);
@@ -28,11 +30,11 @@ beforeEach(() => {
   process.env["PATH"] = `${join(dir, "bin")}:${originalPath}`;
   topology = { ...buildDefaultCluster().topology, stateDir: join(dir, "state") };
   topology.redis.nodes.forEach((node) => (node.dataDir = join(dir, "data", node.id)));
-  runtime = new LocalRuntime(topology, NO_SECRETS);
+  runtime = createLocalRuntime(topology, NO_SECRETS);
 });
 
 afterEach(async () => {
-  for (const { node } of await runtime.inspect()) await runtime.stop(node, "kill", 5_000);
+  for (const { node } of await runtime.nodes.inspect()) await runtime.control.stop(node, "kill", 5_000);
   process.env["PATH"] = originalPath;
   rmSync(join(dir, ".."), { recursive: true, force: true });
 });
@@ -43,12 +45,12 @@ function writeStub(name: string, text: string): void {
 }
 
 async function start(node: string, options: { force?: boolean } = {}) {
-  await runtime.prepare(node, INITIAL_MASTER);
-  return runtime.start(node, options);
+  await runtime.config.prepare(node, INITIAL_MASTER);
+  return runtime.control.start(node, options);
 }
 
 async function getState(node: string): Promise<string | undefined> {
-  return (await runtime.inspect()).find((each) => each.node === node)?.state;
+  return (await runtime.nodes.inspect()).find((each) => each.node === node)?.state;
 }
 
 const waitForState = (node: string, expected: string) =>
@@ -67,24 +69,26 @@ describe("start", () => {
 
   it("fails with an error that names the binary if Redis is not installed", async () => {
     process.env["PATH"] = "/nowhere";
-    await expect(runtime.prepare(SENTINEL, INITIAL_MASTER)).rejects.toThrow(
+    await expect(runtime.config.prepare(SENTINEL, INITIAL_MASTER)).rejects.toThrow(
       "looking for redis-server: the binary was not found on PATH",
     );
   });
 
   it("reports the exit code and output of a server that exits immediately", async () => {
     writeFileSync(join(dir, "bin", "redis-server"), "#!/bin/sh\necho 'bad directive' >&2; exit 3\n");
-    await runtime.prepare(SENTINEL, INITIAL_MASTER);
+    await runtime.config.prepare(SENTINEL, INITIAL_MASTER);
     // The process may have written its PID file before it exited.
-    const outcome = await runtime.start(SENTINEL).then(
+    const outcome = await runtime.control.start(SENTINEL).then(
       () => "",
       (error: unknown) => String(error),
     );
     if (outcome !== "") expect(outcome).toContain("exit code 3");
     await waitForState(SENTINEL, "stopped");
-    await pollUntil(async () => runtime.getExitReason(SENTINEL, null) !== null, { timeoutMs: 5_000 });
-    expect(runtime.getExitReason(SENTINEL, null)).toBe("exit code 3");
-    expect(runtime.formatLogTail(SENTINEL)).toContain("bad directive");
+    await pollUntil(async () => runtime.processMonitor!.getExitReason(SENTINEL, null) !== null, {
+      timeoutMs: 5_000,
+    });
+    expect(runtime.processMonitor!.getExitReason(SENTINEL, null)).toBe("exit code 3");
+    expect(formatLogTail(SENTINEL, runtime.paths)).toContain("bad directive");
   });
 });
 
@@ -107,7 +111,7 @@ describe("forced start as master", () => {
     await pollUntil(async () => countStarts() === 1, { timeoutMs: 10_000 });
     expect(await start(NODE, { force: true })).toMatchObject({ alreadyRunning: true });
     expect(existsSync(runtime.paths.force(NODE))).toBe(false);
-    await runtime.stop(NODE, "kill", 5_000);
+    await runtime.control.stop(NODE, "kill", 5_000);
     await start(NODE);
     await waitForState(NODE, "waiting");
     expect(await getState(NODE)).toBe("waiting");
@@ -115,9 +119,9 @@ describe("forced start as master", () => {
   });
 
   it("ignores a force file left by an earlier start", async () => {
-    await runtime.prepare(NODE, INITIAL_MASTER);
+    await runtime.config.prepare(NODE, INITIAL_MASTER);
     writeFileSync(runtime.paths.force(NODE), "");
-    await runtime.start(NODE);
+    await runtime.control.start(NODE);
     await waitForState(NODE, "waiting");
     expect(countStarts()).toBe(0);
   });
@@ -126,8 +130,8 @@ describe("forced start as master", () => {
 describe("stop", () => {
   it("stops a process gracefully, and kills one that ignores SIGTERM", async () => {
     await start(SENTINEL);
-    expect(await runtime.stop(SENTINEL, "graceful", 5_000)).toMatchObject({ outcome: "graceful" });
-    expect(await runtime.stop(SENTINEL, "graceful", 5_000)).toEqual({
+    expect(await runtime.control.stop(SENTINEL, "graceful", 5_000)).toMatchObject({ outcome: "graceful" });
+    expect(await runtime.control.stop(SENTINEL, "graceful", 5_000)).toEqual({
       node: SENTINEL,
       outcome: "already-stopped",
       durationMs: 0,
@@ -138,14 +142,14 @@ describe("stop", () => {
     );
     await start(SENTINEL);
     await pollUntil(async () => existsSync(join(dir, "deaf")), { timeoutMs: 5_000 });
-    expect(await runtime.stop(SENTINEL, "graceful", 300)).toMatchObject({ outcome: "killed" });
+    expect(await runtime.control.stop(SENTINEL, "graceful", 300)).toMatchObject({ outcome: "killed" });
     expect(await getState(SENTINEL)).toBe("stopped");
   });
 
   it("stops a hung process gracefully", async () => {
     await start(SENTINEL);
-    await runtime.injectFault(SENTINEL, "hang");
-    expect(await runtime.stop(SENTINEL, "graceful", 5_000)).toMatchObject({ outcome: "graceful" });
+    await runtime.control.injectFault(SENTINEL, "hang");
+    expect(await runtime.control.stop(SENTINEL, "graceful", 5_000)).toMatchObject({ outcome: "graceful" });
   });
 
   it("does not kill a node with unsaved data", async () => {
@@ -157,7 +161,9 @@ describe("stop", () => {
     );
     await start(NODE, { force: true });
     await pollUntil(async () => existsSync(join(dir, "deaf")), { timeoutMs: 5_000 });
-    await expect(runtime.stop(NODE, "graceful", 300)).rejects.toThrow(/killing it would lose unsaved data/);
+    await expect(runtime.control.stop(NODE, "graceful", 300)).rejects.toThrow(
+      /killing it would lose unsaved data/,
+    );
     expect(await getState(NODE)).toBe("running");
   });
 
@@ -165,33 +171,33 @@ describe("stop", () => {
     const cleanStopFile = join(runtime.paths.redis(NODE), "clean-stop");
     await start(NODE);
     await waitForState(NODE, "waiting");
-    await runtime.stop(NODE, "graceful", 5_000);
+    await runtime.control.stop(NODE, "graceful", 5_000);
     expect(existsSync(cleanStopFile)).toBe(false);
     await start(NODE, { force: true });
     await pollUntil(async () => countStarts() === 1, { timeoutMs: 10_000 });
-    await runtime.stop(NODE, "graceful", 5_000);
+    await runtime.control.stop(NODE, "graceful", 5_000);
     expect(existsSync(cleanStopFile)).toBe(true);
   });
 
   it("rejects a fault for a node without a process", async () => {
-    await expect(runtime.injectFault(SENTINEL, "kill")).rejects.toThrow(/the node is not running/);
+    await expect(runtime.control.injectFault(SENTINEL, "kill")).rejects.toThrow(/the node is not running/);
   });
 });
 
 describe("restart hold", () => {
   it("writes the hold as one line, with its expiry rounded up to full seconds", async () => {
-    await runtime.hold(NODE, 1_001, "a\nreason");
+    await runtime.holds.set(NODE, 1_001, "a\nreason");
     expect(readFileSync(runtime.paths.hold(NODE), "utf8")).toBe("2 a reason\n");
-    await runtime.releaseHold(NODE);
+    await runtime.holds.release(NODE);
     expect(existsSync(runtime.paths.hold(NODE))).toBe(false);
   });
 });
 
 describe("owned resources", () => {
   it("lists the state directory and external data directories, each once", async () => {
-    expect(await runtime.listOwnedResources()).toEqual([]);
-    await runtime.prepare(NODE, INITIAL_MASTER);
-    const listNames = async () => (await runtime.listOwnedResources()).map(({ name }) => name);
+    expect(await runtime.resources!.list()).toEqual([]);
+    await runtime.config.prepare(NODE, INITIAL_MASTER);
+    const listNames = async () => (await runtime.resources!.list()).map(({ name }) => name);
     expect(await listNames()).toEqual([topology.stateDir, join(dir, "data", NODE)]);
     topology.redis.nodes.forEach((node) => (node.dataDir = join(topology.stateDir, "redis", node.id)));
     expect(await listNames()).toEqual([topology.stateDir]);

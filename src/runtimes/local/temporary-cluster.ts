@@ -2,16 +2,16 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { once } from "node:events";
 import { Socket } from "node:net";
-import { listAllNodes } from "../../config/topology.ts";
+import { listAllNodes, type Topology } from "../../config/topology.ts";
 import { listAuxServices } from "../../config/aux-services.ts";
 import { removeTree } from "../../state/state-files.ts";
 import type { PortBlock } from "./port-reservation.ts";
-import type { LocalRuntime } from "./local-runtime.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { getServerEnv } from "../host/child-environment.ts";
 import { spawnDetached } from "../host/detached-process.ts";
 import { resolvePackageFile } from "../host/package-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
+import type { SupervisableRuntime } from "../runtime.ts";
 
 const KILL_TIMEOUT_MS = 10_000;
 
@@ -20,7 +20,8 @@ export class TemporaryCluster {
   private constructor(
     private readonly dir: string,
     private readonly ports: PortBlock,
-    private readonly runtime: LocalRuntime,
+    private readonly topology: Topology,
+    private readonly runtime: SupervisableRuntime,
     private readonly dismissReaper: () => Promise<void>,
   ) {}
 
@@ -28,19 +29,19 @@ export class TemporaryCluster {
   static async createWithReaper(
     dir: string,
     ports: PortBlock,
-    runtime: LocalRuntime,
+    { topology, runtime }: { topology: Topology; runtime: SupervisableRuntime },
   ): Promise<TemporaryCluster> {
-    return new TemporaryCluster(dir, ports, runtime, await startReaper(dir, runtime.paths));
+    return new TemporaryCluster(dir, ports, topology, runtime, await startReaper(dir, runtime.paths));
   }
 
   /** Kills every process of the cluster, deletes its directory and releases its ports. */
   async destroy(): Promise<void> {
     // Stop the supervisor first, or it would restart the nodes. The data is deleted, so the nodes need not
     // save it.
-    await this.runtime.stopSupervisor(KILL_TIMEOUT_MS);
-    const { topology } = this.runtime;
+    await this.runtime.supervisor.stop(KILL_TIMEOUT_MS);
+    const { topology } = this;
     const nodes = [...listAllNodes(topology), ...listAuxServices(topology)];
-    await Promise.all(nodes.map((node) => this.runtime.stop(node.id, "kill", KILL_TIMEOUT_MS)));
+    await Promise.all(nodes.map((node) => this.runtime.control.stop(node.id, "kill", KILL_TIMEOUT_MS)));
     for (const mount of listMountsUnder(this.dir)) execFileSync("umount", [mount], { stdio: "ignore" });
     await removeTree(this.dir);
     this.ports.release();

@@ -1,7 +1,7 @@
 import { listConvergenceIssues } from "../../cluster/convergence.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { isWritableMaster, hasMaster } from "../../cluster/cluster-view.ts";
-import { appendHistory, type Context } from "../../engine/context.ts";
+import { appendHistory, type ObservingContext } from "../../engine/context.ts";
 import { APP_USER_DATA_NODE_BLOCK_RECORD } from "../../state/state-records.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { NonOverlappingTaskRunner } from "../../engine/background-task.ts";
@@ -32,7 +32,7 @@ export class DataNodeApplicationBlocker {
   );
 
   constructor(
-    private readonly ctx: Context,
+    private readonly ctx: ObservingContext,
     private readonly overloads: ApplicationOverloadRecorder,
   ) {}
 

@@ -1,6 +1,6 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError } from "../../base/errors.ts";
-import { QUERY_TIMEOUT_MS, requireNode, type Context } from "../../engine/context.ts";
+import { QUERY_TIMEOUT_MS, requireNode, type ObservingContext } from "../../engine/context.ts";
 import type { ConnectionPool } from "../../redis/connection-pool.ts";
 import { getConnectTarget, type NodeId } from "../../config/topology.ts";
 import type { AuthMode } from "../../config/settings/security-settings.ts";
@@ -29,7 +29,7 @@ export class ConnectionSlotGuard {
   private queue: Promise<unknown> = Promise.resolve();
 
   constructor(
-    private readonly ctx: Context,
+    private readonly ctx: ObservingContext,
     private readonly pool: ConnectionPool,
   ) {}
 

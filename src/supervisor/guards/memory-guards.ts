@@ -1,7 +1,7 @@
 import { hasLargeScriptCache } from "../../cluster/checks/application-load-checks.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError } from "../../base/errors.ts";
-import { withNodeConnection, queryNode, type Context } from "../../engine/context.ts";
+import { withNodeConnection, queryNode, type ObservingContext } from "../../engine/context.ts";
 import type { NodeId, SentinelNode } from "../../config/topology.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import type { ApplicationOverloadRecorder } from "./overload-recorder.ts";
@@ -15,7 +15,7 @@ import type { ApplicationOverloadRecorder } from "./overload-recorder.ts";
  * Does nothing without `supervisor.restrictApplication: on`.
  */
 export async function flushLargeScriptCaches(
-  ctx: Context,
+  ctx: ObservingContext,
   { nodes }: Pick<Snapshot, "nodes">,
 ): Promise<void> {
   if (!ctx.topology.supervisor.restrictApplication) return;
@@ -56,7 +56,7 @@ export class SentinelMemoryGuard {
   private readonly lastDisconnectAt = new Map<NodeId, number>();
 
   constructor(
-    private readonly ctx: Context,
+    private readonly ctx: ObservingContext,
     private readonly overloads: ApplicationOverloadRecorder,
   ) {}
 
@@ -65,7 +65,8 @@ export class SentinelMemoryGuard {
     if (topology.security.auth !== "acl") return;
     const now = clock.monotonic();
     const checkSentinel = async ({ id }: SentinelNode) => {
-      const isLarge = ((await runtime.getUsage(id))?.memoryBytes ?? 0) > MAX_SENTINEL_MEMORY_BYTES;
+      const isLarge =
+        ((await runtime.processMonitor?.getUsage(id))?.memoryBytes ?? 0) > MAX_SENTINEL_MEMORY_BYTES;
       if (!isLarge) return;
       if (!topology.supervisor.restrictApplication) await this.overloads.record("sentinel-memory", id);
       else if (now - (this.lastDisconnectAt.get(id) ?? -Infinity) > DISCONNECT_COOLDOWN_MS)

@@ -1,7 +1,7 @@
 import { OVERLOAD_REFRESH_MS, describeOverload } from "../../cluster/checks/application-load-checks.ts";
 import type { OverloadEvent } from "../../cluster/maintenance-status.ts";
 import { describeError } from "../../base/errors.ts";
-import type { Context } from "../../engine/context.ts";
+import type { ObservingContext } from "../../engine/context.ts";
 import { APPLICATION_OVERLOAD_RECORD } from "../../state/state-records.ts";
 import type { NodeId } from "../../config/topology.ts";
 
@@ -13,7 +13,7 @@ export class ApplicationOverloadRecorder {
   /** Serializes updates: all causes share one state record. */
   private queue: Promise<void> = Promise.resolve();
 
-  constructor(private readonly ctx: Context) {}
+  constructor(private readonly ctx: ObservingContext) {}
 
   /** Records an ongoing overload with the current time. Logs a failure instead of rejecting. */
   record(cause: OverloadEvent["cause"], node: NodeId | null = null): Promise<void> {

@@ -37,7 +37,7 @@ async function setUp(yaml: string, clientUser = "app") {
     Object.assign(node, { connectAddress: server.address });
   const store = createMemoryStore();
   const clock = { time: 1, monotonic: () => 0, now: () => clock.time, sleep: async () => {} };
-  const runtime = { store, getUsage: async () => ({ memoryBytes: 2 ** 30 }) };
+  const runtime = { store, processMonitor: { getUsage: async () => ({ memoryBytes: 2 ** 30 }) } };
   const ctx = { topology, clock, access: NO_CREDENTIALS, runtime, report: () => {} } as unknown as Context;
   const blocker = new SentinelApplicationBlocker(ctx);
   onTestFinished(() => (blocker.close(), pool.close(), server.stop()));

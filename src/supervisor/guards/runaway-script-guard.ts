@@ -1,6 +1,6 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { describeError } from "../../base/errors.ts";
-import { queryNode, appendHistory, type Context } from "../../engine/context.ts";
+import { queryNode, appendHistory, type ObservingContext } from "../../engine/context.ts";
 import type { ConnectionPool } from "../../redis/connection-pool.ts";
 import { DENY_SCRIPTING_RULE } from "../../runtimes/temporary-overrides.ts";
 import { SCRIPTS_DISABLED_RECORD } from "../../state/state-records.ts";
@@ -48,7 +48,7 @@ export class RunawayScriptGuard {
   private work: Promise<void> = Promise.resolve();
 
   constructor(
-    private readonly ctx: Context,
+    private readonly ctx: ObservingContext,
     private readonly pool: ConnectionPool,
     private readonly overloads: ApplicationOverloadRecorder,
   ) {}

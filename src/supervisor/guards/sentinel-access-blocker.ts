@@ -1,7 +1,7 @@
 import { MAX_TIMER_MS } from "../../base/clock.ts";
 import { getActiveOperation, hasMaster } from "../../cluster/cluster-view.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import type { Context } from "../../engine/context.ts";
+import type { ObservingContext } from "../../engine/context.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { ConnectionPool } from "../../redis/connection-pool.ts";
 import { APP_USER_SENTINEL_BLOCK_RECORD, type AppUserBlockOnSentinels } from "../../state/state-records.ts";
@@ -42,7 +42,7 @@ export class SentinelApplicationBlocker {
   private masterlessSince: number | null = null;
   private readonly lastRestartAt = new Map<NodeId, number>();
 
-  constructor(private readonly ctx: Context) {}
+  constructor(private readonly ctx: ObservingContext) {}
 
   async onSnapshot(snapshot: Snapshot): Promise<void> {
     const { topology, clock, runtime } = this.ctx;
@@ -125,14 +125,15 @@ export class SentinelApplicationBlocker {
     // A restarted Sentinel needs time to detect the dead master and fail over before it is restarted again.
     const cooldownMs = topology.sentinel.startDownAfterMs + 2 * topology.sentinel.failoverTimeoutMs;
     const due = unresponsive.filter((id) => now - (this.lastRestartAt.get(id) ?? -Infinity) > cooldownMs);
-    if (due.length === 0 || this.masterlessSince === null) return;
-    const lease = await runtime.acquireLease(`restart of ${due.join(", ")}`, "repair");
+    const { control } = runtime;
+    if (control === null || due.length === 0 || this.masterlessSince === null) return;
+    const lease = await runtime.stateDir.acquireLease(`restart of ${due.join(", ")}`, "repair");
     try {
       report(`${due.join(", ")}: too overloaded to apply the application block; restarting`);
       const restartOne = async (id: NodeId) => {
         this.lastRestartAt.set(id, now);
-        await runtime.stop(id, "kill", STOP_TIMEOUT_MS);
-        await runtime.start(id);
+        await control.stop(id, "kill", STOP_TIMEOUT_MS);
+        await control.start(id);
       };
       await Promise.all(due.map(restartOne));
     } finally {

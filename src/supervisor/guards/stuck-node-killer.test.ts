@@ -16,9 +16,9 @@ async function observeForOneMinute(
     clock: { monotonic: () => second * 1000 },
     topology: { sentinel: { downAfterMs: 5_000, failoverTimeoutMs: 10_000 } },
     runtime: {
-      startsFromAof: async () => appendOnly,
-      getUsage: async () => usage(second),
-      injectFault: async (node: string) => void killedNodes.push(node),
+      effectiveConfig: { startsFromAof: async () => appendOnly },
+      processMonitor: { getUsage: async () => usage(second) },
+      control: { injectFault: async (node: string) => void killedNodes.push(node) },
     },
     report: () => {},
   } as unknown as Context;

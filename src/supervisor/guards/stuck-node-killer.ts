@@ -53,7 +53,10 @@ export class StuckNodeKiller {
   }
 
   private async isStuck({ node, state, pid, progress }: RedisStatus): Promise<boolean> {
-    const usage = state === "unreachable" && progress === null ? await this.ctx.runtime.getUsage(node) : null;
+    const usage =
+      state === "unreachable" && progress === null
+        ? await this.ctx.runtime.processMonitor?.getUsage(node)
+        : null;
     const known = this.unresponsive.get(node);
     const now = this.ctx.clock.monotonic();
     if (pid === null || !usage?.isRunnable) {
@@ -77,10 +80,10 @@ export class StuckNodeKiller {
     const hasOtherMaster = nodes.some(
       (each) => each.node !== node && each.node === master?.node && each.state === "up",
     );
-    if (!hasOtherMaster && !(await runtime.startsFromAof(node))) return;
+    if (!hasOtherMaster && !(await runtime.effectiveConfig.startsFromAof(node))) return;
     report(
       `${node}: killing the process so that it restarts, because it has been busy on the CPU and unresponsive for too long`,
     );
-    await runtime.injectFault(node, "kill");
+    await runtime.control.injectFault(node, "kill");
   }
 }

@@ -1,6 +1,6 @@
 import { describeError } from "../../../base/errors.ts";
 import type { ClusterNode, RedisNode } from "../../../config/topology.ts";
-import { withNodeConnection, connectNode, type Context } from "../../context.ts";
+import { withNodeConnection, connectNode, type ObservingContext } from "../../context.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
 
 /**
@@ -25,7 +25,7 @@ export interface LeaderSentinelPromotion {
  * replicas skips that step, which would leave them without a master for `failover-timeout`.
  */
 export async function propagateFailover(
-  ctx: Context,
+  ctx: ObservingContext,
   { leader, leaderRunId, epoch, promoted, otherReplicas }: LeaderSentinelPromotion,
 ): Promise<void> {
   const { host, port } = promoted;
@@ -48,7 +48,7 @@ export async function propagateFailover(
  * Sends commands to a node and only reports a failure, because Sentinel will reconfigure that node anyway.
  */
 async function sendBestEffort(
-  ctx: Context,
+  ctx: ObservingContext,
   node: ClusterNode,
   commands: [string, ...string[]][],
 ): Promise<void> {
@@ -72,7 +72,7 @@ export class RolePoller {
   private connection: RedisConnection | null = null;
 
   constructor(
-    private readonly ctx: Context,
+    private readonly ctx: ObservingContext,
     private readonly node: RedisNode,
   ) {}
 

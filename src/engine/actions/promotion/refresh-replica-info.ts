@@ -3,7 +3,7 @@ import { evaluateSentinelReplicaChoice } from "../../../cluster/failover-candida
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError } from "../../../base/errors.ts";
 import type { NodeId } from "../../../config/topology.ts";
-import { withNodeConnection, type Context } from "../../context.ts";
+import { withNodeConnection, type ObservingContext } from "../../context.ts";
 import { observeWithoutLogs } from "../../observe-cluster.ts";
 import { FAILOVER_COMMAND_TIMEOUT_MS } from "./propagate-failover.ts";
 import type { RedisConnection } from "../../../redis/connection.ts";
@@ -27,7 +27,7 @@ const REFRESH_TIMEOUT_MS = 1_500;
  *   it may still choose badly
  */
 export async function forceSentinelToPollReplicas(
-  ctx: Context,
+  ctx: ObservingContext,
   sentinel: NodeId,
   initial: Snapshot,
 ): Promise<Snapshot | null> {
@@ -59,7 +59,7 @@ export async function forceSentinelToPollReplicas(
   }
 }
 
-async function setInfoPeriod(ctx: Context, sentinel: NodeId, periodMs: number): Promise<void> {
+async function setInfoPeriod(ctx: ObservingContext, sentinel: NodeId, periodMs: number): Promise<void> {
   const set = (redis: RedisConnection) => redis.call("SENTINEL", "DEBUG", "info-period", periodMs);
   await withNodeConnection(ctx, sentinel, set, FAILOVER_COMMAND_TIMEOUT_MS);
 }

@@ -2,7 +2,7 @@ import { pollUntil } from "../../../base/clock.ts";
 import type { SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { isAtMaxClients } from "../../../cluster/failure-cause.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
-import { requireNode, withNodeConnection, connectNode, type Context } from "../../context.ts";
+import { requireNode, withNodeConnection, connectNode, type ObservingContext } from "../../context.ts";
 import { parseSentinelEvent } from "../../../redis/sentinel-events.ts";
 import { parseMasterAddress, parseSentinelMaster } from "../../../redis/sentinel-replies.ts";
 import type { ClusterNode, NodeId, RedisNode } from "../../../config/topology.ts";
@@ -51,7 +51,7 @@ const MAX_CLIENTS_RETRY_MS = 500;
  *   is propagated in that case, and Sentinel continues at its own pace
  */
 export async function requestFailover(
-  ctx: Context,
+  ctx: ObservingContext,
   sentinel: NodeId,
   snapshot: Snapshot,
   hooks?: SwitchoverHooks,
@@ -94,7 +94,7 @@ export async function requestFailover(
  * Retries a query for a short time while the Sentinel rejects connections because of its client limit. Such a
  * query was never received, so it is safe to repeat.
  */
-async function retryWhileFull<T>(ctx: Context, query: () => Promise<T>): Promise<T> {
+async function retryWhileFull<T>(ctx: ObservingContext, query: () => Promise<T>): Promise<T> {
   let refusal: unknown = null;
   const attempt = async () => {
     try {
@@ -118,7 +118,7 @@ async function retryWhileFull<T>(ctx: Context, query: () => Promise<T>): Promise
  * Subscribes to `+new-epoch` on the leader. No reply contains the failover's epoch before the switch, but the
  * leader publishes it when the failover starts.
  */
-async function listenForEpoch(ctx: Context, leader: ClusterNode) {
+async function listenForEpoch(ctx: ObservingContext, leader: ClusterNode) {
   const redis = await connectNode(ctx, leader, FAILOVER_COMMAND_TIMEOUT_MS);
   let epoch: number | null = null;
   try {
@@ -138,7 +138,7 @@ async function listenForEpoch(ctx: Context, leader: ClusterNode) {
  * ID.
  */
 async function sendFailoverCommand(
-  ctx: Context,
+  ctx: ObservingContext,
   leader: ClusterNode,
   snapshot: Snapshot,
   hooks?: SwitchoverHooks,
@@ -189,7 +189,10 @@ function describeViewChange(
  * Returns the first replica that reports the master role. Polls the replicas directly, because Sentinel would
  * notice only at its next poll.
  */
-async function waitForPromotedReplica(ctx: Context, replicas: readonly RedisNode[]): Promise<RedisNode> {
+async function waitForPromotedReplica(
+  ctx: ObservingContext,
+  replicas: readonly RedisNode[],
+): Promise<RedisNode> {
   const watches = replicas.map((node) => new RolePoller(ctx, node));
   try {
     const found = await pollUntil(

@@ -256,7 +256,7 @@ async function readBaseCreationTime(
   { ctx, action, signal }: AofArchiveRunContext,
   rdb: string,
 ): Promise<number | null> {
-  const binary = await ctx.runtime.resolveBinary("redis-check-rdb", { dir: dirname(rdb) });
+  const binary = await ctx.runtime.binaries.resolve("redis-check-rdb", { dir: dirname(rdb) });
   const output = await runBinary(`${action}: checking the AOF base file`, binary, [rdb], { signal });
   if (isRdbCheckOk(output)) return parseRdbCreationTime(output);
   throw new VedetteError(`${action}: redis-check-rdb did not report the AOF base file as valid`);

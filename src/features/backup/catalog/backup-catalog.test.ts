@@ -7,7 +7,6 @@ import { createManifestFixture } from "../../../../test/support/backup-manifest.
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import { VedetteError } from "../../../base/errors.ts";
 import type { BackupOrigin } from "../../../state/backup-origin.ts";
-import type { Runtime } from "../../../runtimes/runtime.ts";
 import { NO_SECRETS } from "../../../runtimes/credentials.ts";
 import { createContext } from "../../../engine/context.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
@@ -28,6 +27,7 @@ import {
   type BackupOwnerIdentity,
 } from "./backup-ownership.ts";
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
+import { createFakeRuntime } from "../../../../test/support/fake-runtime.ts";
 
 const options = { cluster: "mymaster", signal: new AbortController().signal };
 const createOrigin = (id: string): BackupOrigin => ({
@@ -238,8 +238,11 @@ describe("backup without an origin", () => {
     const store = createMemoryStore();
     await store.appendEvent({ time: 1, kind: "backup", cause, by: "vedette backup" });
     const loadOwner = async (hasOwnHistory: boolean) => {
-      const runtime = { getOrigin: async () => ({ ...createOrigin("a"), hasOwnHistory }), store };
-      return loadBackupOwnerIdentity(createContext(topology, runtime as unknown as Runtime, NO_SECRETS));
+      const runtime = createFakeRuntime({
+        stateDir: { getOrigin: async () => ({ ...createOrigin("a"), hasOwnHistory }) },
+        store,
+      });
+      return loadBackupOwnerIdentity(createContext(topology, runtime, NO_SECRETS));
     };
     expect(isBackupOwnedBy(await loadOwner(true), old)).toBe(true);
     expect(isBackupOwnedBy(await loadOwner(true), { ...old, bytes: old.bytes + 1 })).toBe(false);

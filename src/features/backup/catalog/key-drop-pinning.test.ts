@@ -7,7 +7,6 @@ import { createManifestFixture } from "../../../../test/support/backup-manifest.
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 
 import type { KeyCountBaseline } from "../../../cluster/maintenance-status.ts";
-import type { Runtime } from "../../../runtimes/runtime.ts";
 import { NO_SECRETS } from "../../../runtimes/credentials.ts";
 import { createContext, type Context } from "../../../engine/context.ts";
 import type { BackupManifest } from "../backup-manifest.ts";
@@ -22,6 +21,7 @@ import {
 import { loadBackupOwnerIdentity } from "./backup-ownership.ts";
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../../state/state-records.ts";
+import { createFakeRuntime } from "../../../../test/support/fake-runtime.ts";
 
 const origin = { id: "a", host: "db-1", directory: "/srv" };
 let dir = "";
@@ -34,11 +34,11 @@ beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), "vedette-falls-"));
   store = new DirectoryBackupStore(dir);
   records.clear();
-  const runtime: Partial<Runtime> = {
-    getOrigin: async () => ({ ...origin, hasOwnHistory: true }),
+  const runtime = createFakeRuntime({
+    stateDir: { getOrigin: async () => ({ ...origin, hasOwnHistory: true }) },
     store: createMemoryStore({}, records),
-  };
-  ctx = createContext(buildDefaultCluster().topology, runtime as Runtime, NO_SECRETS);
+  });
+  ctx = createContext(buildDefaultCluster().topology, runtime, NO_SECRETS);
 });
 afterEach(() => rmSync(dir, { recursive: true }));
 

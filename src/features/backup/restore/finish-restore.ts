@@ -70,10 +70,10 @@ async function rollBackRestore(ctx: Context, record: RestoreRecord): Promise<voi
   const master = getDataNodeOrFirst(ctx, record.previousMaster ?? record.master);
   await withRestoreLease(ctx, record, operation, async (lease) => {
     const startedAt = ctx.clock.monotonic();
-    const [snapshot, records] = [await observeCluster(ctx), await runtime.readRecords()];
+    const [snapshot, records] = [await observeCluster(ctx), await runtime.nodeRecords.read()];
     // Failovers may have raised the epoch since the restore.
     const epoch = Math.max(record.epoch + 1, computeRestoreEpoch(snapshot, records));
-    const steps = planRestoreRollback(topology, snapshot, await runtime.listOrphanedNodes(), record, {
+    const steps = planRestoreRollback(topology, snapshot, await runtime.control.listOrphanedNodes(), record, {
       master,
       epoch,
     });

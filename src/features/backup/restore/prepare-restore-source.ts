@@ -250,7 +250,7 @@ async function checkRdbIntegrity(
   { ctx, action, signal }: RestoreSourceRequest,
   rdb: string,
 ): Promise<number> {
-  const binary = await ctx.runtime.resolveBinary("redis-check-rdb", { dir: dirname(rdb) });
+  const binary = await ctx.runtime.binaries.resolve("redis-check-rdb", { dir: dirname(rdb) });
   const step = `${action}: checking the RDB file`;
   const output = await runBinary(step, binary, [rdb], { signal });
   const [expiredCount, endOffset] = [parseExpiredKeyCount(output), parseRdbEndOffset(output)];

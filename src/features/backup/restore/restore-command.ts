@@ -256,7 +256,7 @@ async function inspectBackup(
     if (command.length === 0)
       io.log(`loaded ${sourceName} into a temporary server, which stops when you exit redis-cli`);
     const terminal = io.terminal && io.interactive;
-    const { path, args } = await ctx.runtime.resolveBinary("redis-cli", { dir: dirname(rdb), terminal });
+    const { path, args } = await ctx.runtime.binaries.resolve("redis-cli", { dir: dirname(rdb), terminal });
     const { REDISCLI_AUTH: _clusterPassword, ...env } = process.env; // the temporary server has no password
     return runRedisCli({ binary: path, args: [...args, "-s", socket, ...command], env });
   });

@@ -92,7 +92,7 @@ export const restoreOperation: Operation<
       // the old master's stale data to all nodes.
       const record = {
         ...confirmed,
-        ...getPreviousMasterAndEpoch(await observeCluster(ctx), await ctx.runtime.readRecords()),
+        ...getPreviousMasterAndEpoch(await observeCluster(ctx), await ctx.runtime.nodeRecords.read()),
       };
       return executeRestore(ctx, lease, { record, source, signal });
     }),
@@ -118,7 +118,7 @@ export async function planRestore(
   await assertNoPendingRestore(ctx, action);
   if (requestedNode !== null) assertDataNode(ctx, requestedNode, action);
   await assertConfigDryRunPasses(ctx);
-  const [snapshot, records] = [await observeCluster(ctx), await ctx.runtime.readRecords()];
+  const [snapshot, records] = [await observeCluster(ctx), await ctx.runtime.nodeRecords.read()];
   await assertDataSetFits(ctx, snapshot, source.size, action, { ignoreCapacity });
   const node = selectRestoreTarget(ctx.topology, snapshot, records, requestedNode);
   const record: RestoreRecord = {
@@ -136,7 +136,7 @@ export async function planRestore(
     keepExpired,
     force: (source.ignoredProblems ?? []).length > 0,
   };
-  const droppedNodes = await ctx.runtime.listOrphanedNodes();
+  const droppedNodes = await ctx.runtime.control.listOrphanedNodes();
   const steps = [
     ...planMoveDataAside(ctx.topology, snapshot, droppedNodes, record.stamp),
     ...planInstallRestoredData(
@@ -310,7 +310,7 @@ async function installRestoredData(
   if (source === null) throw new VedetteError(`${operation}: the data to restore has not been fetched`);
   if (record.phase === "aside") {
     await runtime.store.write(RESTORE_RECORD, record);
-    const droppedNodes = await runtime.listOrphanedNodes();
+    const droppedNodes = await runtime.control.listOrphanedNodes();
     const asideSteps = planMoveDataAside(topology, await observeCluster(ctx), droppedNodes, record.stamp);
     await runSteps(ctx, operation, lease, asideSteps, { beforeStep: checkAborted });
     await runtime.store.write(RESTORE_RECORD, { ...record, phase: "install" });

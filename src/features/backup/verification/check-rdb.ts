@@ -16,8 +16,8 @@ export async function checkRdb(
 ): Promise<{ verified: BackupVerification | null; offset: number | null }> {
   const { ctx, action, rdb, signal } = job;
   const startedAt = ctx.clock.monotonic();
-  const binary = await ctx.runtime
-    .resolveBinary("redis-check-rdb", { dir: dirname(rdb) })
+  const binary = await ctx.runtime.binaries
+    .resolve("redis-check-rdb", { dir: dirname(rdb) })
     .catch((error: unknown) => {
       ctx.report(`could not check the backup with redis-check-rdb either: ${describeError(error)}`);
       return null;

@@ -77,7 +77,7 @@ export async function withScratchServer<T>(
   work: (redis: RedisConnection, socket: string) => Promise<T>,
 ): Promise<T> {
   const dir = dirname(options.rdb);
-  const binary = await ctx.runtime.resolveBinary("redis-server", { dir, expendable: true });
+  const binary = await ctx.runtime.binaries.resolve("redis-server", { dir, expendable: true });
   const { nodes } = ctx.topology.redis;
   const settings = await restrictForAof(
     ctx,

@@ -102,7 +102,7 @@ function withPlaceholderPasswords(
  * @throws {TopologyError} listing every key at fault; the cluster is unchanged
  */
 export async function assertConfigDryRunPasses(ctx: Context): Promise<void> {
-  const problems = await runConfigDryRun(ctx, await ctx.runtime.getValidationSandbox());
+  const problems = await runConfigDryRun(ctx, await ctx.runtime.binaries.getValidationSandbox());
   const errors = problems.filter(({ level }) => level === "error");
   if (errors.length > 0) throw new TopologyError(errors);
   for (const problem of problems) ctx.report(formatConfigProblem(problem));

@@ -7,7 +7,7 @@ import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeMissingMaster } from "../../../cluster/cluster-view.ts";
 import { WRITE_OUTAGE_RECORD } from "../../../state/state-records.ts";
 import { findNode, type NodeId } from "../../../config/topology.ts";
-import { trustExternalMasterOsUser, type Context } from "../../../engine/context.ts";
+import { trustExternalMasterOsUser, type ObservingContext } from "../../../engine/context.ts";
 
 /** Whether clients can currently write to the cluster. */
 export interface WriteAvailability {
@@ -57,7 +57,10 @@ const WRITE_ERROR_REASONS: Record<string, string> = {
  * The probe is a `SETRANGE` with an empty value on a key that does not exist. Redis rejects it exactly when
  * it would reject a write, and it changes nothing (setrangeCommand).
  */
-export async function probeWriteAvailability(ctx: Context, snapshot: Snapshot): Promise<WriteAvailability> {
+export async function probeWriteAvailability(
+  ctx: ObservingContext,
+  snapshot: Snapshot,
+): Promise<WriteAvailability> {
   const { master, nodes } = snapshot;
   const externalMaster =
     master !== null && isExternalMaster(snapshot, master) ? { ...master, connectAddress: master } : null;
@@ -108,11 +111,14 @@ const createFailedResult = (reason: string, since: number | null): WriteAvailabi
  * Returns the start of the write outage that the supervisor recorded. Returns null if no supervisor is
  * running, because the record could then be stale.
  */
-async function readOutageStart({ runtime }: Context, { supervisor }: Snapshot): Promise<number | null> {
+async function readOutageStart(
+  { runtime }: ObservingContext,
+  { supervisor }: Snapshot,
+): Promise<number | null> {
   return supervisor.running ? ((await runtime.store.read(WRITE_OUTAGE_RECORD))?.since ?? null) : null;
 }
 
-async function findNodeDownTime({ runtime }: Context, id: NodeId): Promise<number | null> {
+async function findNodeDownTime({ runtime }: ObservingContext, id: NodeId): Promise<number | null> {
   const last = (await runtime.store.readHistory()).findLast(
     ({ kind, node }) => node === id && (kind === "node-down" || kind === "node-up"),
   );

@@ -50,7 +50,7 @@ export async function collectHostDiagnosticsFile(
   const processes = [...snapshot.nodes, ...snapshot.sentinels, ...snapshot.auxServices];
   // A pod's PID does not belong to this host, where the same number may identify an unrelated process.
   const describeProcess = async ({ node, pid }: (typeof processes)[number]) =>
-    pid === null || (await runtime.getUsage(node)) === null
+    pid === null || runtime.processMonitor === null || (await runtime.processMonitor.getUsage(node)) === null
       ? { node, pid }
       : { node, pid, ...readProcessStats(pid) };
   const description = "host memory, load, disks, kernel settings and process limits";
@@ -127,7 +127,8 @@ export async function collectVersionsFile(
       ...environment,
     });
   try {
-    return toCollectedBundleFiles(createFile(await runtime.getEnvironmentInfo()));
+    const environment = (await runtime.diagnostics?.getEnvironmentInfo()) ?? { binaries: [], docker: null };
+    return toCollectedBundleFiles(createFile(environment));
   } catch (error) {
     const missing = [{ path: "versions.json: versions of the node runtime", reason: describeError(error) }];
     return { files: [createFile({})], missing };
@@ -137,7 +138,7 @@ export async function collectVersionsFile(
 /** Collects the owner and validity period of each local certificate for the support bundle. */
 export function collectCertificatesFile({ runtime }: Context): CollectedBundleFiles {
   const toIsoString = (time: number) => new Date(time).toISOString();
-  const certificates = runtime.readCertificates() ?? [];
+  const certificates = runtime.certificates.read() ?? [];
   const formatted = certificates.map(({ notBefore, notAfter, ...rest }) => ({
     ...rest,
     notBefore: toIsoString(notBefore),

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import { NO_SECRETS } from "../../../runtimes/credentials.ts";
-import type { Runtime } from "../../../runtimes/runtime.ts";
 import { createContext } from "../../../engine/context.ts";
 import { collectLogFile, sanitizeLog } from "./collect-logs.ts";
+import { createFakeRuntime } from "../../../../test/support/fake-runtime.ts";
 
 let dir: string;
 beforeEach(() => (dir = mkdtempSync(join(tmpdir(), "vedette-log-parts-"))));
@@ -19,12 +19,8 @@ function writeLogFile(name: string, text: string): string {
 }
 
 async function collectLog(listFiles: () => Promise<string[]>, id = "supervisor", since = -Infinity) {
-  const runtime: Partial<Runtime> = { listLogFiles: listFiles };
-  return collectLogFile(
-    createContext(buildDefaultCluster().topology, runtime as Runtime, NO_SECRETS),
-    id,
-    since,
-  );
+  const runtime = createFakeRuntime({ logs: { listFiles } });
+  return collectLogFile(createContext(buildDefaultCluster().topology, runtime, NO_SECRETS), id, since);
 }
 
 const formatLine = (n: number) => `2026-11-23T09:00:00.000Z line ${String(n).padStart(9, "0")}\n`;

@@ -23,7 +23,7 @@ const MAX_TAIL_BYTES = 8 * 1024 ** 2;
  */
 export async function collectLogFile(ctx: Context, id: NodeId, since: number): Promise<CollectedBundleFiles> {
   const name = `logs/${id}.log`;
-  const files = await ctx.runtime.listLogFiles(id);
+  const files = await ctx.runtime.logs.listFiles(id);
   if (files.length === 0) return toMissingBundleFileResult(name, "no log file was found");
   const maxBytes = since === -Infinity ? DEFAULT_TAIL_BYTES : MAX_TAIL_BYTES;
   const { bytes, isTruncated, modifiedAt } = await readLogTail(files, maxBytes);

@@ -67,7 +67,7 @@ export async function runBenchmark(
       next: "omit --replicas to benchmark only the master",
     });
   }
-  const program = await ctx.runtime.resolveBinary("redis-benchmark");
+  const program = await ctx.runtime.binaries.resolve("redis-benchmark");
   return withTaskLock(ctx, "benchmark", async () => {
     await withNodeConnection(
       ctx,

@@ -3,10 +3,10 @@ import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import { FakeRedis } from "../../../../test/support/fake-redis.ts";
 import { createContext } from "../../../engine/context.ts";
-import type { Runtime } from "../../../runtimes/runtime.ts";
 import type { Topology } from "../../../config/topology.ts";
 import { FailoverListener } from "./failover-listener.ts";
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
+import { createFakeRuntime } from "../../../../test/support/fake-runtime.ts";
 
 const MASTER = "mymaster 127.0.0.1 6379";
 
@@ -49,13 +49,11 @@ async function startListener(propagate = true): Promise<void> {
     failover: { ...topology.failover, propagate },
     sentinel: { ...topology.sentinel, nodes },
   };
-  const runtime: Partial<Runtime> = {
+  const runtime = createFakeRuntime({
     store: createMemoryStore(),
-    acquireLease: () => Promise.reject(new Error("not now")),
-  };
-  const ctx = createContext(testTopology as Topology, runtime as Runtime, NO_SECRETS, (line) =>
-    reports.push(line),
-  );
+    stateDir: { acquireLease: () => Promise.reject(new Error("not now")) },
+  });
+  const ctx = createContext(testTopology as Topology, runtime, NO_SECRETS, (line) => reports.push(line));
   const noop = () => {};
   listener = new FailoverListener(ctx, null, {
     getLastSnapshot: () => SNAPSHOT,

@@ -1,5 +1,5 @@
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import type { Context } from "../../../engine/context.ts";
+import type { ObservingContext } from "../../../engine/context.ts";
 import { SentinelSubscription, type ReceivedSentinelEvent } from "../../history/sentinel-subscription.ts";
 import type { SentinelMajorityMaster } from "../stale-masters.ts";
 import { SplitBrainGuard, type SplitBrainGuardEvents } from "../split-brain-guard.ts";
@@ -18,7 +18,11 @@ export class FailoverListener {
   private readonly subscriptions: readonly SentinelSubscription[];
   private readonly guard: SplitBrainGuard;
 
-  constructor(ctx: Context, recorded: SentinelMajorityMaster | null, events: FailoverListenerEvents) {
+  constructor(
+    ctx: ObservingContext,
+    recorded: SentinelMajorityMaster | null,
+    events: FailoverListenerEvents,
+  ) {
     this.guard = new SplitBrainGuard(ctx, recorded, events);
     const propagator = new FailoverPropagator(ctx, {
       ...events,

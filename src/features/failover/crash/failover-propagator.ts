@@ -3,7 +3,7 @@ import { getActiveFailoverPause, describeFailoverPause } from "../../../cluster/
 import { pollUntil } from "../../../base/clock.ts";
 import type { RunningOperationStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError } from "../../../base/errors.ts";
-import { requireNode, withNodeConnection, type Context } from "../../../engine/context.ts";
+import { requireNode, withNodeConnection, type ObservingContext } from "../../../engine/context.ts";
 import {
   RolePoller,
   FAILOVER_COMMAND_TIMEOUT_MS,
@@ -61,7 +61,7 @@ export class FailoverPropagator {
   private readonly handled = new Set<string>();
 
   constructor(
-    private readonly ctx: Context,
+    private readonly ctx: ObservingContext,
     private readonly events: FailoverPropagatorEvents,
   ) {}
 
@@ -91,7 +91,7 @@ export class FailoverPropagator {
     try {
       const operation = getActiveOperation(await this.ctx.runtime.store.getOperation());
       const name = `propagation of failover ${decided.epoch}`;
-      const lease = operation === null ? await this.ctx.runtime.acquireLease(name, "repair") : null;
+      const lease = operation === null ? await this.ctx.runtime.stateDir.acquireLease(name, "repair") : null;
       try {
         skipReason = await this.tryPropagate(decided, operation);
       } finally {

@@ -4,7 +4,7 @@ import type { NodeProcess, Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError } from "../../../base/errors.ts";
 import type { RecordedPromotionCandidate } from "../../../state/history-file.ts";
 import { listPromotionCandidates } from "../../history/promotion-choice.ts";
-import type { Context } from "../../../engine/context.ts";
+import type { ObservingContext } from "../../../engine/context.ts";
 import { observeWithoutLogs } from "../../../engine/observe-cluster.ts";
 import {
   requestFailover,
@@ -19,6 +19,7 @@ import {
   type FastFailoverDecision,
   type MasterProcessExit,
 } from "./fast-failover-decision.ts";
+import type { RestartHolds } from "../../../runtimes/node-host.ts";
 
 /**
  * The result of reacting to a master's exit: the promotion, or the reason why the failover was left to
@@ -64,7 +65,7 @@ export class MasterProcessExitWatcher {
   private knownMaster: KnownMaster | null = null;
   private handledPid: number | null = null;
 
-  constructor(private readonly ctx: Context) {}
+  constructor(private readonly ctx: ObservingContext) {}
 
   /** Records the current master and its PID from a snapshot. */
   onSnapshot(snapshot: Snapshot, processes: readonly NodeProcess[]): void {
@@ -107,9 +108,9 @@ export class MasterProcessExitWatcher {
    */
   async waitForMasterExit(): Promise<NodeProcess[]> {
     const { runtime, clock } = this.ctx;
-    let processes = await runtime.inspect();
+    let processes = await runtime.nodes.inspect();
     const hasExited = async () =>
-      this.findExitedMaster(processes) ?? void (processes = await runtime.inspect());
+      this.findExitedMaster(processes) ?? void (processes = await runtime.nodes.inspect());
     await pollUntil(hasExited, { timeoutMs: PROCESS_EXIT_TIMEOUT_MS, intervalMs: 2, clock });
     return processes;
   }
@@ -121,14 +122,16 @@ export class MasterProcessExitWatcher {
   ): Promise<FastFailoverOutcome | null> {
     const process = this.findExitedMaster(processes);
     const { knownMaster } = this;
-    if (process === null || knownMaster === null) return null;
+    const { holds } = this.ctx.runtime;
+    // Without a restart hold, the old master could return as master during the failover.
+    if (process === null || knownMaster === null || holds === null) return null;
     this.handledPid = knownMaster.pid;
     const operation = getActiveOperation(await this.ctx.runtime.store.getOperation());
     const { runtime, topology } = this.ctx;
     const holdEarly = runtime.autoRestarts && topology.failover.onCrash && operation === null;
     // The runtime is already restarting the node, which would become master again before the decision is
     // made.
-    if (holdEarly) await this.holdRestart(knownMaster.master);
+    if (holdEarly) await this.holdRestart(holds, knownMaster.master);
     const exit: MasterProcessExit = {
       master: knownMaster.master,
       epoch: knownMaster.epoch,
@@ -137,9 +140,9 @@ export class MasterProcessExitWatcher {
       operation: operation === null || operation.kind === "drill" ? null : operation.name,
       tilted,
     };
-    const reaction = await this.attemptFailover(exit, operation !== null);
+    const reaction = await this.attemptFailover(holds, exit, operation !== null);
     if (holdEarly && "skipReason" in reaction && !reaction.failoverRequested)
-      await this.ctx.runtime.releaseHold(knownMaster.master);
+      await holds.release(knownMaster.master);
     if ("promotion" in reaction) this.recordNewMaster(reaction.promotion, processes, knownMaster.snapshot);
     return reaction;
   }
@@ -157,14 +160,18 @@ export class MasterProcessExitWatcher {
     if (pid !== null) this.knownMaster = { master: promoted, pid, epoch, snapshot };
   }
 
-  private async attemptFailover(exit: MasterProcessExit, isLeaseHeld: boolean): Promise<FastFailoverOutcome> {
+  private async attemptFailover(
+    holds: RestartHolds,
+    exit: MasterProcessExit,
+    isLeaseHeld: boolean,
+  ): Promise<FastFailoverOutcome> {
     const { decision, snapshot } = await this.pollDecision(exit);
     if (decision.action !== "request")
       return { from: exit.master, skipReason: decision.reason, failoverRequested: false };
     const ready = await this.prepareSentinel(exit, decision.sentinel, snapshot);
     if ("skipReason" in ready)
       return { from: exit.master, skipReason: ready.skipReason, failoverRequested: false };
-    return this.forceFailover(exit.master, decision.sentinel, ready, isLeaseHeld);
+    return this.forceFailover(holds, exit.master, decision.sentinel, ready, isLeaseHeld);
   }
 
   private async pollDecision(
@@ -203,6 +210,7 @@ export class MasterProcessExitWatcher {
   }
 
   private async forceFailover(
+    holds: RestartHolds,
     from: NodeId,
     sentinel: NodeId,
     snapshot: Snapshot,
@@ -212,11 +220,11 @@ export class MasterProcessExitWatcher {
     let lease: Lease | null = null;
     this.isRequestingFailover = true;
     try {
-      lease = isLeaseHeld ? null : await runtime.acquireLease(`failover of ${from}`, "repair");
-      await this.holdRestart(from);
+      lease = isLeaseHeld ? null : await runtime.stateDir.acquireLease(`failover of ${from}`, "repair");
+      await this.holdRestart(holds, from);
       const promotion = await requestFailover(this.ctx, sentinel, snapshot);
       await this.waitForAgreement(from);
-      await runtime.releaseHold(from);
+      await holds.release(from);
       return {
         from,
         promotion,
@@ -225,7 +233,7 @@ export class MasterProcessExitWatcher {
     } catch (error) {
       // An error reply means that no failover started. After any other error, one may be in progress, so keep
       // the restart hold.
-      if (error instanceof RedisError && error.reply !== null) await runtime.releaseHold(from);
+      if (error instanceof RedisError && error.reply !== null) await holds.release(from);
       return { from, skipReason: describeError(error), failoverRequested: isLeaseHeld || lease !== null };
     } finally {
       this.isRequestingFailover = false;
@@ -233,13 +241,9 @@ export class MasterProcessExitWatcher {
     }
   }
 
-  private async holdRestart(node: NodeId): Promise<void> {
-    const { runtime, clock } = this.ctx;
-    await runtime.hold(
-      node,
-      clock.now() + RESTART_HOLD_MS,
-      "a Sentinel failover was requested for this master",
-    );
+  private async holdRestart(holds: RestartHolds, node: NodeId): Promise<void> {
+    const { clock } = this.ctx;
+    await holds.set(node, clock.now() + RESTART_HOLD_MS, "a Sentinel failover was requested for this master");
   }
 
   /**

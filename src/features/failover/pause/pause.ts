@@ -172,7 +172,7 @@ async function rollBackPause(
     await endExpiredFailoverPause(ctx, "vedette pause");
   } else {
     await ctx.runtime.store.write(FAILOVER_PAUSE_RECORD, previousPause);
-    await ctx.runtime.startPauseTimer();
+    await ctx.runtime.supervisor.startPauseTimer();
     await setDownAfter(ctx, previousPause.until - previousPause.since);
   }
   const state = previousPause === null ? "the cluster is not paused" : "the previous pause remains in effect";

@@ -8,6 +8,7 @@ import {
   withNodeConnection,
   queryNode,
   type Context,
+  type ObservingContext,
 } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import { rewriteConfigFile } from "../../../engine/actions/config-rewrite.ts";
@@ -64,7 +65,10 @@ export async function concludeSwitchover(ctx: Context): Promise<SwitchoverOutcom
  * checks again, because the command may still be running.
  * @returns a sentence that describes what was done, or null if nothing was done
  */
-export async function concludeAbandonedSwitchover(ctx: Context, snapshot: Snapshot): Promise<string | null> {
+export async function concludeAbandonedSwitchover(
+  ctx: ObservingContext,
+  snapshot: Snapshot,
+): Promise<string | null> {
   const abandoned = await ctx.runtime.store.read(SWITCHOVER_RECORD);
   if (abandoned?.state !== "running" || evaluateSwitchover(abandoned, snapshot).do === "wait") return null;
   return withLease(ctx, "switchover recovery", "change", async () => {
@@ -82,7 +86,7 @@ export async function concludeAbandonedSwitchover(ctx: Context, snapshot: Snapsh
  * Finishes or rolls back the switchover and restores its settings. Returns null if it is too early to do so.
  */
 async function tryConcludeSwitchover(
-  ctx: Context,
+  ctx: ObservingContext,
   record: SwitchoverRecord,
   snapshot: Snapshot,
 ): Promise<SwitchoverOutcome | null> {
@@ -93,7 +97,7 @@ async function tryConcludeSwitchover(
   await endWritePause(ctx, record.from, snapshot);
   await restoreSwitchoverSettings(ctx);
   await applyTimingToAllSentinels(ctx);
-  await ctx.runtime.releaseHold(record.from);
+  await ctx.runtime.holds?.release(record.from);
   const state = decision.do === "undo" ? "undone" : "done";
   await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, changed: [], state });
   return decision.do === "undo" ? "undone" : "finished";
@@ -105,7 +109,7 @@ async function tryConcludeSwitchover(
  *   stay in place.
  */
 async function demoteOldMaster(
-  ctx: Context,
+  ctx: ObservingContext,
   from: NodeId,
   master: NodeId,
   snapshot: Snapshot,
@@ -132,7 +136,7 @@ async function demoteOldMaster(
  * Returns true if an external server still reports the master role; the Sentinels demote it eventually. An
  * unreachable server counts as not being master.
  */
-async function isExternalServerMaster(ctx: Context, address: string): Promise<boolean> {
+async function isExternalServerMaster(ctx: ObservingContext, address: string): Promise<boolean> {
   const role = await queryNode(ctx, resolveSwitchoverServerAddress(ctx.topology, address), "ROLE").catch(
     () => null,
   );
@@ -140,7 +144,7 @@ async function isExternalServerMaster(ctx: Context, address: string): Promise<bo
 }
 
 /** Ends the old master's write pause, so that clients do not have to wait for it to expire. */
-async function endWritePause(ctx: Context, from: NodeId, snapshot: Snapshot): Promise<void> {
+async function endWritePause(ctx: ObservingContext, from: NodeId, snapshot: Snapshot): Promise<void> {
   if (snapshot.nodes.find((each) => each.node === from)?.state !== "up") return;
   await queryNode(ctx, from, "CLIENT", "UNPAUSE");
 }
@@ -149,10 +153,10 @@ async function endWritePause(ctx: Context, from: NodeId, snapshot: Snapshot): Pr
  * Restores and persists the settings that a switchover changed. A stopped node is skipped, because its start
  * sets them again.
  */
-export async function restoreSwitchoverSettings(ctx: Context): Promise<void> {
+export async function restoreSwitchoverSettings(ctx: ObservingContext): Promise<void> {
   const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
   if (record === null || record.changed.length === 0) return;
-  const processes = await ctx.runtime.inspect();
+  const processes = await ctx.runtime.nodes.inspect();
   const failures: { id: NodeId; error: unknown }[] = [];
   for (const id of new Set(record.changed.map(({ node }) => node))) {
     const nodeSettings = record.changed.filter(({ node }) => node === id);
@@ -170,7 +174,7 @@ export async function restoreSwitchoverSettings(ctx: Context): Promise<void> {
 }
 
 async function restoreServer(
-  ctx: Context,
+  ctx: ObservingContext,
   id: string,
   changed: readonly OriginalSettingValue[],
 ): Promise<void> {

@@ -77,7 +77,7 @@ export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<vo
   assertPlanStillValid(ctx, snapshot, step);
   const to = requireRedisNode(ctx, step.to);
   if (findNode(ctx.topology, step.from) !== null)
-    await ctx.runtime.hold(step.from, ctx.clock.now() + RESTART_HOLD_MS, "a switchover is in progress");
+    await ctx.runtime.holds.set(step.from, ctx.clock.now() + RESTART_HOLD_MS, "a switchover is in progress");
   const address = resolveConnectTarget(ctx.topology, snapshot.master);
   const access = isExternalMaster(snapshot, snapshot.master)
     ? ctx.access

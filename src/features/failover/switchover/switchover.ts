@@ -147,7 +147,7 @@ export async function switchoverWithLease(
       `switching over ${ctx.topology.name}: the switchover state record is missing or incomplete`,
     );
   await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, state: "done" });
-  await ctx.runtime.releaseHold(plan.from);
+  await ctx.runtime.holds.release(plan.from);
   return recordSwitchover(ctx, record, record.moved, ctx.clock.monotonic() - startedAt, request.by);
 }
 

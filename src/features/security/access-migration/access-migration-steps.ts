@@ -64,7 +64,9 @@ export async function migrateNodeAccess(ctx: Context, step: StepOf<"migrate-acce
   };
   try {
     await awaitAllOrThrow((step.batches[0] ?? []).map(getOldConnection));
-    await awaitAllOrThrow(step.stoppedNodes.map((id) => ctx.runtime.stop(id, "restart", step.timeoutMs)));
+    await awaitAllOrThrow(
+      step.stoppedNodes.map((id) => ctx.runtime.control.stop(id, "restart", step.timeoutMs)),
+    );
     ctx.report(`${step.stoppedNodes.join(", ")} stopped temporarily`);
     for (const ids of step.batches)
       await awaitAllOrThrow(
@@ -179,7 +181,7 @@ export async function finishAccessMigration(ctx: Context): Promise<void> {
 
 /** Returns the IDs of the running data nodes. */
 async function listRunningDataNodes({ runtime, topology }: Context): Promise<NodeId[]> {
-  const processes = await runtime.inspect();
+  const processes = await runtime.nodes.inspect();
   const isRunning = ({ id }: RedisNode) =>
     processes.some(({ node, state }) => node === id && state === "running");
   return topology.redis.nodes.filter(isRunning).map(({ id }) => id);

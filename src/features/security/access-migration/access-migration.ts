@@ -53,7 +53,7 @@ export async function getAccessMigrationSteps(
   const change = runtime.accessMigration === null ? null : await describeAccessChange(ctx);
   if (change === null) return [];
   const activity = `starting cluster ${topology.name}: ${change}`;
-  const effective = await runtime.getEffectiveAccess();
+  const effective = await runtime.effectiveConfig.getAccess();
   const runningCtx = toContextForRunningNodes(ctx, effective);
   const interrupted = await runtime.store.read(ACCESS_MIGRATION_RECORD);
   if (interrupted !== null && interrupted.to !== describeAccessSettings(topology))
@@ -167,11 +167,11 @@ async function waitUntilStable(ctx: Context): Promise<Snapshot> {
  * message. Returns null if they match or no node is running.
  */
 async function describeAccessChange({ runtime }: Context): Promise<string | null> {
-  const drift = await runtime.describeAddressDrift();
+  const drift = await runtime.stateDir.describeAddressDrift();
   if (drift?.includes(RESTART_REQUIRED_MESSAGE)) return drift;
   const changes: ConfChange[] = [];
-  for (const { node, state } of await runtime.inspect())
-    if (state === "running") changes.push(...(await runtime.getPendingChanges(node)));
+  for (const { node, state } of await runtime.nodes.inspect())
+    if (state === "running") changes.push(...(await runtime.config.getPendingChanges(node)));
   // The state marker of an older version does not record `bind`.
   if (changes.some(({ name }) => name === "bind"))
     return `\`bind\` has changed in vedette.yaml; ${RESTART_REQUIRED_MESSAGE}`;

@@ -50,7 +50,7 @@ export async function collectDiagnostics(
     // allow-sleep: rates are measured over this interval
     await ctx.clock.sleep(sampleIntervalMs - (ctx.clock.monotonic() - startedAt));
     const snapshot = await observeCluster(ctx);
-    const healthChecks = await ctx.runtime.getHealthCheckCommands();
+    const healthChecks = await ctx.runtime.diagnostics?.getHealthCheckCommands?.();
     const hasDataByNode = await checkDataFiles(ctx);
     const finish = (collector: NodeDiagnosticsCollector) => {
       const status = snapshot.nodes.find(({ node }) => node === collector.id);
@@ -58,7 +58,7 @@ export async function collectDiagnostics(
         pid: status?.pid ?? null,
         masterHost: status?.replicaOf?.host ?? null,
         shouldSampleKeys: selectNodeToSample(snapshot) === collector.id,
-        healthCheck: healthChecks.get(collector.id) ?? null,
+        healthCheck: healthChecks?.get(collector.id) ?? null,
         files: hasDataByNode.get(collector.id) ?? null,
         root,
       });
@@ -88,7 +88,7 @@ export async function collectDiagnostics(
 async function findServerPath({ runtime }: Context): Promise<string | null> {
   if (!runtime.isLocal) return null;
   try {
-    return await realpath((await runtime.resolveBinary("redis-server")).path);
+    return await realpath((await runtime.binaries.resolve("redis-server")).path);
   } catch {
     return null;
   }
@@ -119,7 +119,7 @@ function isManagedAndUp(snapshot: Snapshot, id: NodeId): boolean {
  */
 async function checkDataFiles({ runtime }: Context): Promise<ReadonlyMap<NodeId, boolean>> {
   if (!runtime.isLocal) return new Map();
-  const { redis } = await runtime.readRecords();
+  const { redis } = await runtime.nodeRecords.read();
   return new Map(redis.map(({ node, hasData }) => [node, hasData]));
 }
 

@@ -134,7 +134,7 @@ async function finishNodeDiagnostics(
  * its startup configuration is in its volume, which is only read when it starts.
  */
 async function listPendingUsers({ runtime }: Context, id: NodeId): Promise<string[]> {
-  const pending = runtime.isLocal ? await runtime.getPendingChanges(id) : [];
+  const pending = runtime.isLocal ? await runtime.config.getPendingChanges(id) : [];
   return pending.flatMap(({ name }) => /^user (.+)$/.exec(name)?.[1] ?? []);
 }
 
