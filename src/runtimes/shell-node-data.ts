@@ -8,6 +8,7 @@ import {
   type DataFile,
   type DataDiskUsage,
   type HardLinkOwnerTask,
+  type NodeDataFileManager,
 } from "./node-data.ts";
 
 /**
@@ -24,120 +25,131 @@ export interface ShellVolume {
   run: (action: string, script: string, args: readonly string[]) => Promise<string>;
 }
 
-/**
- * The part of `NodeDataFileManager` that containers and pods share. It inspects and moves data with a shell that has the
- * data at `/data`. The node's records in `/data/vedette` are not data and are never moved.
- */
-export abstract class ShellNodeDataFileManager {
+/** Reaches the data of nodes through a shell that has the data at `/data`. */
+export interface ShellDataAccess {
   /** Returns a shell in the container of a running server. */
-  protected abstract getShell(id: NodeId): ContainerShell;
+  getShell(id: NodeId): ContainerShell;
   /** Returns the node's volume, which is also accessible while the server is stopped. */
-  protected abstract getVolume(id: NodeId): ShellVolume;
-  protected abstract isRunning(id: NodeId, action: string): Promise<boolean>;
+  getVolume(id: NodeId): ShellVolume;
+  isRunning(id: NodeId, action: string): Promise<boolean>;
+}
 
-  async getDiskUsage(id: NodeId): Promise<DataDiskUsage> {
-    const volume = this.getVolume(id);
-    const action = `checking the disk usage of volume ${volume.name}`;
-    const output = await volume.run(action, DISK_USAGE_SCRIPT, []);
-    const [disk = "", free, used, ...aside] = output.trim().split("\n");
-    const kilobytes = [free, used].map(Number);
-    if (kilobytes.some((each) => !Number.isFinite(each)))
-      throw new VedetteError(`${action}: unexpected output: ${output.trim()}`);
-    const [freeKb = 0, usedKb = 0] = kilobytes;
-    return {
-      disk,
-      freeBytes: freeKb * 1024,
-      bytes: usedKb * 1024,
-      asideLocations: aside.map((dir) => describeVolumePath(volume, dir)),
-    };
-  }
+/**
+ * Creates the methods of `NodeDataFileManager` that containers and pods share. The node's records in
+ * `/data/vedette` are not data and are never moved.
+ */
+export function createShellDataMethods(
+  access: ShellDataAccess,
+): Omit<NodeDataFileManager, "fetch" | "readConfig" | "install"> {
+  return {
+    async getDiskUsage(id: NodeId): Promise<DataDiskUsage> {
+      const volume = access.getVolume(id);
+      const action = `checking the disk usage of volume ${volume.name}`;
+      const output = await volume.run(action, DISK_USAGE_SCRIPT, []);
+      const [disk = "", free, used, ...aside] = output.trim().split("\n");
+      const kilobytes = [free, used].map(Number);
+      if (kilobytes.some((each) => !Number.isFinite(each)))
+        throw new VedetteError(`${action}: unexpected output: ${output.trim()}`);
+      const [freeKb = 0, usedKb = 0] = kilobytes;
+      return {
+        disk,
+        freeBytes: freeKb * 1024,
+        bytes: usedKb * 1024,
+        asideLocations: aside.map((dir) => describeVolumePath(volume, dir)),
+      };
+    },
 
-  async setAside(id: NodeId, stamp: number): Promise<string> {
-    const volume = await this.requireStoppedVolume(id, "setting aside the data of");
-    await volume.run(`setting aside the data in volume ${volume.name}`, SET_ASIDE_SCRIPT, [String(stamp)]);
-    return describeVolumePath(volume, `/data/aside-${stamp}`);
-  }
+    async setAside(id: NodeId, stamp: number): Promise<string> {
+      const volume = await requireStoppedVolume(access, id, "setting aside the data of");
+      await volume.run(`setting aside the data in volume ${volume.name}`, SET_ASIDE_SCRIPT, [String(stamp)]);
+      return describeVolumePath(volume, `/data/aside-${stamp}`);
+    },
 
-  async linkAside(id: NodeId, stamp: number): Promise<string | null> {
-    const volume = this.getVolume(id);
-    const output = await volume.run(`hard-linking the data in volume ${volume.name}`, LINK_ASIDE_SCRIPT, [
-      String(stamp),
-    ]);
-    return output.trim() === "" ? null : describeVolumePath(volume, `/data/aside-${stamp}`);
-  }
+    async linkAside(id: NodeId, stamp: number): Promise<string | null> {
+      const volume = access.getVolume(id);
+      const output = await volume.run(`hard-linking the data in volume ${volume.name}`, LINK_ASIDE_SCRIPT, [
+        String(stamp),
+      ]);
+      return output.trim() === "" ? null : describeVolumePath(volume, `/data/aside-${stamp}`);
+    },
 
-  async restoreAside(id: NodeId, stamp: number, merge: boolean): Promise<void> {
-    const volume = await this.requireStoppedVolume(id, "restoring the set-aside data of");
-    const args = [String(stamp), String(merge)];
-    await volume.run(`restoring set-aside data in volume ${volume.name}`, RESTORE_ASIDE_SCRIPT, args);
-  }
+    async restoreAside(id: NodeId, stamp: number, merge: boolean): Promise<void> {
+      const volume = await requireStoppedVolume(access, id, "restoring the set-aside data of");
+      const args = [String(stamp), String(merge)];
+      await volume.run(`restoring set-aside data in volume ${volume.name}`, RESTORE_ASIDE_SCRIPT, args);
+    },
 
-  async deleteAside(id: NodeId): Promise<void> {
-    const volume = this.getVolume(id);
-    await volume.run(`deleting set-aside data in volume ${volume.name}`, DELETE_ASIDE_SCRIPT, []);
-  }
+    async deleteAside(id: NodeId): Promise<void> {
+      const volume = access.getVolume(id);
+      await volume.run(`deleting set-aside data in volume ${volume.name}`, DELETE_ASIDE_SCRIPT, []);
+    },
 
-  async list(id: NodeId, dir: string): Promise<DataFile[]> {
-    // Print the name last, because it may contain any character except a newline. Files that disappear
-    // meanwhile are skipped.
-    const script =
-      'cd "$1" 2>/dev/null || exit 0; for f in *; do [ -f "$f" ] && stat -c "%s %Y %n" "$f" || :; done';
-    const output = await text(
-      await this.getShell(id)(`listing ${dir}`, script, [`${CONTAINER_DATA_DIR}/${dir}`]),
-    );
-    return output.split("\n").flatMap((line) => {
-      const [, bytes, seconds, name] = /^(\d+) (\d+) (.+)$/.exec(line) ?? [];
-      if (name === undefined) return [];
-      return [{ name, bytes: Number(bytes), modifiedAtMs: Number(seconds) * 1000 }];
-    });
-  }
-
-  async read(id: NodeId, path: string, start: number, end?: number): Promise<Readable> {
-    if (end !== undefined && end <= start) return Readable.from([]);
-    const tailCommand = `tail -c +${start + 1} "$1"`;
-    // A pipeline returns only its last exit code, so check first that the file exists.
-    const script = end === undefined ? tailCommand : `: < "$1" && ${tailCommand} | head -c ${end - start}`;
-    return this.getShell(id)(`reading ${path}`, script, [`${CONTAINER_DATA_DIR}/${path}`]);
-  }
-
-  async pinFile(id: NodeId, task: HardLinkOwnerTask, path: string): Promise<void> {
-    const script = 'mkdir -p -m 700 "$2" && { [ -e "$2/${1##*/}" ] || ln "$1" "$2/"; }';
-    const paths = [`${CONTAINER_DATA_DIR}/${path}`, `${CONTAINER_DATA_DIR}/${getTaskHardLinkDir(task)}`];
-    await text(await this.getShell(id)(`hard-linking ${path}`, script, paths));
-  }
-
-  async pinAofFiles(id: NodeId, task: HardLinkOwnerTask, from: string, prefix: string): Promise<void> {
-    const paths = [
-      `${CONTAINER_DATA_DIR}/${from}`,
-      `${CONTAINER_DATA_DIR}/${getTaskHardLinkDir(task)}`,
-      prefix,
-    ];
-    await text(await this.getShell(id)(`hard-linking the files in ${from}`, PIN_AOF_FILES_SCRIPT, paths));
-  }
-
-  async unpinFiles(id: NodeId, task: HardLinkOwnerTask, names: readonly string[] | null): Promise<void> {
-    const dir = `${CONTAINER_DATA_DIR}/${getTaskHardLinkDir(task)}`;
-    const paths = names === null ? [dir] : names.map((name) => `${dir}/${name}`);
-    if (paths.length === 0) return;
-    await text(await this.getShell(id)("removing hard links", 'rm -rf -- "$@"', paths));
-  }
-
-  /** Throws if the node is running or has files that would be mixed with new data. */
-  protected async assertEmpty(id: NodeId): Promise<void> {
-    const volume = await this.requireStoppedVolume(id, "installing data on");
-    const action = `installing data in volume ${volume.name}`;
-    const existingFiles = (await volume.run(action, LIST_DATA_SCRIPT, [])).trim();
-    if (existingFiles !== "")
-      throw new VedetteError(
-        `${action}: the volume is not empty: it contains ${existingFiles.replaceAll("\n", ", ")}`,
+    async list(id: NodeId, dir: string): Promise<DataFile[]> {
+      // Print the name last, because it may contain any character except a newline. Files that disappear
+      // meanwhile are skipped.
+      const script =
+        'cd "$1" 2>/dev/null || exit 0; for f in *; do [ -f "$f" ] && stat -c "%s %Y %n" "$f" || :; done';
+      const output = await text(
+        await access.getShell(id)(`listing ${dir}`, script, [`${CONTAINER_DATA_DIR}/${dir}`]),
       );
-  }
+      return output.split("\n").flatMap((line) => {
+        const [, bytes, seconds, name] = /^(\d+) (\d+) (.+)$/.exec(line) ?? [];
+        if (name === undefined) return [];
+        return [{ name, bytes: Number(bytes), modifiedAtMs: Number(seconds) * 1000 }];
+      });
+    },
 
-  private async requireStoppedVolume(id: NodeId, action: string): Promise<ShellVolume> {
-    if (await this.isRunning(id, `${action} ${id}`))
-      throw new VedetteError(`${action} ${id}: the node must be stopped first`);
-    return this.getVolume(id);
-  }
+    async read(id: NodeId, path: string, start: number, end?: number): Promise<Readable> {
+      if (end !== undefined && end <= start) return Readable.from([]);
+      const tailCommand = `tail -c +${start + 1} "$1"`;
+      // A pipeline returns only its last exit code, so check first that the file exists.
+      const script = end === undefined ? tailCommand : `: < "$1" && ${tailCommand} | head -c ${end - start}`;
+      return access.getShell(id)(`reading ${path}`, script, [`${CONTAINER_DATA_DIR}/${path}`]);
+    },
+
+    async pinFile(id: NodeId, task: HardLinkOwnerTask, path: string): Promise<void> {
+      const script = 'mkdir -p -m 700 "$2" && { [ -e "$2/${1##*/}" ] || ln "$1" "$2/"; }';
+      const paths = [`${CONTAINER_DATA_DIR}/${path}`, `${CONTAINER_DATA_DIR}/${getTaskHardLinkDir(task)}`];
+      await text(await access.getShell(id)(`hard-linking ${path}`, script, paths));
+    },
+
+    async pinAofFiles(id: NodeId, task: HardLinkOwnerTask, from: string, prefix: string): Promise<void> {
+      const paths = [
+        `${CONTAINER_DATA_DIR}/${from}`,
+        `${CONTAINER_DATA_DIR}/${getTaskHardLinkDir(task)}`,
+        prefix,
+      ];
+      await text(await access.getShell(id)(`hard-linking the files in ${from}`, PIN_AOF_FILES_SCRIPT, paths));
+    },
+
+    async unpinFiles(id: NodeId, task: HardLinkOwnerTask, names: readonly string[] | null): Promise<void> {
+      const dir = `${CONTAINER_DATA_DIR}/${getTaskHardLinkDir(task)}`;
+      const paths = names === null ? [dir] : names.map((name) => `${dir}/${name}`);
+      if (paths.length === 0) return;
+      await text(await access.getShell(id)("removing hard links", 'rm -rf -- "$@"', paths));
+    },
+  };
+}
+
+/** Throws if the node is running or has files that would be mixed with new data. */
+export async function assertVolumeEmpty(access: ShellDataAccess, id: NodeId): Promise<void> {
+  const volume = await requireStoppedVolume(access, id, "installing data on");
+  const action = `installing data in volume ${volume.name}`;
+  const existingFiles = (await volume.run(action, LIST_DATA_SCRIPT, [])).trim();
+  if (existingFiles !== "")
+    throw new VedetteError(
+      `${action}: the volume is not empty: it contains ${existingFiles.replaceAll("\n", ", ")}`,
+    );
+}
+
+async function requireStoppedVolume(
+  access: ShellDataAccess,
+  id: NodeId,
+  action: string,
+): Promise<ShellVolume> {
+  if (await access.isRunning(id, `${action} ${id}`))
+    throw new VedetteError(`${action} ${id}: the node must be stopped first`);
+  return access.getVolume(id);
 }
 
 function describeVolumePath({ name }: ShellVolume, path: string): string {

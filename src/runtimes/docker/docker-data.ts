@@ -15,66 +15,66 @@ import { inspectContainer } from "./container-status.ts";
 import { dockerCreateResponseSchema, type DockerEngine } from "./docker-engine.ts";
 import { getConfFileName } from "../node-files.ts";
 import { runScriptOnVolume, getVolumeAccessParams } from "./docker-volumes.ts";
-import { ShellNodeDataFileManager, type ContainerShell, type ShellVolume } from "../shell-node-data.ts";
+import {
+  assertVolumeEmpty,
+  createShellDataMethods,
+  type ShellDataAccess,
+  type ContainerShell,
+  type ShellVolume,
+} from "../shell-node-data.ts";
 import { decodeDockerFrames } from "./multiplexed-stream.ts";
 
-/** Access to node data in Docker volumes. */
-export class DockerNodeDataFileManager extends ShellNodeDataFileManager implements NodeDataFileManager {
-  constructor(
-    private readonly engine: DockerEngine,
-    private readonly topology: Topology,
-  ) {
-    super();
-  }
+/** Creates the access to node data in Docker volumes. */
+export function createDockerDataFileManager(engine: DockerEngine, topology: Topology): NodeDataFileManager {
+  const access: ShellDataAccess = {
+    async isRunning(id: NodeId): Promise<boolean> {
+      const container = await inspectContainer(engine, getContainerName(topology.name, id));
+      return (container?.pid ?? null) !== null;
+    },
 
-  async fetch(id: NodeId, name: string, to: string): Promise<void> {
-    const file = await openContainerFile(
-      this.engine,
-      this.getContainerName(id),
-      `${CONTAINER_DATA_DIR}/${name}`,
-    );
-    if (file === null) throw new VedetteError(`reading ${name} of ${id}: the file does not exist`);
-    await pipeline(file, createWriteStream(to, { flags: "wx", mode: 0o600 }));
-  }
+    getShell(id: NodeId): ContainerShell {
+      return createContainerShell(engine, getContainerName(topology.name, id));
+    },
 
-  async readConfig(node: ClusterNode): Promise<string | null> {
-    const name = getConfFileName(node);
-    const files = await createContainerDiskAccess(this.engine, this.getContainerName(node.id)).readFiles(
-      CONTAINER_NODE_DIR,
-      [name],
-    );
-    return files.get(name) || null;
-  }
+    getVolume(id: NodeId): ShellVolume {
+      const mount = getVolumeAccessParams(engine, topology, id);
+      return { name: mount.volume, run: (...args) => runScriptOnVolume(mount, ...args) };
+    },
+  };
+  return {
+    ...createShellDataMethods(access),
 
-  /** Streams the files as a tar archive into the stopped container that mounts the volume. */
-  async install(id: NodeId, files: readonly FileToInstall[]): Promise<void> {
-    await this.assertEmpty(id);
-    const tar = pack();
-    const upload = this.engine.stream("PUT", `/containers/${this.getContainerName(id)}/archive`, {
-      action: `installing data in volume ${this.getVolume(id).name}`,
-      query: { path: CONTAINER_DATA_DIR },
-      archive: Readable.from(tar, { objectMode: false }),
-    });
-    await Promise.all([packFiles(tar, files), upload.then((response) => buffer(response))]);
-  }
+    async fetch(id: NodeId, name: string, to: string): Promise<void> {
+      const file = await openContainerFile(
+        engine,
+        getContainerName(topology.name, id),
+        `${CONTAINER_DATA_DIR}/${name}`,
+      );
+      if (file === null) throw new VedetteError(`reading ${name} of ${id}: the file does not exist`);
+      await pipeline(file, createWriteStream(to, { flags: "wx", mode: 0o600 }));
+    },
 
-  protected async isRunning(id: NodeId): Promise<boolean> {
-    const container = await inspectContainer(this.engine, this.getContainerName(id));
-    return (container?.pid ?? null) !== null;
-  }
+    async readConfig(node: ClusterNode): Promise<string | null> {
+      const name = getConfFileName(node);
+      const files = await createContainerDiskAccess(
+        engine,
+        getContainerName(topology.name, node.id),
+      ).readFiles(CONTAINER_NODE_DIR, [name]);
+      return files.get(name) || null;
+    },
 
-  protected getShell(id: NodeId): ContainerShell {
-    return createContainerShell(this.engine, this.getContainerName(id));
-  }
-
-  protected getVolume(id: NodeId): ShellVolume {
-    const mount = getVolumeAccessParams(this.engine, this.topology, id);
-    return { name: mount.volume, run: (...args) => runScriptOnVolume(mount, ...args) };
-  }
-
-  private getContainerName(id: NodeId): string {
-    return getContainerName(this.topology.name, id);
-  }
+    /** Streams the files as a tar archive into the stopped container that mounts the volume. */
+    async install(id: NodeId, files: readonly FileToInstall[]): Promise<void> {
+      await assertVolumeEmpty(access, id);
+      const tar = pack();
+      const upload = engine.stream("PUT", `/containers/${getContainerName(topology.name, id)}/archive`, {
+        action: `installing data in volume ${access.getVolume(id).name}`,
+        query: { path: CONTAINER_DATA_DIR },
+        archive: Readable.from(tar, { objectMode: false }),
+      });
+      await Promise.all([packFiles(tar, files), upload.then((response) => buffer(response))]);
+    },
+  };
 }
 
 async function packFiles(tar: Pack, files: readonly FileToInstall[]): Promise<void> {

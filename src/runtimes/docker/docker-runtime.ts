@@ -66,7 +66,7 @@ import { ContainerProvisioner } from "./container-provisioner.ts";
 import { ContainerStateCache } from "./container-cache.ts";
 import { inspectContainer, getContainerProcessStatus, type DockerContainer } from "./container-status.ts";
 import { createDockerAuxServices } from "./docker-aux-services.ts";
-import { DockerNodeDataFileManager } from "./docker-data.ts";
+import { createDockerDataFileManager } from "./docker-data.ts";
 import { createDockerValidationSandbox } from "./docker-sandbox.ts";
 import { ContainerLogMirrors } from "../logs/log-mirrors.ts";
 import { stopContainer, stopRestartLoop, injectContainerFault, startContainer } from "./container-control.ts";
@@ -111,7 +111,7 @@ export function createDockerRuntime(
   const docker = openDockerCluster(openHostState(topology, secrets), report);
   const { paths, engine, cache, provisioner, volumes } = docker;
   const nodes = createNodeObserver(docker);
-  const data = new DockerNodeDataFileManager(engine, topology);
+  const data = createDockerDataFileManager(engine, topology);
   const effectiveConfig = createEffectiveConfigReader(docker, nodes, data);
   return {
     isLocal: false,

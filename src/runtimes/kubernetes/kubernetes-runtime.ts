@@ -61,7 +61,7 @@ import { readSecrets } from "../host/cluster-secrets.ts";
 import { writeStateDirMarker } from "../../state/state-marker.ts";
 import { KubernetesApi } from "./kubernetes-api.ts";
 import { KubernetesClusterStore } from "./kubernetes-store.ts";
-import { createPodDiskAccess, PodNodeDataFileManager } from "./pod-data.ts";
+import { createPodDiskAccess, createPodDataFileManager } from "./pod-data.ts";
 import { ClusterPods, isConnectionRefused } from "./cluster-pods.ts";
 import { CONTAINER_PID_FILE, formatRestartHold, isRestartHoldActive } from "../../render/node-start-env.ts";
 
@@ -117,7 +117,7 @@ export function createKubernetesRuntime(
 ): KubernetesRuntime {
   const cluster = openPodCluster(openHostState(topology, secrets), namespace);
   const { paths, store, pods, nodes } = cluster;
-  const data = new PodNodeDataFileManager(pods);
+  const data = createPodDataFileManager(pods);
   const effectiveConfig = createEffectiveConfigReader(cluster, nodes, data);
   const holds = createRestartHolds(cluster);
   return {

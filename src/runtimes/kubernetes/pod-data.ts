@@ -7,59 +7,66 @@ import type { ClusterNode, NodeId } from "../../config/topology.ts";
 import type { DataDiskUsage, FileToInstall, NodeDataFileManager } from "../node-data.ts";
 import type { PodShell } from "./kubernetes-api.ts";
 import type { ClusterPods } from "./cluster-pods.ts";
-import { ShellNodeDataFileManager, type ShellVolume } from "../shell-node-data.ts";
+import {
+  assertVolumeEmpty,
+  createShellDataMethods,
+  type ShellDataAccess,
+  type ShellVolume,
+} from "../shell-node-data.ts";
 import { FILE_HEAD_BYTES } from "../data-format.ts";
 import type { NodeDiskAccess } from "../node-files.ts";
 
 /**
- * Access to the data files of nodes in pods. A pod keeps running while its node is stopped, so its volume
- * stays accessible.
+ * Creates the access to the data files of nodes in pods. A pod keeps running while its node is stopped, so
+ * its volume stays accessible.
  */
-export class PodNodeDataFileManager extends ShellNodeDataFileManager implements NodeDataFileManager {
-  constructor(private readonly pods: ClusterPods) {
-    super();
-  }
+export function createPodDataFileManager(pods: ClusterPods): NodeDataFileManager {
+  const access: ShellDataAccess = {
+    async isRunning(id: NodeId, action: string): Promise<boolean> {
+      return (await access.getVolume(id).run(action, PRINT_PID_SCRIPT, [])).trim() !== "";
+    },
 
-  async fetch(id: NodeId, name: string, to: string): Promise<void> {
-    await pipeline(await this.read(id, name, 0), createWriteStream(to, { flags: "wx", mode: 0o600 }));
-  }
+    getShell(id: NodeId): PodShell {
+      return pods.createShell(id);
+    },
 
-  async readConfig({ id, kind }: ClusterNode): Promise<string | null> {
-    const output = await this.getShell(id)(
-      "reading the node's configuration",
-      `cat ${POD_NODE}/${kind}.conf`,
-      [],
-    );
-    return text(output).catch(() => null); // the node is not running
-  }
+    getVolume(id: NodeId): ShellVolume {
+      return { name: `of ${id}`, run: async (...args) => text(await pods.createShell(id)(...args)) };
+    },
+  };
+  const shared = createShellDataMethods(access);
+  return {
+    ...shared,
 
-  override async getDiskUsage(id: NodeId): Promise<DataDiskUsage> {
-    return { ...(await super.getDiskUsage(id)), disk: id }; // the same device name on another host is a different disk
-  }
+    async fetch(id: NodeId, name: string, to: string): Promise<void> {
+      await pipeline(await shared.read(id, name, 0), createWriteStream(to, { flags: "wx", mode: 0o600 }));
+    },
 
-  async install(id: NodeId, files: readonly FileToInstall[]): Promise<void> {
-    await this.assertEmpty(id);
-    for (const { path, content } of files) {
-      const [bytes, size] =
-        "text" in content
-          ? [[Buffer.from(content.text)], Buffer.byteLength(content.text)]
-          : [createReadStream(content.from) as AsyncIterable<Buffer>, (await stat(content.from)).size];
-      const args = [`${POD_DATA}/${path}`, String(size)];
-      await text(await this.getShell(id)(`writing ${path}`, PUT_FILE_SCRIPT, args, bytes));
-    }
-  }
+    async readConfig({ id, kind }: ClusterNode): Promise<string | null> {
+      const output = await pods.createShell(id)(
+        "reading the node's configuration",
+        `cat ${POD_NODE}/${kind}.conf`,
+        [],
+      );
+      return text(output).catch(() => null); // the node is not running
+    },
 
-  protected async isRunning(id: NodeId, action: string): Promise<boolean> {
-    return (await this.getVolume(id).run(action, PRINT_PID_SCRIPT, [])).trim() !== "";
-  }
+    async getDiskUsage(id: NodeId): Promise<DataDiskUsage> {
+      return { ...(await shared.getDiskUsage(id)), disk: id }; // the same device name on another host is a different disk
+    },
 
-  protected getShell(id: NodeId): PodShell {
-    return this.pods.createShell(id);
-  }
-
-  protected getVolume(id: NodeId): ShellVolume {
-    return { name: `of ${id}`, run: async (...args) => text(await this.getShell(id)(...args)) };
-  }
+    async install(id: NodeId, files: readonly FileToInstall[]): Promise<void> {
+      await assertVolumeEmpty(access, id);
+      for (const { path, content } of files) {
+        const [bytes, size] =
+          "text" in content
+            ? [[Buffer.from(content.text)], Buffer.byteLength(content.text)]
+            : [createReadStream(content.from) as AsyncIterable<Buffer>, (await stat(content.from)).size];
+        const args = [`${POD_DATA}/${path}`, String(size)];
+        await text(await pods.createShell(id)(`writing ${path}`, PUT_FILE_SCRIPT, args, bytes));
+      }
+    },
+  };
 }
 
 /** Prints the PID if the node's process is running, and nothing otherwise. */
