@@ -68,6 +68,16 @@ module.exports = {
       },
       to: { path: "^src/runtimes/(docker|kubernetes|local|watch)/" },
     },
+    {
+      name: "operation-imports-the-control-host",
+      comment: "Use the Runtime interface. Only commands and supervisor tasks may use the host directly.",
+      severity: "error",
+      from: {
+        path: "^src/(engine|features)/",
+        pathNot: ["-(command|task)\\.ts$", "/drills/sandbox\\.ts$", "^src/engine/cli-subprocess\\.ts$"],
+      },
+      to: { path: "^src/runtimes/host/" },
+    },
   ],
   options: {
     includeOnly: "^src/",
