@@ -184,7 +184,7 @@ async function acquireSupervisorLease(runtime: KubernetesRuntime): Promise<void>
       return renewal;
     };
   }
-  await runtime.stateDir.bind(); // on other runtimes, `vedette up` does this
+  await runtime.stateDirectory.bind(); // on other runtimes, `vedette up` does this
 }
 
 /**

@@ -57,7 +57,7 @@ export async function runConsoleCommand({ io, options }: Invocation): Promise<nu
   const dependencies = createConsoleDependencies(topology, { ...settings, port });
   await serveConsole(ctx, dependencies, createStopAbortSignal(), (url) => {
     // A cluster that was never started has no state directory in which to store the password.
-    if (runtime.stateDir.wasStarted())
+    if (runtime.stateDirectory.wasStarted())
       printConsoleAccess(
         io,
         url,

@@ -35,7 +35,7 @@ async function observeWithPids(...pids: (number | null)[]) {
     nodes: { inspect: async () => [createNodeProcess(pids.shift() ?? null)] },
     supervisor: { getStatus: async () => ({ running: false, pid: null, startedAt: null }) },
     store: createMemoryStore(),
-    stateDir: { describeAddressDrift: async () => null },
+    stateDirectory: { describeAddressDrift: async () => null },
     conflicts: { describePortOwner: async () => "another program" },
   });
   return (await observeCluster(createContext(topology, runtime, NO_SECRETS))).nodes[0];
@@ -59,7 +59,7 @@ it("reports the owner of a foreign listener on a node's port, but none of its de
 it("reports the lease holder while waiting for the lease", async () => {
   const lines: string[] = [];
   const runtime = createFakeRuntime({
-    stateDir: {
+    stateDirectory: {
       acquireLease: async (name, _, wait) => {
         wait?.onWait?.("the supervisor (in progress: restart of redis-slave-2)");
         return createFakeLease();

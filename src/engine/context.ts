@@ -208,7 +208,10 @@ export async function withLease<T>(
   signal?: AbortSignal,
 ): Promise<T> {
   const onWait = (holder: string) => ctx.report(`waiting for ${holder} ...`);
-  const lease = await ctx.runtime.stateDir.acquireLease(name, kind, { onWait, ...(signal && { signal }) });
+  const lease = await ctx.runtime.stateDirectory.acquireLease(name, kind, {
+    onWait,
+    ...(signal && { signal }),
+  });
   try {
     return await work(lease);
   } finally {

@@ -160,7 +160,7 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     operation: runtime.store.getOperation(),
     pause: readActivePause(ctx),
     addressMismatch:
-      ctx.unapplied === undefined ? runtime.stateDir.describeAddressDrift() : Promise.resolve(null),
+      ctx.unapplied === undefined ? runtime.stateDirectory.describeAddressDrift() : Promise.resolve(null),
     unappliedChanges: Promise.resolve(ctx.unapplied ?? null),
     restore: readRestoreStatus(ctx),
     rotation: readRotationStatus(ctx),

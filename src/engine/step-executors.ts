@@ -61,7 +61,7 @@ const FLUSH_TIMEOUT_MS = 60_000;
 
 /** Executes the steps that any operation may use. The type makes the compiler reject a missing one. */
 export const coreStepExecutors: StepExecutors<CoreStepKind> = {
-  "bind-state-dir": async (ctx) => ctx.runtime.stateDir.bind(),
+  "bind-state-dir": async (ctx) => ctx.runtime.stateDirectory.bind(),
   prepare: async (ctx, step) => ctx.runtime.config.prepare(step.node, step.initialMaster),
   "set-desired-state": async (ctx, step) =>
     ctx.runtime.supervisor.setDesiredState(Object.fromEntries(step.nodes.map((node) => [node, step.up]))),

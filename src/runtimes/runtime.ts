@@ -136,7 +136,7 @@ export interface ObservingRuntime {
   readonly autoRestarts: boolean | "always";
   /** The lease, state records and history, shared by all processes that work on the cluster. */
   readonly store: ClusterStore;
-  readonly stateDir: StateDirectory;
+  readonly stateDirectory: StateDirectory;
   readonly supervisor: SupervisorControl;
   readonly nodes: NodeObserver;
   /** Null if the nodes' processes are not visible from this host. */

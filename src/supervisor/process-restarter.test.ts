@@ -45,7 +45,7 @@ beforeEach(() => {
           ? null
           : { name: operation, kind: "change", pid: 1, since: 1, token: 1, isWaiting },
     }),
-    stateDir: {
+    stateDirectory: {
       acquireLease: async (name, kind) => {
         if (operation !== null && !(kind === "repair" && isWaiting))
           throw new Error(`${operation} is in progress`);

@@ -178,7 +178,7 @@ export class ProcessRestarter {
    * started since the last check.
    */
   private async withLeaseIfStopped(node: NodeId, work: () => Promise<void>): Promise<void> {
-    const lease = await this.ctx.runtime.stateDir
+    const lease = await this.ctx.runtime.stateDirectory
       .acquireLease(`restart of ${node}`, "repair")
       .catch(() => null);
     if (lease === null) return; // an operation has just started; retry in the next pass

@@ -85,7 +85,7 @@ export function createContextReloader(io: Io, options: CliOptions): () => Promis
 }
 
 async function withRunningAddresses(ctx: ManagedClusterContext): Promise<ManagedClusterContext> {
-  const unapplied = await ctx.runtime.stateDir.describeAddressDrift();
+  const unapplied = await ctx.runtime.stateDirectory.describeAddressDrift();
   // During an access migration the Sentinels are stopped, and only some nodes are at their new addresses.
   if (unapplied === null || unapplied.includes(PARTIAL_ACCESS_MIGRATION_MESSAGE)) return ctx;
   return { ...(await loadContextForRunningNodes(ctx)), runtime: ctx.runtime, unapplied };

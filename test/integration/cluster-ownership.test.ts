@@ -90,7 +90,7 @@ describe("when another directory's cluster runs at the same addresses", () => {
 
   it("clean deletes only this directory's state and leaves the other cluster running", async () => {
     const otherCluster = LiveCluster.open(otherDir);
-    await otherCluster.runtime.stateDir.bind(); // simulate an earlier `up` and `pause` while the running cluster was down
+    await otherCluster.runtime.stateDirectory.bind(); // simulate an earlier `up` and `pause` while the running cluster was down
     await otherCluster.runtime.store.write(FAILOVER_PAUSE_RECORD, {
       id: "p",
       by: "ann",

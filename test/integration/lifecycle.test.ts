@@ -154,7 +154,7 @@ describe("vedette up and vedette down", () => {
 
   it("refuses a second operation and names the lease holder", async () => {
     cluster = await LiveCluster.create();
-    const lease = await cluster.runtime.stateDir.acquireLease("a long operation", "change");
+    const lease = await cluster.runtime.stateDirectory.acquireLease("a long operation", "change");
     const refused = await runVedetteInProcess(cluster.dir, "up");
     expect(refused.code).toBe(1);
     expect(refused.err).toContain("`a long operation`");

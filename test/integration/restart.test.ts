@@ -34,13 +34,16 @@ it("retries the switchover when its preconditions pass before the lease is acqui
       cluster.listDataNodeIds().map((id) => cluster.call(id, "CONFIG", "SET", "replica-priority", priority)),
     );
   let leaseCount = 0;
-  const lease: typeof runtime.stateDir.acquireLease = async (...args) => {
-    const acquired = await runtime.stateDir.acquireLease(...args);
+  const lease: typeof runtime.stateDirectory.acquireLease = async (...args) => {
+    const acquired = await runtime.stateDirectory.acquireLease(...args);
     if (++leaseCount > 1) return acquired;
     await setReplicaPriority("0");
     return { ...acquired, release: () => setReplicaPriority("100").then(() => acquired.release()) };
   };
-  const ctx = { ...cluster.ctx, runtime: overrideRuntimePart(runtime, "stateDir", { acquireLease: lease }) };
+  const ctx = {
+    ...cluster.ctx,
+    runtime: overrideRuntimePart(runtime, "stateDirectory", { acquireLease: lease }),
+  };
   await switchOverBeforeRestart(ctx, from, new AbortController().signal);
   expect(leaseCount).toBeGreaterThan(1);
   expect(await cluster.getMaster()).not.toBe(from);
@@ -154,11 +157,14 @@ it("switches over first when the replica to restart was promoted while the resta
   const [master, signal, { runtime }] = [await cluster.getMaster(), new AbortController().signal, cluster];
   const replica = cluster.listDataNodeIds().find((id) => id !== master) ?? "";
   const leases: string[] = [];
-  const lease: typeof runtime.stateDir.acquireLease = async (...args) => {
+  const lease: typeof runtime.stateDirectory.acquireLease = async (...args) => {
     if (leases.push(args[0]) === 1) await switchOverBeforeRestart(cluster.ctx, master, signal, replica);
-    return runtime.stateDir.acquireLease(...args);
+    return runtime.stateDirectory.acquireLease(...args);
   };
-  const ctx = { ...cluster.ctx, runtime: overrideRuntimePart(runtime, "stateDir", { acquireLease: lease }) };
+  const ctx = {
+    ...cluster.ctx,
+    runtime: overrideRuntimePart(runtime, "stateDirectory", { acquireLease: lease }),
+  };
   const options = { switchoverTiming: "last", advice: "" } as const;
   expect(await performRollingRestart(ctx, "restarting", [replica], signal, options)).toEqual([replica]);
   expect(leases.join()).toMatch(new RegExp(`^restart ${replica},switchover.*,restart ${replica}$`));

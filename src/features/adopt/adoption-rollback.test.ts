@@ -23,7 +23,7 @@ it("keeps the old server's record if the Sentinel reset is refused, so that the 
   const lease = () => Promise.reject(new Error("another command is in progress"));
   const ctx = {
     topology: buildDefaultCluster().topology,
-    runtime: { store, stateDir: { acquireLease: lease } },
+    runtime: { store, stateDirectory: { acquireLease: lease } },
   } as unknown as Context;
   await expect(commitAdoption(ctx, NO_CREDENTIALS)).rejects.toThrow("another command is in progress");
   expect(await store.read(EXTERNAL_MASTER_RECORD)).toEqual(externalMaster);

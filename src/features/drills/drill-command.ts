@@ -55,7 +55,7 @@ export async function runDrillCommand(invocation: Invocation): Promise<number> {
   try {
     signal.throwIfAborted();
     const copy = { hasSupervisor: true, hasSmallDisk: sandbox.smallDisk, isDisposable: true };
-    const original = ctx.runtime.stateDir.wasStarted() ? ctx : null;
+    const original = ctx.runtime.stateDirectory.wasStarted() ? ctx : null;
     return await runDrills(
       invocation,
       sandbox.ctx,

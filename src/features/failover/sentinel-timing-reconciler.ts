@@ -69,7 +69,7 @@ export class SentinelTimingReconciler {
         "managing a node: this supervisor runs in watch-only mode and cannot control containers",
         { next: "use `docker compose`, or run Vedette directly on the host" },
       );
-    const lease = await runtime.stateDir.acquireLease(`restart of ${node}`, "repair").catch(() => null);
+    const lease = await runtime.stateDirectory.acquireLease(`restart of ${node}`, "repair").catch(() => null);
     if (lease === null) return; // an operation has just started; retry in the next pass
     try {
       this.ctx.report(`${node}: restarting this Sentinel because its system clock was set back`);

@@ -23,7 +23,7 @@ export async function runCleanCommand(invocation: Invocation): Promise<number> {
   const ctx = openPasswordOptionalContext(io, options);
   const { name, backup } = ctx.topology;
   const backupNotice = existsSync(backup.dir) ? `Backups in ${backup.dir} are kept.\n` : "";
-  const request = { wasStarted: ctx.runtime.stateDir.wasStarted() };
+  const request = { wasStarted: ctx.runtime.stateDirectory.wasStarted() };
   return runOperationInCli(invocation, ctx, cleanOperation, request, {
     plan: ({ steps }, colors) =>
       steps.length === 0 ? "" : renderPlanSteps("clean", steps, colors) + backupNotice,

@@ -11,7 +11,7 @@ it("checks a forced master start under the lease, after supervisor repairs that 
   const { topology } = createClusterBuilder().master("redis-master").replica("redis-slave-1").sentinels(1);
   let leased = false;
   const runtime = createFakeRuntime({
-    stateDir: {
+    stateDirectory: {
       describeAddressDrift: async () => null,
       acquireLease: async () => {
         leased = true;

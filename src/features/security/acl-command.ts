@@ -22,7 +22,7 @@ export async function runAclCommand(invocation: Invocation): Promise<number> {
       result: ({ changed }) =>
         `${application.name} ${changed ? "can run scripts again" : "already has the permissions configured in vedette.yaml"}`,
     });
-  const addressDrift = await ctx.runtime.stateDir.describeAddressDrift();
+  const addressDrift = await ctx.runtime.stateDirectory.describeAddressDrift();
   if (addressDrift !== null)
     throw new VedetteError(`reading the ACL permissions of ${ctx.topology.name}: ${addressDrift}`, {
       next: getAddressOrAccessDriftAdvice(addressDrift),

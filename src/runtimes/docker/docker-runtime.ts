@@ -118,7 +118,7 @@ export function createDockerRuntime(
     autoRestarts: true,
     paths,
     store: docker.store,
-    stateDir: createDockerStateDirectory(docker, nodes),
+    stateDirectory: createDockerStateDirectory(docker, nodes),
     supervisor: createSupervisorControl(docker),
     nodes,
     processMonitor: createProcessMonitor(docker),
@@ -181,12 +181,12 @@ function openDockerCluster(host: HostState, report: (line: string) => void): Doc
 
 function createDockerStateDirectory(docker: DockerCluster, nodes: NodeObserver): StateDirectory {
   const { topology, engine, cache, provisioner, volumes } = docker;
-  const stateDir = createStateDirectory(docker, nodes, (previous) => volumes.updateAddresses(previous));
+  const stateDirectory = createStateDirectory(docker, nodes, (previous) => volumes.updateAddresses(previous));
   return {
-    ...stateDir,
+    ...stateDirectory,
 
     async bind(): Promise<void> {
-      await stateDir.bind();
+      await stateDirectory.bind();
       await removeStaleNetworkResources(engine, topology, await cache.getAll());
       await provisioner.provisionNodes(listAllNodes(topology).map(({ id }) => id));
     },

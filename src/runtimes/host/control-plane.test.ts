@@ -47,17 +47,19 @@ describe("desired node state", () => {
 
 describe("the state directory", () => {
   it("accepts new node addresses only while no node is running", async () => {
-    await runtime.stateDir.bind();
+    await runtime.stateDirectory.bind();
     for (const id of ["redis-master", NODE, SENTINEL]) await runtime.config.prepare(id, INITIAL_MASTER);
     topology.redis.nodes[0].port = 7000;
     const moved = createLocalRuntime(topology, NO_SECRETS);
     await moved.control.start(SENTINEL);
-    await expect(moved.stateDir.acquireLease("up", "change")).rejects.toThrow(/redis-master \d+ → 7000/);
+    await expect(moved.stateDirectory.acquireLease("up", "change")).rejects.toThrow(
+      /redis-master \d+ → 7000/,
+    );
     await moved.control.stop(SENTINEL, "kill", 5_000);
     const getRecordedMaster = async () => (await moved.nodeRecords.read()).redis[1]?.replicaOf;
     expect(await getRecordedMaster()).toEqual({ host: "127.0.0.1", port: 7000 });
-    await moved.stateDir.bind();
-    expect(await moved.stateDir.describeAddressDrift()).toBeNull();
+    await moved.stateDirectory.bind();
+    expect(await moved.stateDirectory.describeAddressDrift()).toBeNull();
     expect(await getRecordedMaster()).toEqual({ host: "127.0.0.1", port: 7000 });
   });
 });

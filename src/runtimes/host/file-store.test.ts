@@ -98,14 +98,14 @@ describe("the operation lease", () => {
     const clock = { now: () => 1, monotonic: () => (ticks += 1_000), sleep: async () => {} };
     let ticks = 0;
     runtime = createLocalRuntime(topology, NO_SECRETS, clock);
-    const lease = await runtime.stateDir.acquireLease("up", "change");
-    await expect(runtime.stateDir.acquireLease("down", "stop")).rejects.toThrow(
+    const lease = await runtime.stateDirectory.acquireLease("up", "change");
+    await expect(runtime.stateDirectory.acquireLease("down", "stop")).rejects.toThrow(
       `\`up\` (pid ${process.pid}) is in progress on cluster mymaster`,
     );
     expect(await runtime.store.getOperation()).toMatchObject({ name: "up", token: lease.token });
     await lease.release();
     expect(await runtime.store.getOperation()).toBeNull();
-    const next = await runtime.stateDir.acquireLease("down", "stop");
+    const next = await runtime.stateDirectory.acquireLease("down", "stop");
     expect(next.token).toBe(lease.token + 1);
     await next.release();
   });
@@ -114,7 +114,7 @@ describe("the operation lease", () => {
     const release = holdLeaseInOtherProcess("restart of redis-slave-2", "supervisor");
     const messages: string[] = [];
     const clock = useFakeClock((ms) => ms > 20_000 && release());
-    const lease = await runtime.stateDir.acquireLease("up", "change", {
+    const lease = await runtime.stateDirectory.acquireLease("up", "change", {
       onWait: (holder) => messages.push(`${holder} after ${clock.now()} ms`),
     });
     expect(messages).toEqual(["the supervisor (in progress: restart of redis-slave-2) after 1000 ms"]);
@@ -124,16 +124,16 @@ describe("the operation lease", () => {
   it("waits for an access migration, which may be the recovery process of a killed `up`", async () => {
     const release = holdLeaseInOtherProcess("up", "command", "access-migration");
     useFakeClock((ms) => ms > 20_000 && release());
-    await expect(runtime.stateDir.acquireLease("restart of redis-slave-2", "repair")).rejects.toThrow(
+    await expect(runtime.stateDirectory.acquireLease("restart of redis-slave-2", "repair")).rejects.toThrow(
       "`up` (pid",
     );
-    await (await runtime.stateDir.acquireLease("down", "stop")).release();
+    await (await runtime.stateDirectory.acquireLease("down", "stop")).release();
   });
 
   it("is refused if the supervisor never finishes", async () => {
     const release = holdLeaseInOtherProcess("restart of redis-slave-2", "supervisor");
     useFakeClock();
-    await expect(runtime.stateDir.acquireLease("up", "change")).rejects.toThrow(
+    await expect(runtime.stateDirectory.acquireLease("up", "change")).rejects.toThrow(
       "`restart of redis-slave-2` (pid",
     );
     release();
@@ -142,7 +142,7 @@ describe("the operation lease", () => {
   it("is refused after a short wait if another command holds it", async () => {
     const release = holdLeaseInOtherProcess("switchover", "command");
     const clock = useFakeClock();
-    await expect(runtime.stateDir.acquireLease("up", "change")).rejects.toThrow("`switchover` (pid");
+    await expect(runtime.stateDirectory.acquireLease("up", "change")).rejects.toThrow("`switchover` (pid");
     expect(clock.now()).toBeLessThan(10_000);
     release();
   });
@@ -152,7 +152,7 @@ describe("the operation lease", () => {
     const interrupt = new AbortController();
     const clock = useFakeClock((ms) => ms > 5_000 && interrupt.abort(new Error("interrupted")));
     await expect(
-      runtime.stateDir.acquireLease("switchover", "move-master", { signal: interrupt.signal }),
+      runtime.stateDirectory.acquireLease("switchover", "move-master", { signal: interrupt.signal }),
     ).rejects.toThrow("interrupted");
     expect(clock.now()).toBeLessThan(6_000);
     release();
@@ -161,8 +161,8 @@ describe("the operation lease", () => {
   it("uses the short timeout when the supervisor waits for another of its own tasks", async () => {
     const clock = useFakeClock();
     const supervisorLock = tryAcquireLock(runtime.paths.lockDir("supervisor"), "supervisor", 0);
-    const work = await runtime.stateDir.acquireLease("failover of redis-master", "repair");
-    await expect(runtime.stateDir.acquireLease("restart of redis-slave-2", "repair")).rejects.toThrow(
+    const work = await runtime.stateDirectory.acquireLease("failover of redis-master", "repair");
+    await expect(runtime.stateDirectory.acquireLease("restart of redis-slave-2", "repair")).rejects.toThrow(
       "`failover of redis-master`",
     );
     expect(clock.now()).toBeLessThan(10_000);
@@ -174,12 +174,13 @@ describe("the operation lease", () => {
     const repairing: Lease[] = [];
     let waitFinished = false;
     useFakeClock(() => waitFinished && void repairing.pop()?.release());
-    const lease = await runtime.stateDir.acquireLease("up", "change");
-    const acquireRepairLease = () => runtime.stateDir.acquireLease("restart of redis-slave-2", "repair");
+    const lease = await runtime.stateDirectory.acquireLease("up", "change");
+    const acquireRepairLease = () =>
+      runtime.stateDirectory.acquireLease("restart of redis-slave-2", "repair");
     await expect(acquireRepairLease()).rejects.toThrow("`up`");
     await lease.whileWaiting(async () => {
       expect(await runtime.store.getOperation()).toMatchObject({ name: "up", isWaiting: true });
-      await expect(runtime.stateDir.acquireLease("down", "stop")).rejects.toThrow("`up`");
+      await expect(runtime.stateDirectory.acquireLease("down", "stop")).rejects.toThrow("`up`");
       repairing.push(await acquireRepairLease());
       expect(await runtime.store.getOperation()).toMatchObject({
         name: "restart of redis-slave-2",

@@ -126,7 +126,7 @@ export function createKubernetesRuntime(
     paths,
     pods,
     store,
-    stateDir: createPodStateDirectory(cluster),
+    stateDirectory: createPodStateDirectory(cluster),
     supervisor: createPodSupervisorControl(cluster),
     nodes,
     processMonitor: null,

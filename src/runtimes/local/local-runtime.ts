@@ -91,7 +91,7 @@ export function createLocalRuntime(topology: Topology, secrets: Secrets, clock?:
     autoRestarts: false,
     paths,
     store: host.store,
-    stateDir: createLocalStateDirectory(host, nodes),
+    stateDirectory: createLocalStateDirectory(host, nodes),
     supervisor: createSupervisorControl(host),
     nodes,
     processMonitor,
@@ -133,9 +133,9 @@ export function createLocalRuntime(topology: Topology, secrets: Secrets, clock?:
 
 function createLocalStateDirectory(host: HostState, nodes: NodeObserver): StateDirectory {
   const { paths } = host;
-  const stateDir = createStateDirectory(host, nodes, createAddressUpdater(host));
+  const stateDirectory = createStateDirectory(host, nodes, createAddressUpdater(host));
   return {
-    ...stateDir,
+    ...stateDirectory,
 
     /**
      * Acquires the operation lease, but allows only stopping if the cluster's directory was moved while nodes
@@ -144,7 +144,7 @@ function createLocalStateDirectory(host: HostState, nodes: NodeObserver): StateD
     async acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease> {
       const from = getPreviousStateDir(paths);
       if (from === null || kind === "stop" || !(await nodes.inspect()).some(({ pid }) => pid !== null))
-        return stateDir.acquireLease(name, kind, wait);
+        return stateDirectory.acquireLease(name, kind, wait);
       throw new VedetteError(
         `starting ${name}: the cluster was moved here from ${from} while it was running, and its nodes still write to the old location`,
         { next: "run `vedette restart --all-at-once`" },

@@ -36,7 +36,7 @@ export function createWatchOnlyRuntime(topology: Topology, secrets: Secrets): Wa
     autoRestarts: true,
     paths: host.paths,
     store: host.store,
-    stateDir: createStateDirectory(host, nodes, null),
+    stateDirectory: createStateDirectory(host, nodes, null),
     supervisor: createSupervisorControl(host),
     nodes,
     processMonitor: null,

@@ -127,7 +127,7 @@ export class SentinelApplicationBlocker {
     const due = unresponsive.filter((id) => now - (this.lastRestartAt.get(id) ?? -Infinity) > cooldownMs);
     const { control } = runtime;
     if (control === null || due.length === 0 || this.masterlessSince === null) return;
-    const lease = await runtime.stateDir.acquireLease(`restart of ${due.join(", ")}`, "repair");
+    const lease = await runtime.stateDirectory.acquireLease(`restart of ${due.join(", ")}`, "repair");
     try {
       report(`${due.join(", ")}: too overloaded to apply the application block; restarting`);
       const restartOne = async (id: NodeId) => {

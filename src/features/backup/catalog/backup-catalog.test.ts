@@ -239,7 +239,7 @@ describe("backup without an origin", () => {
     await store.appendEvent({ time: 1, kind: "backup", cause, by: "vedette backup" });
     const loadOwner = async (hasOwnHistory: boolean) => {
       const runtime = createFakeRuntime({
-        stateDir: { getOrigin: async () => ({ ...createOrigin("a"), hasOwnHistory }) },
+        stateDirectory: { getOrigin: async () => ({ ...createOrigin("a"), hasOwnHistory }) },
         store,
       });
       return loadBackupOwnerIdentity(createContext(topology, runtime, NO_SECRETS));

@@ -43,7 +43,7 @@ export async function loadBackupOwnerIdentity({
   clock,
 }: Context): Promise<BackupOwnerIdentity> {
   const [origin, imported] = [
-    await runtime.stateDir.getOrigin(),
+    await runtime.stateDirectory.getOrigin(),
     (await runtime.store.read(IMPORTED_BACKUP_ORIGINS_RECORD)) ?? [],
   ];
   const history = origin?.hasOwnHistory === true ? await runtime.store.readHistory() : [];
@@ -57,7 +57,7 @@ export async function loadBackupOwnerIdentity({
  * Returns the origin that the cluster writes into its backups and chains, or null if it has no identity yet.
  */
 export async function getClusterBackupOrigin({ runtime }: Context): Promise<BackupOrigin | null> {
-  const origin = await runtime.stateDir.getOrigin();
+  const origin = await runtime.stateDirectory.getOrigin();
   return origin === null ? null : { id: origin.id, host: origin.host, directory: origin.directory };
 }
 

@@ -35,7 +35,7 @@ beforeEach(() => {
   store = new DirectoryBackupStore(dir);
   records.clear();
   const runtime = createFakeRuntime({
-    stateDir: { getOrigin: async () => ({ ...origin, hasOwnHistory: true }) },
+    stateDirectory: { getOrigin: async () => ({ ...origin, hasOwnHistory: true }) },
     store: createMemoryStore({}, records),
   });
   ctx = createContext(buildDefaultCluster().topology, runtime, NO_SECRETS);

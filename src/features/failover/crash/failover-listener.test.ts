@@ -51,7 +51,7 @@ async function startListener(propagate = true): Promise<void> {
   };
   const runtime = createFakeRuntime({
     store: createMemoryStore(),
-    stateDir: { acquireLease: () => Promise.reject(new Error("not now")) },
+    stateDirectory: { acquireLease: () => Promise.reject(new Error("not now")) },
   });
   const ctx = createContext(testTopology as Topology, runtime, NO_SECRETS, (line) => reports.push(line));
   const noop = () => {};

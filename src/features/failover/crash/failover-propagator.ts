@@ -91,7 +91,8 @@ export class FailoverPropagator {
     try {
       const operation = getActiveOperation(await this.ctx.runtime.store.getOperation());
       const name = `propagation of failover ${decided.epoch}`;
-      const lease = operation === null ? await this.ctx.runtime.stateDir.acquireLease(name, "repair") : null;
+      const lease =
+        operation === null ? await this.ctx.runtime.stateDirectory.acquireLease(name, "repair") : null;
       try {
         skipReason = await this.tryPropagate(decided, operation);
       } finally {

@@ -220,7 +220,7 @@ export class MasterProcessExitWatcher {
     let lease: Lease | null = null;
     this.isRequestingFailover = true;
     try {
-      lease = isLeaseHeld ? null : await runtime.stateDir.acquireLease(`failover of ${from}`, "repair");
+      lease = isLeaseHeld ? null : await runtime.stateDirectory.acquireLease(`failover of ${from}`, "repair");
       await this.holdRestart(holds, from);
       const promotion = await requestFailover(this.ctx, sentinel, snapshot);
       await this.waitForAgreement(from);

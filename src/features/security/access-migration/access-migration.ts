@@ -167,7 +167,7 @@ async function waitUntilStable(ctx: Context): Promise<Snapshot> {
  * message. Returns null if they match or no node is running.
  */
 async function describeAccessChange({ runtime }: Context): Promise<string | null> {
-  const drift = await runtime.stateDir.describeAddressDrift();
+  const drift = await runtime.stateDirectory.describeAddressDrift();
   if (drift?.includes(RESTART_REQUIRED_MESSAGE)) return drift;
   const changes: ConfChange[] = [];
   for (const { node, state } of await runtime.nodes.inspect())
