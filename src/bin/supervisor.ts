@@ -3,11 +3,10 @@ import { parseArgs } from "node:util";
 import { systemClock } from "../base/clock.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { getErrorCode, describeError, toSingleLine, UsageError } from "../base/errors.ts";
-import { createContext, type Context } from "../engine/context.ts";
+import { canControlNodes, createContext, type Context, type ObservingContext } from "../engine/context.ts";
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import { tryAcquireLock, isLockAcquired } from "../state/file-locks.ts";
 import { startPodHousekeeping } from "../runtimes/kubernetes/pod-housekeeping.ts";
-import { DockerRuntime } from "../runtimes/docker/docker-runtime.ts";
 import {
   createReloadingSecrets,
   readMountedSecrets,
@@ -15,8 +14,12 @@ import {
 } from "../runtimes/host/cluster-secrets.ts";
 import { getSupervisorLockName } from "../runtimes/host/supervisor-process.ts";
 import { createSupervisorFileAccessors } from "../runtimes/host/supervisor-files.ts";
-import { SUPERVISOR_RESTART_SIGNAL, KubernetesRuntime } from "../runtimes/kubernetes/kubernetes-runtime.ts";
-import { WatchOnlyRuntime } from "../runtimes/watch/watch-only-runtime.ts";
+import {
+  SUPERVISOR_RESTART_SIGNAL,
+  isKubernetesRuntime,
+  type KubernetesRuntime,
+} from "../runtimes/kubernetes/kubernetes-runtime.ts";
+import { createWatchOnlyRuntime } from "../runtimes/watch/watch-only-runtime.ts";
 import { RunawayScriptGuard } from "../supervisor/guards/runaway-script-guard.ts";
 import { ScriptCacheGuard, SentinelMemoryGuard } from "../supervisor/guards/memory-guards.ts";
 import { DataNodeApplicationBlocker } from "../supervisor/guards/application-blocker.ts";
@@ -29,8 +32,9 @@ import { ConnectionSlotGuard } from "../supervisor/guards/connection-slot-guard.
 import { StuckNodeKiller } from "../supervisor/guards/stuck-node-killer.ts";
 import { WriteOutageMonitor } from "../supervisor/write-outage-monitor.ts";
 import { toContainerNetworkTopology } from "../config/container-view.ts";
+import type { NodeId } from "../config/topology.ts";
 import { loadUntrustedTopology } from "../config/load-topology.ts";
-import { loadTopologyWithRuntime, openRuntime, type SupervisableRuntime } from "../terminal/open-runtime.ts";
+import { loadTopologyWithRuntime, openRuntime } from "../terminal/open-runtime.ts";
 import { escapeControlChars } from "../terminal/text-format.ts";
 import { PeriodicAofArchiver } from "../features/backup/archive-task.ts";
 import { CertificateRenewalTask } from "../features/security/certificate-renewal-task.ts";
@@ -40,6 +44,8 @@ import { LostWritesExtractionTask } from "../features/lost-writes/lost-writes-ta
 import { listScheduledJobs, ScheduledJobLauncher } from "../features/backup/schedule-task.ts";
 import { startPrometheusMetricsPublisher } from "../features/monitoring/metrics-task.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-task.ts";
+import type { NodeObserver } from "../runtimes/node-host.ts";
+import type { SupervisableRuntime } from "../runtimes/runtime.ts";
 
 const RETRY_INTERVAL_MS = 1_000;
 
@@ -63,7 +69,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
   const { topology, secrets, runtime } = watchOnly
     ? openWatchOnlyCluster(values.file ?? null)
     : openManagedCluster(values.file ?? null, values.runtime, (line) => log(line));
-  if (runtime instanceof KubernetesRuntime) await acquireSupervisorLease(runtime);
+  if (isKubernetesRuntime(runtime)) await acquireSupervisorLease(runtime);
   const lock = tryAcquireLock(
     runtime.paths.lockDir("supervisor"),
     getSupervisorLockName(topology, secrets),
@@ -78,7 +84,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
   // Append by path instead of using the inherited descriptor, because log rotation renames the file.
   const log = (line: string) => {
     const dir = runtime.paths.logs;
-    if (watchOnly || runtime instanceof KubernetesRuntime) process.stdout.write(`${formatLogLine(line)}\n`);
+    if (watchOnly || isKubernetesRuntime(runtime)) process.stdout.write(`${formatLogLine(line)}\n`);
     if (!watchOnly && existsSync(dir)) appendIfPossible(`${dir}/supervisor.log`, `${formatLogLine(line)}\n`);
   };
   // Log unhandled errors and keep running. The cluster needs the supervisor even if some files are
@@ -102,15 +108,15 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
     );
     const tasks = [
       ...(publisher?.tasks ?? []),
-      ...createGuardTasks(ctx, pool, watchOnly),
+      ...createGuardTasks(ctx, pool),
       new WriteOutageMonitor(ctx, () => environment.holdsLock()),
-      ...(watchOnly ? [] : createMaintenanceTasks(ctx, runtime)),
-      ...(runtime instanceof KubernetesRuntime ? [createRoleLabelTask(runtime)] : []),
+      ...(runtime.control === null ? [] : createMaintenanceTasks({ ...ctx, runtime }, runtime)),
+      ...(isKubernetesRuntime(runtime) ? [createRoleLabelTask(runtime)] : []),
     ];
     const activeSupervisor = new Supervisor(ctx, environment, tasks, publisher?.metrics ?? null);
     supervisor = activeSupervisor;
-    if (runtime instanceof DockerRuntime || runtime instanceof KubernetesRuntime)
-      void watchRuntimeEvents(runtime, signal, () => activeSupervisor.onProcessChanged(), log);
+    if (runtime.nodes.watch !== null)
+      void watchRuntimeEvents(runtime.nodes.watch, signal, () => activeSupervisor.onProcessChanged(), log);
     await activeSupervisor.run(signal);
   } finally {
     pool.close();
@@ -120,21 +126,21 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
 }
 
 /** Creates the tasks that protect the nodes and Sentinels from overload. */
-function createGuardTasks(ctx: Context, pool: ConnectionPool, watchOnly: boolean): SupervisorTask[] {
+function createGuardTasks(ctx: ObservingContext, pool: ConnectionPool): SupervisorTask[] {
   const overloads = new ApplicationOverloadRecorder(ctx);
   const runawayScripts = new RunawayScriptGuard(ctx, pool, overloads);
   const dataNodeBlocker = new DataNodeApplicationBlocker(ctx, overloads);
-  const stuckNodes = new StuckNodeKiller(ctx, async (nodes, snapshot) => {
+  const onNodesKilled = async (nodes: readonly NodeId[], snapshot: Snapshot) => {
     await runawayScripts.onNodesKilled(nodes);
     await dataNodeBlocker.onNodesKilled(nodes, snapshot);
-  });
+  };
   return [
     ...new ConnectionSlotGuard(ctx, pool).tasks,
     new ScriptCacheGuard(ctx),
     ...new SentinelApplicationBlocker(ctx).tasks,
     dataNodeBlocker,
     new SentinelMemoryGuard(ctx, overloads),
-    ...(watchOnly ? [] : [stuckNodes]),
+    ...(canControlNodes(ctx) ? [new StuckNodeKiller(ctx, onNodesKilled)] : []),
     runawayScripts,
   ];
 }
@@ -195,7 +201,7 @@ async function acquireSupervisorLease(runtime: KubernetesRuntime): Promise<void>
       return renewal;
     };
   }
-  await runtime.bindStateDir(); // on other runtimes, `vedette up` does this
+  await runtime.stateDirectory.bind(); // on other runtimes, `vedette up` does this
 }
 
 /**
@@ -231,7 +237,7 @@ function openWatchOnlyCluster(file: string | null) {
   // The bind-mounted file keeps its owner on the host. This mode executes nothing that the file names.
   const topology = toContainerNetworkTopology(loadUntrustedTopology(file, process.cwd(), "docker").topology);
   const secrets = { ...readMountedSecrets(process.env), owners: getTrustedServerUids(topology) };
-  return { topology, secrets, runtime: new WatchOnlyRuntime(topology, secrets) };
+  return { topology, secrets, runtime: createWatchOnlyRuntime(topology, secrets) };
 }
 
 /**
@@ -240,7 +246,7 @@ function openWatchOnlyCluster(file: string | null) {
  * exit.
  */
 async function watchRuntimeEvents(
-  runtime: DockerRuntime | KubernetesRuntime,
+  watch: NonNullable<NodeObserver["watch"]>,
   signal: AbortSignal,
   onChange: () => void,
   log: (line: string) => void,
@@ -248,7 +254,7 @@ async function watchRuntimeEvents(
   let lastError = ""; // log each outage only once
   while (!signal.aborted) {
     try {
-      await runtime.watch(signal, onChange);
+      await watch(signal, onChange);
       lastError = "";
     } catch (error) {
       const reason = describeError(error);

@@ -1,8 +1,9 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
+
 import { listScheduledJobs, ScheduledJobLauncher } from "./schedule-task.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 
 const { topology, snapshot } = buildDefaultCluster();
 

@@ -1,7 +1,7 @@
 import { getActiveOperation } from "../../cluster/cluster-view.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
-import type { SupervisableRuntime } from "../../terminal/open-runtime.ts";
+import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import {
   planScheduledRun,
   createInitialScheduleState,

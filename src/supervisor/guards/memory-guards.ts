@@ -1,6 +1,6 @@
 import { hasLargeScriptCache } from "../../cluster/checks/application-load-checks.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { withNodeConnection, queryNode, type Context } from "../../engine/context.ts";
+import { withNodeConnection, queryNode, type ObservingContext } from "../../engine/context.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import type { ApplicationOverloadRecorder } from "./overload-recorder.ts";
@@ -18,7 +18,7 @@ export class ScriptCacheGuard implements SupervisorTask {
   readonly name = "script-cache";
   readonly timeoutMs = 30_000;
 
-  constructor(private readonly ctx: Context) {}
+  constructor(private readonly ctx: ObservingContext) {}
 
   async run({ nodes }: Pick<Snapshot, "nodes">): Promise<void> {
     const { ctx } = this;
@@ -58,7 +58,7 @@ export class SentinelMemoryGuard implements SupervisorTask {
   private readonly lastDisconnectAt = new Map<NodeId, number>();
 
   constructor(
-    private readonly ctx: Context,
+    private readonly ctx: ObservingContext,
     private readonly overloads: ApplicationOverloadRecorder,
   ) {}
 
@@ -67,7 +67,8 @@ export class SentinelMemoryGuard implements SupervisorTask {
     if (topology.security.auth !== "acl") return;
     const now = clock.monotonic();
     const checkSentinel = async (id: NodeId) => {
-      const isLarge = ((await runtime.getUsage(id))?.memoryBytes ?? 0) > MAX_SENTINEL_MEMORY_BYTES;
+      const isLarge =
+        ((await runtime.processMonitor?.getUsage(id))?.memoryBytes ?? 0) > MAX_SENTINEL_MEMORY_BYTES;
       if (!isLarge) return;
       if (!topology.supervisor.restrictApplication) await this.overloads.record("sentinel-memory", id);
       else if (now - (this.lastDisconnectAt.get(id) ?? -Infinity) > DISCONNECT_COOLDOWN_MS)

@@ -1,5 +1,5 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
-import { queryNode, appendHistory, type Context } from "../../engine/context.ts";
+import { queryNode, appendHistory, type ObservingContext } from "../../engine/context.ts";
 import type { ConnectionPool } from "../../redis/connection-pool.ts";
 import { DENY_SCRIPTING_RULE } from "../../runtimes/temporary-overrides.ts";
 import { SCRIPTS_DISABLED_RECORD } from "../../state/state-records.ts";
@@ -49,7 +49,7 @@ export class RunawayScriptGuard implements SupervisorTask {
   private killTimes: number[] = [];
 
   constructor(
-    private readonly ctx: Context,
+    private readonly ctx: ObservingContext,
     private readonly pool: ConnectionPool,
     private readonly overloads: ApplicationOverloadRecorder,
   ) {}

@@ -56,7 +56,7 @@ export class StuckNodeKiller implements SupervisorTask {
 
   private async isStuck(status: RedisStatus): Promise<boolean> {
     const { node, pid } = status;
-    const usage = isUnresponsive(status) ? await this.ctx.runtime.getUsage(node) : null;
+    const usage = isUnresponsive(status) ? await this.ctx.runtime.processMonitor?.getUsage(node) : null;
     const known = this.unresponsive.get(node);
     const now = this.ctx.clock.monotonic();
     if (pid === null || !usage?.isRunnable) {
@@ -80,11 +80,11 @@ export class StuckNodeKiller implements SupervisorTask {
     const hasOtherMaster = nodes.some(
       (each) => each.node !== node && each.node === master?.node && each.state === "up",
     );
-    if (!hasOtherMaster && !(await runtime.startsFromAof(node))) return;
+    if (!hasOtherMaster && !(await runtime.effectiveConfig.startsFromAof(node))) return;
     report(
       `${node}: killing the process so that it restarts, because it has been busy on the CPU and unresponsive for too long`,
     );
-    await runtime.injectFault(node, "kill");
+    await runtime.control.injectFault(node, "kill");
   }
 }
 

@@ -2,7 +2,7 @@ import { pollUntil } from "../../../base/clock.ts";
 import type { SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { isAtMaxClients } from "../../../cluster/failure-cause.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
-import { requireNode, withNodeConnection, connectNode, type Context } from "../../context.ts";
+import { requireNode, withNodeConnection, connectNode, type ObservingContext } from "../../context.ts";
 import { parseSentinelEvent } from "../../../redis/sentinel-events.ts";
 import { parseMasterAddress, parseSentinelMaster } from "../../../redis/sentinel-replies.ts";
 import type { ClusterNode, NodeId, RedisNode } from "../../../config/topology.ts";
@@ -61,7 +61,7 @@ const MAX_CLIENTS_RETRY_MS = 500;
  *   is propagated in that case, and Sentinel continues at its own pace
  */
 export async function requestFailover(
-  ctx: Context,
+  ctx: ObservingContext,
   sentinel: NodeId,
   snapshot: Snapshot,
 ): Promise<RequestedFailoverResult> {
@@ -83,7 +83,7 @@ export async function requestFailover(
  * @throws if the Sentinel refuses, or its view has changed since `snapshot`
  */
 export async function startFailover(
-  ctx: Context,
+  ctx: ObservingContext,
   sentinel: NodeId,
   snapshot: Snapshot,
   assertInTime?: () => void,
@@ -115,7 +115,10 @@ export async function startFailover(
  *
  * @throws {VedetteError} if none does in time, or the Sentinel has not published the failover's epoch
  */
-export async function waitForPromotion(ctx: Context, failover: AcceptedFailover): Promise<PromotedFailover> {
+export async function waitForPromotion(
+  ctx: ObservingContext,
+  failover: AcceptedFailover,
+): Promise<PromotedFailover> {
   const promoted = await waitForPromotedReplica(ctx, failover.replicas);
   const promotedAfterMs = failover.getElapsedMs();
   const epoch = failover.epochListener.epoch();
@@ -125,7 +128,7 @@ export async function waitForPromotion(ctx: Context, failover: AcceptedFailover)
 }
 
 /** Propagates a promotion to the other Sentinels and replicas, unless `failover.propagate` is off. */
-export async function propagatePromotion(ctx: Context, failover: PromotedFailover): Promise<void> {
+export async function propagatePromotion(ctx: ObservingContext, failover: PromotedFailover): Promise<void> {
   if (!ctx.topology.failover.propagate) return;
   const { leader, leaderRunId, epoch, promoted, replicas } = failover;
   const otherReplicas = replicas.filter((node) => node.id !== promoted.id);
@@ -147,7 +150,7 @@ export function summarizeFailover(failover: PromotedFailover): RequestedFailover
  * Retries a query for a short time while the Sentinel rejects connections because of its client limit. Such a
  * query was never received, so it is safe to repeat.
  */
-async function retryWhileFull<T>(ctx: Context, query: () => Promise<T>): Promise<T> {
+async function retryWhileFull<T>(ctx: ObservingContext, query: () => Promise<T>): Promise<T> {
   let refusal: unknown = null;
   const attempt = async () => {
     try {
@@ -171,7 +174,7 @@ async function retryWhileFull<T>(ctx: Context, query: () => Promise<T>): Promise
  * Subscribes to `+new-epoch` on the leader. No reply contains the failover's epoch before the switch, but the
  * leader publishes it when the failover starts.
  */
-async function listenForEpoch(ctx: Context, leader: ClusterNode) {
+async function listenForEpoch(ctx: ObservingContext, leader: ClusterNode) {
   const redis = await connectNode(ctx, leader, FAILOVER_COMMAND_TIMEOUT_MS);
   let epoch: number | null = null;
   try {
@@ -191,7 +194,7 @@ async function listenForEpoch(ctx: Context, leader: ClusterNode) {
  * ID.
  */
 async function sendFailoverCommand(
-  ctx: Context,
+  ctx: ObservingContext,
   leader: ClusterNode,
   snapshot: Snapshot,
   assertInTime?: () => void,
@@ -242,7 +245,10 @@ function describeViewChange(
  * Returns the first replica that reports the master role. Polls the replicas directly, because Sentinel would
  * notice only at its next poll.
  */
-async function waitForPromotedReplica(ctx: Context, replicas: readonly RedisNode[]): Promise<RedisNode> {
+async function waitForPromotedReplica(
+  ctx: ObservingContext,
+  replicas: readonly RedisNode[],
+): Promise<RedisNode> {
   const watches = replicas.map((node) => new RolePoller(ctx, node));
   try {
     const found = await pollUntil(
