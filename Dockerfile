@@ -1,5 +1,5 @@
-# The supervisor image for clusters that run with Docker Compose alone. See docs/docker.md for its features and limits.
-# On Kubernetes, you can use this image as `kubernetes.vedetteImage` (docs/kubernetes.md).
+# The supervisor image for clusters that run with Docker Compose alone. See docs/guides/docker.md for its features and limits.
+# On Kubernetes, you can use this image as `kubernetes.vedetteImage` (docs/guides/kubernetes.md).
 #
 #   docker build -t vedette-supervisor:local .
 #   docker compose --profile supervisor up -d
@@ -15,7 +15,7 @@ FROM node:24.22.3-bookworm-slim
 COPY --from=build /vedette/package.json /vedette/package.json
 COPY --from=build /vedette/dist /vedette/dist
 COPY --from=build /vedette/assets /vedette/assets
-COPY --from=build /vedette/docs/findings.md /vedette/docs/findings.md
+COPY --from=build /vedette/docs/reference/findings.md /vedette/docs/reference/findings.md
 RUN mkdir /cluster /state && chown node:node /state
 USER node
 WORKDIR /cluster

@@ -1,6 +1,6 @@
 # Runs the Redis cluster mymaster in containers. Start it with `vedette up --runtime docker` or plain `docker compose up -d`.
 # This file and config/docker/ are generated from vedette.yaml by `vedette render --runtime docker`.
-# Edit vedette.yaml instead of these files. See docs/docker.md for details.
+# Edit vedette.yaml instead of these files. See docs/guides/docker.md for details.
 
 # Settings shared by all node containers. node-start.sh queries the Sentinels for the current master before it
 # starts Redis, so a node that was down during a failover rejoins as a replica, no matter how it is started.

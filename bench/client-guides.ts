@@ -36,7 +36,7 @@ interface ClientOutcome {
 }
 
 /**
- * Runs the client examples from docs/clients.md concurrently through the same failover, and measures write
+ * Runs the client examples from docs/guides/clients.md concurrently through the same failover, and measures write
  * gaps, errors and lost writes.
  */
 export async function benchClientGuides(bench: BenchContext): Promise<Measurement[]> {

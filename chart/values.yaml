@@ -1,4 +1,4 @@
-# Default values. See docs/kubernetes.md for a description of the resulting cluster.
+# Default values. See docs/guides/kubernetes.md for a description of the resulting cluster.
 
 # Overrides the cluster name, which defaults to the release name. It is used in the names of the Kubernetes objects
 # and as the master name that clients pass to the Sentinels.

@@ -10,11 +10,11 @@ import { loadTopology } from "../src/config/load-topology.ts";
 import { readGuideExamples } from "./support/client-guides.ts";
 import { formatMarkdown } from "./markdown.ts";
 
-const FILE = "docs/clients.md";
+const FILE = "docs/guides/clients.md";
 const { topology } = loadTopology(null, "/srv/app");
 const cluster = buildClientConnectionConfig(topology, getInitialClientAddresses(topology));
 
-describe("docs/clients.md", () => {
+describe("docs/guides/clients.md", () => {
   const text = readFileSync(FILE, "utf8");
 
   it("contains each client's example as `vedette connect-info` prints it for the defaults", async () => {

@@ -110,7 +110,7 @@ afterAll(() => void vi.restoreAllMocks());
 
 test("finds every test title that a document cites in the linked test file", () => {
   const citations = documents.flatMap((from) =>
-    [...readRepoFile(from).matchAll(/\[([^\]]+)\]\(\.\.\/(test\/[\w/-]+\.test\.ts)\)/g)].map(
+    [...readRepoFile(from).matchAll(/\[([^\]]+)\]\((?:\.\.\/)+(test\/[\w/-]+\.test\.ts)\)/g)].map(
       ([, title = "", path = ""]) =>
         readRepoFile(path).includes(title) ? null : `${from}: ${path} has no "${title}"`,
     ),
@@ -129,9 +129,13 @@ describe("documentation checks", () => {
   });
 
   test("detects broken and malformed links", () => {
-    expect(checkInternalLink("docs/findings.md", "operations.md#forget-what-is-gone")).toBeNull();
-    expect(checkInternalLink("docs/findings.md", "../config")).toBeNull();
-    expect(checkInternalLink("docs/findings.md", "operations.md#forget")).toMatch(/no such heading/);
+    expect(
+      checkInternalLink("docs/reference/findings.md", "../guides/maintenance.md#forget-what-is-gone"),
+    ).toBeNull();
+    expect(checkInternalLink("docs/reference/findings.md", "../../config")).toBeNull();
+    expect(checkInternalLink("docs/reference/findings.md", "../guides/maintenance.md#forget")).toMatch(
+      /no such heading/,
+    );
     expect(checkInternalLink("README.md", "#no-such")).toMatch(/no such heading/);
     expect(checkInternalLink("README.md", "operations.md")).toMatch(/operations.md does not exist/);
     expect([checkExternalLink("https://redis.io/docs/"), checkExternalLink("http://127.0.0.1:9092")]).toEqual(

@@ -9,7 +9,7 @@ import { ALERT_DEFAULTS } from "../src/config/settings/alert-defaults.ts";
 import { loadTopology } from "../src/config/load-topology.ts";
 import { formatMarkdown } from "./markdown.ts";
 
-const FILE = "docs/monitoring.md";
+const FILE = "docs/guides/monitoring.md";
 const { topology } = loadTopology(null, "/srv/app");
 const { monitoring } = topology;
 if (monitoring === null) throw new Error("monitoring is on by default");
@@ -54,7 +54,7 @@ const SECTIONS: Record<string, () => Promise<string>> = {
     ).join("\n\n"),
 };
 
-describe("docs/monitoring.md", () => {
+describe("docs/guides/monitoring.md", () => {
   const text = readFileSync(FILE, "utf8");
 
   it("documents every recording rule, alert, metric and panel", async () => {

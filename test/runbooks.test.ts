@@ -12,14 +12,14 @@ const RUNBOOK_DIR = "docs/runbooks";
 const INCIDENTS = [
   "master-down",
   "no-quorum",
-  "two-masters",
-  "replica-will-not-sync",
+  "split-brain",
+  "replica-not-syncing",
   "memory-full",
   "disk-full",
   "restore",
   "lost-sentinel",
   "rotate-secrets",
-  "replace-a-machine",
+  "replace-a-host",
 ];
 /** The sections of every runbook, in the order in which an on-call engineer needs them. */
 const SECTIONS = ["Symptoms", "Look", "Decide", "Do", "Over"];

@@ -47,7 +47,7 @@ import { ErrorDeduplicator } from "../engine/background-task.ts";
 const RETRY_INTERVAL_MS = 1_000;
 
 const WATCH_ONLY_NOTICE =
-  "running in watch-only mode: process exits cannot be detected, so fast failover is off and only Docker restarts nodes (see docs/docker.md)";
+  "running in watch-only mode: process exits cannot be detected, so fast failover is off and only Docker restarts nodes (see docs/guides/docker.md)";
 
 /**
  * Runs the supervisor: `node dist/supervisor.js [-f FILE] [--runtime RUNTIME]`. `vedette up` or systemd starts

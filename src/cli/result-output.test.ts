@@ -290,7 +290,7 @@ it("shows a backup directory as a relative path only if it is inside the working
 });
 
 /**
- * Lists a value's field paths as docs/json-output.md writes them: `a`, `b.c`, `d[].e`, `f[]`. A map of counts
+ * Lists a value's field paths as docs/reference/json-output.md writes them: `a`, `b.c`, `d[].e`, `f[]`. A map of counts
  * by database is one field.
  */
 function listFieldPaths(value: object, prefix = ""): string[] {
@@ -313,8 +313,8 @@ it.each([
   ["benchmark", { schema: 1, ...benchmarkResult }],
   ["backup", goodBackup],
   ["flush-all", { schema: 1, ...flushResult }],
-])("documents every field of %s --json in docs/json-output.md", (command, value) => {
-  const text = readFileSync(new URL("../../docs/json-output.md", import.meta.url), "utf8");
+])("documents every field of %s --json in docs/reference/json-output.md", (command, value) => {
+  const text = readFileSync(new URL("../../docs/reference/json-output.md", import.meta.url), "utf8");
   const [, after = ""] = text.split(`## \`vedette ${command} --json\`\n`);
   const [section = ""] = after.split("\n## ");
   const documented = [...section.matchAll(/^\| `([^`]+)`/gm)].map((match) => match[1]);

@@ -24,7 +24,10 @@ export const TESTING_COMMANDS = defineCommandGroup("Testing", [
       ["--through <route>", "how clients find the master: sentinels (default) or proxy"],
       ["--sandbox", "run on a temporary copy of the cluster, on free ports"],
       ["--report <file>", "write a report as a single HTML file"],
-      ["--json <file>", "write all results as JSON; use - for standard output (see docs/json-output.md)"],
+      [
+        "--json <file>",
+        "write all results as JSON; use - for standard output (see docs/reference/json-output.md)",
+      ],
     ],
     load: async () => (await import("../features/drills/drill-command.ts")).runDrillCommand,
   },

@@ -611,9 +611,9 @@ describe("cluster-wide findings", () => {
   });
 });
 
-describe("docs/findings.md", () => {
+describe("docs/reference/findings.md", () => {
   it("documents exactly the defined codes, in the same order", () => {
-    const text = readFileSync(new URL("../../docs/findings.md", import.meta.url), "utf8");
+    const text = readFileSync(new URL("../../docs/reference/findings.md", import.meta.url), "utf8");
     const documented = [...text.matchAll(/^### ([A-Z_]+)$/gm)].map((match) => match[1]);
     expect(documented).toEqual([...FINDING_CODES, ...DOCTOR_FINDING_CODES]);
   });

@@ -24,7 +24,7 @@ const RISK_WRITES_REFUSED = "the master does not accept writes";
 /**
  * All finding codes, most serious first, each with its health check group and the risk of ignoring it.
  *
- * The codes are a stable interface: scripts, alerts and `docs/findings.md` refer to them.
+ * The codes are a stable interface: scripts, alerts and `docs/reference/findings.md` refer to them.
  */
 export const FINDING_CATALOG = {
   FOREIGN_LISTENER: {

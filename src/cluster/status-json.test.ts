@@ -44,8 +44,8 @@ it("outputs null for an unknown master, and a null node for an unmanaged master"
   });
 });
 
-it("has every field documented in docs/json-output.md", () => {
-  const text = readFileSync(new URL("../../docs/json-output.md", import.meta.url), "utf8");
+it("has every field documented in docs/reference/json-output.md", () => {
+  const text = readFileSync(new URL("../../docs/reference/json-output.md", import.meta.url), "utf8");
   const section = /## `vedette status --json`\n([\s\S]*?)(?=\n## |$)/.exec(text)?.[1] ?? "";
   const documented = [...section.matchAll(/^\| `([^`]+)`/gm)].map((match) => match[1]);
   const status = buildStatusJson(buildDefaultCluster());

@@ -56,7 +56,7 @@ failover:
   # failover or Sentinel started it.
   propagate: on
 
-# How well acknowledged writes are protected. See docs/failover.md for the measured cost and data loss.
+# How well acknowledged writes are protected. See docs/concepts/high-availability.md for the measured cost and data loss.
 #   async      standard Redis replication; the most recent writes can be lost when the master fails
 #   fenced     a master that cannot reach any replica rejects writes after at most 4s, which limits the data
 #              loss in a network partition
@@ -67,7 +67,7 @@ durability: async
 # the cluster name.
 stateDir: .vedette
 
-# Backups and their retention. See docs/backups.md.
+# Backups and their retention. See docs/guides/backups.md.
 backup:
   # The directory in which backups are stored.
   dir: backups
@@ -124,7 +124,7 @@ bind: 127.0.0.1
 # in bind.
 # announce: 10.0.0.5
 
-# Authentication and TLS. See docs/security.md.
+# Authentication and TLS. See docs/guides/security.md.
 # \`security: on\` is short for \`auth: acl\` and \`tls: on\`; Vedette generates the users, passwords and
 # certificates. For more control, set the keys below instead of using the short form.
 security:
@@ -166,7 +166,7 @@ supervisor:
   window: 60s
   # If the application overloads the cluster, the supervisor raises a finding and an alert. When this is on,
   # it may also revoke the application's scripting permission, flush scripts, close the application's
-  # connections and block it temporarily. See docs/security.md.
+  # connections and block it temporarily. See docs/guides/security.md.
   restrictApplication: off
 
 # Log rotation. Each node's log is rotated at maxSize, and keep is the number of rotated files to retain.
@@ -188,7 +188,7 @@ slo:
   lostWrites: 0
 
 # An HAProxy instance that gives clients without Sentinel support a fixed address for the current master. It is
-# disabled by default. \`proxy: on\` enables it with the default ports. See docs/proxy.md.
+# disabled by default. \`proxy: on\` enables it with the default ports. See docs/guides/proxy.md.
 # proxy:
 #   # The addresses to listen on. A non-loopback address requires security.auth.
 #   bind: 127.0.0.1
@@ -201,7 +201,7 @@ slo:
 #   # The interval between health checks of each node and Sentinel.
 #   checkInterval: 500ms
 
-# The web console, which shows the cluster status. \`console: off\` disables it. See docs/console.md.
+# The web console, which shows the cluster status. \`console: off\` disables it. See docs/guides/console.md.
 console:
   # A non-loopback address requires \`security: on\`. If authentication is enabled, the console requires a login
   # even on loopback.
@@ -209,7 +209,7 @@ console:
   port: 6500
 
 # The monitoring services, which all listen on 127.0.0.1. \`monitoring: off\` disables all of them;
-# \`prometheus: off\` and \`grafana: off\` disable one service. See docs/monitoring.md.
+# \`prometheus: off\` and \`grafana: off\` disable one service. See docs/guides/monitoring.md.
 monitoring:
   exporters:
     # The port of the first exporter. Each data node, then each Sentinel, has an exporter on consecutive ports.
@@ -257,7 +257,7 @@ monitoring:
 # images:
 #   # The image for data nodes and Sentinels. The default depends on docker.engine.
 #   redis: ${ENGINE_IMAGES.redis}
-#   # The images for the proxy and the monitoring services. See docs/monitoring.md for the tested versions.
+#   # The images for the proxy and the monitoring services. See docs/guides/monitoring.md for the tested versions.
 #   proxy: ${AUX_SERVICE_IMAGES.proxy}
 #   exporter: ${AUX_SERVICE_IMAGES.exporter}
 #   prometheus: ${AUX_SERVICE_IMAGES.prometheus}
@@ -271,7 +271,7 @@ monitoring:
 #   memory: 640mb
 #   cpus: 2
 
-# Settings for the docker runtime. See docs/docker.md.
+# Settings for the docker runtime. See docs/guides/docker.md.
 docker:
   # The network mode.
   #   bridge  a dedicated Docker network in which each node has its own IP address
@@ -283,7 +283,7 @@ docker:
   # The server that the image contains, either redis or valkey.
   engine: redis
 
-# Settings for the kubernetes runtime. See docs/kubernetes.md.
+# Settings for the kubernetes runtime. See docs/guides/kubernetes.md.
 kubernetes:
   # The kubectl context and namespace. The defaults are the current context and its namespace.
   # context: production

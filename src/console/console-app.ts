@@ -44,7 +44,7 @@ export interface ConsoleDependencies {
   linkToken: () => string;
   jobRunner: ConsoleJobRunner;
   runCli: CliRunner;
-  /** Returns the contents of `docs/findings.md`. */
+  /** Returns the contents of `docs/reference/findings.md`. */
   readFindingsDoc: () => string;
 }
 

@@ -36,7 +36,7 @@ export function createConsoleDependencies(
     linkToken: () => deriveShareLinkToken(password(), getOwnProcessIdentity()),
     jobRunner: new CliJobRunner(topology),
     runCli: (...args) => captureCliOutput(topology, ...args),
-    readFindingsDoc: () => readFileSync(resolvePackageFile("docs/findings.md"), "utf8"),
+    readFindingsDoc: () => readFileSync(resolvePackageFile("docs/reference/findings.md"), "utf8"),
   };
 }
 

@@ -292,7 +292,7 @@ it("shows hosts only when the cluster spans several hosts", async () => {
 });
 
 it("has a help page with a remediation for every finding code", async () => {
-  const markdown = readFileSync("docs/findings.md", "utf8");
+  const markdown = readFileSync("docs/reference/findings.md", "utf8");
   const pages = await Promise.all(FINDING_CODES.map(async (code) => renderFindingHelpPage(markdown, code)));
   for (const page of pages) expect(String(page)).toContain("What to do: ");
   for (const unknownCode of ["NOTHING", "../x", "The"])

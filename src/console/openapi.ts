@@ -117,7 +117,7 @@ const lagParameter = {
 
 /**
  * Summaries of the other JSON endpoints. Their responses have `schema: 1` or `schema: 2` and the fields in
- * `docs/json-output.md`. Fields may be added later.
+ * `docs/reference/json-output.md`. Fields may be added later.
  */
 const JSON_ENDPOINT_SUMMARIES = {
   "/api/history": "Failovers and other events of the last month, in the format of `vedette history --json`",

@@ -38,7 +38,7 @@ export function renderMemoryPage({ node, sampled, prefixes }: KeyPrefixReport): 
 
 /**
  * Renders the help page that explains a finding and its remediation. Returns null for an unknown code.
- * @param markdown the content of `docs/findings.md`
+ * @param markdown the content of `docs/reference/findings.md`
  */
 export function renderFindingHelpPage(markdown: string, code: string): Html | null {
   if (!/^[A-Z_]+$/.test(code)) return null;

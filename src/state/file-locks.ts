@@ -18,7 +18,7 @@ import { tryReadDir } from "../base/file-reads.ts";
  *
  * A lock is a numbered file created with link(2), so only one of two contenders wins. The number is the
  * fencing token and only increases. A lock is free once its holder releases it or exits (checked by PID,
- * start time and boot ID), so `kill -9` frees it immediately. See docs/decisions/one-claim-mechanism.md for
+ * start time and boot ID), so `kill -9` frees it immediately. See docs/decisions/file-locks.md for
  * the rejected alternatives.
  */
 export interface LockRecord extends ProcessIdentity {

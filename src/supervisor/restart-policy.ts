@@ -12,7 +12,7 @@ import { isDataLoadFailure, classifyNodeError } from "../cluster/failure-cause.t
  * The current master is an exception. While another node can replace it, it is not restarted before the
  * Sentinels have decided. A restart may bring back older data (RDB only), and Sentinel treats -LOADING as
  * alive, so no failover would happen during a long load. See
- * docs/decisions/master-crash-waits-for-sentinel.md.
+ * docs/decisions/delayed-master-restart.md.
  */
 export interface RestartPolicyInput {
   /** The current time (monotonic ms). */

@@ -53,7 +53,7 @@ export function defineCommandGroup(
 }
 
 /** Options shared by many commands, defined once to keep their help text consistent. */
-export const JSON_OPTION = ["--json", "print JSON (see docs/json-output.md)"] as const;
+export const JSON_OPTION = ["--json", "print JSON (see docs/reference/json-output.md)"] as const;
 export const DRY_RUN_OPTION = ["--dry-run", "show the steps without changing anything"] as const;
 
 /**

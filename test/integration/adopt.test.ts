@@ -351,7 +351,7 @@ itExtended(
     const writer = new TrackingWriter(source).start(); // knows only the source Sentinels
     try {
       await writer.waitForWrite();
-      // Follows the procedure in `docs/runbooks/replace-a-machine.md`.
+      // Follows the procedure in `docs/runbooks/replace-a-host.md`.
       const sentinels = formatAddressList(source.topology.sentinel.nodes);
       const replicas = formatAddressList(source.topology.redis.nodes.slice(1));
       await runCommand(

@@ -20,7 +20,7 @@ interface Application {
 }
 
 describe.skipIf(shouldSkipForMissingBinary("proxy") || !hasCelery())(
-  "the framework examples in docs/clients.md",
+  "the framework examples in docs/guides/clients.md",
   () => {
     let cluster: LiveCluster;
     const applications: Application[] = [];
@@ -150,7 +150,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy") || !hasCelery())(
 
 function getGuideCode(name: string): string {
   const code = readGuideExamples().get(name);
-  if (code === undefined) throw new Error(`docs/clients.md has no code named ${name}`);
+  if (code === undefined) throw new Error(`docs/guides/clients.md has no code named ${name}`);
   return code;
 }
 

@@ -39,7 +39,7 @@ const runnableGuides = RUNNABLE_GUIDES.filter(
   (guide) => guide !== "redis-py" || getRedisPyVersion() !== null,
 );
 
-describe("the client examples in docs/clients.md", () => {
+describe("the client examples in docs/guides/clients.md", () => {
   let cluster: LiveCluster;
   const clientProcesses: ExampleClient[] = [];
   let clientWithoutTimeout: ExampleClient;

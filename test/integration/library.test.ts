@@ -128,14 +128,14 @@ describe("the installed package", () => {
   }
 
   const examples = [
-    ...readFileSync(join(root, "docs/library.md"), "utf8").matchAll(/^```js\n([\s\S]*?)^```/gm),
+    ...readFileSync(join(root, "docs/guides/testing.md"), "utf8").matchAll(/^```js\n([\s\S]*?)^```/gm),
   ];
 
   it.each<[number, string, RegExp]>([
     [0, "startCluster", /^mymaster \[[\s\S]*redis-master is gone, redis-slave-\d is master\n\[\]\n$/],
     [1, "sentinelConnector", /^written before and after\n$/],
     [2, "confirmedWrites", /^ok 2\n$/],
-  ])("runs example %i of docs/library.md (%s) to completion", async (index, name, expected) => {
+  ])("runs example %i of docs/guides/testing.md (%s) to completion", async (index, name, expected) => {
     const [, example = ""] = examples[index] ?? [];
     expect(example).toContain(`${name}(`);
     const { stdout } = await promisify(execFile)(process.execPath, [writeScript(example)], {

@@ -15,11 +15,11 @@ import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
 
 const DUAL_CHANNEL = "dual-channel-replication-enabled: yes";
 
-/** Returns the application permissions that `docs/security.md` lists for arrays and vector sets. */
+/** Returns the application permissions that `docs/guides/security.md` lists for arrays and vector sets. */
 function readDocumentedCommands(): string {
   return (
     /commands:\s*(\[\s*"\+@default",\s*"\+@array"[^\]]*\])/.exec(
-      readFileSync("docs/security.md", "utf8"),
+      readFileSync("docs/guides/security.md", "utf8"),
     )?.[1] ?? ""
   );
 }

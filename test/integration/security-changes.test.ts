@@ -112,13 +112,13 @@ describe("changing the security settings of a running cluster", () => {
   });
 });
 
-it("accepts a client that connects with the example code in docs/security.md", async () => {
+it("accepts a client that connects with the example code in docs/guides/security.md", async () => {
   const cluster = await LiveCluster.create("security: { auth: acl, tls: on }");
   try {
     await cluster.up();
     await cluster.waitForConvergence();
     const { name, stateDir, sentinel } = cluster.topology;
-    const [, code = ""] = /```js\n([\s\S]*?)```/.exec(readFileSync("docs/security.md", "utf8")) ?? [];
+    const [, code = ""] = /```js\n([\s\S]*?)```/.exec(readFileSync("docs/guides/security.md", "utf8")) ?? [];
     expect(code).toContain("enableTLSForSentinelMode");
     const ports = sentinel.nodes.map(({ port }) => port).join(", ");
     const snippet = code.replace("26379, 26380, 26381", ports).replace('"mymaster"', JSON.stringify(name));

@@ -4,7 +4,7 @@ import { retryUntilResolved, KubernetesCluster } from "../support/kubernetes-clu
 import { createClientPods, PodWriter, POD_SECURITY_CONTEXT } from "../support/pod-writer.ts";
 
 /**
- * Tests the migration from Bitnami's chart that `docs/kubernetes.md` describes. Bitnami's images are
+ * Tests the migration from Bitnami's chart that `docs/guides/kubernetes.md` describes. Bitnami's images are
  * unavailable, so the test creates equivalent pods.
  */
 

@@ -3,7 +3,7 @@ import { runVedetteSync } from "../support/cli.ts";
 import { retryUntilResolved, KubernetesCluster } from "../support/kubernetes-cluster.ts";
 
 /**
- * Tests the first commands of `docs/kubernetes.md`, without retries, and the configuration changes that
+ * Tests the first commands of `docs/guides/kubernetes.md`, without retries, and the configuration changes that
  * typically follow.
  */
 

@@ -1,5 +1,5 @@
 /**
- * Returns the script that turns the Celery example in docs/clients.md into a worker or a sender.
+ * Returns the script that turns the Celery example in docs/guides/clients.md into a worker or a sender.
  *
  * The sender enqueues tasks numbered from 0 in an endless loop. The scripts print `ok N` for a completed task
  * and `no N <reason>` for a task that could not be sent, which is the format that `ExampleClient` parses.
@@ -36,7 +36,7 @@ for at in itertools.count():
     time.sleep(0.05)
 `;
 
-/** The script that drives BullMQ. Append it to the ioredis and BullMQ examples from docs/clients.md. */
+/** The script that drives BullMQ. Append it to the ioredis and BullMQ examples from docs/guides/clients.md. */
 export const BULLMQ_DRIVER = `
 let next = 0;
 function deliver({ at }) {

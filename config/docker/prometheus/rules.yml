@@ -1,4 +1,4 @@
-# Generated from vedette.yaml. Edit that file instead of this one. See docs/monitoring.md for details.
+# Generated from vedette.yaml. Edit that file instead of this one. See docs/guides/monitoring.md for details.
 
 groups:
   - name: redis-recording

@@ -101,7 +101,7 @@ type SecurityInput = ResolvedConfigValues<typeof KEYS>;
 const switchableSecurity = onOffConfigSection(
   securitySection,
   "off",
-  "Authentication and encryption (on enables ACL users and TLS; see docs/security.md); default: off",
+  "Authentication and encryption (on enables ACL users and TLS; see docs/guides/security.md); default: off",
 );
 
 /** The `security` key. The paths of generated secrets that it returns are relative to the state directory. */

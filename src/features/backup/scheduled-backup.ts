@@ -39,7 +39,7 @@ export async function triggerScheduledBackup(
   const { schedule, jitterMs } = topology.backup;
   if (schedule === null)
     throw new UsageError(`${action}: backup.schedule is not set`, {
-      next: "run `vedette backup` for a single backup, or see docs/backups.md to configure a schedule",
+      next: "run `vedette backup` for a single backup, or see docs/guides/backups.md to configure a schedule",
     });
   if (!(await runtime.getSupervisorStatus()).running)
     throw new VedetteError(`${action}: the supervisor is not running`, { next: "run `vedette up`" });

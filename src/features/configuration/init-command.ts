@@ -57,7 +57,7 @@ async function resolveSecurityChoice(io: Io, { security, yes }: CliOptions): Pro
   if (security === "on" || security === "off") return security;
   if (security !== undefined)
     throw new UsageError(`reading --security ${security}: the value must be on or off`, {
-      next: "configure other security settings in vedette.yaml; see docs/security.md",
+      next: "configure other security settings in vedette.yaml; see docs/guides/security.md",
     });
   if (!io.interactive || yes) return "off";
   const { promptChoice } = await import("../../terminal/prompts.ts");

@@ -77,7 +77,7 @@ export function resolveClientAddresses(topology: Topology, report: AdvertisedAdd
   };
 }
 
-/** Returns the output of `vedette connect-info --json`, as specified in docs/json-output.md. */
+/** Returns the output of `vedette connect-info --json`, as specified in docs/reference/json-output.md. */
 export function toConnectInfoJson(
   info: ConnectInfo,
   selectedClient: (typeof CLIENT_SNIPPETS)[number] | null,

@@ -64,7 +64,7 @@ function renderAddressAdvice(topology: Topology, addressList: AdvertisedAddressR
   ) {
     return [
       "Some addresses are unreachable from this host, so clients here cannot reconnect after a failover to those nodes.",
-      "Run `vedette status` to see which nodes are down. See docs/docker.md for which address to announce.",
+      "Run `vedette status` to see which nodes are down. See docs/guides/docker.md for which address to announce.",
     ];
   }
   if (natMap === null) return ["Clients on this host can reach every address that the Sentinels announce."];

@@ -45,8 +45,8 @@ describe("vedette connect-info output", () => {
     ).toEqual(["2 of 3 Sentinels are responding", expect.stringContaining("172.28.0.11:6380")]);
   });
 
-  it("returns the JSON fields documented in docs/json-output.md, for one client or all", () => {
-    const text = readFileSync(new URL("../../../docs/json-output.md", import.meta.url), "utf8");
+  it("returns the JSON fields documented in docs/reference/json-output.md, for one client or all", () => {
+    const text = readFileSync(new URL("../../../docs/reference/json-output.md", import.meta.url), "utf8");
     const [, after = ""] = text.split("## `vedette connect-info --json`\n");
     const [section = ""] = after.split("\n## ");
     const documented = [...section.matchAll(/^\| `([^`]+)`/gm)].map(([, name]) => name);

@@ -50,7 +50,7 @@ export function renderConnectInfo({ cluster, proxy }: ConnectInfo, colors: Color
       CLIENT_SNIPPETS.map((client) => [colors.cyan(client.name), client.description]),
     ),
     "",
-    "vedette connect-info --client ioredis    print example code; see docs/clients.md for each client's behavior",
+    "vedette connect-info --client ioredis    print example code; see docs/guides/clients.md for each client's behavior",
     ...(exportCommand === null
       ? []
       : [

@@ -117,7 +117,7 @@ function getRequiredReplicas({ durability, redis }: Topology): number {
   return durability === "confirmed" ? getMinReplicasToWrite(durability, redis.nodes.length - 1) : 0;
 }
 
-/** Returns the JSON output for a drill suite; see docs/json-output.md. */
+/** Returns the JSON output for a drill suite; see docs/reference/json-output.md. */
 export function toDrillSuiteJson(suite: DrillSuiteResult) {
   return {
     schema: 1,

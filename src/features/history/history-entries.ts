@@ -29,7 +29,7 @@ export function extractFailovers(entries: readonly HistoryEntry[]): Reconstructe
   return entries.flatMap((each) => ("failover" in each ? [each.failover] : []));
 }
 
-/** Formats the output of `vedette history --json`, as specified in docs/json-output.md. */
+/** Formats the output of `vedette history --json`, as specified in docs/reference/json-output.md. */
 export function formatHistoryJson(cluster: string, entries: readonly HistoryEntry[]): string {
   const failovers = extractFailovers(entries).map((each) => ({
     ...each,

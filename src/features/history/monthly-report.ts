@@ -115,7 +115,7 @@ export function formatAvailability(availability: number): string {
   return `${(Math.floor(availability * 100_000) / 1_000).toFixed(3).replace(/\.?0+$/, "")} %`;
 }
 
-/** Returns the output of `vedette report --json`, as specified in docs/json-output.md. */
+/** Returns the output of `vedette report --json`, as specified in docs/reference/json-output.md. */
 export function toMonthlyAvailabilityReportJson(month: MonthlyAvailabilityReport) {
   const { cluster, coveredSpan, availability, gaps, stoppedMs, failovers, drills, backups, lostWrites } =
     month;

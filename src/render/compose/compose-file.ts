@@ -248,7 +248,7 @@ function addComments(doc: Document, topology: Topology): void {
   doc.commentBefore =
     ` Runs the Redis cluster ${topology.name} in containers. Start it with \`vedette up --runtime docker\` or plain \`docker compose up -d\`.\n` +
     " This file and config/docker/ are generated from vedette.yaml by `vedette render --runtime docker`.\n" +
-    " Edit vedette.yaml instead of these files. See docs/docker.md for details.";
+    " Edit vedette.yaml instead of these files. See docs/guides/docker.md for details.";
   if (!isMap(doc.contents)) return;
   for (const [index, { key }] of doc.contents.items.entries()) {
     if (!isScalar(key)) continue;

@@ -26,7 +26,7 @@ export const LOCAL_PROMETHEUS_TARGETS: PrometheusTargets = {
 };
 
 const HEADER =
-  " Generated from vedette.yaml. Edit that file instead of this one. See docs/monitoring.md for details.";
+  " Generated from vedette.yaml. Edit that file instead of this one. See docs/guides/monitoring.md for details.";
 
 /**
  * Renders `prometheus.yml`, with scrape jobs for the Redis nodes, the Sentinels and the supervisor. The
@@ -88,7 +88,7 @@ export function renderPrometheusConfig(
   });
 }
 
-/** The name of the Prometheus rule group with the alerts that docs/monitoring.md describes. */
+/** The name of the Prometheus rule group with the alerts that docs/guides/monitoring.md describes. */
 export const ALERT_GROUP = "redis-alerts";
 
 /** Renders Prometheus's `rules.yml`, which contains the recording rules and alerting rules. */

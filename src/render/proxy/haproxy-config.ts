@@ -21,7 +21,7 @@ import {
 } from "./haproxy-checks.ts";
 
 const HEADER =
-  "# Generated from vedette.yaml. Edit that file instead of this one. See docs/proxy.md for details.";
+  "# Generated from vedette.yaml. Edit that file instead of this one. See docs/guides/proxy.md for details.";
 
 /** The proxy's bind addresses and file paths, either on the host or in its container. */
 export interface ProxyAddressesAndPaths {

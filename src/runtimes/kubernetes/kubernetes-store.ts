@@ -30,7 +30,7 @@ const RECORD_KEY_PATTERN = /^(?:(run|plans)\.)?([\w-]+\.json)$/;
  * Stores the shared state in Kubernetes objects, so that it survives the loss of the supervisor's host and
  * volume. A Lease determines which pod may change the cluster, and a ConfigMap holds the state records.
  * Within that pod the store works as on any host: records are read from files, and locks serialize
- * operations. See docs/decisions/lease-and-notes.md.
+ * operations. See docs/decisions/lease-and-state-records.md.
  */
 export class KubernetesClusterStore extends FileClusterStore {
   private readonly podLease: SupervisorPodLease;

@@ -65,7 +65,7 @@ function checkAnnouncedAddresses({ diagnostics }: DoctorContext): DoctorFinding[
     createDoctorFinding("ADDRESS_UNREACHABLE", "warning", node, {
       message: `the Sentinels announce ${host}:${port} for ${node}, but that address is unreachable from this host: ${reason}`,
       action:
-        "run vedette addresses; set announce in vedette.yaml to an address that clients can reach, or configure a natMap in the clients (vedette connect-info); for clients without that option, see docs/proxy.md",
+        "run vedette addresses; set announce in vedette.yaml to an address that clients can reach, or configure a natMap in the clients (vedette connect-info); for clients without that option, see docs/guides/proxy.md",
       risk: "clients on this host may discover a master that they cannot connect to",
       evidence: { address: `${host}:${port}` },
     }),

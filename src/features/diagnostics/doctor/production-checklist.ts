@@ -158,7 +158,7 @@ function checkEncryption(inputs: ChecklistInputs): ChecklistResult {
     return fail(
       `plaintext is accepted on ${describeNodes(plaintext, topology)}`,
       topology.security.tls === null
-        ? "set security.tls: on in vedette.yaml, then run vedette up; see docs/security.md for the migration"
+        ? "set security.tls: on in vedette.yaml, then run vedette up; see docs/guides/security.md for the migration"
         : APPLY_SECURITY_HINT,
     );
   if (snapshot.legacyAccess?.endpoints.some(({ isPlaintext }) => isPlaintext))
@@ -282,7 +282,7 @@ function checkOverloadPolicy({ topology: { supervisor, security } }: ChecklistIn
       result: "unverified",
       observed: "the supervisor only reports an overload; an outage lasts until an operator stops the client",
       action:
-        "make sure that an operator responds to alerts, or set supervisor.restrictApplication: on (docs/security.md)",
+        "make sure that an operator responds to alerts, or set supervisor.restrictApplication: on (docs/guides/security.md)",
     };
   return security.auth === "acl"
     ? pass("the supervisor restricts the application (supervisor.restrictApplication: on)")

@@ -37,9 +37,9 @@ const DISMISSED = {
   ONE_HOST: { reason: "a second host arrives in May", by: "ann", at: Date.UTC(2026, 2, 1) },
 };
 
-/** Returns the field names in each table under a heading of docs/json-output.md. */
+/** Returns the field names in each table under a heading of docs/reference/json-output.md. */
 function readDocumentedFields(heading: string): string[][] {
-  const text = readFileSync(new URL("../../../../docs/json-output.md", import.meta.url), "utf8");
+  const text = readFileSync(new URL("../../../../docs/reference/json-output.md", import.meta.url), "utf8");
   const [, after = ""] = text.split(`## \`${heading}\`\n`);
   const [section = ""] = after.split("\n## ");
   const tables = section.split(/\n\n(?=\|)/).slice(1);
@@ -74,7 +74,7 @@ describe("vedette doctor output", () => {
     );
   });
 
-  it("returns the JSON fields documented in docs/json-output.md", () => {
+  it("returns the JSON fields documented in docs/reference/json-output.md", () => {
     const tables = readDocumentedFields("vedette doctor --json");
     expect(tables).toEqual([
       listFieldNames(toDoctorJson({ cluster: "mymaster", diagnoses, fixed: [], dismissed: DISMISSED })),

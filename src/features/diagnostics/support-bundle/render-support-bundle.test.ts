@@ -61,8 +61,8 @@ it("generates a name that is valid on any file system", () => {
   );
 });
 
-it("documents every JSON field in docs/json-output.md", () => {
-  const text = readFileSync(new URL("../../../../docs/json-output.md", import.meta.url), "utf8");
+it("documents every JSON field in docs/reference/json-output.md", () => {
+  const text = readFileSync(new URL("../../../../docs/reference/json-output.md", import.meta.url), "utf8");
   const section =
     text.split("\n## ").find((each) => each.startsWith("`vedette support-bundle --json`")) ?? "";
   const documented = section.replaceAll("`.", "`redaction.");
@@ -72,7 +72,7 @@ it("documents every JSON field in docs/json-output.md", () => {
   expect(missing).toEqual([]);
 });
 
-/** Yields the paths of a value's leaf fields as docs/json-output.md writes them: `a`, `b.c`, `d[].e`, `f`. */
+/** Yields the paths of a value's leaf fields as docs/reference/json-output.md writes them: `a`, `b.c`, `d[].e`, `f`. */
 function* listFieldPaths(value: unknown, prefix: string): Generator<string> {
   if (Array.isArray(value) && typeof value[0] === "object") yield* listFieldPaths(value[0], `${prefix}[]`);
   else if (typeof value === "object" && value !== null && !Array.isArray(value))

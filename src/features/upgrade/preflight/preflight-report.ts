@@ -46,7 +46,7 @@ export interface PreflightBlocker {
   fix: string;
 }
 
-/** The result of the preflight check that precedes an adoption or upgrade. See docs/json-output.md. */
+/** The result of the preflight check that precedes an adoption or upgrade. See docs/reference/json-output.md. */
 export interface PreflightReport {
   source: Release & { rdbVersion: number | null };
   target: Release & { rdbVersion: number | null };
