@@ -26,7 +26,7 @@ const RISK_WRITES_REFUSED = "the master does not accept writes";
  *
  * The codes are a stable interface: scripts, alerts and `docs/reference/findings.md` refer to them.
  */
-export const FINDING_CATALOG = {
+export const STATUS_FINDINGS = {
   FOREIGN_LISTENER: {
     group: "node",
     risk: "commands intended for the node reach the other process, and vice versa",
@@ -201,9 +201,9 @@ export const FINDING_CATALOG = {
   PERSISTENCE_OFF: { group: "persistence", risk: "if all processes exit, the data is lost" },
 } as const satisfies Record<string, { group: HealthCheckGroup; risk: string }>;
 
-export type FindingCode = keyof typeof FINDING_CATALOG;
+export type FindingCode = keyof typeof STATUS_FINDINGS;
 
-export const FINDING_CODES = Object.keys(FINDING_CATALOG) as readonly FindingCode[];
+export const FINDING_CODES = Object.keys(STATUS_FINDINGS) as readonly FindingCode[];
 
 /**
  * `error` affects service now, and `warning` may affect it later. `info` is a recommendation and never

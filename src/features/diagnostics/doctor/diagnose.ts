@@ -2,7 +2,7 @@ import type { RedisNode, Topology } from "../../../config/topology.ts";
 import type { ClusterDiagnostics } from "../../../cluster/diagnostic-data.ts";
 import {
   FINDING_CODES,
-  FINDING_CATALOG,
+  STATUS_FINDINGS,
   createSeverityComparator,
   type Finding,
 } from "../../../cluster/finding.ts";
@@ -117,7 +117,7 @@ function withCause(ctx: DoctorContext, finding: Finding): Diagnosis {
     ...finding,
     message: finding.message + cause,
     action: remedy === null ? finding.action : "vedette doctor --fix",
-    risk: FINDING_CATALOG[finding.code].risk,
+    risk: STATUS_FINDINGS[finding.code].risk,
     evidence: {},
     fix: remedy,
   };

@@ -5,7 +5,7 @@ import {
   createUnreachableStatus,
   buildDefaultCluster,
 } from "../../../../test/support/cluster-builder.ts";
-import { FINDING_CATALOG, isHealthy, type Finding } from "../../../cluster/finding.ts";
+import { STATUS_FINDINGS, isHealthy, type Finding } from "../../../cluster/finding.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { buildHealthChecks } from "./health-checks.ts";
 
@@ -24,7 +24,7 @@ const listFailedChecks = (builder: ClusterBuilder) =>
 describe("health checks", () => {
   it("fails a check for every finding code, even for components that are not configured", () => {
     const { topology, snapshot } = buildDefaultCluster();
-    const unreported = (Object.keys(FINDING_CATALOG) as Finding["code"][]).filter((code) => {
+    const unreported = (Object.keys(STATUS_FINDINGS) as Finding["code"][]).filter((code) => {
       const warning: Finding = { code, severity: "warning", node: "redis-master", message: "", action: "" };
       return !buildHealthChecks(topology, snapshot, [warning]).some(
         ({ ok, detail }) => !ok && detail.includes(code),

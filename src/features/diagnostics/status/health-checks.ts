@@ -1,6 +1,6 @@
 import prettyBytes from "pretty-bytes";
 import type { Topology } from "../../../config/topology.ts";
-import { FINDING_CATALOG, isHealthy, type HealthCheckGroup, type Finding } from "../../../cluster/finding.ts";
+import { STATUS_FINDINGS, isHealthy, type HealthCheckGroup, type Finding } from "../../../cluster/finding.ts";
 import { isExternalMaster } from "../../../cluster/external-master.ts";
 import { describeFailoverPause } from "../../../cluster/failover-pause.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
@@ -33,7 +33,7 @@ export function buildHealthChecks(
 ): HealthCheck[] {
   const problems = findings.filter((finding) => finding.severity !== "info");
   const getGroup = ({ code, node }: Finding) =>
-    FINDING_CATALOG[code].group === "node" && node === null ? "cluster" : FINDING_CATALOG[code].group;
+    STATUS_FINDINGS[code].group === "node" && node === null ? "cluster" : STATUS_FINDINGS[code].group;
   const clusterWide = problems.filter((finding) => getGroup(finding) === "cluster");
   if (clusterWide.length > 0) return [createFailedCheck("cluster", clusterWide)];
   const view = createSnapshotWithTopology(topology, snapshot);
