@@ -15,7 +15,6 @@ FROM node:24.22.3-bookworm-slim
 COPY --from=build /vedette/package.json /vedette/package.json
 COPY --from=build /vedette/dist /vedette/dist
 COPY --from=build /vedette/assets /vedette/assets
-COPY --from=build /vedette/docs/reference/findings.md /vedette/docs/reference/findings.md
 RUN mkdir /cluster /state && chown node:node /state
 USER node
 WORKDIR /cluster

@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import {
   createClusterBuilder,
@@ -7,8 +6,7 @@ import {
 } from "../../test/support/cluster-builder.ts";
 import { parseTopology } from "../config/load-topology.ts";
 import type { Topology } from "../config/topology.ts";
-import { DOCTOR_FINDING_CODES } from "../features/diagnostics/doctor/diagnosis.ts";
-import { FINDING_CODES, type Finding } from "./finding.ts";
+import { type Finding } from "./finding.ts";
 import { evaluateFindings } from "./evaluate-findings.ts";
 
 type ClusterBuilder = ReturnType<typeof createClusterBuilder>;
@@ -608,13 +606,5 @@ describe("cluster-wide findings", () => {
       ),
     );
     expect(new Set(severities).size).toBeGreaterThan(1);
-  });
-});
-
-describe("docs/reference/findings.md", () => {
-  it("documents exactly the defined codes, in the same order", () => {
-    const text = readFileSync(new URL("../../docs/reference/findings.md", import.meta.url), "utf8");
-    const documented = [...text.matchAll(/^### ([A-Z_]+)$/gm)].map((match) => match[1]);
-    expect(documented).toEqual([...FINDING_CODES, ...DOCTOR_FINDING_CODES]);
   });
 });

@@ -22,9 +22,10 @@ const RISK_REDUCED_REDUNDANCY = "redundancy is reduced: the cluster tolerates on
 const RISK_WRITES_REFUSED = "the master does not accept writes";
 
 /**
- * All finding codes, most serious first, each with its health check group and the risk of ignoring it.
+ * The codes that `vedette status` reports, most serious first, each with its health check group and the risk
+ * of ignoring it.
  *
- * The codes are a stable interface: scripts, alerts and `docs/reference/findings.md` refer to them.
+ * The codes are a stable interface: scripts and alerts refer to them. `finding-catalog.ts` describes them.
  */
 export const STATUS_FINDINGS = {
   FOREIGN_LISTENER: {

@@ -64,7 +64,6 @@ function createApp(
       listRecent: () => [],
     },
     runCli: async () => "",
-    readFindingsDoc: () => "",
   };
   const watcher = {
     getView: async () => view,

@@ -44,8 +44,6 @@ export interface ConsoleDependencies {
   linkToken: () => string;
   jobRunner: ConsoleJobRunner;
   runCli: CliRunner;
-  /** Returns the contents of `docs/reference/findings.md`. */
-  readFindingsDoc: () => string;
 }
 
 type ConsoleAppContext = Pick<Context, "topology" | "clock">;
@@ -111,7 +109,7 @@ export function createConsoleApp(
     respondWithPage(request, "memory", renderMemoryPage(await watcher.getKeyPrefixes())),
   );
   app.get("/finding/:code", (request) => {
-    const page = renderFindingHelpPage(deps.readFindingsDoc(), request.req.param("code"));
+    const page = renderFindingHelpPage(request.req.param("code"));
     return page === null ? request.notFound() : request.html(page);
   });
   app.get("/report", async (request) => {

@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { createHmac } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { promisify } from "node:util";
 import * as z from "zod";
 import type { ConsoleDependencies } from "./console-app.ts";
@@ -10,7 +10,6 @@ import { getConsolePassword } from "../runtimes/host/aux-service-secrets.ts";
 import { ConsoleJobFileStore } from "../runtimes/host/job-files.ts";
 import { readText } from "../state/state-files.ts";
 import { getOwnProcessIdentity, type ProcessIdentity } from "../state/process-identity.ts";
-import { resolvePackageFile } from "../runtimes/host/package-files.ts";
 import {
   CONSOLE_ID,
   isConsoleOnLoopback,
@@ -36,7 +35,6 @@ export function createConsoleDependencies(
     linkToken: () => deriveShareLinkToken(password(), getOwnProcessIdentity()),
     jobRunner: new CliJobRunner(topology),
     runCli: (...args) => captureCliOutput(topology, ...args),
-    readFindingsDoc: () => readFileSync(resolvePackageFile("docs/reference/findings.md"), "utf8"),
   };
 }
 

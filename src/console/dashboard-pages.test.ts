@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { raw } from "hono/html";
 import { expect, it } from "vitest";
 import {
@@ -292,9 +291,8 @@ it("shows hosts only when the cluster spans several hosts", async () => {
 });
 
 it("has a help page with a remediation for every finding code", async () => {
-  const markdown = readFileSync("docs/reference/findings.md", "utf8");
-  const pages = await Promise.all(FINDING_CODES.map(async (code) => renderFindingHelpPage(markdown, code)));
+  const pages = await Promise.all(FINDING_CODES.map(async (code) => renderFindingHelpPage(code)));
   for (const page of pages) expect(String(page)).toContain("What to do: ");
-  for (const unknownCode of ["NOTHING", "../x", "The"])
-    expect(renderFindingHelpPage(markdown, unknownCode)).toBeNull();
+  for (const unknownCode of ["NOTHING", "../x", "constructor"])
+    expect(renderFindingHelpPage(unknownCode)).toBeNull();
 });

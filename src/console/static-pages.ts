@@ -1,5 +1,6 @@
 import { html } from "hono/html";
 import prettyBytes from "pretty-bytes";
+import { findCatalogEntry } from "../features/diagnostics/finding-catalog/finding-catalog.ts";
 import type { KeyPrefixReport } from "../features/monitoring/key-sample.ts";
 import {
   createNumberCell,
@@ -36,22 +37,17 @@ export function renderMemoryPage({ node, sampled, prefixes }: KeyPrefixReport): 
   </section>`;
 }
 
-/**
- * Renders the help page that explains a finding and its remediation. Returns null for an unknown code.
- * @param markdown the content of `docs/reference/findings.md`
- */
-export function renderFindingHelpPage(markdown: string, code: string): Html | null {
-  if (!/^[A-Z_]+$/.test(code)) return null;
-  const [, section] = markdown.split(`\n### ${code}\n`);
-  const text = section?.split(/\n##/)[0]?.trim();
-  return text === undefined
-    ? null
-    : renderStaticConsolePage(code, html`${text.split(/\n{2,}/).map(renderParagraph)}`);
+/** Renders the help page that explains a finding and its remediation. Returns null for an unknown code. */
+export function renderFindingHelpPage(code: string): Html | null {
+  const entry = findCatalogEntry(code);
+  if (entry === null) return null;
+  const { severities, meaning, action } = entry;
+  const paragraphs = [`Severity: ${severities.join(" or ")}.`, meaning, `What to do: ${action}`];
+  return renderStaticConsolePage(code, html`${paragraphs.map(renderParagraph)}`);
 }
 
 function renderParagraph(text: string): Html {
-  const plain = text.replaceAll(/\[([^\]]+)\]\([^)]*\)/g, "$1").replace(/^_(\w+)_/, "$1");
   return html`<p>
-    ${plain.split("`").map((part, index) => (index % 2 === 0 ? part : html`<code>${part}</code>`))}
+    ${text.split("`").map((part, index) => (index % 2 === 0 ? part : html`<code>${part}</code>`))}
   </p>`;
 }

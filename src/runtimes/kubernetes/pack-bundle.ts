@@ -25,8 +25,7 @@ export async function packVedetteBundle(isInImage: boolean): Promise<VedetteBund
   );
   const archive = pack();
   const packed = buffer(archive);
-  for (const name of ["package.json", "docs/reference/findings.md", ...files])
-    // docs/reference/findings.md is included because the console displays it.
+  for (const name of ["package.json", ...files])
     archive.entry({ name, mode: 0o644, mtime: new Date(0) }, readFileSync(join(root, name)));
   archive.finalize();
   const bytes = gzipSync(await packed, { level: 9 });

@@ -1,0 +1,72 @@
+import type { FindingTopic } from "./finding-description.ts";
+
+export const BACKUP_FINDINGS = {
+  RESTORE_UNFINISHED: {
+    severities: ["error"],
+    meaning:
+      "A restore is in progress or was interrupted. The nodes may hold a mix of old and restored data, so they cannot be started.",
+    action:
+      "Wait for a running restore to finish. After an interruption, run `vedette restore --resume` to continue, or `vedette restore --rollback` to return to the old data.",
+  },
+  RESTORE_NOT_COMMITTED: {
+    severities: ["info"],
+    meaning:
+      "A restore is complete, and the previous data is still on disk. No other restore can start until you commit or roll back this one.",
+    action:
+      "Check the restored data. Then run `vedette restore --commit` to delete the old data, or `vedette restore --rollback` to return to it.",
+  },
+  KEY_COUNT_DROP: {
+    severities: ["warning", "info"],
+    meaning:
+      "More than half of the keys that a database had in the last backup are missing, not counting expired keys. That backup is pinned, so it is not pruned. The finding is informational once the key count has recovered.",
+    action:
+      "Run `vedette restore ID` to recover the keys, which discards all writes since that backup. If the keys were deleted on purpose, run `vedette backup release ID`.",
+  },
+  BACKUP_FAILED: {
+    severities: ["warning"],
+    meaning:
+      "The last scheduled backup failed. A manual backup does not clear the finding, because it may use different credentials.",
+    action: "Fix the cause in the message, then run `vedette backup --scheduled`.",
+  },
+  PRUNE_FAILED: {
+    severities: ["warning"],
+    meaning: "The scheduled backup succeeded, but old backups could not be deleted.",
+    action:
+      "Fix the cause in the message, then run `vedette backup --scheduled`. With S3 Object Lock, set `backup.keep` to keep backups for longer than the lock.",
+  },
+  ARCHIVE_BEHIND: {
+    severities: ["warning"],
+    meaning:
+      "The AOF archive is behind by more than three times `backup.archiveInterval` and more than 15 seconds. Point-in-time recovery cannot restore the most recent writes.",
+    action: "Run `vedette backup archive` to retry and see the error.",
+  },
+  DRILL_FAILED: {
+    severities: ["warning"],
+    meaning:
+      "The last scheduled restore drill failed, so a real restore may fail too. The finding clears when a scheduled drill passes.",
+    action: "Run `vedette drill restore --sandbox` to repeat the drill and see each step.",
+  },
+  NO_BACKUP: {
+    severities: ["info", "warning"],
+    meaning: "The cluster has no backup. The finding is a warning if the backup location cannot be accessed.",
+    action: "Run `vedette backup`, and set `backup.schedule`. `vedette backup list` shows an access error.",
+  },
+  BACKUP_OLD: {
+    severities: ["warning", "info"],
+    meaning:
+      "The newest verified backup is older than two intervals of `backup.schedule`. Without a schedule, the finding is informational and the limit is 7 days.",
+    action: "Run `vedette backup`. Run `vedette logs supervisor` to see why no scheduled backup was created.",
+  },
+  BACKUP_UNVERIFIED: {
+    severities: ["warning"],
+    meaning: "The newest backup has not been verified, so it may fail to load.",
+    action: "Run `vedette backup verify --all`, or create a new backup with `vedette backup`.",
+  },
+  BACKUP_IN_FUTURE: {
+    severities: ["warning"],
+    meaning:
+      "A backup has a creation time in the future. A clock was wrong, or an attacker wants the backup to appear as the newest. Vedette never selects it as `latest`.",
+    action:
+      "Correct this host's clock if it is wrong. Otherwise, find out who created the backup, and run `vedette backup delete ID`.",
+  },
+} satisfies FindingTopic;

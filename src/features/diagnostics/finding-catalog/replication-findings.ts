@@ -1,0 +1,162 @@
+import type { FindingTopic } from "./finding-description.ts";
+
+export const REPLICATION_FINDINGS = {
+  NO_MASTER: {
+    severities: ["error"],
+    meaning: "Enough Sentinels are reachable, but no majority of them reports the same master.",
+    action:
+      "Run `vedette sentinel-status` to see each Sentinel's master and config epoch. After a failover, the Sentinels agree within seconds.",
+  },
+  MASTER_UNKNOWN: {
+    severities: ["error"],
+    meaning: "The Sentinels report a master that is not a node of this cluster.",
+    action:
+      "Run the command in the finding. Without authentication, `vedette switchover --to NODE` moves the role back without losing writes. With authentication, the finding suggests `SENTINEL FAILOVER`, which may lose the most recent writes. If no replica is eligible, run `vedette down` and then `vedette up --force-master NODE` with the node whose data you want to keep.",
+  },
+  MASTER_DOWN: {
+    severities: ["error"],
+    meaning:
+      "The master is not running, does not respond, or is waiting to start. The message says whether a failover will follow.",
+    action:
+      "Follow the failover with `vedette status --watch`. If no failover is possible, run `vedette start NODE` for a stopped master, or `vedette restart NODE` for a frozen one.",
+  },
+  MASTER_IS_REPLICA: {
+    severities: ["error"],
+    meaning:
+      "The node that the Sentinels report as master is a replica, so it rejects writes. This happens when old configuration files are restored after a failover.",
+    action: "Run `vedette restart NODE`. The node starts in the role that the Sentinels report.",
+  },
+  TWO_MASTERS: {
+    severities: ["error"],
+    meaning:
+      "Several nodes accept writes as master (split brain). A node loses the writes that it accepted when it is demoted.",
+    action:
+      "Run `vedette sentinel-status` to see which master the Sentinels report. Run `vedette restart NODE` for each other master, which returns as a replica.",
+  },
+  STALE_MASTER: {
+    severities: ["error"],
+    meaning:
+      "A node accepts writes as master, but the Sentinels report a different master. These writes will be lost.",
+    action: "Run `vedette restart NODE`.",
+  },
+  MASTER_FENCED: {
+    severities: ["error", "warning"],
+    meaning:
+      "A node has started as master and rejects writes until the Sentinels confirm its role, which normally takes a second. The finding is a warning if the Sentinels do not report this node as master.",
+    action: "Wait. If the finding persists, run `vedette logs NODE` to see the Sentinels' replies.",
+  },
+  MASTER_PRIORITY_ZERO: {
+    severities: ["warning", "info"],
+    meaning:
+      "The master has `replica-priority 0`, so no failover will promote it again after it is replaced. The finding is informational if `vedette.yaml` sets this priority.",
+    action:
+      "Run `vedette doctor --fix` to restore the configured priority, or `vedette switchover` if the node should not be master.",
+  },
+  TOO_FEW_REPLICAS: {
+    severities: ["error"],
+    meaning:
+      "The master has fewer healthy replicas than `min-replicas-to-write` requires, and rejects every write with `NOREPLICAS`.",
+    action:
+      "Run `vedette up` to start missing replicas, or `vedette restart NODE` for a frozen one. If the setting was raised manually, run `vedette doctor --fix`.",
+  },
+  NO_WRITE_FENCE: {
+    severities: ["info"],
+    meaning:
+      "`min-replicas-to-write` is 0, so an isolated master keeps accepting writes that a failover then discards. On Kubernetes, an isolated master stops accepting writes after a few seconds.",
+    action:
+      "If the data must not be lost, set `durability: fenced` or `durability: confirmed` and run `vedette up`.",
+  },
+  FAILOVER_IN_PROGRESS: {
+    severities: ["warning"],
+    meaning: "A Sentinel is running a failover. Writes fail until it completes.",
+    action: "Follow it with `vedette status --watch`.",
+  },
+  WRITES_DROPPED: {
+    severities: ["warning"],
+    meaning:
+      "A failover lost writes that the old master had acknowledged but not replicated. The message says whether Vedette saved them. The finding stays until you replay or delete them.",
+    action:
+      "Run `vedette lost-writes` to show the writes. Add `--apply` to replay those whose keys have not changed since, or `--delete` to discard them.",
+  },
+  NODE_CRASH_LOOP: {
+    severities: ["error"],
+    meaning:
+      "A node or Sentinel exited too often within `supervisor.window`, or cannot load its data. The message includes the server's error. The supervisor keeps retrying, with a delay of up to 5 minutes. The finding clears after the process has been up for a full window.",
+    action:
+      "Follow the advice in the finding, which depends on the error, and then run `vedette start NODE`. Rebuild a replica that has corrupt data with `vedette reinit NODE`. If the data needs a newer server or a module, install that instead.",
+  },
+  NODE_DOWN: {
+    severities: ["warning"],
+    meaning:
+      "A data node other than the master is not running. The message says whether it was stopped on request or why it exited.",
+    action:
+      "The supervisor restarts a node that crashed. Otherwise, run `vedette start NODE` or `vedette up`.",
+  },
+  NODE_UNREACHABLE: {
+    severities: ["error", "warning"],
+    meaning:
+      "A data node other than the master does not respond, because it is frozen, overloaded or running a long script. The finding is a warning while the process is still starting.",
+    action: "Run `vedette logs NODE`, then `vedette restart NODE`.",
+  },
+  NODE_WAITING: {
+    severities: ["warning"],
+    meaning:
+      "Safe start is delaying a node until its role is certain. The message gives the reason, which is usually that too few Sentinels are reachable or agree.",
+    action:
+      "Follow the advice in the finding, and check the Sentinels with `vedette sentinel-status`. Use `--force-master` only if the cluster has no master.",
+  },
+  NODE_LOADING: {
+    severities: ["warning", "error"],
+    meaning:
+      "A node is loading its data set and cannot serve requests yet. The finding is an error for the master.",
+    action: "Follow the progress with `vedette status --watch`.",
+  },
+  REPLICA_WRONG_MASTER: {
+    severities: ["warning"],
+    meaning: "A replica replicates from a server other than the master that the Sentinels report.",
+    action: "Wait for the Sentinels to reconfigure it. If they do not, run `vedette restart NODE`.",
+  },
+  REPLICA_LINK_DOWN: {
+    severities: ["warning"],
+    meaning: "A replica is disconnected from the master, although the master is up.",
+    action:
+      "Run `vedette doctor` and `vedette logs NODE` to find the cause, such as a wrong password, a TLS mismatch or a full disk.",
+  },
+  REPLICA_SYNCING: {
+    severities: ["warning"],
+    meaning: "A replica is performing a full resync and cannot be promoted yet.",
+    action: "Follow the progress with `vedette status --watch`.",
+  },
+  SYNC_LOOP: {
+    severities: ["error"],
+    meaning:
+      "A replica cannot complete a full resync. The writes during the transfer exceed `client-output-buffer-limit`, so the master closes the link and the sync restarts.",
+    action:
+      "Raise the limit under `redis.config`, for example to `replica 512mb 256mb 120`, and run `vedette up`.",
+  },
+  REPLICA_LAGS: {
+    severities: ["warning"],
+    meaning:
+      "A replica is more than 10 MB behind the master, or has received nothing from it for more than 10 seconds.",
+    action: "Run `vedette doctor` to see the likely cause, and check the replica's log, disk and network.",
+  },
+  REPLICA_NOT_PROMOTABLE: {
+    severities: ["warning"],
+    meaning:
+      "A replica has completed its sync but still has `replica-priority 0`, so no failover can promote it.",
+    action: "Run `vedette up` or `vedette doctor --fix` to restore the configured priority.",
+  },
+  FOREIGN_REPLICA: {
+    severities: ["warning", "info"],
+    meaning:
+      "A server that is not part of this cluster replicates from the master, and a failover may promote it. The finding is informational if the server has `replica-priority 0`, or is a tool such as `redis-cli --rdb`.",
+    action:
+      "Stop the server or set its `replica-priority` to 0. If authentication is enabled and you do not know how it got the password, run `vedette rotate password`. After it has disconnected, run `vedette sentinel reset`.",
+  },
+  BACKLOG_SMALL: {
+    severities: ["info", "warning"],
+    meaning:
+      "At the current write rate, the replication backlog holds less than 60 seconds of writes. A replica that is disconnected for longer needs a full resync. The finding is a warning below 10 seconds, or if this caused a full resync in the last hour.",
+    action: "Set `repl-backlog-size` under `redis.config` to the value in the finding, and run `vedette up`.",
+  },
+} satisfies FindingTopic;

@@ -1,0 +1,94 @@
+import type { FindingTopic } from "./finding-description.ts";
+
+export const SECURITY_FINDINGS = {
+  NODE_AUTH: {
+    severities: ["error"],
+    meaning: "A data node rejects the configured password, so Vedette cannot monitor or repair it.",
+    action:
+      "Run `vedette restart NODE` to apply the configured password. If all nodes reject it, restore the previous password or run `vedette restart --all-at-once`.",
+  },
+  SENTINEL_AUTH: {
+    severities: ["error"],
+    meaning: "A Sentinel rejects the configured password.",
+    action:
+      "Run `vedette restart NODE` to apply the configured password. If all nodes reject it, restore the previous password or run `vedette restart --all-at-once`.",
+  },
+  ANONYMOUS_ACCESS: {
+    severities: ["error"],
+    meaning:
+      "A node or Sentinel accepts unauthenticated clients, although `security.auth` requires a password.",
+    action:
+      "Run `vedette restart NODE`. If disabling legacy access was interrupted, run `vedette up --commit` instead.",
+  },
+  PLAINTEXT_PORT_OPEN: {
+    severities: ["error"],
+    meaning: "A node accepts plaintext connections, although `security.tls` is on.",
+    action: "Run `vedette doctor --fix` to close the port.",
+  },
+  CERTIFICATE_EXPIRES: {
+    severities: ["warning", "error"],
+    meaning:
+      "The certificate of a node or Sentinel expires within 30 days. The finding is an error within 3 days and after expiry, when all new connections fail.",
+    action:
+      "Run `vedette certs renew`, or `vedette restart --all-at-once` if the certificate has already expired. If you use your own certificates, replace their files first.",
+  },
+  REPLICATION_AUTH_MISMATCH: {
+    severities: ["warning"],
+    meaning:
+      "A node has the wrong `masteruser` or `masterauth`. It will be unable to replicate after the next failover.",
+    action: "Run `vedette doctor --fix`.",
+  },
+  PASSWORD_NOT_APPLIED: {
+    severities: ["error"],
+    meaning:
+      "The application password was changed in its file, variable or command, but the nodes still require the previous one.",
+    action:
+      "Run `vedette up`, which invalidates the previous password immediately. To avoid rejecting clients, restore the previous password and run `vedette rotate password --user app` instead.",
+  },
+  USERS_DIFFER: {
+    severities: ["warning", "error"],
+    meaning:
+      "The ACL users of a node differ from `vedette.yaml` or from most other nodes. The finding is an error if a user needs no password, rejects its configured password, or has more permissions than configured.",
+    action:
+      "Run `vedette doctor --fix` to reset the configured users. Define any other user on every node (`ACL SETUSER`) or on none (`ACL DELUSER`).",
+  },
+  USER_UNMANAGED: {
+    severities: ["info", "warning"],
+    meaning:
+      "The nodes have an ACL user that is not in `vedette.yaml`, and password rotation does not affect it. The finding is a warning if the user can run administrative commands.",
+    action:
+      "If the user is yours, define it in `redis.config.user`. Otherwise, run `ACL DELUSER` and `CONFIG REWRITE` on every node, then `vedette rotate password`.",
+  },
+  ACL_DENIALS: {
+    severities: ["warning"],
+    meaning:
+      "A node denied authentication attempts or commands in the last hour. A client has an outdated password or lacks a permission, or an attacker is guessing passwords.",
+    action:
+      "Correct the client's password or permissions, which `vedette acl` shows. Then run `vedette connect NODE -- ACL LOG RESET`.",
+  },
+  ROTATION_UNFINISHED: {
+    severities: ["info"],
+    meaning: "A password rotation is in progress, so both the old and the new passwords are valid.",
+    action: "Update your clients to the new password, then run `vedette rotate --commit`.",
+  },
+  LEGACY_ACCESS_OPEN: {
+    severities: ["info", "error"],
+    meaning:
+      "After a change of ports, authentication or TLS, clients can still connect with the previous settings. The message says whether any client does. The finding is an error if disabling this access was interrupted.",
+    action:
+      "Update the clients with the settings from `vedette connect-info`. `vedette up` disables legacy access once it has been unused for 10 minutes, and `vedette up --commit` disables it immediately.",
+  },
+  VERSION_OUTDATED: {
+    severities: ["warning"],
+    meaning:
+      "A node or Sentinel runs a version that lacks published security fixes, or whose release line is no longer maintained. The check knows only the advisories that were published before your Vedette release.",
+    action:
+      "Install the latest patch release and run `vedette upgrade`. For containers, run `vedette upgrade --to VERSION`.",
+  },
+  VERSION_UNVERIFIED: {
+    severities: ["info"],
+    meaning:
+      "Vedette cannot determine whether the server has the known security fixes. Distribution packages and third-party images may contain backported fixes, or the release line is newer than any that Vedette knows.",
+    action: "Check the vendor's security advisories, and keep the package or image updated.",
+  },
+} satisfies FindingTopic;

@@ -1,0 +1,70 @@
+import type { FindingTopic } from "./finding-description.ts";
+
+export const SERVICE_FINDINGS = {
+  SUPERVISOR_DOWN: {
+    severities: ["warning"],
+    meaning:
+      "The supervisor is not running. Redis and Sentinel keep working, but the supervisor does not restart crashed nodes, and failover waits for Sentinel's down-after timeout.",
+    action: "Run `vedette up`.",
+  },
+  SERVICE_BROKEN: {
+    severities: ["warning"],
+    meaning:
+      "The systemd unit refers to a Node.js or Vedette executable that no longer exists, so the cluster will not start at boot.",
+    action: "Run `sudo vedette service install`, or `vedette service install --user` for a user unit.",
+  },
+  OUTSIDE_SERVICE: {
+    severities: ["warning"],
+    meaning:
+      "A systemd unit is installed, but processes of the cluster run outside it. At shutdown, they all receive SIGTERM at once, which can cause a failover and lose writes.",
+    action: "Run the commands in the finding, which perform a rolling restart from within the unit.",
+  },
+  HEALTH_CHECK_INEFFECTIVE: {
+    severities: ["warning"],
+    meaning: "The health check of a container passes on any reply from the server, even an error.",
+    action:
+      "Remove the health check from your Compose file, or use `redis-cli -e` and compare the reply with `PONG`. Then run `docker compose up -d`.",
+  },
+  PROXY_DOWN: {
+    severities: ["error"],
+    meaning:
+      "The proxy is not running, has recently been in a crash loop, or still listens on its previous address. Clients that use Sentinel are not affected.",
+    action: "Run `vedette up`. If the proxy does not start, run `vedette logs redis-proxy`.",
+  },
+  PROXY_MISSING: {
+    severities: ["error"],
+    meaning: "The proxy is enabled, but HAProxy is not installed.",
+    action: "Install HAProxy and run `vedette up`, or set `proxy: off`.",
+  },
+  PROXY_NOT_ROUTING: {
+    severities: ["error"],
+    meaning:
+      "The proxy is running but does not route connections to the master. It is frozen, or reaches too few Sentinels.",
+    action:
+      "Fix the other findings first. If this one persists, kill the proxy's process with `kill -9`, and the supervisor restarts it.",
+  },
+  AUX_SERVICE_DOWN: {
+    severities: ["warning"],
+    meaning:
+      "An exporter, Prometheus, Alertmanager, Grafana or the console is not running, has recently been in a crash loop, or still listens on its previous address. Redis is not affected, but a failure may go unnoticed.",
+    action: "Fix the error in the message or in `vedette logs NODE`, then run `vedette up`.",
+  },
+  AUX_SERVICE_PORT_CONFLICT: {
+    severities: ["warning", "info"],
+    meaning:
+      "Another process uses the port of a monitoring service, the supervisor's metrics or the console. The usual cause is a second cluster with the default ports. The finding is informational if only the console is affected.",
+    action: "Set the keys that the finding lists to free ports, and run `vedette up`.",
+  },
+  AUX_SERVICE_MISSING: {
+    severities: ["info"],
+    meaning: "A monitoring service is enabled, but its program is not installed or is too old.",
+    action: "Install the program and run `vedette up`, or set `monitoring: off`.",
+  },
+  ALERTS_UNDELIVERED: {
+    severities: ["warning"],
+    meaning:
+      "Alertmanager cannot deliver alerts to a receiver. The message gives the receiver and the reason.",
+    action:
+      "Fix `monitoring.alertmanager`, run `vedette up`, and verify the delivery with `vedette alerts --test`.",
+  },
+} satisfies FindingTopic;
