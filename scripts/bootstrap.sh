@@ -19,7 +19,7 @@
 set -eu
 
 node_minimum=20.19
-redis_minimum=6.2
+redis_minimum=7.0
 
 # Debian's policy script for service starts, the systemd unit directories, and the interpreter that sees Debian's Python
 # packages. Tests override all three.
@@ -122,7 +122,7 @@ check_redis_version() {
   redis_version=${redis_version#* v=}
   redis_version=${redis_version%% *}
   is_version_at_least "$redis_version" "$redis_minimum" ||
-    die "Vedette requires Redis $redis_minimum or newer (7.0 or newer recommended), but \`redis-server\` is version $redis_version." \
+    die "Vedette requires Redis $redis_minimum or newer, but \`redis-server\` is version $redis_version." \
       'For newer packages, see https://redis.io/docs/latest/operate/oss_and_stack/install/'
 }
 

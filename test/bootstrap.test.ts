@@ -161,8 +161,8 @@ describe("a host with all dependencies installed", () => {
   });
 
   test.each([
-    ["redis-server", "6.0.16", "requires Redis 6.2 or newer"],
-    ["redis-server", "5.0.7", "requires Redis 6.2 or newer"],
+    ["redis-server", "6.2.14", "requires Redis 7.0 or newer"],
+    ["redis-server", "5.0.7", "requires Redis 7.0 or newer"],
   ])("rejects %s %s", async (binary, version, message) => {
     const host = await createFakeHost({ redis: true });
     await host.stub(binary, renderRedisVersionStub(version));
