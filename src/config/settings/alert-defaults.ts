@@ -12,12 +12,18 @@ export interface AlertDefault {
   forMs: number;
   /** The limit that the measured value is compared with; null if the alert has no configurable threshold. */
   threshold: number | null;
+  /** What the threshold measures, with its unit. */
+  thresholdUnit?: string;
   /** True if the threshold is a ratio between 0 and 1. */
   isRatio?: true;
 }
 
-function defineAlert(severity: AlertSeverity, forMs: number, threshold: number | null = null): AlertDefault {
-  return { severity, forMs, threshold };
+function defineAlert(severity: AlertSeverity, forMs: number): AlertDefault {
+  return { severity, forMs, threshold: null };
+}
+
+function defineThresholdAlert(severity: AlertSeverity, forMs: number, threshold: number, thresholdUnit: string): AlertDefault {
+  return { severity, forMs, threshold, thresholdUnit };
 }
 
 const S = 1_000;
@@ -34,36 +40,24 @@ export const ALERT_DEFAULTS = {
   RedisExporterDown: defineAlert("warning", MIN),
   RedisReplicaLinkDown: defineAlert("warning", MIN),
   RedisReplicasMissing: defineAlert("warning", 2 * MIN),
-  /** Threshold: replication lag in bytes. */
-  RedisReplicationLag: defineAlert("warning", MIN, 10_000_000),
-  /** Threshold: seconds since the replica's last acknowledgment. */
-  RedisReplicaUnresponsive: defineAlert("warning", MIN, 10),
-  /** Threshold: full resyncs per replica within 15 minutes. */
-  RedisFullResyncs: defineAlert("warning", 0, 2),
-  /** Threshold: link interruptions per replica within 15 minutes. */
-  RedisReplicaLinkFlapping: defineAlert("warning", 0, 2),
+  RedisReplicationLag: defineThresholdAlert("warning", MIN, 10_000_000, "replication lag in bytes"),
+  RedisReplicaUnresponsive: defineThresholdAlert("warning", MIN, 10, "seconds since the replica's last acknowledgment"),
+  RedisFullResyncs: defineThresholdAlert("warning", 0, 2, "full resyncs per replica within 15 minutes"),
+  RedisReplicaLinkFlapping: defineThresholdAlert("warning", 0, 2, "link interruptions per replica within 15 minutes"),
   RedisSentinelPeersLost: defineAlert("warning", MIN),
-  /** Threshold: fraction of `maxmemory` in use. */
-  RedisMemoryHigh: { ...defineAlert("warning", 5 * MIN, 0.9), isRatio: true },
+  RedisMemoryHigh: { ...defineThresholdAlert("warning", 5 * MIN, 0.9, "fraction of `maxmemory` in use"), isRatio: true },
   RedisEvicting: defineAlert("warning", 5 * MIN),
-  /** Threshold: fraction of key lookups that are hits. */
-  RedisLowHitRate: { ...defineAlert("warning", 15 * MIN, 0.8), isRatio: true },
-  /** Threshold: fraction of `maxclients` in use. */
-  RedisClientsHigh: { ...defineAlert("warning", 5 * MIN, 0.8), isRatio: true },
+  RedisLowHitRate: { ...defineThresholdAlert("warning", 15 * MIN, 0.8, "fraction of key lookups that are hits"), isRatio: true },
+  RedisClientsHigh: { ...defineThresholdAlert("warning", 5 * MIN, 0.8, "fraction of `maxclients` in use"), isRatio: true },
   RedisClientsRejected: defineAlert("warning", 0),
   RedisFailoverHappened: defineAlert("warning", 30 * S),
-  /** Threshold: unplanned failovers within an hour. */
-  RedisFailoverStorm: defineAlert("critical", 0, 3),
+  RedisFailoverStorm: defineThresholdAlert("critical", 0, 3, "unplanned failovers within an hour"),
   RedisNodeRestarted: defineAlert("info", 0),
   VedetteWritesDropped: defineAlert("warning", 0),
   VedetteKeyCountDrop: defineAlert("warning", 0),
   VedetteBackupFailed: defineAlert("warning", MIN),
-  /**
-   * Threshold: seconds since the last successful backup. Applies only if no backup schedule is configured.
-   */
-  VedetteBackupOld: defineAlert("warning", 5 * MIN, 7 * 86_400),
-  /** Threshold: fraction of the host's memory that is still available. */
-  VedetteMemoryLow: { ...defineAlert("warning", 5 * MIN, 0.1), isRatio: true },
+  VedetteBackupOld: defineThresholdAlert("warning", 5 * MIN, 7 * 86_400, "seconds since the last successful backup, if there is no backup schedule"),
+  VedetteMemoryLow: { ...defineThresholdAlert("warning", 5 * MIN, 0.1, "fraction of the host's memory that is still available"), isRatio: true },
   VedetteCertificateExpires: defineAlert("warning", MIN),
   VedetteAlertsUndelivered: defineAlert("warning", 0),
   VedetteSupervisorDown: defineAlert("warning", MIN),

@@ -70,7 +70,7 @@ const s3Section = defineSection(
     ),
     region: defineNullableKey(
       () => z.string(zodRequirementError("be a region such as eu-central-1")),
-      "The bucket's region, such as eu-central-1",
+      "The bucket's region, such as eu-central-1; default: from the environment",
       (region) => region ?? "from the environment",
     ),
     pathStyle: defineNullableKey(
@@ -99,7 +99,7 @@ const BACKUP_KEYS = {
   dir: defineDirectoryKey("backups", "The directory in which backups are stored"),
   /** An S3 bucket to use instead of `backup.dir`. */
   s3: s3Key,
-  compression: defineEnumKey(BACKUP_COMPRESSIONS, "gzip"),
+  compression: defineEnumKey(BACKUP_COMPRESSIONS, "gzip", "How backup files are compressed"),
   recipients: defineUnconvertedConfigKey<string[]>(
     createRecipientsSchema,
     [],
@@ -109,10 +109,10 @@ const BACKUP_KEYS = {
   identityFile: defineFileKey("A file with the age private keys that decrypt backups"),
   keep: defineSection(
     {
-      hourly: defineIntegerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.hourly),
-      daily: defineIntegerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.daily),
-      weekly: defineIntegerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.weekly),
-      monthly: defineIntegerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.monthly),
+      hourly: defineIntegerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.hourly, "The number of hourly backups to keep"),
+      daily: defineIntegerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.daily, "The number of daily backups to keep"),
+      weekly: defineIntegerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.weekly, "The number of weekly backups to keep"),
+      monthly: defineIntegerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.monthly, "The number of monthly backups to keep"),
     },
     "Retention policy: keep the newest backup of each of the last N hours, days, weeks and months",
   ),

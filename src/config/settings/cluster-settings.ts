@@ -13,7 +13,8 @@ import {
   defineDurationKey,
   defineFileKey,
   defineOnOffKey,
-  defineUnconvertedConfigKey,
+  defineBooleanKey,
+  keyWithDefault,
   defineSizeKey,
   defineIntegerKey,
 } from "../config-keys.ts";
@@ -24,7 +25,7 @@ import { WORKLOAD_PROFILES, NODE_SIZES } from "./tuning-profiles.ts";
 import { PROXY_SECTION } from "./proxy-settings.ts";
 import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
 import { SECURITY_SECTION } from "./security-keys.ts";
-import { hostSchema, zodRequirementError, enumSchema, stringSchema, booleanSchema } from "../value-schemas.ts";
+import { hostSchema, zodRequirementError, enumSchema, stringSchema } from "../value-schemas.ts";
 
 export const RUNTIME_KINDS = ["local", "docker", "kubernetes"] as const;
 
@@ -44,19 +45,19 @@ function profilesSchema() {
 
 /** The top-level keys of the configuration file, except `redis` and `sentinel`. */
 const KEYS = {
-  name: defineUnconvertedConfigKey(clusterNameSchema, "mymaster", "The cluster name, which is also the Sentinel master name"),
+  name: keyWithDefault(clusterNameSchema, "mymaster", "The cluster name, which is also the Sentinel master name"),
   naming: defineEnumKey(
     NAMING_SCHEMES,
     "roles",
     "How data nodes are named: redis-master and redis-slave-1 (roles), or redis-1 and redis-2 (numbered)",
   ),
-  runtime: defineUnconvertedConfigKey<(typeof RUNTIME_KINDS)[number]>(
-    () => enumSchema(RUNTIME_KINDS),
+  runtime: defineEnumKey(
+    RUNTIME_KINDS,
     "local",
     "Where the nodes run: as processes on this host (local), in containers on this host (docker), or as pods (kubernetes)",
   ),
   binaries: defineFileKey(
-    "The directory that contains redis-server and redis-cli; by default they are looked up on PATH",
+    "The directory that contains redis-server and redis-cli; default: found on PATH",
     "on PATH",
   ),
   /** These four sections have no effect with runtimes that do not use them. */
@@ -64,11 +65,11 @@ const KEYS = {
   resources: RESOURCES_SECTION,
   docker: DOCKER_SECTION,
   kubernetes: KUBERNETES_SECTION,
-  production: defineUnconvertedConfigKey(booleanSchema, false, "Require the cluster name to be typed to confirm a drill"),
+  production: defineBooleanKey(false, "Require the cluster name to be typed to confirm a drill"),
   failover: defineSection(
     {
       /** The profile that supplies the `sentinel` settings that the file does not set. */
-      detection: defineEnumKey(FAILOVER_PROFILES, "standard", "How quickly Sentinel detects an unreachable master"),
+      detection: defineEnumKey(FAILOVER_PROFILES, "standard", "How quickly Sentinel detects an unreachable master (fast lowers the defaults of the Sentinel timers)"),
       /**
        * Whether to request a Sentinel failover as soon as the runtime reports that the master's process has
        * exited.
@@ -83,13 +84,13 @@ const KEYS = {
     "Failure detection and failover",
     zodRequirementError("be a mapping such as { detection: fast, onCrash: on, propagate: on }"),
   ),
-  durability: defineEnumKey(DURABILITY_LEVELS, "async", "How well acknowledged writes are protected against failures"),
+  durability: defineEnumKey(DURABILITY_LEVELS, "async", "When the master accepts writes: always (async), only with a connected replica (fenced), or only with a majority of the nodes, for clients that use WAIT (confirmed)"),
   stateDir: defineDirectoryKey(".vedette", "The directory for data, logs and generated configuration files"),
   backup: BACKUP_SECTION,
-  profile: defineNullableKey(profilesSchema, "Redis tuning for a workload"),
-  size: defineNullableKey(() => enumSchema(NODE_SIZES), "A preset for the maxmemory of each node"),
+  profile: defineNullableKey(profilesSchema, "Presets of Redis directives for a workload, such as store, which never evicts keys"),
+  size: defineNullableKey(() => enumSchema(NODE_SIZES), "A preset for the maxmemory of each node: 256mb (dev), 1gb (small), 4gb (medium) or 16gb (large); default: dev"),
   bind: defineAddressListKey("127.0.0.1", "The addresses that every node listens on"),
-  announce: defineNullableKey(hostSchema, "The address that other nodes, Sentinels and clients use to reach the nodes"),
+  announce: defineNullableKey(hostSchema, "The address that other nodes, Sentinels and clients use to reach the nodes; default: the first address in bind"),
   security: SECURITY_SECTION,
   supervisor: defineSection({
     restarts: defineIntegerKey(
@@ -103,11 +104,11 @@ const KEYS = {
       "off",
       "Allow the supervisor to block, disconnect or disable scripting for an application that overloads the cluster",
     ),
-  }),
+  }, "The background process that restarts nodes and runs scheduled jobs"),
   logs: defineSection({
     maxBytes: defineSizeKey("maxSize", "10mb", "The size at which a log file is rotated"),
     keep: defineIntegerKey(0, 1000, 5, "The number of rotated log files to keep per node"),
-  }),
+  }, "Log rotation"),
   lostWrites: defineSection(
     {
       maxBytes: defineSizeKey("maxSize", "1gb", "The maximum total size of the saved writes"),

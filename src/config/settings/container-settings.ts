@@ -10,17 +10,17 @@ import { formatSize } from "../../base/units.ts";
 /** Placeholder for the Redis image when its default is derived from `docker.engine`. */
 const IMAGE_FROM_ENGINE = "";
 
-function imageKey(fallback: string, service: string): ConfigKey<string> {
+function imageKey(fallback: string, service: string, defaultText = fallback): ConfigKey<string> {
   const pattern = /^[a-z0-9][a-z0-9._/:-]*:[A-Za-z0-9_][\w.-]{0,127}(?:@sha256:[0-9a-f]{64})?$/;
   return defineUnconvertedConfigKey(
     () => stringSchema(`an image name with a tag, such as ${ENGINE_IMAGES.redis}`, pattern),
     fallback,
-    `The image for ${service}`,
+    `The image for ${service}; default: ${defaultText}`,
   );
 }
 
 const IMAGE_KEYS = {
-  redis: imageKey(IMAGE_FROM_ENGINE, "Redis nodes and Sentinels"),
+  redis: imageKey(IMAGE_FROM_ENGINE, "Redis nodes and Sentinels", `${ENGINE_IMAGES.redis}, or ${ENGINE_IMAGES.valkey} for Valkey`),
   proxy: imageKey(AUX_SERVICE_IMAGES.proxy, "HAProxy"),
   exporter: imageKey(AUX_SERVICE_IMAGES.exporter, "the exporters"),
   prometheus: imageKey(AUX_SERVICE_IMAGES.prometheus, "Prometheus"),

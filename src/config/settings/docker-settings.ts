@@ -30,7 +30,7 @@ const KEYS = {
 };
 
 
-export const DOCKER_SECTION = defineSection(KEYS);
+export const DOCKER_SECTION = defineSection(KEYS, "Settings for runtime: docker");
 
 /**
  * The cluster whose Docker objects have no name prefix. Other clusters need one because names are global to

@@ -44,24 +44,24 @@ function labelsSchema() {
  * them.
  */
 function resourcesSchema() {
-  const amountsSchema = () =>
-    z.record(z.string(), z.union([z.string(), z.number()]), YAML_MAPPING_REQUIRED_ERROR).optional();
+  const amountsSchema = (description: string) =>
+    z.record(z.string(), z.union([z.string(), z.number()]), YAML_MAPPING_REQUIRED_ERROR).describe(description).optional();
   return z.strictObject(
-    { requests: amountsSchema(), limits: amountsSchema() },
+    { requests: amountsSchema("The resource requests, such as cpu and memory"), limits: amountsSchema("The resource limits, such as cpu and memory") },
     zodRequirementError("be a mapping with requests and limits"),
   );
 }
 
 function podSchedulingSchema() {
-  const listSchema = () =>
-    z.array(z.record(z.string(), z.unknown()), zodRequirementError("be a list of mappings")).optional();
+  const listSchema = (description: string) =>
+    z.array(z.record(z.string(), z.unknown()), zodRequirementError("be a list of mappings")).describe(description).optional();
   return z.strictObject(
     {
-      nodeSelector: z.record(z.string(), z.string(), YAML_MAPPING_REQUIRED_ERROR).optional(),
-      tolerations: listSchema(),
-      topologySpreadConstraints: listSchema(),
-      imagePullSecrets: listSchema(),
-      priorityClassName: z.string().optional(),
+      nodeSelector: z.record(z.string(), z.string(), YAML_MAPPING_REQUIRED_ERROR).describe("The labels that a Kubernetes node must have to run the pods").optional(),
+      tolerations: listSchema("The taints that the pods tolerate"),
+      topologySpreadConstraints: listSchema("How the pods are spread across zones or other topology domains"),
+      imagePullSecrets: listSchema("The Secrets for pulling images from a private registry"),
+      priorityClassName: z.string().describe("The PriorityClass of the pods").optional(),
     },
     YAML_MAPPING_REQUIRED_ERROR,
   );

@@ -36,7 +36,7 @@ const prometheusSection = defineSection({
 
 const GRAFANA_KEYS = {
   port: definePortKey(3001, "The Grafana port"),
-  passwordFile: defineFileKey("A file with the Grafana admin password; by default a password is generated", "generated"),
+  passwordFile: defineFileKey("A file with the Grafana admin password; default: generated", "generated"),
 };
 export type GrafanaSettings = ResolvedConfigValues<typeof GRAFANA_KEYS>;
 
@@ -65,7 +65,7 @@ const ALERTMANAGER_KEYS = {
       smarthost: defineRequiredKey(smarthostSchema, "The SMTP server, as host:port"),
       username: defineNullableKey(() => stringSchema("a user name", /^.+$/), "The SMTP user name"),
       passwordFile: defineFileKey("A file with the SMTP password"),
-    }),
+    }, "Send alerts by email"),
   ),
   slack: optionalSection(
     defineSection({
@@ -78,13 +78,13 @@ const ALERTMANAGER_KEYS = {
         "A file with the Slack incoming webhook URL",
         (raw, path, values) => values.resolvePath(path, raw, ""),
       ),
-    }),
+    }, "Send alerts to Slack"),
   ),
 };
 export type AlertmanagerSettings = ResolvedConfigValues<typeof ALERTMANAGER_KEYS>;
 
 const alertmanagerKey: ConfigKey<AlertmanagerSettings | null> = {
-  ...onOffConfigSection(defineSection(ALERTMANAGER_KEYS), "off"),
+  ...onOffConfigSection(defineSection(ALERTMANAGER_KEYS), "off", "Alertmanager, which delivers alerts to receivers; default: off"),
   toRows: (value, path) =>
     value === null
       ? [[path, "off"]]
@@ -106,12 +106,12 @@ function describeWebhook({ webhook, webhookFile }: AlertmanagerSettings): string
 function alertKey({ forMs, threshold }: AlertDefault) {
   const thresholdKey = defineConfigKey<number, number | null>(
     () => z.number(zodRequirementError("be a number")).positive(zodRequirementError("be greater than 0")),
-    "The threshold at which the alert fires",
+    "The threshold at which the alert fires, if the alert has one; default: depends on the alert",
     (raw, path, values) => (threshold === null ? null : values.resolve(path, raw, threshold)),
   );
   const forKey = defineConfigKey<string, number>(
     shapes.durationSchema,
-    "How long the condition must hold before the alert fires",
+    "How long the condition must hold before the alert fires; default: depends on the alert",
     (raw, path, values) =>
       raw === "0s" ? values.resolve(path, 0, forMs) : values.resolveDuration(path, raw, forMs),
     formatDuration,
@@ -122,6 +122,7 @@ function alertKey({ forMs, threshold }: AlertDefault) {
       threshold: threshold === null ? { ...thresholdKey, toRows: () => [] } : thresholdKey,
     }),
     "on",
+    "Enables, disables or tunes this alert; default: on",
   );
 }
 
@@ -143,8 +144,8 @@ function timeScaleSchema() {
 
 const KEYS = {
   exporterPort: portSectionKey("exporters", 9121, "The port of the first exporter (the others use the following ports)"),
-  prometheus: onOffConfigSection(prometheusSection, "on"),
-  grafana: onOffConfigSection(defineSection(GRAFANA_KEYS), "on"),
+  prometheus: onOffConfigSection(prometheusSection, "on", "Prometheus, which stores metrics and evaluates alerts; default: on"),
+  grafana: onOffConfigSection(defineSection(GRAFANA_KEYS), "on", "Grafana, which shows the dashboards; default: on"),
   alertmanager: alertmanagerKey,
   supervisorPort: portSectionKey("supervisor", 9120, "The port of the supervisor's metrics endpoint"),
   alerts: defineSection(

@@ -27,25 +27,25 @@ const sentinelConfigSchema = directivesSchema("sentinelConfig", "sentinel.conf")
 
 function createNodeShape(config: typeof redisConfigSchema) {
   return {
-    port: shapes.portSchema().describe("The port this node listens on").optional(),
-    bind: shapes.bindAddressesSchema().describe("Addresses this node listens on").optional(),
+    port: shapes.portSchema().describe("The port that this node listens on; default: assigned sequentially").optional(),
+    bind: shapes.bindAddressesSchema().describe("The addresses that this node listens on; default: the top-level bind").optional(),
     announce: shapes
       .hostSchema()
-      .describe("The address that other nodes, Sentinels and clients use to reach this node")
+      .describe("The address that other nodes, Sentinels and clients use to reach this node; default: the top-level announce")
       .optional(),
     config: config.optional(),
   };
 }
 
 function redisNodesSchema() {
-  const dataDir = shapes.pathSchema("a directory").describe("The directory for this node's RDB and AOF files").optional();
+  const dataDir = shapes.pathSchema("a directory").describe("The directory for this node's RDB and AOF files; default: derived from redis.dataDir").optional();
   const node = z.strictObject({ ...createNodeShape(redisConfigSchema), dataDir }, YAML_MAPPING_REQUIRED_ERROR);
-  return z.record(z.string(), node.nullable(), YAML_MAPPING_REQUIRED_ERROR).describe("Overrides for individual data nodes").nullable();
+  return z.record(z.string(), node.nullable(), YAML_MAPPING_REQUIRED_ERROR).describe("Overrides for individual data nodes, by node name").nullable();
 }
 
 function sentinelNodesSchema() {
   const node = z.strictObject(createNodeShape(sentinelConfigSchema), YAML_MAPPING_REQUIRED_ERROR);
-  return z.record(z.string(), node.nullable(), YAML_MAPPING_REQUIRED_ERROR).describe("Overrides for individual Sentinels").nullable();
+  return z.record(z.string(), node.nullable(), YAML_MAPPING_REQUIRED_ERROR).describe("Overrides for individual Sentinels, by node name").nullable();
 }
 
 const REDIS_KEYS = {
@@ -53,7 +53,7 @@ const REDIS_KEYS = {
   port: definePortKey(6379, "The port of the initial master (the replicas use the following ports)"),
   dataDir: defineConfigKey(
     () => shapes.pathSchema("a directory"),
-    "The base directory for data; each node uses dataDir/NODE",
+    "The base directory for data; each node uses dataDir/NODE; default: in stateDir",
     (raw, path, values) => values.resolveOptionalPath(path, raw),
   ),
   config: defineNullableKey(() => redisConfigSchema),
@@ -74,12 +74,11 @@ const SENTINEL_KEYS = {
   // The defaults are Sentinel's built-in values (sentinel.c, lines 81-103).
   periods: defineSection(
     {
-      ping: defineDurationKey("ping", "1s", "Sentinel's PING period"),
-      info: defineDurationKey("info", "10s", "Sentinel's INFO period"),
+      ping: defineDurationKey("ping", "1s", "How often a Sentinel sends PING to each node and Sentinel"),
+      info: defineDurationKey("info", "10s", "How often a Sentinel polls the data nodes with INFO"),
       ask: defineDurationKey("ask", "1s", "How often a Sentinel asks the other Sentinels whether the master is down"),
       publish: defineDurationKey("publish", "2s", "How often a Sentinel publishes its hello message"),
-      /** How long a Sentinel takes no action after its clock jumps, in ms. */
-      tilt: defineDurationKey("tilt", "30s", "Sentinel's TILT period"),
+      tilt: defineDurationKey("tilt", "30s", "How long a Sentinel takes no action after its clock jumps or it stalls (TILT mode)"),
     },
     "Sentinel's internal timers, set with SENTINEL DEBUG",
   ),
@@ -87,10 +86,10 @@ const SENTINEL_KEYS = {
   nodes: defineNullableKey(sentinelNodesSchema),
 };
 
-export const REDIS_SECTION = defineSection(REDIS_KEYS);
+export const REDIS_SECTION = defineSection(REDIS_KEYS, "The data nodes: the master and its replicas");
 export type RedisSettings = ResolvedConfigValues<typeof REDIS_KEYS>;
 
-export const SENTINEL_SECTION = defineSection(SENTINEL_KEYS);
+export const SENTINEL_SECTION = defineSection(SENTINEL_KEYS, "The Sentinels, which monitor the master and run failovers");
 export type SentinelSettings = ResolvedConfigValues<typeof SENTINEL_KEYS>;
 
 /** The settings that can be overridden for an individual data node or Sentinel. */

@@ -23,11 +23,11 @@ const SHORTHANDS = {
   off: { auth: "off", tls: "off" },
 } as const;
 
-function stringListKey(description: string, pattern: RegExp, fallback: string[]): ConfigKey<string[]> {
+function stringListKey(item: string, pattern: RegExp, fallback: string[], description: string): ConfigKey<string[]> {
   return defineUnconvertedConfigKey(
-    () => z.array(stringSchema(description, pattern), zodRequirementError(`be a list in which each item is ${description}`)),
+    () => z.array(stringSchema(item, pattern), zodRequirementError(`be a list in which each item is ${item}`)),
     fallback,
-    undefined,
+    description,
     (items) => items.join(" "),
   );
 }
@@ -47,16 +47,18 @@ const applicationSection = defineSection(
       DEFAULT_APPLICATION_ACL.name,
       "The application's user name",
     ),
-    keys: stringListKey("a key pattern without spaces", /^[^\s"'\\]+$/, DEFAULT_APPLICATION_ACL.keys),
+    keys: stringListKey("a key pattern without spaces", /^[^\s"'\\]+$/, DEFAULT_APPLICATION_ACL.keys, "The patterns of the keys that the application may access; default: all keys"),
     channels: stringListKey(
       "a channel pattern without spaces",
       /^[^\s"'\\]+$/,
       DEFAULT_APPLICATION_ACL.channels,
+`The patterns of the Pub/Sub channels that the application may use; default: ${DEFAULT_APPLICATION_ACL.channels.map((pattern) => `\`${pattern}\``).join(", ")}`,
     ),
     commands: stringListKey(
       "an ACL rule such as +@default, +sort or -script|load",
       /^[+-]@?[a-z][a-z0-9_|.-]*$/i,
       DEFAULT_APPLICATION_ACL.commands,
+"The ACL rules for the commands that the application may run, where +@default adds the default rules; default: data, scripting and connection commands",
     ),
   },
   "The application's permissions with auth: acl",
@@ -71,7 +73,7 @@ const KEYS = {
     () => enumSchema(AUTH_MODES),
     "How clients, replicas and Sentinels authenticate; default: off",
   ),
-  passwordFile: defineFileKey("A file with the shared password, or the application's password with auth: acl"),
+  passwordFile: defineFileKey("A file with the shared password, or the application's password with auth: acl; default: generated"),
   passwordEnv: defineNullableKey(
     () => stringSchema("the name of an environment variable", /^[A-Za-z_]\w*$/),
     "The environment variable that contains the password",
