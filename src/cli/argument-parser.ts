@@ -81,6 +81,7 @@ function addCommand(
   dispatch: Dispatch,
 ): void {
   const command = registerCommand(program, spec).exitOverride().helpOption("-h, --help", "show help");
+  for (const argument of command.registeredArguments) argument.description = spec.argument ?? "";
   for (const [flags, description] of spec.options ?? []) command.option(flags, description);
   for (const flag of spec.hiddenFlags ?? []) command.addOption(new Option(flag).hideHelp());
   command.action(async () => {

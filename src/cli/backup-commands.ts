@@ -45,12 +45,14 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   {
     usage: "backup show <id>",
     summary: "show the source and contents of a backup (`latest`: the newest verified one)",
+    argument: "backup ID, or `latest`",
     options: [TO_OPTION, JSON_OPTION],
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupShowCommand,
   },
   {
     usage: "backup verify [ids...]",
     summary: "load backups into a temporary server and compare them with their source",
+    argument: "backup IDs, or `latest`; required unless --all is given",
     options: [["--all", "verify all backups"], FULL_OPTION, IDENTITY_OPTION, TO_OPTION, JSON_OPTION],
     load: async () => (await import("../features/backup/backup-command.ts")).runBackupVerifyCommand,
   },
@@ -63,24 +65,28 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   {
     usage: "backup delete <ids...>",
     summary: "delete backups, except the last verified one",
+    argument: "IDs of the backups to delete",
     options: [["--force", "allow deleting the last verified backup"], TO_OPTION, JSON_OPTION],
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupDeleteCommand,
   },
   {
     usage: "backup release <ids...>",
     summary: "allow pruning of backups that were pinned after a large drop in key count",
+    argument: "IDs of the pinned backups",
     options: [TO_OPTION, JSON_OPTION],
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupReleaseCommand,
   },
   {
     usage: "backup import <name>",
     summary: "import the backups of a lost cluster (use the name that `backup list` shows)",
+    argument: "name of the other cluster's backups in `backup list`",
     options: [TO_OPTION, JSON_OPTION],
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupImportCommand,
   },
   {
     usage: "restore [id]",
     summary: "replace all data with a backup or any RDB file; the old data is kept until --commit",
+    argument: "backup ID, `latest`, or the path of an RDB file",
     options: [
       ["--commit", "delete the old data; a rollback is then no longer possible"],
       ["--rollback", "undo the restore and return to the old data"],

@@ -7,7 +7,7 @@ import { MONITORING_COMMANDS } from "./monitoring-commands.ts";
 const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   {
     usage: "up",
-    summary: "start the cluster, or any part of it that is not running",
+    summary: "start the cluster, or apply changes from vedette.yaml",
     common: true,
     options: [
       ["--force-master <node>", "start with this node as master, ignoring the recorded state"],
@@ -37,6 +37,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   {
     usage: "restart [node]",
     summary: "restart one node, or all nodes one at a time while clients are served",
+    argument: "node or Sentinel to restart (default: all)",
     options: [
       ["--all-at-once", "stop all nodes first; reads and writes fail for a few seconds"],
       ["--wait <duration>", "sync timeout (default: wait while the sync makes progress)"],
@@ -63,6 +64,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   {
     usage: "start <node>",
     summary: "start one node",
+    argument: "node or Sentinel to start",
     options: [
       ["--force-master", "start the node as master, even if the Sentinels disagree"],
       DRY_RUN_OPTION,
@@ -73,6 +75,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   {
     usage: "stop <node>",
     summary: "stop one node and keep it stopped",
+    argument: "node or Sentinel to stop",
     options: [
       ["--force", "kill the process instead of shutting it down cleanly"],
       DRY_RUN_OPTION,
@@ -84,7 +87,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     usage: "pause",
     summary: "pause automatic failover and the supervisor for maintenance",
     options: [
-      ["--for <duration>", "length of the pause, such as 30m or 2h; it then expires automatically"],
+      ["--for <duration>", "length of the pause, such as 30m or 2h, after which it expires (required)"],
       ["--reason <text>", "reason for the pause, shown in the cluster status"],
       DRY_RUN_OPTION,
       JSON_OPTION,
@@ -102,6 +105,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   {
     usage: "reinit <node>",
     summary: "rebuild a replica from the master's data",
+    argument: "replica to rebuild",
     options: [
       ["--no-keep", "delete the replica's old data first, if the disk cannot hold both copies"],
       DRY_RUN_OPTION,
@@ -136,6 +140,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   {
     usage: "adopt [server]",
     summary: "migrate from an existing Redis server while it keeps serving clients",
+    argument: "address of the existing master (HOST:PORT); omit it with --commit and --rollback",
     options: [
       ["--user <name>", "user on the existing server; the password is read from REDISCLI_AUTH"],
       ["--sentinels <addresses>", "the server's Sentinels (HOST:PORT,...); required if it has any"],
@@ -170,6 +175,7 @@ const CONNECTION_COMMANDS = defineCommandGroup("Connecting", [
   {
     usage: "connect [node]",
     summary: "open redis-cli on a node, or run the command given after `--`",
+    argument: "node or Sentinel to connect to; required unless --role is given",
     options: [["--role <role>", "connect to the `master`, or to the `replica` with the least lag"]],
     load: async () => (await import("../features/connect/connect-command.ts")).runConnectCommand,
   },
@@ -197,6 +203,7 @@ const DATA_COMMANDS = defineCommandGroup("Data", [
   {
     usage: "lost-writes [id]",
     summary: "show or replay writes that were lost in a failover",
+    argument: "ID of the writes that one failover lost (default: all)",
     options: [
       ["--values", "show values as well as keys"],
       ["--export <file>", "export the writes in RESP format, for redis-cli --pipe"],
@@ -260,12 +267,13 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
   {
     usage: "completion [shell]",
     summary: "print a tab completion script for bash, zsh, fish or powershell",
+    argument: "shell to print the script for (default: the shell in SHELL)",
     load: async () => (await import("./completion-command.ts")).runCompletionScriptCommand,
   },
 ]);
 
 /**
- * All commands, in the order of the help output. The README, shell completion and the tests also read this
+ * All commands, in the order of the help output. The CLI reference, shell completion and the tests also read this
  * table.
  */
 export const COMMANDS: readonly CliCommandSpec[] = [

@@ -42,8 +42,9 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
   {
     usage: "dismiss <code>",
     summary: "suppress an informational finding in status and doctor",
+    argument: "finding code, such as ONE_HOST",
     options: [
-      ["--reason <text>", "reason to record for other operators"],
+      ["--reason <text>", "reason to record for other operators; required unless --undo is given"],
       ["--undo", "report the finding again"],
       JSON_OPTION,
     ],
@@ -65,6 +66,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
   {
     usage: "info [node]",
     summary: "show INFO for all nodes or for one node",
+    argument: "node or Sentinel to query (default: all)",
     options: [
       ["--section <name>", "show only this section: replication, memory, persistence, …"],
       JSON_OPTION,
@@ -92,6 +94,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
   {
     usage: "logs [nodes...]",
     summary: "show the logs of all or selected nodes, merged by time",
+    argument: "nodes, Sentinels or services, such as `supervisor` (default: all)",
     common: true,
     options: [
       ["-F, --follow", "stream new log lines"],
@@ -116,6 +119,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
   {
     usage: "report [month]",
     summary: "show a monthly report: availability, failovers, drills, backups",
+    argument: "month in the format YYYY-MM (default: the current month)",
     options: [["-o, --output <file>", "write the report as a printable HTML page"], JSON_OPTION],
     load: async () => (await import("../features/history/report-command.ts")).runReportCommand,
   },
@@ -137,6 +141,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
   {
     usage: "slowlog [node]",
     summary: "stream slow commands and latency events",
+    argument: "data node to watch (default: all); required with --raw",
     options: [["--raw", "stream every command (MONITOR); this halves the server's throughput"], JSON_OPTION],
     load: async () => (await import("../features/monitoring/slowlog-command.ts")).runSlowlogCommand,
   },

@@ -18,6 +18,7 @@ export const TESTING_COMMANDS = defineCommandGroup("Testing", [
   {
     usage: "drill [scenario]",
     summary: "run one or all failure scenarios under load, and evaluate the impact",
+    argument: "scenario from --list, or `all`",
     options: [
       ["--list", "list the drills"],
       ["--runs <count>", "run each drill this many times and report medians (default 1)"],

@@ -31,6 +31,8 @@ export interface CliCommandSpec {
   usage: string;
   group: CommandGroup;
   summary: string;
+  /** Describes the argument in `usage`. A command has at most one. */
+  argument?: string;
   /** True for the few common commands that `--help` lists without `--all`. */
   common?: true;
   /** The command's options, as `[flags, description]` pairs. */
