@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { stripVTControlCharacters } from "node:util";
 import { describe, expect, it } from "vitest";
 import { createManifestFixture } from "../../test/support/backup-manifest.ts";
@@ -23,6 +22,7 @@ import { renderFlushResult, renderFlushPlan } from "../features/lifecycle/render
 import { renderReplicationTestResult } from "../features/drills/render-replication-test.ts";
 import { TERMINAL_WIDTH } from "../terminal/table.ts";
 import { createColors, NO_COLORS, type Colors } from "../terminal/colors.ts";
+import { isCommandField, readDocumentedFields } from "../../test/support/documented-fields.ts";
 
 const getGoldenPath = (name: string) => new URL(`../../test/golden/${name}.txt`, import.meta.url).pathname;
 
@@ -314,9 +314,5 @@ it.each([
   ["backup", goodBackup],
   ["flush-all", { schema: 1, ...flushResult }],
 ])("documents every field of %s --json in docs/reference/json-output.md", (command, value) => {
-  const text = readFileSync(new URL("../../docs/reference/json-output.md", import.meta.url), "utf8");
-  const [, after = ""] = text.split(`## \`vedette ${command} --json\`\n`);
-  const [section = ""] = after.split("\n## ");
-  const documented = [...section.matchAll(/^\| `([^`]+)`/gm)].map((match) => match[1]);
-  expect(documented).toEqual(listFieldPaths(value));
+  expect(readDocumentedFields(command)).toEqual(listFieldPaths(value).filter(isCommandField));
 });

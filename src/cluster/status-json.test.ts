@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import {
   createClusterBuilder,
@@ -8,6 +7,7 @@ import {
 import { evaluateFindings } from "./evaluate-findings.ts";
 import type { Progress } from "./snapshot.ts";
 import { toStatusJson } from "./status-json.ts";
+import { isCommandField, readDocumentedFields } from "../../test/support/documented-fields.ts";
 
 const getGoldenPath = (name: string) => new URL(`../../test/golden/${name}`, import.meta.url).pathname;
 
@@ -45,14 +45,11 @@ it("outputs null for an unknown master, and a null node for an unmanaged master"
 });
 
 it("has every field documented in docs/reference/json-output.md", () => {
-  const text = readFileSync(new URL("../../docs/reference/json-output.md", import.meta.url), "utf8");
-  const section = /## `vedette status --json`\n([\s\S]*?)(?=\n## |$)/.exec(text)?.[1] ?? "";
-  const documented = [...section.matchAll(/^\| `([^`]+)`/gm)].map((match) => match[1]);
   const status = buildStatusJson(buildDefaultCluster());
   const progress: Progress = { work: "load", done: 1, total: 2, unit: "bytes" };
   const listFields = (prefix: string, value: object) => Object.keys(value).map((key) => prefix + key);
-  expect(documented).toEqual([
-    ...listFields("", status),
+  expect(readDocumentedFields("status")).toEqual([
+    ...listFields("", status).filter(isCommandField),
     ...listFields("master.", status.master ?? {}),
     ...listFields("quorum.", status.quorum),
     ...listFields("nodes[].", status.nodes[0] ?? {}),

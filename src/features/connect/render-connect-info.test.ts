@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { toConnectInfoJson, type ConnectInfo } from "./connect-info.ts";
 import { CLIENT_SNIPPETS } from "./snippets/client-snippets.ts";
@@ -6,6 +5,7 @@ import { buildClientConnectionConfig, getInitialClientAddresses } from "./snippe
 import { parseTopology } from "../../config/load-topology.ts";
 import { getConnectInfoWarnings, renderConnectInfo } from "./render-connect-info.ts";
 import { NO_COLORS } from "../../terminal/colors.ts";
+import { isCommandField, readDocumentedFields } from "../../../test/support/documented-fields.ts";
 
 const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 const { topology } = parseTopology(
@@ -46,10 +46,6 @@ describe("vedette connect-info output", () => {
   });
 
   it("returns the JSON fields documented in docs/reference/json-output.md, for one client or all", () => {
-    const text = readFileSync(new URL("../../../docs/reference/json-output.md", import.meta.url), "utf8");
-    const [, after = ""] = text.split("## `vedette connect-info --json`\n");
-    const [section = ""] = after.split("\n## ");
-    const documented = [...section.matchAll(/^\| `([^`]+)`/gm)].map(([, name]) => name);
     const [first] = CLIENT_SNIPPETS;
     if (first === undefined) throw new Error("expected at least one client snippet");
     const singleClientJson = toConnectInfoJson(info, first);
@@ -57,7 +53,7 @@ describe("vedette connect-info output", () => {
       Object.keys(client).map((key) => `clients[].${key}`),
     );
     const keys = Object.keys(singleClientJson).filter((key) => key !== "clients");
-    expect(documented).toEqual([...keys, ...clients]);
+    expect(readDocumentedFields("connect-info")).toEqual([...keys.filter(isCommandField), ...clients]);
     expect(toConnectInfoJson(info, null).clients.map(({ name }) => name)).toEqual(
       CLIENT_SNIPPETS.map(({ name }) => name),
     );

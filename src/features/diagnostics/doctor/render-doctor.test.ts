@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import {
@@ -10,6 +9,7 @@ import { toProductionChecklistJson, evaluateProductionChecklist } from "./produc
 import { toDoctorJson } from "./doctor.ts";
 import { renderProductionChecklist, renderDiagnoses, renderDoctorFixes } from "./render-doctor.ts";
 import { NO_COLORS } from "../../../terminal/colors.ts";
+import { isCommandField, readDocumentedFields } from "../../../../test/support/documented-fields.ts";
 
 const getGoldenPath = (name: string) =>
   new URL(`../../../../test/golden/${name}.txt`, import.meta.url).pathname;
@@ -36,15 +36,6 @@ const items = evaluateProductionChecklist({
 const DISMISSED = {
   ONE_HOST: { reason: "a second host arrives in May", by: "ann", at: Date.UTC(2026, 2, 1) },
 };
-
-/** Returns the field names in each table under a heading of docs/reference/json-output.md. */
-function readDocumentedFields(heading: string): string[][] {
-  const text = readFileSync(new URL("../../../../docs/reference/json-output.md", import.meta.url), "utf8");
-  const [, after = ""] = text.split(`## \`${heading}\`\n`);
-  const [section = ""] = after.split("\n## ");
-  const tables = section.split(/\n\n(?=\|)/).slice(1);
-  return tables.map((table) => [...table.matchAll(/^\| `([^`]+)`/gm)].map(([, name = ""]) => name));
-}
 
 function listFieldNames(value: object): string[] {
   return Object.entries(value).flatMap(([name, field]) =>
@@ -75,10 +66,10 @@ describe("vedette doctor output", () => {
   });
 
   it("returns the JSON fields documented in docs/reference/json-output.md", () => {
-    const tables = readDocumentedFields("vedette doctor --json");
-    expect(tables).toEqual([
-      listFieldNames(toDoctorJson({ cluster: "mymaster", diagnoses, fixed: [], dismissed: DISMISSED })),
-      listFieldNames(toProductionChecklistJson("mymaster", items)),
-    ]);
+    const report = toDoctorJson({ cluster: "mymaster", diagnoses, fixed: [], dismissed: DISMISSED });
+    expect(readDocumentedFields("doctor")).toEqual(listFieldNames(report).filter(isCommandField));
+    expect(readDocumentedFields("doctor --production")).toEqual(
+      listFieldNames(toProductionChecklistJson("mymaster", items)).filter(isCommandField),
+    );
   });
 });

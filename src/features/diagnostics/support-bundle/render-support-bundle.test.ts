@@ -1,10 +1,10 @@
-import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { createBundleManifestEntry, createBundleManifest, createBundleReadme } from "./bundle-manifest.ts";
 import { formatBundleName } from "./bundle-file.ts";
 import { toSupportBundleJson } from "./support-bundle.ts";
 import { renderSupportBundleResult } from "./render-support-bundle.ts";
 import { NO_COLORS } from "../../../terminal/colors.ts";
+import { isCommandField, readDocumentedFields } from "../../../../test/support/documented-fields.ts";
 
 const NOW = Date.UTC(2026, 10, 23, 9, 2, 5);
 const BUNDLE_INFO = {
@@ -62,14 +62,8 @@ it("generates a name that is valid on any file system", () => {
 });
 
 it("documents every JSON field in docs/reference/json-output.md", () => {
-  const text = readFileSync(new URL("../../../../docs/reference/json-output.md", import.meta.url), "utf8");
-  const section =
-    text.split("\n## ").find((each) => each.startsWith("`vedette support-bundle --json`")) ?? "";
-  const documented = section.replaceAll("`.", "`redaction.");
-  const missing = [...listFieldPaths(toSupportBundleJson(bundle), "")].filter(
-    (name) => !documented.includes(`\`${name}\``),
-  );
-  expect(missing).toEqual([]);
+  const fields = [...listFieldPaths(toSupportBundleJson(bundle), "")].filter(isCommandField);
+  expect(readDocumentedFields("support-bundle")).toEqual(expect.arrayContaining(fields));
 });
 
 /** Yields the paths of a value's leaf fields as docs/reference/json-output.md writes them: `a`, `b.c`, `d[].e`, `f`. */
