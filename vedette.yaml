@@ -242,7 +242,7 @@ monitoring:
 # images:
 #   # The image for data nodes and Sentinels. The default depends on docker.engine.
 #   redis: redis:7.4.12
-#   # The images for the proxy and the monitoring services. See docs/guides/monitoring.md for the tested versions.
+#   # The images for the proxy and the monitoring services. See docs/reference/supported-versions.md.
 #   proxy: haproxy:2.8.31
 #   exporter: oliver006/redis_exporter:v1.67.0-alpine
 #   prometheus: prom/prometheus:v3.1.0

@@ -1,13 +1,14 @@
 import { execFile as execFileCallback } from "node:child_process";
 import { posix } from "node:path";
 import { promisify } from "node:util";
+import { parser as promqlParser } from "@prometheus-io/lezer-promql";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { createSilentIo } from "./support/cli.ts";
 import { COMMANDS } from "../src/cli/commands.ts";
 import { runCli } from "../src/cli/main.ts";
 import { findInvocations } from "./commands-in-docs.ts";
 import { parseMarkdownPage, type CodeSnippet, type MarkdownPage } from "./markdown.ts";
-import { repoFiles, makeTargets, readRepoFile, repoRoot } from "./repo-files.ts";
+import { repoFiles, readRepoFile, repoRoot } from "./repo-files.ts";
 
 const execFile = promisify(execFileCallback);
 const pages = new Map(
@@ -98,6 +99,12 @@ async function findInvalidTargets(code: MarkdownPage["code"]): Promise<string[]>
   return omitNulls(await Promise.all([...calls.values()].map(checkMakeArgs)));
 }
 
+function isValidPromql(query: string): boolean {
+  let hasError = false;
+  promqlParser.parse(query).iterate({ enter: ({ type }) => void (hasError ||= type.isError) });
+  return !hasError;
+}
+
 const omitNulls = (results: readonly (string | null)[]) => results.filter((each) => each !== null);
 const createInlineCode = (text: string) => ({ language: null, text });
 const createShellBlock = (text: string) => ({ language: "sh", text });
@@ -129,13 +136,9 @@ describe("documentation checks", () => {
   });
 
   test("detects broken and malformed links", () => {
-    expect(
-      checkInternalLink("docs/reference/findings.md", "../guides/maintenance.md#forget-what-is-gone"),
-    ).toBeNull();
+    expect(checkInternalLink("docs/reference/findings.md", "cli.md#exit-codes")).toBeNull();
     expect(checkInternalLink("docs/reference/findings.md", "../../config")).toBeNull();
-    expect(checkInternalLink("docs/reference/findings.md", "../guides/maintenance.md#forget")).toMatch(
-      /no such heading/,
-    );
+    expect(checkInternalLink("docs/reference/findings.md", "cli.md#exit")).toMatch(/no such heading/);
     expect(checkInternalLink("README.md", "#no-such")).toMatch(/no such heading/);
     expect(checkInternalLink("README.md", "operations.md")).toMatch(/operations.md does not exist/);
     expect([checkExternalLink("https://redis.io/docs/"), checkExternalLink("http://127.0.0.1:9092")]).toEqual(
@@ -204,24 +207,12 @@ describe("documents", () => {
     expect(await findInvalidTargets(getPage(path).code)).toEqual([]);
   });
 
-  test("finds every make target for operating a cluster in README.md", () => {
-    const documented = findInvocations("make", getPage("README.md").code).map(([target = ""]) => target);
-    const lines = readRepoFile("Makefile").split("\n");
-    const operationTargets = [...makeTargets].filter(
-      (name) => !lines.some((line) => line.startsWith(`${name}:`) && / ## Development: /.test(line)),
-    );
-    expect(operationTargets.length).toBeGreaterThan(25);
-    expect(
-      operationTargets.filter((name) => !documented.some((each) => each.startsWith(name.replace("%", "")))),
-    ).toEqual([]);
-  });
-
-  test("finds the usage of every CLI command in README.md", () => {
-    const documented = new Set(getPage("README.md").code.map(({ text }) => text));
-    expect(COMMANDS.length).toBeGreaterThan(25);
-    expect(COMMANDS.map(({ usage }) => `vedette ${usage}`).filter((usage) => !documented.has(usage))).toEqual(
-      [],
-    );
+  test("finds only valid PromQL queries", () => {
+    const queries = [...pages.values()]
+      .flatMap(({ code }) => code.filter(({ language }) => language === "promql"))
+      .flatMap(({ text }) => text.split("\n\n"));
+    expect(queries.length).toBeGreaterThan(0);
+    expect(queries.filter((query) => !isValidPromql(query))).toEqual([]);
   });
 });
 

@@ -257,7 +257,7 @@ monitoring:
 # images:
 #   # The image for data nodes and Sentinels. The default depends on docker.engine.
 #   redis: ${ENGINE_IMAGES.redis}
-#   # The images for the proxy and the monitoring services. See docs/guides/monitoring.md for the tested versions.
+#   # The images for the proxy and the monitoring services. See docs/reference/supported-versions.md.
 #   proxy: ${AUX_SERVICE_IMAGES.proxy}
 #   exporter: ${AUX_SERVICE_IMAGES.exporter}
 #   prometheus: ${AUX_SERVICE_IMAGES.prometheus}

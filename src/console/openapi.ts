@@ -90,7 +90,26 @@ export const statusResponseSchema = z.strictObject({
 
 const PLAIN_TEXT_CONTENT = { "text/plain": { schema: { type: "string" } } };
 
-const createGetPath = (summary: string, responses: object, parameters?: object[]) => ({
+interface OpenApiParameter {
+  name: string;
+  in: string;
+  description: string;
+}
+
+/** An OpenAPI path item. The API is read-only, so each path has only a GET operation. */
+export interface OpenApiPath {
+  get: {
+    summary: string;
+    parameters?: OpenApiParameter[];
+    responses: Record<number, { description: string }>;
+  };
+}
+
+const createGetPath = (
+  summary: string,
+  responses: Record<number, { description: string; content: object }>,
+  parameters?: OpenApiParameter[],
+): OpenApiPath => ({
   get: { summary, ...(parameters && { parameters }), responses },
 });
 
@@ -104,14 +123,20 @@ const HEALTH_CHECK_RESPONSES = {
   503: { description: "The check failed; the body contains the reason", content: PLAIN_TEXT_CONTENT },
 };
 
-const createHealthCheckPath = (summary: string, parameters: object[] = []) =>
+const createHealthCheckPath = (summary: string, parameters: OpenApiParameter[] = []) =>
   createGetPath(summary, HEALTH_CHECK_RESPONSES, parameters);
 
-const nodeParameter = { name: "node", in: "path", required: true, schema: { type: "string" } };
+const nodeParameter = {
+  name: "node",
+  in: "path",
+  required: true,
+  description: "The name of a data node, such as redis-master",
+  schema: { type: "string" },
+};
 const lagParameter = {
   name: "lag",
   in: "query",
-  description: "The maximum allowed replication lag, such as 1mb",
+  description: "The maximum allowed replication lag, such as 1mb (default: no limit)",
   schema: { type: "string" },
 };
 
@@ -133,7 +158,7 @@ const JSON_ENDPOINT_SUMMARIES = {
 const monthParameter = {
   name: "month",
   in: "query",
-  description: "The month, such as 2026-12",
+  description: "The month, such as 2026-12 (default: the current month)",
   schema: { type: "string" },
 };
 

@@ -11,7 +11,7 @@ const FAILOVER_BUCKETS = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
 const PAUSE_BUCKETS = [0.05, 0.1, 0.2, 0.3, 0.5, 1, 2.5];
 
 /**
- * The supervisor's Prometheus metrics. Names and units follow Prometheus conventions; docs/guides/monitoring.md
+ * The supervisor's Prometheus metrics. Names and units follow Prometheus conventions; docs/reference/metrics.md
  * lists them.
  */
 export class SupervisorMetrics {

@@ -88,7 +88,7 @@ export function renderPrometheusConfig(
   });
 }
 
-/** The name of the Prometheus rule group with the alerts that docs/guides/monitoring.md describes. */
+/** The name of the Prometheus rule group with the alerts that docs/reference/alerts.md describes. */
 export const ALERT_GROUP = "redis-alerts";
 
 /** Renders Prometheus's `rules.yml`, which contains the recording rules and alerting rules. */

@@ -6,7 +6,7 @@ import { buildReplicatedCommandsRegex } from "./write-commands.ts";
 export interface RecordingRule {
   record: string;
   expr: string;
-  /** Describes the series and its unit in docs/guides/monitoring.md. */
+  /** Describes the series and its unit in docs/reference/metrics.md. */
   help: string;
 }
 

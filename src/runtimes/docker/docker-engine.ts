@@ -55,7 +55,9 @@ interface EngineRequestOptions {
   timeoutMs?: number;
 }
 
-/** The API version of Docker 20.10, which every maintained distribution provides. */
+/** The oldest supported Docker Engine, which every maintained distribution provides. */
+export const MIN_DOCKER_VERSION = "20.10";
+/** The API version of `MIN_DOCKER_VERSION`. */
 const MIN_API_VERSION = "1.41";
 /**
  * The newest API version whose responses this client knows. If an engine has dropped it, the engine's oldest
@@ -112,7 +114,7 @@ export class DockerEngine {
       throw new VedetteError(
         `${action}: Docker Engine ${response.Version ?? "?"} supports API version ${newest}, but ${MIN_API_VERSION} or newer is required`,
         {
-          next: "upgrade Docker to 20.10 or newer",
+          next: `upgrade Docker to ${MIN_DOCKER_VERSION} or newer`,
         },
       );
     }

@@ -7,7 +7,7 @@ import { tryOrNull } from "../../base/errors.ts";
  * The oldest supported `redis_exporter` version. Older versions use other names for the metrics that the
  * rules query.
  */
-const MIN_EXPORTER_VERSION = [1, 44] as const;
+export const MIN_EXPORTER_VERSION = [1, 44] as const;
 
 interface BinarySpec {
   /** The binary's possible names, with the upstream name first. */

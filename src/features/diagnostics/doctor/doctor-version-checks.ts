@@ -8,7 +8,7 @@ import { createDoctorFinding, type DoctorContext, type DoctorFinding } from "./d
  * The minimum version of each maintained release line: the Redis security releases of August 2026
  * (https://github.com/redis/redis/releases) and the Valkey security releases of July 2026 (https://github.com/valkey-io/valkey/releases).
  */
-const MINIMUM_VERSIONS: Record<ServerEngine, readonly string[]> = {
+export const MINIMUM_VERSIONS: Record<ServerEngine, readonly string[]> = {
   redis: ["6.2.24", "7.2.16", "7.4.11", "8.2.9", "8.4.6", "8.6.6", "8.8.2", "8.10.1"],
   valkey: ["7.2.14", "8.0.10", "8.1.9", "9.0.5", "9.1.1"],
 };

@@ -44,7 +44,7 @@ describe.each(PANELS)("dashboard %s, panel %s", (_, __, panel) => {
 
   it("has a description and a unit or value mapping", () => {
     expect(panel.description).toMatch(/^[A-Z0-9].{20,}\.$/);
-    // The descriptions appear in a Markdown table in docs/guides/monitoring.md.
+    // The descriptions appear in a Markdown table in docs/reference/metrics.md.
     expect(panel.description).not.toContain("|");
     expect(panel.unit !== "" || panel.mapping !== undefined).toBe(true);
     if (panel.kind === "stateTimeline") expect(panel.mapping).toBeDefined();

@@ -116,7 +116,7 @@ const STATE_ROW: DashboardRow = {
     createTablePanel({
       title: "Firing alerts",
       description:
-        "The Prometheus alerts that are currently firing. See docs/guides/monitoring.md for what to do about each one.",
+        "The Prometheus alerts that are currently firing. See docs/reference/alerts.md for what to do about each one.",
       columns: { severity: "severity", alertname: "alert", instance: "node", replica: "replica" },
       queries: [
         createPanelQuery(

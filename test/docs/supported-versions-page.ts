@@ -1,0 +1,69 @@
+import { parse } from "yaml";
+import packageJson from "../../package.json" with { type: "json" };
+import { AUX_SERVICE_IMAGES, ENGINE_IMAGES, NODEJS_IMAGE } from "../../src/config/settings/default-images.ts";
+import { MINIMUM_VERSIONS } from "../../src/features/diagnostics/doctor/doctor-version-checks.ts";
+import { MIN_DOCKER_VERSION } from "../../src/runtimes/docker/docker-engine.ts";
+import { MIN_EXPORTER_VERSION } from "../../src/runtimes/local/aux-service-binaries.ts";
+import { readRepoFile } from "../repo-files.ts";
+
+/** Returns the version that follows `name=` in the bootstrap script. */
+function readBootstrapVersion(name: string): string {
+  const version = new RegExp(String.raw`\b${name}=([\d.]+)`).exec(readRepoFile("scripts/bootstrap.sh"))?.[1];
+  if (version === undefined) throw new Error(`scripts/bootstrap.sh does not set a version for ${name}`);
+  return version;
+}
+
+/**
+ * Renders the supported versions. The literal versions are those of the test environment, mostly the packages
+ * of Debian 12, which no script pins.
+ */
+export function renderSupportedVersionsPage(): string {
+  const { kubeVersion } = parse(readRepoFile("chart/Chart.yaml")) as { kubeVersion: string };
+  return `# Supported versions
+
+**Minimum** is the oldest version that Vedette accepts; a dash means that it checks none. **Tested** lists the versions
+that the tests have run with. Other versions from the minimum upward are expected to work.
+
+## Servers
+
+| Server | Minimum | Tested | Default image |
+| --- | --- | --- | --- |
+| Redis | ${readBootstrapVersion("redis_minimum")} | 7.0 (all tests), ${readBootstrapVersion("redis-server")} (upgrade and compatibility tests) | \`${ENGINE_IMAGES.redis}\` |
+| Valkey | - | ${readBootstrapVersion("valkey-server")} (upgrade and compatibility tests) | \`${ENGINE_IMAGES.valkey}\` |
+
+For security fixes, run at least the following patch release of your release line. \`vedette doctor\` reports an older
+upstream build as [VERSION_OUTDATED](findings.md#version_outdated). Distribution packages may contain backported fixes.
+
+- Redis: ${MINIMUM_VERSIONS.redis.join(", ")}
+- Valkey: ${MINIMUM_VERSIONS.valkey.join(", ")}
+
+## Platforms
+
+| Component | Minimum | Tested | Needed for |
+| --- | --- | --- | --- |
+| Node.js | ${packageJson.engines.node.replace(">=", "")} | 20 (all tests), 22 (unit tests and a smoke test) | Vedette itself. Containers use \`${NODEJS_IMAGE}\`. |
+| Docker Engine | ${MIN_DOCKER_VERSION} | 20.10 | The [Docker runtime](../guides/docker.md). |
+| Docker Compose | - | 1.29 | The Docker runtime. Vedette finds \`docker compose\` or \`docker-compose\`. |
+| Kubernetes | ${/\d+\.\d+/.exec(kubeVersion)?.[0]} | 1.34 | The [Kubernetes runtime](../guides/kubernetes.md), with kubectl. |
+| Helm | - | ${readBootstrapVersion("kubernetes-helm")} | The Helm chart. |
+
+## Proxy and monitoring
+
+| Component | Minimum | Tested | Default image |
+| --- | --- | --- | --- |
+| HAProxy | - | 2.6 | \`${AUX_SERVICE_IMAGES.proxy}\` |
+| redis_exporter | ${MIN_EXPORTER_VERSION.join(".")} | 1.45 | \`${AUX_SERVICE_IMAGES.exporter}\` |
+| Prometheus | - | 2.42 | \`${AUX_SERVICE_IMAGES.prometheus}\` |
+| Alertmanager | - | 0.25 | \`${AUX_SERVICE_IMAGES.alertmanager}\` |
+| Grafana | - | The tests check the dashboards without running Grafana. | \`${AUX_SERVICE_IMAGES.grafana}\` |
+
+The Docker tests build their images from the installed programs, so they do not cover the default images.
+
+## Operating systems
+
+| System | Status |
+| --- | --- |
+| Debian 12 on x86-64 | Tested. |
+| Ubuntu, Fedora and macOS | Not tested. \`make up\` can install Redis with apt, dnf or Homebrew. Starting at boot requires systemd. |
+| Windows | Not supported. Vedette needs a POSIX shell and POSIX signals. |`;
+}
