@@ -124,7 +124,7 @@ const BACKUP_KEYS = {
     "The time zone of the schedules",
   ),
   jitterMs: defineDurationKey("jitter", "1m", "The maximum delay added to a scheduled run"),
-  pointInTime: defineBooleanKey(false, "Archive append-only files continuously for point-in-time recovery (vedette restore --to-time)"),
+  pointInTime: defineBooleanKey(false, "Archive append-only files continuously for point-in-time recovery"),
   archiveIntervalMs: defineDurationKey("archiveInterval", "1m", "How often new writes are archived, which limits the data loss if all hosts fail"),
   archiveRetentionMs: defineDurationKey("archiveRetention", "7d", "How long archived writes are kept"),
 };
