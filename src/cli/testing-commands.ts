@@ -18,13 +18,17 @@ export const TESTING_COMMANDS = defineCommandGroup("Testing", [
   {
     usage: "drill [scenario]",
     summary: "run one or all failure scenarios under load, and evaluate the impact",
+    argument: "scenario from --list, or `all`",
     options: [
       ["--list", "list the drills"],
       ["--runs <count>", "run each drill this many times and report medians (default 1)"],
       ["--through <route>", "how clients find the master: sentinels (default) or proxy"],
       ["--sandbox", "run on a temporary copy of the cluster, on free ports"],
       ["--report <file>", "write a report as a single HTML file"],
-      ["--json <file>", "write all results as JSON; use - for standard output (see docs/json-output.md)"],
+      [
+        "--json <file>",
+        "write all results as JSON; use - for standard output (see docs/reference/json-output.md)",
+      ],
     ],
     load: async () => (await import("../features/drills/drill-command.ts")).runDrillCommand,
   },

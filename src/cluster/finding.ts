@@ -22,11 +22,12 @@ const RISK_REDUCED_REDUNDANCY = "redundancy is reduced: the cluster tolerates on
 const RISK_WRITES_REFUSED = "the master does not accept writes";
 
 /**
- * All finding codes, most serious first, each with its health check group and the risk of ignoring it.
+ * The codes that `vedette status` reports, most serious first, each with its health check group and the risk
+ * of ignoring it.
  *
- * The codes are a stable interface: scripts, alerts and `docs/findings.md` refer to them.
+ * The codes are a stable interface: scripts and alerts refer to them. `finding-catalog.ts` describes them.
  */
-export const FINDING_CATALOG = {
+export const STATUS_FINDINGS = {
   FOREIGN_LISTENER: {
     group: "node",
     risk: "commands intended for the node reach the other process, and vice versa",
@@ -201,9 +202,9 @@ export const FINDING_CATALOG = {
   PERSISTENCE_OFF: { group: "persistence", risk: "if all processes exit, the data is lost" },
 } as const satisfies Record<string, { group: HealthCheckGroup; risk: string }>;
 
-export type FindingCode = keyof typeof FINDING_CATALOG;
+export type FindingCode = keyof typeof STATUS_FINDINGS;
 
-export const FINDING_CODES = Object.keys(FINDING_CATALOG) as readonly FindingCode[];
+export const FINDING_CODES = Object.keys(STATUS_FINDINGS) as readonly FindingCode[];
 
 /**
  * `error` affects service now, and `warning` may affect it later. `info` is a recommendation and never

@@ -31,6 +31,8 @@ export interface CliCommandSpec {
   usage: string;
   group: CommandGroup;
   summary: string;
+  /** Describes the argument in `usage`. A command has at most one. */
+  argument?: string;
   /** True for the few common commands that `--help` lists without `--all`. */
   common?: true;
   /** The command's options, as `[flags, description]` pairs. */
@@ -53,7 +55,7 @@ export function defineCommandGroup(
 }
 
 /** Options shared by many commands, defined once to keep their help text consistent. */
-export const JSON_OPTION = ["--json", "print JSON (see docs/json-output.md)"] as const;
+export const JSON_OPTION = ["--json", "print JSON (see docs/reference/json-output.md)"] as const;
 export const DRY_RUN_OPTION = ["--dry-run", "show the steps without changing anything"] as const;
 
 /**

@@ -13,7 +13,7 @@ const PAUSE_BUCKETS = [0.05, 0.1, 0.2, 0.3, 0.5, 1, 2.5];
 const TASK_BUCKETS = [0.1, 1, 10, 60, 600];
 
 /**
- * The supervisor's Prometheus metrics. Names and units follow Prometheus conventions; docs/monitoring.md
+ * The supervisor's Prometheus metrics. Names and units follow Prometheus conventions; docs/reference/metrics.md
  * lists them.
  */
 export class SupervisorMetrics {
