@@ -32,6 +32,13 @@ const programs = {
 const requireBanner =
   'import { createRequire as __createRequire } from "node:module"; const require = __createRequire(import.meta.url); const __filename = import.meta.filename;';
 
+const COMMONJS_OPTIONS = {
+  format: "cjs",
+  supported: { "dynamic-import": false },
+  define: { "import.meta.url": "__url" },
+  banner: { js: '"use strict"; const __url = require("node:url").pathToFileURL(__filename).href;' },
+};
+
 /** Returns the sorted paths of the files that affect the build, relative to the repository. */
 async function listInputFiles() {
   const sources = await readdir(join(root, "src"), { recursive: true });
@@ -126,6 +133,12 @@ function bundleLibrary(settings) {
   );
 }
 
+/** Builds the library as one CommonJS file, for Jest, which cannot load ES modules by default. */
+function bundleCommonJsLibrary(settings) {
+  const output = { entryPoints: { index: "src/index.ts" }, outExtension: { ".js": ".cjs" } };
+  return bundle({ ...output, ...COMMONJS_OPTIONS }, settings);
+}
+
 /**
  * Returns the source of a program's entry point. It uses `require`, because `import` would make Node.js scan the whole
  * bundle for named exports first.
@@ -145,14 +158,11 @@ async function bundlePrograms(settings) {
   const { files, inputs } = await bundle(
     {
       stdin: { contents: `module.exports = { ${loaders.join(", ")} };`, resolveDir: root },
-      format: "cjs",
+      ...COMMONJS_OPTIONS,
       // Minify whitespace, because every process keeps the source in memory. Keep the names for stack traces, and limit
       // the line length because Node.js prints the source line of a crash.
       minifyWhitespace: true,
       lineLimit: 200,
-      supported: { "dynamic-import": false },
-      define: { "import.meta.url": "__url" },
-      banner: { js: '"use strict"; const __url = require("node:url").pathToFileURL(__filename).href;' },
     },
     settings,
   );
@@ -187,9 +197,11 @@ async function removeStaleOutputs(keep) {
   }
 }
 
-function emitTypes() {
+async function emitTypes() {
   const tsc = join(root, "node_modules", "typescript", "bin", "tsc");
   execFileSync(process.execPath, [tsc, "-p", "tsconfig.types.json"], { cwd: root, stdio: "inherit" });
+  // Both module systems can import CommonJS declarations, but CommonJS cannot import those of an ES module.
+  await writeFile(join(dist, "types", "package.json"), '{ "type": "commonjs" }\n');
 }
 
 async function main() {
@@ -214,7 +226,9 @@ async function main() {
   await mkdir(dist, { recursive: true });
   await rm(stampFile, { force: true });
   const bundles = await Promise.all(
-    [bundleLibrary, bundlePrograms].map((createBundle) => createBundle({ dev, version })),
+    [bundleLibrary, bundleCommonJsLibrary, bundlePrograms].map((createBundle) =>
+      createBundle({ dev, version }),
+    ),
   );
   const files = bundles.flatMap((each) => each.files);
   await writeOutputs(files);
@@ -228,7 +242,7 @@ async function main() {
   await removeStaleOutputs(
     new Set([...files.map((file) => relative(dist, file.path)), "THIRD-PARTY-LICENSES.txt"]),
   );
-  if (types) emitTypes();
+  if (types) await emitTypes();
   await writeStamp({ hash, dev, types }, startedAt);
 }
 

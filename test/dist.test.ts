@@ -35,6 +35,23 @@ it("loads every module of the built bundles, which most other tests do not use",
   runNode("--input-type=module", "-e", chunks.map((file) => `import ${JSON.stringify(file)};`).join(""));
 });
 
+it("exports the same names to `require` as to `import`, without loading an ES module", () => {
+  // Jest's default setup cannot load ES modules, although `require` can since Node.js 20.19.
+  const listExports = (expression: string) =>
+    execFileSync(
+      process.execPath,
+      [
+        "--no-experimental-require-module",
+        "-e",
+        `Promise.resolve(${expression}).then((library) => console.log(Object.keys(library).sort().join()))`,
+      ],
+      { cwd: dirname(dist), encoding: "utf8" },
+    );
+  const required = listExports('require("vedette")');
+  expect(required).toContain("startCluster");
+  expect(required).toBe(listExports('import("vedette")'));
+});
+
 it("writes nothing to the installation directory when a command runs", () => {
   const before = readdirSync(dist);
   expect(runNode(vedette, "--version")).toMatch(/^\d+\.\d+\.\d+/);

@@ -8,7 +8,7 @@ import { BUNDLE_CONFIG_MAP_COUNT, type VedetteBundle } from "../../render/kubern
 import { resolvePackageFile } from "../host/package-files.ts";
 
 /** Pods need neither the library entry points nor source maps. */
-const EXCLUDED_FILE_PATTERN = /^(?:index\.js|library-.*|types)$|\.map$/;
+const EXCLUDED_FILE_PATTERN = /^(?:index\.c?js|library-.*|types)$|\.map$/;
 
 /**
  * Packs this Vedette installation into a bundle for the pods. The same files always produce the same archive.
