@@ -4,7 +4,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
-import { formatUnitOwnerComment } from "./systemd-unit.ts";
+import { isUnitOfCluster } from "./systemd-unit.ts";
 import type { Topology } from "../../config/topology.ts";
 import { readTextIfExists, writePublicFileAtomic } from "../../engine/write-files.ts";
 
@@ -46,7 +46,7 @@ export function writeSystemdUnit(
 ): string {
   const file = join(directory, unit);
   const existing = readTextIfExists(file);
-  if (existing !== null && existing.split("\n", 1)[0] !== formatUnitOwnerComment(topology)) {
+  if (existing !== null && !isUnitOfCluster(existing, topology)) {
     throw new UsageError(
       `writing ${file}: the unit already exists and belongs to a different configuration file`,
       {

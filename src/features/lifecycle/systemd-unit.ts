@@ -24,8 +24,18 @@ export function getSystemdUnitName(topology: Topology): string {
 }
 
 /** Returns the comment line that identifies the cluster and project to which a systemd unit belongs. */
-export function formatUnitOwnerComment(topology: Topology): string {
-  return `# The cluster ${topology.name} of ${topology.file ?? topology.baseDir}`;
+export function formatUnitOwnerComment({ name, file, baseDir }: Topology): string {
+  return `# The cluster ${name} of ${file ?? baseDir}`;
+}
+
+/**
+ * Returns true if the text of a unit file was generated for this cluster. A unit that was installed before
+ * `vedette init` names only the directory, and starts whichever default configuration file it finds there.
+ */
+export function isUnitOfCluster(text: string, topology: Topology): boolean {
+  const hasDefaultFile = /\/vedette\.ya?ml$/.test(topology.file ?? "");
+  const owners = hasDefaultFile ? [topology, { ...topology, file: null }] : [topology];
+  return owners.some((owner) => text.split("\n", 1)[0] === formatUnitOwnerComment(owner));
 }
 
 /**

@@ -4,7 +4,7 @@ import type { ClusterDiagnostics } from "../../../../cluster/diagnostic-data.ts"
 import type { Snapshot } from "../../../../cluster/snapshot.ts";
 import {
   parseUnitExecutables,
-  formatUnitOwnerComment,
+  isUnitOfCluster,
   getSystemdUnitName,
 } from "../../../lifecycle/systemd-unit.ts";
 import { tryReadText } from "../../../../base/file-reads.ts";
@@ -33,7 +33,7 @@ export function collectSystemdUnitDiagnostics(
   for (const { directory, user } of locations) {
     const file = join(directory, unit);
     const text = readTextIfExists(file);
-    if (text === null || text.split("\n", 1)[0] !== formatUnitOwnerComment(topology)) continue;
+    if (text === null || !isUnitOfCluster(text, topology)) continue;
     return {
       file,
       unit,
