@@ -164,6 +164,12 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     ],
     load: async () => (await import("../features/lifecycle/service-command.ts")).runServiceInstallCommand,
   },
+  {
+    usage: "service uninstall",
+    summary: "remove the cluster's systemd unit; the cluster keeps running and keeps its data",
+    options: [DRY_RUN_OPTION, JSON_OPTION],
+    load: async () => (await import("../features/lifecycle/service-command.ts")).runServiceUninstallCommand,
+  },
 ]);
 
 const CONNECTION_COMMANDS = defineCommandGroup("Connecting", [

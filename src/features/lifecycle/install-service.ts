@@ -60,13 +60,24 @@ export function writeSystemdUnit(
 
 /** Reloads systemd and enables the unit, without starting it. */
 export async function enableSystemdUnit(location: SystemdUnitLocation, unit: string): Promise<void> {
-  for (const [binary = "", ...args] of getEnableSystemdUnitCommands(location, unit)) {
+  await runHostCommands(
+    getEnableSystemdUnitCommands(location, unit),
+    `fix the problem and run the command again; the unit file was already written to ${join(location.directory, unit)}`,
+  );
+}
+
+/**
+ * Runs the commands in order.
+ * @throws {VedetteError} with the advice `next`, as soon as a command fails
+ */
+export async function runHostCommands(commands: readonly string[][], next: string): Promise<void> {
+  for (const [binary = "", ...args] of commands) {
     try {
       await promisify(execFile)(binary, args, { timeout: SYSTEMCTL_TIMEOUT_MS });
     } catch (cause) {
       throw new VedetteError(`running ${[binary, ...args].join(" ")}: ${describeExecError(cause)}`, {
         cause,
-        next: `fix the problem and run the command again; the unit file was already written to ${join(location.directory, unit)}`,
+        next,
       });
     }
   }

@@ -13,6 +13,7 @@ import {
   writeSystemdUnit,
   type SystemdUnitLocation,
 } from "./install-service.ts";
+import { uninstallServiceOperation } from "./uninstall-service.ts";
 import { renderSystemdUnit, getSystemdUnitName } from "./systemd-unit.ts";
 import { requireRedisBinaries, requireBinary, getEnvWithBinariesPath } from "../../runtimes/host/binaries.ts";
 import { resolvePackageFile } from "../../runtimes/host/package-files.ts";
@@ -23,6 +24,7 @@ import type { Invocation } from "../../terminal/command.ts";
 import type { Io } from "../../terminal/io.ts";
 import { parseRuntimeKind } from "../../terminal/open-runtime.ts";
 import { loadTopologyFromOptions } from "../../terminal/open-context.ts";
+import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { CliOptions } from "../../terminal/options.ts";
 
 /**
@@ -59,9 +61,27 @@ export async function runServiceInstallCommand({ io, options }: Invocation): Pro
   return 0;
 }
 
+/** Implements `vedette service uninstall`: disables and deletes the cluster's system unit or user unit. */
+export async function runServiceUninstallCommand(invocation: Invocation): Promise<number> {
+  const { topology } = openForService(invocation.options);
+  const locations = [
+    { directory: SYSTEM_UNIT_DIR, user: false },
+    { directory: getUserUnitDir(), user: true },
+  ];
+  const host = { locations, hasSystemd: hasSystemd(), isRoot: isRoot() };
+  return runOperationInCli(invocation, { topology }, uninstallServiceOperation, host, {
+    plan: ({ commands }) =>
+      commands.map((command) => `  ${command.map(shellQuoteIfNeeded).join(" ")}`).join("\n"),
+    result: ({ deleted }) =>
+      deleted.length === 0
+        ? `cluster ${topology.name} has no systemd unit in ${locations.map(({ directory }) => directory).join(" or ")}`
+        : `deleted ${deleted.join(" and ")}: the cluster will not start at boot\nNo process was stopped and no data was deleted. To stop the cluster, run \`vedette down\`.`,
+  });
+}
+
 /**
- * Opens the topology, and returns its owner if root opened another user's cluster. Installing a system unit needs root and executes
- * nothing that the topology names, so this command keeps its privileges. The unit then runs as that owner.
+ * Opens the topology, and returns its owner if root opened another user's cluster. Changing a system unit needs root and executes
+ * nothing that the topology names, so these commands keep their privileges. The unit runs as that owner.
  */
 function openForService(options: CliOptions): { topology: Topology; owner?: number } {
   try {
