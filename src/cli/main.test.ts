@@ -1,4 +1,4 @@
-import { mkdtempSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
@@ -239,4 +239,44 @@ describe("confirmation prompts", () => {
 it("prints JSON to stdout as one valid document", () => {
   printJson(io, { schema: 1, text: "a\nb" });
   expect(JSON.parse(stdout)).toEqual({ schema: 1, text: "a\nb" });
+});
+
+describe("advice that mentions vedette.yaml", () => {
+  const originalCwd = process.cwd();
+  let dir: string;
+  beforeEach(() => {
+    dir = mkdtempSync(join(tmpdir(), "vedette-advice-"));
+    process.chdir(dir);
+    stubCommand("ps", async ({ io: commandIo }) => {
+      commandIo.out("set profile: store in vedette.yaml");
+      throw new VedetteError("failed", { next: "set stateDir in vedette.yaml" });
+    });
+  });
+  afterEach(() => {
+    process.chdir(originalCwd);
+    rmSync(dir, { recursive: true });
+  });
+
+  it("ends with one note on how to create the file if it does not exist", async () => {
+    await runCli(["ps"], io);
+    expect(stderr).toMatch(/^vedette: failed\n.*\nnote: vedette\.yaml does not exist.*`vedette init`\.\n$/);
+  });
+
+  it("names the selected file if it has another name", async () => {
+    await runCli(["ps", "-f", "shop.yaml"], io);
+    expect(stderr).toContain("uses shop.yaml instead of vedette.yaml");
+  });
+
+  it("adds no note if the file exists", async () => {
+    writeFileSync("vedette.yaml", "");
+    await runCli(["ps"], io);
+    expect(stderr).not.toContain("note:");
+  });
+
+  it("adds no note to the help or to output without such advice", async () => {
+    stubCommand("status");
+    await runCli(["init", "--help"], io);
+    await runCli(["status"], io);
+    expect(stderr).toBe("");
+  });
 });

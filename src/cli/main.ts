@@ -1,8 +1,11 @@
+import { existsSync } from "node:fs";
 import { CommanderError } from "commander";
 import { getErrorCode, describeError, UsageError, VedetteError } from "../base/errors.ts";
+import { describeMissingConfigFile, mentionsConfigFile } from "../config/config-file-note.ts";
 import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
 import { KubectlExecutionRequired, type Invocation, type CommandHandler } from "../terminal/command.ts";
 import type { Io } from "../terminal/io.ts";
+import type { CliOptions } from "../terminal/options.ts";
 import { sanitizeOutput } from "../terminal/colors.ts";
 import { prefixCommandsWithNpx } from "./npx-hints.ts";
 import { buildArgumentParser, splitArguments, toUsageError } from "./argument-parser.ts";
@@ -14,13 +17,17 @@ import { isStartedByMake } from "../terminal/io.ts";
  */
 export async function runCli(argv: readonly string[], terminal: Io): Promise<number> {
   const { args, passthroughArgs } = splitArguments(argv);
-  const io = withSanitizedOutput(
-    terminal,
-    isStartedByMake() && isHumanReadableOutput(args) ? prefixCommandsWithNpx : (text) => text,
-  );
+  let wasConfigFileMentioned = false;
+  const io = withSanitizedOutput(terminal, (text) => {
+    if (!isHumanReadableOutput(args)) return text;
+    wasConfigFileMentioned ||= mentionsConfigFile(text);
+    return isStartedByMake() ? prefixCommandsWithNpx(text) : text;
+  });
   let code = 0;
+  let options: CliOptions | undefined; // stays undefined if no command runs, as with --help
   try {
     const dispatch = async (run: CommandHandler, invocation: Invocation) => {
+      options = invocation.options;
       code = await runAsOwner(run, invocation, argv);
     };
     const program = buildArgumentParser(io, passthroughArgs, dispatch, args.includes("--all"));
@@ -33,7 +40,16 @@ export async function runCli(argv: readonly string[], terminal: Io): Promise<num
   } catch (error) {
     const failure = error instanceof CommanderError ? await toUsageError(error, args) : error;
     return reportError(io, failure, argv.includes("--debug"));
+  } finally {
+    if (wasConfigFileMentioned && options !== undefined) printConfigFileNote(io, options);
   }
+}
+
+/** Prints a note if the cluster has no `vedette.yaml`. Call it after the command, which may create the file. */
+function printConfigFileNote(io: Io, options: CliOptions): void {
+  const file = options.file ?? ["vedette.yaml", "vedette.yml"].find((name) => existsSync(name));
+  const note = describeMissingConfigFile(file ?? null);
+  if (note !== null) io.log(`note: ${note}`);
 }
 
 /** Runs a command. If root opens another user's cluster, drops privileges and runs the command again, which reloads all files as that user. */

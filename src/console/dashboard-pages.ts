@@ -2,6 +2,7 @@ import { html, raw } from "hono/html";
 import type { Finding } from "../cluster/finding.ts";
 import { getReportedMasterIdOrAddress } from "../cluster/cluster-view.ts";
 import { formatWriteAvailability } from "../features/diagnostics/status/write-availability.ts";
+import { describeMissingConfigFile, mentionsConfigFile } from "../config/config-file-note.ts";
 import type { Topology } from "../config/topology.ts";
 import { renderClientsCard, renderDataSafetyCard } from "./dashboard-cards.ts";
 import { renderClusterDiagram } from "./cluster-diagram.ts";
@@ -120,7 +121,7 @@ function renderOverviewPage(topology: Topology, view: ConsolePageModel): Html {
   const problems = findings.filter(({ severity }) => severity !== "info");
   const infos = findings.filter(({ severity }) => severity === "info");
   // On a phone the sections are stacked, so findings that need action come first.
-  const parts = [renderFindingsCard(problems, infos), renderDiagramSection(topology, view)];
+  const parts = [renderFindingsCard(topology, problems, infos), renderDiagramSection(topology, view)];
   return html`${renderHeadline(view)}
     <div class="${findings.length === 0 ? "" : "board"}">
       ${problems.length > 0 ? parts : parts.toReversed()}
@@ -132,7 +133,14 @@ function renderOverviewPage(topology: Topology, view: ConsolePageModel): Html {
     ${renderClientsCard(view)} ${renderDataSafetyCard(view)} ${renderFooter(view)}`;
 }
 
-function renderFindingsCard(problems: readonly Finding[], infos: readonly Finding[]): Html | null {
+function renderFindingsCard(
+  topology: Topology,
+  problems: readonly Finding[],
+  infos: readonly Finding[],
+): Html | null {
+  const note = [...problems, ...infos].some(({ action }) => mentionsConfigFile(action))
+    ? describeMissingConfigFile(topology.file)
+    : null;
   const renderList = (items: readonly Finding[]) =>
     html`<ul class="findings">
       ${items.map(renderFindingItem)}
@@ -141,6 +149,7 @@ function renderFindingsCard(problems: readonly Finding[], infos: readonly Findin
     html`<section class="card tasks">
       <h2>${title}</h2>
       ${renderList(visible)} ${collapsed}
+      ${note === null ? null : html`<p class="note">Note: ${highlightCommands(note)}</p>`}
     </section>`;
   if (problems.length === 0)
     return infos.length === 0 ? null : renderCard("Informational findings", infos, null);
