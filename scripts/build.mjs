@@ -8,7 +8,7 @@ import { execFileSync } from "node:child_process";
 import { chmod, mkdir, readdir, readFile, rename, rm, utimes, writeFile } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
-import { renderThirdPartyLicenses } from "./licenses.mjs";
+import { readBundledPackages, renderSbom, renderThirdPartyLicenses } from "./licenses.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const dist = join(root, "dist");
@@ -97,7 +97,7 @@ const ioredisStartupPlugin = {
 // the whole source with two bytes per character, which costs the supervisor 5 MB.
 const NON_ASCII = /[\u0080-\uffff]/g;
 
-/** Runs esbuild with the shared options. Returns the output files, without writing them, and the input paths. */
+/** Runs esbuild with the shared options. Returns the output files, without writing them, and the paths of their sources. */
 async function bundle(options, { dev, version }) {
   const { build } = await import("esbuild");
   const result = await build({
@@ -120,7 +120,10 @@ async function bundle(options, { dev, version }) {
     path,
     text: path.endsWith(".js") ? text.replace(NON_ASCII, "?") : text,
   }));
-  return { files, inputs: Object.keys(result.metafile.inputs) };
+  const inputs = Object.values(result.metafile.outputs)
+    .flatMap((output) => Object.entries(output.inputs))
+    .flatMap(([path, { bytesInOutput }]) => (bytesInOutput > 0 ? [path] : []));
+  return { files, inputs };
 }
 
 /** Builds the library as ES modules. */
@@ -222,7 +225,8 @@ async function main() {
   process.stderr.write(
     `Building Vedette into dist/ (${force ? "forced" : stamp ? "the sources have changed" : "first build"}) ...\n`,
   );
-  const { version } = JSON.parse(await readFile(join(root, "package.json"), "utf8"));
+  const manifest = JSON.parse(await readFile(join(root, "package.json"), "utf8"));
+  const { version } = manifest;
   await mkdir(dist, { recursive: true });
   await rm(stampFile, { force: true });
   const bundles = await Promise.all(
@@ -230,18 +234,17 @@ async function main() {
       createBundle({ dev, version }),
     ),
   );
-  const files = bundles.flatMap((each) => each.files);
+  const packages = await readBundledPackages(
+    root,
+    bundles.flatMap((each) => each.inputs),
+  );
+  const files = [
+    ...bundles.flatMap((each) => each.files),
+    { path: join(dist, "THIRD-PARTY-LICENSES.txt"), text: renderThirdPartyLicenses(packages) },
+    { path: join(dist, "sbom.cdx.json"), text: renderSbom(manifest, packages) },
+  ];
   await writeOutputs(files);
-  await writeFile(
-    join(dist, "THIRD-PARTY-LICENSES.txt"),
-    await renderThirdPartyLicenses(
-      root,
-      bundles.flatMap((each) => each.inputs),
-    ),
-  );
-  await removeStaleOutputs(
-    new Set([...files.map((file) => relative(dist, file.path)), "THIRD-PARTY-LICENSES.txt"]),
-  );
+  await removeStaleOutputs(new Set(files.map((file) => relative(dist, file.path))));
   if (types) await emitTypes();
   await writeStamp({ hash, dev, types }, startedAt);
 }

@@ -1,4 +1,4 @@
-// Collects the license texts of the packages bundled into dist/, as their licenses require.
+// Describes the packages bundled into dist/: their license texts, as their licenses require, and an SBOM.
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -19,19 +19,50 @@ async function readLicenseText(directory) {
 }
 
 /**
- * Returns one text with the name, version, license and license text of every package in `inputs`.
+ * Returns the name, version, license and license text of every package in `inputs`, once for each version.
  *
  * @param inputs the paths from esbuild's metafile, relative to `root`
  */
-export async function renderThirdPartyLicenses(root, inputs) {
-  const sections = [];
+export async function readBundledPackages(root, inputs) {
+  const packages = new Map();
   for (const directory of listPackageDirectories(inputs)) {
-    const manifest = JSON.parse(await readFile(join(root, directory, "package.json"), "utf8"));
-    const text = await readLicenseText(join(root, directory));
-    sections.push(
-      `${manifest.name} ${manifest.version} (${manifest.license})\n\n${text || "The package contains no license file."}`,
+    const { name, version, license } = JSON.parse(
+      await readFile(join(root, directory, "package.json"), "utf8"),
     );
+    const licenseText = await readLicenseText(join(root, directory));
+    packages.set(`${name}@${version}`, { name, version, license, licenseText });
   }
+  return [...packages.values()];
+}
+
+/** Returns one text with the licenses of all `packages`. */
+export function renderThirdPartyLicenses(packages) {
+  const sections = packages.map(
+    ({ name, version, license, licenseText }) =>
+      `${name} ${version} (${license})\n\n${licenseText || "The package contains no license file."}`,
+  );
   const separator = `\n\n${"-".repeat(78)}\n\n`;
   return `Vedette's bundles contain code from the following packages.${separator}${sections.join(separator)}\n`;
+}
+
+/**
+ * Returns a CycloneDX SBOM of `packages`, as JSON. `npm sbom` cannot produce it, because the bundled packages and the
+ * build tools are all development dependencies.
+ *
+ * @param manifest Vedette's package.json
+ */
+export function renderSbom(manifest, packages) {
+  const describe = ({ name, version, license }) => ({ name, version, licenses: [{ expression: license }] });
+  const sbom = {
+    bomFormat: "CycloneDX",
+    specVersion: "1.6",
+    version: 1,
+    metadata: { component: { type: "application", ...describe(manifest) } },
+    components: packages.map((each) => ({
+      type: "library",
+      ...describe(each),
+      purl: `pkg:npm/${each.name.replace("@", "%40")}@${each.version}`,
+    })),
+  };
+  return `${JSON.stringify(sbom, null, 2)}\n`;
 }
