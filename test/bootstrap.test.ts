@@ -101,7 +101,8 @@ async function createFakeHost(options: { redis: boolean; all?: boolean }): Promi
   await host.stub("npm", "mkdir -p node_modules && touch node_modules/.package-lock.json");
   await host.stub("id", "echo 0");
   await host.stub("systemctl");
-  for (const executable of ["debians-python", "strace", "helm", "shellcheck"]) await host.stub(executable);
+  for (const executable of ["debians-python", "strace", "helm", "actionlint", "shellcheck"])
+    await host.stub(executable);
   await host.stub("micromamba", MICROMAMBA_STUB);
   if (options.redis)
     for (const binary of redisBinaries) await host.stub(binary, renderRedisVersionStub("7.0.15"));
