@@ -170,6 +170,10 @@ completion: | ready-build ## Configuration: Print a shell completion script (ARG
 version: | ready-build ## Configuration: Print the version
 	@$(call vedette,version)
 
+.PHONY: release
+release: | ready-build ## Development: Build the release artifacts into release/ (ARGS="npm linux" for only some of npm, linux, image and chart)
+	@scripts/release.sh $(ARGS)
+
 .PHONY: build lint test test-unit test-integration test-kubernetes test-node22 flaky attack soak bench
 build: | ready-build ## Development: Build dist/ with type declarations, even if it is up to date
 	@node scripts/build.mjs --force --types

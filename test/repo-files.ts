@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 
 /** Absolute path of the repository root. */
 export const repoRoot = fileURLToPath(new URL("..", import.meta.url));
-const ignoredNames = new Set([".git", "node_modules", "dist", ".vedette", "backups"]);
+const ignoredNames = new Set([".git", "node_modules", "dist", "release", ".vedette", "backups"]);
 
 function listFilesRecursively(directory: string): string[] {
   return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
