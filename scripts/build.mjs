@@ -8,7 +8,7 @@ import { execFileSync } from "node:child_process";
 import { chmod, mkdir, readdir, readFile, rename, rm, utimes, writeFile } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
-import { renderThirdPartyLicenses } from "./licenses.mjs";
+import { readBundledPackages, renderSbom, renderThirdPartyLicenses } from "./licenses.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const dist = join(root, "dist");
@@ -31,6 +31,13 @@ const programs = {
 // names, and ES modules provide neither.
 const requireBanner =
   'import { createRequire as __createRequire } from "node:module"; const require = __createRequire(import.meta.url); const __filename = import.meta.filename;';
+
+const COMMONJS_OPTIONS = {
+  format: "cjs",
+  supported: { "dynamic-import": false },
+  define: { "import.meta.url": "__url" },
+  banner: { js: '"use strict"; const __url = require("node:url").pathToFileURL(__filename).href;' },
+};
 
 /** Returns the sorted paths of the files that affect the build, relative to the repository. */
 async function listInputFiles() {
@@ -90,7 +97,7 @@ const ioredisStartupPlugin = {
 // the whole source with two bytes per character, which costs the supervisor 5 MB.
 const NON_ASCII = /[\u0080-\uffff]/g;
 
-/** Runs esbuild with the shared options. Returns the output files, without writing them, and the input paths. */
+/** Runs esbuild with the shared options. Returns the output files, without writing them, and the paths of their sources. */
 async function bundle(options, { dev, version }) {
   const { build } = await import("esbuild");
   const result = await build({
@@ -113,7 +120,10 @@ async function bundle(options, { dev, version }) {
     path,
     text: path.endsWith(".js") ? text.replace(NON_ASCII, "?") : text,
   }));
-  return { files, inputs: Object.keys(result.metafile.inputs) };
+  const inputs = Object.values(result.metafile.outputs)
+    .flatMap((output) => Object.entries(output.inputs))
+    .flatMap(([path, { bytesInOutput }]) => (bytesInOutput > 0 ? [path] : []));
+  return { files, inputs };
 }
 
 /** Builds the library as ES modules. */
@@ -124,6 +134,12 @@ function bundleLibrary(settings) {
     { entryPoints, format: "esm", splitting: true, chunkNames: "library-[hash]", banner },
     settings,
   );
+}
+
+/** Builds the library as one CommonJS file, for Jest, which cannot load ES modules by default. */
+function bundleCommonJsLibrary(settings) {
+  const output = { entryPoints: { index: "src/index.ts" }, outExtension: { ".js": ".cjs" } };
+  return bundle({ ...output, ...COMMONJS_OPTIONS }, settings);
 }
 
 /**
@@ -145,14 +161,11 @@ async function bundlePrograms(settings) {
   const { files, inputs } = await bundle(
     {
       stdin: { contents: `module.exports = { ${loaders.join(", ")} };`, resolveDir: root },
-      format: "cjs",
+      ...COMMONJS_OPTIONS,
       // Minify whitespace, because every process keeps the source in memory. Keep the names for stack traces, and limit
       // the line length because Node.js prints the source line of a crash.
       minifyWhitespace: true,
       lineLimit: 200,
-      supported: { "dynamic-import": false },
-      define: { "import.meta.url": "__url" },
-      banner: { js: '"use strict"; const __url = require("node:url").pathToFileURL(__filename).href;' },
     },
     settings,
   );
@@ -187,9 +200,11 @@ async function removeStaleOutputs(keep) {
   }
 }
 
-function emitTypes() {
+async function emitTypes() {
   const tsc = join(root, "node_modules", "typescript", "bin", "tsc");
   execFileSync(process.execPath, [tsc, "-p", "tsconfig.types.json"], { cwd: root, stdio: "inherit" });
+  // Both module systems can import CommonJS declarations, but CommonJS cannot import those of an ES module.
+  await writeFile(join(dist, "types", "package.json"), '{ "type": "commonjs" }\n');
 }
 
 async function main() {
@@ -210,25 +225,27 @@ async function main() {
   process.stderr.write(
     `Building Vedette into dist/ (${force ? "forced" : stamp ? "the sources have changed" : "first build"}) ...\n`,
   );
-  const { version } = JSON.parse(await readFile(join(root, "package.json"), "utf8"));
+  const manifest = JSON.parse(await readFile(join(root, "package.json"), "utf8"));
+  const { version } = manifest;
   await mkdir(dist, { recursive: true });
   await rm(stampFile, { force: true });
   const bundles = await Promise.all(
-    [bundleLibrary, bundlePrograms].map((createBundle) => createBundle({ dev, version })),
-  );
-  const files = bundles.flatMap((each) => each.files);
-  await writeOutputs(files);
-  await writeFile(
-    join(dist, "THIRD-PARTY-LICENSES.txt"),
-    await renderThirdPartyLicenses(
-      root,
-      bundles.flatMap((each) => each.inputs),
+    [bundleLibrary, bundleCommonJsLibrary, bundlePrograms].map((createBundle) =>
+      createBundle({ dev, version }),
     ),
   );
-  await removeStaleOutputs(
-    new Set([...files.map((file) => relative(dist, file.path)), "THIRD-PARTY-LICENSES.txt"]),
+  const packages = await readBundledPackages(
+    root,
+    bundles.flatMap((each) => each.inputs),
   );
-  if (types) emitTypes();
+  const files = [
+    ...bundles.flatMap((each) => each.files),
+    { path: join(dist, "THIRD-PARTY-LICENSES.txt"), text: renderThirdPartyLicenses(packages) },
+    { path: join(dist, "sbom.cdx.json"), text: renderSbom(manifest, packages) },
+  ];
+  await writeOutputs(files);
+  await removeStaleOutputs(new Set(files.map((file) => relative(dist, file.path))));
+  if (types) await emitTypes();
   await writeStamp({ hash, dev, types }, startedAt);
 }
 

@@ -4,7 +4,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
-import { formatUnitOwnerComment } from "./systemd-unit.ts";
+import { isUnitOfCluster } from "./systemd-unit.ts";
 import type { Topology } from "../../config/topology.ts";
 import { readTextIfExists, writePublicFileAtomic } from "../../engine/write-files.ts";
 
@@ -46,7 +46,7 @@ export function writeSystemdUnit(
 ): string {
   const file = join(directory, unit);
   const existing = readTextIfExists(file);
-  if (existing !== null && existing.split("\n", 1)[0] !== formatUnitOwnerComment(topology)) {
+  if (existing !== null && !isUnitOfCluster(existing, topology)) {
     throw new UsageError(
       `writing ${file}: the unit already exists and belongs to a different configuration file`,
       {
@@ -60,13 +60,24 @@ export function writeSystemdUnit(
 
 /** Reloads systemd and enables the unit, without starting it. */
 export async function enableSystemdUnit(location: SystemdUnitLocation, unit: string): Promise<void> {
-  for (const [binary = "", ...args] of getEnableSystemdUnitCommands(location, unit)) {
+  await runHostCommands(
+    getEnableSystemdUnitCommands(location, unit),
+    `fix the problem and run the command again; the unit file was already written to ${join(location.directory, unit)}`,
+  );
+}
+
+/**
+ * Runs the commands in order.
+ * @throws {VedetteError} with the advice `next`, as soon as a command fails
+ */
+export async function runHostCommands(commands: readonly string[][], next: string): Promise<void> {
+  for (const [binary = "", ...args] of commands) {
     try {
       await promisify(execFile)(binary, args, { timeout: SYSTEMCTL_TIMEOUT_MS });
     } catch (cause) {
       throw new VedetteError(`running ${[binary, ...args].join(" ")}: ${describeExecError(cause)}`, {
         cause,
-        next: `fix the problem and run the command again; the unit file was already written to ${join(location.directory, unit)}`,
+        next,
       });
     }
   }
