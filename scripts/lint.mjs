@@ -26,7 +26,8 @@ const CHECKS = [
   ["knip"],
   ["node", "scripts/check-terms.mjs"],
   ["depcruise", "src"],
-  ["shellcheck", ".ci/run", ...SHELL_SCRIPTS],
+  // The files in assets/lib share variables, so they are checked as part of each script that sources them.
+  ["shellcheck", "--check-sourced", ".ci/run", "config/docker/node-start.sh", ...SHELL_SCRIPTS],
 ];
 
 /** Runs one tool, prints its output when it exits, and resolves to true if it passed. */

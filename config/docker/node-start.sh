@@ -24,8 +24,9 @@
 # Each subprocess costs milliseconds of CPU time, and all nodes on a host may start at once. The script therefore uses
 # shell builtins for small files, and batches commands into one redis-cli call.
 #
-# POSIX sh has no local variables, so every variable is global. "Sets" in a function's comment lists the results that
-# other functions read. Temporary variables are not listed: search the file before you reuse a name.
+# The functions are in assets/lib. The local and Docker runtimes install a copy of this script with those files inlined.
+# POSIX sh has no local variables, so every variable is global. "Sets" in a comment lists the results that other
+# functions read. Temporary variables are not listed: search all the files before you reuse a name.
 set -u
 
 # Redis and Sentinel rewrite their configuration, which contains passwords, with mode 0644 minus the umask.
@@ -40,10 +41,148 @@ node_dir=$1
 secret_file=${SECRET_FILE:-$node_dir/secret}
 clean_stop_file=${CLEAN_STOP_FILE:-$node_dir/clean-stop}
 
-# --- Helpers ---------------------------------------------------------------------------------------------------
+# --- assets/lib/common.sh ---
+# Logging, atomic file updates and the restart hold.
+#
+# Reads: NODE, HOLD_FILE
+# Sets:  nl (a newline), hold_reason
+
+nl='
+'
 
 # log_message TEXT...: prints a log line with a timestamp and the node name.
 log_message() { printf '%s vedette[%s]: %s\n' "$(LC_ALL=C date '+%d %b %Y %H:%M:%S')" "$NODE" "$*"; }
+
+# commit_files FILE...: renames each FILE.tmp.PID to FILE. Syncs the files first, because a power failure could
+# otherwise leave an empty file under the new name.
+commit_files() {
+  (
+    for staged; do
+      shift
+      set -- "$@" "$staged.tmp.$$"
+    done
+    exec sync "$@"
+  ) || return 1
+  for staged; do mv -f "$staged.tmp.$$" "$staged" || return 1; done
+}
+
+# replace_file FILE: replaces FILE with stdin, atomically. Even after a power failure, FILE has either the old or the
+# new content.
+replace_file() {
+  cat >"$1.tmp.$$" && commit_files "$1"
+}
+
+# stage_file FILE LINE...: writes the lines to FILE.tmp.PID. Fails if the result is empty, because some shells do not
+# report a full disk.
+stage_file() {
+  staged=$1
+  shift
+  printf '%s\n' "$@" >"$staged.tmp.$$" && [ -s "$staged.tmp.$$" ]
+}
+
+# write_file FILE LINE...: replaces FILE atomically without syncing it. Use it only for files that may be lost in a
+# power failure.
+write_file() { stage_file "$@" && mv -f "$1.tmp.$$" "$1"; }
+
+# remove_files FILE...: deletes the files. Starts rm only for files that exist.
+remove_files() {
+  for old_file; do [ ! -e "$old_file" ] || rm -f "$old_file"; done
+}
+
+# has_files DIR: succeeds if DIR contains an entry that is not hidden.
+has_files() {
+  for dir_entry in "$1"/*; do [ ! -e "$dir_entry" ] || return 0; done
+  return 1
+}
+
+# is_hold_active: succeeds if a restart hold is active. A process that requests a failover takes the hold first, so that this node
+# cannot start as master in the meantime. HOLD_FILE contains "EXPIRY REASON", with the expiry in Unix seconds.
+# Sets `hold_reason`.
+is_hold_active() {
+  [ -s "$HOLD_FILE" ] || return 1
+  hold_until=0
+  read -r hold_until hold_reason <"$HOLD_FILE"
+  # No hold is taken for an hour or more. Such an expiry means that the clock has been set back, so ignore it.
+  hold_remaining=$((${hold_until:-0} - $(date +%s)))
+  [ "$hold_remaining" -gt 0 ] && [ "$hold_remaining" -lt 3600 ]
+}
+
+# --- assets/lib/process.sh ---
+# Process identity and the PID file. A PID file contains "PID IDENTITY BOOT_ID", which src/state/process-identity.ts
+# also reads.
+#
+# Reads: PID_FILE
+# Sets:  boot_id, identity, owner_pid
+
+read -r boot_id 2>/dev/null </proc/sys/kernel/random/boot_id || boot_id=none
+
+# read_identity PID: sets `identity` to the start time of the process, which distinguishes it from a later process with
+# the same PID. `identity` is empty if the process has exited. A zombie counts as exited, although `kill -0` still finds
+# it. Starts no subprocess on Linux.
+read_identity() {
+  identity=''
+  if [ -r "/proc/$1/stat" ]; then
+    stat=''
+    read -r stat 2>/dev/null <"/proc/$1/stat"
+    # shellcheck disable=SC2086 # split the fields after the command name, which may contain any character
+    set -- ${stat##*') '}
+    case ${1:-X} in
+      Z | X) ;;
+      *) identity=${20:-} ;;
+    esac
+  elif [ ! -r /proc/self/stat ]; then
+    identity=$(LC_ALL=C ps -o lstart= -p "$1" 2>/dev/null | awk '{ $1 = $1; gsub(/ /, "_"); print }')
+  fi
+}
+
+# is_owner_alive FILE: succeeds if the process recorded in the PID file FILE is still running. Does not use `kill -0`,
+# which fails for another user's process.
+# Sets `owner_pid`, `owner_identity` and `owner_boot_id`, and overwrites `identity`.
+is_owner_alive() {
+  owner_pid='' owner_identity='' owner_boot_id=''
+  read -r owner_pid owner_identity owner_boot_id 2>/dev/null <"$1"
+  [ -n "$owner_identity" ] && [ "$owner_boot_id" = "$boot_id" ] && read_identity "$owner_pid" && [ "$identity" = "$owner_identity" ]
+}
+
+# is_stale_pid_file FILE: succeeds if the recorded process has exited, or if FILE is blank (written on a full disk). A
+# missing file is not stale, because another process may be creating it right now.
+# Sets the same variables as is_owner_alive.
+is_stale_pid_file() {
+  ! is_owner_alive "$1" && { [ -n "$owner_pid" ] || { [ -e "$1" ] && ! grep -q '[^[:space:]]' "$1" 2>/dev/null; }; }
+}
+
+# acquire_pid_file: creates PID_FILE ("PID IDENTITY BOOT_ID"), so that only one instance of the node runs. Exits with 0
+# if the node is already running, and with 1 if the file cannot be written.
+# The file is created with link(2), which fails if it exists, so only one of two concurrent starts wins. A second lock,
+# PID_FILE.clear, protects the removal of a stale file. Without it, the slower process could delete the file that the
+# faster one has just created.
+acquire_pid_file() {
+  read_identity $$
+  printf '%s %s %s\n' "$$" "$identity" "$boot_id" >"$PID_FILE.$$" || {
+    log_message "cannot write $PID_FILE.$$"
+    exit 1
+  }
+  until ln "$PID_FILE.$$" "$PID_FILE" 2>/dev/null; do
+    if is_owner_alive "$PID_FILE"; then
+      rm -f "$PID_FILE.$$"
+      log_message "already running as pid $owner_pid"
+      exit 0
+    elif ln "$PID_FILE.$$" "$PID_FILE.clear" 2>/dev/null; then
+      if is_stale_pid_file "$PID_FILE"; then rm -f "$PID_FILE"; fi
+      rm -f "$PID_FILE.clear"
+    elif is_stale_pid_file "$PID_FILE.clear"; then
+      rm -f "$PID_FILE.clear"
+    fi
+  done
+  rm -f "$PID_FILE.$$"
+}
+
+# --- assets/lib/redis-cli.sh ---
+# Sends commands to Redis nodes and Sentinels, and keeps the password from untrusted listeners.
+#
+# Reads: node_dir, secret_file, REDIS_CLI, CLI_USER, TLS_CA, TLS_CERT, TLS_KEY, LOCAL_HOST, PORT, SINGLE_HOST,
+#        KERNEL_NET, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG
+# Sets:  trusted_uids, local_addresses, trusted_listeners
 
 # Limit each redis-cli call to 2 s, so that an unresponsive Sentinel cannot block the start.
 if timeout_prefix=$(command -v timeout); then timeout_prefix="$timeout_prefix 2"; else timeout_prefix=''; fi
@@ -127,130 +266,19 @@ query_self() { query_server "$LOCAL_HOST" "$PORT" "$@"; }
 # per setting: multiple settings require Redis 7.
 send_to_self() { printf '%s\n' "$@" | query_self >/dev/null; }
 
-# commit_files FILE...: renames each FILE.tmp.PID to FILE. Syncs the files first, because a power failure could
-# otherwise leave an empty file under the new name.
-commit_files() {
-  (
-    for staged; do
-      shift
-      set -- "$@" "$staged.tmp.$$"
-    done
-    exec sync "$@"
-  ) || return 1
-  for staged; do mv -f "$staged.tmp.$$" "$staged" || return 1; done
+# lift_fence [COMMAND...]: restores the configured min-replicas settings, and then sends the additional commands.
+lift_fence() {
+  send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@"
 }
 
-# replace_file FILE: replaces FILE with stdin, atomically. Even after a power failure, FILE has either the old or the
-# new content.
-replace_file() {
-  cat >"$1.tmp.$$" && commit_files "$1"
-}
+# --- assets/lib/sentinels.sh ---
+# Queries the Sentinels for the master and counts their votes.
+#
+# Reads: MASTER_NAME, SENTINELS, SENTINEL_COUNT, QUORUM
+# Sets:  the results listed at poll_sentinels
 
-# stage_file FILE LINE...: writes the lines to FILE.tmp.PID. Fails if the result is empty, because some shells do not
-# report a full disk.
-stage_file() {
-  staged=$1
-  shift
-  printf '%s\n' "$@" >"$staged.tmp.$$" && [ -s "$staged.tmp.$$" ]
-}
-
-# write_file FILE LINE...: replaces FILE atomically without syncing it. Use it only for files that may be lost in a
-# power failure.
-write_file() { stage_file "$@" && mv -f "$1.tmp.$$" "$1"; }
-
-# remove_files FILE...: deletes the files. Starts rm only for files that exist.
-remove_files() {
-  for old_file; do [ ! -e "$old_file" ] || rm -f "$old_file"; done
-}
-
-# has_files DIR: succeeds if DIR contains an entry that is not hidden.
-has_files() {
-  for dir_entry in "$1"/*; do [ ! -e "$dir_entry" ] || return 0; done
-  return 1
-}
-
-# read_identity PID: sets `identity` to the start time of the process, which distinguishes it from a later process with
-# the same PID. `identity` is empty if the process has exited. A zombie counts as exited, although `kill -0` still finds
-# it. Starts no subprocess on Linux.
-read_identity() {
-  identity=''
-  if [ -r "/proc/$1/stat" ]; then
-    stat=''
-    read -r stat 2>/dev/null <"/proc/$1/stat"
-    # shellcheck disable=SC2086 # split the fields after the command name, which may contain any character
-    set -- ${stat##*') '}
-    case ${1:-X} in
-      Z | X) ;;
-      *) identity=${20:-} ;;
-    esac
-  elif [ ! -r /proc/self/stat ]; then
-    identity=$(LC_ALL=C ps -o lstart= -p "$1" 2>/dev/null | awk '{ $1 = $1; gsub(/ /, "_"); print }')
-  fi
-}
-
-read -r boot_id 2>/dev/null </proc/sys/kernel/random/boot_id || boot_id=none
-
-# --- PID file lock ---------------------------------------------------------------------------------------------
-
-# is_owner_alive FILE: succeeds if the process recorded in the PID file FILE is still running. Does not use `kill -0`,
-# which fails for another user's process.
-# Sets `owner_pid`, `owner_identity` and `owner_boot_id`, and overwrites `identity`.
-is_owner_alive() {
-  owner_pid='' owner_identity='' owner_boot_id=''
-  read -r owner_pid owner_identity owner_boot_id 2>/dev/null <"$1"
-  [ -n "$owner_identity" ] && [ "$owner_boot_id" = "$boot_id" ] && read_identity "$owner_pid" && [ "$identity" = "$owner_identity" ]
-}
-
-# is_stale_pid_file FILE: succeeds if the recorded process has exited, or if FILE is blank (written on a full disk). A
-# missing file is not stale, because another process may be creating it right now.
-# Sets the same variables as is_owner_alive.
-is_stale_pid_file() {
-  ! is_owner_alive "$1" && { [ -n "$owner_pid" ] || { [ -e "$1" ] && ! grep -q '[^[:space:]]' "$1" 2>/dev/null; }; }
-}
-
-# acquire_pid_file: creates PID_FILE ("PID IDENTITY BOOT_ID"), so that only one instance of the node runs. Exits with 0
-# if the node is already running, and with 1 if the file cannot be written.
-# The file is created with link(2), which fails if it exists, so only one of two concurrent starts wins. A second lock,
-# PID_FILE.clear, protects the removal of a stale file. Without it, the slower process could delete the file that the
-# faster one has just created.
-acquire_pid_file() {
-  read_identity $$
-  printf '%s %s %s\n' "$$" "$identity" "$boot_id" >"$PID_FILE.$$" || {
-    log_message "cannot write $PID_FILE.$$"
-    exit 1
-  }
-  until ln "$PID_FILE.$$" "$PID_FILE" 2>/dev/null; do
-    if is_owner_alive "$PID_FILE"; then
-      rm -f "$PID_FILE.$$"
-      log_message "already running as pid $owner_pid"
-      exit 0
-    elif ln "$PID_FILE.$$" "$PID_FILE.clear" 2>/dev/null; then
-      if is_stale_pid_file "$PID_FILE"; then rm -f "$PID_FILE"; fi
-      rm -f "$PID_FILE.clear"
-    elif is_stale_pid_file "$PID_FILE.clear"; then
-      rm -f "$PID_FILE.clear"
-    fi
-  done
-  rm -f "$PID_FILE.$$"
-}
-
-# State of wait_with_reason.
-last_reason='' wait_count=0
-# wait_with_reason REASON: sleeps before the next start attempt, for 0.2 s at first and 0.5 s after 100 attempts. When
-# REASON changes, logs it and writes it to WAIT_FILE for `vedette status`.
-# Sets `last_reason` and `wait_count`.
-wait_with_reason() {
-  if [ "$1" != "$last_reason" ]; then
-    last_reason=$1
-    log_message "waits: $1"
-    # Make the file world-readable: outside the container, the cluster's owner reads it as a different user.
-    write_file "$WAIT_FILE" "$1" && chmod 644 "$WAIT_FILE"
-  fi
-  wait_count=$((wait_count + 1))
-  if [ "$wait_count" -lt 100 ]; then sleep 0.2; else sleep 0.5; fi
-}
-
-# --- Sentinel queries ------------------------------------------------------------------------------------------
+sentinel_hangs=no # yes while a Sentinel is known to be unresponsive
+reported_master='' # tally_votes reads the previous result, also in the first poll
 
 # The commands sent to each Sentinel. The order matters: poll_sentinels finds the reply to SENTINEL MASTER and reads the
 # ID and address from the lines before it. A Sentinel that does not know the master ends with an error instead, and is
@@ -294,18 +322,12 @@ SENTINELS
   wait
 }
 
-nl='
-'
-sentinel_hangs=no # yes while a Sentinel is known to be unresponsive
-
 # read_field NAME: sets `value` to the line that follows NAME in `master_fields`. Uses parameter expansion, because
 # `read` consumes its input one byte at a time.
 read_field() {
   value=${master_fields#*"$nl$1$nl"}
   value=${value%%"$nl"*}
 }
-
-reported_master='' # tally_votes reads the previous result, also in the first poll
 
 # poll_sentinels: queries all Sentinels for the master. Sets:
 #   reply_count         the number of Sentinels that replied
@@ -382,20 +404,12 @@ tally_votes() {
   done
 }
 
-# is_trusted_master "HOST PORT": succeeds if this node may replicate from that address, which involves sending it the
-# password. The Sentinels' report is not enough: they treat any server that replicates from the master as a replica, and
-# may have promoted it.
-is_trusted_master() {
-  [ -s "$secret_file" ] || return 0
-  case "$REDIS_NODES
-" in *" $1
-"*) return 0 ;; esac
-  # The external master of `vedette adopt` (EXTERNAL_MASTER) also has the cluster's users. A container does not receive EXTERNAL_MASTER.
-  # With TRUST_CONFIGURED_MASTER, it trusts the master that it already replicated from.
-  [ "$1" = "${EXTERNAL_MASTER:-}" ] || { [ -n "${TRUST_CONFIGURED_MASTER:-}" ] && [ "$1" = "$(read_configured_master)" ]; }
-}
-
-# --- Start records and safety checks ---------------------------------------------------------------------------
+# --- assets/lib/node-data.sh ---
+# A Redis node's files: the records of its last start, the state of its data, and the preservation of its AOF.
+#
+# Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY, and
+#        the results of poll_sentinels
+# Sets:  ignored_rdb_reason
 
 # read_configured_master: prints the "HOST PORT" of the last `replicaof` line in CONF. The output is empty if the node
 # is configured as a master.
@@ -422,9 +436,6 @@ record_start() {
 # reappeared after a power failure would apply to the next start. Errors are ignored, because some file systems cannot
 # sync a directory.
 sync_directories() { sync "$node_dir" "$DATA_DIR" "${FORCE_FILE%/*}" "${clean_stop_file%/*}" 2>/dev/null; }
-
-# wait_after_record_failure: reports that record_start failed, and sleeps before the next attempt.
-wait_after_record_failure() { wait_with_reason "cannot write the start records to $node_dir: is the disk full, or is the directory not writable?"; }
 
 # has_known_sentinels: succeeds if a majority of the Sentinels have replied with an ID that this node recorded at its
 # last start. A Sentinel that has lost its state restarts with a new ID.
@@ -465,6 +476,17 @@ has_data() {
   fi
 }
 
+# has_only_ignored_rdb: succeeds if the node's only data is an RDB file that Redis will ignore because the AOF is
+# enabled. Sets `ignored_rdb_reason` to a message that explains this.
+has_only_ignored_rdb() {
+  ignored_rdb_reason="its only data is in $RDB_FILE, which Redis ignores when appendonly is enabled, so the node would start empty; disable appendonly, start the cluster, then enable it again while the cluster is running"
+  [ "$APPEND_ONLY" = yes ] && ! has_data && [ -s "$DATA_DIR/$RDB_FILE" ]
+}
+
+# may_have_lost_writes: succeeds if the node may have lost acknowledged writes, because it has no AOF and did not stop
+# cleanly.
+may_have_lost_writes() { [ "$APPEND_ONLY" != yes ] && [ ! -e "$clean_stop_file" ]; }
+
 # assign_data_id: writes a new ID to `vedette-data-id` if the node has no data or no ID. The ID keeps records about an
 # earlier data set from being applied to the node after a wipe.
 assign_data_id() {
@@ -488,12 +510,129 @@ preserve_aof() {
   done
 }
 
-# has_only_ignored_rdb: succeeds if the node's only data is an RDB file that Redis will ignore because the AOF is
-# enabled. Sets `ignored_rdb_reason` to a message that explains this.
-has_only_ignored_rdb() {
-  ignored_rdb_reason="its only data is in $RDB_FILE, which Redis ignores when appendonly is enabled, so the node would start empty; disable appendonly, start the cluster, then enable it again while the cluster is running"
-  [ "$APPEND_ONLY" = yes ] && ! has_data && [ -s "$DATA_DIR/$RDB_FILE" ]
+# --- assets/lib/start-fence.sh ---
+# Reverts the restrictions of safe start on a running server: the fence of a master, and replica-priority 0 of a replica.
+# src/supervisor/startup-repairs.ts is the fallback if this process dies.
+#
+# Reads: server_pid, server_identity, ADDRESS, MAJORITY, PRIORITY, and the results of poll_sentinels
+# Sets:  nothing that other files read, because finish_start runs in a subshell
+
+# is_server_alive: succeeds if the process with `server_pid` and `server_identity` is still running. Overwrites
+# `identity`.
+is_server_alive() { kill -0 "$server_pid" 2>/dev/null && read_identity "$server_pid" && [ "$identity" = "$server_identity" ]; }
+
+# read_own_state: sets `state` from this node's INFO: "master", "slave up" (a replica in sync) or "slave". `state` is
+# empty while the server is loading or unreachable.
+read_own_state() {
+  state=''
+  scan_listeners
+  # Match each field with its leading newline, because one name can be the suffix of another (async_loading).
+  info="
+$(query_self INFO)"
+  case $info in
+    *"
+loading:0"*) ;;
+    *) return ;;
+  esac
+  case $info in
+    *"
+role:master"*) state=master ;;
+    *"
+role:slave"*) state=slave ;;
+  esac
+  case $info in
+    *"
+master_sync_in_progress:1"*) ;;
+    *"
+master_link_status:up"*) state="$state up" ;;
+  esac
 }
+
+# read_clock: sets `now` to the uptime in centiseconds. Without /proc/uptime it uses the wall clock, in the same unit
+# but with a resolution of one second.
+read_clock() {
+  if read -r now _ 2>/dev/null </proc/uptime; then now=${now%.*}${now#*.}; else now=$(date +%s)00; fi
+  # In the first second of uptime, which a container can also see, the leading 0 would make the number octal.
+  case $now in 0*) now=$((1$now - 1000)) ;; esac
+}
+
+# finish_start: runs in the background after the server starts. Lifts the fence once the Sentinels confirm the node as master,
+# or restores replica-priority once the node has synced as a replica. If the Sentinels have moved the master, it makes
+# the node a replica of the new one.
+# The supervisor makes the same changes, so the node recovers even if this process dies. Runs in a subshell.
+finish_start() {
+  trap '' HUP
+  sentinel_hangs=no
+  confirmations=0 confirmed_since=0 poll_count=0
+  sleep 0.1 # give the server time to start
+  while is_server_alive; do
+    read_own_state
+    case $state in
+      'slave up')
+        # The node started as a replica, or was demoted while fenced. Restore both min-replicas and the priority.
+        lift_fence "CONFIG SET replica-priority $PRIORITY"
+        log_message "in sync with the master; replica-priority set to $PRIORITY"
+        return
+        ;;
+      master)
+        read_clock
+        polled_at=$now
+        poll_sentinels
+        if [ "$reported_master" = "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending$failover_finishing$master_down" = nonono ] && ! is_hold_active; then
+          if [ "$confirmations" -eq 0 ]; then read_clock; confirmed_since=$now; fi
+          confirmations=$((confirmations + 1))
+          # Require 1.2 s of confirmation, because a forced failover takes up to 1 s to become visible. Measure elapsed
+          # time, because polls are slow on a busy host and clients are waiting.
+          # Require 5 s if a Sentinel times out. It may be partitioned from this node only, and be running a failover.
+          # The other Sentinels learn of that from its next hello message (every 2 s) after it has seen the new master.
+          if [ "$sentinel_hangs" = no ]; then stable_period=120; else stable_period=500; fi
+          if [ "$confirmations" -ge 3 ] && [ $((polled_at - confirmed_since)) -ge "$stable_period" ]; then
+            lift_fence
+            log_message "confirmed as master at config epoch $epoch; accepting writes"
+            return
+          fi
+        else
+          confirmations=0
+          if [ -n "$reported_master" ] && [ "$reported_master" != "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending" = no ] && is_trusted_master "$reported_master"; then
+            log_message "the master changed to $reported_master while this node was starting; replicating from the new master"
+            send_to_self "REPLICAOF $reported_master" 'CONFIG SET replica-priority 0' 'CONFIG REWRITE'
+          fi
+        fi
+        ;;
+    esac
+    # Poll less often after 50 attempts, for example while the master is down. Three polls 0.6 s apart span the
+    # confirmation period.
+    poll_count=$((poll_count + 1))
+    if [ "$confirmations" -gt 0 ]; then sleep 0.6; elif [ "$poll_count" -lt 50 ]; then sleep 0.4; else sleep 1; fi
+  done
+}
+
+# --- assets/lib/start-redis.sh ---
+# The start decision: starts a Redis node as a replica or as a fenced master, or waits and reports why.
+#
+# Reads: node_dir, secret_file, clean_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY, REDIS_SERVER, CONF,
+#        WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE, EXTERNAL_MASTER,
+#        TRUST_CONFIGURED_MASTER, hold_reason, ignored_rdb_reason, and the results of poll_sentinels
+# Sets:  server_pid and server_identity, for finish_start
+
+# State of wait_with_reason.
+last_reason='' wait_count=0
+# wait_with_reason REASON: sleeps before the next start attempt, for 0.2 s at first and 0.5 s after 100 attempts. When
+# REASON changes, logs it and writes it to WAIT_FILE for `vedette status`.
+# Sets `last_reason` and `wait_count`.
+wait_with_reason() {
+  if [ "$1" != "$last_reason" ]; then
+    last_reason=$1
+    log_message "waits: $1"
+    # Make the file world-readable: outside the container, the cluster's owner reads it as a different user.
+    write_file "$WAIT_FILE" "$1" && chmod 644 "$WAIT_FILE"
+  fi
+  wait_count=$((wait_count + 1))
+  if [ "$wait_count" -lt 100 ]; then sleep 0.2; else sleep 0.5; fi
+}
+
+# wait_after_record_failure: reports that record_start failed, and sleeps before the next attempt.
+wait_after_record_failure() { wait_with_reason "cannot write the start records to $node_dir: is the disk full, or is the directory not writable?"; }
 
 # query_peer NAME HOST PORT: prints "NAME KEY_COUNT ROLE REPLICA_PRIORITY" for another Redis node. Prints nothing if
 # that node is unreachable or still loading.
@@ -545,21 +684,18 @@ find_peer_with_data() {
   [ -n "$data_peer_address" ]
 }
 
-# is_hold_active: succeeds if a restart hold is active. A process that requests a failover takes the hold first, so that this node
-# cannot start as master in the meantime. HOLD_FILE contains "EXPIRY REASON", with the expiry in Unix seconds.
-# Sets `hold_reason`.
-is_hold_active() {
-  [ -s "$HOLD_FILE" ] || return 1
-  hold_until=0
-  read -r hold_until hold_reason <"$HOLD_FILE"
-  # No hold is taken for an hour or more. Such an expiry means that the clock has been set back, so ignore it.
-  hold_remaining=$((${hold_until:-0} - $(date +%s)))
-  [ "$hold_remaining" -gt 0 ] && [ "$hold_remaining" -lt 3600 ]
+# is_trusted_master "HOST PORT": succeeds if this node may replicate from that address, which involves sending it the
+# password. The Sentinels' report is not enough: they treat any server that replicates from the master as a replica, and
+# may have promoted it.
+is_trusted_master() {
+  [ -s "$secret_file" ] || return 0
+  case "$REDIS_NODES
+" in *" $1
+"*) return 0 ;; esac
+  # The external master of `vedette adopt` (EXTERNAL_MASTER) also has the cluster's users. A container does not receive EXTERNAL_MASTER.
+  # With TRUST_CONFIGURED_MASTER, it trusts the master that it already replicated from.
+  [ "$1" = "${EXTERNAL_MASTER:-}" ] || { [ -n "${TRUST_CONFIGURED_MASTER:-}" ] && [ "$1" = "$(read_configured_master)" ]; }
 }
-
-# may_have_lost_writes: succeeds if the node may have lost acknowledged writes, because it has no AOF and did not stop
-# cleanly.
-may_have_lost_writes() { [ "$APPEND_ONLY" != yes ] && [ ! -e "$clean_stop_file" ]; }
 
 # is_last_resort_master: succeeds if all Sentinels at the highest epoch report this node as master, and no other Redis
 # node replies. The node may then start without a majority: Sentinels exchange their configuration through the Redis
@@ -620,103 +756,6 @@ can_start_as_master() {
     reason="the Sentinels report no past failover (config epoch 0) but their IDs have changed since this node last started, and only $peer_replies of $peer_count other nodes are up to confirm that no failover happened"
   fi
   [ -z "$reason" ]
-}
-
-# --- Server start and fence ------------------------------------------------------------------------------------
-
-# is_server_alive: succeeds if the process with `server_pid` and `server_identity` is still running. Overwrites
-# `identity`.
-is_server_alive() { kill -0 "$server_pid" 2>/dev/null && read_identity "$server_pid" && [ "$identity" = "$server_identity" ]; }
-
-# read_own_state: sets `state` from this node's INFO: "master", "slave up" (a replica in sync) or "slave". `state` is
-# empty while the server is loading or unreachable.
-read_own_state() {
-  state=''
-  scan_listeners
-  # Match each field with its leading newline, because one name can be the suffix of another (async_loading).
-  info="
-$(query_self INFO)"
-  case $info in
-    *"
-loading:0"*) ;;
-    *) return ;;
-  esac
-  case $info in
-    *"
-role:master"*) state=master ;;
-    *"
-role:slave"*) state=slave ;;
-  esac
-  case $info in
-    *"
-master_sync_in_progress:1"*) ;;
-    *"
-master_link_status:up"*) state="$state up" ;;
-  esac
-}
-
-# lift_fence [COMMAND...]: restores the configured min-replicas settings, and then sends the additional commands.
-lift_fence() {
-  send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@"
-}
-
-# read_clock: sets `now` to the uptime in centiseconds. Without /proc/uptime it uses the wall clock, in the same unit
-# but with a resolution of one second.
-read_clock() {
-  if read -r now _ 2>/dev/null </proc/uptime; then now=${now%.*}${now#*.}; else now=$(date +%s)00; fi
-  # In the first second of uptime, which a container can also see, the leading 0 would make the number octal.
-  case $now in 0*) now=$((1$now - 1000)) ;; esac
-}
-
-# finish_start: runs in the background after the server starts. Lifts the fence once the Sentinels confirm the node as master,
-# or restores replica-priority once the node has synced as a replica. If the Sentinels have moved the master, it makes
-# the node a replica of the new one.
-# The supervisor makes the same changes, so the node recovers even if this process dies. Runs in a subshell.
-finish_start() {
-  trap '' HUP
-  sentinel_hangs=no
-  confirmations=0 confirmed_since=0 poll_count=0
-  sleep 0.1 # give the server time to start
-  while is_server_alive; do
-    read_own_state
-    case $state in
-      'slave up')
-        # The node started as a replica, or was demoted while fenced. Restore both min-replicas and the priority.
-        lift_fence "CONFIG SET replica-priority $PRIORITY"
-        log_message "in sync with the master; replica-priority set to $PRIORITY"
-        return
-        ;;
-      master)
-        read_clock
-        polled_at=$now
-        poll_sentinels
-        if [ "$reported_master" = "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending$failover_finishing$master_down" = nonono ] && ! is_hold_active; then
-          if [ "$confirmations" -eq 0 ]; then read_clock; confirmed_since=$now; fi
-          confirmations=$((confirmations + 1))
-          # Require 1.2 s of confirmation, because a forced failover takes up to 1 s to become visible. Measure elapsed
-          # time, because polls are slow on a busy host and clients are waiting.
-          # Require 5 s if a Sentinel times out. It may be partitioned from this node only, and be running a failover.
-          # The other Sentinels learn of that from its next hello message (every 2 s) after it has seen the new master.
-          if [ "$sentinel_hangs" = no ]; then stable_period=120; else stable_period=500; fi
-          if [ "$confirmations" -ge 3 ] && [ $((polled_at - confirmed_since)) -ge "$stable_period" ]; then
-            lift_fence
-            log_message "confirmed as master at config epoch $epoch; accepting writes"
-            return
-          fi
-        else
-          confirmations=0
-          if [ -n "$reported_master" ] && [ "$reported_master" != "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending" = no ] && is_trusted_master "$reported_master"; then
-            log_message "the master changed to $reported_master while this node was starting; replicating from the new master"
-            send_to_self "REPLICAOF $reported_master" 'CONFIG SET replica-priority 0' 'CONFIG REWRITE'
-          fi
-        fi
-        ;;
-    esac
-    # Poll less often after 50 attempts, for example while the master is down. Three polls 0.6 s apart span the
-    # confirmation period.
-    poll_count=$((poll_count + 1))
-    if [ "$confirmations" -gt 0 ]; then sleep 0.6; elif [ "$poll_count" -lt 50 ]; then sleep 0.4; else sleep 1; fi
-  done
 }
 
 # exec_redis ROLE "HOST PORT" EPOCH ARGS...: records the start, runs finish_start in the background, and replaces this shell
@@ -799,42 +838,11 @@ start_redis() {
   done
 }
 
-# --- First start -----------------------------------------------------------------------------------------------
-
-# create_working_config: creates CONF and CONF.rendered from TEMPLATE if CONF is missing or empty, as in a container
-# started with Compose alone. Exits with 1 on failure.
-# An existing CONF is left as Redis or Sentinel rewrote it. `vedette up` applies later template changes.
-create_working_config() {
-  if [ -s "$CONF" ] || [ -z "${TEMPLATE:-}" ]; then return 0; fi
-  if ! [ -r "$TEMPLATE" ]; then
-    log_message "cannot read $TEMPLATE: user $(id -u) needs read access to the file and execute access to its directory"
-    exit 1
-  fi
-  mkdir -p "$node_dir" && render_template | replace_file "$CONF.rendered" && replace_file "$CONF" <"$CONF.rendered" || {
-    log_message "cannot write $CONF: is the disk full, or is the volume not writable?"
-    exit 1
-  }
-}
-
-# render_template: prints TEMPLATE, followed by USERS_FILE if it is set, or else by the password directives.
-render_template() {
-  cat "$TEMPLATE"
-  if [ -n "${USERS_FILE:-}" ]; then
-    cat "$USERS_FILE"
-    return
-  fi
-  [ -s "$secret_file" ] || return 0
-  password=$(cat "$secret_file")
-  case $KIND in
-    redis) printf 'requirepass %s\nmasterauth %s\n' "$password" "$password" ;;
-    sentinel)
-      printf 'requirepass %s\nsentinel sentinel-pass %s\nsentinel auth-pass %s %s\n' \
-        "$password" "$password" "$MASTER_NAME" "$password"
-      ;;
-  esac
-}
-
-# --- Sentinel start --------------------------------------------------------------------------------------------
+# --- assets/lib/start-sentinel.sh ---
+# Starts a Sentinel and, in Docker, suspends it on request.
+#
+# Reads: REDIS_SERVER, CONF, PID_FILE, MASTER_NAME, START_DOWN_AFTER, SUSPEND_FILE, boot_id
+# Sets:  nothing that other files read
 
 # raise_down_after: raises down-after-milliseconds in CONF to at least START_DOWN_AFTER (ms). Exits with 1 on failure.
 # A running Sentinel may have a lower value that is safe only with shortened ping periods. SENTINEL SET persists that
@@ -908,6 +916,40 @@ wait_while_suspended() {
     }
   done
   remove_files "$SUSPEND_FILE.rendered" "$SUSPEND_FILE.next" "$SUSPEND_FILE.next.rendered"
+}
+
+
+# create_working_config: creates CONF and CONF.rendered from TEMPLATE if CONF is missing or empty, as in a container
+# started with Compose alone. Exits with 1 on failure.
+# An existing CONF is left as Redis or Sentinel rewrote it. `vedette up` applies later template changes.
+create_working_config() {
+  if [ -s "$CONF" ] || [ -z "${TEMPLATE:-}" ]; then return 0; fi
+  if ! [ -r "$TEMPLATE" ]; then
+    log_message "cannot read $TEMPLATE: user $(id -u) needs read access to the file and execute access to its directory"
+    exit 1
+  fi
+  mkdir -p "$node_dir" && render_template | replace_file "$CONF.rendered" && replace_file "$CONF" <"$CONF.rendered" || {
+    log_message "cannot write $CONF: is the disk full, or is the volume not writable?"
+    exit 1
+  }
+}
+
+# render_template: prints TEMPLATE, followed by USERS_FILE if it is set, or else by the password directives.
+render_template() {
+  cat "$TEMPLATE"
+  if [ -n "${USERS_FILE:-}" ]; then
+    cat "$USERS_FILE"
+    return
+  fi
+  [ -s "$secret_file" ] || return 0
+  password=$(cat "$secret_file")
+  case $KIND in
+    redis) printf 'requirepass %s\nmasterauth %s\n' "$password" "$password" ;;
+    sentinel)
+      printf 'requirepass %s\nsentinel sentinel-pass %s\nsentinel auth-pass %s %s\n' \
+        "$password" "$password" "$MASTER_NAME" "$password"
+      ;;
+  esac
 }
 
 acquire_pid_file

@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { compareRenderedFilesToDisk, writeChangedRenderedFiles } from "../engine/write-files.ts";
 import { renderLocalRuntimeConfigFiles } from "../render/local-config-files.ts";
@@ -8,7 +7,7 @@ import { renderClusterManifest } from "../runtimes/kubernetes/deploy.ts";
 import { UsageError } from "../base/errors.ts";
 import { ComposeProject } from "../runtimes/docker/compose-project.ts";
 import { ensureSecrets, readSecrets } from "../runtimes/host/cluster-secrets.ts";
-import { resolvePackageFile } from "../runtimes/host/package-files.ts";
+import { readStandaloneScript } from "../runtimes/host/package-files.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateDirUsable } from "../state/state-marker.ts";
 import { assertStateDirNotHijackable } from "../runtimes/host/reserved-path.ts";
@@ -114,7 +113,7 @@ async function renderRuntimeFiles(
 ): Promise<{ subdirectory: string; files: RenderedFile[] }> {
   if (topology.runtime !== "docker")
     return { subdirectory: "config", files: await renderLocalRuntimeConfigFiles(topology) };
-  const script = readFileSync(resolvePackageFile("assets/node-start.sh"), "utf8");
+  const script = readStandaloneScript("node-start.sh");
   const dir = toComposePath(relative(topology.baseDir, join(topology.stateDir, "docker")));
   const secret = getMountedPasswordPath(topology, dir);
   const parts = { script, passwordFile: secret, dir, supervisorHost: null };

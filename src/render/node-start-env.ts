@@ -151,7 +151,7 @@ export function getLocalConnectHost(node: ClusterNode): string {
   return first === "::" || first === "::*" ? "::1" : first;
 }
 
-/** Returns whether the content of a hold file (null if there is none) is in effect at `nowMs`. Mirrors `is_hold_active` in assets/node-start.sh. */
+/** Returns whether the content of a hold file (null if there is none) is in effect at `nowMs`. Mirrors `is_hold_active` in assets/lib/common.sh. */
 export function isRestartHoldActive(line: string | null, nowMs: number): boolean {
   const remainingMs = Number.parseInt(line ?? "", 10) * 1000 - nowMs;
   // A restart hold never lasts an hour, so a larger value means that the clock was set back.

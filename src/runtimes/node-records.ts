@@ -146,7 +146,7 @@ export function formatEpochOnlyStartRecord(epoch: number): string {
  * Returns a lower bound on the config epoch that a node has reached: the epoch in its start record, plus one
  * if its role or master has changed since. Returns null if the record is corrupt.
  *
- * Must match `read_min_epoch` in assets/node-start.sh, which writes the `started` file as "EPOCH ROLE [HOST
+ * Must match `read_min_epoch` in assets/lib/node-data.sh, which writes the `started` file as "EPOCH ROLE [HOST
  * PORT]".
  */
 export function computeReachedEpoch(startRecord: string | null, replicaOf: Address | null): number | null {

@@ -50,7 +50,7 @@ function identifyByPs(pid: number): ProcessIdentity | null {
   try {
     const options = { encoding: "utf8", env: { ...process.env, LC_ALL: "C" } } as const;
     const lstart = execFileSync("ps", ["-o", "lstart=", "-p", String(pid)], options);
-    const start = lstart.trim().replace(/\s+/g, "_"); // same format as assets/node-start.sh
+    const start = lstart.trim().replace(/\s+/g, "_"); // same format as assets/lib/process.sh
     return start === "" ? null : { pid, start, boot: getBootId() };
   } catch {
     return null; // ps exits 1 when there is no such process

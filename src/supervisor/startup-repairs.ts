@@ -24,7 +24,7 @@ export interface PendingSafeStartConfigRevert extends SafeStartConfigRevert {
 }
 
 /**
- * Delays before the fence is lifted (ms). They must exceed those of `finish_start` in assets/node-start.sh, which takes under 2 s if all Sentinels
+ * Delays before the fence is lifted (ms). They must exceed those of `finish_start` in assets/lib/start-fence.sh, which takes under 2 s if all Sentinels
  * answer. If one is unreachable, it may be leading a failover: the script then waits 5 s, and about 12 s including its query timeouts.
  */
 const FENCE_DELAY_MS = { allReachable: 3_000, someUnreachable: 15_000 };

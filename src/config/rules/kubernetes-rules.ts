@@ -74,7 +74,7 @@ export function checkKubernetesFeatureSupport(
 }
 
 /**
- * How long a master on Kubernetes takes to detect that it is partitioned, in ms (`check_isolation` in `assets/pod.sh`).
+ * How long a master on Kubernetes takes to detect that it is partitioned, in ms (`check_isolation` in `assets/lib/pod-isolation.sh`).
  */
 const PARTITION_DETECTION_MS = 5_000;
 

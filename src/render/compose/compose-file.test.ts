@@ -8,6 +8,7 @@ import type { Topology } from "../../config/topology.ts";
 import { renderComposeFile, renderComposeOverride } from "./compose-file.ts";
 import { renderDockerFiles } from "./docker-config-files.ts";
 import { ENGINE_IMAGES } from "../../config/settings/default-images.ts";
+import { readStandaloneScript } from "../../runtimes/host/package-files.ts";
 
 interface Service {
   entrypoint?: string[];
@@ -63,7 +64,7 @@ const isCompose = ajv.compile<ComposeFile>(schema);
 describe("default Compose file", () => {
   it("matches the committed docker-compose.yml and the files that it mounts", async () => {
     const { topology } = loadTopology(null, process.cwd(), "docker");
-    const script = readFileSync("assets/node-start.sh", "utf8");
+    const script = readStandaloneScript("node-start.sh");
     const parts = { script, passwordFile: null, dir: ".", supervisorHost: null };
     for (const { path, content } of await renderDockerFiles(topology, parts))
       await expect(content).toMatchFileSnapshot(`../../../${path}`);

@@ -18,7 +18,7 @@ import { renderSentinelConf } from "../redis/sentinel-conf.ts";
 
 /** The options for rendering the files of the Docker runtime. */
 interface DockerRenderOptions extends ComposeRenderOptions {
-  /** The contents of `assets/node-start.sh`. */
+  /** `assets/node-start.sh`, with the files that it sources inlined. */
   script: string;
   /**
    * The address at which Prometheus reaches the supervisor on the host, or null if the supervisor also runs

@@ -37,6 +37,6 @@ export const POD_SECRET_UPLOADS_DIR = "/tmp/uploads";
 export const TOPOLOGY_FILE = "vedette.yaml";
 /**
  * The file next to `vedette.yaml` that holds the end of the bootstrap period, in Unix seconds. Until then the
- * cluster is assumed never to have held data (see `is_bootstrapping` in assets/node-start.sh).
+ * cluster is assumed never to have held data (see `is_bootstrapping` in assets/lib/start-redis.sh).
  */
 export const BOOTSTRAP_DEADLINE_FILE = "bootstrap";

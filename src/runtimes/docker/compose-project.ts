@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { chmodSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parse } from "yaml";
 import { renderComposeOverride } from "../../render/compose/compose-file.ts";
@@ -38,7 +38,7 @@ import {
   replaceWorldReadableFile,
   replaceFileIfChanged,
 } from "../../state/state-files.ts";
-import { resolvePackageFile } from "../host/package-files.ts";
+import { readStandaloneScript } from "../host/package-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { withProxyTopologyOverrides } from "../host/proxy-overrides.ts";
 import { findClusterByPath } from "../host/other-clusters.ts";
@@ -129,7 +129,7 @@ export class ComposeProject {
         replaceWorldReadableFile(this.getSharedPath(id, "peers.env"), addressList);
     }
     const files = await renderDockerFiles(withProxyTopologyOverrides(topology), {
-      script: readFileSync(resolvePackageFile("assets/node-start.sh"), "utf8"),
+      script: readStandaloneScript("node-start.sh"),
       passwordFile: this.secrets.passwords === null ? null : "./secret",
       dir: ".",
       supervisorHost: getHostAddressForContainers(topology.docker.subnet),

@@ -17,7 +17,7 @@ const SUSPEND_TIMEOUT_MS = 1_000;
 
 /**
  * Manages Sentinels whose server is stopped temporarily while the container keeps running, so that they can
- * restart immediately. The counterpart is `wait_while_suspended` in assets/node-start.sh. The configuration is exchanged
+ * restart immediately. The counterpart is `wait_while_suspended` in assets/lib/start-sentinel.sh. The configuration is exchanged
  * through shared files, because each volume access through the engine takes about 100 ms.
  */
 export class SentinelSuspender {

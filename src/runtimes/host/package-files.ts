@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { VedetteError } from "../../base/errors.ts";
@@ -19,4 +19,16 @@ export function resolvePackageFile(relative: string): string {
   throw new VedetteError(`locating ${relative} in the vedette package: the file is missing`, {
     next: "reinstall vedette",
   });
+}
+
+/** Matches a line that sources a file from `assets/lib`. */
+const SOURCE_LINE_PATTERN = /^\. "\$\{0%\/\*\}\/(lib\/[\w-]+\.sh)"$/gm;
+
+/** Returns a script from `assets/` with the files that it sources inlined, so that it can run from anywhere. */
+export function readStandaloneScript(name: string): string {
+  const readAsset = (path: string) => readFileSync(resolvePackageFile(`assets/${path}`), "utf8");
+  return readAsset(name).replace(
+    SOURCE_LINE_PATTERN,
+    (_, path: string) => `# --- assets/${path} ---\n${readAsset(path)}`,
+  );
 }

@@ -5,10 +5,10 @@ import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import { pack } from "tar-stream";
 import { BUNDLE_CONFIG_MAP_COUNT, type VedetteBundle } from "../../render/kubernetes/kubernetes-objects.ts";
-import { resolvePackageFile } from "../host/package-files.ts";
+import { readStandaloneScript, resolvePackageFile } from "../host/package-files.ts";
 
 /** Pods need neither the library entry points nor source maps. */
-const EXCLUDED_FILE_PATTERN = /^(?:index\.js|library-.*|types)$|\.map$/;
+const EXCLUDED_FILE_PATTERN = /^(?:index\.js|library-.*)$|\.map$/;
 
 /**
  * Packs this Vedette installation into a bundle for the pods. The same files always produce the same archive.
@@ -17,8 +17,9 @@ const EXCLUDED_FILE_PATTERN = /^(?:index\.js|library-.*|types)$|\.map$/;
  */
 export async function packVedetteBundle(isInImage: boolean): Promise<VedetteBundle> {
   const root = dirname(resolvePackageFile("package.json"));
-  const files = ["dist", "assets"].flatMap((dir) =>
-    readdirSync(join(root, dir))
+  const files = ["dist", "assets", "assets/lib"].flatMap((dir) =>
+    readdirSync(join(root, dir), { withFileTypes: true })
+      .flatMap((entry) => (entry.isDirectory() ? [] : [entry.name]))
       .filter((name) => !EXCLUDED_FILE_PATTERN.test(name))
       .sort()
       .map((name) => join(dir, name)),
@@ -37,6 +38,6 @@ export async function packVedetteBundle(isInImage: boolean): Promise<VedetteBund
   return {
     parts,
     id: createHash("sha256").update(bytes).digest("hex").slice(0, 16),
-    scripts: ["node-start.sh", "pod.sh"].map((name) => readFileSync(join(root, "assets", name), "utf8")),
+    scripts: ["node-start.sh", "pod.sh"].map((name) => readStandaloneScript(name)),
   };
 }

@@ -1,11 +1,11 @@
-import { copyFileSync, readFileSync, renameSync } from "node:fs";
+import { renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { pollUntil } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { getServerEnv } from "../host/child-environment.ts";
 import { createPrivateDir, readText } from "../../state/state-files.ts";
-import { resolvePackageFile } from "../host/package-files.ts";
+import { readStandaloneScript } from "../host/package-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { removeCopiedPidFile, findLiveProcess } from "./pid-files.ts";
 import { spawnLogged, describeProcessExit } from "../host/detached-process.ts";
@@ -68,11 +68,11 @@ export async function spawnStartScript(
  * upgraded.
  */
 export function installStartScript(paths: StatePaths): void {
-  const source = resolvePackageFile("assets/node-start.sh");
-  if (readText(paths.startScript) === readFileSync(source, "utf8")) return;
+  const script = readStandaloneScript("node-start.sh");
+  if (readText(paths.startScript) === script) return;
   createPrivateDir(dirname(paths.startScript));
   const tempFile = join(dirname(paths.startScript), `.node-start.${process.pid}`);
-  copyFileSync(source, tempFile);
+  writeFileSync(tempFile, script);
   renameSync(tempFile, paths.startScript);
 }
 

@@ -1,0 +1,64 @@
+# Logging, atomic file updates and the restart hold.
+#
+# Reads: NODE, HOLD_FILE
+# Sets:  nl (a newline), hold_reason
+
+nl='
+'
+
+# log_message TEXT...: prints a log line with a timestamp and the node name.
+log_message() { printf '%s vedette[%s]: %s\n' "$(LC_ALL=C date '+%d %b %Y %H:%M:%S')" "$NODE" "$*"; }
+
+# commit_files FILE...: renames each FILE.tmp.PID to FILE. Syncs the files first, because a power failure could
+# otherwise leave an empty file under the new name.
+commit_files() {
+  (
+    for staged; do
+      shift
+      set -- "$@" "$staged.tmp.$$"
+    done
+    exec sync "$@"
+  ) || return 1
+  for staged; do mv -f "$staged.tmp.$$" "$staged" || return 1; done
+}
+
+# replace_file FILE: replaces FILE with stdin, atomically. Even after a power failure, FILE has either the old or the
+# new content.
+replace_file() {
+  cat >"$1.tmp.$$" && commit_files "$1"
+}
+
+# stage_file FILE LINE...: writes the lines to FILE.tmp.PID. Fails if the result is empty, because some shells do not
+# report a full disk.
+stage_file() {
+  staged=$1
+  shift
+  printf '%s\n' "$@" >"$staged.tmp.$$" && [ -s "$staged.tmp.$$" ]
+}
+
+# write_file FILE LINE...: replaces FILE atomically without syncing it. Use it only for files that may be lost in a
+# power failure.
+write_file() { stage_file "$@" && mv -f "$1.tmp.$$" "$1"; }
+
+# remove_files FILE...: deletes the files. Starts rm only for files that exist.
+remove_files() {
+  for old_file; do [ ! -e "$old_file" ] || rm -f "$old_file"; done
+}
+
+# has_files DIR: succeeds if DIR contains an entry that is not hidden.
+has_files() {
+  for dir_entry in "$1"/*; do [ ! -e "$dir_entry" ] || return 0; done
+  return 1
+}
+
+# is_hold_active: succeeds if a restart hold is active. A process that requests a failover takes the hold first, so that this node
+# cannot start as master in the meantime. HOLD_FILE contains "EXPIRY REASON", with the expiry in Unix seconds.
+# Sets `hold_reason`.
+is_hold_active() {
+  [ -s "$HOLD_FILE" ] || return 1
+  hold_until=0
+  read -r hold_until hold_reason <"$HOLD_FILE"
+  # No hold is taken for an hour or more. Such an expiry means that the clock has been set back, so ignore it.
+  hold_remaining=$((${hold_until:-0} - $(date +%s)))
+  [ "$hold_remaining" -gt 0 ] && [ "$hold_remaining" -lt 3600 ]
+}

@@ -1,0 +1,104 @@
+# A Redis node's files: the records of its last start, the state of its data, and the preservation of its AOF.
+#
+# Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY, and
+#        the results of poll_sentinels
+# Sets:  ignored_rdb_reason
+
+# read_configured_master: prints the "HOST PORT" of the last `replicaof` line in CONF. The output is empty if the node
+# is configured as a master.
+read_configured_master() {
+  # shellcheck disable=SC2016 # $ addresses sed's last line
+  sed -n -e 's/"//g' -e '/^replicaof /{s///;h;}' -e '/^slaveof /{s///;h;}' -e '${x;p;}' "$CONF"
+}
+
+# record_start ROLE "HOST PORT" EPOCH: writes the role (master, replica or forced) to CONF, and saves what the next
+# start compares against: "EPOCH ROLE HOST PORT" in `started`, and the Sentinel IDs in `sentinels`.
+# Fails if a write fails. The server must not start then, because the old configuration may have a different role.
+record_start() {
+  if [ "$1" = replica ]; then line="replicaof $2"; else line=''; fi
+  # cat reports a failed write. The status of the group would hide it, and a truncated configuration would replace the complete one.
+  # shellcheck disable=SC2086 # sentinel_ids is a list of words
+  [ -r "$CONF" ] &&
+    { grep -v -e '^replicaof ' -e '^slaveof ' "$CONF"; [ -z "$line" ] || printf '%s\n' "$line"; } | cat >"$CONF.tmp.$$" &&
+    stage_file "$node_dir/started" "$3 $1 $2" &&
+    stage_file "$node_dir/sentinels" $sentinel_ids &&
+    commit_files "$CONF" "$node_dir/started" "$node_dir/sentinels"
+}
+
+# sync_directories: makes renames and deletions durable before the server starts. A force or clean-stop file that
+# reappeared after a power failure would apply to the next start. Errors are ignored, because some file systems cannot
+# sync a directory.
+sync_directories() { sync "$node_dir" "$DATA_DIR" "${FORCE_FILE%/*}" "${clean_stop_file%/*}" 2>/dev/null; }
+
+# has_known_sentinels: succeeds if a majority of the Sentinels have replied with an ID that this node recorded at its
+# last start. A Sentinel that has lost its state restarts with a new ID.
+has_known_sentinels() {
+  [ -s "$node_dir/sentinels" ] || return 1
+  known_count=0 known_ids=' '
+  while read -r id; do known_ids="$known_ids$id "; done <"$node_dir/sentinels"
+  for id in $sentinel_ids; do
+    case $known_ids in *" $id "*) known_count=$((known_count + 1)) ;; esac
+  done
+  [ "$known_count" -ge "$MAJORITY" ]
+}
+
+# read_min_epoch: prints the lowest config epoch that the Sentinels can have unless they have lost their state. This is the
+# epoch of the node's last start, plus 1 if the role or master in CONF has changed since, which indicates a failover.
+# Prints 0 if the node has never started, and nothing if the start record is empty or corrupt.
+read_min_epoch() {
+  [ -e "$node_dir/started" ] || { echo 0; return; }
+  read -r start_epoch role start_master <"$node_dir/started" || return # fails without the final newline
+  case $start_epoch in '' | *[!0-9]* | 0?*) return ;; esac
+  now=$(read_configured_master)
+  case $role in
+    master) [ -z "$now" ] && echo "$start_epoch" || echo $((start_epoch + 1)) ;;
+    # The Sentinels did not elect a forced master, so its demotion does not imply a later epoch.
+    forced) echo "$start_epoch" ;;
+    replica) [ "$now" = "$start_master" ] && echo "$start_epoch" || echo $((start_epoch + 1)) ;;
+  esac
+}
+
+# has_data: succeeds if DATA_DIR contains data that Redis will load at startup.
+has_data() {
+  if [ "$APPEND_ONLY" = yes ]; then
+    # With `appendonly yes`, Redis loads only the AOF and ignores the RDB file. The AOF is a single file before Redis 7,
+    # and a directory since then.
+    [ -s "$DATA_DIR/$AOF_FILE" ] || has_files "$DATA_DIR/$AOF_DIR"
+  else
+    [ -s "$DATA_DIR/$RDB_FILE" ]
+  fi
+}
+
+# has_only_ignored_rdb: succeeds if the node's only data is an RDB file that Redis will ignore because the AOF is
+# enabled. Sets `ignored_rdb_reason` to a message that explains this.
+has_only_ignored_rdb() {
+  ignored_rdb_reason="its only data is in $RDB_FILE, which Redis ignores when appendonly is enabled, so the node would start empty; disable appendonly, start the cluster, then enable it again while the cluster is running"
+  [ "$APPEND_ONLY" = yes ] && ! has_data && [ -s "$DATA_DIR/$RDB_FILE" ]
+}
+
+# may_have_lost_writes: succeeds if the node may have lost acknowledged writes, because it has no AOF and did not stop
+# cleanly.
+may_have_lost_writes() { [ "$APPEND_ONLY" != yes ] && [ ! -e "$clean_stop_file" ]; }
+
+# assign_data_id: writes a new ID to `vedette-data-id` if the node has no data or no ID. The ID keeps records about an
+# earlier data set from being applied to the node after a wipe.
+assign_data_id() {
+  if ! has_data || [ ! -s "$DATA_DIR/vedette-data-id" ]; then
+    read -r name 2>/dev/null </proc/sys/kernel/random/uuid || name=$(date +%s)-$$
+    stage_file "$DATA_DIR/vedette-data-id" "$name" && commit_files "$DATA_DIR/vedette-data-id"
+  fi
+}
+
+# preserve_aof: hard-links the AOF files of a former master into `held/lost-writes` before it starts as a replica. The
+# full resync replaces these files, and the new master may lack their last writes. `vedette lost-writes` reads the
+# links. Their names start with the config epoch, to separate them from the files of earlier failovers.
+preserve_aof() {
+  [ -z "$(read_configured_master)" ] || return 0
+  lost_writes_dir=$DATA_DIR/held/lost-writes
+  for file in "$DATA_DIR/$AOF_DIR"/*; do
+    name=$epoch.${file##*/}
+    # The supervisor may create the same link concurrently, so a separate rm and ln could fail.
+    [ ! -f "$file" ] || { (umask 077 && mkdir -p "$lost_writes_dir") && ln -f "$file" "$lost_writes_dir/$name"; } ||
+      log_message "cannot preserve $file: any writes that were not replicated to $reported_master are lost"
+  done
+}

@@ -1,0 +1,93 @@
+# Fences a master that is isolated by a network partition, and preserves its AOF.
+#
+# Reads: node_dir, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY, FENCE, DATA_DIR, AOF_DIR, and the results of
+#        poll_sentinels
+# Sets:  isolated_file, preserved_dir
+
+# A master that is partitioned together with some clients would keep accepting their writes, and a failover on the other
+# side would discard them. The fence only rejects writes. The Sentinels still decide which node is master.
+isolated_file=$node_dir/cut-off
+preserved_dir=${DATA_DIR:-}/held/cut-off
+
+# has_replica_majority INFO SECONDS: succeeds if a majority of the replicas have acknowledged within SECONDS, or if the
+# cluster has no replicas. Replicas acknowledge once per second. INFO is the reply to INFO replication.
+# Sets `peer_count` (the other Redis nodes) and `acked_count`.
+has_replica_majority() {
+  peer_count=$(($(printf '%s\n' "$REDIS_NODES" | grep -c .) - 1))
+  acked_count=$(printf '%s\n' "$1" | awk -F 'lag=' -v most="$2" '/^slave[0-9]+:.*state=online/ && $2 + 0 <= most { n++ } END { print n + 0 }')
+  [ "$peer_count" -eq 0 ] || [ $((acked_count * 2)) -gt "$peer_count" ]
+}
+
+# check_isolation INFO: fences this master if it can reach neither a majority of its replicas nor a majority of the Sentinels, and
+# lifts the fence when the isolation ends. INFO is the reply to INFO replication.
+# Neither signal is enough alone: a replica may be on the same Kubernetes node, and all Sentinels may be restarting
+# while the master is healthy.
+check_isolation() {
+  if [ -e "$isolated_file" ]; then
+    # A failover may have replaced this node during the partition. Lift the fence only if the replicas or the Sentinels
+    # still treat it as master. Otherwise it stays fenced until it is demoted.
+    if has_replica_majority "$1" 2 || { poll_sentinels 2 && [ "$votes" -ge "$MAJORITY" ]; }; then lift_fence; fi
+    return
+  fi
+  # The replicas still replicate from this node and receive all its writes, so the preserved AOF is not needed.
+  if [ -d "$preserved_dir" ] && has_replica_majority "$1" 1; then rm -rf "$preserved_dir"; fi
+  # Detection takes 2 s for the replica lag, 1 s until the next check and 1.5 s for this query. The fence is therefore
+  # in place before the Sentinels' down-after of 5 s expires.
+  if has_replica_majority "$1" 1 || { poll_sentinels 1.5 && [ "$reply_count" -ge "$MAJORITY" ]; }; then return; fi
+  # Check the replicas again, because the queries can also time out on a healthy but overloaded host.
+  if has_replica_majority "$(query_self INFO replication)" 2; then return; fi
+  : >"$isolated_file"
+  send_to_self 'CONFIG SET min-replicas-max-lag 10' "CONFIG SET min-replicas-to-write $FENCE" >/dev/null
+  preserve_aof
+  log_message "rejecting writes because this master is isolated: only $acked_count of $peer_count replicas and $reply_count of $SENTINEL_COUNT Sentinels are reachable"
+}
+
+# preserve_aof: hard-links the AOF files into `preserved_dir`. After the partition, the node may resync from the new
+# master before the supervisor can reach this pod, which would destroy the only copy of the unreplicated writes.
+preserve_aof() {
+  [ -d "$DATA_DIR/$AOF_DIR" ] || return 0
+  rm -rf "$preserved_dir"
+  (umask 077 && mkdir -p "$preserved_dir") && ln "$DATA_DIR/$AOF_DIR"/* "$preserved_dir" ||
+    log_message 'cannot preserve the AOF files: if another node is promoted, the unreplicated writes of this node will be lost'
+}
+
+# publish_preserved_aof: moves the preserved AOF files to `held/lost-writes`, where `vedette lost-writes` reads them.
+# Prefixes their names with the new master's config epoch minus 1. On failure, leaves the remaining files for the next
+# check.
+publish_preserved_aof() {
+  epoch=$(
+    printf '%s\n' "$SENTINELS" | while read -r sentinel_host sentinel_port; do
+      [ -z "$sentinel_host" ] || query_server "$sentinel_host" "$sentinel_port" SENTINEL MASTER "$MASTER_NAME" </dev/null
+    done | awk '$0 == "config-epoch" { getline; if ($0 + 0 > most) most = $0 + 0 } END { print most - 1 }'
+  )
+  lost_writes_dir=$DATA_DIR/held/lost-writes
+  [ "$epoch" -ge 0 ] && (umask 077 && mkdir -p "$lost_writes_dir") || return 0
+  for file in "$preserved_dir"/*; do
+    [ ! -f "$file" ] || { rm -f "$lost_writes_dir/$epoch.${file##*/}" && mv "$file" "$lost_writes_dir/$epoch.${file##*/}"; } || return 0
+  done
+  rm -rf "$preserved_dir"
+}
+
+# lift_fence: restores the configured min-replicas settings and removes the isolation marker.
+lift_fence() {
+  send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" >/dev/null && rm -f "$isolated_file"
+  log_message 'no longer isolated; restored the min-replicas settings'
+}
+
+# poll_sentinels SECONDS: queries all Sentinels for the master, with a timeout of SECONDS. The queries run in parallel,
+# because each unreachable Sentinel takes the full timeout.
+# Sets `reply_count` and `votes` (the Sentinels that report this node as master), and resets `query_timeout` to 3.
+poll_sentinels() {
+  query_timeout=$1
+  replies=$(
+    while read -r sentinel_host sentinel_port; do
+      [ -z "$sentinel_host" ] || query_server "$sentinel_host" "$sentinel_port" SENTINEL GET-MASTER-ADDR-BY-NAME "$MASTER_NAME" | tr '\n' ' ' | sed 's/$/\n/' &
+    done <<SENTINELS
+$SENTINELS
+SENTINELS
+    wait
+  )
+  reply_count=$(printf '%s\n' "$replies" | grep -c .)
+  votes=$(printf '%s\n' "$replies" | grep -c "^$ADDRESS *\$")
+  query_timeout=3
+}

@@ -1,0 +1,113 @@
+# Runs and stops the server in a pod, and checks whether it has started and is ready.
+#
+# Reads: node_dir, KIND, PID_FILE, DATA_DIR, isolated_file, preserved_dir
+# Sets:  leaving_file
+
+stopped_file=$node_dir/stopped
+ready_file=$node_dir/ready
+leaving_file=$node_dir/leaving
+
+# is_started: succeeds if the server replies to PING, even with a LOADING, BUSY or MASTERDOWN error.
+is_started() {
+  [ ! -e "$stopped_file" ] || return 0 # the server was stopped on purpose
+  case $(query_self PING) in PONG | LOADING* | BUSY* | MASTERDOWN*) ;; *) return 1 ;; esac
+}
+
+# check_ready: succeeds if the node is a master, or a replica in sync. On a master, it also runs the isolation check
+# (check_isolation) and returns its status. On a replica, it cleans up after an earlier isolation.
+# Sets `info` to the reply to INFO replication.
+check_ready() {
+  info=$(query_self INFO replication)
+  case $info in
+    *role:master*) check_isolation "$info" ;;
+    *master_link_status:up*)
+      [ ! -d "$preserved_dir" ] || publish_preserved_aof
+      [ ! -e "$isolated_file" ] || lift_fence
+      ;;
+    *) return 1 ;;
+  esac
+}
+
+# terminate_server PID: sends SIGTERM every second until the server exits. Redis refuses to shut down while it writes
+# its initial AOF, as it does after every full resync, and does not retry (finishShutdown in the Redis source).
+terminate_server() {
+  while kill -TERM "$1" 2>/dev/null; do sleep 1; done
+}
+
+# run_server: runs node-start.sh and exits with the server's exit code. While the file `stopped` exists, it waits
+# instead, and then starts the server again.
+# Sets `server_pid`. The trap for SIGTERM and SIGINT sets `terminating`.
+run_server() {
+  terminating='' server_pid=''
+  rm -f "$leaving_file"
+  trap 'terminating=yes; [ -z "$server_pid" ] || { terminate_server "$server_pid" & }' TERM INT
+  while :; do
+    while [ -e "$stopped_file" ] && [ -z "$terminating" ]; do
+      sleep 0.2 &
+      wait $!
+    done
+    [ -z "$terminating" ] || exit 0
+    sh "${0%/*}/node-start.sh" "$node_dir" &
+    server_pid=$!
+    [ "$KIND" != redis ] || watch_server "$server_pid" &
+    # A signal interrupts `wait`, so repeat it until the server has exited.
+    while wait "$server_pid"; exit_code=$?; kill -0 "$server_pid" 2>/dev/null; do :; done
+    server_pid=''
+    # Exit code 0 means that the server shut down on request and saved its data.
+    if [ "$exit_code" -eq 0 ] && [ "$KIND" = redis ]; then : >"$node_dir/clean-stop"; fi
+    [ -e "$stopped_file" ] || exit "$exit_code"
+  done
+}
+
+# watch_server PID: runs check_ready until the Redis process exits, and maintains the file `ready`. Checks a synced
+# replica every 3 s, and otherwise every second: a master must detect its isolation before the Sentinels promote another
+# node. Runs in the background.
+watch_server() {
+  rm -f "$ready_file" "$isolated_file" # a leftover marker would lift the new server's startup fence
+  while kill -0 "$1" 2>/dev/null; do
+    interval=1
+    if check_ready; then
+      [ -e "$ready_file" ] || : >"$ready_file"
+      case $info in *role:master*) ;; *) interval=3 ;; esac
+    elif [ -e "$ready_file" ]; then
+      rm -f "$ready_file"
+    fi
+    sleep "$interval"
+  done
+  rm -f "$ready_file"
+}
+
+# is_server_alive: succeeds if the process in PID_FILE is running. Also compares the start time, because the PID may
+# have been reused. Sets `pid`.
+is_server_alive() {
+  pid='' identity='' stat=''
+  { read -r pid identity _ <"$PID_FILE" && read -r stat <"/proc/$pid/stat"; } 2>/dev/null || return 1
+  # shellcheck disable=SC2086 # split the fields after the command name, which may contain any character
+  set -- ${stat##*') '}
+  [ "$1" != Z ] && [ "${20}" = "$identity" ]
+}
+
+# stop_server SIGNAL SECONDS: creates the file `stopped`, signals the server and waits for it to exit. The timeout of
+# SECONDS restarts whenever a save makes progress.
+# Prints `not-running`, `exited` or `timeout`.
+stop_server() {
+  : >"$stopped_file"
+  if ! is_server_alive; then
+    echo not-running
+    return
+  fi
+  kill "-$1" "$pid"
+  [ "$1" = KILL ] || kill -CONT "$pid" # a stopped process handles the signal only after SIGCONT
+  ticks_left=$(($2 * 10)) last_listing=''
+  while is_server_alive; do
+    if [ "$ticks_left" -le 0 ]; then
+      echo timeout
+      return
+    fi
+    ticks_left=$((ticks_left - 1))
+    [ $((ticks_left % 10)) -ne 1 ] || kill "-$1" "$pid" 2>/dev/null # repeat every second; see terminate_server
+    if listing=$(ls -l "${DATA_DIR:-}"/temp-* 2>/dev/null) && [ "$listing" != "$last_listing" ]; then last_listing=$listing ticks_left=$(($2 * 10)); fi
+    sleep 0.1
+  done
+  echo exited
+}

@@ -1,0 +1,242 @@
+# The preStop hook: moves the master role to a replica before the pod stops. Sentinel selects the replica.
+#
+# Reads: node_dir, leaving_file, MASTER_NAME, SENTINELS, REDIS_NODES, DATA_DIR, HOLD_FILE
+# Sets:  nothing that other files read
+
+# The duration of each CLIENT PAUSE (ms). It must be longer than any step before the pause is renewed or ended.
+PAUSE_MS=15000
+NEWLINE='
+'
+
+# send_to_self COMMAND...: sends each argument to this node as one command, and prints the replies. Uses a single
+# redis-cli, because every new process prolongs the write pause.
+send_to_self() { printf '%s\n' "$@" | query_self; }
+
+# parse_replicas INFO: reads the replicas from the reply to INFO replication.
+# Sets `replica_count` (online replicas) and `role_queries`, a redis-cli script that prints the address and ROLE of
+# each. The script omits replicas with a lag above 2 s, which could use up the timeout, and unmanaged replicas, which
+# must not receive the password.
+parse_replicas() {
+  replica_count=$(printf '%s\n' "$1" | grep -c '^slave[0-9]*:.*state=online')
+  role_queries=$(printf '%s\n%s\n' "$REDIS_NODES" "$1" | awk -F '[ ,=]' '
+    NF == 3 { managed[$2 " " $3] }
+    /^slave[0-9]+:.*state=online/ && ($2 " " $4) in managed && $10 + 0 <= 2 { print "connect", $2, $4; print "ECHO node," $2 "," $4; print "ROLE" }')
+}
+
+# pause_writes: starts or renews the write pause, and sets `lagging_count` to the number of replicas behind the master's
+# offset. Queries the replicas directly, because they report their offset only once per second, and a paused master does
+# not request it (beforeSleep in the Redis source).
+pause_writes() {
+  lagging_count=$(send_to_self "CLIENT PAUSE $PAUSE_MS WRITE" 'INFO replication' "$role_queries" | awk -F '[,=]' -v replicas="$replica_count" '
+    sub(/^master_repl_offset:/, "") { offset = $0 }
+    /^slave[0-9]+:.*state=online/ { offsets[$2 " " $4] = $8 }
+    $1 == "node" { address = $2 " " $3 }
+    $0 == "connected" { getline; offsets[address] = $0 }
+    END { for (address in offsets) if (offsets[address] + 0 < offset + 0) lagging++; print offset == "" ? replicas : lagging + 0 }')
+}
+
+# probe_sentinels: finds the reachable Sentinels and selects one to lead the failover.
+# Sets `reachable_sentinels` and `unreachable_sentinels` (one "HOST PORT" per line, in reverse order), `leader`
+# ("HOST PORT") and `leader_id`.
+# The leader is the last reachable Sentinel, because clients query the Sentinels in order and the leader is the last to
+# report the new master. The timeout is only 1 s, because a Sentinel on the same Kubernetes node keeps running for just
+# 3 s.
+probe_sentinels() {
+  reachable_sentinels='' unreachable_sentinels='' leader=''
+  while read -r sentinel_host sentinel_port; do
+    if [ -n "$sentinel_host" ] && id=$(query_timeout=1 && query_server "$sentinel_host" "$sentinel_port" SENTINEL MYID </dev/null); then
+      leader="$sentinel_host $sentinel_port" leader_id=$id
+      reachable_sentinels=$leader$NEWLINE$reachable_sentinels
+    else
+      unreachable_sentinels="$sentinel_host $sentinel_port$NEWLINE$unreachable_sentinels"
+    fi
+  done <<SENTINELS
+$SENTINELS
+SENTINELS
+}
+
+# request_failover: sends SENTINEL FAILOVER to each Sentinel in turn, the reachable ones first. Succeeds as soon as one
+# starts a failover or reports one in progress.
+request_failover() {
+  while read -r sentinel_host sentinel_port; do
+    [ -n "$sentinel_host" ] || continue
+    case $(query_server "$sentinel_host" "$sentinel_port" SENTINEL FAILOVER "$MASTER_NAME") in OK | *INPROG*) return 0 ;; esac
+  done <<SENTINELS
+$reachable_sentinels$unreachable_sentinels
+SENTINELS
+  return 1
+}
+
+# connect_to_leader: opens two connections to the leader. Descriptor 3 receives its events. Descriptor 4 sends commands
+# to a redis-cli, and descriptor 5 receives the replies. Both connections time out after 4 s, so no `read` blocks
+# forever.
+# Call it before pausing writes: on a Kubernetes node that is being drained, starting a process takes 0.05 to 0.2 s.
+connect_to_leader() {
+  fifo_dir=$node_dir/lines
+  rm -rf "$fifo_dir"
+  [ -n "$leader" ] && mkdir "$fifo_dir" && mkfifo "$fifo_dir/events" "$fifo_dir/in" "$fifo_dir/out" || return 1
+  (query_timeout=4 && query_server "${leader% *}" "${leader#* }" PSUBSCRIBE '*') >"$fifo_dir/events" 2>/dev/null </dev/null &
+  (query_timeout=4 && query_server "${leader% *}" "${leader#* }") <"$fifo_dir/in" >"$fifo_dir/out" 2>/dev/null &
+  exec 3<"$fifo_dir/events" 4<>"$fifo_dir/in" 5<"$fifo_dir/out" # 4 is read-write, to avoid SIGPIPE after redis-cli exits
+  rm -rf "$fifo_dir"
+  read -r word <&3 && [ "$word" = psubscribe ]
+}
+
+# list_replica_addresses INFO: sets `replica_addresses` to the "HOST PORT" of each replica in the reply to INFO
+# replication. Fails if propagate_decision could not reconfigure one of them, because it is unmanaged or its lag is
+# above 2 s.
+list_replica_addresses() {
+  replica_addresses=$(printf '%s\n' "$REDIS_NODES" "$1" | awk -F '[ ,=]' '
+    NF == 3 { managed[$2 " " $3] }
+    /^slave[0-9]+:/ { if (!(($2 " " $4) in managed) || $10 + 0 > 2) exit 1; print $2, $4 }')
+}
+
+# await_promotion: reads the leader's events until it has sent the promotion command to a replica. Fails if the failover
+# is aborted or the connection closes.
+# Sets `candidate` ("HOST PORT") and `epoch`. No Sentinel reply contains the new epoch before the switch, but
+# sentinelStartFailover in the Redis source emits `+new-epoch` immediately before `+try-failover`.
+await_promotion() {
+  channel='' new_epoch='' epoch=''
+  while read -r word _ candidate_host candidate_port _ <&3; do
+    case $channel in
+      +new-epoch) new_epoch=$word ;;
+      +try-failover) epoch=$new_epoch ;;
+      +failover-state-wait-promotion) candidate="$candidate_host $candidate_port" && [ -n "$epoch" ]; return ;;
+      -failover-abort-*) break ;;
+    esac
+    channel=$word
+  done
+  return 1
+}
+
+# await_master_role: waits until `candidate` reports the master role. Keeps one extra ROLE command queued, because the
+# promotion closes the connection and one command may be lost.
+await_master_role() {
+  case $NEWLINE$replica_addresses$NEWLINE in *"$NEWLINE$candidate$NEWLINE"*) ;; *) return 1 ;; esac # never send the password to an unknown server
+  printf '%s\n' "connect $candidate" ROLE ROLE >&4
+  while read -r word <&5; do
+    case $word in master) return 0 ;; slave) echo ROLE >&4 ;; esac
+  done
+  return 1
+}
+
+# print_for_each ADDRESSES EXCLUDED COMMAND: prints a redis-cli script that runs COMMAND at each address except
+# EXCLUDED. ADDRESSES has one "HOST PORT" per line.
+print_for_each() {
+  while read -r target; do
+    [ -z "$target" ] || [ "$target" = "$2" ] || printf '%s\n' "connect $target" "$3"
+  done <<ADDRESSES
+$1
+ADDRESSES
+}
+
+# propagate_decision: points this node, the replicas and the other Sentinels to `candidate`, up to a second before the
+# leader would. The supervisor normally does this, but it may be shutting down on the same Kubernetes node. Closes
+# descriptor 4.
+# The replicas come first, because a leader that receives its own decision from another Sentinel stops reconfiguring
+# them.
+propagate_decision() {
+  hello="${leader% *},${leader#* },$leader_id,$epoch,$MASTER_NAME,${candidate% *},${candidate#* },$epoch"
+  {
+    printf '%s\n' "connect ${LOCAL_HOST:-127.0.0.1} $PORT" "REPLICAOF $candidate" 'CLIENT KILL TYPE normal'
+    print_for_each "$replica_addresses" "$candidate" "REPLICAOF $candidate"
+    print_for_each "$reachable_sentinels" "$leader" "PUBLISH __sentinel__:hello $hello"
+    print_for_each "$replica_addresses" "$candidate" 'CONFIG REWRITE'
+  } >&4
+  exec 4>&-
+  while read -r _ <&5; do :; done
+}
+
+# find_successor: renews the write pause, and succeeds if one of the replicas has become master. Sets `successor` to its
+# "HOST PORT".
+find_successor() {
+  successor=$(send_to_self "CLIENT PAUSE $PAUSE_MS WRITE" "$role_queries" | awk -F, '$1 == "node" { address = $2 " " $3; getline; if ($1 == "master") { print address; exit } }')
+  [ -n "$successor" ]
+}
+
+# should_switch_over: succeeds if this node is still the master after any running switchover has finished. Waits up to
+# about 10 s for the restart hold of that switchover. Sets `info` to the reply to INFO replication.
+# Two concurrent failover requests could get the same config epoch. This function creates `leaving` and then checks for
+# a hold, and set_restart_hold does the reverse, so at least one of them detects the other.
+should_switch_over() {
+  : >"$leaving_file"
+  tries=0
+  while info=$(query_self INFO replication); do
+    case $info in *role:master*) ;; *) break ;; esac
+    hold_until=0
+    [ ! -s "$HOLD_FILE" ] || read -r hold_until _ <"$HOLD_FILE"
+    # Limit the wait, because a switchover that was killed leaves its hold behind.
+    [ "$hold_until" -gt "$(date +%s)" ] && [ "$tries" -lt 50 ] || return 0
+    tries=$((tries + 1))
+    sleep 0.2
+  done
+  return 1
+}
+
+# await_successor: calls find_successor until it succeeds, which sets `successor`. Fails after 100 retries, 50 ms apart.
+await_successor() {
+  tries=0
+  until find_successor; do
+    tries=$((tries + 1))
+    [ "$tries" -le 100 ] || return 1
+    sleep 0.05
+  done
+}
+
+# demote_self "HOST PORT": makes this node a replica of that address and disconnects the paused clients. Their pending
+# writes have not run, and they reconnect to the new master immediately.
+# Ends the pause only if ROLE confirms the demotion: the supervisor or a Sentinel may kill this connection, and
+# redis-cli then skips the command that it was sending.
+demote_self() {
+  case $(send_to_self "REPLICAOF $1" 'CLIENT KILL TYPE normal' 'CONFIG REWRITE' ROLE) in *slave*) query_self CLIENT UNPAUSE >/dev/null ;; esac
+}
+
+# switch_over: moves the master role to a replica before the pod stops. Pauses writes, waits up to about 2 s for the
+# replicas to catch up, requests a failover and demotes this node. Does nothing unless this node is a master with an
+# online replica. If the failover fails, logs that and returns.
+switch_over() {
+  should_switch_over || return 0
+  parse_replicas "$info"
+  [ "$replica_count" -gt 0 ] || return 0 # no replica to promote
+  prior_lost_writes=$(ls "$DATA_DIR/held/lost-writes" 2>/dev/null)
+  probe_sentinels
+  propagate='' reply=''
+  if [ "${FAILOVER_PROPAGATE:-on}" = on ] && list_replica_addresses "$info" && connect_to_leader; then propagate=yes; fi
+  tries=0
+  while pause_writes && [ "$lagging_count" -gt 0 ] && [ "$tries" -lt 40 ]; do
+    tries=$((tries + 1))
+    sleep 0.05
+    parse_replicas "$(query_self INFO replication)" # a replica may have become unreachable
+  done
+  if [ -n "$propagate" ]; then echo "SENTINEL FAILOVER $MASTER_NAME" >&4 && read -r reply <&5; fi
+  case $reply in
+    OK | *INPROG*) ;;
+    *) request_failover || { log_message 'shutting down without a switchover: no Sentinel started a failover'; return; } ;;
+  esac
+  if [ "$reply" = OK ] && await_promotion && await_master_role; then
+    successor=$candidate
+  elif await_successor; then
+    propagate=''
+  else
+    log_message 'shutting down without a switchover: the Sentinels did not promote another node in time'
+    return
+  fi
+  # If all replicas caught up, AOF files preserved from now on contain no lost writes. Record the files that existed
+  # before, so that the pod's next start can delete the others.
+  [ "$lagging_count" -gt 0 ] || printf '%s\n' "$prior_lost_writes" >"$node_dir/handed-over"
+  [ -z "$propagate" ] || propagate_decision
+  demote_self "$successor"
+  log_message "switchover completed; the new master is $successor"
+}
+
+# set_restart_hold "UNTIL REASON": writes HOLD_FILE, which keeps this node from starting as master until UNTIL (Unix
+# seconds). A process takes the hold before it moves the master. Exits with 1 if the write fails or the pod has begun
+# its own switchover.
+set_restart_hold() {
+  # Write atomically, because node-start.sh treats an empty file as no hold.
+  { printf '%s\n' "$1" >"$HOLD_FILE.$$" && mv -f "$HOLD_FILE.$$" "$HOLD_FILE"; } || exit 1
+  [ -e "$leaving_file" ] || return 0
+  rm -f "$HOLD_FILE"
+  echo 'the pod is terminating and has already started its own switchover' >&2
+  exit 1
+}

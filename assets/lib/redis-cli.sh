@@ -1,0 +1,92 @@
+# Sends commands to Redis nodes and Sentinels, and keeps the password from untrusted listeners.
+#
+# Reads: node_dir, secret_file, REDIS_CLI, CLI_USER, TLS_CA, TLS_CERT, TLS_KEY, LOCAL_HOST, PORT, SINGLE_HOST,
+#        KERNEL_NET, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG
+# Sets:  trusted_uids, local_addresses, trusted_listeners
+
+# Limit each redis-cli call to 2 s, so that an unresponsive Sentinel cannot block the start.
+if timeout_prefix=$(command -v timeout); then timeout_prefix="$timeout_prefix 2"; else timeout_prefix=''; fi
+
+# Any local user can listen on the port of a stopped node and would receive the password. For a local address, connect
+# only if the listener belongs to root, to this user or to the owner of the node directory. TLS does not replace this
+# check, because redis-cli accepts every certificate that the CA has issued. The check is disabled (`trusted_uids` is
+# empty) without a password or without /proc/net.
+proc_net=${KERNEL_NET:-/proc/net}
+if [ -s "$secret_file" ] && [ -r "$proc_net/tcp" ]; then
+  # shellcheck disable=SC2012 # stat differs between platforms
+  trusted_uids=" 0 $(id -u) $(ls -ldn "$node_dir" | awk '{ print $3 }') "
+  # shellcheck disable=SC2046,SC2005 # echo joins the lines with spaces
+  local_addresses=" $(echo $(awk '$1 == "|--" { address = $2 } /host LOCAL/ { print address }' "$proc_net/fib_trie" 2>/dev/null)) "
+else
+  trusted_uids=''
+fi
+
+# scan_listeners: sets `trusted_listeners` to the "HOST:PORT" of each listening socket that a trusted user owns.
+# Runs once per poll, not per query, because it starts a subprocess. The kernel prints addresses in the CPU's byte
+# order, so each IPv4 address is listed in both orders.
+scan_listeners() {
+  [ -z "$trusted_uids" ] || trusted_listeners=" $(awk -v owners="$trusted_uids" '
+    function number(hex, n, i) {
+      for (i = 1; i <= length(hex); i++) n = n * 16 + index("0123456789ABCDEF", substr(hex, i, 1)) - 1
+      return n
+    }
+    function byte(at) { return number(substr($2, at, 2)) }
+    $4 == "0A" && index(owners, " " $8 " ") {
+      split($2, end, ":")
+      port = number(end[2])
+      if (length(end[1]) > 8) printf "%s:%d ", end[1] ~ /^0*$/ ? "::" : end[1] ~ /^0*10*$/ ? "::1" : "-", port
+      else printf "%d.%d.%d.%d:%d %d.%d.%d.%d:%d ", byte(7), byte(5), byte(3), byte(1), port, byte(1), byte(3), byte(5), byte(7), port
+    }' "$proc_net/tcp" "$proc_net/tcp6" 2>/dev/null)"
+}
+
+# is_trusted_listener HOST PORT: succeeds if the password may be sent to this address. Call scan_listeners first.
+is_trusted_listener() {
+  [ -n "$trusted_uids" ] || return 0
+  wildcard=0.0.0.0
+  case $1 in
+    localhost) set -- 127.0.0.1 "$2" ;;
+    ::1) wildcard=:: ;; # Redis listens with IPV6_V6ONLY, so :: covers IPv6 addresses only
+    127.*) ;;
+    *)
+      case $local_addresses in
+        *" $1 "*) ;;
+        *)
+          # A host name, an IPv6 address or a remote address. If all nodes share this host, compare the port alone.
+          [ -n "${SINGLE_HOST:-}" ] || return 0
+          case $trusted_listeners in *":$2 "*) return 0 ;; *) return 1 ;; esac
+          ;;
+      esac
+      ;;
+  esac
+  case $trusted_listeners in *" $1:$2 "* | *" $wildcard:$2 "*) ;; *) return 1 ;; esac
+}
+
+# query_server HOST PORT [COMMAND...]: runs a command with redis-cli and prints the reply. Prints nothing if the
+# listener is untrusted or unreachable. Without COMMAND, reads one command per line from stdin. The password is passed
+# in the environment.
+# Call this function only in a subshell: it replaces the shell with redis-cli.
+query_server() {
+  is_trusted_listener "$1" "$2" || return 1
+  query_host=$1 query_port=$2
+  shift 2
+  if [ -n "${TLS_CA:-}" ]; then set -- --tls --cacert "$TLS_CA" --cert "$TLS_CERT" --key "$TLS_KEY" "$@"; fi
+  if [ -n "${CLI_USER:-}" ]; then set -- --user "$CLI_USER" "$@"; fi
+  if [ -s "$secret_file" ]; then
+    IFS= read -r REDISCLI_AUTH <"$secret_file"
+    export REDISCLI_AUTH
+    set -- --no-auth-warning "$@"
+  fi
+  exec $timeout_prefix "$REDIS_CLI" -h "$query_host" -p "$query_port" "$@" 2>/dev/null
+}
+
+# query_self [COMMAND...]: runs query_server against this node. Call it only in a subshell.
+query_self() { query_server "$LOCAL_HOST" "$PORT" "$@"; }
+
+# send_to_self COMMAND...: sends each argument to this node as one command, and discards the replies. Use one CONFIG SET
+# per setting: multiple settings require Redis 7.
+send_to_self() { printf '%s\n' "$@" | query_self >/dev/null; }
+
+# lift_fence [COMMAND...]: restores the configured min-replicas settings, and then sends the additional commands.
+lift_fence() {
+  send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@"
+}

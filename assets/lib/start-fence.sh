@@ -1,0 +1,95 @@
+# Reverts the restrictions of safe start on a running server: the fence of a master, and replica-priority 0 of a replica.
+# src/supervisor/startup-repairs.ts is the fallback if this process dies.
+#
+# Reads: server_pid, server_identity, ADDRESS, MAJORITY, PRIORITY, and the results of poll_sentinels
+# Sets:  nothing that other files read, because finish_start runs in a subshell
+
+# is_server_alive: succeeds if the process with `server_pid` and `server_identity` is still running. Overwrites
+# `identity`.
+is_server_alive() { kill -0 "$server_pid" 2>/dev/null && read_identity "$server_pid" && [ "$identity" = "$server_identity" ]; }
+
+# read_own_state: sets `state` from this node's INFO: "master", "slave up" (a replica in sync) or "slave". `state` is
+# empty while the server is loading or unreachable.
+read_own_state() {
+  state=''
+  scan_listeners
+  # Match each field with its leading newline, because one name can be the suffix of another (async_loading).
+  info="
+$(query_self INFO)"
+  case $info in
+    *"
+loading:0"*) ;;
+    *) return ;;
+  esac
+  case $info in
+    *"
+role:master"*) state=master ;;
+    *"
+role:slave"*) state=slave ;;
+  esac
+  case $info in
+    *"
+master_sync_in_progress:1"*) ;;
+    *"
+master_link_status:up"*) state="$state up" ;;
+  esac
+}
+
+# read_clock: sets `now` to the uptime in centiseconds. Without /proc/uptime it uses the wall clock, in the same unit
+# but with a resolution of one second.
+read_clock() {
+  if read -r now _ 2>/dev/null </proc/uptime; then now=${now%.*}${now#*.}; else now=$(date +%s)00; fi
+  # In the first second of uptime, which a container can also see, the leading 0 would make the number octal.
+  case $now in 0*) now=$((1$now - 1000)) ;; esac
+}
+
+# finish_start: runs in the background after the server starts. Lifts the fence once the Sentinels confirm the node as master,
+# or restores replica-priority once the node has synced as a replica. If the Sentinels have moved the master, it makes
+# the node a replica of the new one.
+# The supervisor makes the same changes, so the node recovers even if this process dies. Runs in a subshell.
+finish_start() {
+  trap '' HUP
+  sentinel_hangs=no
+  confirmations=0 confirmed_since=0 poll_count=0
+  sleep 0.1 # give the server time to start
+  while is_server_alive; do
+    read_own_state
+    case $state in
+      'slave up')
+        # The node started as a replica, or was demoted while fenced. Restore both min-replicas and the priority.
+        lift_fence "CONFIG SET replica-priority $PRIORITY"
+        log_message "in sync with the master; replica-priority set to $PRIORITY"
+        return
+        ;;
+      master)
+        read_clock
+        polled_at=$now
+        poll_sentinels
+        if [ "$reported_master" = "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending$failover_finishing$master_down" = nonono ] && ! is_hold_active; then
+          if [ "$confirmations" -eq 0 ]; then read_clock; confirmed_since=$now; fi
+          confirmations=$((confirmations + 1))
+          # Require 1.2 s of confirmation, because a forced failover takes up to 1 s to become visible. Measure elapsed
+          # time, because polls are slow on a busy host and clients are waiting.
+          # Require 5 s if a Sentinel times out. It may be partitioned from this node only, and be running a failover.
+          # The other Sentinels learn of that from its next hello message (every 2 s) after it has seen the new master.
+          if [ "$sentinel_hangs" = no ]; then stable_period=120; else stable_period=500; fi
+          if [ "$confirmations" -ge 3 ] && [ $((polled_at - confirmed_since)) -ge "$stable_period" ]; then
+            lift_fence
+            log_message "confirmed as master at config epoch $epoch; accepting writes"
+            return
+          fi
+        else
+          confirmations=0
+          if [ -n "$reported_master" ] && [ "$reported_master" != "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending" = no ] && is_trusted_master "$reported_master"; then
+            log_message "the master changed to $reported_master while this node was starting; replicating from the new master"
+            send_to_self "REPLICAOF $reported_master" 'CONFIG SET replica-priority 0' 'CONFIG REWRITE'
+          fi
+        fi
+        ;;
+    esac
+    # Poll less often after 50 attempts, for example while the master is down. Three polls 0.6 s apart span the
+    # confirmation period.
+    poll_count=$((poll_count + 1))
+    if [ "$confirmations" -gt 0 ]; then sleep 0.6; elif [ "$poll_count" -lt 50 ]; then sleep 0.4; else sleep 1; fi
+  done
+}

@@ -1,0 +1,229 @@
+# The start decision: starts a Redis node as a replica or as a fenced master, or waits and reports why.
+#
+# Reads: node_dir, secret_file, clean_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY, REDIS_SERVER, CONF,
+#        WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE, EXTERNAL_MASTER,
+#        TRUST_CONFIGURED_MASTER, hold_reason, ignored_rdb_reason, and the results of poll_sentinels
+# Sets:  server_pid and server_identity, for finish_start
+
+# State of wait_with_reason.
+last_reason='' wait_count=0
+# wait_with_reason REASON: sleeps before the next start attempt, for 0.2 s at first and 0.5 s after 100 attempts. When
+# REASON changes, logs it and writes it to WAIT_FILE for `vedette status`.
+# Sets `last_reason` and `wait_count`.
+wait_with_reason() {
+  if [ "$1" != "$last_reason" ]; then
+    last_reason=$1
+    log_message "waits: $1"
+    # Make the file world-readable: outside the container, the cluster's owner reads it as a different user.
+    write_file "$WAIT_FILE" "$1" && chmod 644 "$WAIT_FILE"
+  fi
+  wait_count=$((wait_count + 1))
+  if [ "$wait_count" -lt 100 ]; then sleep 0.2; else sleep 0.5; fi
+}
+
+# wait_after_record_failure: reports that record_start failed, and sleeps before the next attempt.
+wait_after_record_failure() { wait_with_reason "cannot write the start records to $node_dir: is the disk full, or is the directory not writable?"; }
+
+# query_peer NAME HOST PORT: prints "NAME KEY_COUNT ROLE REPLICA_PRIORITY" for another Redis node. Prints nothing if
+# that node is unreachable or still loading.
+query_peer() {
+  query_server "$2" "$3" INFO </dev/null | awk -F: -v name="$1" '
+    { sub(/\r$/, "") }
+    $1 == "loading" { loading = $2 }
+    $1 == "role" { role = $2 }
+    $1 == "slave_priority" { priority = $2 }
+    $1 ~ /^db[0-9]+$/ { split($2, part, /[=,]/); keys += part[2] }
+    END { if (loading == "0") print name, keys + 0, role, priority + 0 }'
+}
+
+# query_all_peers: runs query_peer for all other Redis nodes in parallel.
+query_all_peers() {
+  scan_listeners
+  while read -r peer_name peer_host peer_port; do
+    [ -z "$peer_name" ] || [ "$peer_name" = "$NODE" ] || query_peer "$peer_name" "$peer_host" "$peer_port" &
+  done <<NODES
+$REDIS_NODES
+NODES
+  wait
+}
+
+# poll_peers: queries the other Redis nodes. Sets:
+#   peer_count       the number of other nodes
+#   peer_replies     the number that replied and have finished loading
+#   peer_with_data   "NAME has N keys" for a node that has keys, or empty
+#   promotable_peer  a replica with keys and a nonzero priority (it has synced since it started), or empty
+poll_peers() {
+  peer_count=$(printf '%s\n' "$REDIS_NODES" | awk -v own="$NODE" '$1 != "" && $1 != own { n++ } END { print n + 0 }')
+  peer_replies=0 peer_with_data='' promotable_peer=''
+  while read -r peer_name peer_keys peer_role peer_priority; do
+    [ -n "$peer_name" ] || continue
+    peer_replies=$((peer_replies + 1))
+    [ "$peer_keys" -eq 0 ] || peer_with_data="$peer_name has $peer_keys keys"
+    [ "$peer_keys" -eq 0 ] || [ "$peer_role" != slave ] || [ "$peer_priority" -eq 0 ] || promotable_peer=$peer_name
+  done <<REPLIES
+$(query_all_peers)
+REPLIES
+}
+
+# find_peer_with_data: succeeds if poll_peers found a node with data that this node may lack. Sets `data_peer_address`
+# to its "HOST PORT".
+find_peer_with_data() {
+  data_peer_name=${peer_with_data%% *}
+  data_peer_name=${data_peer_name:-$promotable_peer}
+  data_peer_address=$(printf '%s\n' "$REDIS_NODES" | awk -v name="$data_peer_name" 'name != "" && $1 == name { print $2, $3 }')
+  [ -n "$data_peer_address" ]
+}
+
+# is_trusted_master "HOST PORT": succeeds if this node may replicate from that address, which involves sending it the
+# password. The Sentinels' report is not enough: they treat any server that replicates from the master as a replica, and
+# may have promoted it.
+is_trusted_master() {
+  [ -s "$secret_file" ] || return 0
+  case "$REDIS_NODES
+" in *" $1
+"*) return 0 ;; esac
+  # The external master of `vedette adopt` (EXTERNAL_MASTER) also has the cluster's users. A container does not receive EXTERNAL_MASTER.
+  # With TRUST_CONFIGURED_MASTER, it trusts the master that it already replicated from.
+  [ "$1" = "${EXTERNAL_MASTER:-}" ] || { [ -n "${TRUST_CONFIGURED_MASTER:-}" ] && [ "$1" = "$(read_configured_master)" ]; }
+}
+
+# is_last_resort_master: succeeds if all Sentinels at the highest epoch report this node as master, and no other Redis
+# node replies. The node may then start without a majority: Sentinels exchange their configuration through the Redis
+# nodes, so they cannot converge until one is up.
+# May call poll_peers, which sets its variables.
+is_last_resort_master() {
+  [ "$reported_master" = "$ADDRESS" ] && [ "$votes" -eq "$latest_epoch_count" ] && poll_peers && [ "$peer_replies" -eq 0 ]
+}
+
+# is_bootstrapping: succeeds if the cluster is bootstrapping, that is, `vedette up` has just found that no node has data. The
+# first master then need not wait for the other nodes to confirm that they are empty. The file `bootstrap` contains the
+# time at which this expires, in Unix seconds.
+is_bootstrapping() {
+  [ "$epoch" -eq 0 ] && [ "$has_replicas" = no ] && [ -s "$node_dir/bootstrap" ] || return 1
+  read -r bootstrap_until <"$node_dir/bootstrap"
+  [ "${bootstrap_until:-0}" -gt "$(date +%s)" ] && ! has_data && ! has_only_ignored_rdb
+}
+
+# has_suspect_sentinels: succeeds if the Sentinels may have lost their state: they are at config epoch 0, and this node
+# does not recognize a majority of them.
+has_suspect_sentinels() { [ "$epoch" -eq 0 ] && ! has_known_sentinels; }
+
+# can_start_as_master: succeeds if it is safe for this node, which the Sentinels report as master, to start in that
+# role. Sets `reason` to the cause of a refusal, or to an empty string. May also set the variables of poll_peers.
+can_start_as_master() {
+  reason=''
+  if is_hold_active; then
+    reason="a restart hold prevents it from starting as master: $hold_reason"
+    return 1
+  fi
+  configured_master=$(read_configured_master)
+  # A Sentinel that is finishing a failover has seen this node as master, so an outdated `replicaof` in CONF does not
+  # count.
+  if [ -n "$configured_master" ] && [ "$failover_finishing" = no ]; then
+    reason="the Sentinels report it as master, but it last ran as a replica of $configured_master; the Sentinels may have lost their state"
+    return 1
+  fi
+  if is_bootstrapping; then return 0; fi
+  peer_count=0 peer_replies=0 peer_with_data='' promotable_peer=''
+  # Query the peers only if a check below needs them. Connecting to a container or host that does not exist yet times
+  # out instead of being refused, which would delay the master.
+  if ! has_data || may_have_lost_writes || has_suspect_sentinels; then poll_peers; fi
+  if ! has_data; then
+    if [ -n "$peer_with_data" ]; then
+      reason="its data directory is empty but $peer_with_data, and starting as master would erase the data on every replica; the Sentinels must promote a node that has the data"
+    elif has_only_ignored_rdb; then
+      reason=$ignored_rdb_reason
+    elif [ "$epoch" -gt 0 ]; then
+      reason="its data directory is empty, but config epoch $epoch shows that the cluster had data before"
+    elif [ "$peer_replies" -lt "$peer_count" ]; then
+      reason="its data directory is empty, and $((peer_count - peer_replies)) of $peer_count other nodes have not yet confirmed that they are empty too"
+    fi
+  elif may_have_lost_writes && [ -n "$promotable_peer" ]; then
+    reason="it did not shut down cleanly and appendonly is disabled, so $promotable_peer may have newer writes; the Sentinels must decide which node becomes master"
+  elif has_suspect_sentinels && [ $(((peer_replies + 1) * 2)) -le $((peer_count + 1)) ]; then
+    # Unknown Sentinels at epoch 0 may have lost their state. Nodes that have been through a failover refuse to start
+    # under such Sentinels, so a running majority of the nodes shows that there was no failover.
+    reason="the Sentinels report no past failover (config epoch 0) but their IDs have changed since this node last started, and only $peer_replies of $peer_count other nodes are up to confirm that no failover happened"
+  fi
+  [ -z "$reason" ]
+}
+
+# exec_redis ROLE "HOST PORT" EPOCH ARGS...: records the start, runs finish_start in the background, and replaces this shell
+# with the server. ARGS are additional server options. Returns only if the start cannot be recorded.
+# Sets `server_pid` and `server_identity` for finish_start.
+exec_redis() {
+  role=$1 master_address=$2 start_epoch=$3
+  shift 3
+  record_start "$role" "$master_address" "$start_epoch" || { wait_after_record_failure; return; }
+  assign_data_id
+  remove_files "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file" "$node_dir/bootstrap"
+  sync_directories
+  read_identity $$
+  server_pid=$$ server_identity=$identity
+  # Fork twice. The server would never reap a direct child, which would remain a zombie.
+  (finish_start &)
+  exec "$REDIS_SERVER" "$CONF" "$@"
+}
+
+# start_redis: polls the Sentinels until the node can start safely, and then starts it as a replica or as a fenced
+# master. If FORCE_FILE exists (--force-master), starts it as an unfenced master regardless of the Sentinels. Never
+# returns.
+start_redis() {
+  remove_files "$WAIT_FILE"
+  restart_grace=${RESTART_GRACE:-}
+  # shellcheck disable=SC2153 # FENCE comes from the environment
+  fence_options="--min-replicas-to-write $FENCE --min-replicas-max-lag 10"
+  while :; do
+    if [ -e "$FORCE_FILE" ] && has_only_ignored_rdb; then
+      wait_with_reason "$ignored_rdb_reason"
+      continue
+    elif [ -e "$FORCE_FILE" ]; then
+      poll_sentinels
+      if [ "$epoch" -lt 0 ]; then epoch=$(read_min_epoch); fi
+      record_start forced '' "${epoch:-0}" || { wait_after_record_failure; continue; }
+      log_message 'starts as master without confirmation from the Sentinels (--force-master)'
+      rm -f "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file"
+      assign_data_id
+      sync_directories
+      exec "$REDIS_SERVER" "$CONF" --replica-priority "$PRIORITY" --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+    fi
+    poll_sentinels
+    min_epoch=$(read_min_epoch)
+    if [ "$reply_count" -lt "$MAJORITY" ]; then
+      wait_with_reason "only $reply_count of $SENTINEL_COUNT Sentinels are responding; $MAJORITY are required to identify the master"
+    elif [ "$votes" -lt "$MAJORITY" ] && ! is_last_resort_master; then
+      wait_with_reason "the Sentinels do not agree on the master yet (config epoch $epoch: $votes of $SENTINEL_COUNT report $reported_master)"
+    elif [ -z "$min_epoch" ] && [ "$reported_master" != "$(read_configured_master)" ]; then
+      wait_with_reason "its start record $node_dir/started is empty or corrupt, so it cannot check whether the Sentinels have lost their state; if $reported_master has the newest data, delete that file or run vedette up --force-master with that node"
+    elif [ -n "$min_epoch" ] && [ "$epoch" -lt "$min_epoch" ] && [ "$reported_master" != "$(read_configured_master)" ]; then
+      wait_with_reason "the Sentinels are at config epoch $epoch, but this node has already seen epoch $min_epoch; the Sentinels have lost their state, and their view is older than this node's data"
+    elif ! is_trusted_master "$reported_master"; then
+      wait_with_reason "the Sentinels report $reported_master as master, but that address is not a node of this cluster; replicating from it would disclose the password"
+    elif [ "$reported_master" != "$ADDRESS" ]; then
+      log_message "starts as a replica of $reported_master (config epoch $epoch); not eligible for promotion until it is in sync"
+      preserve_aof
+      # shellcheck disable=SC2086 # three options with a value each
+      exec_redis replica "$reported_master" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+    elif [ "$failover_pending" = yes ]; then
+      wait_with_reason 'a failover is in progress, and the Sentinels have not reported the new master yet'
+    elif can_start_as_master && [ -n "$restart_grace" ]; then
+      # Docker restarts a dead master within 0.5 s. Wait once for RESTART_GRACE seconds and check again, so that the
+      # supervisor has time to take a restart hold and request a failover.
+      sleep "$restart_grace"
+      restart_grace=''
+    elif [ -z "$reason" ]; then
+      log_message "starts as master (config epoch $epoch); writes are rejected until the Sentinels confirm it as master"
+      # shellcheck disable=SC2086 # two options with a value each
+      exec_redis master '' "$epoch" --replica-priority "$PRIORITY" $fence_options
+    elif [ "$failover_finishing" = yes ] && find_peer_with_data; then
+      # The Sentinel that leads the failover accepts no new failover request until this node is up. Starting as a
+      # replica is safe: the Sentinels see that the node is not a master, and promote one that has the data.
+      log_message "$reason; starting as a replica of $data_peer_address so that the Sentinels can fail over"
+      preserve_aof
+      # shellcheck disable=SC2086 # three options with a value each
+      exec_redis replica "$data_peer_address" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+    else
+      wait_with_reason "$reason"
+    fi
+  done
+}
