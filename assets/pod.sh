@@ -31,7 +31,6 @@ query_timeout=3 # seconds
 
 # query_server HOST PORT [COMMAND...]: runs a command with redis-cli and prints the reply. Without COMMAND, reads one
 # command per line from stdin. Gives up after `query_timeout` seconds. Exports REDISCLI_AUTH.
-# Closes descriptor 4, or BusyBox's `timeout` would keep the command pipe of connect_to_leader open.
 query_server() {
   query_host=$1 query_port=$2
   shift 2
@@ -40,7 +39,7 @@ query_server() {
     export REDISCLI_AUTH
   fi
   timeout "$query_timeout" "$REDIS_CLI" -h "$query_host" -p "$query_port" ${CLI_USER:+--user "$CLI_USER"} \
-    ${TLS_CA:+--tls --cacert "$TLS_CA" --cert "$TLS_CERT" --key "$TLS_KEY"} "$@" 2>/dev/null 4>&-
+    ${TLS_CA:+--tls --cacert "$TLS_CA" --cert "$TLS_CERT" --key "$TLS_KEY"} "$@" 2>/dev/null
 }
 # query_self [COMMAND...]: runs query_server against this node.
 query_self() { query_server "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }

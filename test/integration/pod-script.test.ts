@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { promisify } from "node:util";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import type { LiveCluster } from "../support/live-cluster.ts";
@@ -29,6 +29,13 @@ const runPodScript = (
   ...args: string[]
 ) => promisify(execFile)("sh", ["assets/pod.sh", cluster.runtime.paths.redis(node), subcommand, ...args]);
 
+/** Returns the role that a node reports: `master` or `slave`. Returns null if the connection is closed. */
+const getRole = (node: NodeId) =>
+  cluster.call(node, "ROLE").then(
+    (reply) => String(reply).split(",")[0],
+    () => null,
+  );
+
 it("switches over before the master shuts down, without losing acknowledged writes", async () => {
   const from = await cluster.getMaster();
   const writer = new TrackingWriter(cluster).start();
@@ -41,65 +48,33 @@ it("switches over before the master shuts down, without losing acknowledged writ
   expect(await writer.findLostWrites(true)).toEqual([]);
 });
 
-/**
- * Runs the switchover on shutdown and waits for the cluster to settle.
- * @returns the Sentinel events that were published, and the number of replicas that the script reconfigured
- */
-async function runShutdownSwitchover(
-  env: Record<string, string> = {},
-): Promise<{ events: string[]; reconfiguredCount: number }> {
+it("accepts no write on the old master once a replica is promoted, without a supervisor", async () => {
   const from = await cluster.getMaster();
-  const others = cluster.listDataNodeIds().filter((node) => node !== from);
-  await Promise.all(others.map((node) => cluster.call(node, "CONFIG", "RESETSTAT")));
-  const events: string[] = [];
-  const stop = await watchSentinels(cluster.ctx, ({ event }) => events.push(event.channel));
-  const script = ["assets/pod.sh", cluster.runtime.paths.redis(from), "switchover"];
-  await promisify(execFile)("sh", script, { env: { ...process.env, ...env } });
-  await cluster.waitForConvergence();
-  stop();
-  const counts = await Promise.all(others.map((node) => cluster.call(node, "INFO", "commandstats")));
-  // Sentinel sends `SLAVEOF`, so only the script's commands count as `REPLICAOF`.
-  return {
-    events,
-    reconfiguredCount: counts.filter((text) => String(text).includes("cmdstat_replicaof")).length,
-  };
-}
+  const replicas = cluster.listDataNodeIds().filter((node) => node !== from);
+  const switchover = runPodScript(from, "switchover");
+  const isPromoted = async () => (await Promise.all(replicas.map(getRole))).includes("master");
+  expect(await pollUntil(isPromoted, { timeoutMs: 30_000, intervalMs: 1 })).toBe(true);
+  await expect(cluster.call(from, "SET", "late", "write")).rejects.toThrow(/./);
+  await switchover;
+  expect(await getRole(from)).toBe("slave");
+});
 
-it("propagates the promotion to the other Sentinels and replicas before the leader does, without a supervisor", async () => {
-  // Retry, because the leader occasionally polls right after the promotion and announces it first.
-  const isScriptFirst = async () => {
-    const { events, reconfiguredCount } = await runShutdownSwitchover();
+it("lets the supervisor propagate the promotion before the leader announces it", async () => {
+  await cluster.runtime.startSupervisor();
+  onTestFinished(async () => void (await cluster.runtime.killSupervisor()));
+  // Retry, because the supervisor may not have subscribed yet, and the leader occasionally polls right after
+  // the promotion.
+  const isSupervisorFirst = async () => {
+    const events: string[] = [];
+    const stop = await watchSentinels(cluster.ctx, ({ event }) => events.push(event.channel));
+    await runPodScript(await cluster.getMaster(), "switchover");
+    await cluster.waitForConvergence();
+    stop();
     expect(events.filter((channel) => channel === "+try-failover")).toHaveLength(1);
-    // the hello carries the leader's ID and address
-    expect(events.filter((channel) => channel.startsWith("+sentinel"))).toEqual([]);
     const first = events.find((channel) => ["+config-update-from", "+promoted-slave"].includes(channel));
-    return first === "+config-update-from" && reconfiguredCount === cluster.listDataNodeIds().length - 2;
+    return first === "+config-update-from";
   };
-  expect(await pollUntil(isScriptFirst, { timeoutMs: 60_000 })).toBe(true);
-});
-
-it("leaves propagation to the leader with failover.propagate: off", async () => {
-  const { events, reconfiguredCount } = await runShutdownSwitchover({ FAILOVER_PROPAGATE: "off" });
-  expect(events).toContain("+promoted-slave");
-  expect(reconfiguredCount).toBe(0);
-});
-
-it("leaves propagation to the leader if an unmanaged replica is connected", async () => {
-  const master = await cluster.getMaster();
-  const foreignReplica = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
-  const file = `${cluster.runtime.paths.redis(master)}/start.env`;
-  const originalEnv = readFileSync(file, "utf8");
-  writeFileSync(file, originalEnv.replace(new RegExp(`${foreignReplica} \\S+ \\d+\n`), ""));
-  await cluster.call(foreignReplica, "CONFIG", "SET", "replica-priority", "0");
-  await cluster.waitFor("all Sentinels see the replica's priority of 0", ({ sentinels }) =>
-    sentinels.every((each) => each.up && each.replicas.some(({ priority }) => priority === 0)),
-  );
-  await cluster.call(master, "CONFIG", "RESETSTAT");
-  await runPodScript(master, "switchover");
-  writeFileSync(file, originalEnv);
-  await cluster.call(foreignReplica, "CONFIG", "SET", "replica-priority", "100");
-  // Propagation would start with a second `REPLICAOF` call.
-  expect(String(await cluster.call(master, "INFO", "commandstats"))).toContain("cmdstat_replicaof:calls=1,");
+  expect(await pollUntil(isSupervisorFirst, { timeoutMs: 60_000 })).toBe(true);
 });
 
 it("uses another Sentinel if the last one is unresponsive", async () => {

@@ -142,6 +142,5 @@ function hashStartupConfig(
   const view = toInContainerTopology(topology);
   const configs = view[kind].nodes.map((node) => renderContainerNodeConf(view, node));
   const { auth, application } = topology.security;
-  const propagation = String(topology.failover.propagate);
-  return computeFingerprint(...scripts, auth, JSON.stringify(application), propagation, ...configs);
+  return computeFingerprint(...scripts, auth, JSON.stringify(application), ...configs);
 }
