@@ -9,6 +9,7 @@
 set -u
 pid_file=$1
 shift
+. "${0%/*}/lib/process.sh"
 
 # Compute the proxy's client limit. HAProxy can open files up to the hard limit, and needs two per client. Reserve 130
 # for HAProxy itself and its health checks, which must still work when all client slots are in use.
@@ -19,16 +20,6 @@ case $max_open_files in
 *) [ "$max_open_files" -gt 132 ] && export VEDETTE_MAX_CLIENTS=$(((max_open_files - 130) / 2)) ;;
 esac
 
-# read_identity PID: prints the start time of the process, which distinguishes it from a later process with the same
-# PID. The format matches node-start.sh.
-read_identity() {
-  if [ -r "/proc/$1/stat" ]; then
-    sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | awk '{ print $20 }'
-  else
-    LC_ALL=C ps -o lstart= -p "$1" 2>/dev/null | awk '{ $1 = $1; gsub(/ /, "_"); print }'
-  fi
-}
-
-boot_id=$(cat /proc/sys/kernel/random/boot_id 2>/dev/null || echo none)
-printf '%s %s %s\n' "$$" "$(read_identity $$)" "$boot_id" >"$pid_file.$$" && mv -f "$pid_file.$$" "$pid_file" || exit 1
+read_identity $$
+printf '%s %s %s\n' "$$" "$identity" "$boot_id" >"$pid_file.$$" && mv -f "$pid_file.$$" "$pid_file" || exit 1
 exec "$@"

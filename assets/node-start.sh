@@ -83,6 +83,7 @@ render_template() {
   esac
 }
 
+enable_listener_check
 acquire_pid_file
 create_working_config
 # With an empty configuration the server would start as a master on the default port, without a password.

@@ -27,34 +27,25 @@ set -u
 node_dir=$1
 # shellcheck source=/dev/null
 . "$node_dir/start.env"
-query_timeout=3 # seconds
+secret_file=$node_dir/secret
 
-# query_server HOST PORT [COMMAND...]: runs a command with redis-cli and prints the reply. Without COMMAND, reads one
-# command per line from stdin. Gives up after `query_timeout` seconds. Exports REDISCLI_AUTH.
-query_server() {
-  query_host=$1 query_port=$2
-  shift 2
-  if [ -s "$node_dir/secret" ]; then
-    IFS= read -r REDISCLI_AUTH <"$node_dir/secret" # reread each time, because the password can be rotated
-    export REDISCLI_AUTH
-  fi
-  timeout "$query_timeout" "$REDIS_CLI" -h "$query_host" -p "$query_port" ${CLI_USER:+--user "$CLI_USER"} \
-    ${TLS_CA:+--tls --cacert "$TLS_CA" --cert "$TLS_CERT" --key "$TLS_KEY"} "$@" 2>/dev/null
-}
-# query_self [COMMAND...]: runs query_server against this node.
-query_self() { query_server "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }
-# log_message TEXT...: writes a line to the server's stdout, which is the pod's log.
-log_message() { printf '%s vedette[%s]: %s\n' "$(LC_ALL=C date '+%d %b %Y %H:%M:%S')" "$NODE" "$*" >"/proc/$(cut -d' ' -f1 "$PID_FILE")/fd/1"; }
-
+. "${0%/*}/lib/common.sh"
+. "${0%/*}/lib/process.sh"
+. "${0%/*}/lib/redis-cli.sh"
 . "${0%/*}/lib/pod-server.sh"
 . "${0%/*}/lib/pod-isolation.sh"
 . "${0%/*}/lib/pod-switchover.sh"
+
+query_timeout=3
+
+# log_to_pod TEXT...: writes a log line to the server's stdout, which is the pod's log.
+log_to_pod() { log_message "$@" >"/proc/$(cut -d' ' -f1 "$PID_FILE")/fd/1"; }
 
 case $2 in
   hold) set_restart_hold "$3" ;;
   serve) run_server ;;
   stop) stop_server "$3" "$4" ;;
-  pid) ! is_server_alive || echo "$pid" ;;
+  pid) ! is_owner_alive "$PID_FILE" || echo "$owner_pid" ;;
   started) is_started ;;
   ready) check_ready ;;
   switchover) switch_over ;;

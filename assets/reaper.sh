@@ -8,6 +8,7 @@
 # and deletes DIR.
 set -u
 dir=$1 run_dir=$2
+. "${0%/*}/lib/process.sh"
 # Ctrl-C or a closed terminal stops the parent. This script must survive to clean up.
 trap '' HUP INT TERM
 
@@ -15,19 +16,9 @@ while read -r word; do
   [ "$word" = "done" ] && exit 0
 done
 
-# read_identity PID: prints the start time of the process, which distinguishes it from a later process with the same PID
-# (see node-start.sh). Prints nothing if the process has exited.
-read_identity() {
-  if [ -r "/proc/$1/stat" ]; then
-    sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | awk '$1 != "Z" && $1 != "X" { print $20 }'
-  else
-    ps -o lstart= -p "$1" 2>/dev/null | tr -s ' ' '_'
-  fi
-}
-
 # kill_process PID IDENTITY: sends SIGKILL if the process still has that identity. Fails if it has already exited.
 kill_process() {
-  [ -n "$1" ] && [ -n "$2" ] && [ "$(read_identity "$1")" = "$2" ] && kill -9 "$1" 2>/dev/null
+  [ -n "$1" ] && [ -n "$2" ] && read_identity "$1" && [ "$identity" = "$2" ] && kill -9 "$1" 2>/dev/null
 }
 
 # read_json_field KEY FILE: prints the string or number that KEY has in a JSON file.

@@ -1,6 +1,6 @@
-# Logging, atomic file updates and the restart hold.
+# Logging, file operations and the restart hold.
 #
-# Reads: NODE, HOLD_FILE
+# Reads: NODE, DATA_DIR, AOF_DIR, HOLD_FILE
 # Sets:  nl (a newline), hold_reason
 
 nl='
@@ -49,6 +49,18 @@ remove_files() {
 has_files() {
   for dir_entry in "$1"/*; do [ ! -e "$dir_entry" ] || return 0; done
   return 1
+}
+
+# link_aof_files DIR PREFIX: hard-links the node's AOF files into DIR, with PREFIX before each name, so that they survive
+# a full resync. Fails if any file cannot be linked. The manifest sorts after the files that it lists, so it is linked
+# last, which tells readers that the set is complete.
+link_aof_files() {
+  link_status=0
+  for file in "$DATA_DIR/$AOF_DIR"/*; do
+    # The supervisor may create the same link concurrently, so a separate rm and ln could fail.
+    [ ! -f "$file" ] || { (umask 077 && mkdir -p "$1") && ln -f "$file" "$1/$2${file##*/}"; } || link_status=1
+  done
+  return "$link_status"
 }
 
 # is_hold_active: succeeds if a restart hold is active. A process that requests a failover takes the hold first, so that this node

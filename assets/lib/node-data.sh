@@ -94,11 +94,6 @@ assign_data_id() {
 # links. Their names start with the config epoch, to separate them from the files of earlier failovers.
 preserve_aof() {
   [ -z "$(read_configured_master)" ] || return 0
-  lost_writes_dir=$DATA_DIR/held/lost-writes
-  for file in "$DATA_DIR/$AOF_DIR"/*; do
-    name=$epoch.${file##*/}
-    # The supervisor may create the same link concurrently, so a separate rm and ln could fail.
-    [ ! -f "$file" ] || { (umask 077 && mkdir -p "$lost_writes_dir") && ln -f "$file" "$lost_writes_dir/$name"; } ||
-      log_message "cannot preserve $file: any writes that were not replicated to $reported_master are lost"
-  done
+  link_aof_files "$DATA_DIR/held/lost-writes" "$epoch." ||
+    log_message "cannot preserve the AOF files: any writes that were not replicated to $reported_master are lost"
 }

@@ -26,7 +26,7 @@ check_isolation() {
   if [ -e "$isolated_file" ]; then
     # A failover may have replaced this node during the partition. Lift the fence only if the replicas or the Sentinels
     # still treat it as master. Otherwise it stays fenced until it is demoted.
-    if has_replica_majority "$1" 2 || { poll_sentinels 2 && [ "$votes" -ge "$MAJORITY" ]; }; then lift_fence; fi
+    if has_replica_majority "$1" 2 || { poll_sentinels 2 && [ "$votes" -ge "$MAJORITY" ]; }; then end_isolation; fi
     return
   fi
   # The replicas still replicate from this node and receive all its writes, so the preserved AOF is not needed.
@@ -38,17 +38,17 @@ check_isolation() {
   if has_replica_majority "$(query_self INFO replication)" 2; then return; fi
   : >"$isolated_file"
   send_to_self 'CONFIG SET min-replicas-max-lag 10' "CONFIG SET min-replicas-to-write $FENCE" >/dev/null
-  preserve_aof
-  log_message "rejecting writes because this master is isolated: only $acked_count of $peer_count replicas and $reply_count of $SENTINEL_COUNT Sentinels are reachable"
+  preserve_isolated_aof
+  log_to_pod "rejecting writes because this master is isolated: only $acked_count of $peer_count replicas and $reply_count of $SENTINEL_COUNT Sentinels are reachable"
 }
 
-# preserve_aof: hard-links the AOF files into `preserved_dir`. After the partition, the node may resync from the new
-# master before the supervisor can reach this pod, which would destroy the only copy of the unreplicated writes.
-preserve_aof() {
+# preserve_isolated_aof: hard-links the AOF files into `preserved_dir`. After the partition, the node may resync from the
+# new master before the supervisor can reach this pod, which would destroy the only copy of the unreplicated writes.
+preserve_isolated_aof() {
   [ -d "$DATA_DIR/$AOF_DIR" ] || return 0
   rm -rf "$preserved_dir"
-  (umask 077 && mkdir -p "$preserved_dir") && ln "$DATA_DIR/$AOF_DIR"/* "$preserved_dir" ||
-    log_message 'cannot preserve the AOF files: if another node is promoted, the unreplicated writes of this node will be lost'
+  link_aof_files "$preserved_dir" '' ||
+    log_to_pod 'cannot preserve the AOF files: if another node is promoted, the unreplicated writes of this node will be lost'
 }
 
 # publish_preserved_aof: moves the preserved AOF files to `held/lost-writes`, where `vedette lost-writes` reads them.
@@ -57,7 +57,7 @@ preserve_aof() {
 publish_preserved_aof() {
   epoch=$(
     printf '%s\n' "$SENTINELS" | while read -r sentinel_host sentinel_port; do
-      [ -z "$sentinel_host" ] || query_server "$sentinel_host" "$sentinel_port" SENTINEL MASTER "$MASTER_NAME" </dev/null
+      [ -z "$sentinel_host" ] || (query_server "$sentinel_host" "$sentinel_port" SENTINEL MASTER "$MASTER_NAME") </dev/null
     done | awk '$0 == "config-epoch" { getline; if ($0 + 0 > most) most = $0 + 0 } END { print most - 1 }'
   )
   lost_writes_dir=$DATA_DIR/held/lost-writes
@@ -68,10 +68,10 @@ publish_preserved_aof() {
   rm -rf "$preserved_dir"
 }
 
-# lift_fence: restores the configured min-replicas settings and removes the isolation marker.
-lift_fence() {
-  send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" >/dev/null && rm -f "$isolated_file"
-  log_message 'no longer isolated; restored the min-replicas settings'
+# end_isolation: lifts the fence and removes the isolation marker.
+end_isolation() {
+  lift_fence && rm -f "$isolated_file"
+  log_to_pod 'no longer isolated; restored the min-replicas settings'
 }
 
 # poll_sentinels SECONDS: queries all Sentinels for the master, with a timeout of SECONDS. The queries run in parallel,

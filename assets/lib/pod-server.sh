@@ -1,6 +1,6 @@
 # Runs and stops the server in a pod, and checks whether it has started and is ready.
 #
-# Reads: node_dir, KIND, PID_FILE, DATA_DIR, isolated_file, preserved_dir
+# Reads: node_dir, KIND, PID_FILE, DATA_DIR, owner_pid, isolated_file, preserved_dir
 # Sets:  leaving_file
 
 stopped_file=$node_dir/stopped
@@ -22,7 +22,7 @@ check_ready() {
     *role:master*) check_isolation "$info" ;;
     *master_link_status:up*)
       [ ! -d "$preserved_dir" ] || publish_preserved_aof
-      [ ! -e "$isolated_file" ] || lift_fence
+      [ ! -e "$isolated_file" ] || end_isolation
       ;;
     *) return 1 ;;
   esac
@@ -77,35 +77,25 @@ watch_server() {
   rm -f "$ready_file"
 }
 
-# is_server_alive: succeeds if the process in PID_FILE is running. Also compares the start time, because the PID may
-# have been reused. Sets `pid`.
-is_server_alive() {
-  pid='' identity='' stat=''
-  { read -r pid identity _ <"$PID_FILE" && read -r stat <"/proc/$pid/stat"; } 2>/dev/null || return 1
-  # shellcheck disable=SC2086 # split the fields after the command name, which may contain any character
-  set -- ${stat##*') '}
-  [ "$1" != Z ] && [ "${20}" = "$identity" ]
-}
-
 # stop_server SIGNAL SECONDS: creates the file `stopped`, signals the server and waits for it to exit. The timeout of
 # SECONDS restarts whenever a save makes progress.
 # Prints `not-running`, `exited` or `timeout`.
 stop_server() {
   : >"$stopped_file"
-  if ! is_server_alive; then
+  if ! is_owner_alive "$PID_FILE"; then
     echo not-running
     return
   fi
-  kill "-$1" "$pid"
-  [ "$1" = KILL ] || kill -CONT "$pid" # a stopped process handles the signal only after SIGCONT
+  kill "-$1" "$owner_pid"
+  [ "$1" = KILL ] || kill -CONT "$owner_pid" # a stopped process handles the signal only after SIGCONT
   ticks_left=$(($2 * 10)) last_listing=''
-  while is_server_alive; do
+  while is_owner_alive "$PID_FILE"; do
     if [ "$ticks_left" -le 0 ]; then
       echo timeout
       return
     fi
     ticks_left=$((ticks_left - 1))
-    [ $((ticks_left % 10)) -ne 1 ] || kill "-$1" "$pid" 2>/dev/null # repeat every second; see terminate_server
+    [ $((ticks_left % 10)) -ne 1 ] || kill "-$1" "$owner_pid" 2>/dev/null # repeat every second; see terminate_server
     if listing=$(ls -l "${DATA_DIR:-}"/temp-* 2>/dev/null) && [ "$listing" != "$last_listing" ]; then last_listing=$listing ticks_left=$(($2 * 10)); fi
     sleep 0.1
   done

@@ -8,12 +8,6 @@
 
 # The duration of each CLIENT PAUSE (ms). It must be longer than any step before the pause is renewed or ended.
 PAUSE_MS=15000
-NEWLINE='
-'
-
-# send_to_self COMMAND...: sends each argument to this node as one command, and prints the replies. Uses a single
-# redis-cli, because every new process prolongs the write pause.
-send_to_self() { printf '%s\n' "$@" | query_self; }
 
 # parse_replicas INFO: reads the replicas from the reply to INFO replication.
 # Sets `replica_count` (online replicas) and `role_queries`, a redis-cli script that prints the address and ROLE of
@@ -47,9 +41,9 @@ probe_sentinels() {
   reachable_sentinels='' unreachable_sentinels=''
   while read -r sentinel_host sentinel_port; do
     if [ -n "$sentinel_host" ] && (query_timeout=1 && query_server "$sentinel_host" "$sentinel_port" SENTINEL MYID) </dev/null >/dev/null; then
-      reachable_sentinels="$sentinel_host $sentinel_port$NEWLINE$reachable_sentinels"
+      reachable_sentinels="$sentinel_host $sentinel_port$nl$reachable_sentinels"
     else
-      unreachable_sentinels="$sentinel_host $sentinel_port$NEWLINE$unreachable_sentinels"
+      unreachable_sentinels="$sentinel_host $sentinel_port$nl$unreachable_sentinels"
     fi
   done <<SENTINELS
 $SENTINELS
@@ -84,10 +78,8 @@ should_switch_over() {
   tries=0
   while info=$(query_self INFO replication); do
     case $info in *role:master*) ;; *) break ;; esac
-    hold_until=0
-    [ ! -s "$HOLD_FILE" ] || read -r hold_until _ <"$HOLD_FILE"
     # Limit the wait, because a switchover that was killed leaves its hold behind.
-    [ "$hold_until" -gt "$(date +%s)" ] && [ "$tries" -lt 50 ] || return 0
+    is_hold_active && [ "$tries" -lt 50 ] || return 0
     tries=$((tries + 1))
     sleep 0.2
   done
@@ -109,7 +101,7 @@ await_successor() {
 # Ends the pause only if ROLE confirms the demotion: the supervisor or a Sentinel may kill this connection, and
 # redis-cli then skips the command that it was sending.
 demote_self() {
-  case $(send_to_self "REPLICAOF $1" 'CLIENT KILL TYPE normal' 'CONFIG REWRITE' ROLE) in *slave*) query_self CLIENT UNPAUSE >/dev/null ;; esac
+  case $(send_to_self "REPLICAOF $1" 'CLIENT KILL TYPE normal' 'CONFIG REWRITE' ROLE) in *slave*) send_to_self 'CLIENT UNPAUSE' >/dev/null ;; esac
 }
 
 # switch_over: moves the master role to a replica before the pod stops. Pauses writes, waits up to about 2 s for the
@@ -128,26 +120,26 @@ switch_over() {
     parse_replicas "$(query_self INFO replication)" # a replica may have become unreachable
   done
   if ! request_failover; then
-    log_message 'shutting down without a switchover: no Sentinel started a failover'
+    log_to_pod 'shutting down without a switchover: no Sentinel started a failover'
     return
   fi
   if ! await_successor; then
-    log_message 'shutting down without a switchover: the Sentinels did not promote another node in time'
+    log_to_pod 'shutting down without a switchover: the Sentinels did not promote another node in time'
     return
   fi
   # If all replicas caught up, AOF files preserved from now on contain no lost writes. Record the files that existed
   # before, so that the pod's next start can delete the others.
   [ "$lagging_count" -gt 0 ] || printf '%s\n' "$prior_lost_writes" >"$node_dir/handed-over"
   demote_self "$successor"
-  log_message "switchover completed; the new master is $successor"
+  log_to_pod "switchover completed; the new master is $successor"
 }
 
 # set_restart_hold "UNTIL REASON": writes HOLD_FILE, which keeps this node from starting as master until UNTIL (Unix
 # seconds). A process takes the hold before it moves the master. Exits with 1 if the write fails or the pod has begun
 # its own switchover.
 set_restart_hold() {
-  # Write atomically, because node-start.sh treats an empty file as no hold.
-  { printf '%s\n' "$1" >"$HOLD_FILE.$$" && mv -f "$HOLD_FILE.$$" "$HOLD_FILE"; } || exit 1
+  # Write atomically, because is_hold_active treats an empty file as no hold.
+  write_file "$HOLD_FILE" "$1" || exit 1
   [ -e "$leaving_file" ] || return 0
   rm -f "$HOLD_FILE"
   echo 'the pod is terminating and has already started its own switchover' >&2

@@ -2,24 +2,26 @@
 #
 # Reads: node_dir, secret_file, REDIS_CLI, CLI_USER, TLS_CA, TLS_CERT, TLS_KEY, LOCAL_HOST, PORT, SINGLE_HOST,
 #        KERNEL_NET, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG
-# Sets:  trusted_uids, local_addresses, trusted_listeners
+# Sets:  query_timeout (which callers may change), trusted_uids, local_addresses, trusted_listeners
 
-# Limit each redis-cli call to 2 s, so that an unresponsive Sentinel cannot block the start.
-if timeout_prefix=$(command -v timeout); then timeout_prefix="$timeout_prefix 2"; else timeout_prefix=''; fi
+# The limit for each redis-cli call in seconds, so that an unresponsive server cannot block the script.
+query_timeout=2
+timeout_command=$(command -v timeout)
 
-# Any local user can listen on the port of a stopped node and would receive the password. For a local address, connect
-# only if the listener belongs to root, to this user or to the owner of the node directory. TLS does not replace this
-# check, because redis-cli accepts every certificate that the CA has issued. The check is disabled (`trusted_uids` is
-# empty) without a password or without /proc/net.
 proc_net=${KERNEL_NET:-/proc/net}
-if [ -s "$secret_file" ] && [ -r "$proc_net/tcp" ]; then
+trusted_uids='' # empty while the listener check is disabled
+
+# enable_listener_check: makes query_server connect to a local address only if the listener belongs to root, to this
+# user or to the owner of the node directory. Any local user can listen on the port of a stopped node and would receive
+# the password. TLS does not replace this check, because redis-cli accepts every certificate that the CA has issued.
+# Does nothing without a password or without /proc/net.
+enable_listener_check() {
+  [ -s "$secret_file" ] && [ -r "$proc_net/tcp" ] || return 0
   # shellcheck disable=SC2012 # stat differs between platforms
   trusted_uids=" 0 $(id -u) $(ls -ldn "$node_dir" | awk '{ print $3 }') "
   # shellcheck disable=SC2046,SC2005 # echo joins the lines with spaces
   local_addresses=" $(echo $(awk '$1 == "|--" { address = $2 } /host LOCAL/ { print address }' "$proc_net/fib_trie" 2>/dev/null)) "
-else
-  trusted_uids=''
-fi
+}
 
 # scan_listeners: sets `trusted_listeners` to the "HOST:PORT" of each listening socket that a trusted user owns.
 # Runs once per poll, not per query, because it starts a subprocess. The kernel prints addresses in the CPU's byte
@@ -72,21 +74,21 @@ query_server() {
   if [ -n "${TLS_CA:-}" ]; then set -- --tls --cacert "$TLS_CA" --cert "$TLS_CERT" --key "$TLS_KEY" "$@"; fi
   if [ -n "${CLI_USER:-}" ]; then set -- --user "$CLI_USER" "$@"; fi
   if [ -s "$secret_file" ]; then
-    IFS= read -r REDISCLI_AUTH <"$secret_file"
+    IFS= read -r REDISCLI_AUTH <"$secret_file" # reread each time, because the password can be rotated
     export REDISCLI_AUTH
     set -- --no-auth-warning "$@"
   fi
-  exec $timeout_prefix "$REDIS_CLI" -h "$query_host" -p "$query_port" "$@" 2>/dev/null
+  exec ${timeout_command:+"$timeout_command" "$query_timeout"} "$REDIS_CLI" -h "$query_host" -p "$query_port" "$@" 2>/dev/null
 }
 
 # query_self [COMMAND...]: runs query_server against this node. Call it only in a subshell.
-query_self() { query_server "$LOCAL_HOST" "$PORT" "$@"; }
+query_self() { query_server "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }
 
-# send_to_self COMMAND...: sends each argument to this node as one command, and discards the replies. Use one CONFIG SET
-# per setting: multiple settings require Redis 7.
-send_to_self() { printf '%s\n' "$@" | query_self >/dev/null; }
+# send_to_self COMMAND...: sends each argument to this node as one command, using a single redis-cli, and prints the
+# replies. Use one CONFIG SET per setting: multiple settings require Redis 7.
+send_to_self() { printf '%s\n' "$@" | query_self; }
 
 # lift_fence [COMMAND...]: restores the configured min-replicas settings, and then sends the additional commands.
 lift_fence() {
-  send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@"
+  send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@" >/dev/null
 }

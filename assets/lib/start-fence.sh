@@ -82,7 +82,7 @@ finish_start() {
           confirmations=0
           if [ -n "$reported_master" ] && [ "$reported_master" != "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending" = no ] && is_trusted_master "$reported_master"; then
             log_message "the master changed to $reported_master while this node was starting; replicating from the new master"
-            send_to_self "REPLICAOF $reported_master" 'CONFIG SET replica-priority 0' 'CONFIG REWRITE'
+            send_to_self "REPLICAOF $reported_master" 'CONFIG SET replica-priority 0' 'CONFIG REWRITE' >/dev/null
           fi
         fi
         ;;

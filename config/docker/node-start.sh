@@ -42,9 +42,9 @@ secret_file=${SECRET_FILE:-$node_dir/secret}
 clean_stop_file=${CLEAN_STOP_FILE:-$node_dir/clean-stop}
 
 # --- assets/lib/common.sh ---
-# Logging, atomic file updates and the restart hold.
+# Logging, file operations and the restart hold.
 #
-# Reads: NODE, HOLD_FILE
+# Reads: NODE, DATA_DIR, AOF_DIR, HOLD_FILE
 # Sets:  nl (a newline), hold_reason
 
 nl='
@@ -93,6 +93,18 @@ remove_files() {
 has_files() {
   for dir_entry in "$1"/*; do [ ! -e "$dir_entry" ] || return 0; done
   return 1
+}
+
+# link_aof_files DIR PREFIX: hard-links the node's AOF files into DIR, with PREFIX before each name, so that they survive
+# a full resync. Fails if any file cannot be linked. The manifest sorts after the files that it lists, so it is linked
+# last, which tells readers that the set is complete.
+link_aof_files() {
+  link_status=0
+  for file in "$DATA_DIR/$AOF_DIR"/*; do
+    # The supervisor may create the same link concurrently, so a separate rm and ln could fail.
+    [ ! -f "$file" ] || { (umask 077 && mkdir -p "$1") && ln -f "$file" "$1/$2${file##*/}"; } || link_status=1
+  done
+  return "$link_status"
 }
 
 # is_hold_active: succeeds if a restart hold is active. A process that requests a failover takes the hold first, so that this node
@@ -182,24 +194,26 @@ acquire_pid_file() {
 #
 # Reads: node_dir, secret_file, REDIS_CLI, CLI_USER, TLS_CA, TLS_CERT, TLS_KEY, LOCAL_HOST, PORT, SINGLE_HOST,
 #        KERNEL_NET, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG
-# Sets:  trusted_uids, local_addresses, trusted_listeners
+# Sets:  query_timeout (which callers may change), trusted_uids, local_addresses, trusted_listeners
 
-# Limit each redis-cli call to 2 s, so that an unresponsive Sentinel cannot block the start.
-if timeout_prefix=$(command -v timeout); then timeout_prefix="$timeout_prefix 2"; else timeout_prefix=''; fi
+# The limit for each redis-cli call in seconds, so that an unresponsive server cannot block the script.
+query_timeout=2
+timeout_command=$(command -v timeout)
 
-# Any local user can listen on the port of a stopped node and would receive the password. For a local address, connect
-# only if the listener belongs to root, to this user or to the owner of the node directory. TLS does not replace this
-# check, because redis-cli accepts every certificate that the CA has issued. The check is disabled (`trusted_uids` is
-# empty) without a password or without /proc/net.
 proc_net=${KERNEL_NET:-/proc/net}
-if [ -s "$secret_file" ] && [ -r "$proc_net/tcp" ]; then
+trusted_uids='' # empty while the listener check is disabled
+
+# enable_listener_check: makes query_server connect to a local address only if the listener belongs to root, to this
+# user or to the owner of the node directory. Any local user can listen on the port of a stopped node and would receive
+# the password. TLS does not replace this check, because redis-cli accepts every certificate that the CA has issued.
+# Does nothing without a password or without /proc/net.
+enable_listener_check() {
+  [ -s "$secret_file" ] && [ -r "$proc_net/tcp" ] || return 0
   # shellcheck disable=SC2012 # stat differs between platforms
   trusted_uids=" 0 $(id -u) $(ls -ldn "$node_dir" | awk '{ print $3 }') "
   # shellcheck disable=SC2046,SC2005 # echo joins the lines with spaces
   local_addresses=" $(echo $(awk '$1 == "|--" { address = $2 } /host LOCAL/ { print address }' "$proc_net/fib_trie" 2>/dev/null)) "
-else
-  trusted_uids=''
-fi
+}
 
 # scan_listeners: sets `trusted_listeners` to the "HOST:PORT" of each listening socket that a trusted user owns.
 # Runs once per poll, not per query, because it starts a subprocess. The kernel prints addresses in the CPU's byte
@@ -252,23 +266,23 @@ query_server() {
   if [ -n "${TLS_CA:-}" ]; then set -- --tls --cacert "$TLS_CA" --cert "$TLS_CERT" --key "$TLS_KEY" "$@"; fi
   if [ -n "${CLI_USER:-}" ]; then set -- --user "$CLI_USER" "$@"; fi
   if [ -s "$secret_file" ]; then
-    IFS= read -r REDISCLI_AUTH <"$secret_file"
+    IFS= read -r REDISCLI_AUTH <"$secret_file" # reread each time, because the password can be rotated
     export REDISCLI_AUTH
     set -- --no-auth-warning "$@"
   fi
-  exec $timeout_prefix "$REDIS_CLI" -h "$query_host" -p "$query_port" "$@" 2>/dev/null
+  exec ${timeout_command:+"$timeout_command" "$query_timeout"} "$REDIS_CLI" -h "$query_host" -p "$query_port" "$@" 2>/dev/null
 }
 
 # query_self [COMMAND...]: runs query_server against this node. Call it only in a subshell.
-query_self() { query_server "$LOCAL_HOST" "$PORT" "$@"; }
+query_self() { query_server "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }
 
-# send_to_self COMMAND...: sends each argument to this node as one command, and discards the replies. Use one CONFIG SET
-# per setting: multiple settings require Redis 7.
-send_to_self() { printf '%s\n' "$@" | query_self >/dev/null; }
+# send_to_self COMMAND...: sends each argument to this node as one command, using a single redis-cli, and prints the
+# replies. Use one CONFIG SET per setting: multiple settings require Redis 7.
+send_to_self() { printf '%s\n' "$@" | query_self; }
 
 # lift_fence [COMMAND...]: restores the configured min-replicas settings, and then sends the additional commands.
 lift_fence() {
-  send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@"
+  send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@" >/dev/null
 }
 
 # --- assets/lib/sentinels.sh ---
@@ -501,13 +515,8 @@ assign_data_id() {
 # links. Their names start with the config epoch, to separate them from the files of earlier failovers.
 preserve_aof() {
   [ -z "$(read_configured_master)" ] || return 0
-  lost_writes_dir=$DATA_DIR/held/lost-writes
-  for file in "$DATA_DIR/$AOF_DIR"/*; do
-    name=$epoch.${file##*/}
-    # The supervisor may create the same link concurrently, so a separate rm and ln could fail.
-    [ ! -f "$file" ] || { (umask 077 && mkdir -p "$lost_writes_dir") && ln -f "$file" "$lost_writes_dir/$name"; } ||
-      log_message "cannot preserve $file: any writes that were not replicated to $reported_master are lost"
-  done
+  link_aof_files "$DATA_DIR/held/lost-writes" "$epoch." ||
+    log_message "cannot preserve the AOF files: any writes that were not replicated to $reported_master are lost"
 }
 
 # --- assets/lib/start-fence.sh ---
@@ -595,7 +604,7 @@ finish_start() {
           confirmations=0
           if [ -n "$reported_master" ] && [ "$reported_master" != "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending" = no ] && is_trusted_master "$reported_master"; then
             log_message "the master changed to $reported_master while this node was starting; replicating from the new master"
-            send_to_self "REPLICAOF $reported_master" 'CONFIG SET replica-priority 0' 'CONFIG REWRITE'
+            send_to_self "REPLICAOF $reported_master" 'CONFIG SET replica-priority 0' 'CONFIG REWRITE' >/dev/null
           fi
         fi
         ;;
@@ -952,6 +961,7 @@ render_template() {
   esac
 }
 
+enable_listener_check
 acquire_pid_file
 create_working_config
 # With an empty configuration the server would start as a master on the default port, without a password.
