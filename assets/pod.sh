@@ -32,6 +32,7 @@ secret_file=$node_dir/secret
 . "${0%/*}/lib/common.sh"
 . "${0%/*}/lib/process.sh"
 . "${0%/*}/lib/redis-cli.sh"
+. "${0%/*}/lib/sentinels.sh"
 . "${0%/*}/lib/pod-server.sh"
 . "${0%/*}/lib/pod-isolation.sh"
 . "${0%/*}/lib/pod-switchover.sh"

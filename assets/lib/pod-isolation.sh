@@ -1,6 +1,6 @@
 # Fences a master that is isolated by a network partition, and preserves its AOF.
 #
-# Reads: node_dir, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY, FENCE, DATA_DIR, AOF_DIR, and the results of
+# Reads: node_dir, REDIS_NODES, SENTINEL_COUNT, MAJORITY, FENCE, DATA_DIR, AOF_DIR, and the results of
 #        poll_sentinels
 # Sets:  isolated_file, preserved_dir
 
@@ -26,14 +26,14 @@ check_isolation() {
   if [ -e "$isolated_file" ]; then
     # A failover may have replaced this node during the partition. Lift the fence only if the replicas or the Sentinels
     # still treat it as master. Otherwise it stays fenced until it is demoted.
-    if has_replica_majority "$1" 2 || { poll_sentinels 2 && [ "$votes" -ge "$MAJORITY" ]; }; then end_isolation; fi
+    if has_replica_majority "$1" 2 || { poll_sentinels_within 2 && is_confirmed_master; }; then end_isolation; fi
     return
   fi
   # The replicas still replicate from this node and receive all its writes, so the preserved AOF is not needed.
   if [ -d "$preserved_dir" ] && has_replica_majority "$1" 1; then rm -rf "$preserved_dir"; fi
   # Detection takes 2 s for the replica lag, 1 s until the next check and 1.5 s for this query. The fence is therefore
   # in place before the Sentinels' down-after of 5 s expires.
-  if has_replica_majority "$1" 1 || { poll_sentinels 1.5 && [ "$reply_count" -ge "$MAJORITY" ]; }; then return; fi
+  if has_replica_majority "$1" 1 || { poll_sentinels_within 1.5 && [ "$reply_count" -ge "$MAJORITY" ]; }; then return; fi
   # Check the replicas again, because the queries can also time out on a healthy but overloaded host.
   if has_replica_majority "$(query_self INFO replication)" 2; then return; fi
   : >"$isolated_file"
@@ -55,11 +55,8 @@ preserve_isolated_aof() {
 # Prefixes their names with the new master's config epoch minus 1. On failure, leaves the remaining files for the next
 # check.
 publish_preserved_aof() {
-  epoch=$(
-    printf '%s\n' "$SENTINELS" | while read -r sentinel_host sentinel_port; do
-      [ -z "$sentinel_host" ] || (query_server "$sentinel_host" "$sentinel_port" SENTINEL MASTER "$MASTER_NAME") </dev/null
-    done | awk '$0 == "config-epoch" { getline; if ($0 + 0 > most) most = $0 + 0 } END { print most - 1 }'
-  )
+  poll_sentinels_within 3
+  epoch=$((epoch - 1))
   lost_writes_dir=$DATA_DIR/held/lost-writes
   [ "$epoch" -ge 0 ] && (umask 077 && mkdir -p "$lost_writes_dir") || return 0
   for file in "$preserved_dir"/*; do
@@ -74,20 +71,10 @@ end_isolation() {
   log_to_pod 'no longer isolated; restored the min-replicas settings'
 }
 
-# poll_sentinels SECONDS: queries all Sentinels for the master, with a timeout of SECONDS. The queries run in parallel,
-# because each unreachable Sentinel takes the full timeout.
-# Sets `reply_count` and `votes` (the Sentinels that report this node as master), and resets `query_timeout` to 3.
-poll_sentinels() {
-  query_timeout=$1
-  replies=$(
-    while read -r sentinel_host sentinel_port; do
-      [ -z "$sentinel_host" ] || query_server "$sentinel_host" "$sentinel_port" SENTINEL GET-MASTER-ADDR-BY-NAME "$MASTER_NAME" | tr '\n' ' ' | sed 's/$/\n/' &
-    done <<SENTINELS
-$SENTINELS
-SENTINELS
-    wait
-  )
-  reply_count=$(printf '%s\n' "$replies" | grep -c .)
-  votes=$(printf '%s\n' "$replies" | grep -c "^$ADDRESS *\$")
-  query_timeout=3
+# poll_sentinels_within SECONDS: runs poll_sentinels with a timeout of SECONDS. The queries run in parallel, because each
+# unreachable Sentinel takes the full timeout.
+poll_sentinels_within() {
+  default_timeout=$query_timeout query_timeout=$1 sentinel_hangs=yes
+  poll_sentinels
+  query_timeout=$default_timeout
 }

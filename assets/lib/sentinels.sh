@@ -1,6 +1,6 @@
 # Queries the Sentinels for the master and counts their votes.
 #
-# Reads: MASTER_NAME, SENTINELS, SENTINEL_COUNT, QUORUM
+# Reads: MASTER_NAME, SENTINELS, SENTINEL_COUNT, QUORUM, MAJORITY, ADDRESS
 # Sets:  the results listed at poll_sentinels
 
 sentinel_hangs=no # yes while a Sentinel is known to be unresponsive
@@ -128,4 +128,10 @@ tally_votes() {
       votes=$count reported_master=$candidate
     fi
   done
+}
+
+# is_confirmed_master: succeeds if, in the last poll, a majority of the Sentinels reported this node as master at the
+# highest config epoch, and no failover was in progress or about to start.
+is_confirmed_master() {
+  [ "$reported_master" = "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending$failover_finishing$master_down" = nonono ]
 }

@@ -65,7 +65,7 @@ finish_start() {
         read_clock
         polled_at=$now
         poll_sentinels
-        if [ "$reported_master" = "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending$failover_finishing$master_down" = nonono ] && ! is_hold_active; then
+        if is_confirmed_master && ! is_hold_active; then
           if [ "$confirmations" -eq 0 ]; then read_clock; confirmed_since=$now; fi
           confirmations=$((confirmations + 1))
           # Require 1.2 s of confirmation, because a forced failover takes up to 1 s to become visible. Measure elapsed

@@ -288,7 +288,7 @@ lift_fence() {
 # --- assets/lib/sentinels.sh ---
 # Queries the Sentinels for the master and counts their votes.
 #
-# Reads: MASTER_NAME, SENTINELS, SENTINEL_COUNT, QUORUM
+# Reads: MASTER_NAME, SENTINELS, SENTINEL_COUNT, QUORUM, MAJORITY, ADDRESS
 # Sets:  the results listed at poll_sentinels
 
 sentinel_hangs=no # yes while a Sentinel is known to be unresponsive
@@ -416,6 +416,12 @@ tally_votes() {
       votes=$count reported_master=$candidate
     fi
   done
+}
+
+# is_confirmed_master: succeeds if, in the last poll, a majority of the Sentinels reported this node as master at the
+# highest config epoch, and no failover was in progress or about to start.
+is_confirmed_master() {
+  [ "$reported_master" = "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending$failover_finishing$master_down" = nonono ]
 }
 
 # --- assets/lib/node-data.sh ---
@@ -587,7 +593,7 @@ finish_start() {
         read_clock
         polled_at=$now
         poll_sentinels
-        if [ "$reported_master" = "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending$failover_finishing$master_down" = nonono ] && ! is_hold_active; then
+        if is_confirmed_master && ! is_hold_active; then
           if [ "$confirmations" -eq 0 ]; then read_clock; confirmed_since=$now; fi
           confirmations=$((confirmations + 1))
           # Require 1.2 s of confirmation, because a forced failover takes up to 1 s to become visible. Measure elapsed
