@@ -59,10 +59,12 @@ create_working_config() {
     log_message "cannot read $TEMPLATE: user $(id -u) needs read access to the file and execute access to its directory"
     exit 1
   fi
-  mkdir -p "$node_dir" && render_template | replace_file "$CONF.rendered" && replace_file "$CONF" <"$CONF.rendered" || {
-    log_message "cannot write $CONF: is the disk full, or is the volume not writable?"
-    exit 1
-  }
+  run_or_exit "cannot write $CONF" install_template
+}
+
+# install_template: writes the rendered TEMPLATE to CONF.rendered and CONF.
+install_template() {
+  mkdir -p "$node_dir" && render_template | replace_file "$CONF.rendered" && replace_file "$CONF" <"$CONF.rendered"
 }
 
 # render_template: prints TEMPLATE, followed by USERS_FILE if it is set, or else by the password directives.

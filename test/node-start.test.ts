@@ -18,6 +18,7 @@ import { getBootId, getProcessIdentity } from "../src/state/process-identity.ts"
 import { getStatePaths, type StatePaths } from "../src/state/state-paths.ts";
 import { renderStartEnv } from "../src/runtimes/local/start-files.ts";
 import { canSentinelsReplaceMaster } from "../src/cluster/failover-readiness.ts";
+import { classifyNodeError } from "../src/cluster/failure-cause.ts";
 import type { Snapshot } from "../src/cluster/snapshot.ts";
 import type { RedisNode, Topology } from "../src/config/topology.ts";
 import { buildDefaultCluster } from "./support/cluster-builder.ts";
@@ -1202,5 +1203,23 @@ describe("starting a Sentinel", () => {
     expect(result.status).toBe(1);
     expect(result.stdout).toContain("cannot read or write");
     expect(listServerStarts()).toEqual([]);
+  });
+
+  it.each([
+    ["Permission denied", "permission denied"],
+    ["No space left on device", "full disk"],
+  ])("logs the cause when writing its configuration fails with %j", (error, cause) => {
+    const [sentinel] = topology.sentinel.nodes;
+    const nodeDir = paths.sentinel(sentinel.id);
+    mkdirSync(nodeDir, { recursive: true });
+    const binaries = { server: join(dir, "bin", "redis-server"), cli: join(dir, "bin", "redis-cli") };
+    writeFileSync(join(nodeDir, "start.env"), renderStartEnv(topology, sentinel, paths, binaries));
+    writeFileSync(join(dir, "template"), MONITOR);
+    writeStub("mv", `#!/bin/sh\necho "mv: cannot move: ${error}" >&2\nexit 1\n`);
+    const result = spawnSync("sh", [SCRIPT, nodeDir], {
+      encoding: "utf8",
+      env: { PATH: `${join(dir, "bin")}:${process.env["PATH"]}`, TEMPLATE: join(dir, "template") },
+    });
+    expect([result.status, classifyNodeError(result.stdout)]).toEqual([1, cause]);
   });
 });

@@ -9,6 +9,15 @@ nl='
 # log_message TEXT...: prints a log line with a timestamp and the node name.
 log_message() { printf '%s vedette[%s]: %s\n' "$(LC_ALL=C date '+%d %b %Y %H:%M:%S')" "$NODE" "$*"; }
 
+# run_or_exit MESSAGE COMMAND...: runs COMMAND in a subshell. If it fails, logs MESSAGE with the system's error text, and
+# exits with 1. Vedette suggests a fix based on that text (src/cluster/failure-cause.ts), so it must be in English.
+run_or_exit() {
+  error=$(shift && export LC_ALL=C && "$@" 2>&1) && return
+  error=${error%%"$nl"*}
+  log_message "$1${error:+: ${error##*: }}"
+  exit 1
+}
+
 # commit_files FILE...: renames each FILE.tmp.PID to FILE. Syncs the files first, because a power failure could
 # otherwise leave an empty file under the new name.
 commit_files() {

@@ -3,7 +3,7 @@
 # Reads: REDIS_SERVER, CONF, PID_FILE, MASTER_NAME, START_DOWN_AFTER, SUSPEND_FILE, boot_id
 # Sets:  nothing that other files read
 
-# raise_down_after: raises down-after-milliseconds in CONF to at least START_DOWN_AFTER (ms). Exits with 1 on failure.
+# raise_down_after: raises down-after-milliseconds in CONF to at least START_DOWN_AFTER (ms).
 # A running Sentinel may have a lower value that is safe only with shortened ping periods. SENTINEL SET persists that
 # value, but SENTINEL DEBUG does not persist the periods. With the default ping period of 1 s, the restarted Sentinel
 # would mark a healthy new master as down and fail over again.
@@ -23,8 +23,7 @@ raise_down_after() {
     *) false ;;
   esac || {
     rm -f "$CONF.tmp.$$"
-    log_message "cannot read or write $CONF: is the disk full, or is the file not writable?"
-    exit 1
+    return 1
   }
 }
 
@@ -34,7 +33,7 @@ raise_down_after() {
 # stops the Sentinel until `wait_while_suspended` returns. SIGTERM and SIGINT stop it and exit.
 # Sets `server_pid`. The traps set `suspending` (SIGHUP) and `terminating` (SIGTERM or SIGINT).
 start_sentinel() {
-  raise_down_after
+  run_or_exit "cannot read or write $CONF" raise_down_after
   [ -n "${SUSPEND_FILE:-}" ] || exec "$REDIS_SERVER" "$CONF" --sentinel
   remove_files "$SUSPEND_FILE" "$SUSPEND_FILE.rendered" "$SUSPEND_FILE.next" "$SUSPEND_FILE.next.rendered"
   server_pid='' terminating='' suspending=''
@@ -53,7 +52,7 @@ start_sentinel() {
     [ -n "$suspending" ] && [ -z "$terminating" ] || exit "$exit_code"
     wait_while_suspended
     suspending=''
-    raise_down_after
+    run_or_exit "cannot read or write $CONF" raise_down_after
   done
 }
 
@@ -69,10 +68,10 @@ wait_while_suspended() {
   done
   [ -z "$terminating" ] || exit 0
   for suffix in '' .rendered; do
-    [ ! -s "$SUSPEND_FILE.next$suffix" ] || replace_file "$CONF$suffix" <"$SUSPEND_FILE.next$suffix" || {
-      log_message "cannot write $CONF: is the disk full, or is the volume not writable?"
-      exit 1
-    }
+    [ ! -s "$SUSPEND_FILE.next$suffix" ] || run_or_exit "cannot write $CONF" install_next_config "$suffix"
   done
   remove_files "$SUSPEND_FILE.rendered" "$SUSPEND_FILE.next" "$SUSPEND_FILE.next.rendered"
 }
+
+# install_next_config SUFFIX: replaces CONF with SUSPEND_FILE.next, each with SUFFIX appended.
+install_next_config() { replace_file "$CONF$1" <"$SUSPEND_FILE.next$1"; }

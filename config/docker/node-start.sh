@@ -53,6 +53,15 @@ nl='
 # log_message TEXT...: prints a log line with a timestamp and the node name.
 log_message() { printf '%s vedette[%s]: %s\n' "$(LC_ALL=C date '+%d %b %Y %H:%M:%S')" "$NODE" "$*"; }
 
+# run_or_exit MESSAGE COMMAND...: runs COMMAND in a subshell. If it fails, logs MESSAGE with the system's error text, and
+# exits with 1. Vedette suggests a fix based on that text (src/cluster/failure-cause.ts), so it must be in English.
+run_or_exit() {
+  error=$(shift && export LC_ALL=C && "$@" 2>&1) && return
+  error=${error%%"$nl"*}
+  log_message "$1${error:+: ${error##*: }}"
+  exit 1
+}
+
 # commit_files FILE...: renames each FILE.tmp.PID to FILE. Syncs the files first, because a power failure could
 # otherwise leave an empty file under the new name.
 commit_files() {
@@ -859,7 +868,7 @@ start_redis() {
 # Reads: REDIS_SERVER, CONF, PID_FILE, MASTER_NAME, START_DOWN_AFTER, SUSPEND_FILE, boot_id
 # Sets:  nothing that other files read
 
-# raise_down_after: raises down-after-milliseconds in CONF to at least START_DOWN_AFTER (ms). Exits with 1 on failure.
+# raise_down_after: raises down-after-milliseconds in CONF to at least START_DOWN_AFTER (ms).
 # A running Sentinel may have a lower value that is safe only with shortened ping periods. SENTINEL SET persists that
 # value, but SENTINEL DEBUG does not persist the periods. With the default ping period of 1 s, the restarted Sentinel
 # would mark a healthy new master as down and fail over again.
@@ -879,8 +888,7 @@ raise_down_after() {
     *) false ;;
   esac || {
     rm -f "$CONF.tmp.$$"
-    log_message "cannot read or write $CONF: is the disk full, or is the file not writable?"
-    exit 1
+    return 1
   }
 }
 
@@ -890,7 +898,7 @@ raise_down_after() {
 # stops the Sentinel until `wait_while_suspended` returns. SIGTERM and SIGINT stop it and exit.
 # Sets `server_pid`. The traps set `suspending` (SIGHUP) and `terminating` (SIGTERM or SIGINT).
 start_sentinel() {
-  raise_down_after
+  run_or_exit "cannot read or write $CONF" raise_down_after
   [ -n "${SUSPEND_FILE:-}" ] || exec "$REDIS_SERVER" "$CONF" --sentinel
   remove_files "$SUSPEND_FILE" "$SUSPEND_FILE.rendered" "$SUSPEND_FILE.next" "$SUSPEND_FILE.next.rendered"
   server_pid='' terminating='' suspending=''
@@ -909,7 +917,7 @@ start_sentinel() {
     [ -n "$suspending" ] && [ -z "$terminating" ] || exit "$exit_code"
     wait_while_suspended
     suspending=''
-    raise_down_after
+    run_or_exit "cannot read or write $CONF" raise_down_after
   done
 }
 
@@ -925,13 +933,13 @@ wait_while_suspended() {
   done
   [ -z "$terminating" ] || exit 0
   for suffix in '' .rendered; do
-    [ ! -s "$SUSPEND_FILE.next$suffix" ] || replace_file "$CONF$suffix" <"$SUSPEND_FILE.next$suffix" || {
-      log_message "cannot write $CONF: is the disk full, or is the volume not writable?"
-      exit 1
-    }
+    [ ! -s "$SUSPEND_FILE.next$suffix" ] || run_or_exit "cannot write $CONF" install_next_config "$suffix"
   done
   remove_files "$SUSPEND_FILE.rendered" "$SUSPEND_FILE.next" "$SUSPEND_FILE.next.rendered"
 }
+
+# install_next_config SUFFIX: replaces CONF with SUSPEND_FILE.next, each with SUFFIX appended.
+install_next_config() { replace_file "$CONF$1" <"$SUSPEND_FILE.next$1"; }
 
 
 # create_working_config: creates CONF and CONF.rendered from TEMPLATE if CONF is missing or empty, as in a container
@@ -943,10 +951,12 @@ create_working_config() {
     log_message "cannot read $TEMPLATE: user $(id -u) needs read access to the file and execute access to its directory"
     exit 1
   fi
-  mkdir -p "$node_dir" && render_template | replace_file "$CONF.rendered" && replace_file "$CONF" <"$CONF.rendered" || {
-    log_message "cannot write $CONF: is the disk full, or is the volume not writable?"
-    exit 1
-  }
+  run_or_exit "cannot write $CONF" install_template
+}
+
+# install_template: writes the rendered TEMPLATE to CONF.rendered and CONF.
+install_template() {
+  mkdir -p "$node_dir" && render_template | replace_file "$CONF.rendered" && replace_file "$CONF" <"$CONF.rendered"
 }
 
 # render_template: prints TEMPLATE, followed by USERS_FILE if it is set, or else by the password directives.

@@ -120,9 +120,9 @@ it.each([
     [
       START,
       READY,
-      "19 Dec 2026 19:05:57 vedette[redis-master]: cannot write /x/redis.conf: is the disk full?",
+      "19 Dec 2026 19:05:57 vedette[redis-master]: cannot write /x/redis.conf: No space left on device",
     ],
-    "cannot write /x/redis.conf: is the disk full?",
+    "cannot write /x/redis.conf: No space left on device",
   ],
   [
     [
