@@ -75,6 +75,7 @@ link_aof_files() {
 # is_hold_active: succeeds if a restart hold is active. A process that requests a failover takes the hold first, so that this node
 # cannot start as master in the meantime. HOLD_FILE contains "EXPIRY REASON", with the expiry in Unix seconds.
 # Sets `hold_reason`.
+# shellcheck disable=SC2034 # only node-start.sh reads hold_reason
 is_hold_active() {
   [ -s "$HOLD_FILE" ] || return 1
   hold_until=0

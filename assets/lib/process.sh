@@ -46,6 +46,7 @@ is_stale_pid_file() {
 # The file is created with link(2), which fails if it exists, so only one of two concurrent starts wins. A second lock,
 # PID_FILE.clear, protects the removal of a stale file. Without it, the slower process could delete the file that the
 # faster one has just created.
+# shellcheck disable=SC2153 # PID_FILE comes from the environment
 acquire_pid_file() {
   read_identity $$
   printf '%s %s %s\n' "$$" "$identity" "$boot_id" >"$PID_FILE.$$" || {

@@ -119,6 +119,7 @@ link_aof_files() {
 # is_hold_active: succeeds if a restart hold is active. A process that requests a failover takes the hold first, so that this node
 # cannot start as master in the meantime. HOLD_FILE contains "EXPIRY REASON", with the expiry in Unix seconds.
 # Sets `hold_reason`.
+# shellcheck disable=SC2034 # only node-start.sh reads hold_reason
 is_hold_active() {
   [ -s "$HOLD_FILE" ] || return 1
   hold_until=0
@@ -177,6 +178,7 @@ is_stale_pid_file() {
 # The file is created with link(2), which fails if it exists, so only one of two concurrent starts wins. A second lock,
 # PID_FILE.clear, protects the removal of a stale file. Without it, the slower process could delete the file that the
 # faster one has just created.
+# shellcheck disable=SC2153 # PID_FILE comes from the environment
 acquire_pid_file() {
   read_identity $$
   printf '%s %s %s\n' "$$" "$identity" "$boot_id" >"$PID_FILE.$$" || {
@@ -290,6 +292,7 @@ query_self() { query_server "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }
 send_to_self() { printf '%s\n' "$@" | query_self; }
 
 # lift_fence [COMMAND...]: restores the configured min-replicas settings, and then sends the additional commands.
+# shellcheck disable=SC2120 # pod.sh passes no commands
 lift_fence() {
   send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@" >/dev/null
 }
@@ -365,6 +368,7 @@ read_field() {
 #   master_down         yes if a Sentinel reports o_down, or a quorum reports s_down
 #   has_replicas        yes if a Sentinel knows a replica, which shows that a master has run before
 #   sentinel_hangs      yes from a timeout until all Sentinels reply again
+# shellcheck disable=SC2034 # pod.sh reads only some of the results
 poll_sentinels() {
   reply_count=0 epoch=-1 candidates='' latest_epoch_count=0 failover_pending=no failover_finishing=no sdown_count=0 master_down=no has_replicas=no sentinel_ids=''
   scan_listeners
