@@ -885,10 +885,10 @@ raise_down_after() {
       short = 1
     }
     { print }
-    END { exit !short }' "$CONF" >"$CONF.tmp.$$"
+    END { exit short ? 0 : 3 }' "$CONF" >"$CONF.tmp.$$"
   case $? in
     0) commit_files "$CONF" ;;
-    1) rm -f "$CONF.tmp.$$" ;;
+    3) rm -f "$CONF.tmp.$$" ;; # no change is needed; BusyBox and bash return 1 for a failed redirection
     *) false ;;
   esac || {
     rm -f "$CONF.tmp.$$"
