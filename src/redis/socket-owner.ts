@@ -167,7 +167,6 @@ const LISTEN_STATE = "0A";
 /** Lengths in a socket table row: a port with its delimiters (`:18EB `), and an IPv4 or IPv6 address. */
 const PORT_LENGTH = 6;
 const ADDRESS_LENGTHS = [8, 32];
-const WILDCARDS = ["0.0.0.0", "::"];
 
 /**
  * Returns the UID that owns the server end of a connection from `client` to `server`. Returns null if the
@@ -197,7 +196,9 @@ export function findUidInSocketTables(
   );
   if (serverRow === undefined || serverRow.inode !== "0") return serverRow?.uid ?? null;
   const listeners = rows.filter(({ local, isListening }) => isListening && local.port === server.port);
-  const bindAddresses = [serverAddress, ...WILDCARDS];
+  // A listener on :: may also accept IPv4 connections, but one on 0.0.0.0 never accepts IPv6.
+  const wildcards = serverAddress.includes(":") ? ["::"] : ["0.0.0.0", "::"];
+  const bindAddresses = [serverAddress, ...wildcards];
   const [first] = bindAddresses.flatMap((bindAddress) =>
     listeners.filter(({ local }) => local.address === bindAddress),
   );
