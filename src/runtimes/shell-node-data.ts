@@ -194,7 +194,7 @@ const LIST_DATA_SCRIPT = buildDataLoop('echo "$file"');
  * that the other files are complete. If the manifest changed meanwhile, it lists files that were not linked,
  * so the script tries again.
  */
-const PIN_AOF_FILES_SCRIPT = `
+export const PIN_AOF_FILES_SCRIPT = `
 mkdir -p -m 700 "$2"
 second() { ln -f "$1" "$2/$3\${1##*/}" || [ ! -e "$1" ]; }
 for try in 1 2 3 4 5; do

@@ -1,0 +1,344 @@
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { endianness, tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { pollUntil } from "../src/base/clock.ts";
+import type { SentinelStatus } from "../src/cluster/snapshot.ts";
+import { getSentinelMajorityMaster } from "../src/features/failover/stale-masters.ts";
+import { findUidInSocketTables } from "../src/redis/socket-owner.ts";
+import { buildContainerStartEnv, isRestartHoldActive } from "../src/render/node-start-env.ts";
+import { LocalNodeDataFileManager } from "../src/runtimes/local/local-data.ts";
+import { readPidFile } from "../src/runtimes/local/pid-files.ts";
+import { computeReachedEpoch, parseReplicaOf } from "../src/runtimes/node-records.ts";
+import { PIN_AOF_FILES_SCRIPT } from "../src/runtimes/shell-node-data.ts";
+import { getBootId, getProcessIdentity, isProcessAlive } from "../src/state/process-identity.ts";
+import { getStatePaths } from "../src/state/state-paths.ts";
+import { findSafeStartConfigReverts } from "../src/supervisor/startup-repairs.ts";
+import { buildDefaultCluster, createClusterBuilder } from "./support/cluster-builder.ts";
+
+// Some safety rules exist twice: in assets/lib, because a node must be safe without Node.js, and in TypeScript.
+// Each table here runs the same cases against both. A case with `differs` records an intended difference.
+
+const { topology } = buildDefaultCluster();
+const [ownNode] = topology.redis.nodes;
+
+let dir: string;
+beforeEach(() => void (dir = mkdtempSync(join(tmpdir(), "vedette-rules-"))));
+afterEach(() => rmSync(dir, { recursive: true }));
+
+/** Writes a file in the test's directory and returns its path. */
+function writeTestFile(name: string, text: string): string {
+  const path = join(dir, name);
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, text, { mode: 0o755 });
+  return path;
+}
+
+/** Runs shell code as `redis-master`, with the test's directory as the node directory, and returns its output. */
+function runShell(code: string, env: Record<string, string> = {}): string {
+  const script = `set -u
+    node_dir=$1 secret_file=$1/secret
+    for part in common process redis-cli sentinels node-data pod-isolation; do . "assets/lib/$part.sh"; done
+    ${code}`;
+  const { stdout, stderr } = spawnSync("sh", ["-c", script, "sh", dir], {
+    encoding: "utf8",
+    env: { PATH: process.env["PATH"], ...buildContainerStartEnv(topology, ownNode), DATA_DIR: dir, ...env },
+  });
+  expect(stderr).toBe("");
+  return stdout.trim();
+}
+
+function isTrueInShell(condition: string, env: Record<string, string> = {}): boolean {
+  const output = runShell(`if ${condition}; then echo true; else echo false; fi`, env);
+  expect(output).toMatch(/^(?:true|false)$/);
+  return output === "true";
+}
+
+/** The expected result of a case: the same for both languages, or one for each with the reason. */
+type Expected<T> = { both: T } | { shell: T; typescript: T; differs: string };
+
+function expectResults<T>(actual: { shell: T; typescript: T }, expected: Expected<T>): void {
+  const { shell, typescript } =
+    "both" in expected ? { shell: expected.both, typescript: expected.both } : expected;
+  expect(actual).toEqual({ shell, typescript });
+}
+
+describe("Sentinel replies", () => {
+  const PORTS = { "redis-master": 6379, "redis-slave-1": 6380 };
+  /** One Sentinel's reply, or null if it is unreachable. */
+  type View = { master: keyof typeof PORTS; epoch: number; flag?: string } | null;
+  const self = (epoch: number, flag?: string): View => ({
+    master: "redis-master",
+    epoch,
+    ...(flag && { flag }),
+  });
+  const other = (epoch: number): View => ({ master: "redis-slave-1", epoch });
+
+  const REDIS_CLI_STUB = `#!/bin/sh
+port=$4
+while read -r line; do
+  case $line in
+    'connect '*) port=\${line##* } ;;
+    'SENTINEL MASTER '*) cat "\${0%/*}/$port.reply" ;;
+    CONFIG*) echo "$line" >>"\${0%/*}/commands" ;;
+  esac
+done
+`;
+
+  /** Returns the same replies as a stub `redis-cli` for the shell, and as a snapshot with a fenced master. */
+  function setUpSentinels(views: View[]) {
+    const builder = createClusterBuilder().master("redis-master", { fenced: true }).replica("redis-slave-1");
+    topology.sentinel.nodes.forEach(({ id, host, port: sentinelPort }, index) => {
+      const view = views[index] ?? null;
+      if (view === null) return void builder.sentinelDown(id);
+      const { master, epoch, flag } = view;
+      const [port, flags] = [PORTS[master], flag === undefined ? ["master"] : ["master", flag]];
+      const status: Partial<SentinelStatus> = { master: { host, port }, masterNode: master, epoch, flags };
+      builder.sentinel(id, status);
+      const fields = { name: topology.name, ip: host, port, flags, "config-epoch": epoch, "num-slaves": 1 };
+      const lines = [id, host, port, ...Object.entries(fields).flat(1)].map(String);
+      writeTestFile(`${sentinelPort}.reply`, `${lines.join("\n")}\n`);
+    });
+    return { cluster: builder, env: { REDIS_CLI: writeTestFile("redis-cli", REDIS_CLI_STUB) } };
+  }
+
+  it.each<[string, View[], Expected<number | null>]>([
+    ["all agree", [self(1), self(1), self(1)], { both: 6379 }],
+    ["one is unreachable", [null, other(1), other(1)], { both: 6380 }],
+    ["only one is reachable", [self(1), null, null], { both: null }],
+    ["none is reachable", [null, null, null], { both: null }],
+    ["one is behind", [self(1), other(2), other(2)], { both: 6380 }],
+    ["one is ahead", [self(1), self(1), other(2)], { both: null }],
+    ["one disagrees at the same epoch", [other(0), self(0), self(0)], { both: 6379 }],
+    ["two are tied", [self(0), other(0), null], { both: null }],
+    [
+      "all report one master at different epochs",
+      [self(1), self(1), self(3)],
+      {
+        shell: null,
+        typescript: 6379,
+        differs:
+          "a starting node can wait for the next hello message, but a stale master must be demoted at once",
+      },
+    ],
+  ])("finds the majority's master when %s", (_, views, expected) => {
+    const { cluster, env } = setUpSentinels(views);
+    const port = runShell(
+      'poll_sentinels; [ "$votes" -lt "$MAJORITY" ] || echo "${reported_master#* }"',
+      env,
+    );
+    const decision = getSentinelMajorityMaster(cluster.topology, cluster.snapshot.sentinels);
+    const typescript = decision === null ? null : cluster.getAddress(decision.master).port;
+    expectResults({ shell: port === "" ? null : Number(port), typescript }, expected);
+  });
+
+  const ONLY_A_FALLBACK = "the supervisor acts only if the script has died, so it can wait for unanimity";
+  it.each<[string, View[], Expected<boolean>]>([
+    ["all confirm the master", [self(1), self(1), self(1)], { both: true }],
+    ["one is unreachable", [self(1), null, self(1)], { both: true }],
+    ["only one is reachable", [self(1), null, null], { both: false }],
+    ["one cannot reach the master", [self(1, "s_down"), self(1), self(1)], { both: true }],
+    ["a quorum cannot reach the master", [self(1, "s_down"), self(1, "s_down"), self(1)], { both: false }],
+    ["one reports o_down", [self(1), self(1), self(1, "o_down")], { both: false }],
+    ["one is failing over", [self(1), self(1), self(1, "failover_in_progress")], { both: false }],
+    ["one knows a newer master", [self(1), self(1), other(2)], { both: false }],
+    ["all report another master", [other(2), other(2), other(2)], { both: false }],
+    [
+      "one reports an older master",
+      [self(2), self(2), other(1)],
+      { shell: true, typescript: false, differs: ONLY_A_FALLBACK },
+    ],
+    [
+      "one is at an older epoch",
+      [self(2), self(2), self(0)],
+      { shell: true, typescript: false, differs: ONLY_A_FALLBACK },
+    ],
+  ])("decides whether to lift the fence when %s", (_, views, expected) => {
+    const { cluster, env } = setUpSentinels(views);
+    const shell = isTrueInShell("poll_sentinels; is_confirmed_master", env);
+    const typescript = findSafeStartConfigReverts(cluster.topology, cluster.snapshot).length > 0;
+    expectResults({ shell, typescript }, expected);
+
+    // A pod that was isolated, and has no replicas yet, follows the same rule as a starting node.
+    writeTestFile("cut-off", "");
+    const isolationCheck = 'log_to_pod() { :; }; check_isolation role:master; [ -e "$node_dir/commands" ]';
+    expect(isTrueInShell(isolationCheck, env)).toBe(shell);
+  });
+});
+
+describe("preserving the old master's AOF", () => {
+  const AOF_FILES = ["appendonly.aof.1.base.rdb", "appendonly.aof.1.incr.aof", "appendonly.aof.manifest"];
+  const implementations: Record<string, () => unknown> = {
+    "the start script": () => runShell("epoch=7; preserve_aof", { CONF: writeTestFile("redis.conf", "") }),
+    "the local runtime": () => {
+      const local = structuredClone(topology);
+      local.redis.nodes[0].dataDir = dir;
+      const data = new LocalNodeDataFileManager(local, getStatePaths(local));
+      return data.pinAofFiles(ownNode.id, "lost-writes", "appendonlydir", "7.");
+    },
+    "a container runtime": () => {
+      const args = [join(dir, "appendonlydir"), join(dir, "held/lost-writes"), "7."];
+      spawnSync("sh", ["-c", PIN_AOF_FILES_SCRIPT, "sh", ...args]);
+    },
+  };
+
+  describe.each(Object.entries(implementations))("in %s", (_, preserve) => {
+    it.each<[string, { files: string[]; existing?: string[]; runs?: number }]>([
+      ["links every file under the epoch's prefix", { files: AOF_FILES }],
+      ["succeeds if the links already exist", { files: AOF_FILES, runs: 2 }],
+      ["replaces an outdated manifest", { files: AOF_FILES, existing: ["7.appendonly.aof.manifest"] }],
+      [
+        "keeps the files of an earlier failover",
+        { files: AOF_FILES, existing: ["5.appendonly.aof.manifest"] },
+      ],
+      ["links nothing without an AOF directory", { files: [], existing: ["5.appendonly.aof.manifest"] }],
+    ])("%s", async (_title, { files, existing = [], runs = 1 }) => {
+      for (const name of files) writeTestFile(`appendonlydir/${name}`, name);
+      for (const name of existing) writeTestFile(`held/lost-writes/${name}`, "earlier");
+      for (let run = 0; run < runs; run++) await preserve();
+      const names = new Set(readdirSync(join(dir, "held/lost-writes")));
+      expect(names).toEqual(new Set([...existing, ...files.map((name) => `7.${name}`)]));
+      const getInode = (path: string) => statSync(join(dir, path)).ino;
+      for (const name of files)
+        expect(getInode(`held/lost-writes/7.${name}`)).toBe(getInode(`appendonlydir/${name}`));
+    });
+  });
+});
+
+describe.skipIf(process.platform !== "linux")("process identity", () => {
+  /** Runs a script that prints a PID, and returns the fields of a PID file for that process. */
+  async function startProcess(script = "echo $$; read -r _") {
+    const child = spawn("sh", ["-c", script]);
+    onTestFinished(() => void child.kill("SIGKILL"));
+    const pid = Number(String(await once(child.stdout, "data")));
+    return { child, pid, start: getProcessIdentity(pid)?.start ?? "unknown", boot: getBootId() };
+  }
+
+  async function startAndExit() {
+    const started = await startProcess();
+    started.child.kill("SIGKILL");
+    await once(started.child, "exit");
+    return started;
+  }
+
+  async function startZombie() {
+    // `sleep` never reaps the child that it inherits.
+    const started = await startProcess("sleep 60 & echo $!; exec sleep 60");
+    const readStat = (pid?: number) => readFileSync(`/proc/${pid}/stat`, "utf8");
+    const waitForStat = async (pid: number | undefined, text: string) =>
+      expect(await pollUntil(async () => readStat(pid).includes(text), { timeoutMs: 10_000 })).toBe(true);
+    await waitForStat(started.child.pid, "(sleep)");
+    process.kill(started.pid, "SIGKILL");
+    await waitForStat(started.pid, ") Z ");
+    return started;
+  }
+
+  const RENAMING_SCRIPT = 'printf "a) Z (b" >/proc/$$/comm; echo $$; read -r _';
+  it.each<[string, () => Promise<{ pid: number | ""; start: string; boot: string }>, boolean]>([
+    ["a running process", startProcess, true],
+    ["a process whose name looks like the fields of a zombie", () => startProcess(RENAMING_SCRIPT), true],
+    ["a process that has exited", startAndExit, false],
+    ["a zombie", startZombie, false],
+    ["a reused PID", async () => ({ ...(await startProcess()), start: "1" }), false],
+    ["a process from before a reboot", async () => ({ ...(await startProcess()), boot: "earlier" }), false],
+    ["a PID without an identity", async () => ({ ...(await startProcess()), start: "", boot: "" }), false],
+    ["a blank PID file", async () => ({ pid: "", start: "", boot: "" }), false],
+  ])("decides whether the PID file's owner is alive for %s", async (_, create, both) => {
+    const { pid, start, boot } = await create();
+    const recorded = readPidFile(writeTestFile("node.pid", `${pid} ${start} ${boot}\n`));
+    const shell = isTrueInShell('is_owner_alive "$node_dir/node.pid"');
+    expectResults({ shell, typescript: recorded !== null && isProcessAlive(recorded) }, { both });
+  });
+});
+
+describe.skipIf(endianness() !== "LE")("port ownership", () => {
+  /** Addresses as /proc/net/tcp and tcp6 print them on a little-endian CPU. */
+  const HEX = {
+    "127.0.0.1": "0100007F",
+    "127.0.0.2": "0200007F",
+    "0.0.0.0": "00000000",
+    "::1": "00000000000000000000000001000000",
+    "::": "00000000000000000000000000000000",
+  };
+  type Host = keyof typeof HEX;
+  const ownUid = process.getuid?.() ?? 0;
+  const UIDS = { root: 0, own: ownUid, foreign: ownUid + 1 };
+  type Listeners = Partial<Record<Host, keyof typeof UIDS>>;
+
+  it.each<[Host, Listeners, Expected<boolean>]>([
+    ["127.0.0.1", { "127.0.0.1": "own" }, { both: true }],
+    ["127.0.0.1", { "127.0.0.1": "root" }, { both: true }],
+    ["127.0.0.1", { "127.0.0.1": "foreign" }, { both: false }],
+    ["127.0.0.1", { "0.0.0.0": "own" }, { both: true }],
+    ["127.0.0.1", { "0.0.0.0": "foreign" }, { both: false }],
+    ["127.0.0.1", { "127.0.0.2": "own", "127.0.0.1": "foreign" }, { both: false }],
+    ["127.0.0.1", { "::": "own", "0.0.0.0": "foreign" }, { both: false }],
+    ["::1", { "::1": "own" }, { both: true }],
+    ["::1", { "::": "own" }, { both: true }],
+    ["::1", { "0.0.0.0": "own", "::1": "foreign" }, { both: false }],
+    ["::1", { "0.0.0.0": "own", "::": "foreign" }, { both: false }],
+    [
+      "127.0.0.1",
+      { "::": "own" },
+      {
+        shell: false,
+        typescript: true,
+        differs: "TypeScript checks after it has connected, which shows that the listener also accepts IPv4",
+      },
+    ],
+  ])("decides whether %s may receive the password with the listeners %j", (host, listeners, expected) => {
+    const owners = new Map(Object.entries(listeners));
+    const rows = Object.entries(HEX).flatMap(([address, hex]) => {
+      const owner = owners.get(address);
+      const anyPeer = `${"0".repeat(hex.length)}:0000`;
+      return owner === undefined ? [] : [`0: ${hex}:18EB ${anyPeer} 0A 0:0 0:0 0 ${UIDS[owner]} 0 1\n`];
+    });
+    // A connection from port 40000 to port 6379 that has not been accepted yet, so it belongs to the listener.
+    const table = `${rows.join("")}0: ${HEX[host]}:18EB ${HEX[host]}:9C40 01 0:0 0:0 0 0 0 0\n`;
+    writeTestFile("tcp", table);
+    writeTestFile("secret", "password");
+    const shell = isTrueInShell(`enable_listener_check; scan_listeners; is_trusted_listener ${host} 6379`, {
+      KERNEL_NET: dir,
+    });
+    const [client, server] = [40_000, 6379].map((port) => ({ address: host, port }));
+    const uid = findUidInSocketTables(Buffer.from(table), client!, server!);
+    expectResults({ shell, typescript: uid !== UIDS.foreign }, expected);
+  });
+});
+
+it.each([
+  ["expires in a minute", 60, true],
+  ["has expired", -1, false],
+  ["expires in two hours, because the clock was set back", 7200, false],
+  ["is an empty file", null, false],
+])("decides whether a restart hold is active if it %s", (_, remainingSeconds, both) => {
+  const now = Date.now();
+  const hold = remainingSeconds === null ? "" : `${Math.floor(now / 1000) + remainingSeconds} a switchover\n`;
+  const shell = isTrueInShell("is_hold_active", { HOLD_FILE: writeTestFile("hold", hold) });
+  expectResults({ shell, typescript: isRestartHoldActive(hold, now) }, { both });
+});
+
+it.each([
+  [null, "", 0],
+  ["3 master \n", "", 3],
+  ["3 master \n", "replicaof 10.0.0.1 6379\n", 4],
+  ["3 forced \n", "replicaof 10.0.0.1 6379\n", 3],
+  ["3 replica 10.0.0.1 6379\n", 'replicaof "10.0.0.1" 6379\n', 3],
+  ["3 replica 10.0.0.1 6379\n", "replicaof 10.0.0.1 6379\nslaveof 10.0.0.2 6379\n", 4],
+  ["3 replica 10.0.0.1 6379\n", "", 4],
+  ["", "", null],
+  ["3 master", "", null],
+  ["03 master \n", "", null],
+  ["3 unknown \n", "", null],
+])(
+  "derives the epoch that a node has reached from the start record %j and %j",
+  (record, directives, both) => {
+    if (record !== null) writeTestFile("started", record);
+    const conf = `port 6379\n${directives}`;
+    const epoch = runShell("read_min_epoch", { CONF: writeTestFile("redis.conf", conf) });
+    const typescript = computeReachedEpoch(record, parseReplicaOf(conf));
+    expectResults({ shell: epoch === "" ? null : Number(epoch), typescript }, { both });
+  },
+);
