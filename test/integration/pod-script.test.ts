@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { promisify } from "node:util";
-import { expect, it, onTestFinished } from "vitest";
+import { afterEach, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import type { LiveCluster } from "../support/live-cluster.ts";
@@ -21,6 +21,25 @@ useHealthySharedCluster(
   { supervisor: false, yaml: "security: { auth: acl }\n" },
   (created) => (cluster = created),
 );
+
+// The next test must not see the marker files that the script has left behind.
+afterEach(async () => {
+  for (const node of cluster.listDataNodeIds()) {
+    await cluster.runtime.releaseHold(node);
+    for (const marker of ["leaving", "stopped", "ready", "cut-off"])
+      await rm(`${cluster.runtime.paths.redis(node)}/${marker}`, { force: true });
+  }
+});
+
+/** Suspends nodes until the returned function is called or the test ends. */
+async function hangNodes(...nodes: NodeId[]): Promise<() => Promise<void>> {
+  const resume = async () => {
+    await Promise.all(nodes.map((node) => cluster.runtime.injectFault(node, "continue")));
+  };
+  onTestFinished(resume);
+  await Promise.all(nodes.map((node) => cluster.runtime.injectFault(node, "hang")));
+  return resume;
+}
 
 /** Runs a `pod.sh` subcommand for a node. Rejects if the script fails. */
 const runPodScript = (
@@ -54,14 +73,15 @@ it("accepts no write on the old master once a replica is promoted, without a sup
   const switchover = runPodScript(from, "switchover");
   const isPromoted = async () => (await Promise.all(replicas.map(getRole))).includes("master");
   expect(await pollUntil(isPromoted, { timeoutMs: 30_000, intervalMs: 1 })).toBe(true);
-  await expect(cluster.call(from, "SET", "late", "write")).rejects.toThrow(/./);
+  // The write waits in the pause until the demotion closes its connection, or fails with READONLY afterward.
+  expect(await cluster.call(from, "SET", "late", "write").catch(String)).not.toBe("OK");
   await switchover;
   expect(await getRole(from)).toBe("slave");
 });
 
 it("lets the supervisor propagate the promotion before the leader announces it", async () => {
   await cluster.runtime.startSupervisor();
-  onTestFinished(async () => void (await cluster.runtime.killSupervisor()));
+  onTestFinished(() => cluster.runtime.killSupervisor());
   // Retry, because the supervisor may not have subscribed yet, and the leader occasionally polls right after
   // the promotion.
   const isSupervisorFirst = async () => {
@@ -79,21 +99,20 @@ it("lets the supervisor propagate the promotion before the leader announces it",
 
 it("uses another Sentinel if the last one is unresponsive", async () => {
   const [from, last] = [await cluster.getMaster(), cluster.listSentinelIds().at(-1) ?? ""];
-  await cluster.runtime.injectFault(last, "hang");
+  await hangNodes(last);
   await runPodScript(from, "switchover");
   expect(String(await cluster.call(from, "ROLE"))).toMatch(/^slave/);
-  await cluster.runtime.injectFault(last, "continue");
 });
 
 it("waits for a lagging replica before it requests the failover", async () => {
   const from = await cluster.getMaster();
   const slow = cluster.listDataNodeIds().find((node) => node !== from) ?? "";
-  await cluster.runtime.injectFault(slow, "hang");
+  const resume = await hangNodes(slow);
   await cluster.call(from, "SET", "last", "write");
   const switchover = runPodScript(from, "switchover");
   const isDemoted = async () => String(await cluster.call(from, "ROLE")).startsWith("slave");
   expect(await pollUntil(isDemoted, { timeoutMs: 1_500 })).toBeNull();
-  await cluster.runtime.injectFault(slow, "continue");
+  await resume();
   await switchover;
   expect(await isDemoted()).toBe(true);
 });
@@ -101,7 +120,6 @@ it("waits for a lagging replica before it requests the failover", async () => {
 it("waits for a running switchover, so that two failovers are never requested at once", async () => {
   const from = await cluster.getMaster();
   const hold = `${Math.ceil(Date.now() / 1000) + 60} a switchover is in progress`;
-  await rm(`${cluster.runtime.paths.redis(from)}/leaving`, { force: true }); // as a new pod does at startup
   await runPodScript(from, "hold", hold);
   const switchover = runPodScript(from, "switchover");
   const isDemoted = async () => String(await cluster.call(from, "ROLE")).startsWith("slave");
@@ -163,7 +181,6 @@ it.each(["vedette stop", "Kubernetes"])(
     const node = cluster.listDataNodeIds().find((each) => each !== master) ?? "";
     const dir = cluster.runtime.paths.redis(node);
     await cluster.runtime.stop(node, "graceful", 20_000);
-    await rm(`${dir}/stopped`, { force: true });
     const pod = spawn("sh", ["assets/pod.sh", dir, "serve"], { stdio: "ignore" });
     const exited = once(pod, "exit");
     await cluster.waitForConvergence();
@@ -198,13 +215,13 @@ it("fences an isolated master, and lifts the fence if it is still the master aft
     (await cluster.call(master, "SET", "k", "v").catch(String)) === "OK" ? "taken" : "refused";
   await runPodScript(master, "ready");
   expect(await tryWrite()).toBe("taken");
-  await Promise.all(others.map((node) => cluster.runtime.injectFault(node, "hang")));
+  const resume = await hangNodes(...others);
   const isRefusingWrites = async () =>
     runPodScript(master, "ready").then(async () => (await tryWrite()) === "refused");
   expect(await pollUntil(isRefusingWrites, { timeoutMs: 30_000, intervalMs: 200 })).toBe(true);
   const heldAofDir = `${cluster.runtime.paths.redis(master)}/data/held/cut-off`;
   expect(existsSync(`${heldAofDir}/appendonly.aof.manifest`)).toBe(true); // kept in case it was failed over
-  await Promise.all(others.map((node) => cluster.runtime.injectFault(node, "continue")));
+  await resume();
   const isAcceptingWrites = async () =>
     runPodScript(master, "ready").then(async () => (await tryWrite()) === "taken");
   expect(await pollUntil(isAcceptingWrites, { timeoutMs: 30_000, intervalMs: 200 })).toBe(true);
