@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { compareRenderedFilesToDisk, writeChangedRenderedFiles } from "../engine/write-files.ts";
 import { renderLocalRuntimeConfigFiles } from "../render/local-config-files.ts";
@@ -8,7 +7,7 @@ import { renderClusterManifest } from "../runtimes/kubernetes/deploy.ts";
 import { UsageError } from "../base/errors.ts";
 import { ComposeProject } from "../runtimes/docker/compose-project.ts";
 import { ensureSecrets, readSecrets } from "../runtimes/host/cluster-secrets.ts";
-import { resolvePackageFile } from "../runtimes/host/package-files.ts";
+import { readStandaloneScript } from "../runtimes/host/package-files.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateDirUsable } from "../state/state-marker.ts";
 import { assertStateDirNotHijackable } from "../runtimes/host/reserved-path.ts";
@@ -42,7 +41,7 @@ async function writeLocalFiles(topology: Topology, invocation: Invocation): Prom
 async function writeComposeFiles(topology: Topology, invocation: Invocation): Promise<void> {
   const { io, options } = invocation;
   assertNoKubernetesOptions(topology, invocation);
-  const script = readFileSync(resolvePackageFile("assets/node-start.sh"), "utf8");
+  const script = readStandaloneScript("node-start.sh");
   const dir = toComposePath(relative(topology.baseDir, join(topology.stateDir, "docker")));
   const passwordFile = getMountedPasswordPath(topology, dir);
   const files = await renderDockerFiles(topology, { script, passwordFile, dir, supervisorHost: null });

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { promisify } from "node:util";
-import { expect, it } from "vitest";
+import { afterEach, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import type { LiveCluster } from "../support/live-cluster.ts";
@@ -22,12 +22,38 @@ useHealthySharedCluster(
   (created) => (cluster = created),
 );
 
+// The next test must not see the marker files that the script has left behind.
+afterEach(async () => {
+  for (const node of cluster.listDataNodeIds()) {
+    await cluster.runtime.holds.release(node);
+    for (const marker of ["leaving", "stopped", "ready", "cut-off"])
+      await rm(`${cluster.runtime.paths.redis(node)}/${marker}`, { force: true });
+  }
+});
+
+/** Suspends nodes until the returned function is called or the test ends. */
+async function hangNodes(...nodes: NodeId[]): Promise<() => Promise<void>> {
+  const resume = async () => {
+    await Promise.all(nodes.map((node) => cluster.runtime.control.injectFault(node, "continue")));
+  };
+  onTestFinished(resume);
+  await Promise.all(nodes.map((node) => cluster.runtime.control.injectFault(node, "hang")));
+  return resume;
+}
+
 /** Runs a `pod.sh` subcommand for a node. Rejects if the script fails. */
 const runPodScript = (
   node: NodeId,
   subcommand: "started" | "ready" | "switchover" | "hold",
   ...args: string[]
 ) => promisify(execFile)("sh", ["assets/pod.sh", cluster.runtime.paths.redis(node), subcommand, ...args]);
+
+/** Returns the role that a node reports: `master` or `slave`. Returns null if the connection is closed. */
+const getRole = (node: NodeId) =>
+  cluster.call(node, "ROLE").then(
+    (reply) => String(reply).split(",")[0],
+    () => null,
+  );
 
 it("switches over before the master shuts down, without losing acknowledged writes", async () => {
   const from = await cluster.getMaster();
@@ -41,84 +67,52 @@ it("switches over before the master shuts down, without losing acknowledged writ
   expect(await writer.findLostWrites(true)).toEqual([]);
 });
 
-/**
- * Runs the switchover on shutdown and waits for the cluster to settle.
- * @returns the Sentinel events that were published, and the number of replicas that the script reconfigured
- */
-async function runShutdownSwitchover(
-  env: Record<string, string> = {},
-): Promise<{ events: string[]; reconfiguredCount: number }> {
+it("accepts no write on the old master once a replica is promoted, without a supervisor", async () => {
   const from = await cluster.getMaster();
-  const others = cluster.listDataNodeIds().filter((node) => node !== from);
-  await Promise.all(others.map((node) => cluster.call(node, "CONFIG", "RESETSTAT")));
-  const events: string[] = [];
-  const stop = await watchSentinels(cluster.ctx, ({ event }) => events.push(event.channel));
-  const script = ["assets/pod.sh", cluster.runtime.paths.redis(from), "switchover"];
-  await promisify(execFile)("sh", script, { env: { ...process.env, ...env } });
-  await cluster.waitForConvergence();
-  stop();
-  const counts = await Promise.all(others.map((node) => cluster.call(node, "INFO", "commandstats")));
-  // Sentinel sends `SLAVEOF`, so only the script's commands count as `REPLICAOF`.
-  return {
-    events,
-    reconfiguredCount: counts.filter((text) => String(text).includes("cmdstat_replicaof")).length,
-  };
-}
+  const replicas = cluster.listDataNodeIds().filter((node) => node !== from);
+  const switchover = runPodScript(from, "switchover");
+  const isPromoted = async () => (await Promise.all(replicas.map(getRole))).includes("master");
+  expect(await pollUntil(isPromoted, { timeoutMs: 30_000, intervalMs: 1 })).toBe(true);
+  // The write waits in the pause until the demotion closes its connection, or fails with READONLY afterward.
+  expect(await cluster.call(from, "SET", "late", "write").catch(String)).not.toBe("OK");
+  await switchover;
+  expect(await getRole(from)).toBe("slave");
+});
 
-it("propagates the promotion to the other Sentinels and replicas before the leader does, without a supervisor", async () => {
-  // Retry, because the leader occasionally polls right after the promotion and announces it first.
-  const isScriptFirst = async () => {
-    const { events, reconfiguredCount } = await runShutdownSwitchover();
+it("lets the supervisor propagate the promotion before the leader announces it", async () => {
+  await cluster.runtime.supervisor.start();
+  onTestFinished(() => cluster.runtime.supervisor.kill());
+  // Retry, because the supervisor may not have subscribed yet, and the leader occasionally polls right after
+  // the promotion.
+  const isSupervisorFirst = async () => {
+    const events: string[] = [];
+    const stop = await watchSentinels(cluster.ctx, ({ event }) => events.push(event.channel));
+    await runPodScript(await cluster.getMaster(), "switchover");
+    await cluster.waitForConvergence();
+    stop();
     expect(events.filter((channel) => channel === "+try-failover")).toHaveLength(1);
-    // the hello carries the leader's ID and address
-    expect(events.filter((channel) => channel.startsWith("+sentinel"))).toEqual([]);
     const first = events.find((channel) => ["+config-update-from", "+promoted-slave"].includes(channel));
-    return first === "+config-update-from" && reconfiguredCount === cluster.listDataNodeIds().length - 2;
+    return first === "+config-update-from";
   };
-  expect(await pollUntil(isScriptFirst, { timeoutMs: 60_000 })).toBe(true);
-});
-
-it("leaves propagation to the leader with failover.propagate: off", async () => {
-  const { events, reconfiguredCount } = await runShutdownSwitchover({ FAILOVER_PROPAGATE: "off" });
-  expect(events).toContain("+promoted-slave");
-  expect(reconfiguredCount).toBe(0);
-});
-
-it("leaves propagation to the leader if an unmanaged replica is connected", async () => {
-  const master = await cluster.getMaster();
-  const foreignReplica = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
-  const file = `${cluster.runtime.paths.redis(master)}/start.env`;
-  const originalEnv = readFileSync(file, "utf8");
-  writeFileSync(file, originalEnv.replace(new RegExp(`${foreignReplica} \\S+ \\d+\n`), ""));
-  await cluster.call(foreignReplica, "CONFIG", "SET", "replica-priority", "0");
-  await cluster.waitFor("all Sentinels see the replica's priority of 0", ({ sentinels }) =>
-    sentinels.every((each) => each.up && each.replicas.some(({ priority }) => priority === 0)),
-  );
-  await cluster.call(master, "CONFIG", "RESETSTAT");
-  await runPodScript(master, "switchover");
-  writeFileSync(file, originalEnv);
-  await cluster.call(foreignReplica, "CONFIG", "SET", "replica-priority", "100");
-  // Propagation would start with a second `REPLICAOF` call.
-  expect(String(await cluster.call(master, "INFO", "commandstats"))).toContain("cmdstat_replicaof:calls=1,");
+  expect(await pollUntil(isSupervisorFirst, { timeoutMs: 60_000 })).toBe(true);
 });
 
 it("uses another Sentinel if the last one is unresponsive", async () => {
   const [from, last] = [await cluster.getMaster(), cluster.listSentinelIds().at(-1) ?? ""];
-  await cluster.runtime.control.injectFault(last, "hang");
+  await hangNodes(last);
   await runPodScript(from, "switchover");
   expect(String(await cluster.call(from, "ROLE"))).toMatch(/^slave/);
-  await cluster.runtime.control.injectFault(last, "continue");
 });
 
 it("waits for a lagging replica before it requests the failover", async () => {
   const from = await cluster.getMaster();
   const slow = cluster.listDataNodeIds().find((node) => node !== from) ?? "";
-  await cluster.runtime.control.injectFault(slow, "hang");
+  const resume = await hangNodes(slow);
   await cluster.call(from, "SET", "last", "write");
   const switchover = runPodScript(from, "switchover");
   const isDemoted = async () => String(await cluster.call(from, "ROLE")).startsWith("slave");
   expect(await pollUntil(isDemoted, { timeoutMs: 1_500 })).toBeNull();
-  await cluster.runtime.control.injectFault(slow, "continue");
+  await resume();
   await switchover;
   expect(await isDemoted()).toBe(true);
 });
@@ -126,7 +120,6 @@ it("waits for a lagging replica before it requests the failover", async () => {
 it("waits for a running switchover, so that two failovers are never requested at once", async () => {
   const from = await cluster.getMaster();
   const hold = `${Math.ceil(Date.now() / 1000) + 60} a switchover is in progress`;
-  await rm(`${cluster.runtime.paths.redis(from)}/leaving`, { force: true }); // as a new pod does at startup
   await runPodScript(from, "hold", hold);
   const switchover = runPodScript(from, "switchover");
   const isDemoted = async () => String(await cluster.call(from, "ROLE")).startsWith("slave");
@@ -188,7 +181,6 @@ it.each(["vedette stop", "Kubernetes"])(
     const node = cluster.listDataNodeIds().find((each) => each !== master) ?? "";
     const dir = cluster.runtime.paths.redis(node);
     await cluster.runtime.control.stop(node, "graceful", 20_000);
-    await rm(`${dir}/stopped`, { force: true });
     const pod = spawn("sh", ["assets/pod.sh", dir, "serve"], { stdio: "ignore" });
     const exited = once(pod, "exit");
     await cluster.waitForConvergence();
@@ -223,13 +215,13 @@ it("fences an isolated master, and lifts the fence if it is still the master aft
     (await cluster.call(master, "SET", "k", "v").catch(String)) === "OK" ? "taken" : "refused";
   await runPodScript(master, "ready");
   expect(await tryWrite()).toBe("taken");
-  await Promise.all(others.map((node) => cluster.runtime.control.injectFault(node, "hang")));
+  const resume = await hangNodes(...others);
   const isRefusingWrites = async () =>
     runPodScript(master, "ready").then(async () => (await tryWrite()) === "refused");
   expect(await pollUntil(isRefusingWrites, { timeoutMs: 30_000, intervalMs: 200 })).toBe(true);
   const heldAofDir = `${cluster.runtime.paths.redis(master)}/data/held/cut-off`;
   expect(existsSync(`${heldAofDir}/appendonly.aof.manifest`)).toBe(true); // kept in case it was failed over
-  await Promise.all(others.map((node) => cluster.runtime.control.injectFault(node, "continue")));
+  await resume();
   const isAcceptingWrites = async () =>
     runPodScript(master, "ready").then(async () => (await tryWrite()) === "taken");
   expect(await pollUntil(isAcceptingWrites, { timeoutMs: 30_000, intervalMs: 200 })).toBe(true);
