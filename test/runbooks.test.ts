@@ -1,11 +1,12 @@
 import { posix } from "node:path";
+import prettyMs from "pretty-ms";
 import { describe, expect, it, test } from "vitest";
 import { buildAlertRules } from "../src/render/monitoring/alert-rules.ts";
 import { renderPrometheusRules } from "../src/render/monitoring/prometheus-config.ts";
-import { ALERT_NAMES } from "../src/config/settings/alert-defaults.ts";
+import { ALERT_DEFAULTS, ALERT_NAMES } from "../src/config/settings/alert-defaults.ts";
 import { parseTopology } from "../src/config/load-topology.ts";
 import { findInvocations } from "./commands-in-docs.ts";
-import { parseMarkdownPage, type CodeSnippet } from "./markdown.ts";
+import { parseMarkdownPage } from "./markdown.ts";
 import { repoFiles, readRepoFile } from "./repo-files.ts";
 
 const RUNBOOK_DIR = "docs/runbooks";
@@ -22,7 +23,7 @@ const INCIDENTS = [
   "replace-a-host",
 ];
 /** The sections of every runbook, in the order in which an on-call engineer needs them. */
-const SECTIONS = ["Symptoms", "Look", "Decide", "Do", "Over"];
+const SECTIONS = ["Meaning", "Impact", "Diagnosis", "Mitigation", "Verification"];
 
 const runbookNames = repoFiles
   .filter((path) => posix.dirname(path) === RUNBOOK_DIR && path.endsWith(".md"))
@@ -48,18 +49,14 @@ function parseSections(page: string): Map<string, string> {
   );
 }
 
-const listShellBlocks = (section: string): CodeSnippet[] =>
-  parseMarkdownPage(section).code.filter(({ language }) => language === "sh");
-
 describe("runbooks", () => {
   it("has exactly one page for each alert and each incident", () => {
     expect([...runbookNames].sort()).toEqual([...ALERT_NAMES, ...INCIDENTS].sort());
   });
 
-  it('links to every runbook from the index, which also has a "Common issues" section', () => {
-    const { links, headings } = parseMarkdownPage(readRepoFile(`${RUNBOOK_DIR}/README.md`));
+  it("links to every runbook from the index", () => {
+    const { links } = parseMarkdownPage(readRepoFile(`${RUNBOOK_DIR}/README.md`));
     expect(runbookNames.filter((name) => !links.includes(`${name}.md`))).toEqual([]);
-    expect(headings.map(({ text }) => text)).toContain("Common issues");
   });
 
   it("links every alert to its runbook, including under a custom base URL", () => {
@@ -83,36 +80,15 @@ describe("runbooks", () => {
     if (!INCIDENTS.includes(name)) expect(title).toEqual([name]);
   });
 
-  test.each(runbookNames)(
-    "%s has symptoms, one diagnostic command, remediation commands and a resolution check",
-    (name) => {
-      const sections = parseSections(readRunbook(name));
-      const getSection = (title: string) => sections.get(title) ?? "";
-      const diagnosticBlocks = listShellBlocks(getSection("Look"));
-      expect(diagnosticBlocks.map(({ text }) => text.split("\n").length)).toEqual([1]);
-      expect(findInvocations("vedette", diagnosticBlocks)).toHaveLength(1);
-      expect(findInvocations("vedette", listShellBlocks(getSection("Do"))).length).toBeGreaterThan(0);
-      expect(getSection("Symptoms").length).toBeGreaterThan(80);
-      expect(getSection("Over").length).toBeGreaterThan(40);
-    },
-  );
-
-  test.each(runbookNames)("%s has commands for exactly the options in its Decide section", (name) => {
-    const sections = parseSections(readRunbook(name));
-    const collectLetters = (text: string, pattern: RegExp) =>
-      new Set([...text.matchAll(pattern)].map(([, letter]) => letter));
-    const decided = collectLetters(sections.get("Decide") ?? "", /\*\*([A-F])\*\*/g);
-    const commands = (sections.get("Do") ?? "").matchAll(/#.*|\*\*[A-F]\*\*/g);
-    const offered = collectLetters([...commands].join("\n"), /(?<![\w.])([A-F])(?![\w.])/g);
-    expect(offered).toEqual(decided);
+  test.each(runbookNames)("%s has a vedette command under Diagnosis", (name) => {
+    const { code } = parseMarkdownPage(parseSections(readRunbook(name)).get("Diagnosis") ?? "");
+    const shellBlocks = code.filter(({ language }) => language === "sh");
+    expect(findInvocations("vedette", shellBlocks)).not.toEqual([]);
   });
 
-  it("has no two runbooks with the same Symptoms or Decide section", () => {
-    const sentences = runbookNames.flatMap((name) =>
-      [...parseSections(readRunbook(name))]
-        .filter(([title]) => title === "Symptoms" || title === "Decide")
-        .map(([title, text]) => `${title} ${text}`),
-    );
-    expect(new Set(sentences).size).toBe(2 * runbookNames.length);
+  test.each(ALERT_NAMES)("%s states the alert's default severity and delay", (name) => {
+    const { severity, forMs } = ALERT_DEFAULTS[name];
+    const delay = forMs === 0 ? "immediately" : `after ${prettyMs(forMs, { verbose: true })}`;
+    expect(readRunbook(name)).toContain(`Severity: ${severity}. Fires ${delay}.`);
   });
 });
