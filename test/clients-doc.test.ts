@@ -38,7 +38,7 @@ describe("docs/guides/clients.md", () => {
     const spec = COMMANDS.find(({ usage }) => usage === "connect-info");
     const clientsInHelp = spec?.options?.[0]?.[1].replace("print code for ", "").split(/, | or /);
     expect(clientsInHelp).toEqual(CLIENT_SNIPPETS.map(({ name }) => name));
-    const headings = [...text.matchAll(/^## (\S+)$/gm)].map(([, name]) => name);
+    const headings = [...text.matchAll(/^### (\S+)$/gm)].map(([, name]) => name);
     for (const { name } of CLIENT_SNIPPETS) expect(headings).toContain(name);
   });
 });

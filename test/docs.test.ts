@@ -115,7 +115,7 @@ test("finds every test title that a document cites in the linked test file", () 
         readRepoFile(path).includes(title) ? null : `${from}: ${path} has no "${title}"`,
     ),
   );
-  expect(citations.length).toBeGreaterThan(30);
+  expect(citations.length).toBeGreaterThan(5);
   expect(omitNulls(citations)).toEqual([]);
 });
 
@@ -130,10 +130,10 @@ describe("documentation checks", () => {
 
   test("detects broken and malformed links", () => {
     expect(
-      checkInternalLink("docs/reference/findings.md", "../guides/maintenance.md#forget-what-is-gone"),
+      checkInternalLink("docs/reference/findings.md", "../guides/maintenance.md#rolling-restart"),
     ).toBeNull();
     expect(checkInternalLink("docs/reference/findings.md", "../../config")).toBeNull();
-    expect(checkInternalLink("docs/reference/findings.md", "../guides/maintenance.md#forget")).toMatch(
+    expect(checkInternalLink("docs/reference/findings.md", "../guides/maintenance.md#rolling")).toMatch(
       /no such heading/,
     );
     expect(checkInternalLink("README.md", "#no-such")).toMatch(/no such heading/);

@@ -56,7 +56,7 @@ failover:
   # failover or Sentinel started it.
   propagate: on
 
-# How well acknowledged writes are protected. See docs/concepts/high-availability.md for the measured cost and data loss.
+# How well acknowledged writes are protected. See docs/concepts/durability.md for the measured cost and data loss.
 #   async      standard Redis replication; the most recent writes can be lost when the master fails
 #   fenced     a master that cannot reach any replica rejects writes after at most 4s, which limits the data
 #              loss in a network partition

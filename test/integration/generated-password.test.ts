@@ -112,7 +112,7 @@ describe("generated password", () => {
         await Promise.all(foreignListeners.map((listener) => listener.stop()));
       }
       // Sentinels cannot check which user owns a port, so their connections are excluded. See
-      // docs/guides/security.md.
+      // docs/concepts/threat-model.md.
       const sentByVedette = foreignListeners
         .flatMap((listener) => listener.getReceivedText())
         .filter((received) => !received.includes("sentinel-"));

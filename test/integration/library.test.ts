@@ -8,6 +8,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,6 +19,7 @@ import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { openCluster, startCluster, UsageError, type RunningCluster } from "../../src/index.ts";
+import { readGuideExamples } from "../support/client-guides.ts";
 import { itExtended } from "../support/extended-tests.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -127,21 +129,50 @@ describe("the installed package", () => {
     return join(project, "test.mjs");
   }
 
-  const examples = [
-    ...readFileSync(join(root, "docs/guides/testing.md"), "utf8").matchAll(/^```js\n([\s\S]*?)^```/gm),
-  ];
+  it("passes the Vitest example in docs/guides/testing.md", async () => {
+    const example = readGuideExamples("docs/guides/testing.md").get("vitest") ?? "";
+    writeFileSync(join(project, "failover.test.js"), example);
+    const vitest = join(project, "node_modules/vitest");
+    symlinkSync(join(root, "node_modules/vitest"), vitest);
+    // Do not pass this test run's own Vitest variables to the nested one.
+    const env = { PATH: process.env["PATH"], TMPDIR: tmpdir(), NO_COLOR: "1" };
+    const args = [join(vitest, "vitest.mjs"), "run", "failover.test.js"];
+    const { stdout } = await promisify(execFile)(process.execPath, args, {
+      cwd: project,
+      env,
+      timeout: 180_000,
+    });
+    expect(stdout).toMatch(/Tests +1 passed/);
+  });
 
-  it.each<[number, string, RegExp]>([
-    [0, "startCluster", /^mymaster \[[\s\S]*redis-master is gone, redis-slave-\d is master\n\[\]\n$/],
-    [1, "sentinelConnector", /^written before and after\n$/],
-    [2, "confirmedWrites", /^ok 2\n$/],
-  ])("runs example %i of docs/guides/testing.md (%s) to completion", async (index, name, expected) => {
-    const [, example = ""] = examples[index] ?? [];
-    expect(example).toContain(`${name}(`);
-    const { stdout } = await promisify(execFile)(process.execPath, [writeScript(example)], {
+  it.each<[string, string, string, string]>([
+    [
+      "connector",
+      "{ replicas: 2 }",
+      `await redis.set("before", "yes");
+       await cluster.killNode((await cluster.master()).node);
+       console.log(await redis.set("after", "yes"));`,
+      "OK\n",
+    ],
+    [
+      "confirmedWrites",
+      '{ topology: "durability: confirmed" }',
+      readGuideExamples().get("confirmed-writes") ?? "",
+      "confirmed: [ 'OK', 1 ]\n",
+    ],
+  ])("runs the %s example in docs/guides/clients.md", async (_, options, code, expected) => {
+    const connector = readGuideExamples().get("connector") ?? "";
+    const script = `
+      import { startCluster } from "vedette";
+      const cluster = await startCluster(${options});
+      ${connector.replace("[26379, 26380, 26381]", "cluster.sentinels.map(({ port }) => port)")}
+      ${code}
+      redis.disconnect();
+      await cluster.stop();`;
+    const { stdout } = await promisify(execFile)(process.execPath, [writeScript(script)], {
       timeout: 60_000,
     });
-    expect(stdout).toMatch(expected);
+    expect(stdout).toBe(expected);
   });
 
   itExtended("type-checks user code against the declarations that `npm pack` generates", async () => {

@@ -8,11 +8,11 @@ export const RUNNABLE_GUIDES = ["ioredis", "node-redis", "redis-py", "cli"] as c
 export type RunnableGuide = (typeof RUNNABLE_GUIDES)[number];
 
 /**
- * Returns the code examples in docs/guides/clients.md by client name. The working directory must be the package
- * root, as it is for tests and benchmarks.
+ * Returns a guide's code examples by the name in their `<!-- name -->` marker. The working directory must be the
+ * package root, as it is for tests and benchmarks.
  */
-export function readGuideExamples(): Map<string, string> {
-  const text = readFileSync("docs/guides/clients.md", "utf8");
+export function readGuideExamples(guide = "docs/guides/clients.md"): Map<string, string> {
+  const text = readFileSync(guide, "utf8");
   const blocks = text.matchAll(/<!-- ([a-z-]+) -->\n\n```\w+\n([\s\S]*?)\n```\n\n<!-- end -->/g);
   return new Map([...blocks].map(([, name = "", code = ""]) => [name, code]));
 }

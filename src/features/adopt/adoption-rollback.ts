@@ -231,7 +231,7 @@ async function assertNoRejectedWrites(ctx: Context, externalMaster: ExternalMast
 function createDivergedError(externalMaster: ExternalMaster, reason: string): VedetteError {
   return createRefusalError(
     `rolling back to ${formatHostPort(externalMaster)}: ${reason}`,
-    'the cluster has all writes. To keep it, stop the old server and run vedette adopt --commit; to return to the old server, load a backup there: see "Roll back an adoption" in docs/guides/maintenance.md',
+    'the cluster has all writes. To keep it, stop the old server and run vedette adopt --commit; to return to the old server, load a backup there: see "Roll back an adoption" in docs/guides/migration.md',
   );
 }
 
