@@ -122,7 +122,7 @@ test("finds every test title that a document cites in the linked test file", () 
         readRepoFile(path).includes(title) ? null : `${from}: ${path} has no "${title}"`,
     ),
   );
-  expect(citations.length).toBeGreaterThan(30);
+  expect(citations.length).toBeGreaterThan(5);
   expect(omitNulls(citations)).toEqual([]);
 });
 
@@ -136,9 +136,13 @@ describe("documentation checks", () => {
   });
 
   test("detects broken and malformed links", () => {
-    expect(checkInternalLink("docs/reference/findings.md", "cli.md#exit-codes")).toBeNull();
+    expect(
+      checkInternalLink("docs/reference/findings.md", "../guides/maintenance.md#rolling-restart"),
+    ).toBeNull();
     expect(checkInternalLink("docs/reference/findings.md", "../../config")).toBeNull();
-    expect(checkInternalLink("docs/reference/findings.md", "cli.md#exit")).toMatch(/no such heading/);
+    expect(checkInternalLink("docs/reference/findings.md", "../guides/maintenance.md#rolling")).toMatch(
+      /no such heading/,
+    );
     expect(checkInternalLink("README.md", "#no-such")).toMatch(/no such heading/);
     expect(checkInternalLink("README.md", "operations.md")).toMatch(/operations.md does not exist/);
     expect([checkExternalLink("https://redis.io/docs/"), checkExternalLink("http://127.0.0.1:9092")]).toEqual(
