@@ -54,6 +54,7 @@ export class ForeignListener {
   }
 
   async stop(): Promise<void> {
+    if (this.child.exitCode !== null || this.child.signalCode !== null) return;
     const exited = once(this.child, "exit");
     this.child.kill();
     await exited;

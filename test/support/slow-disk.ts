@@ -14,14 +14,15 @@ export async function withSlowFsync<T>(pid: number, delayMs: number, work: () =>
   const tracer = spawn("strace", ["-f", "-e", "trace=fsync,fdatasync", "-e", inject, "-p", String(pid)], {
     stdio: ["ignore", "ignore", "pipe"],
   });
+  // strace exits by itself if it cannot attach, or when the traced process exits.
+  const closed = once(tracer, "close");
   try {
-    const [stderr] = (await once(tracer.stderr, "data")) as [Buffer];
+    const [stderr] = await Promise.race([once(tracer.stderr, "data"), closed]);
     if (!String(stderr).includes("attached")) throw new Error(`tracing ${pid}: ${String(stderr)}`);
     tracer.stderr.resume();
     return await work();
   } finally {
-    const exited = once(tracer, "exit");
     tracer.kill();
-    await exited;
+    await closed;
   }
 }
