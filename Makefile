@@ -170,26 +170,29 @@ completion: | ready-build ## Configuration: Print a shell completion script (ARG
 version: | ready-build ## Configuration: Print the version
 	@$(call vedette,version)
 
-.PHONY: build lint test test-unit test-integration test-kubernetes test-node22 flaky attack soak bench
+vitest = node_modules/.bin/vitest run
+
+.PHONY: build lint test test-unit test-integration test-kubernetes attack soak bench
 build: | ready-build ## Development: Build dist/ with type declarations, even if it is up to date
 	@node scripts/build.mjs --force --types
 lint: | ready-lint ## Development: Check types, lint rules, formatting, dead code and shell scripts
 	@npm run --silent lint
+# Lint has no timeouts, so it runs at the lowest priority and uses the CPU time that the tests leave. It gets one thread,
+# because parallel type checkers would each check the shared files. It prints nothing unless it fails.
 test: | ready-test ## Development: Run lint and the tests (ALL=1 includes the slow tests; ARGS is passed to Vitest)
-	@TEST_ALL=$(ALL) node scripts/test.mjs --lint $(ARGS)
+	@{ output=$$(GOMAXPROCS=1 GOGC=300 nice -n 19 npm run --silent lint 2>&1) || { printf '%s\n' "$$output"; exit 1; }; } & \
+	TEST_ALL=$(ALL) $(vitest) --project all $(ARGS); status=$$?; \
+	wait $$! || { echo 'Lint failed: see above, or run `make lint`.' >&2; status=1; }; \
+	exit $$status
 test-unit: | ready-test ## Development: Run the unit tests, which start no servers
-	@node scripts/test.mjs --project unit $(ARGS)
+	@$(vitest) --project unit $(ARGS)
 test-integration: | ready-test ## Development: Run the integration tests against real Redis processes
-	@TEST_ALL=$(ALL) node scripts/test.mjs --project integration $(ARGS)
+	@TEST_ALL=$(ALL) $(vitest) --project integration $(ARGS)
 test-kubernetes: | ready-build ## Development: Run the Kubernetes tests in a dedicated namespace of the current kubectl context
-	@node scripts/test.mjs --project kubernetes $(ARGS)
-test-node22: | ready-test ## Development: Run the unit tests and a cluster smoke test on Node.js 22 (NODE22=/path/to/node)
-	@node scripts/node22.mjs $(ARGS)
-flaky: | ready-test ## Development: Run the integration tests repeatedly under CPU load and rank the failures (FLAKY_RUNS=5, ARGS=test/integration/pause.test.ts)
-	@TEST_ALL=$(ALL) FLAKY_RUNS=$(or $(FLAKY_RUNS),5) node scripts/flaky.mjs $(ARGS)
+	@$(vitest) --project kubernetes $(ARGS)
 attack: | ready-test ## Development: Run the pre-release attack tests in every security mode (for another Redis version: PATH=/opt/redis-8/bin:$PATH make attack)
-	@TEST_ALL=1 node scripts/test.mjs --project attack $(ARGS)
-soak: | ready-test ## Development: Run the soak tests. By default: 10 minutes of random kills, freezes and double kills under write load (SOAK_MINUTES=10 or SOAK_ROUNDS=500), plus the attack tests. Alternatives: random drills (SOAK_FAULTS=200), failovers (SOAK_FAILOVERS=50), paired crashes (SOAK_PAIRS=300), changes to a running cluster (SOAK_CHANGES=60; SOAK_RUNTIME=docker for containers), an hour with the console open (SOAK_CONSOLE=60), or faults with large values and backups (SOAK_KEEPING=200)
-	@TEST_ALL=1 SOAK_MINUTES=$${SOAK_MINUTES:-10} node scripts/test.mjs --project soak $(if $(SOAK_FAILOVERS)$(SOAK_FAULTS)$(SOAK_KEEPING)$(SOAK_PAIRS)$(SOAK_CHANGES)$(SOAK_CONSOLE),,--project attack) $(ARGS)
+	@TEST_ALL=1 $(vitest) --project attack $(ARGS)
+soak: | ready-test ## Development: Run ten minutes of random faults and the attack tests (see CONTRIBUTING.md for the other modes)
+	@TEST_ALL=1 SOAK_MINUTES=$${SOAK_MINUTES:-10} $(vitest) --project soak $(if $(SOAK_FAILOVERS)$(SOAK_FAULTS)$(SOAK_KEEPING)$(SOAK_PAIRS)$(SOAK_CHANGES)$(SOAK_CONSOLE),,--project attack) $(ARGS)
 bench: | ready-test ## Development: Benchmark Vedette against plain Redis
 	@npm run --silent bench -- $(ARGS)

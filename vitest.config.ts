@@ -1,5 +1,6 @@
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { WAIT_TIMEOUT_PREFIX } from "./test/support/wait-timeout.ts";
 import { TEST_START_ORDER } from "./test/test-order.ts";
 
 const isProcessTest = (file: string) => /(?:^|\/)test\/(?:integration|docker)\/[^/]+$/.test(file);
@@ -35,8 +36,7 @@ const tags = [
 ];
 
 /**
- * Options for tests that run real processes on a busy host. scripts/test.mjs retries a file after a wait
- * timeout.
+ * Options for tests that run real processes on a busy host. A test is retried once after a wait timeout.
  * Four workers keep two cores busy; more only delay the servers until commands time out. Every wait is on a
  * condition, so timeouts can be generous.
  */
@@ -47,6 +47,8 @@ const processTestOptions = {
   maxWorkers: 4,
   testTimeout: 240_000,
   hookTimeout: 240_000,
+  retry: { count: 1, condition: new RegExp(`^${WAIT_TIMEOUT_PREFIX}`) },
+  setupFiles: ["test/support/retry-guard.ts"],
   sequence: { groupOrder: 1 },
 };
 
@@ -68,6 +70,9 @@ const DOCKER_TESTS = "test/docker/**/*.test.ts";
 
 export default defineConfig({
   test: {
+    globalSetup: "test/support/global-setup.ts",
+    // Vitest selects a quieter reporter in some environments, which would hide retries.
+    reporters: ["default"],
     sequence: { sequencer: UnitFirstSequencer },
     projects: [
       // `make test` runs the next three projects as one, because each project starts its own workers and
@@ -99,6 +104,7 @@ export default defineConfig({
           name: "kubernetes",
           include: ["test/kubernetes/**/*.test.ts"],
           fileParallelism: false, // a test may stop a Kubernetes node that all files share
+          retry: 0,
           testTimeout: 600_000,
           hookTimeout: 600_000,
           sequence: { groupOrder: 4 },

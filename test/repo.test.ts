@@ -243,6 +243,25 @@ describe("the Makefile", () => {
     }
   });
 
+  test.each([
+    { lint: 0, tests: 0, status: 0 },
+    { lint: 1, tests: 0, status: 2 },
+    { lint: 0, tests: 1, status: 2 },
+  ])(
+    "exits make test with $status if lint exits with $lint and Vitest with $tests",
+    ({ lint, tests, status }) => {
+      const bin = mkdtempSync(join(tmpdir(), "vedette-make-"));
+      try {
+        writeFileSync(join(bin, "npm"), `#!/bin/sh\nexit ${lint}\n`, { mode: 0o755 });
+        writeFileSync(join(bin, "node"), `#!/bin/sh\nexit ${tests}\n`, { mode: 0o755 });
+        const env = { ...process.env, PATH: `${bin}:${process.env["PATH"]}`, MAKEFLAGS: "" };
+        expect(spawnSync("make", ["-o", "ready-test", "test"], { cwd: repoRoot, env }).status).toBe(status);
+      } finally {
+        rmSync(bin, { recursive: true });
+      }
+    },
+  );
+
   test("passes FILE, NODE, YES, RUNTIME and ARGS to the CLI with shell quoting", () => {
     const line = dryRunMake(
       "restart",

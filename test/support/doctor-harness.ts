@@ -16,12 +16,8 @@ const HOST_FINDING_CODES: ReadonlySet<string> = new Set([
   "VERSION_UNVERIFIED",
 ]);
 
-/**
- * How long to wait for a finding to appear or clear, in ms. After the first timeout the shorter value
- * applies, so that a fault left behind by one test does not make every later test wait as long.
- */
-const FINDING_TIMEOUT_MS = { initial: 30_000, afterTimeout: 5_000 };
-let findingTimeoutMs = FINDING_TIMEOUT_MS.initial;
+/** How long to wait for a finding to appear or clear. */
+const FINDING_TIMEOUT_MS = 30_000;
 
 /**
  * Runs the `doctor` checks on a test cluster and compares the findings with a baseline recorded at creation.
@@ -120,9 +116,8 @@ export class DoctorHarness {
       );
       return listSortedLabels(last).join(", ") === sorted && isAcceptable(last) ? last : null;
     };
-    const found = await pollUntil(pollFindings, { timeoutMs: findingTimeoutMs, intervalMs: 200 });
+    const found = await pollUntil(pollFindings, { timeoutMs: FINDING_TIMEOUT_MS, intervalMs: 200 });
     if (found !== null) return found;
-    findingTimeoutMs = FINDING_TIMEOUT_MS.afterTimeout;
     const lines = last.map((diagnosis) => `  ${formatLabel(diagnosis)}: ${diagnosis.message}`);
     throw new WaitTimeoutError(`expected ${sorted}, found\n${lines.join("\n")}`);
   }

@@ -27,7 +27,7 @@ const SECURITY_YAML = process.env["TEST_SECURITY"] ? `security: ${process.env["T
 
 /**
  * The parent directory of test clusters. `make test` uses an in-memory file system if it has enough free
- * space (scripts/test.mjs).
+ * space (global-setup.ts).
  */
 const CLUSTERS_DIR = process.env["TEST_CLUSTERS_IN"] ?? tmpdir();
 

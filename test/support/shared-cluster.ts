@@ -3,7 +3,8 @@ import { LiveCluster } from "./live-cluster.ts";
 
 /**
  * Registers an expensive fixture that all tests of a file or `describe` share. It is created before the first
- * test and destroyed after the last.
+ * test and destroyed after the last. A retried test gets a new fixture, because its first attempt may have
+ * left a fault or data behind.
  * @returns a getter for the fixture, which throws if called before the first test starts
  */
 export function useSharedFixture<T>(
@@ -11,12 +12,16 @@ export function useSharedFixture<T>(
   destroy: (fixture: T) => Promise<unknown>,
 ): () => T {
   let fixture: { value: T } | null = null;
-  beforeEach(async () => {
+  const discard = async () => {
+    const previous = fixture;
+    fixture = null;
+    if (previous !== null) await destroy(previous.value);
+  };
+  beforeEach(async ({ task }) => {
+    if (task.result?.retryCount) await discard();
     fixture ??= { value: await create() };
   });
-  afterAll(async () => {
-    if (fixture !== null) await destroy(fixture.value);
-  });
+  afterAll(discard);
   return () => {
     if (fixture === null) throw new Error("the shared fixture is available only while a test is running");
     return fixture.value;
