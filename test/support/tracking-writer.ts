@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import type { ConnectionCredentials } from "../../src/redis/access.ts";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect, type RedisConnection } from "../../src/redis/connection.ts";
@@ -8,7 +9,7 @@ import { WaitTimeoutError } from "./wait-timeout.ts";
 const NO_SENTINEL_ERROR = new Error("no Sentinel is responding");
 
 /**
- * A test client that finds the master through Sentinel, continuously writes unique numbers, and records in
+ * A test client that finds the master through Sentinel, continuously writes numbered keys, and records in
  * memory which writes were acknowledged.
  *
  * A write is *confirmed* if WAIT reported that every configured replica received it. A confirmed write must
@@ -24,6 +25,8 @@ export class TrackingWriter {
   failureCount = 0;
   /** The time of each acknowledged write, in monotonic ms. */
   private readonly acknowledgedAt: number[] = [];
+  /** The value of every key. It is unique, so that a key from an earlier writer cannot hide a lost write. */
+  private readonly value = randomUUID();
   private nextNumber = 0;
   private stopping = false;
   private loop: Promise<void> | null = null;
@@ -75,7 +78,7 @@ export class TrackingWriter {
     for (let i = 0; i < expected.length; i += 500) {
       const batch = expected.slice(i, i + 500);
       const values = (await cluster.call(master, "MGET", ...batch.map((n) => this.prefix + n))) as unknown[];
-      batch.forEach((n, j) => values[j] === String(n) || missing.push(n));
+      batch.forEach((n, j) => values[j] === this.value || missing.push(n));
     }
     return missing;
   }
@@ -107,7 +110,7 @@ export class TrackingWriter {
     const number = this.nextNumber++;
     const replicas = this.cluster.topology.redis.nodes.length - 1;
     const [set, wait] = await redis.callPipelined([
-      ["SET", `${this.prefix}${number}`, number],
+      ["SET", `${this.prefix}${number}`, this.value],
       ["WAIT", replicas, 50],
     ]);
     if (set !== "OK") throw set;
