@@ -142,7 +142,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       await verifyAlertCycle(
         ["RedisReplicaLinkFlapping"],
         breakReplicationLinks,
-        async () => cluster.waitForConvergence(),
+        async () => {}, // the replicas reconnect by themselves
         breakReplicationLinks,
       );
     });
@@ -170,7 +170,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
             expect(await pollUntil(haveResynced, { timeoutMs: 20_000 })).toBe(true);
           }
         },
-        async () => cluster.waitForConvergence(),
+        async () => {}, // the replicas reconnect by themselves
       );
     });
 
