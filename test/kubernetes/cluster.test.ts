@@ -15,6 +15,7 @@ import { createClientPods, measureWritesDuring } from "../support/pod-writer.ts"
 
 const cluster = new KubernetesCluster();
 const NEXT_IMAGE = "redis:8.8.0";
+const MONITORED_CONFIG = "security: on\nredis: { config: { maxmemory: 300mb } }\nmonitoring: on\n";
 
 beforeAll(async () => {
   await cluster.create("security: on\n");
@@ -34,6 +35,13 @@ async function expectGracefulSwitchover(work: () => Promise<unknown>): Promise<v
   expect(cluster.lostWriteCounts.slice(before)).toEqual([]);
   expect(lost).toBe(0);
   expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
+}
+
+async function ensureMonitored(): Promise<void> {
+  if (readFileSync(cluster.file, "utf8").includes(MONITORED_CONFIG)) return;
+  cluster.configure(MONITORED_CONFIG);
+  await cluster.vedette("up");
+  await cluster.waitUntilHealthy();
 }
 
 describe("cluster on Kubernetes", () => {
@@ -133,12 +141,13 @@ describe("cluster on Kubernetes", () => {
   });
 
   it("applies a changed setting with a rolling restart and loses no writes", async () => {
-    cluster.configure("security: on\nredis: { config: { maxmemory: 300mb } }\nmonitoring: on\n");
+    cluster.configure(MONITORED_CONFIG);
     await expectGracefulSwitchover(() => cluster.vedette("up"));
     expect(await cluster.vedette("info", "redis-2")).toMatch(/300/);
   });
 
   it("exposes metrics to an existing Prometheus, also after a password rotation", async () => {
+    await ensureMonitored();
     const fetchMetrics = async (pod: string, port: number) => {
       const script = `fetch("http://${await cluster.getPodIp(pod)}:${port}/metrics").then(async (response) => console.log(await response.text()))`;
       return cluster.kubectl("exec", "daemonset/writer", "--", "node", "-e", script);

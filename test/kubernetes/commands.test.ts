@@ -159,7 +159,8 @@ it("restores a backup, and keeps the data across a down and up that disables aut
   await runOnMaster("SET", "kept", "after");
   await cluster.vedette("restore", "latest", "--yes");
   await cluster.vedette("restore", "--commit", "--yes");
-  cluster.configure("redis: { replicas: 1 }\nsecurity: { auth: off }\n");
+  const replicas = cluster.topology.redis.nodes.length - 1;
+  cluster.configure(`redis: { replicas: ${replicas} }\nsecurity: { auth: off }\n`);
   expect(runVedetteSync(cluster.dir, "up")).toMatchObject({
     code: 1,
     err: expect.stringContaining("vedette down"),

@@ -25,6 +25,16 @@ const matchRefusal = (message: string) => ({ code: 1, err: expect.stringContaini
 const isBootstrapping = async () =>
   (await cluster.getField("configmap/cache-topology", ".data.bootstrap")) !== "";
 
+/** Starts the cluster with this configuration unless it has been started, and writes the key `kept`. */
+async function ensureStarted(yaml: string, kubernetesYaml = ""): Promise<void> {
+  if ((await cluster.kubectl("get", "statefulsets", "-o", "name")) === "") {
+    cluster.configure(yaml, kubernetesYaml);
+    await cluster.vedette("up");
+  }
+  await cluster.waitUntilHealthy();
+  await cluster.vedette("connect-master", "--", "SET", "kept", "1");
+}
+
 it("goes from an empty namespace to a passing drill with the introductory commands", async () => {
   const defaultCluster = new KubernetesCluster();
   onTestFinished(() => defaultCluster.destroy());
@@ -43,8 +53,7 @@ it("starts in a namespace with a resource quota, with the first master in bootst
 });
 
 it("enables ACL users and removes the network policy of a stopped cluster, but refuses to remove nodes or resize volumes", async () => {
-  await cluster.waitUntilHealthy();
-  await cluster.vedette("connect-master", "--", "SET", "kept", "1");
+  await ensureStarted(NO_AUTH_CONFIG, ", networkPolicy: on");
   await cluster.vedette("down");
   cluster.configure("redis: { replicas: 1 }\n");
   expect(runVedetteSync(cluster.dir, "up")).toMatchObject(matchRefusal("redis.replicas: 2 first"));
@@ -66,6 +75,7 @@ it("enables ACL users and removes the network policy of a stopped cluster, but r
 });
 
 it("keeps the master and the data after the Services are recreated with new addresses", async () => {
+  await ensureStarted("redis: { replicas: 2 }\n");
   const master = (await cluster.getMaster()) === "redis-1" ? "redis-2" : "redis-1";
   await retryUntilResolved(() => cluster.vedette("switchover", "--to", master, "--yes"), 60_000);
   const getServiceAddress = () => cluster.getField(`service/cache-${master}`, ".spec.clusterIP");
@@ -81,6 +91,7 @@ it("keeps the master and the data after the Services are recreated with new addr
 });
 
 it("applies a new volume size after the StatefulSets are deleted with --cascade=orphan", async () => {
+  await ensureStarted("redis: { replicas: 2 }\n");
   cluster.configure("redis: { replicas: 2 }\n", ", supervisorStorage: 2Gi");
   await cluster.kubectl(
     "delete",

@@ -49,6 +49,7 @@ it("upgrades a release of the previous chart version without losing writes", asy
 });
 
 it("keeps the data when a release is reinstalled after a switchover, with or without authentication", async () => {
+  await ensureInstalled();
   if ((await cluster.getMaster()) === "redis-0")
     await retryUntilResolved(() => cluster.vedette("switchover", "--yes"), 60_000);
   await cluster.vedette("connect-master", "--", "SET", "outlives", "its release");
@@ -71,6 +72,7 @@ it("keeps the data when a release is reinstalled after a switchover, with or wit
 });
 
 it("supports the usual commands on a Helm release, but refuses up and down", async () => {
+  await ensureInstalled();
   await retryUntilResolved(() => cluster.vedette("switchover", "--yes"), 60_000);
   expect(runVedetteSync(dir, "up")).toMatchObject({
     code: 1,
@@ -89,6 +91,14 @@ it("supports the usual commands on a Helm release, but refuses up and down", asy
   expect(deleted.map(({ kind }) => kind)).toContain("persistentvolumeclaim");
   expect(await cluster.kubectl("get", "pvc,lease,service", "-o", "name")).toBe("");
 });
+
+/** Installs the current chart, unless a release exists. */
+async function ensureInstalled(): Promise<void> {
+  if ((await cluster.helm("list", "--short")) !== "") return;
+  await cluster.apply(await cluster.vedette("render", "--bundle"));
+  await cluster.helm("install", "cache", "./chart", ...HELM_ARGS);
+  await cluster.waitUntilHealthy();
+}
 
 /** Builds Vedette from the commit before the chart's last change, and returns the directory. */
 async function buildPreviousVersion(): Promise<string> {
