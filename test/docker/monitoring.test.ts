@@ -69,6 +69,7 @@ security: { passwordFile: ${passwordFile}, tls: on }
   });
 
   it("fires the failover alert and then reports the new master", async () => {
+    await cluster.waitForConvergence();
     await cluster.kill(await cluster.getMaster());
     const fired = await pollUntil(
       async () => {
@@ -120,7 +121,8 @@ security: { passwordFile: ${passwordFile}, tls: on }
 
   it("provides the proxy's log file", async () => {
     const [file = ""] = await cluster.runtime.listLogFiles(PROXY_ID);
-    expect(readFileSync(file, "utf8")).toContain("DOWN"); // every replica is DOWN in the master backend
+    // Every replica is DOWN in the master backend after the first health check.
+    await expect.poll(() => readFileSync(file, "utf8"), { timeout: 30_000 }).toContain("DOWN");
   });
 
   it("deletes the auxiliary services' resources together with the cluster", async () => {

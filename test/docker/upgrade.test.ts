@@ -43,7 +43,8 @@ describe.skipIf(dockerSkipReason !== null)(`upgrade in Docker (${dockerSkipReaso
 
   it("rolls back to the previous image after its tag was pulled again", async () => {
     const cluster = getCluster();
-    const [{ PATH }, binDir] = [process.env, join(cluster.dir, "next")];
+    const [{ PATH }, binDir] = [process.env, join(cluster.dir, "moving")];
+    installFakeNextVersion(binDir);
     const listVersions = async () => (await cluster.waitForConvergence()).nodes.map(({ version }) => version);
     const before = await listVersions();
     const runUpgrade = async (...args: string[]) => {

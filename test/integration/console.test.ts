@@ -85,8 +85,17 @@ it("reports an unresponsive master immediately, and a write outage if it stays u
   );
 });
 
-it("shows the history, client errors, backup status and node metrics", async () => {
+/** Kills the master, unless the cluster has already failed over, and waits until the cluster is healthy. */
+async function ensureFailedOver(): Promise<void> {
+  if ((await getCluster().waitForConvergence()).epoch !== 0) return;
+  const oldMaster = await getCluster().getMaster();
+  await getCluster().runtime.injectFault(oldMaster, "kill");
+  await getCluster().waitForNewMaster(oldMaster);
   await getCluster().waitForConvergence();
+}
+
+it("shows the history, client errors, backup status and node metrics", async () => {
+  await ensureFailedOver();
   const waitForPage = (path: string, ...patterns: RegExp[]) =>
     pollUntil(
       async () => {

@@ -40,6 +40,8 @@ it("accepts a certificate chain with only its root CA, and refuses to start with
 });
 
 it("restarts with a renewed certificate that is server-only and lacks the nodes' addresses", async () => {
+  expect(await run("up")).toMatchObject({ code: 0 });
+  await waitForHealthSuccess(cluster.dir);
   for (let i = 0; i < 2; i++) {
     writeCertificates(
       cluster.dir,

@@ -30,7 +30,7 @@ beforeAll(async () => {
       "  port: BASE",
       "  replicas: 1",
       "  config:",
-      "    maxmemory: 512gb",
+      "    maxmemory: 256mb",
       "    maxmemory-policy: volatile-lru",
       // Small, but large enough for Sentinel traffic: two hello messages can fall within one sampling
       // interval.
@@ -45,6 +45,7 @@ beforeAll(async () => {
   );
   await cluster.up();
   await cluster.waitForConvergence();
+  harness = await DoctorHarness.create(cluster, ["SUPERVISOR_DOWN"]);
 });
 afterAll(async () => {
   await cluster.destroy();
@@ -52,11 +53,8 @@ afterAll(async () => {
   rmSync(disk, { recursive: true });
 });
 
-/**
- * Changes a setting in `vedette.yaml` and applies it with `vedette up`.
- * @param resolvedCode the code of a previously expected finding that the change resolves
- */
-async function applySetting(name: string, value: string, resolvedCode?: string): Promise<void> {
+/** Changes a setting in `vedette.yaml` and applies it with `vedette up`. */
+async function applySetting(name: string, value: string): Promise<void> {
   const file = join(cluster.dir, "vedette.yaml");
   const text = readFileSync(file, "utf8");
   writeFileSync(file, text.replace(new RegExp(`${name}: .*`), `${name}: ${value}`));
@@ -64,7 +62,7 @@ async function applySetting(name: string, value: string, resolvedCode?: string):
   expect(up.err, up.out).not.toMatch(/(?<!without a )restart/);
   expect(up.code).toBe(0);
   cluster = LiveCluster.open(cluster.dir);
-  harness = harness.withCluster(cluster, resolvedCode);
+  harness = harness.withCluster(cluster);
 }
 
 /** Overflows the replica's output buffer during a full resync, so that the master closes the connection. */
@@ -97,11 +95,12 @@ const THROTTLE_COMMAND: [string, ...(string | number)[]] = ["BLPOP", "nothing", 
 
 describe("vedette doctor on a problematic configuration", () => {
   it("reports MEMORY_OVERCOMMITTED, which the recommended maxmemory resolves", async () => {
-    harness = await DoctorHarness.create(cluster, ["SUPERVISOR_DOWN", "MEMORY_OVERCOMMITTED"]);
-    const finding = (await harness.listFindings()).find(({ code }) => code === "MEMORY_OVERCOMMITTED");
-    const [, recommended] = /maxmemory to (\d+mb)/.exec(finding?.action ?? "") ?? [];
-    await applySetting("maxmemory", recommended ?? "", "MEMORY_OVERCOMMITTED");
+    await applySetting("maxmemory", "512gb");
+    const finding = await harness.waitForOnlyFinding("MEMORY_OVERCOMMITTED");
+    const [, recommended] = /maxmemory to (\d+mb)/.exec(finding.action) ?? [];
+    await applySetting("maxmemory", recommended ?? "");
     await harness.waitForBaseline();
+    await applySetting("maxmemory", "256mb");
   });
 
   it("reports DISK_SPACE when a replica's disk is nearly full", async () => {

@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it } from "vitest";
 import type { Context } from "../../src/engine/context.ts";
 import { restartNode } from "../../src/features/lifecycle/node-operations.ts";
 import { connect, type RedisConnection } from "../../src/redis/connection.ts";
@@ -20,22 +20,28 @@ import { runVedetteSync, runVedetteInProcess } from "../support/cli.ts";
 import { withFirewallRule, firewallSkipReason } from "../support/firewall.ts";
 import { LiveCluster, NO_AUTH_YAML } from "../support/live-cluster.ts";
 import { DoctorHarness } from "../support/doctor-harness.ts";
+import { useSharedCluster } from "../support/shared-cluster.ts";
 import { slowDiskSkipReason, withSlowFsync } from "../support/slow-disk.ts";
 
 let cluster: LiveCluster;
 let harness: DoctorHarness;
 
-beforeAll(async () => {
-  cluster = await LiveCluster.createAndStart(
+// No supervisor runs, because it would repair the faults that the tests expect `doctor` to report.
+const getCluster = useSharedCluster(() =>
+  LiveCluster.createAndStart(
     `redis: { port: BASE, replicas: 2, config: { enable-debug-command: local } }\n${NO_AUTH_YAML}`,
-    { supervisor: true },
-  );
+  ),
+);
+beforeEach(async () => {
+  if (harness?.cluster === getCluster()) return;
+  cluster = getCluster();
   await cluster.waitForConvergence();
+  harness = await DoctorHarness.create(cluster, ["SUPERVISOR_DOWN"]);
 });
-afterAll(() => cluster.destroy());
 
 describe("vedette doctor on a healthy cluster", () => {
   it("reports only advice, and restarts a dead supervisor with --fix", async () => {
+    await cluster.runtime.startSupervisor();
     await DoctorHarness.create(cluster);
     await cluster.runtime.killSupervisor();
     expect((await runVedetteInProcess(cluster.dir, "doctor")).code).toBe(1);
@@ -50,10 +56,8 @@ describe("vedette doctor on a healthy cluster", () => {
       fixed: ["start the supervisor"],
     });
     expect((await cluster.runtime.getSupervisorStatus()).running).toBe(true);
-    // Stop the supervisor, so that it does not repair the faults that the following tests expect `doctor` to
-    // report.
     await cluster.runtime.stopSupervisor(10_000);
-    harness = await DoctorHarness.create(cluster, ["SUPERVISOR_DOWN"]);
+    await harness.waitForBaseline();
   });
 
   it("evaluates the production checklist", async () => {

@@ -28,6 +28,7 @@ import {
   waitForAlertsToResolve,
   createMonitoredCluster,
 } from "../support/monitored-cluster.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitored cluster", () => {
   let cluster: LiveCluster;
@@ -35,8 +36,10 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
   beforeAll(async () => {
     cluster = await createMonitoredCluster(0.03);
     await cluster.up({ supervisor: true });
+    await cluster.waitForConvergence();
     await generateTraffic();
-  }, 60_000);
+    await waitForSamples();
+  });
 
   afterAll(async () => cluster?.destroy());
 
@@ -52,6 +55,20 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
       },
       10_000,
     );
+  }
+
+  /** Waits until every target has been scraped for a few seconds, so that rates and recording rules have values. */
+  async function waitForSamples(): Promise<void> {
+    const api = await requirePrometheus(cluster.ctx);
+    const queries = [
+      "count(sum_over_time(up[1m]) >= 6) == 8",
+      ...buildRecordingRules(cluster.topology.monitoring!).map(({ record }) => record),
+    ];
+    for (const query of queries)
+      await waitFor(query, async () => (await api.query(query)).length > 0, {
+        timeoutMs: 60_000,
+        intervalMs: 200,
+      });
   }
 
   const waitForNoAlerts = () =>

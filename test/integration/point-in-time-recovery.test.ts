@@ -50,6 +50,8 @@ describe("archiving by the supervisor", () => {
     );
   const waitUntilArchived = (time: number) =>
     pollUntil(async () => (await getArchiveEnd()) >= time, { timeoutMs: 30_000 });
+  const waitForFirstArchive = () =>
+    waitFor("the first archive", async () => (await getArchiveEnd()) > 0, { timeoutMs: 30_000 });
   const listReplicatedKeys = async () => {
     await cluster.waitForConvergence();
     const keysPerNode = await Promise.all(
@@ -61,7 +63,7 @@ describe("archiving by the supervisor", () => {
     return keysPerNode[0];
   };
 
-  it("undoes a FLUSHALL by restoring all writes before it and none after it", async () => {
+  it("undoes a FLUSHALL by restoring all writes before it and none after it, then continues archiving", async () => {
     const master = await cluster.getMaster();
     // The archive starts at its first base file. Its timestamps are the times at which the replica received
     // each write.
@@ -76,9 +78,7 @@ describe("archiving by the supervisor", () => {
     expect(JSON.parse(result.out)).toMatchObject({ keys: { db0: 3 }, problems: [] });
     expect(await listReplicatedKeys()).toEqual(["a", "b", "c"]);
     expect((await run("restore", "--commit", "--yes")).code).toBe(0);
-  });
 
-  it("continues archiving after a restore and lists the recoverable time range", async () => {
     // A restore ends the chain, and the time until the next base is a gap. Choose a time after the gap.
     expect(await waitUntilArchived(getUnixTime() + 1)).toBe(true);
     await cluster.call(await cluster.getMaster(), "SET", "later", "1");
@@ -103,6 +103,7 @@ describe("archiving by the supervisor", () => {
   });
 
   it("reports ARCHIVE_BEHIND when the supervisor is stopped", async () => {
+    await waitForFirstArchive();
     await cluster.runtime.stopSupervisor(5_000);
     const getFindingsAt = (time: number) =>
       cluster
@@ -113,6 +114,7 @@ describe("archiving by the supervisor", () => {
   });
 
   it("rejects a time outside the archive, an invalid time, and a time combined with a backup name", async () => {
+    await waitForFirstArchive();
     const early = await run("restore", "--to-time", "2020-01-01T00:00:00Z", "--yes");
     expect([early.code, early.err]).toEqual([
       1,

@@ -7,6 +7,7 @@ import { readText } from "../../src/state/state-files.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 import { getScheduledRunRecord } from "../../src/state/state-records.ts";
 
 // The schedule is yearly, so no backup becomes due during the tests. Every scheduled backup here is a
@@ -21,6 +22,8 @@ let cluster: LiveCluster;
 beforeEach(async () => {
   cluster = shared();
   await cluster.waitForConvergence();
+  // The supervisor's first record would overwrite one that a test has written.
+  await waitFor("the supervisor to load the schedule", readScheduleRecord, { timeoutMs: 20_000 });
 });
 
 const readScheduleRecord = () => cluster.runtime.store.read(getScheduledRunRecord("backup"));
@@ -34,7 +37,7 @@ function listBackupIds(): string[] {
 }
 
 it("does not run a backup that was due before the supervisor first loaded the schedule", async () => {
-  const record = await pollUntil(readScheduleRecord, { timeoutMs: 20_000 });
+  const record = await readScheduleRecord();
   expect(record).toMatchObject({ running: false, attempts: 0, error: null });
   expect(record?.lastDueAt).toBeGreaterThan(Date.now() - 367 * 86_400_000);
   expect(existsSync(cluster.topology.backup.dir)).toBe(false);

@@ -1,5 +1,14 @@
 import { once } from "node:events";
-import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
@@ -29,6 +38,22 @@ afterAll(async () => {
 const runDoctor = async () => (await runVedetteInProcess(cluster.dir, "doctor")).out;
 const getNodeVersions = async () => (await cluster.observe()).nodes.map(({ version }) => version);
 
+/** Installs the next version in the cluster's `installed` directory, puts it on the PATH, and returns the version. */
+function installNextVersion(): string {
+  const installed = join(cluster.dir, "installed");
+  const version = installFakeNextVersion(installed);
+  process.env["PATH"] = `${installed}:${PATH}`;
+  return version;
+}
+
+/** Upgrades the cluster to the next version, unless that version is already installed. */
+async function ensureUpgraded(): Promise<void> {
+  if (existsSync(join(cluster.dir, "installed"))) return;
+  installNextVersion();
+  const { code, err } = await runVedetteInProcess(cluster.dir, "upgrade");
+  expect(code, err).toBe(0);
+}
+
 it("restarts only the outdated nodes on the installed version while clients write", async () => {
   const upToDate = await runVedetteInProcess(cluster.dir, "upgrade");
   expect(upToDate).toMatchObject({
@@ -37,9 +62,7 @@ it("restarts only the outdated nodes on the installed version while clients writ
   });
   expect(await runDoctor()).not.toContain("UPGRADE_DUE");
 
-  const installed = join(cluster.dir, "installed");
-  const nextVersion = installFakeNextVersion(installed);
-  process.env["PATH"] = `${installed}:${PATH}`;
+  const nextVersion = installNextVersion();
   expect(await runDoctor()).toMatch(
     new RegExp(`UPGRADE_DUE +Redis ${nextVersion} is installed, but redis-master and 5 more`),
   );
@@ -73,6 +96,7 @@ it("restarts only the outdated nodes on the installed version while clients writ
 });
 
 it("does not restart a node that was down during planning and has since become master", async () => {
+  await ensureUpgraded();
   const { plan } = await upgradeOperation.propose(cluster.ctx, { isRollback: true }, true);
   const stale = { ...plan, failing: [await cluster.getMaster()] };
   await expect(
@@ -81,6 +105,7 @@ it("does not restart a node that was down during planning and has since become m
 });
 
 it("rolls back and upgrades to binaries in another directory, and updates vedette.yaml each time", async () => {
+  await ensureUpgraded();
   const file = join(cluster.dir, "vedette.yaml");
   const before = readFileSync(file, "utf8");
   const [newerVersion] = await getNodeVersions();
@@ -149,8 +174,9 @@ it("stops at a node that fails to restart, keeps the others serving, and can be 
 });
 
 it("keeps a copy of a server binary that a package update replaced, for rollback", async () => {
+  await ensureUpgraded();
   const { runtime } = cluster;
-  const path = requireBinary("redis-server", process.env);
+  const path = join(cluster.dir, "installed", "redis-server");
   renameSync(path, `${path}.old`);
   cpSync(`${path}.old`, path);
   rmSync(`${path}.old`);

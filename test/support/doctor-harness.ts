@@ -44,16 +44,9 @@ export class DoctorHarness {
     return harness;
   }
 
-  /**
-   * Returns a harness for the cluster after a topology change. It keeps the same baseline, minus the finding
-   * `resolvedFinding`.
-   */
-  withCluster(cluster: LiveCluster, resolvedFinding?: string): DoctorHarness {
-    return new DoctorHarness(
-      cluster,
-      this.baseline.filter((label) => label !== resolvedFinding),
-      this.options,
-    );
+  /** Returns a harness with the same baseline for the cluster after a topology change. */
+  withCluster(cluster: LiveCluster): DoctorHarness {
+    return new DoctorHarness(cluster, this.baseline, this.options);
   }
 
   /** Returns the current findings. Findings about the host are omitted unless the `root` option is set. */

@@ -34,6 +34,19 @@ export function defineNodeHostContract(
     await bringClusterUp(ctx, { force: null, supervisor: false });
     await cluster.waitForConvergence();
   };
+  const ensureStarted = async () => {
+    if ((await findProcess("redis-master"))?.state === "stopped") await start();
+  };
+  /** Moves the master role away from `redis-master` unless it has already moved, and returns the master. */
+  const ensureSwitchedOver = async () => {
+    await ensureStarted();
+    const master = await cluster.getMaster();
+    if (master !== "redis-master") return master;
+    const { to } = await prepareSwitchover(ctx, null);
+    await switchover(ctx, { to, reason: "", by: "a test" }, new AbortController().signal);
+    await cluster.waitForConvergence();
+    return to;
+  };
 
   it("reports no processes, data or start blockers before the first start", async () => {
     const all = [...cluster.listDataNodeIds(), ...cluster.listSentinelIds()];
@@ -59,11 +72,13 @@ export function defineNodeHostContract(
   });
 
   it("refuses to reset the role of a running node", async () => {
+    await ensureStarted();
     const initialMaster = { master: { host: "127.0.0.1", port: 1 }, epoch: 9 };
     await expect(host.resetRole("redis-master", initialMaster)).rejects.toThrow("the node is still running");
   });
 
   it("reports how a node was stopped, or that it was already stopped", async () => {
+    await ensureStarted();
     const node = "redis-sentinel-1";
     expect(await host.stop(node, "graceful", 30_000)).toMatchObject({ node, outcome: "graceful" });
     expect(await findProcess(node)).toMatchObject({ state: "stopped", pid: null });
@@ -76,18 +91,18 @@ export function defineNodeHostContract(
   });
 
   it("restarts a former master as a replica with the same data set", async () => {
+    await ensureStarted();
     const before = await host.readDataIds();
     expect(before["redis-master"]).toEqual(expect.any(String));
-    const { to } = await prepareSwitchover(ctx, null);
-    await switchover(ctx, { to, reason: "", by: "a test" }, new AbortController().signal);
-    await cluster.waitForConvergence();
+    const to = await ensureSwitchedOver();
     await restartNode(ctx, "redis-master");
     expect((await cluster.waitForConvergence()).master?.node).toBe(to);
     expect(await host.readDataIds()).toEqual(before);
   });
 
   it("reads the persisted state of stopped nodes and restarts them from it", async () => {
-    const master = await cluster.getMaster();
+    const master = await ensureSwitchedOver();
+    await cluster.writeReplicated("kept", "1");
     await bringClusterDown(ctx, false);
     const { redis, sentinels } = await host.readRecords();
     expect(redis.map(({ hasData }) => hasData)).toEqual([true, true, true]);
@@ -99,6 +114,7 @@ export function defineNodeHostContract(
   });
 
   it("delays the start of a master under a restart hold, with the reason, until the hold is released", async () => {
+    await ensureStarted();
     const master = await cluster.getMaster();
     const setDownAfter = ["SET", cluster.topology.name, "down-after-milliseconds", "120000"];
     for (const sentinel of cluster.listSentinelIds())
