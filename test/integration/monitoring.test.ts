@@ -37,8 +37,10 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     cluster = await createMonitoredCluster(0.03);
     await cluster.up({ supervisor: true });
     await cluster.waitForConvergence();
+    // Rates have values only for traffic between two scrapes.
+    await waitForSamples("count(sum_over_time(up[1m]) >= 6) == 8");
     await generateTraffic();
-    await waitForSamples();
+    for (const { record } of buildRecordingRules(cluster.topology.monitoring!)) await waitForSamples(record);
   });
 
   afterAll(async () => cluster?.destroy());
@@ -57,18 +59,10 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     );
   }
 
-  /** Waits until every target has been scraped for a few seconds, so that rates and recording rules have values. */
-  async function waitForSamples(): Promise<void> {
+  async function waitForSamples(query: string): Promise<void> {
     const api = await requirePrometheus(cluster.ctx);
-    const queries = [
-      "count(sum_over_time(up[1m]) >= 6) == 8",
-      ...buildRecordingRules(cluster.topology.monitoring!).map(({ record }) => record),
-    ];
-    for (const query of queries)
-      await waitFor(query, async () => (await api.query(query)).length > 0, {
-        timeoutMs: 60_000,
-        intervalMs: 200,
-      });
+    const hasSamples = async () => (await api.query(query)).length > 0;
+    await waitFor(query, hasSamples, { timeoutMs: 60_000, intervalMs: 200 });
   }
 
   const waitForNoAlerts = () =>
