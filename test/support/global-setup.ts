@@ -30,7 +30,7 @@ export function setup({ vitest }: TestProject): () => void {
 
   return () => {
     rmSync(cacheDir, { recursive: true, force: true });
-    failIfAllTestsSkipped(vitest);
+    if (!process.exitCode) failIfAllTestsSkipped(vitest);
   };
 }
 
