@@ -65,6 +65,14 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     await waitFor(query, hasSamples, { timeoutMs: 60_000, intervalMs: 200 });
   }
 
+  async function ensureFailedOver(): Promise<void> {
+    if (readHistoryFile(cluster.runtime.paths.history).some(({ kind }) => kind === "failover")) return;
+    const oldMaster = await cluster.getMaster();
+    await cluster.kill(oldMaster);
+    await cluster.waitForNewMaster(oldMaster);
+    await cluster.waitForConvergence();
+  }
+
   const waitForNoAlerts = () =>
     waitForAlertsToResolve(
       cluster,
@@ -137,6 +145,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
   });
 
   it("returns data for every dashboard panel, and identifies the current master", async () => {
+    await ensureFailedOver(); // some panels show failovers
     await generateTraffic();
     const api = await requirePrometheus(cluster.ctx);
     const values = { cluster: cluster.topology.name, node: ".+", interval: "10s" };
