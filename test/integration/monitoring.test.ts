@@ -29,6 +29,7 @@ import {
   createMonitoredCluster,
 } from "../support/monitored-cluster.ts";
 import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
 describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitored cluster", () => {
   let cluster: LiveCluster;
@@ -36,8 +37,12 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
   beforeAll(async () => {
     cluster = await createMonitoredCluster(0.03);
     await cluster.up({ supervisor: true });
+    await cluster.waitForConvergence();
+    // Rates have values only for traffic between two scrapes.
+    await waitForSamples("count(sum_over_time(up[1m]) >= 6) == 8");
     await generateTraffic();
-  }, 60_000);
+    for (const { record } of buildRecordingRules(cluster.topology.monitoring!)) await waitForSamples(record);
+  });
 
   afterAll(async () => cluster?.destroy());
 
@@ -53,6 +58,20 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
       },
       10_000,
     );
+  }
+
+  async function waitForSamples(query: string): Promise<void> {
+    const api = await requirePrometheus(cluster.ctx);
+    const hasSamples = async () => (await api.query(query)).length > 0;
+    await waitFor(query, hasSamples, { timeoutMs: 60_000, intervalMs: 200 });
+  }
+
+  async function ensureFailedOver(): Promise<void> {
+    if (readHistoryFile(cluster.runtime.paths.history).some(({ kind }) => kind === "failover")) return;
+    const oldMaster = await cluster.getMaster();
+    await cluster.kill(oldMaster);
+    await cluster.waitForNewMaster(oldMaster);
+    await cluster.waitForConvergence();
   }
 
   const waitForNoAlerts = () =>
@@ -127,6 +146,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
   });
 
   it("returns data for every dashboard panel, and identifies the current master", async () => {
+    await ensureFailedOver(); // some panels show failovers
     await generateTraffic();
     const api = await requirePrometheus(cluster.ctx);
     const values = { cluster: cluster.topology.name, node: ".+", interval: "10s" };
