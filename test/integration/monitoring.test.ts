@@ -65,6 +65,22 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     await waitFor(query, hasSamples, { timeoutMs: 60_000, intervalMs: 200 });
   }
 
+  async function ensureSwitchedOver(): Promise<void> {
+    const api = await requirePrometheus(cluster.ctx);
+    if ((await api.query("vedette_switchovers_total > 0")).length > 0) return;
+    await switchover(cluster.ctx, { to: null, reason: "a test", by: "test" }, AbortSignal.timeout(30_000));
+    await cluster.waitForConvergence();
+  }
+
+  async function ensureFailedOver(): Promise<void> {
+    const api = await requirePrometheus(cluster.ctx);
+    if ((await api.query("vedette_failovers_total > 0")).length > 0) return;
+    const oldMaster = await cluster.getMaster();
+    await cluster.kill(oldMaster);
+    await cluster.waitForNewMaster(oldMaster);
+    await cluster.waitForConvergence();
+  }
+
   const waitForNoAlerts = () =>
     waitForAlertsToResolve(
       cluster,
@@ -137,6 +153,9 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
   });
 
   it("returns data for every dashboard panel, and identifies the current master", async () => {
+    // Some panels show the durations of switchovers and failovers.
+    await ensureSwitchedOver();
+    await ensureFailedOver();
     await generateTraffic();
     const api = await requirePrometheus(cluster.ctx);
     const values = { cluster: cluster.topology.name, node: ".+", interval: "10s" };
