@@ -66,8 +66,16 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     await waitFor(query, hasSamples, { timeoutMs: 60_000, intervalMs: 200 });
   }
 
+  async function ensureSwitchedOver(): Promise<void> {
+    const api = await requirePrometheus(cluster.ctx);
+    if ((await api.query("vedette_switchovers_total > 0")).length > 0) return;
+    await switchover(cluster.ctx, { to: null, reason: "a test", by: "test" }, AbortSignal.timeout(30_000));
+    await cluster.waitForConvergence();
+  }
+
   async function ensureFailedOver(): Promise<void> {
-    if (readHistoryFile(cluster.runtime.paths.history).some(({ kind }) => kind === "failover")) return;
+    const api = await requirePrometheus(cluster.ctx);
+    if ((await api.query("vedette_failovers_total > 0")).length > 0) return;
     const oldMaster = await cluster.getMaster();
     await cluster.kill(oldMaster);
     await cluster.waitForNewMaster(oldMaster);
@@ -146,7 +154,9 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
   });
 
   it("returns data for every dashboard panel, and identifies the current master", async () => {
-    await ensureFailedOver(); // some panels show failovers
+    // Some panels show the durations of switchovers and failovers.
+    await ensureSwitchedOver();
+    await ensureFailedOver();
     await generateTraffic();
     const api = await requirePrometheus(cluster.ctx);
     const values = { cluster: cluster.topology.name, node: ".+", interval: "10s" };
