@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { mkdtempSync, readdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, vi } from "vitest";
 import { tryAcquireLock, getLockHolder, isLockAcquired } from "./file-locks.ts";
 import { getProcessIdentity } from "./process-identity.ts";
 
@@ -33,6 +33,18 @@ describe("file locks", () => {
     expect(getLockHolder(dir)).toBeNull();
     const second = acquire();
     expect(second.token).toBe(first.token + 1);
+  });
+
+  it("reports the holder to a contender that stalled while its token was used and deleted", () => {
+    // The record is serialized after the latest lock is read and before the new file is linked.
+    const stringify = vi.spyOn(JSON, "stringify").mockImplementationOnce((record) => {
+      stringify.mockRestore();
+      acquire("backup").release();
+      acquire("down");
+      return JSON.stringify(record);
+    });
+    expect(tryAcquireLock(dir, "up", 1000)).toMatchObject({ name: "down", token: 2 });
+    expect(readdirSync(dir)).toEqual(["00000002.json"]);
   });
 
   it("frees the lock when its holder exits", async () => {

@@ -69,6 +69,12 @@ export function tryAcquireLock(
       released: false,
     };
     if (!createFileExclusively(getLockFile(dir, token), JSON.stringify(record))) continue;
+    // If this process stalled after reading, others may have used this token and deleted its file. Only the
+    // holder of a higher token deletes a file, so the highest one always exists and reveals that.
+    if (listTokens(dir).at(-1) !== token) {
+      rmSync(getLockFile(dir, token), { force: true });
+      continue;
+    }
     deleteOlderLocks(dir, token);
     return {
       token,
