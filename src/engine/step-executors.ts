@@ -44,6 +44,8 @@ export type SecurityStepKind =
   | "accept-passwords"
   | "use-passwords"
   | "retire-passwords"
+  | "mark-passwords-applied"
+  | "update-start-credentials"
   | "begin-access-migration"
   | "migrate-access"
   | "record-addresses"
@@ -141,7 +143,6 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   "set-users": async (ctx, step) => {
     for (const node of step.nodes) await setNodeAclUsers(ctx, node);
   },
-  "mark-config-applied": async (ctx, step) => ctx.runtime.markConfigApplied(step.node),
   "start-nodes": async (ctx, step) =>
     Promise.all(step.nodes.map((node) => coreStepExecutors.start(ctx, { do: "start", node, force: false }))),
   "force-promotion": async (ctx, step) => forcePromotion(ctx, step.node),

@@ -74,7 +74,8 @@ export type Step =
   | { do: "use-passwords"; node: NodeId }
   | { do: "set-users"; nodes: NodeId[] }
   | { do: "retire-passwords"; node: NodeId; users: AclUser[] }
-  | { do: "mark-config-applied"; node: NodeId }
+  | { do: "mark-passwords-applied"; node: NodeId }
+  | { do: "update-start-credentials"; node: NodeId }
   | { do: "begin-access-migration"; legacyAccess: LegacyAccess | null }
   /**
    * `batches` groups the data nodes into batches, for when one node takes over another's port. `timeoutMs` is
@@ -208,8 +209,10 @@ export function describeStep(step: Step): string {
       return `apply the ACL users and passwords from vedette.yaml to ${step.nodes.join(", ")}`;
     case "retire-passwords":
       return `revoke the old password of ${step.users.join(", ")} on ${step.node}`;
-    case "mark-config-applied":
-      return `record that ${step.node} is running with its current configuration`;
+    case "mark-passwords-applied":
+      return `record that ${step.node} is running with the current passwords`;
+    case "update-start-credentials":
+      return `update the credentials that the start script of ${step.node} uses`;
     case "begin-access-migration":
       return step.legacyAccess === null || step.legacyAccess.isClosing
         ? "switch clients to the new access settings only"

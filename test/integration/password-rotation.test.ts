@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
@@ -233,6 +233,20 @@ describe("client password rotation", () => {
   itExtended("accepts both shared passwords with auth: password until no client uses the old one", () =>
     expectOverlappingPasswords("{ auth: password }"),
   );
+});
+
+itExtended("leaves a pending edit of vedette.yaml for the next up", async () => {
+  await startSecuredCluster("{ auth: acl }");
+  appendFileSync(join(cluster.dir, "vedette.yaml"), "\nprofile: cache\n");
+  const listPendingChanges = () => {
+    const { runtime } = reopenCluster();
+    return Promise.all(listNodes().map(({ id }) => runtime.getPendingChanges(id)));
+  };
+  const pending = await listPendingChanges();
+  expect(pending.flat()).not.toEqual([]);
+  const result = run("rotate", "password");
+  expect(result.code, result.err).toBe(0);
+  expect(await listPendingChanges()).toEqual(pending);
 });
 
 itExtended("applies a password that was written to the secret file before rotate --commit", async () => {

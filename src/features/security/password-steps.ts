@@ -1,5 +1,6 @@
 import { describeError } from "../../base/errors.ts";
-import { formatPasswordHashRule } from "../../runtimes/auth-config.ts";
+import { parseDirectiveName } from "../../render/redis/conf-merge.ts";
+import { formatPasswordHashRule, renderAuthLines } from "../../runtimes/auth-config.ts";
 import type { ClusterNode, NodeId, Topology } from "../../config/topology.ts";
 import {
   getDataNodeAclRules,
@@ -114,4 +115,29 @@ async function setSentinelPasswords({ topology, secrets }: Context, redis: Redis
   if (passwords === null) return;
   await redis.call("SENTINEL", "CONFIG", "SET", "sentinel-pass", passwords.sentinel);
   await redis.call("SENTINEL", "SET", topology.name, "auth-pass", passwords.sentinel);
+}
+
+/**
+ * Records that a node has applied the pending changes to its authentication directives. Other edits of
+ * vedette.yaml stay pending for the next `up`.
+ */
+export async function markPasswordsApplied(
+  { topology, secrets, runtime }: Context,
+  id: NodeId,
+): Promise<void> {
+  const lines = renderAuthLines(topology, requireNode(topology, id), secrets);
+  const names = new Set(lines.map(({ name, args }) => parseDirectiveName([name, ...args].join(" "))));
+  // With `auth: password`, this line is rendered only until the old password is removed.
+  names.add("user default");
+  const applied = (await runtime.getPendingChanges(id)).filter(({ name }) => names.has(name));
+  await runtime.markConfigApplied(id, applied);
+}
+
+/** Gives a running node's start script the current passwords. Edits of vedette.yaml stay pending. */
+export async function updateStartCredentials({ runtime }: Context, id: NodeId): Promise<void> {
+  const pending = await runtime.getPendingChanges(id);
+  await runtime.prepare(id, null);
+  // `prepare` records every change as applied, which is true only for a node that is about to start.
+  const reverted = pending.map(({ name, from, to }) => ({ name, from: to, to: from }));
+  if (reverted.length > 0) await runtime.markConfigApplied(id, reverted);
 }

@@ -23,7 +23,7 @@ const listNodeIds = (topology: Topology): NodeId[] => listAllNodes(topology).map
 export function planAcceptNewPasswords(topology: Topology, users: readonly AclUser[]): Step[] {
   return listNodeIds(topology).flatMap((node): Step[] => [
     { do: "accept-passwords", node, users: [...users] },
-    ...planMarkConfigApplied(topology, node),
+    ...planMarkPasswordsApplied(topology, node),
   ]);
 }
 
@@ -42,10 +42,9 @@ export function planUseNewPasswords(
       // Repeat this step for a node that restarted with an older configuration, and for `requirepass`, which
       // holds only one password.
       { do: "accept-passwords", node, users: [...users] },
-      ...planMarkConfigApplied(topology, node),
+      ...planMarkPasswordsApplied(topology, node),
     ]),
-    // Update the credentials that the start script uses.
-    ...topology.redis.nodes.map(({ id }): Step => ({ do: "prepare", node: id, initialMaster: null })),
+    ...topology.redis.nodes.map(({ id }): Step => ({ do: "update-start-credentials", node: id })),
     // Wait so that new connections are clearly younger than the change. Redis computes a connection's age
     // from whole seconds (catClientInfoString), so it can be off by one second either way.
     { do: "sleep", ms: 2_000 },
@@ -59,15 +58,15 @@ export function planRetireOldPasswords(topology: Topology, users: readonly AclUs
 }
 
 /**
- * Plans recording that a node runs with its current configuration.
+ * Plans recording that a node runs with the current passwords.
  *
  * With `auth: password`, Sentinels are skipped. A Sentinel has no `CONFIG` command and keeps its original
  * `requirepass`, which its next start would accept again. A restart at the end of the rotation updates its
  * configuration.
  */
-function planMarkConfigApplied({ security, sentinel }: Topology, node: NodeId): Step[] {
+function planMarkPasswordsApplied({ security, sentinel }: Topology, node: NodeId): Step[] {
   const needsRestart = security.auth === "password" && sentinel.nodes.some(({ id }) => id === node);
-  return needsRestart ? [] : [{ do: "mark-config-applied", node }];
+  return needsRestart ? [] : [{ do: "mark-passwords-applied", node }];
 }
 
 /**
@@ -79,7 +78,7 @@ function planMarkConfigApplied({ security, sentinel }: Topology, node: NodeId): 
  */
 export function planPasswordRotationCleanup(topology: Topology, hasSupervisor: boolean): Step[] {
   const { redis, sentinel, security } = topology;
-  const createSettleStep = (id: NodeId): Step => ({ do: "mark-config-applied", node: id });
+  const createSettleStep = (id: NodeId): Step => ({ do: "mark-passwords-applied", node: id });
   const nodeSteps =
     security.auth === "acl"
       ? listNodeIds(topology).flatMap((id): Step[] => [

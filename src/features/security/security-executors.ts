@@ -1,5 +1,11 @@
 import type { SecurityStepKind, StepExecutors } from "../../engine/step-executors.ts";
-import { acceptBothPasswords, retireOldPasswords, applyOutgoingPasswords } from "./password-steps.ts";
+import {
+  acceptBothPasswords,
+  retireOldPasswords,
+  applyOutgoingPasswords,
+  markPasswordsApplied,
+  updateStartCredentials,
+} from "./password-steps.ts";
 import { disableLegacyAccess, markLegacyAccessClosing } from "./access-migration/legacy-access-steps.ts";
 import {
   beginAccessMigration,
@@ -13,6 +19,8 @@ export const securityExecutors: StepExecutors<SecurityStepKind> = {
   "accept-passwords": async (ctx, step) => acceptBothPasswords(ctx, step.node, step.users),
   "use-passwords": async (ctx, step) => applyOutgoingPasswords(ctx, step.node),
   "retire-passwords": async (ctx, step) => retireOldPasswords(ctx, step.node, step.users),
+  "mark-passwords-applied": async (ctx, step) => markPasswordsApplied(ctx, step.node),
+  "update-start-credentials": async (ctx, step) => updateStartCredentials(ctx, step.node),
   "begin-access-migration": async (ctx, step) => beginAccessMigration(ctx, step.legacyAccess),
   "migrate-access": migrateNodeAccess,
   "record-addresses": async (ctx) => requireAccessMigrator(ctx).finish(),
