@@ -1,4 +1,12 @@
-import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
@@ -23,6 +31,20 @@ describe("log rotation", () => {
     expect(existsSync(`${log}.3`)).toBe(false);
     writeFileSync(log, "five");
     expect(readLogs()).toEqual(["three", "four", "five"]);
+  });
+
+  it.each([
+    [0, ["new"]],
+    [2, ["two", "three", "new"]],
+  ])("limits a log that its writer keeps open, with %i old files", (keep, expected) => {
+    const fd = openSync(log, "a");
+    for (const text of ["one", "two", "three"]) {
+      writeSync(fd, text);
+      rotateLog(log, 2, keep, "copy-truncate");
+    }
+    writeSync(fd, "new");
+    closeSync(fd);
+    expect(readLogs()).toEqual(expected);
   });
 
   it("does not rotate a log that is missing or within the limit", () => {

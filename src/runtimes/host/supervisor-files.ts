@@ -61,9 +61,12 @@ export function createSupervisorFileAccessors(
       });
     },
     rotateLogs: () => {
-      const all = [...listAllNodes(topology), ...listAuxServices(topology)];
-      const logs = [...all.map(({ id }) => paths.log(id)), `${paths.logs}/supervisor.log`];
-      for (const log of logs) rotateLog(log, topology.logs.maxBytes, topology.logs.keep);
+      const { maxBytes, keep } = topology.logs;
+      for (const { id } of listAllNodes(topology)) rotateLog(paths.log(id), maxBytes, keep);
+      rotateLog(paths.log("supervisor"), maxBytes, keep);
+      // Auxiliary services keep writing to the file descriptor that `spawnLogged` opened.
+      for (const { id } of listAuxServices(topology))
+        rotateLog(paths.log(id), maxBytes, keep, "copy-truncate");
       // Only the supervisor rotates the history. With two concurrent rotations, the second would delete the
       // file that the first just renamed.
       rotateLog(paths.history, HISTORY_MAX_BYTES, 1);

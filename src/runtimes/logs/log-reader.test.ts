@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { getErrorCode } from "../../base/errors.ts";
+import { rotateLog } from "../../state/log-files.ts";
 import { LogReader } from "./log-reader.ts";
 import { readdirSync } from "node:fs";
 
@@ -73,6 +74,17 @@ describe("following a log", () => {
     renameSync(log, `${log}.1`);
     appendFileSync(`${log}.2`, "five\n");
     expect(getMessages(await logs.readNewLines())).toEqual(["five"]);
+  });
+
+  it("repeats no lines if the log is rotated by copying and truncating", async () => {
+    writeFileSync(log, joinLines(["first line"]));
+    const logs = createReader();
+    await logs.tail(5);
+    appendFileSync(log, "two\n");
+    rotateLog(log, 2, 2, "copy-truncate");
+    appendFileSync(log, "three\n");
+    expect(getMessages(await logs.readNewLines())).toEqual(["two", "three"]);
+    expect(await logs.readNewLines()).toEqual([]);
   });
 
   it("repeats no lines if a file is renamed between listing and opening", async () => {

@@ -43,12 +43,14 @@ export class LogReader {
   async readNewLines(): Promise<LogLine[]> {
     const texts: string[] = [];
     const poll = (this.pollCount += 1);
-    for (const file of await this.listFiles()) {
+    let known = 0;
+    for (const file of (await this.listFiles()).toReversed()) {
       this.withLog(file, (fd, key, size) => {
-        const known = this.offsets.get(key)?.offset ?? 0;
+        // An unknown file that is older than a known one is its rotated copy, and takes over its offset.
+        known = this.offsets.get(key)?.offset ?? known;
         const from = known > size ? 0 : known; // the file was truncated
         const { lines, end } = readLinesFrom(fd, from, size);
-        texts.push(...lines);
+        texts.unshift(...lines);
         this.offsets.set(key, { offset: end, poll });
       });
     }
