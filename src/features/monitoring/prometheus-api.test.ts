@@ -2,8 +2,10 @@ import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, expect, it } from "vitest";
+import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import { VedetteError } from "../../base/errors.ts";
-import { PrometheusApi } from "./prometheus-api.ts";
+import type { Context } from "../../engine/context.ts";
+import { PrometheusApi, requirePrometheus } from "./prometheus-api.ts";
 
 let server: Server | null = null;
 afterEach(() => server?.close());
@@ -73,4 +75,13 @@ it.each<[string, number, string, string]>([
   const error = await api.query("x").catch((cause: unknown) => cause);
   expect(error).toBeInstanceOf(VedetteError);
   expect(String(error)).toContain(`querying Prometheus at ${api.url}: ${expectedMessage}`);
+});
+
+it.each([
+  ["monitoring: off", "enable monitoring in vedette.yaml"],
+  ["runtime: kubernetes", "use your own Prometheus"],
+  ["runtime: kubernetes\nmonitoring: on", "use your own Prometheus"],
+])("gives advice that fits the runtime when Prometheus is disabled: %j", async (text, advice) => {
+  const ctx = { topology: parseTestTopology(text).topology } as Context;
+  await expect(requirePrometheus(ctx)).rejects.toMatchObject({ next: expect.stringContaining(advice) });
 });

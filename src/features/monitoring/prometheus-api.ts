@@ -5,6 +5,7 @@ import { VedetteError } from "../../base/errors.ts";
 import { readBoundedText } from "../../base/bounded-text.ts";
 import { ALERT_SEVERITIES } from "../../config/settings/alert-defaults.ts";
 import { listAuxServices, getMonitoringUrl } from "../../config/aux-services.ts";
+import type { RuntimeKind } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
 
@@ -162,9 +163,13 @@ export async function requireMonitoringServiceUrl(
   const service = listAuxServices(topology).find((each) => each.kind === kind);
   if (service === undefined) {
     const settingKey = topology.monitoring === null ? "monitoring" : `monitoring.${kind}`;
-    throw new VedetteError(`${action}: ${name} is not enabled`, {
-      next: `enable ${settingKey} in vedette.yaml, then run \`vedette up\``,
-    });
+    const enableAdvice = `enable ${settingKey} in vedette.yaml, then run \`vedette up\``;
+    const advice: Record<RuntimeKind, string> = {
+      local: enableAdvice,
+      docker: enableAdvice,
+      kubernetes: `use your own ${name}, because Vedette does not deploy one on Kubernetes; \`monitoring: on\` creates the objects that your monitoring stack needs`,
+    };
+    throw new VedetteError(`${action}: ${name} is not enabled`, { next: advice[topology.runtime] });
   }
   const status = (await runtime.auxServices.inspect()).find(({ node }) => node === service.id);
   if (status?.pid != null) return getMonitoringUrl(service);
