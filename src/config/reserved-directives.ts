@@ -166,7 +166,7 @@ export function validateDirectiveValue(name: string, lines: string[][]): Directi
 function validateUserLines(lines: string[][]): DirectiveRejection | null {
   if (lines.some(([name]) => name === "default")) {
     const hint = "use a different user name";
-    return { message: "must not change the default user, which Vedette, replicas and Sentinels use to authenticate", hint };
+    return { message: "must not change the default user, which security.auth controls", hint };
   }
   if (!lines.some((args) => args.some((rule) => rule.startsWith(">") || rule.startsWith("<")))) return null;
   return {
