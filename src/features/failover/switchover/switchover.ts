@@ -107,8 +107,9 @@ export const switchoverOperation: Operation<
  * Pauses writes, waits for the candidate to reach the master's replication offset, then requests a Sentinel
  * failover. Sentinel performs the promotion; Vedette only sequences the steps.
  *
- * On failure, or if `signal` aborts before the failover request, the previous state is restored before this
- * throws. After the request, the switchover runs to completion because it cannot be undone.
+ * On a failure before the failover request, the previous state is restored before this throws. An abort has
+ * the same effect, but `signal` is last checked before the `move-master` step, which pauses writes. A later
+ * abort is ignored.
  */
 export async function switchover(
   ctx: Context,
