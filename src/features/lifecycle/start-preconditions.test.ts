@@ -33,10 +33,11 @@ it("names the server that wrote unloadable data and suggests reinstalling it", (
   expect(message).toContain("reinstall Redis 7.4.1, then run `vedette up`; the data is intact");
   expect(getRefusal({ rdbHeader: "VALKEY080", serverVersion: "9.0.0" })).toContain("reinstall Valkey 9.0.0");
   expect(getRefusal({ rdbHeader: "REDIS0012" })).toContain("reinstall the newer version");
-  const inDocker = { ...topology, runtime: "docker" as const };
-  expect(getRefusal({ rdbHeader: "REDIS0012", serverVersion: "7.4.1" }, INSTALLED, inDocker)).toContain(
-    "set images.redis back to",
-  );
+});
+
+it.each(["docker", "kubernetes"] as const)("suggests the previous image with runtime %s", (runtime) => {
+  const format = { rdbHeader: "REDIS0012", serverVersion: "7.4.1" };
+  expect(getRefusal(format, INSTALLED, { ...topology, runtime })).toContain("set images.redis back to");
 });
 
 it("refuses a multi-part AOF for a Redis older than 7, which would start empty", () => {

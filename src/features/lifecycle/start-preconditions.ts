@@ -93,7 +93,7 @@ export function assertDataFormatSupported(
   const reinstallActions: Record<RuntimeKind, string> = {
     local: "reinstall",
     docker: "set images.redis back to",
-    kubernetes: "reinstall",
+    kubernetes: "set images.redis back to",
   };
   const reinstallHint = `${reinstallActions[runtime]} ${requiredServer ?? "the newer version"}`;
   throw new VedetteError(
