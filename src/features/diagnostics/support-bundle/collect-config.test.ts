@@ -64,3 +64,11 @@ monitoring: { alertmanager: { webhook: "https://example.com/hunter2" } }
   );
   for (const { name, content } of files) expect(content, name).not.toContain("hunter2");
 });
+
+it("renders only the node and Sentinel configurations on Kubernetes", async () => {
+  const { topology } = parseTestTopology("runtime: kubernetes");
+  const files = await collectRenderedConfigFiles(topology);
+  expect(files.map(({ name }) => name)).toEqual(
+    [...topology.redis.nodes, ...topology.sentinel.nodes].map(({ id }) => `config/rendered/${id}.conf`),
+  );
+});

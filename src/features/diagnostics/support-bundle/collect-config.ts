@@ -2,9 +2,10 @@ import { readFileSync } from "node:fs";
 import { isAlias, isMap, isScalar, isSeq, Lexer, parseDocument, type Node } from "yaml";
 import { renderLocalRuntimeConfigFiles } from "../../../render/local-config-files.ts";
 import type { RenderedFile } from "../../../render/monitoring/monitoring-files.ts";
-import { renderDockerFiles } from "../../../render/compose/docker-config-files.ts";
+import { renderContainerNodeConf, renderDockerFiles } from "../../../render/compose/docker-config-files.ts";
 import { listEffectiveSettings } from "../../../config/effective-config.ts";
-import type { ResolvedTopology, Topology } from "../../../config/topology.ts";
+import { toInContainerTopology } from "../../../config/container-view.ts";
+import { listAllNodes, type ResolvedTopology, type Topology } from "../../../config/topology.ts";
 import { isPasswordSetting } from "../../../config/reserved-directives.ts";
 import type { SecretSource } from "../../../config/settings/security-settings.ts";
 import {
@@ -75,8 +76,14 @@ async function renderForRuntime(topology: Topology): Promise<RenderedFile[]> {
   switch (topology.runtime) {
     case "local":
       return renderLocalRuntimeConfigFiles(topology);
-    case "docker":
     case "kubernetes": {
+      const view = toInContainerTopology(topology);
+      return listAllNodes(view).map((node) => ({
+        path: `${node.id}.conf`,
+        content: renderContainerNodeConf(view, node),
+      }));
+    }
+    case "docker": {
       const secret = topology.security.auth === "off" ? null : "./secret";
       return renderDockerFiles(topology, {
         script: "",
