@@ -105,7 +105,7 @@ spec:
             severity: "critical"
           annotations:
             summary: "{{`{{`}} $labels.instance }} of {{`{{`}} $labels.cluster }} cannot write to disk"
-            description: "The last RDB save, AOF rewrite or AOF write failed, so a restart would lose the data that was not persisted. A master in this state rejects writes. Check for a full disk, then run `vedette logs NODE`."
+            description: "The last RDB save, AOF rewrite or AOF write failed, so a restart would lose the data that was not persisted. A master rejects writes after a failed AOF write and, by default, after a failed RDB save, but not after a failed AOF rewrite. Check for a full disk, then run `vedette logs NODE`."
             runbook_url: "docs/runbooks/RedisPersistenceFailing.md"
         {{- end }}
         {{- if (not (has "RedisNodeDown" $v.disabledAlerts)) }}
@@ -352,7 +352,7 @@ spec:
             severity: "warning"
           annotations:
             summary: "{{`{{`}} $labels.cluster }}: a failover dropped writes that {{`{{`}} $labels.node }} had acknowledged"
-            description: "The old master accepted writes that never reached the new master. These writes were saved: use `vedette lost-writes` to show and replay them."
+            description: "The old master accepted writes that never reached the new master. Run `vedette lost-writes` to see whether they were saved and can be replayed."
             runbook_url: "docs/runbooks/VedetteWritesDropped.md"
         {{- end }}
         {{- if (not (has "VedetteKeyCountDrop" $v.disabledAlerts)) }}

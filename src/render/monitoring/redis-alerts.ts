@@ -52,7 +52,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       'or redis_aof_last_bgrewrite_status{job="redis"} == 0',
     summary: "{{ $labels.instance }} of {{ $labels.cluster }} cannot write to disk",
     description:
-      "The last RDB save, AOF rewrite or AOF write failed, so a restart would lose the data that was not persisted. A master in this state rejects writes. Check for a full disk, then run `vedette logs NODE`.",
+      "The last RDB save, AOF rewrite or AOF write failed, so a restart would lose the data that was not persisted. A master rejects writes after a failed AOF write and, by default, after a failed RDB save, but not after a failed AOF rewrite. Check for a full disk, then run `vedette logs NODE`.",
   },
   RedisNodeDown: {
     expr: () => `redis_up{job="redis"} == 0\nunless on (cluster, instance) ${STOPPED_NODES_EXPR}`,
