@@ -31,7 +31,10 @@ export function readDirectiveLayer(
     const name = normalizeDirectiveName(rawName);
     const path = `${key}.${rawName}`;
     if (layer.has(name)) {
-      problems.error(path, `is a duplicate of ${name}`, { atKey: true, hint: "remove one of the two entries" });
+      problems.error(path, `is a duplicate of ${name}`, {
+        atKey: true,
+        hint: "remove one of the two entries",
+      });
       continue;
     }
     const entry = readDirective(file, { name, path }, value, problems);

@@ -13,5 +13,7 @@ export function mentionsConfigFile(text: string): boolean {
 export function describeMissingConfigFile(file: string | null): string | null {
   if (file === null)
     return "vedette.yaml does not exist yet, so the built-in defaults apply. To create it, run `vedette init`.";
-  return file.split("/").at(-1) === "vedette.yaml" ? null : `this cluster uses ${file} instead of vedette.yaml.`;
+  return file.split("/").at(-1) === "vedette.yaml"
+    ? null
+    : `this cluster uses ${file} instead of vedette.yaml.`;
 }

@@ -86,14 +86,17 @@ export function defineOptionalKey<Value>(
   whenUnset: string,
   description: string,
 ): ConfigKey<Value | null> {
-  return defineNullableKey(createSchema, `${description}; default: ${whenUnset}`, (value) => String(value ?? whenUnset));
+  return defineNullableKey(createSchema, `${description}; default: ${whenUnset}`, (value) =>
+    String(value ?? whenUnset),
+  );
 }
 
 /** Defines a string key that is mandatory within its section. */
 export function defineRequiredKey(
   createSchema: () => z.ZodType<string>,
   description: string,
-  read = (raw: string | undefined, path: string, values: ConfigValueResolver) => values.resolve(path, raw, ""),
+  read = (raw: string | undefined, path: string, values: ConfigValueResolver) =>
+    values.resolve(path, raw, ""),
 ): ConfigKey<string> {
   return {
     ...defineConfigKey(createSchema, description, read),
@@ -170,7 +173,10 @@ export function defineDurationKey(name: string, fallback: string, description?: 
 export function defineSizeKey(name: string, fallback: string, description?: string): ConfigKey<number> {
   const read = (raw: string | number | undefined, path: string, values: ConfigValueResolver) =>
     values.resolveSize(path, raw, Number(parseSize(fallback)));
-  return { ...defineConfigKey(shapes.sizeSchema, appendDefault(fallback, description), read, formatSize), name };
+  return {
+    ...defineConfigKey(shapes.sizeSchema, appendDefault(fallback, description), read, formatSize),
+    name,
+  };
 }
 
 /** Defines a key whose value is one or more bind addresses, resolved to a list. */

@@ -11,8 +11,14 @@ describe("directives", () => {
 
   it.each([
     ["port: 1", "3:5 redis.config.port: is managed by Vedette and cannot be set; set redis.port"],
-    ["SlaveOf: 10.0.0.1 6379", "3:5 redis.config.SlaveOf: is managed by Vedette and cannot be set; remove it, because Sentinel decides"],
-    ["requirepass: hunter2", "3:5 redis.config.requirepass: is managed by Vedette and cannot be set; set security.auth"],
+    [
+      "SlaveOf: 10.0.0.1 6379",
+      "3:5 redis.config.SlaveOf: is managed by Vedette and cannot be set; remove it, because Sentinel decides",
+    ],
+    [
+      "requirepass: hunter2",
+      "3:5 redis.config.requirepass: is managed by Vedette and cannot be set; set security.auth",
+    ],
     ["cluster-enabled: true", "3:5 redis.config.cluster-enabled: is managed by Vedette and cannot be set"],
     [
       "notification-script: /x",
@@ -22,7 +28,10 @@ describe("directives", () => {
     ['"a b": x', "3:5 redis.config.a b: is not a valid directive name"],
     ['"x\\nport": 1', "3:5 redis.config.x\\nport: is not a valid directive name"],
     ["appendonly: always", "3:17 redis.config.appendonly: must be one of yes, no"],
-    ["maxmemory: [1gb, 2gb]", "3:16 redis.config.maxmemory: must be a single value, not a list (found a list)"],
+    [
+      "maxmemory: [1gb, 2gb]",
+      "3:16 redis.config.maxmemory: must be a single value, not a list (found a list)",
+    ],
     [
       "maxmemory:",
       "3:5 redis.config.maxmemory: must be a string, a number, true or false, or a list of them (found nothing)",

@@ -50,15 +50,22 @@ export function listBuiltInRedisLayers(
     maxSyncReplicas.origin = { from: "derived", reason: "the number of replicas" };
   return [
     defaults,
-    ...(size === null ? [] : [createBuiltInDirectiveLayer(SIZE_DIRECTIVES[size], { from: "size", name: size })]),
-    ...profiles.map((name) => createBuiltInDirectiveLayer(PROFILE_DIRECTIVES[name], { from: "profile", name })),
+    ...(size === null
+      ? []
+      : [createBuiltInDirectiveLayer(SIZE_DIRECTIVES[size], { from: "size", name: size })]),
+    ...profiles.map((name) =>
+      createBuiltInDirectiveLayer(PROFILE_DIRECTIVES[name], { from: "profile", name }),
+    ),
     // Durability overrides the profiles: `store` requires one replica, but an explicit durability level may
     // require more.
     createBuiltInDirectiveLayer(getDurabilityDirectives(durability, replicas), {
       from: "durability",
       name: durability,
     }),
-    createBuiltInDirectiveLayer(getPointInTimeDirectives(backup), { from: "derived", reason: "backup.pointInTime" }),
+    createBuiltInDirectiveLayer(getPointInTimeDirectives(backup), {
+      from: "derived",
+      reason: "backup.pointInTime",
+    }),
   ];
 }
 

@@ -16,9 +16,7 @@ it("adds a missing key and removes it again", () => {
   const extended = withConfigKey(FILE, ["binaries"], "/opt/my redis/bin");
   expect(extended).toBe(`${FILE}binaries: /opt/my redis/bin\n`);
   expect(withConfigKey(extended, ["binaries"], null)).toBe(FILE);
-  expect(withConfigKey("", ["images", "redis"], "redis:8.0.1")).toBe(
-    "images:\n  redis: redis:8.0.1\n",
-  );
+  expect(withConfigKey("", ["images", "redis"], "redis:8.0.1")).toBe("images:\n  redis: redis:8.0.1\n");
 });
 
 it.each(["images:\n", "images: ~\n", "images:\n  # redis: redis:7.4.2\n", "images:\n  redis:\n"])(

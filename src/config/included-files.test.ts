@@ -75,7 +75,9 @@ it("ignores included address directives, and rejects other managed or invalid di
     expect.stringMatching(
       /^vedette\.yaml:1:\d+ redis\.config\.include: DIR\/relied\.conf:1 requirepass is managed by/,
     ),
-    expect.stringContaining("DIR/relied.conf:2 replicaof is managed by Vedette and cannot be set; remove it, because Sentinel decides"),
+    expect.stringContaining(
+      "DIR/relied.conf:2 replicaof is managed by Vedette and cannot be set; remove it, because Sentinel decides",
+    ),
     expect.stringContaining("DIR/relied.conf:3 user must not change the default user"),
     expect.stringContaining("DIR/relied.conf:4 replica-priority must be an integer"),
   ]);

@@ -46,7 +46,10 @@ interface IncludedLine extends ConfLine {
  * Reads the included files into a directive layer, in which later files override earlier ones. Every reported
  * problem names the file and line.
  */
-export function readIncludedDirectives(paths: readonly string[], context: IncludeDirectiveContext): DirectiveLayer {
+export function readIncludedDirectives(
+  paths: readonly string[],
+  context: IncludeDirectiveContext,
+): DirectiveLayer {
   const layer: DirectiveLayer = new Map();
   const ignored: string[] = [];
   for (const line of paths.flatMap((includePath) => readIncludedLines(includePath, context, []))) {

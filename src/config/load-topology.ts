@@ -5,7 +5,11 @@ import { getErrorCode, tryOrNull, UsageError } from "../base/errors.ts";
 import { parseYamlDocument } from "./yaml-document.ts";
 import type { ReadFile } from "./included-files.ts";
 import type { ResolvedTopology, RuntimeKind, Topology } from "./topology.ts";
-import { assertTrustedFileOwners, listOwnerCheckedDirectories, type PathOwnership } from "./file-ownership.ts";
+import {
+  assertTrustedFileOwners,
+  listOwnerCheckedDirectories,
+  type PathOwnership,
+} from "./file-ownership.ts";
 import { ConfigProblemCollector, TopologyError } from "./config-problems.ts";
 import { resolveTopology, type TopologyWithProblems } from "./resolve-topology.ts";
 import { validateConfigSchema } from "./config-schema.ts";
@@ -39,7 +43,11 @@ export function loadTopology(file: string | null, cwd: string, runtime?: Runtime
  * Loads a topology like `loadTopology`, but returns validation errors instead of throwing them, so that the
  * caller can run further checks.
  */
-export function loadTopologyWithProblems(file: string | null, cwd: string, runtime?: RuntimeKind): TopologyWithProblems {
+export function loadTopologyWithProblems(
+  file: string | null,
+  cwd: string,
+  runtime?: RuntimeKind,
+): TopologyWithProblems {
   const { checked, opened } = readTopologyFiles(file, cwd, runtime);
   const currentUid = process.geteuid?.();
   // A pod has only one user, and the owners on its volumes depend on the storage driver.
@@ -163,9 +171,12 @@ function findDefaultFile(cwd: string): string {
     existsSync(path.resolve(cwd, name)),
   );
   if (hasDefault === true && hasAlternative === true)
-    throw new UsageError(`selecting the configuration file: both ${DEFAULT_FILE} and ${ALTERNATIVE_FILE} exist`, {
-      next: "delete one of them, or select one with -f",
-    });
+    throw new UsageError(
+      `selecting the configuration file: both ${DEFAULT_FILE} and ${ALTERNATIVE_FILE} exist`,
+      {
+        next: "delete one of them, or select one with -f",
+      },
+    );
   return hasAlternative === true ? ALTERNATIVE_FILE : DEFAULT_FILE;
 }
 
@@ -197,7 +208,8 @@ function readConfigFile(file: string, required: boolean, read: ReadFile): string
     return read(file);
   } catch (cause) {
     if (getErrorCode(cause) === "ENOENT" && !required) return null;
-    const next = getErrorCode(cause) === "ENOENT" ? "run `vedette init` to create a configuration file" : undefined;
+    const next =
+      getErrorCode(cause) === "ENOENT" ? "run `vedette init` to create a configuration file" : undefined;
     throw new UsageError(`reading ${file}`, { cause, ...(next === undefined ? {} : { next }) });
   }
 }

@@ -11,7 +11,8 @@ import {
  */
 
 const MASTER_ROLE_HINT = "remove it, because Sentinel decides which node is master";
-const PASSWORD_HINT = "set security.auth to password or acl, which configures authentication on all nodes and Sentinels";
+const PASSWORD_HINT =
+  "set security.auth to password or acl, which configures authentication on all nodes and Sentinels";
 const SUPERVISION_HINT = "remove it, because Vedette starts and supervises the process";
 const ANNOUNCE_HINT = "set announce at the top level, or for one node under redis.nodes or sentinel.nodes";
 
@@ -122,7 +123,8 @@ export interface DirectiveRejection {
  */
 export function validateDirectiveName(file: ConfFileKind, name: string): DirectiveRejection | null {
   const reservedHint = getReservedDirectiveHint(file, name);
-  if (reservedHint !== null) return { message: "is managed by Vedette and cannot be set", hint: reservedHint };
+  if (reservedHint !== null)
+    return { message: "is managed by Vedette and cannot be set", hint: reservedHint };
   if (SECRET_DIRECTIVES.has(name)) {
     const hint = "use a key file without a passphrase, and make it readable only by its owner";
     return { message: "would expose the passphrase in generated configuration files", hint };

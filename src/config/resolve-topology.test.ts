@@ -261,7 +261,8 @@ describe("the fast failover profile", () => {
   });
 
   it("lets the file override individual timers", () => {
-    const text = "failover: { detection: fast }\nsentinel: { downAfter: 2s, parallelSyncs: 1, periods: { info: 800ms } }";
+    const text =
+      "failover: { detection: fast }\nsentinel: { downAfter: 2s, parallelSyncs: 1, periods: { info: 800ms } }";
     expect(load(text).sentinel).toMatchObject({
       downAfterMs: 2000,
       startDownAfterMs: 2000,
@@ -272,7 +273,11 @@ describe("the fast failover profile", () => {
   });
 
   it("records the profile as the origin of its values", () => {
-    const { origins } = parseTopology("failover: { detection: fast }\n", "/srv/app/vedette.yaml", "vedette.yaml");
+    const { origins } = parseTopology(
+      "failover: { detection: fast }\n",
+      "/srv/app/vedette.yaml",
+      "vedette.yaml",
+    );
     expect(origins.get("sentinel.downAfter")).toEqual({ from: "failover.detection", name: "fast" });
     expect(origins.get("sentinel.periods.ping")).toEqual({ from: "failover.detection", name: "fast" });
     expect(origins.get("sentinel.quorum")).toMatchObject({ from: "derived" });

@@ -303,10 +303,7 @@ class TopologyResolver {
   #resolveBind(key: string, override: string | string[] | undefined): string[] {
     if (override !== undefined)
       return [this.#values.resolve(`${key}.bind`, override, "")].flat().flatMap(splitBindEntries);
-    this.#values.origins.set(
-      `${key}.bind`,
-      this.#values.getInheritedOrigin("bind", "inherited from bind"),
-    );
+    this.#values.origins.set(`${key}.bind`, this.#values.getInheritedOrigin("bind", "inherited from bind"));
     return this.#settings.bind;
   }
 

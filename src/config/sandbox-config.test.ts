@@ -31,7 +31,9 @@ describe("sandbox configuration", () => {
   });
 
   it("runs as local processes regardless of the cluster's runtime", () => {
-    const copy = loadSandbox("runtime: docker\nresources: { memory: 2gb }\ndocker: { subnet: 172.31.7.0/24 }\nsize: dev\n");
+    const copy = loadSandbox(
+      "runtime: docker\nresources: { memory: 2gb }\ndocker: { subnet: 172.31.7.0/24 }\nsize: dev\n",
+    );
     expect(copy.runtime).toBe("local");
     expect(copy.redis.nodes.every(({ host }) => host === "127.0.0.1")).toBe(true);
     expect(copy.resources.memoryBytes).toBeNull();

@@ -9,11 +9,7 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ["broken YAML", "name: [a\n", ["vedette.yaml:2:1 invalid YAML"]],
   ["tabs", "redis:\n\tport: 1\n", ["vedette.yaml:2:1 invalid YAML"]],
   ["two documents", "name: a\n---\nname: b\n", ["vedette.yaml:2:1 contains more than one YAML document"]],
-  [
-    "a duplicate key",
-    "name: a\nname: b\n",
-    ["vedette.yaml:2:1 duplicate key; remove one of the duplicates"],
-  ],
+  ["a duplicate key", "name: a\nname: b\n", ["vedette.yaml:2:1 duplicate key; remove one of the duplicates"]],
   ["a mapping as key", "? {a: 1}\n: 2\n", ["vedette.yaml:1:3 a key must be a string"]],
   ["an unknown alias", "name: a\nbind: *b\n", ["vedette.yaml:2:7 bind: refers to the undefined anchor &b"]],
   ["an unknown tag", "name: !x a\n", ["vedette.yaml:1:7 invalid YAML"]],
@@ -62,7 +58,9 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   [
     "a data directory for containers",
     "runtime: docker\nredis: { dataDir: /srv }\n",
-    ["vedette.yaml:2:19 redis.dataDir: is not supported with runtime: docker, which stores data in Docker volumes"],
+    [
+      "vedette.yaml:2:19 redis.dataDir: is not supported with runtime: docker, which stores data in Docker volumes",
+    ],
   ],
   [
     "a duration without unit",
@@ -140,9 +138,7 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   [
     "a name that is invalid in Docker",
     "runtime: docker\nname: _shop\n",
-    [
-      'vedette.yaml:2:7 name: must start with a letter or digit with runtime: docker (found "_shop")',
-    ],
+    ['vedette.yaml:2:7 name: must start with a letter or digit with runtime: docker (found "_shop")'],
   ],
   ["a name with a leading dash", "name: -rf\n", ["vedette.yaml:1:7 name: must be"]],
   ["a long name", `name: ${"x".repeat(64)}\n`, ["vedette.yaml:1:7 name: must be"]],
@@ -267,7 +263,9 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   [
     "a hidden node that may be promoted",
     "redis: { nodes: { redis-slave-1: { config: { replica-announced: no, replica-priority: 5 } } } }\n",
-    ["vedette.yaml:1:87 redis.nodes.redis-slave-1.config.replica-priority: must be 0 with replica-announced: no"],
+    [
+      "vedette.yaml:1:87 redis.nodes.redis-slave-1.config.replica-priority: must be 0 with replica-announced: no",
+    ],
   ],
   [
     "maxclients too low for the cluster's own connections",
@@ -379,7 +377,9 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   [
     "a data directory that contains the project",
     "redis: { nodes: { redis-master: { dataDir: .. } } }\n",
-    ["vedette.yaml:1:44 redis.nodes.redis-master.dataDir: contains the configuration directory or the state directory"],
+    [
+      "vedette.yaml:1:44 redis.nodes.redis-master.dataDir: contains the configuration directory or the state directory",
+    ],
   ],
   [
     "protected mode in containers",
@@ -463,8 +463,14 @@ describe("advice", () => {
       "security: { auth: acl }\nredis: { config: { loadmodule: /a.so } }",
       "info redis.config.loadmodule: adds module commands that the application's ACL user is not allowed to run",
     ],
-    ["sentinel: { count: 1 }", "info sentinel.count: with one Sentinel, automatic failover is impossible if one fails"],
-    ["sentinel: { count: 2 }", "info sentinel.count: with two Sentinels, automatic failover is impossible if one fails"],
+    [
+      "sentinel: { count: 1 }",
+      "info sentinel.count: with one Sentinel, automatic failover is impossible if one fails",
+    ],
+    [
+      "sentinel: { count: 2 }",
+      "info sentinel.count: with two Sentinels, automatic failover is impossible if one fails",
+    ],
     ["sentinel: { count: 4 }", "info sentinel.count: 4 Sentinels tolerate no more failures"],
     [
       "sentinel: { count: 5, quorum: 2 }",

@@ -27,7 +27,10 @@ export function checkPortRange(topology: Topology, { problems, getSourceKey }: V
 }
 
 /** Reports an error if two nodes use the same port on overlapping addresses. */
-export function checkPortConflicts(topology: Topology, { problems, getSourceKey }: ValidationRuleContext): void {
+export function checkPortConflicts(
+  topology: Topology,
+  { problems, getSourceKey }: ValidationRuleContext,
+): void {
   if (RUNTIME_TRAITS[topology.runtime].hasAddressPerNode) return;
   const nodes = listAllNodes(topology);
   nodes.forEach((node, i) => {
@@ -137,7 +140,10 @@ export function checkWildcardAddresses(
  * Reports an error if a node announces a non-loopback IP address but binds only loopback. Gives advice if it
  * announces loopback while other nodes do not.
  */
-export function checkAnnouncedAddresses(topology: Topology, { oncePerKey, getSourceKey }: ValidationRuleContext): void {
+export function checkAnnouncedAddresses(
+  topology: Topology,
+  { oncePerKey, getSourceKey }: ValidationRuleContext,
+): void {
   // Skip nodes in a container network: they listen on an assigned address that does not appear in `bind`.
   const nodes = listAllNodes(topology).filter((node) => !hasContainerAddress(topology, node));
   const hasNonLoopbackNode = nodes.some((node) => !isLoopback(node.host));

@@ -44,7 +44,10 @@ function listListeners(topology: Topology): Listener[] {
  * Reports an error if the port of an auxiliary service or of the supervisor is above 65535 or conflicts with
  * another port of the cluster.
  */
-export function checkAuxServicePorts(topology: Topology, { problems, oncePerKey }: ValidationRuleContext): void {
+export function checkAuxServicePorts(
+  topology: Topology,
+  { problems, oncePerKey }: ValidationRuleContext,
+): void {
   if (["monitoring", "proxy", "console"].some((key) => problems.hasError(key))) return;
   const usedPorts = new Map(listAllNodes(topology).map(({ id, port }) => [port, id]));
   for (const { service, port, key } of listListeners(topology)) {
@@ -73,7 +76,10 @@ const SCRAPE_INTERVAL_RANGE_MS = { min: 250, max: 60_000 };
 const MAX_RETENTION_MS = 3650 * 86_400_000;
 
 /** Reports an error if the Prometheus scrape interval or retention is out of range. */
-export function checkPrometheusDurations({ monitoring }: Topology, { problems }: ValidationRuleContext): void {
+export function checkPrometheusDurations(
+  { monitoring }: Topology,
+  { problems }: ValidationRuleContext,
+): void {
   const prometheus = monitoring?.prometheus ?? null;
   if (prometheus === null) return;
   const { scrapeMs, retentionMs } = prometheus;
@@ -89,7 +95,10 @@ export function checkPrometheusDurations({ monitoring }: Topology, { problems }:
 }
 
 /** Reports an error if Alertmanager is enabled without a webhook, email or Slack receiver. */
-export function checkAlertmanagerHasReceiver({ monitoring }: Topology, { problems }: ValidationRuleContext): void {
+export function checkAlertmanagerHasReceiver(
+  { monitoring }: Topology,
+  { problems }: ValidationRuleContext,
+): void {
   const settings = monitoring?.alertmanager;
   if (
     settings == null ||
@@ -156,7 +165,9 @@ export const checkExposedProxyRequiresAuth: ValidationRule = ({ proxy, security 
  */
 export const checkProxyCheckInterval: ValidationRule = ({ proxy }, { problems }) => {
   if (proxy === null || (proxy.checkIntervalMs >= 50 && proxy.checkIntervalMs <= 10_000)) return;
-  problems.error("proxy.checkInterval", "must be between 50ms and 10s", { found: formatDuration(proxy.checkIntervalMs) });
+  problems.error("proxy.checkInterval", "must be between 50ms and 10s", {
+    found: formatDuration(proxy.checkIntervalMs),
+  });
 };
 
 /**
@@ -174,8 +185,12 @@ export const checkExposedConsoleRequiresTls: ValidationRule = (
     problems.hasError("security")
   )
     return;
-  problems.error("console.bind", "requires TLS on a non-loopback address, because passwords would be sent in plaintext", {
-    found: consoleSettings.bind,
-    hint: "set security: on, or bind to 127.0.0.1 and use an SSH tunnel (ssh -L)",
-  });
+  problems.error(
+    "console.bind",
+    "requires TLS on a non-loopback address, because passwords would be sent in plaintext",
+    {
+      found: consoleSettings.bind,
+      hint: "set security: on, or bind to 127.0.0.1 and use an SSH tunnel (ssh -L)",
+    },
+  );
 };

@@ -8,7 +8,10 @@ import { pluralize } from "../../base/units.ts";
  * accepted.
  */
 
-export function checkMinReplicasAttainable(topology: Topology, { problems, oncePerKey }: ValidationRuleContext): void {
+export function checkMinReplicasAttainable(
+  topology: Topology,
+  { problems, oncePerKey }: ValidationRuleContext,
+): void {
   if (problems.hasError("redis.replicas")) return;
   const replicas = topology.redis.nodes.length - 1;
   for (const node of topology.redis.nodes) {
@@ -52,7 +55,10 @@ export function checkRenamedCommandsMatch(topology: Topology, { problems }: Vali
  * Reports an error if two nodes share a data directory, or if `vedette clean` would delete backups or other
  * files along with the state or data directories.
  */
-export function checkDirectoryOverlap(topology: Topology, { problems, getSourceKey }: ValidationRuleContext): void {
+export function checkDirectoryOverlap(
+  topology: Topology,
+  { problems, getSourceKey }: ValidationRuleContext,
+): void {
   const { stateDir, backup, baseDir } = topology;
   if (isWithin(backup.dir, stateDir)) {
     const hint = "`vedette clean` deletes that directory, so store backups outside it";
@@ -65,10 +71,16 @@ export function checkDirectoryOverlap(topology: Topology, { problems, getSourceK
     nodeByDataDir.set(node.dataDir, node.id);
     if (other !== undefined) {
       const hint = "use a separate directory for each node, or they will corrupt each other's files";
-      problems.error(key, `is the data directory of both ${other} and ${node.id}`, { found: node.dataDir, hint });
+      problems.error(key, `is the data directory of both ${other} and ${node.id}`, {
+        found: node.dataDir,
+        hint,
+      });
     } else if (isWithin(baseDir, node.dataDir) || isWithin(stateDir, node.dataDir)) {
       const hint = "use a dedicated directory, because `vedette clean` deletes data directories";
-      problems.error(key, "contains the configuration directory or the state directory", { found: node.dataDir, hint });
+      problems.error(key, "contains the configuration directory or the state directory", {
+        found: node.dataDir,
+        hint,
+      });
     }
   }
 }
@@ -131,12 +143,12 @@ export function checkPointInTimePrerequisites(topology: Topology, { problems }: 
     "append-only files",
     "appendonly: no",
   );
+  reportConflict(findNodeWith("aof-timestamp-enabled", "no"), "AOF timestamps", "aof-timestamp-enabled: no");
   reportConflict(
-    findNodeWith("aof-timestamp-enabled", "no"),
-    "AOF timestamps",
-    "aof-timestamp-enabled: no",
+    findNodeWith("aof-use-rdb-preamble", "no"),
+    "AOF base files in RDB format",
+    "aof-use-rdb-preamble: no",
   );
-  reportConflict(findNodeWith("aof-use-rdb-preamble", "no"), "AOF base files in RDB format", "aof-use-rdb-preamble: no");
 
   function reportConflict(node: RedisNode | undefined, requirement: string, setting: string): void {
     if (node === undefined) return;

@@ -1,7 +1,11 @@
 import { getDefaultMemoryLimit } from "../settings/container-settings.ts";
 import { listAllNodes, usesBridgeNetwork, getMaxMemory, type Topology } from "../topology.ts";
 import { formatSize } from "../../base/units.ts";
-import { getNodeSettingKey, listConfiguredDirectives, type ValidationRuleContext } from "./validation-rule.ts";
+import {
+  getNodeSettingKey,
+  listConfiguredDirectives,
+  type ValidationRuleContext,
+} from "./validation-rule.ts";
 
 /** Validation rules for clusters that run in Docker containers. */
 
@@ -68,10 +72,14 @@ export function checkDockerProtectedMode(topology: Topology, { oncePerKey }: Val
   for (const { directives } of listAllNodes(topology)) {
     const { args, origin } = directives.findLast(({ name }) => name === "protected-mode") ?? {};
     if (args?.[0] !== "yes" || origin?.from !== "file") continue;
-    oncePerKey.error(origin.key, "blocks connections between the containers, because authentication is disabled", {
-      found: "yes",
-      hint: "remove it, or set security: on",
-    });
+    oncePerKey.error(
+      origin.key,
+      "blocks connections between the containers, because authentication is disabled",
+      {
+        found: "yes",
+        hint: "remove it, or set security: on",
+      },
+    );
   }
 }
 

@@ -40,10 +40,16 @@ export function checkPrioritiesForDurability(topology: Topology, { problems }: V
   const [first, ...others] = topology.redis.nodes;
   const different = others.find((node) => node.priority !== first.priority);
   if (different === undefined) return;
-  const key = findConfigKeyForDirective(different, "replica-priority") ?? findConfigKeyForDirective(first, "replica-priority");
-  problems.error(key ?? "durability", "durability: confirmed requires the same replica-priority on every node", {
-    hint: "Sentinel compares priorities before replication offsets, so it could promote a replica that lacks confirmed writes",
-  });
+  const key =
+    findConfigKeyForDirective(different, "replica-priority") ??
+    findConfigKeyForDirective(first, "replica-priority");
+  problems.error(
+    key ?? "durability",
+    "durability: confirmed requires the same replica-priority on every node",
+    {
+      hint: "Sentinel compares priorities before replication offsets, so it could promote a replica that lacks confirmed writes",
+    },
+  );
 }
 
 /**

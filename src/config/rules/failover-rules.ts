@@ -1,7 +1,11 @@
 import { getMinDownAfterMs } from "../settings/failover-profiles.ts";
 import { getSentinelMajority, type Topology } from "../topology.ts";
 import { formatDuration, parseSize } from "../../base/units.ts";
-import { listConfiguredDirectives, findConfigKeyForDirective, type ValidationRuleContext } from "./validation-rule.ts";
+import {
+  listConfiguredDirectives,
+  findConfigKeyForDirective,
+  type ValidationRuleContext,
+} from "./validation-rule.ts";
 
 /** Reports an error if the quorum exceeds the number of Sentinels, so that no failover could start. */
 
@@ -35,7 +39,9 @@ export function checkSentinelCountAndQuorum(topology: Topology, { problems }: Va
   }
   if (quorum < needed) {
     const text = `${quorum} of ${count} Sentinels can mark the master as down, but a failover needs ${needed} votes`;
-    problems.info("sentinel.quorum", text, { hint: `a partitioned minority can start elections that it cannot win` });
+    problems.info("sentinel.quorum", text, {
+      hint: `a partitioned minority can start elections that it cannot win`,
+    });
   }
   if (quorum > needed) {
     const text = `a failover needs ${quorum} reachable Sentinels to mark the master as down, although ${needed} are enough to elect a leader`;
@@ -57,7 +63,8 @@ export function checkPromotableReplicas(topology: Topology, { problems }: Valida
   }
   if (replicas.every((node) => node.priority === 0)) {
     const key =
-      findConfigKeyForDirective(first, first.hidden ? "replica-announced" : "replica-priority") ?? "redis.config";
+      findConfigKeyForDirective(first, first.hidden ? "replica-announced" : "replica-priority") ??
+      "redis.config";
     const setting = first.hidden ? "replica-announced: no" : "replica-priority 0";
     problems.error(key, `${setting} is set on every replica, so no replica can be promoted`, {
       hint: "remove it from at least one replica",
@@ -70,7 +77,9 @@ export function checkPromotableReplicas(topology: Topology, { problems }: Valida
   if (priorities.size > 1) {
     const text =
       "replicas have different priorities, and Sentinel compares priorities before replication offsets";
-    problems.info("redis.nodes", text, { hint: "use equal priorities to promote the most up-to-date replica" });
+    problems.info("redis.nodes", text, {
+      hint: "use equal priorities to promote the most up-to-date replica",
+    });
   }
 }
 
@@ -99,10 +108,14 @@ export function checkClientLimits(topology: Topology, { oncePerKey }: Validation
   for (const { name, args, key } of listConfiguredDirectives(topology)) {
     const limit = limits.find(([limited]) => limited === name);
     if (limit === undefined || !limit[1](args[0] ?? "")) continue;
-    oncePerKey.error(key, `${name} is too low to allow clients: the cluster itself uses up to ${minimum} connections per node`, {
-      found: args[0],
-      hint: limit[2],
-    });
+    oncePerKey.error(
+      key,
+      `${name} is too low to allow clients: the cluster itself uses up to ${minimum} connections per node`,
+      {
+        found: args[0],
+        hint: limit[2],
+      },
+    );
   }
 }
 

@@ -32,7 +32,10 @@ const HOST_ONLY_KEYS: Record<string, string> = {
 };
 
 /** Reports an error for each key that refers to the host and so has no meaning on Kubernetes. */
-export function checkNoHostSettingsOnKubernetes(topology: Topology, { problems }: ValidationRuleContext): void {
+export function checkNoHostSettingsOnKubernetes(
+  topology: Topology,
+  { problems }: ValidationRuleContext,
+): void {
   const perNodeKeys = listAllNodes(topology).flatMap((node) =>
     ["bind", "announce", "dataDir"].map(
       (setting) => [getNodeSettingKey(node, setting), "the node's pod determines this value"] as const,

@@ -37,10 +37,14 @@ export const checkHelloChannelAccess: ValidationRule = ({ security }, { problems
     matchesGlob(pattern, "__sentinel__:hello"),
   );
   if (matchingPattern === undefined) return;
-  problems.info(getSourceKey("security.application.channels"), "allows the application to change which node is master", {
-    found: matchingPattern,
-    hint: "exclude the channel __sentinel__:hello, because Sentinels trust every message published there",
-  });
+  problems.info(
+    getSourceKey("security.application.channels"),
+    "allows the application to change which node is master",
+    {
+      found: matchingPattern,
+      hint: "exclude the channel __sentinel__:hello, because Sentinels trust every message published there",
+    },
+  );
 };
 
 /**
@@ -97,10 +101,14 @@ export const checkModuleCommandAccess: ValidationRule = ({ security, redis }, { 
     .flatMap(({ directives }) => directives)
     .find(({ name }) => name === "loadmodule");
   if (loaded?.origin.from !== "file") return;
-  problems.info(loaded.origin.key, "adds module commands that the application's ACL user is not allowed to run", {
-    found: loaded.args[0],
-    hint: `allow the required commands, for example security.application.commands: ["${DEFAULT_COMMANDS_RULE}", "+json.set", "+json.get"]`,
-  });
+  problems.info(
+    loaded.origin.key,
+    "adds module commands that the application's ACL user is not allowed to run",
+    {
+      found: loaded.args[0],
+      hint: `allow the required commands, for example security.application.commands: ["${DEFAULT_COMMANDS_RULE}", "+json.set", "+json.get"]`,
+    },
+  );
 };
 
 /**

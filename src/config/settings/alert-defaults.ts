@@ -22,7 +22,12 @@ function defineAlert(severity: AlertSeverity, forMs: number): AlertDefault {
   return { severity, forMs, threshold: null };
 }
 
-function defineThresholdAlert(severity: AlertSeverity, forMs: number, threshold: number, thresholdUnit: string): AlertDefault {
+function defineThresholdAlert(
+  severity: AlertSeverity,
+  forMs: number,
+  threshold: number,
+  thresholdUnit: string,
+): AlertDefault {
   return { severity, forMs, threshold, thresholdUnit };
 }
 
@@ -41,14 +46,33 @@ export const ALERT_DEFAULTS = {
   RedisReplicaLinkDown: defineAlert("warning", MIN),
   RedisReplicasMissing: defineAlert("warning", 2 * MIN),
   RedisReplicationLag: defineThresholdAlert("warning", MIN, 10_000_000, "replication lag in bytes"),
-  RedisReplicaUnresponsive: defineThresholdAlert("warning", MIN, 10, "seconds since the replica's last acknowledgment"),
+  RedisReplicaUnresponsive: defineThresholdAlert(
+    "warning",
+    MIN,
+    10,
+    "seconds since the replica's last acknowledgment",
+  ),
   RedisFullResyncs: defineThresholdAlert("warning", 0, 2, "full resyncs per replica within 15 minutes"),
-  RedisReplicaLinkFlapping: defineThresholdAlert("warning", 0, 2, "link interruptions per replica within 15 minutes"),
+  RedisReplicaLinkFlapping: defineThresholdAlert(
+    "warning",
+    0,
+    2,
+    "link interruptions per replica within 15 minutes",
+  ),
   RedisSentinelPeersLost: defineAlert("warning", MIN),
-  RedisMemoryHigh: { ...defineThresholdAlert("warning", 5 * MIN, 0.9, "fraction of `maxmemory` in use"), isRatio: true },
+  RedisMemoryHigh: {
+    ...defineThresholdAlert("warning", 5 * MIN, 0.9, "fraction of `maxmemory` in use"),
+    isRatio: true,
+  },
   RedisEvicting: defineAlert("warning", 5 * MIN),
-  RedisLowHitRate: { ...defineThresholdAlert("warning", 15 * MIN, 0.8, "fraction of key lookups that are hits"), isRatio: true },
-  RedisClientsHigh: { ...defineThresholdAlert("warning", 5 * MIN, 0.8, "fraction of `maxclients` in use"), isRatio: true },
+  RedisLowHitRate: {
+    ...defineThresholdAlert("warning", 15 * MIN, 0.8, "fraction of key lookups that are hits"),
+    isRatio: true,
+  },
+  RedisClientsHigh: {
+    ...defineThresholdAlert("warning", 5 * MIN, 0.8, "fraction of `maxclients` in use"),
+    isRatio: true,
+  },
   RedisClientsRejected: defineAlert("warning", 0),
   RedisFailoverHappened: defineAlert("warning", 30 * S),
   RedisFailoverStorm: defineThresholdAlert("critical", 0, 3, "unplanned failovers within an hour"),
@@ -56,8 +80,16 @@ export const ALERT_DEFAULTS = {
   VedetteWritesDropped: defineAlert("warning", 0),
   VedetteKeyCountDrop: defineAlert("warning", 0),
   VedetteBackupFailed: defineAlert("warning", MIN),
-  VedetteBackupOld: defineThresholdAlert("warning", 5 * MIN, 7 * 86_400, "seconds since the last successful backup, if there is no backup schedule"),
-  VedetteMemoryLow: { ...defineThresholdAlert("warning", 5 * MIN, 0.1, "fraction of the host's memory that is still available"), isRatio: true },
+  VedetteBackupOld: defineThresholdAlert(
+    "warning",
+    5 * MIN,
+    7 * 86_400,
+    "seconds since the last successful backup, if there is no backup schedule",
+  ),
+  VedetteMemoryLow: {
+    ...defineThresholdAlert("warning", 5 * MIN, 0.1, "fraction of the host's memory that is still available"),
+    isRatio: true,
+  },
   VedetteCertificateExpires: defineAlert("warning", MIN),
   VedetteAlertsUndelivered: defineAlert("warning", 0),
   VedetteSupervisorDown: defineAlert("warning", MIN),

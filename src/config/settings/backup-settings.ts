@@ -109,10 +109,30 @@ const BACKUP_KEYS = {
   identityFile: defineFileKey("A file with the age private keys that decrypt backups"),
   keep: defineSection(
     {
-      hourly: defineIntegerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.hourly, "The number of hourly backups to keep"),
-      daily: defineIntegerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.daily, "The number of daily backups to keep"),
-      weekly: defineIntegerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.weekly, "The number of weekly backups to keep"),
-      monthly: defineIntegerKey(0, 10_000, DEFAULT_BACKUP_RETENTION.monthly, "The number of monthly backups to keep"),
+      hourly: defineIntegerKey(
+        0,
+        10_000,
+        DEFAULT_BACKUP_RETENTION.hourly,
+        "The number of hourly backups to keep",
+      ),
+      daily: defineIntegerKey(
+        0,
+        10_000,
+        DEFAULT_BACKUP_RETENTION.daily,
+        "The number of daily backups to keep",
+      ),
+      weekly: defineIntegerKey(
+        0,
+        10_000,
+        DEFAULT_BACKUP_RETENTION.weekly,
+        "The number of weekly backups to keep",
+      ),
+      monthly: defineIntegerKey(
+        0,
+        10_000,
+        DEFAULT_BACKUP_RETENTION.monthly,
+        "The number of monthly backups to keep",
+      ),
     },
     "Retention policy: keep the newest backup of each of the last N hours, days, weeks and months",
   ),
@@ -125,7 +145,11 @@ const BACKUP_KEYS = {
   ),
   jitterMs: defineDurationKey("jitter", "1m", "The maximum delay added to a scheduled run"),
   pointInTime: defineBooleanKey(false, "Archive append-only files continuously for point-in-time recovery"),
-  archiveIntervalMs: defineDurationKey("archiveInterval", "1m", "How often new writes are archived, which limits the data loss if all hosts fail"),
+  archiveIntervalMs: defineDurationKey(
+    "archiveInterval",
+    "1m",
+    "How often new writes are archived, which limits the data loss if all hosts fail",
+  ),
   archiveRetentionMs: defineDurationKey("archiveRetention", "7d", "How long archived writes are kept"),
 };
 

@@ -45,7 +45,11 @@ function profilesSchema() {
 
 /** The top-level keys of the configuration file, except `redis` and `sentinel`. */
 const KEYS = {
-  name: keyWithDefault(clusterNameSchema, "mymaster", "The cluster name, which is also the Sentinel master name"),
+  name: keyWithDefault(
+    clusterNameSchema,
+    "mymaster",
+    "The cluster name, which is also the Sentinel master name",
+  ),
   naming: defineEnumKey(
     NAMING_SCHEMES,
     "roles",
@@ -69,7 +73,11 @@ const KEYS = {
   failover: defineSection(
     {
       /** The profile that supplies the `sentinel` settings that the file does not set. */
-      detection: defineEnumKey(FAILOVER_PROFILES, "standard", "How quickly Sentinel detects an unreachable master (fast lowers the defaults of the Sentinel timers)"),
+      detection: defineEnumKey(
+        FAILOVER_PROFILES,
+        "standard",
+        "How quickly Sentinel detects an unreachable master (fast lowers the defaults of the Sentinel timers)",
+      ),
       /**
        * Whether to request a Sentinel failover as soon as the runtime reports that the master's process has
        * exited.
@@ -79,36 +87,58 @@ const KEYS = {
        * Whether to propagate a Sentinel's failover decision to the other Sentinels instead of waiting for its
        * next poll.
        */
-      propagate: defineOnOffKey("on", "Send a Sentinel's failover decision to the other Sentinels immediately"),
+      propagate: defineOnOffKey(
+        "on",
+        "Send a Sentinel's failover decision to the other Sentinels immediately",
+      ),
     },
     "Failure detection and failover",
     zodRequirementError("be a mapping such as { detection: fast, onCrash: on, propagate: on }"),
   ),
-  durability: defineEnumKey(DURABILITY_LEVELS, "async", "When the master accepts writes: always (async), only with a connected replica (fenced), or only with a majority of the nodes, for clients that use WAIT (confirmed)"),
+  durability: defineEnumKey(
+    DURABILITY_LEVELS,
+    "async",
+    "When the master accepts writes: always (async), only with a connected replica (fenced), or only with a majority of the nodes, for clients that use WAIT (confirmed)",
+  ),
   stateDir: defineDirectoryKey(".vedette", "The directory for data, logs and generated configuration files"),
   backup: BACKUP_SECTION,
-  profile: defineNullableKey(profilesSchema, "Presets of Redis directives for a workload, such as store, which never evicts keys"),
-  size: defineNullableKey(() => enumSchema(NODE_SIZES), "A preset for the maxmemory of each node: 256mb (dev), 1gb (small), 4gb (medium) or 16gb (large); default: dev"),
+  profile: defineNullableKey(
+    profilesSchema,
+    "Presets of Redis directives for a workload, such as store, which never evicts keys",
+  ),
+  size: defineNullableKey(
+    () => enumSchema(NODE_SIZES),
+    "A preset for the maxmemory of each node: 256mb (dev), 1gb (small), 4gb (medium) or 16gb (large); default: dev",
+  ),
   bind: defineAddressListKey("127.0.0.1", "The addresses that every node listens on"),
-  announce: defineNullableKey(hostSchema, "The address that other nodes, Sentinels and clients use to reach the nodes; default: the first address in bind"),
+  announce: defineNullableKey(
+    hostSchema,
+    "The address that other nodes, Sentinels and clients use to reach the nodes; default: the first address in bind",
+  ),
   security: SECURITY_SECTION,
-  supervisor: defineSection({
-    restarts: defineIntegerKey(
-      0,
-      1000,
-      5,
-      "The number of restarts within the window after which a node is reported as crash-looping",
-    ),
-    windowMs: defineDurationKey("window", "60s", "The time window in which restarts are counted"),
-    restrictApplication: defineOnOffKey(
-      "off",
-      "Allow the supervisor to block, disconnect or disable scripting for an application that overloads the cluster",
-    ),
-  }, "The background process that restarts nodes and runs scheduled jobs"),
-  logs: defineSection({
-    maxBytes: defineSizeKey("maxSize", "10mb", "The size at which a log file is rotated"),
-    keep: defineIntegerKey(0, 1000, 5, "The number of rotated log files to keep per node"),
-  }, "Log rotation"),
+  supervisor: defineSection(
+    {
+      restarts: defineIntegerKey(
+        0,
+        1000,
+        5,
+        "The number of restarts within the window after which a node is reported as crash-looping",
+      ),
+      windowMs: defineDurationKey("window", "60s", "The time window in which restarts are counted"),
+      restrictApplication: defineOnOffKey(
+        "off",
+        "Allow the supervisor to block, disconnect or disable scripting for an application that overloads the cluster",
+      ),
+    },
+    "The background process that restarts nodes and runs scheduled jobs",
+  ),
+  logs: defineSection(
+    {
+      maxBytes: defineSizeKey("maxSize", "10mb", "The size at which a log file is rotated"),
+      keep: defineIntegerKey(0, 1000, 5, "The number of rotated log files to keep per node"),
+    },
+    "Log rotation",
+  ),
   lostWrites: defineSection(
     {
       maxBytes: defineSizeKey("maxSize", "1gb", "The maximum total size of the saved writes"),
@@ -118,7 +148,11 @@ const KEYS = {
   ),
   slo: defineSection(
     {
-      writeGapMs: defineDurationKey("writeGap", "10s", "The longest allowed time without an acknowledged write"),
+      writeGapMs: defineDurationKey(
+        "writeGap",
+        "10s",
+        "The longest allowed time without an acknowledged write",
+      ),
       lostWrites: defineIntegerKey(0, 1_000_000, 0, "The number of acknowledged writes that may be lost"),
     },
     "The limits that a drill must meet to pass",

@@ -62,7 +62,10 @@ export function onOffConfigSection<Value>(
   description?: string,
 ): ConfigKey<Value | null> {
   const createUnionSchema = () =>
-    z.union([z.enum(["on", "off"]), inner.createMappingSchema()], zodRequirementError("be on, off or a mapping"));
+    z.union(
+      [z.enum(["on", "off"]), inner.createMappingSchema()],
+      zodRequirementError("be on, off or a mapping"),
+    );
   return {
     createSchema: () => withDescription(createUnionSchema(), description).nullish(),
     read(raw, path, values) {

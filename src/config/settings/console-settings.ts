@@ -1,6 +1,11 @@
 import { keyWithDefault, definePortKey } from "../config-keys.ts";
 import { getLocalConnectHost, isLoopback } from "../names-and-addresses.ts";
-import { defineSection, withOnRowInConfigShow, onOffConfigSection, type ResolvedConfigValues } from "./config-sections.ts";
+import {
+  defineSection,
+  withOnRowInConfigShow,
+  onOffConfigSection,
+  type ResolvedConfigValues,
+} from "./config-sections.ts";
 import { hostSchema } from "../value-schemas.ts";
 
 const KEYS = {
@@ -15,7 +20,11 @@ const KEYS = {
 export type ConsoleSettings = ResolvedConfigValues<typeof KEYS>;
 
 export const CONSOLE_SECTION = withOnRowInConfigShow(
-  onOffConfigSection(defineSection(KEYS), "on", "The web console, which shows the cluster status; default: on"),
+  onOffConfigSection(
+    defineSection(KEYS),
+    "on",
+    "The web console, which shows the cluster status; default: on",
+  ),
 );
 
 /** The process name of the web console. */

@@ -1,6 +1,11 @@
 import * as z from "zod";
 import { AUX_SERVICE_IMAGES, ENGINE_IMAGES } from "./default-images.ts";
-import { defineConfigKey, defineOptionalKey, defineUnconvertedConfigKey, type ConfigKey } from "../config-keys.ts";
+import {
+  defineConfigKey,
+  defineOptionalKey,
+  defineUnconvertedConfigKey,
+  type ConfigKey,
+} from "../config-keys.ts";
 import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
 import type { ServerEngine } from "./docker-settings.ts";
 import type { ConfigValueResolver } from "../value-resolver.ts";
@@ -20,7 +25,11 @@ function imageKey(fallback: string, service: string, defaultText = fallback): Co
 }
 
 const IMAGE_KEYS = {
-  redis: imageKey(IMAGE_FROM_ENGINE, "Redis nodes and Sentinels", `${ENGINE_IMAGES.redis}, or ${ENGINE_IMAGES.valkey} for Valkey`),
+  redis: imageKey(
+    IMAGE_FROM_ENGINE,
+    "Redis nodes and Sentinels",
+    `${ENGINE_IMAGES.redis}, or ${ENGINE_IMAGES.valkey} for Valkey`,
+  ),
   proxy: imageKey(AUX_SERVICE_IMAGES.proxy, "HAProxy"),
   exporter: imageKey(AUX_SERVICE_IMAGES.exporter, "the exporters"),
   prometheus: imageKey(AUX_SERVICE_IMAGES.prometheus, "Prometheus"),

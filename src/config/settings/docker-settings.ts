@@ -20,7 +20,11 @@ function subnetSchema() {
 
 const KEYS = {
   /** `bridge` gives each node a fixed address in a dedicated network. `host` uses the host's network. */
-  network: defineEnumKey(["bridge", "host"], "bridge", "A dedicated Docker network (bridge), or the host's network (host, Linux only)"),
+  network: defineEnumKey(
+    ["bridge", "host"],
+    "bridge",
+    "A dedicated Docker network (bridge), or the host's network (host, Linux only)",
+  ),
   subnet: defineUnconvertedConfigKey(
     subnetSchema,
     "172.28.0.0/24",
@@ -28,7 +32,6 @@ const KEYS = {
   ),
   engine: defineEnumKey(ENGINES, "redis", "The server that the image contains"),
 };
-
 
 export const DOCKER_SECTION = defineSection(KEYS, "Settings for runtime: docker");
 

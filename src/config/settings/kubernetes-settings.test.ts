@@ -62,7 +62,9 @@ it("warns if a failover can complete before a partitioned master stops accepting
     parseTopology(`${KUBERNETES}${text}\n`, "/srv/vedette.yaml", "vedette.yaml").advice.map(
       ({ message }) => message,
     );
-  expect(listAdvice("failover: { detection: fast }").join()).toMatch(/partitioned Kubernetes node accepts writes for up to 5s/);
+  expect(listAdvice("failover: { detection: fast }").join()).toMatch(
+    /partitioned Kubernetes node accepts writes for up to 5s/,
+  );
   expect(listAdvice("").join()).not.toMatch(/partitioned/);
 });
 
@@ -73,5 +75,7 @@ it("accepts custom labels and scheduling fields, but rejects reserved labels and
   expect(kubernetes).toMatchObject({ labels: { team: "shop" }, pods: { priorityClassName: "high" } });
   const getErrorText = (text: string) => listErrors(`${KUBERNETES}kubernetes: ${text}\n`).join("\n");
   expect(getErrorText("{ pods: { containers: [] } }")).toMatch(/containers: is not a known key/);
-  expect(getErrorText("{ labels: { vedette.io/role: master } }")).toMatch(/labels: .*that Vedette uses in pod selectors/);
+  expect(getErrorText("{ labels: { vedette.io/role: master } }")).toMatch(
+    /labels: .*that Vedette uses in pod selectors/,
+  );
 });

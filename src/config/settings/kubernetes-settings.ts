@@ -1,6 +1,13 @@
 import * as z from "zod";
 import { NODEJS_IMAGE } from "./default-images.ts";
-import { defineOnOffKey, defineOptionalKey, defineUnconvertedConfigKey, defineNullableKey, keyWithDefault, type ConfigKey } from "../config-keys.ts";
+import {
+  defineOnOffKey,
+  defineOptionalKey,
+  defineUnconvertedConfigKey,
+  defineNullableKey,
+  keyWithDefault,
+  type ConfigKey,
+} from "../config-keys.ts";
 import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
 import { YAML_MAPPING_REQUIRED_ERROR, zodRequirementError, stringSchema } from "../value-schemas.ts";
 import type { ConfigValueResolver } from "../value-resolver.ts";
@@ -12,10 +19,7 @@ const OBJECT_NAME = /^[a-z0-9][a-z0-9.-]{0,252}$/;
 const QUANTITY = /^[1-9]\d*(?:\.\d+)?[KMGT]i?$/;
 
 const imageSchema = () =>
-  stringSchema(
-    `an image name with a tag, such as ${NODEJS_IMAGE}`,
-    /^[^\s:]+(?::\d+\/[^\s:]+)?:[\w.-]+$/,
-  );
+  stringSchema(`an image name with a tag, such as ${NODEJS_IMAGE}`, /^[^\s:]+(?::\d+\/[^\s:]+)?:[\w.-]+$/);
 
 const quantitySchema = () => stringSchema("a Kubernetes quantity, such as 8Gi", QUANTITY);
 
@@ -45,19 +49,31 @@ function labelsSchema() {
  */
 function resourcesSchema() {
   const amountsSchema = (description: string) =>
-    z.record(z.string(), z.union([z.string(), z.number()]), YAML_MAPPING_REQUIRED_ERROR).describe(description).optional();
+    z
+      .record(z.string(), z.union([z.string(), z.number()]), YAML_MAPPING_REQUIRED_ERROR)
+      .describe(description)
+      .optional();
   return z.strictObject(
-    { requests: amountsSchema("The resource requests, such as cpu and memory"), limits: amountsSchema("The resource limits, such as cpu and memory") },
+    {
+      requests: amountsSchema("The resource requests, such as cpu and memory"),
+      limits: amountsSchema("The resource limits, such as cpu and memory"),
+    },
     zodRequirementError("be a mapping with requests and limits"),
   );
 }
 
 function podSchedulingSchema() {
   const listSchema = (description: string) =>
-    z.array(z.record(z.string(), z.unknown()), zodRequirementError("be a list of mappings")).describe(description).optional();
+    z
+      .array(z.record(z.string(), z.unknown()), zodRequirementError("be a list of mappings"))
+      .describe(description)
+      .optional();
   return z.strictObject(
     {
-      nodeSelector: z.record(z.string(), z.string(), YAML_MAPPING_REQUIRED_ERROR).describe("The labels that a Kubernetes node must have to run the pods").optional(),
+      nodeSelector: z
+        .record(z.string(), z.string(), YAML_MAPPING_REQUIRED_ERROR)
+        .describe("The labels that a Kubernetes node must have to run the pods")
+        .optional(),
       tolerations: listSchema("The taints that the pods tolerate"),
       topologySpreadConstraints: listSchema("How the pods are spread across zones or other topology domains"),
       imagePullSecrets: listSchema("The Secrets for pulling images from a private registry"),
@@ -113,8 +129,16 @@ const KEYS = {
     "The Kubernetes requests and limits of each data node; default: derived from maxmemory",
     (value) => (value === null ? "derived from maxmemory" : formatJson(value)),
   ),
-  labels: defineUnconvertedConfigKey<Record<string, string>>(labelsSchema, {}, "Additional labels for all objects", formatJson),
-  networkPolicy: defineOnOffKey("off", 'Allow only pods with the label NAME-client: "true" to connect to the nodes'),
+  labels: defineUnconvertedConfigKey<Record<string, string>>(
+    labelsSchema,
+    {},
+    "Additional labels for all objects",
+    formatJson,
+  ),
+  networkPolicy: defineOnOffKey(
+    "off",
+    'Allow only pods with the label NAME-client: "true" to connect to the nodes',
+  ),
   pods: defineNullableKey(podSchedulingSchema, "Additional fields for the spec of all pods", formatJson),
 };
 

@@ -29,7 +29,11 @@ export const DEFAULT_SCRAPE_INTERVAL_MS = 15_000;
 const prometheusSection = defineSection({
   port: definePortKey(9092, "The Prometheus port"),
   /** The scrape interval, which is also the rule evaluation interval. */
-  scrapeMs: defineDurationKey("scrapeInterval", formatDuration(DEFAULT_SCRAPE_INTERVAL_MS), "The interval between scrapes"),
+  scrapeMs: defineDurationKey(
+    "scrapeInterval",
+    formatDuration(DEFAULT_SCRAPE_INTERVAL_MS),
+    "The interval between scrapes",
+  ),
   retentionMs: defineDurationKey("retention", "15d", "How long metrics are kept"),
   maxBytes: defineSizeKey("maxSize", "1gb", "The maximum disk space for metrics"),
 });
@@ -59,32 +63,42 @@ const ALERTMANAGER_KEYS = {
   webhook: defineNullableKey(httpUrlSchema, "The URL to which alerts are posted as JSON"),
   webhookFile: defineFileKey("A file with the webhook URL, for a URL that contains a secret"),
   email: optionalSection(
-    defineSection({
-      to: defineRequiredKey(emailSchema, "The recipient of alerts"),
-      from: defineRequiredKey(emailSchema, "The sender of alerts"),
-      smarthost: defineRequiredKey(smarthostSchema, "The SMTP server, as host:port"),
-      username: defineNullableKey(() => stringSchema("a user name", /^.+$/), "The SMTP user name"),
-      passwordFile: defineFileKey("A file with the SMTP password"),
-    }, "Send alerts by email"),
+    defineSection(
+      {
+        to: defineRequiredKey(emailSchema, "The recipient of alerts"),
+        from: defineRequiredKey(emailSchema, "The sender of alerts"),
+        smarthost: defineRequiredKey(smarthostSchema, "The SMTP server, as host:port"),
+        username: defineNullableKey(() => stringSchema("a user name", /^.+$/), "The SMTP user name"),
+        passwordFile: defineFileKey("A file with the SMTP password"),
+      },
+      "Send alerts by email",
+    ),
   ),
   slack: optionalSection(
-    defineSection({
-      channel: defineRequiredKey(
-        () => stringSchema("a channel such as #redis", /^[#@]\S+$/),
-        "The Slack channel to which alerts are posted",
-      ),
-      urlFile: defineRequiredKey(
-        () => shapes.pathSchema("a file"),
-        "A file with the Slack incoming webhook URL",
-        (raw, path, values) => values.resolvePath(path, raw, ""),
-      ),
-    }, "Send alerts to Slack"),
+    defineSection(
+      {
+        channel: defineRequiredKey(
+          () => stringSchema("a channel such as #redis", /^[#@]\S+$/),
+          "The Slack channel to which alerts are posted",
+        ),
+        urlFile: defineRequiredKey(
+          () => shapes.pathSchema("a file"),
+          "A file with the Slack incoming webhook URL",
+          (raw, path, values) => values.resolvePath(path, raw, ""),
+        ),
+      },
+      "Send alerts to Slack",
+    ),
   ),
 };
 export type AlertmanagerSettings = ResolvedConfigValues<typeof ALERTMANAGER_KEYS>;
 
 const alertmanagerKey: ConfigKey<AlertmanagerSettings | null> = {
-  ...onOffConfigSection(defineSection(ALERTMANAGER_KEYS), "off", "Alertmanager, which delivers alerts to receivers; default: off"),
+  ...onOffConfigSection(
+    defineSection(ALERTMANAGER_KEYS),
+    "off",
+    "Alertmanager, which delivers alerts to receivers; default: off",
+  ),
   toRows: (value, path) =>
     value === null
       ? [[path, "off"]]
@@ -143,9 +157,21 @@ function timeScaleSchema() {
 }
 
 const KEYS = {
-  exporterPort: portSectionKey("exporters", 9121, "The port of the first exporter (the others use the following ports)"),
-  prometheus: onOffConfigSection(prometheusSection, "on", "Prometheus, which stores metrics and evaluates alerts; default: on"),
-  grafana: onOffConfigSection(defineSection(GRAFANA_KEYS), "on", "Grafana, which shows the dashboards; default: on"),
+  exporterPort: portSectionKey(
+    "exporters",
+    9121,
+    "The port of the first exporter (the others use the following ports)",
+  ),
+  prometheus: onOffConfigSection(
+    prometheusSection,
+    "on",
+    "Prometheus, which stores metrics and evaluates alerts; default: on",
+  ),
+  grafana: onOffConfigSection(
+    defineSection(GRAFANA_KEYS),
+    "on",
+    "Grafana, which shows the dashboards; default: on",
+  ),
   alertmanager: alertmanagerKey,
   supervisorPort: portSectionKey("supervisor", 9120, "The port of the supervisor's metrics endpoint"),
   alerts: defineSection(

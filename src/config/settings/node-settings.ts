@@ -1,5 +1,11 @@
 import * as z from "zod";
-import { defineNullableKey, defineDurationKey, defineConfigKey, definePortKey, defineIntegerKey } from "../config-keys.ts";
+import {
+  defineNullableKey,
+  defineDurationKey,
+  defineConfigKey,
+  definePortKey,
+  defineIntegerKey,
+} from "../config-keys.ts";
 import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
 import * as shapes from "../value-schemas.ts";
 import { YAML_MAPPING_REQUIRED_ERROR, zodRequirementError } from "../value-schemas.ts";
@@ -27,25 +33,45 @@ const sentinelConfigSchema = directivesSchema("sentinelConfig", "sentinel.conf")
 
 function createNodeShape(config: typeof redisConfigSchema) {
   return {
-    port: shapes.portSchema().describe("The port that this node listens on; default: assigned sequentially").optional(),
-    bind: shapes.bindAddressesSchema().describe("The addresses that this node listens on; default: the top-level bind").optional(),
+    port: shapes
+      .portSchema()
+      .describe("The port that this node listens on; default: assigned sequentially")
+      .optional(),
+    bind: shapes
+      .bindAddressesSchema()
+      .describe("The addresses that this node listens on; default: the top-level bind")
+      .optional(),
     announce: shapes
       .hostSchema()
-      .describe("The address that other nodes, Sentinels and clients use to reach this node; default: the top-level announce")
+      .describe(
+        "The address that other nodes, Sentinels and clients use to reach this node; default: the top-level announce",
+      )
       .optional(),
     config: config.optional(),
   };
 }
 
 function redisNodesSchema() {
-  const dataDir = shapes.pathSchema("a directory").describe("The directory for this node's RDB and AOF files; default: derived from redis.dataDir").optional();
-  const node = z.strictObject({ ...createNodeShape(redisConfigSchema), dataDir }, YAML_MAPPING_REQUIRED_ERROR);
-  return z.record(z.string(), node.nullable(), YAML_MAPPING_REQUIRED_ERROR).describe("Overrides for individual data nodes, by node name").nullable();
+  const dataDir = shapes
+    .pathSchema("a directory")
+    .describe("The directory for this node's RDB and AOF files; default: derived from redis.dataDir")
+    .optional();
+  const node = z.strictObject(
+    { ...createNodeShape(redisConfigSchema), dataDir },
+    YAML_MAPPING_REQUIRED_ERROR,
+  );
+  return z
+    .record(z.string(), node.nullable(), YAML_MAPPING_REQUIRED_ERROR)
+    .describe("Overrides for individual data nodes, by node name")
+    .nullable();
 }
 
 function sentinelNodesSchema() {
   const node = z.strictObject(createNodeShape(sentinelConfigSchema), YAML_MAPPING_REQUIRED_ERROR);
-  return z.record(z.string(), node.nullable(), YAML_MAPPING_REQUIRED_ERROR).describe("Overrides for individual Sentinels, by node name").nullable();
+  return z
+    .record(z.string(), node.nullable(), YAML_MAPPING_REQUIRED_ERROR)
+    .describe("Overrides for individual Sentinels, by node name")
+    .nullable();
 }
 
 const REDIS_KEYS = {
@@ -68,17 +94,34 @@ const SENTINEL_KEYS = {
     "The number of Sentinels that must agree that the master is down; default: a majority",
   ),
   /** The down-after that is effective while the cluster runs, in ms. */
-  downAfterMs: defineDurationKey("downAfter", "5s", "How long a node must be unreachable before a Sentinel considers it down"),
+  downAfterMs: defineDurationKey(
+    "downAfter",
+    "5s",
+    "How long a node must be unreachable before a Sentinel considers it down",
+  ),
   failoverTimeoutMs: defineDurationKey("failoverTimeout", "10s", "The timeout of each failover phase"),
-  parallelSyncs: defineIntegerKey(1, 99, 1, "The number of replicas that are reconfigured for a new master at the same time"),
+  parallelSyncs: defineIntegerKey(
+    1,
+    99,
+    1,
+    "The number of replicas that are reconfigured for a new master at the same time",
+  ),
   // The defaults are Sentinel's built-in values (sentinel.c, lines 81-103).
   periods: defineSection(
     {
       ping: defineDurationKey("ping", "1s", "How often a Sentinel sends PING to each node and Sentinel"),
       info: defineDurationKey("info", "10s", "How often a Sentinel polls the data nodes with INFO"),
-      ask: defineDurationKey("ask", "1s", "How often a Sentinel asks the other Sentinels whether the master is down"),
+      ask: defineDurationKey(
+        "ask",
+        "1s",
+        "How often a Sentinel asks the other Sentinels whether the master is down",
+      ),
       publish: defineDurationKey("publish", "2s", "How often a Sentinel publishes its hello message"),
-      tilt: defineDurationKey("tilt", "30s", "How long a Sentinel takes no action after its clock jumps or it stalls (TILT mode)"),
+      tilt: defineDurationKey(
+        "tilt",
+        "30s",
+        "How long a Sentinel takes no action after its clock jumps or it stalls (TILT mode)",
+      ),
     },
     "Sentinel's internal timers, set with SENTINEL DEBUG",
   ),
@@ -89,7 +132,10 @@ const SENTINEL_KEYS = {
 export const REDIS_SECTION = defineSection(REDIS_KEYS, "The data nodes: the master and its replicas");
 export type RedisSettings = ResolvedConfigValues<typeof REDIS_KEYS>;
 
-export const SENTINEL_SECTION = defineSection(SENTINEL_KEYS, "The Sentinels, which monitor the master and run failovers");
+export const SENTINEL_SECTION = defineSection(
+  SENTINEL_KEYS,
+  "The Sentinels, which monitor the master and run failovers",
+);
 export type SentinelSettings = ResolvedConfigValues<typeof SENTINEL_KEYS>;
 
 /** The settings that can be overridden for an individual data node or Sentinel. */

@@ -1,6 +1,16 @@
-import { defineAddressListKey, defineDurationKey, definePortKey, definePortOrOffKey } from "../config-keys.ts";
+import {
+  defineAddressListKey,
+  defineDurationKey,
+  definePortKey,
+  definePortOrOffKey,
+} from "../config-keys.ts";
 import { getLocalConnectHost } from "../names-and-addresses.ts";
-import { defineSection, withOnRowInConfigShow, onOffConfigSection, type ResolvedConfigValues } from "./config-sections.ts";
+import {
+  defineSection,
+  withOnRowInConfigShow,
+  onOffConfigSection,
+  type ResolvedConfigValues,
+} from "./config-sections.ts";
 
 const LOOPBACK = "127.0.0.1";
 
@@ -16,7 +26,11 @@ const KEYS = {
   readPort: definePortOrOffKey(6401, "The port that forwards to replicas that are connected to the master"),
   /** The port of HAProxy's statistics page; null if it is off. */
   statsPort: definePortOrOffKey("off", "The port of the HAProxy statistics page, on 127.0.0.1"),
-  checkIntervalMs: defineDurationKey("checkInterval", "500ms", "The interval between health checks of each node and Sentinel"),
+  checkIntervalMs: defineDurationKey(
+    "checkInterval",
+    "500ms",
+    "The interval between health checks of each node and Sentinel",
+  ),
 };
 
 export type ProxySettings = ResolvedConfigValues<typeof KEYS>;

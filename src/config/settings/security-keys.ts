@@ -1,8 +1,20 @@
 import { join } from "node:path";
 import * as z from "zod";
-import { defineNullableKey, keyWithDefault, defineFileKey, defineUnconvertedConfigKey, type ConfigKey, type ConfigKeyValuePair } from "../config-keys.ts";
+import {
+  defineNullableKey,
+  keyWithDefault,
+  defineFileKey,
+  defineUnconvertedConfigKey,
+  type ConfigKey,
+  type ConfigKeyValuePair,
+} from "../config-keys.ts";
 import type { ConfigProblemCollector } from "../config-problems.ts";
-import { optionalSection, defineSection, onOffConfigSection, type ResolvedConfigValues } from "./config-sections.ts";
+import {
+  optionalSection,
+  defineSection,
+  onOffConfigSection,
+  type ResolvedConfigValues,
+} from "./config-sections.ts";
 import {
   AUTH_MODES,
   CLIENT_CERT_MODES,
@@ -23,9 +35,15 @@ const SHORTHANDS = {
   off: { auth: "off", tls: "off" },
 } as const;
 
-function stringListKey(item: string, pattern: RegExp, fallback: string[], description: string): ConfigKey<string[]> {
+function stringListKey(
+  item: string,
+  pattern: RegExp,
+  fallback: string[],
+  description: string,
+): ConfigKey<string[]> {
   return defineUnconvertedConfigKey(
-    () => z.array(stringSchema(item, pattern), zodRequirementError(`be a list in which each item is ${item}`)),
+    () =>
+      z.array(stringSchema(item, pattern), zodRequirementError(`be a list in which each item is ${item}`)),
     fallback,
     description,
     (items) => items.join(" "),
@@ -43,22 +61,31 @@ const APPLICATION_USER_NAME =
 const applicationSection = defineSection(
   {
     name: keyWithDefault(
-      () => stringSchema("a name that consists of letters, digits, - or _ and is not reserved by Vedette", APPLICATION_USER_NAME),
+      () =>
+        stringSchema(
+          "a name that consists of letters, digits, - or _ and is not reserved by Vedette",
+          APPLICATION_USER_NAME,
+        ),
       DEFAULT_APPLICATION_ACL.name,
       "The application's user name",
     ),
-    keys: stringListKey("a key pattern without spaces", /^[^\s"'\\]+$/, DEFAULT_APPLICATION_ACL.keys, "The patterns of the keys that the application may access; default: all keys"),
+    keys: stringListKey(
+      "a key pattern without spaces",
+      /^[^\s"'\\]+$/,
+      DEFAULT_APPLICATION_ACL.keys,
+      "The patterns of the keys that the application may access; default: all keys",
+    ),
     channels: stringListKey(
       "a channel pattern without spaces",
       /^[^\s"'\\]+$/,
       DEFAULT_APPLICATION_ACL.channels,
-`The patterns of the Pub/Sub channels that the application may use; default: ${DEFAULT_APPLICATION_ACL.channels.map((pattern) => `\`${pattern}\``).join(", ")}`,
+      `The patterns of the Pub/Sub channels that the application may use; default: ${DEFAULT_APPLICATION_ACL.channels.map((pattern) => `\`${pattern}\``).join(", ")}`,
     ),
     commands: stringListKey(
       "an ACL rule such as +@default, +sort or -script|load",
       /^[+-]@?[a-z][a-z0-9_|.-]*$/i,
       DEFAULT_APPLICATION_ACL.commands,
-"The ACL rules for the commands that the application may run, where +@default adds the default rules; default: data, scripting and connection commands",
+      "The ACL rules for the commands that the application may run, where +@default adds the default rules; default: data, scripting and connection commands",
     ),
   },
   "The application's permissions with auth: acl",
@@ -73,12 +100,17 @@ const KEYS = {
     () => enumSchema(AUTH_MODES),
     "How clients, replicas and Sentinels authenticate; default: off",
   ),
-  passwordFile: defineFileKey("A file with the shared password, or the application's password with auth: acl; default: generated"),
+  passwordFile: defineFileKey(
+    "A file with the shared password, or the application's password with auth: acl; default: generated",
+  ),
   passwordEnv: defineNullableKey(
     () => stringSchema("the name of an environment variable", /^[A-Za-z_]\w*$/),
     "The environment variable that contains the password",
   ),
-  passwordCommand: defineNullableKey(commandSchema, "A command that prints the password, such as: pass show redis"),
+  passwordCommand: defineNullableKey(
+    commandSchema,
+    "A command that prints the password, such as: pass show redis",
+  ),
   application: optionalSection(applicationSection),
   tls: defineNullableKey(onOffSchema, "Use TLS for all connections and disable plaintext; default: off"),
   clientCertificates: defineNullableKey(
@@ -181,7 +213,9 @@ function resolveTlsSettings(
     };
   for (const key of ["clientCertificates", "certificates"] as const)
     if (settings[key] !== null)
-      problems.error(`security.${key}`, "requires TLS, which is disabled", { hint: "set tls: on, or remove it" });
+      problems.error(`security.${key}`, "requires TLS, which is disabled", {
+        hint: "set tls: on, or remove it",
+      });
   return null;
 }
 
@@ -199,9 +233,13 @@ function resolveClientCertMode(
 ): ClientCertMode {
   if (providedFiles === null) return configured ?? "optional";
   if (configured === "optional")
-    problems.info("security.clientCertificates", "optional is treated as off when you provide your own certificates", {
-      hint: "nodes would reject each other's certificates if they are valid only for server authentication; if yours also allow client authentication, you can set required",
-    });
+    problems.info(
+      "security.clientCertificates",
+      "optional is treated as off when you provide your own certificates",
+      {
+        hint: "nodes would reject each other's certificates if they are valid only for server authentication; if yours also allow client authentication, you can set required",
+      },
+    );
   return configured === "required" ? configured : "off";
 }
 
@@ -220,7 +258,12 @@ function resolveProvidedFiles(
 }
 
 /** Returns the `vedette config show` rows for authentication and TLS. */
-function listSecurityRows({ auth, password, application: rules, tls }: SecuritySettings): ConfigKeyValuePair[] {
+function listSecurityRows({
+  auth,
+  password,
+  application: rules,
+  tls,
+}: SecuritySettings): ConfigKeyValuePair[] {
   const providedFiles = Object.entries(tls?.providedFiles ?? {});
   return [
     ["security.auth", auth],

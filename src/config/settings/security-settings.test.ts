@@ -31,7 +31,11 @@ const INVALID_CONFIGS = [
     "security: { application: { keys: [a] } }",
     "but auth is off",
   ],
-  ["certificates without TLS", "security: { clientCertificates: required }", "requires TLS, which is disabled"],
+  [
+    "certificates without TLS",
+    "security: { clientCertificates: required }",
+    "requires TLS, which is disabled",
+  ],
   [
     "incomplete certificate files",
     "security: { tls: on, certificates: { ca: ca.crt } }",
@@ -47,8 +51,16 @@ const INVALID_CONFIGS = [
     "security: { auth: acl }\nredis: { config: { user: backup on } }",
     "conflicts with the ACL users that Vedette manages",
   ],
-  ["an ACL file", "security: { auth: acl }\nredis: { config: { aclfile: users.acl } }", "conflicts with the ACL users that Vedette manages"],
-  ["disabling the default user", "redis: { config: { user: default off } }", "must not change the default user"],
+  [
+    "an ACL file",
+    "security: { auth: acl }\nredis: { config: { aclfile: users.acl } }",
+    "conflicts with the ACL users that Vedette manages",
+  ],
+  [
+    "disabling the default user",
+    "redis: { config: { user: default off } }",
+    "must not change the default user",
+  ],
   [
     "a public bind address without authentication",
     "bind: 0.0.0.0\nannounce: 10.0.0.5\nsecurity: { tls: on }",
