@@ -1,0 +1,83 @@
+// Recreates the images in docs/images/ from a real, temporary cluster: a terminal recording of a failover and a
+// screenshot of the console. The cluster uses the default ports, so stop any other cluster first.
+//
+// Usage: node scripts/screenshots.mjs
+// Requires chromium, vhs (https://github.com/charmbracelet/vhs), ttyd and ffmpeg on PATH. The last three are in
+// conda-forge.
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { chromium } from "playwright-core";
+
+const root = fileURLToPath(new URL("..", import.meta.url));
+const cli = join(root, "dist/vedette.js");
+const imagesDir = join(root, "docs/images");
+
+const VIEWPORT = { width: 1280, height: 668 };
+const CONFIG = `name: shop
+naming: numbered
+profile: store
+monitoring: off
+backup: { schedule: "0 2 * * *" }
+`;
+
+/** Returns the path of a program on PATH. Throws if it is not installed. */
+function findProgram(name) {
+  try {
+    return execFileSync("sh", ["-c", `command -v ${name}`], { encoding: "utf8" }).trim();
+  } catch (cause) {
+    throw new Error(`${name} was not found on PATH`, { cause });
+  }
+}
+
+const chromiumPath = findProgram("chromium");
+const vhsPath = findProgram("vhs");
+const dir = mkdtempSync(join(tmpdir(), "vedette-screenshots-"));
+
+function runVedette(...args) {
+  execFileSync(process.execPath, [cli, "--yes", ...args], { cwd: dir, stdio: "inherit" });
+}
+
+function recordFailover() {
+  const env = { ...process.env, VEDETTE_CLI: cli };
+  delete env.NO_COLOR;
+  if (process.getuid() === 0) env.VHS_NO_SANDBOX = "true"; // Chromium's sandbox does not run as root
+  execFileSync(vhsPath, [join(root, "scripts/failover.tape")], { cwd: dir, env, stdio: "inherit" });
+  // VHS writes 256 colors. Text needs far fewer, which makes the file much smaller.
+  const filter = "fps=8,split[a][b];[a]palettegen=max_colors=64[p];[b][p]paletteuse=dither=none";
+  const output = join(imagesDir, "failover.gif");
+  execFileSync("ffmpeg", ["-v", "error", "-y", "-i", "failover.gif", "-vf", filter, output], { cwd: dir });
+}
+
+async function captureConsole() {
+  const browser = await chromium.launch({ executablePath: chromiumPath });
+  try {
+    const page = await browser.newPage({ viewport: VIEWPORT });
+    await page.goto("http://127.0.0.1:6500");
+    await page.waitForTimeout(3_000); // the first live updates
+    // The history names the backup directory, which must stay below the captured area.
+    for (const element of await page.getByText(dir).all()) {
+      const box = await element.boundingBox();
+      if (box !== null && box.y < VIEWPORT.height) throw new Error(`the screenshot would show ${dir}`);
+    }
+    await page.screenshot({ path: join(imagesDir, "console.png") });
+  } finally {
+    await browser.close();
+  }
+}
+
+// Show `vedette` commands instead of make targets.
+delete process.env.VEDETTE_VIA;
+writeFileSync(join(dir, "vedette.yaml"), CONFIG);
+try {
+  runVedette("up");
+  execFileSync("redis-benchmark", ["-q", "-t", "set", "-n", "20000", "-r", "20000", "-d", "200"]);
+  runVedette("backup");
+  recordFailover();
+  await captureConsole();
+} finally {
+  runVedette("clean");
+  rmSync(dir, { recursive: true });
+}
