@@ -170,6 +170,14 @@ completion: | ready-build ## Configuration: Print a shell completion script (ARG
 version: | ready-build ## Configuration: Print the version
 	@$(call vedette,version)
 
+.PHONY: docs screenshots
+docs: site/node_modules/.package-lock.json ## Development: Build the documentation site into site/dist/ (ARGS=dev serves it with live reload)
+	@site/node_modules/.bin/vitepress $(or $(ARGS),build) site
+site/node_modules/.package-lock.json: site/package-lock.json
+	@cd site && npm ci --no-audit --no-fund
+screenshots: | ready ## Development: Recreate docs/images/ from a real cluster on the default ports (needs Chromium and VHS)
+	@node scripts/screenshots.mjs
+
 .PHONY: build lint test test-unit test-integration test-kubernetes test-node22 flaky attack soak bench
 build: | ready-build ## Development: Build dist/ with type declarations, even if it is up to date
 	@node scripts/build.mjs --force --types
