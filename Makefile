@@ -170,6 +170,14 @@ completion: | ready-build ## Configuration: Print a shell completion script (ARG
 version: | ready-build ## Configuration: Print the version
 	@$(call vedette,version)
 
+.PHONY: docs screenshots
+docs: site/node_modules/.package-lock.json ## Development: Build the documentation site into site/dist/ (ARGS=dev serves it with live reload)
+	@site/node_modules/.bin/vitepress $(or $(ARGS),build) site
+site/node_modules/.package-lock.json: site/package-lock.json
+	@cd site && npm ci --no-audit --no-fund
+screenshots: | ready ## Development: Recreate docs/images/ from a real cluster on the default ports (needs Chromium and VHS)
+	@node scripts/screenshots.mjs
+
 .PHONY: release
 release: | ready-build ## Development: Build the release artifacts into release/ (ARGS="npm linux" for only some of npm, linux, image and chart)
 	@scripts/release.sh $(ARGS)
