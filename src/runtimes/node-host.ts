@@ -148,6 +148,8 @@ export interface NodeConfigManager {
    * Sentinel has rewritten. The initial master is required only if the node has no configuration yet.
    */
   prepare(node: NodeId, initialMaster: InitialMaster | null): Promise<void>;
+  /** Gives a node's start script the current passwords, without changing the node's configuration. */
+  updateStartCredentials(node: NodeId): Promise<void>;
   /** Records that the running server has applied and persisted `changes` (default: all pending changes). */
   markApplied(node: NodeId, changes?: readonly ConfChange[]): Promise<void>;
   /**

@@ -247,6 +247,9 @@ itExtended("leaves a pending edit of vedette.yaml for the next up", async () => 
   const result = run("rotate", "password");
   expect(result.code, result.err).toBe(0);
   expect(await listPendingChanges()).toEqual(pending);
+  // A node that crashed now would restart with this file.
+  for (const node of cluster.topology.redis.nodes)
+    expect(readFileSync(cluster.runtime.paths.conf(node), "utf8")).toMatch(/^appendonly yes$/m);
 });
 
 itExtended("applies a password that was written to the secret file before rotate --commit", async () => {

@@ -129,15 +129,8 @@ export async function markPasswordsApplied(
   const names = new Set(lines.map(({ name, args }) => parseDirectiveName([name, ...args].join(" "))));
   // With `auth: password`, this line is rendered only until the old password is removed.
   names.add("user default");
-  const applied = (await runtime.config.getPendingChanges(id)).filter(({ name }) => names.has(name));
-  await runtime.config.markApplied(id, applied);
-}
-
-/** Gives a running node's start script the current passwords. Edits of vedette.yaml stay pending. */
-export async function updateStartCredentials({ runtime }: Context, id: NodeId): Promise<void> {
   const pending = await runtime.config.getPendingChanges(id);
-  await runtime.config.prepare(id, null);
-  // `prepare` records every change as applied, which is true only for a node that is about to start.
-  const reverted = pending.map(({ name, from, to }) => ({ name, from: to, to: from }));
-  if (reverted.length > 0) await runtime.config.markApplied(id, reverted);
+  const applied = pending.filter(({ name }) => names.has(name));
+  // Without other edits, record the whole configuration: Kubernetes never lists pending changes.
+  await runtime.config.markApplied(id, applied.length === pending.length ? undefined : applied);
 }

@@ -334,6 +334,10 @@ function createNodeConfigManager(docker: DockerCluster): NodeConfigManager {
       );
     },
 
+    async updateStartCredentials(): Promise<void> {
+      docker.project.writeSecrets();
+    },
+
     async markApplied(id: NodeId, changes?: readonly ConfChange[]): Promise<void> {
       await files.markApplied(getDisk(id), requireNode(topology, id), changes);
     },

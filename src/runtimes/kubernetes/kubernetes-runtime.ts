@@ -356,6 +356,9 @@ function createNodeConfigManager({
   pods,
   files,
 }: PodCluster): NodeConfigManager {
+  const updateStartCredentials = async (id: NodeId) => {
+    if (secrets.passwords !== null) await writePodPassword(pods, id, secrets.passwords);
+  };
   return {
     // A topology change replaces the pods, so each node starts with the current configuration.
     getPendingChanges: async () => [],
@@ -365,9 +368,10 @@ function createNodeConfigManager({
       const copy = await files.readWorkingCopy(disk, node);
       const overrides = await readTemporaryConfigOverrides(store, clock.now());
       await files.updateWorkingCopy({ disk, node, copy }, initialMaster, overrides);
-      // The start script needs the password for its queries.
-      if (secrets.passwords !== null) await writePodPassword(pods, id, secrets.passwords);
+      await updateStartCredentials(id);
     },
+
+    updateStartCredentials,
 
     async markApplied(id: NodeId, changes?: readonly ConfChange[]): Promise<void> {
       await files.markApplied(getDisk(pods, id), requireNode(topology, id), changes);

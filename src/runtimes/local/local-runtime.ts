@@ -60,7 +60,7 @@ import {
 } from "./pid-files.ts";
 import { readLocalDataSetIds, readLocalClusterOnDiskState } from "./local-records.ts";
 import { findOomKill } from "./kernel-log.ts";
-import { createLocalAccessMigrator, writeStartFiles } from "./start-files.ts";
+import { createLocalAccessMigrator, writeStartFiles, writeStartPassword } from "./start-files.ts";
 import { formatLogTail, spawnStartScript } from "./spawn-start-script.ts";
 import {
   preserveRunningBinary,
@@ -219,6 +219,10 @@ function createNodeConfigManager(host: HostState): NodeConfigManager {
   return {
     async getPendingChanges(id: NodeId): Promise<ConfChange[]> {
       return getWorkingCopy(host, id).listPendingChanges();
+    },
+
+    async updateStartCredentials(id: NodeId): Promise<void> {
+      writeStartPassword(host, requireNode(topology, id));
     },
 
     async markApplied(id: NodeId, changes?: readonly ConfChange[]): Promise<void> {

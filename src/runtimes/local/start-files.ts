@@ -27,15 +27,21 @@ interface StartSetup extends WorkingConfigContext {
  */
 export async function writeStartFiles(setup: StartSetup, node: ClusterNode): Promise<void> {
   const { topology, paths, secrets, store } = setup;
-  const { passwords, tls } = secrets;
+  const { tls } = secrets;
   const dir = paths.nodeDir(node);
   const externalMaster = await store.read(EXTERNAL_MASTER_RECORD);
   const binaries = requireRedisBinaries(getEnvWithBinariesPath(topology));
   const env = renderStartEnv(topology, node, paths, binaries, tls?.files ?? null, externalMaster);
   replaceFile(`${dir}/start.env`, env);
-  if (passwords === null) rmSync(`${dir}/secret`, { force: true });
-  else replaceFile(`${dir}/secret`, passwords.operator);
+  writeStartPassword(setup, node);
   installStartScript(paths);
+}
+
+/** Writes the password with which a node's start script queries the cluster. */
+export function writeStartPassword({ paths, secrets }: StartSetup, node: ClusterNode): void {
+  const file = `${paths.nodeDir(node)}/secret`;
+  if (secrets.passwords === null) rmSync(file, { force: true });
+  else replaceFile(file, secrets.passwords.operator);
 }
 
 /** Creates the access migration support for nodes that run as local processes. */
