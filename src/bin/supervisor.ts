@@ -172,7 +172,9 @@ function createRoleLabelTask({ pods }: KubernetesRuntime): SupervisorTask {
       while (pending !== null && !signal.aborted) {
         const snapshot = pending;
         pending = null;
-        await pods.labelRoles(snapshot);
+        await pods.labelRoles(snapshot).catch((error: unknown) => {
+          if (pending === null) throw error; // otherwise the newer snapshot retries at once
+        });
       }
     },
   };

@@ -13,6 +13,9 @@ import { KubernetesApi, type PodShell } from "./kubernetes-api.ts";
 import { getPodProcessStatus } from "./pod-process.ts";
 import { probeConnect } from "../host/port-probes.ts";
 
+/** The timeout of a label update, in ms. It is short, because a new master's label waits for that update. */
+const LABEL_TIMEOUT_MS = 2_000;
+
 /** Observes and manages the pods of a cluster's nodes through the Kubernetes API. */
 export class ClusterPods {
   private readonly api: KubernetesApi;
@@ -148,7 +151,8 @@ export class ClusterPods {
       if (this.roleLabels.get(node) === role) continue;
       const action = `labeling the pod of ${node}`;
       const body = { metadata: { labels: { [ROLE_LABEL]: role } } };
-      await this.api.text(`pods/${this.getPodName(node)}`, { method: "PATCH", body, action });
+      const request = { method: "PATCH", body, action, timeoutMs: LABEL_TIMEOUT_MS } as const;
+      await this.api.text(`pods/${this.getPodName(node)}`, request);
       this.roleLabels.set(node, role);
     }
   }
