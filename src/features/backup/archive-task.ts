@@ -32,7 +32,9 @@ export class PeriodicAofArchiver implements SupervisorTask {
   private async archive(): Promise<void> {
     const logFile = `${this.runtime.paths.logs}/archive.log`;
     const failure = await runDetachedCliCommand(this.topology, logFile, "backup", "archive");
-    if (failure === null && this.isFailing) this.log("AOF archiving has resumed");
+    // The task runner logs the reason, but not if it logged the same one recently.
+    if ((failure !== null) !== this.isFailing)
+      this.log(failure === null ? "AOF archiving has resumed" : "AOF archiving is failing");
     this.isFailing = failure !== null;
     if (failure !== null) throw new Error(failure);
   }

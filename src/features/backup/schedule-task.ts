@@ -84,7 +84,7 @@ export class ScheduledJobLauncher implements SupervisorTask {
       ...JOB_COMMANDS[kind],
     );
     await runtime.store.write(getScheduledRunRecord(kind), { ...started, running: false, error: failure });
+    this.log(`the scheduled ${kind} ${failure === null ? "finished" : "failed"}`);
     if (failure !== null) throw new Error(`${kind}: ${failure}`);
-    this.log(`the scheduled ${kind} finished`);
   }
 }
