@@ -13,10 +13,10 @@ import {
   checkLegacyAccess,
 } from "./checks/access-checks.ts";
 import { checkDeploymentBestPractices } from "./checks/deployment-checks.ts";
-import { checkApplicationOverload } from "./checks/application-load-checks.ts";
+import { checkApplicationOverload, checkClientCounts } from "./checks/application-load-checks.ts";
 import { checkBackups } from "./checks/backup-checks.ts";
 import { checkCertificateExpiry, checkAllCertificatesExpired } from "./checks/certificate-checks.ts";
-import { checkSentinelClocks, checkSentinelTiming } from "./checks/sentinel-timing-checks.ts";
+import { checkSentinelClocks, checkSentinelTiming, checkSentinels } from "./checks/sentinel-checks.ts";
 import { checkAuxServices, checkAlertDelivery } from "./checks/aux-service-checks.ts";
 import { checkRecentCrashLoops } from "./checks/availability-checks.ts";
 import {
@@ -26,7 +26,6 @@ import {
   checkUnappliedChanges,
   checkForeignReplicas,
 } from "./checks/foreign-server-checks.ts";
-import { checkClientCounts } from "./checks/client-limit-checks.ts";
 import { checkLostWrites } from "./checks/lost-writes-checks.ts";
 import { checkMaster } from "./checks/master-checks.ts";
 import { checkDataNodes } from "./checks/data-node-checks.ts";
@@ -34,7 +33,6 @@ import {
   checkUnfinishedRestore,
   checkUnfinishedPasswordRotation,
 } from "./checks/unfinished-operation-checks.ts";
-import { checkSentinels } from "./checks/sentinel-checks.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } from "./cluster-view.ts";
 

@@ -1,6 +1,6 @@
 import prettyBytes from "pretty-bytes";
 import { html } from "hono/html";
-import { predictNextMaster } from "../cluster/failover-forecast.ts";
+import { predictNextMaster } from "../cluster/failover-candidates.ts";
 import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
 import { formatNodeOrAddress } from "../cluster/cluster-view.ts";
 import { usesBridgeNetwork, type NodeId, type Topology } from "../config/topology.ts";

@@ -16,7 +16,7 @@ import {
 import { GRAPH_TITLES, createMetricGraph } from "../features/monitoring/metric-graphs.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import type { SupplementalConsoleData } from "./background-data.ts";
-import { describeFailoverForecast } from "../cluster/failover-forecast.ts";
+import { describeFailoverForecast } from "../cluster/failover-candidates.ts";
 import { renderFindingHelpPage } from "./static-pages.ts";
 import { renderMonthlyAvailabilityReport } from "../features/history/monthly-report-page.ts";
 import { renderConsolePage, getPageRenderer } from "./dashboard-pages.ts";

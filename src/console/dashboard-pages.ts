@@ -6,7 +6,7 @@ import { describeMissingConfigFile, mentionsConfigFile } from "../config/config-
 import type { Topology } from "../config/topology.ts";
 import { renderClientsCard, renderDataSafetyCard } from "./dashboard-cards.ts";
 import { renderClusterDiagram } from "./cluster-diagram.ts";
-import { describeFailoverForecast } from "../cluster/failover-forecast.ts";
+import { describeFailoverForecast } from "../cluster/failover-candidates.ts";
 import { renderMetricsPage } from "./metrics-page.ts";
 import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, type Html } from "../html/html.ts";
 import { JOB_MENU_HTML, renderJobLink } from "./job-pages.ts";

@@ -1,4 +1,7 @@
-import { withNodeConnection, type Context } from "./context.ts";
+import { VedetteError } from "../base/errors.ts";
+import { checkPreconditions } from "../cluster/check-preconditions.ts";
+import type { NodeId } from "../config/topology.ts";
+import { FAILOVER_PAUSE_RECORD } from "../state/state-records.ts";
 import {
   awaitAuxServices,
   prepareAuxServices,
@@ -6,6 +9,12 @@ import {
   reloadAuxService,
   startAuxService,
 } from "./actions/aux-service-steps.ts";
+import {
+  setNodeConfig,
+  setSentinelOption,
+  setNodeAclUsers,
+  reloadNodeCertificate,
+} from "./actions/node-settings.ts";
 import {
   reconcileSentinelTiming,
   expireFailoverPauseNow,
@@ -15,21 +24,16 @@ import {
   getPostPauseFailoverTimeoutMs,
 } from "./actions/pause-timing.ts";
 import { killBlockingScript, persistBeforeStop } from "./actions/persist-before-stop.ts";
-import { setReplicationSource } from "./actions/promotion/pending-demotion.ts";
 import { forcePromotion } from "./actions/promotion/force-promotion.ts";
+import { setReplicationSource } from "./actions/promotion/pending-demotion.ts";
 import { reconfigureNodes } from "./actions/reconfigure.ts";
-import {
-  setNodeConfig,
-  setSentinelOption,
-  setNodeAclUsers,
-  reloadNodeCertificate,
-} from "./actions/node-settings.ts";
-import { waitForReplicaSync, waitForNodeStart, waitForCondition } from "./wait-for.ts";
-import { withProgressReports } from "./actions/wait-reporter.ts";
-import { resetSentinel } from "./actions/reset-sentinel-step.ts";
 import { shortenInfoPeriod, applyTimingToAllSentinels } from "./actions/sentinel-periods.ts";
+import { withProgressReports } from "./actions/wait-reporter.ts";
+import { withNodeConnection, type Context } from "./context.ts";
+import { observeCluster } from "./observe-cluster.ts";
+import { withoutOwnOperation } from "./preconditions.ts";
 import { formatResourceName, type StepKind, type StepOf } from "./steps.ts";
-import { FAILOVER_PAUSE_RECORD } from "../state/state-records.ts";
+import { waitForReplicaSync, waitForNodeStart, waitForCondition } from "./wait-for.ts";
 
 /** The function that executes each of the given kinds of step. */
 export type StepExecutors<Kinds extends StepKind = StepKind> = {
@@ -159,3 +163,28 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
     ctx.report(`deleted all keys in ${databases.join(", ")} on ${node}`);
   },
 };
+
+/**
+ * Sends `SENTINEL RESET` to one Sentinel. Checks the preconditions again first, because the cluster may have
+ * changed in the half minute since the previous reset.
+ */
+async function resetSentinel(ctx: Context, id: NodeId): Promise<void> {
+  const refusal = checkPreconditions(ctx.topology, withoutOwnOperation(await observeCluster(ctx)), {
+    operation: "reset",
+  });
+  if (refusal !== null) {
+    throw new VedetteError(
+      `resetting ${id}: ${refusal.reason}; this Sentinel was not reset, but any earlier ones were`,
+      {
+        next: refusal.next,
+      },
+    );
+  }
+  await withNodeConnection(ctx, id, async (redis) => {
+    await redis.call("SENTINEL", "RESET", ctx.topology.name);
+    // A Sentinel rewrites its configuration file only when it discovers a new instance. Without this, its
+    // next start could load the stale entries again.
+    await redis.call("SENTINEL", "FLUSHCONFIG");
+  });
+  ctx.report(`${id} was reset and is rediscovering the replicas and Sentinels`);
+}

@@ -1,16 +1,15 @@
 import { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { Redis } from "ioredis";
-import { limitReplySize } from "./reply-size-limit.ts";
+import { parseInfo, type ParsedInfo } from "./info.ts";
 import {
   classifyRedisError,
   describeRedisFailure,
   extractUnsolicitedError,
   RedisError,
 } from "./redis-error.ts";
-import { assertTrustedSocketOwner } from "./socket-owner.ts";
 import { SocketConnector, type ConnectionTarget } from "./socket-connector.ts";
-import { parseInfo, type ParsedInfo } from "./info.ts";
+import { assertTrustedSocketOwner } from "./socket-owner.ts";
 
 export type RedisArgument = string | number | Buffer;
 
@@ -331,4 +330,28 @@ function formatCommandName(command: string, args: readonly RedisArgument[]): str
  */
 export async function queryInfo(redis: RedisConnection, ...section: [] | [string]): Promise<ParsedInfo> {
   return parseInfo(String(await redis.call("INFO", ...section)));
+}
+
+/** The maximum size of a reply, in bytes. Far larger than any reply that Vedette expects. */
+const MAX_REPLY_BYTES = 128 * 1024 * 1024;
+
+/**
+ * Closes the connection if a reply exceeds `MAX_REPLY_BYTES`. Replies are buffered in memory, and an attacker
+ * could listen at the address of a node that is down and send an endless one.
+ * @returns a function that resets the byte count; call it after every command completes
+ */
+function limitReplySize(redis: Redis): () => void {
+  let replyStart = 0;
+  let bytesRead = 0;
+  const resetCount = () => void (replyStart = bytesRead);
+  for (const event of ["message", "pmessage"]) redis.on(event, resetCount);
+  redis.once("connect", () => {
+    const { stream } = redis;
+    stream.on("data", () => {
+      bytesRead = stream.bytesRead;
+      if (bytesRead - replyStart > MAX_REPLY_BYTES)
+        stream.destroy(new Error("the reply exceeds the size limit"));
+    });
+  });
+  return resetCount;
 }

@@ -1,10 +1,10 @@
-import type { Topology } from "../../config/topology.ts";
 import { formatBytes } from "../../base/units.ts";
-import { createFinding, type Finding } from "../finding.ts";
-import { areSentinelsStalled } from "../failover-readiness.ts";
-import type { RedisStatus } from "../snapshot.ts";
-import type { OverloadEvent } from "../maintenance-status.ts";
+import { type Topology, findNode, getDirectiveValue, type NodeId } from "../../config/topology.ts";
 import { getActiveOperation, type SnapshotWithTopology } from "../cluster-view.ts";
+import { areSentinelsStalled } from "../failover-readiness.ts";
+import { createFinding, type Finding } from "../finding.ts";
+import type { OverloadEvent } from "../maintenance-status.ts";
+import type { RedisStatus } from "../snapshot.ts";
 
 /** The script cache size above which a node is reported (bytes). Far more than a normal application needs. */
 const SCRIPT_CACHE_LIMIT_BYTES = 64 * 1024 * 1024;
@@ -99,4 +99,41 @@ function withOptInHint({ supervisor }: Topology, fix: string): string {
   return supervisor.restrictApplication
     ? fix
     : `${fix}; to let the supervisor intervene, set supervisor.restrictApplication: on`;
+}
+
+/**
+ * The fraction of `maxclients` above which a node is reported. The remaining slots fill quickly when a
+ * failover makes all clients reconnect.
+ */
+const CLIENT_WARNING_FRACTION = 0.8;
+
+/** Reports data nodes and Sentinels that are close to `maxclients`. */
+export function checkClientCounts({ topology, snapshot }: SnapshotWithTopology): Finding[] {
+  return [...snapshot.nodes, ...snapshot.sentinels].flatMap(({ node, clients, maxClients }) => {
+    if (clients === null || maxClients === null || clients <= maxClients * CLIENT_WARNING_FRACTION) return [];
+    return createFinding("CLIENT_LIMIT_NEAR", "warning", node, {
+      message: `${node} has ${clients} clients, close to its limit of ${maxClients} (maxclients)`,
+      action: getMaxClientsHint(topology, node),
+    });
+  });
+}
+
+/**
+ * Creates the finding for a node that has reached `maxclients`. It still serves existing connections,
+ * including those of Sentinels and replicas, so no failover occurs.
+ */
+export function createMaxClientsFinding({ topology }: SnapshotWithTopology, id: string): Finding {
+  const node = findNode(topology, id);
+  const maxClients = node === null ? undefined : getDirectiveValue(node, "maxclients");
+  return createFinding("CLIENT_LIMIT_REACHED", "error", id, {
+    message: `${id} rejects new connections because it has reached its client limit${maxClients === undefined ? "" : ` (maxclients ${maxClients})`}`,
+    action: getMaxClientsHint(topology, id),
+  });
+}
+
+function getMaxClientsHint(topology: Topology, id: NodeId): string {
+  const kind = findNode(topology, id)?.kind ?? "redis";
+  // A Sentinel reads `maxclients` only at startup.
+  const applyCommand = kind === "redis" ? "vedette up" : `vedette restart ${id}`;
+  return `close unneeded client connections, or raise ${kind}.config.maxclients in vedette.yaml and run ${applyCommand}`;
 }

@@ -14,7 +14,7 @@ import { getPasswordMismatchHint } from "./access-checks.ts";
 import { formatProgressPercent } from "../node-progress.ts";
 import { isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
 import { formatReasonSuffix, getNodeExitHint, getSafeStartWaitHint } from "./remediation-hints.ts";
-import { createMaxClientsFinding } from "./client-limit-checks.ts";
+import { createMaxClientsFinding } from "./application-load-checks.ts";
 
 /**
  * Returns the finding that explains why a data node is not up, or null if it is up. A master that is down or

@@ -1,4 +1,4 @@
-import { isSentinelClockSetBack } from "../../cluster/checks/sentinel-timing-checks.ts";
+import { isSentinelClockSetBack } from "../../cluster/checks/sentinel-checks.ts";
 import type { SentinelStatus, Snapshot, FailoverPauseStatus } from "../../cluster/snapshot.ts";
 import { VedetteError, describeError } from "../../base/errors.ts";
 import { withLease, type ObservingContext } from "../../engine/context.ts";

@@ -1,14 +1,20 @@
+import { basename } from "node:path";
 import { Document, isMap, isScalar, visit } from "yaml";
-import { getDockerNetworkName, getVolumeName } from "../../config/settings/docker-settings.ts";
-import { getDynamicIpRange } from "../../config/docker-subnet.ts";
+import { listContainerAuxServices, isMonitoringService } from "../../config/aux-services.ts";
 import {
   toInContainerTopology,
   CONTAINER_RUN_DIR,
   CONTAINER_TLS_DIR,
   CONTAINER_PEERS_FILE,
+  CONTAINER_STATE_DIR,
 } from "../../config/container-view.ts";
+import { getDynamicIpRange } from "../../config/docker-subnet.ts";
+import {
+  getDockerNetworkName,
+  getVolumeName,
+  getContainerName,
+} from "../../config/settings/docker-settings.ts";
 import { listAllNodes, usesBridgeNetwork, type ClusterNode, type Topology } from "../../config/topology.ts";
-import { listContainerAuxServices, isMonitoringService } from "../../config/aux-services.ts";
 import {
   createMonitoringComposeSecrets,
   createMonitoringComposeService,
@@ -26,13 +32,18 @@ import {
   getComposeVolumeKey,
   createNodeVolume,
   type ComposeMapping,
+  createHardeningSettings,
+  isAuthEnabled,
+  createComposeLogging,
+  buildAccessEnv,
+  REDIS_PASSWORD_SECRET,
+  listTlsMounts,
 } from "./compose-node-service.ts";
 import {
   buildMountedAuthProxyArgs,
   createProxyComposeSecrets,
   createProxyComposeService,
 } from "./compose-proxy.ts";
-import { createSupervisorComposeService } from "./compose-supervisor.ts";
 
 export interface ComposeRenderOptions {
   /** The path of the password file, relative to the Compose file; null if the cluster has no password. */
@@ -262,4 +273,41 @@ function addComments(doc: Document, topology: Topology): void {
     key.spaceBefore = true;
     if (key.value === "supervisor") key.commentBefore = SUPERVISOR_COMMENT;
   }
+}
+
+/** The supervisor's image. Build it in a checkout with `docker build -t vedette-supervisor:local .`. */
+export const SUPERVISOR_IMAGE = "vedette-supervisor:local";
+
+/** The unprivileged user of the official Node.js images. */
+const SUPERVISOR_USER = "1000:1000";
+
+/**
+ * Returns the supervisor's Compose service, for users of plain Compose. Start it with
+ * `docker compose --profile supervisor up -d`.
+ *
+ * It has no Docker socket, so it cannot detect process exits. It monitors the cluster, repairs settings,
+ * propagates failover decisions and records history.
+ */
+function createSupervisorComposeService(topology: Topology, dir: string): ComposeMapping {
+  const { name, file } = topology;
+  const environment = buildAccessEnv(topology);
+  return {
+    profiles: ["supervisor"],
+    image: SUPERVISOR_IMAGE,
+    container_name: getContainerName(name, "redis-supervisor"),
+    user: SUPERVISOR_USER,
+    init: true,
+    restart: "unless-stopped",
+    ...createHardeningSettings(),
+    ...(usesBridgeNetwork(topology) ? { networks: ["redis-network"] } : { network_mode: "host" }),
+    ...(isAuthEnabled(topology) && { secrets: [REDIS_PASSWORD_SECRET.name] }),
+    ...(Object.keys(environment).length > 0 && { environment }),
+    volumes: [
+      `supervisor-state:${CONTAINER_STATE_DIR}`,
+      ...(file === null ? [] : [`./${basename(file)}:/cluster/vedette.yaml:ro,z`]),
+      ...listTlsMounts(topology, "client", dir),
+    ],
+    logging: createComposeLogging(topology),
+    labels: { [DOCKER_LABELS.cluster]: name },
+  };
 }

@@ -1,13 +1,15 @@
 import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import type { ConfigMap } from "kubernetes-types/core/v1.d.ts";
 import { CONTAINER_TLS_FILES } from "../../config/container-view.ts";
-import type { Topology } from "../../config/topology.ts";
+import { ALERT_NAMES, ALERT_DEFAULTS, type AlertName } from "../../config/settings/alert-defaults.ts";
 import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
-import { ALERT_GROUP } from "../monitoring/prometheus-config.ts";
+import type { Topology } from "../../config/topology.ts";
+import { ALERT_TEMPLATES, REPLICATION_ALERTS } from "../monitoring/alert-rules.ts";
 import { renderDashboards } from "../monitoring/dashboards/dashboard-json.ts";
-import { buildHelmChartAlertRules, HelmConditionalBlock } from "./helm-alert-rules.ts";
-import { buildKubernetesObjects, BUNDLE_CONFIG_MAP_COUNT } from "./kubernetes-objects.ts";
+import { ALERT_GROUP, toPrometheusAlertRule } from "../monitoring/prometheus-config.ts";
+import { formatPromDuration, createPromqlRangeWindows } from "../monitoring/rule-timing.ts";
 import { EXPORTER_SIDECAR_NAME } from "./kubernetes-monitoring.ts";
+import { buildKubernetesObjects, BUNDLE_CONFIG_MAP_COUNT } from "./kubernetes-objects.ts";
 import { METRICS_PORT_NAME, type KubernetesObject } from "./object-helpers.ts";
 import { BOOTSTRAP_DEADLINE_FILE, TOPOLOGY_FILE } from "./pod-paths.ts";
 import { TLS_VOLUME_NAME } from "./pod-template.ts";
@@ -263,4 +265,68 @@ function getConditionMarker(value: unknown): string {
  */
 function isMetricsIngressRule(value: unknown): boolean {
   return typeof value === "object" && value !== null && Object.keys(value).join() === "ports";
+}
+
+/**
+ * Content that a Helm template renders only within a block. `condition` is the block's opening action without
+ * braces, such as `if …` or `with …`.
+ */
+class HelmConditionalBlock {
+  constructor(
+    readonly condition: string,
+    readonly content: unknown,
+  ) {}
+}
+
+/**
+ * Wraps text as a Helm expression. Use backquotes for strings in it, because the expression ends up inside a
+ * quoted YAML string.
+ */
+const toHelmExpression = (text: string) => `{{ ${text} }}` as never;
+
+/**
+ * Returns the Helm chart's alert rules, which read their settings from the chart's values instead of a
+ * topology.
+ */
+function buildHelmChartAlertRules(monitoring: MonitoringSettings): HelmConditionalBlock[] {
+  return ALERT_NAMES.flatMap((alert) => {
+    // This alert has a second variant for a cache, which does not need backups.
+    const variants = alert === "VedetteBackupOld" ? [true, false] : [true];
+    return variants.map((retainsKeys) => {
+      const conditions = [
+        `not (has "${alert}" $v.disabledAlerts)`,
+        ...(REPLICATION_ALERTS.has(alert) ? ["gt (int $v.redis.count) 1"] : []),
+        ...(variants.length === 1 ? [] : [retainsKeys ? "$v.keepsKeys" : "not $v.keepsKeys"]),
+      ];
+      const joined = conditions.map((each) => `(${each})`).join(" ");
+      return new HelmConditionalBlock(
+        `if ${conditions.length > 1 ? `and ${joined}` : joined}`,
+        buildChartRule(monitoring, alert, retainsKeys),
+      );
+    });
+  });
+}
+
+function buildChartRule(monitoring: MonitoringSettings, alert: AlertName, retainsKeys: boolean) {
+  const { expr, summary, description } = ALERT_TEMPLATES[alert];
+  const { severity, forMs, threshold } = ALERT_DEFAULTS[alert];
+  const buildValueLookup = (key: string, fallback: string) =>
+    `dig \`${alert}\` \`${key}\` ${fallback} $v.alerts`;
+  const params = {
+    ...createPromqlRangeWindows(monitoring),
+    threshold: toHelmExpression(`toJson (${buildValueLookup("threshold", String(threshold ?? 0))})`),
+    thresholdDuration: `{{ with ${buildValueLookup("threshold", "0")} }}{{ int64 . }}s{{ else }}${formatPromDuration((threshold ?? 0) * 1000)}{{ end }}`,
+    replicas: toHelmExpression("max 1 (sub (int $v.redis.count) 1)"),
+    majority: toHelmExpression("$v.majority"),
+    retainsKeys,
+  };
+  const alertRule = { alert, expr: expr(params), severity, for: null, summary, description };
+  const forLookup = buildValueLookup("for", forMs === 0 ? "``" : `\`${formatPromDuration(forMs)}\``);
+  const { alert: name, expr: text, ...others } = toPrometheusAlertRule(alertRule, monitoring);
+  return {
+    alert: name,
+    expr: text,
+    for: new HelmConditionalBlock(`with ${forLookup}`, toHelmExpression(".")),
+    ...others,
+  };
 }

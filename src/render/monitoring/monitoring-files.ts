@@ -1,18 +1,14 @@
 import { join } from "node:path";
-import type { Topology } from "../../config/topology.ts";
-import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
+import { stringify } from "yaml";
 import { MONITORING_HOST, getMonitoringUrl, type MonitoringService } from "../../config/aux-services.ts";
+import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
+import type { Topology } from "../../config/topology.ts";
 import {
   renderAlertmanagerConfig,
   type AlertSecretUrlResolver,
   type AlertSecretPathResolver,
   type HttpProxyResolver,
 } from "./alertmanager-config.ts";
-import {
-  renderGrafanaIni,
-  renderGrafanaProvisioning,
-  type GrafanaAddressesAndPaths,
-} from "./grafana-config.ts";
 import {
   renderPrometheusConfig,
   renderPrometheusRules,
@@ -92,5 +88,69 @@ async function renderGrafanaFiles(layout: GrafanaAddressesAndPaths): Promise<Ren
     { path: "grafana.ini", content: renderGrafanaIni(layout) },
     ...renderGrafanaProvisioning(layout),
     ...renderDashboards().map(({ file, json }) => ({ path: `dashboards/${file}`, content: json })),
+  ];
+}
+
+/** Grafana's listen address, paths and Prometheus URL, as seen by the Grafana process. */
+interface GrafanaAddressesAndPaths {
+  host: string;
+  port: number;
+  data: string;
+  provisioning: string;
+  dashboards: string;
+  /** The admin password file, or null if an environment variable specifies it. */
+  passwordFile: string | null;
+  prometheusUrl: string;
+}
+
+/** Renders `grafana.ini`, with telemetry, update checks and sign-up disabled. Access requires a password. */
+function renderGrafanaIni(layout: GrafanaAddressesAndPaths): string {
+  return `; Generated from vedette.yaml. Edit that file instead of this one.
+[server]
+http_addr = ${layout.host}
+http_port = ${layout.port}
+[paths]
+data = ${layout.data}
+logs = ${layout.data}/log
+plugins = ${layout.data}/plugins
+provisioning = ${layout.provisioning}
+[security]
+admin_user = admin
+${layout.passwordFile === null ? "" : `admin_password = $__file{${layout.passwordFile}}\n`}[users]
+allow_sign_up = false
+[analytics]
+reporting_enabled = false
+check_for_updates = false
+check_for_plugin_updates = false
+[dashboards]
+default_home_dashboard_path = ${layout.dashboards}/redis-cluster.json
+[log]
+mode = console
+level = warn
+`;
+}
+
+/** Renders Grafana's provisioning files for the Prometheus data source and the dashboards. */
+function renderGrafanaProvisioning(layout: GrafanaAddressesAndPaths): { path: string; content: string }[] {
+  const source = {
+    name: "Prometheus",
+    uid: "vedette-prometheus",
+    type: "prometheus",
+    access: "proxy",
+    url: layout.prometheusUrl,
+    isDefault: true,
+    editable: false,
+  };
+  const provider = {
+    name: "vedette",
+    folder: "Redis",
+    type: "file",
+    allowUiUpdates: false,
+    options: { path: layout.dashboards },
+  };
+  const toYaml = (content: object) => stringify({ apiVersion: 1, ...content }, { lineWidth: 0 });
+  return [
+    { path: "provisioning/datasources/prometheus.yml", content: toYaml({ datasources: [source] }) },
+    { path: "provisioning/dashboards/vedette.yml", content: toYaml({ providers: [provider] }) },
   ];
 }
