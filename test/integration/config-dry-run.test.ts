@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import { runConfigDryRun } from "../../src/features/configuration/dry-run/config-dry-run.ts";
-import { createLocalValidationSandbox } from "../../src/runtimes/local/local-sandbox.ts";
+import { createLocalValidationSandbox } from "../../src/runtimes/local/local-binaries.ts";
 import type { ConfigValidationSandbox } from "../../src/runtimes/validation-sandbox.ts";
 import { requireRedisBinaries } from "../../src/runtimes/host/binaries.ts";
 import { removeTree } from "../../src/state/state-files.ts";

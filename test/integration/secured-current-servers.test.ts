@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { withNodeConnection } from "../../src/engine/context.ts";
 import { runConfigDryRun } from "../../src/features/configuration/dry-run/config-dry-run.ts";
-import { createLocalValidationSandbox } from "../../src/runtimes/local/local-sandbox.ts";
+import { createLocalValidationSandbox } from "../../src/runtimes/local/local-binaries.ts";
 import type { ConfigValidationSandbox } from "../../src/runtimes/validation-sandbox.ts";
 import { requireRedisBinaries, getEnvWithBinariesPath } from "../../src/runtimes/host/binaries.ts";
 import { NO_SECRETS } from "../../src/runtimes/credentials.ts";

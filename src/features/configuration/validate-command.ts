@@ -1,15 +1,18 @@
 import { basename } from "node:path";
 import { UsageError, VedetteError, describeError } from "../../base/errors.ts";
 import { runConfigDryRun } from "./dry-run/config-dry-run.ts";
-import { createDockerValidationSandbox } from "../../runtimes/docker/docker-sandbox.ts";
+import { createDockerValidationSandbox } from "../../runtimes/docker/container-binaries.ts";
 import { DockerEngine, resolveDockerSocket } from "../../runtimes/docker/docker-engine.ts";
-import { createLocalValidationSandbox } from "../../runtimes/local/local-sandbox.ts";
+import { createLocalValidationSandbox } from "../../runtimes/local/local-binaries.ts";
 import type { Secrets } from "../../runtimes/credentials.ts";
 import type { ConfigValidationSandbox } from "../../runtimes/validation-sandbox.ts";
-import { requireRedisBinaries, getEnvWithBinariesPath } from "../../runtimes/host/binaries.ts";
-import { checkUserCertificates } from "../../runtimes/host/user-certificates.ts";
+import {
+  requireRedisBinaries,
+  getEnvWithBinariesPath,
+  UntrustedBinariesError,
+} from "../../runtimes/host/binaries.ts";
+import { checkUserCertificates } from "../../runtimes/host/certificate-files.ts";
 import { readSecrets } from "../../runtimes/host/cluster-secrets.ts";
-import { UntrustedBinariesError } from "../../runtimes/host/trusted-binaries.ts";
 import { loadTopologyWithProblems, formatDisplayPath } from "../../config/load-topology.ts";
 import type { ResolvedTopology, Topology } from "../../config/topology.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";

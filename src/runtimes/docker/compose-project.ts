@@ -1,17 +1,22 @@
+import { execFile, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { chmodSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parse } from "yaml";
+import { getErrorCode, VedetteError } from "../../base/errors.ts";
+import { toPlainObject } from "../../base/file-reads.ts";
+import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
+import { getTlsFiles, type TlsSettings } from "../../config/settings/security-settings.ts";
+import { listAllNodes, getProxyTls, type NodeId, type Topology } from "../../config/topology.ts";
 import { renderComposeOverride } from "../../render/compose/compose-file.ts";
-import { renderAlertmanagerWebConfig } from "../../render/monitoring/alertmanager-config.ts";
 import { ALERTMANAGER_SECRETS, EXPORTER_SECRET } from "../../render/compose/compose-monitoring.ts";
 import {
   COMPOSE_CONFIG_DIR,
   buildAccessFileEnv,
   NODE_CREDENTIAL_FILES,
 } from "../../render/compose/compose-node-service.ts";
-import { formatConfLine } from "../../render/redis/conf-syntax.ts";
 import { renderDockerFiles } from "../../render/compose/docker-config-files.ts";
+import { renderAlertmanagerWebConfig } from "../../render/monitoring/alertmanager-config.ts";
 import { renderPeerEnvFile } from "../../render/node-start-env.ts";
 import {
   PROXY_AUTH_FILE,
@@ -19,16 +24,7 @@ import {
   renderProxyAuth,
   toSentinelFreeHaproxyConfig,
 } from "../../render/proxy/proxy-files.ts";
-import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
-import { listAllNodes, getProxyTls, type NodeId, type Topology } from "../../config/topology.ts";
-import { getTlsFiles, type TlsSettings } from "../../config/settings/security-settings.ts";
-import { renderAuthLines } from "../auth-config.ts";
-import {
-  createHttpProxyResolver,
-  getAlertmanagerPassword,
-  getGrafanaPassword,
-} from "../host/aux-service-secrets.ts";
-import type { Secrets } from "../credentials.ts";
+import { formatConfLine } from "../../render/redis/conf-syntax.ts";
 import {
   createPrivateDir,
   readJson,
@@ -38,15 +34,21 @@ import {
   replaceWorldReadableFile,
   replaceFileIfChanged,
 } from "../../state/state-files.ts";
-import { readStandaloneScript } from "../host/package-files.ts";
-import type { StatePaths } from "../../state/state-paths.ts";
-import { withProxyTopologyOverrides } from "../host/proxy-overrides.ts";
-import { findClusterByPath } from "../host/other-clusters.ts";
 import { readStateDirMarker } from "../../state/state-marker.ts";
-import { createComposeServices } from "./compose-cli.ts";
-import type { DockerContainer } from "./container-status.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import { renderAuthLines } from "../auth-config.ts";
+import type { Secrets } from "../credentials.ts";
 import { getHostAddressForContainers } from "../host-addresses.ts";
-import { toPlainObject } from "../../base/file-reads.ts";
+import {
+  createHttpProxyResolver,
+  getAlertmanagerPassword,
+  getGrafanaPassword,
+} from "../host/aux-service-secrets.ts";
+import { getHelperProcessEnv } from "../host/child-environment.ts";
+import { findClusterByPath } from "../host/other-clusters.ts";
+import { readStandaloneScript } from "../host/package-files.ts";
+import { withProxyTopologyOverrides } from "../host/proxy-overrides.ts";
+import type { DockerContainer } from "./container-status.ts";
 
 const COMPOSE_FILE = "docker-compose.yml";
 const COMPOSE_OVERRIDE_FILE = "docker-compose.vedette.yml";
@@ -322,4 +324,82 @@ function readComposeServices(file: string): Record<string, unknown> {
 function createDirWithMode(dir: string, mode: number): void {
   createPrivateDir(dir);
   chmodSync(dir, mode);
+}
+
+/** The command that invokes Docker Compose on this host. */
+interface ComposeCli {
+  program: string;
+  args: string[];
+}
+
+/** Compose 2 can be a `docker` plugin. `docker-compose` 1.29 and 2 are standalone binaries. */
+const COMPOSE_CANDIDATES: ComposeCli[] = [
+  { program: "docker", args: ["compose"] },
+  { program: "docker-compose", args: [] },
+];
+
+let cachedCli: ComposeCli | null = null;
+
+function findComposeCli(env: NodeJS.ProcessEnv): ComposeCli {
+  const isAvailable = ({ program, args }: ComposeCli) =>
+    spawnSync(program, [...args, "version"], { env, stdio: "ignore" }).status === 0;
+  cachedCli ??= COMPOSE_CANDIDATES.find(isAvailable) ?? null;
+  if (cachedCli !== null) return cachedCli;
+  throw new VedetteError("looking for Docker Compose: neither `docker compose` nor `docker-compose` works", {
+    next: "install Docker Compose: run `sudo apt-get install docker-compose` on Debian or Ubuntu, or install docker-compose-plugin from the Docker repository",
+  });
+}
+
+interface ProjectLocation {
+  name: string;
+  dir: string;
+  /** The Compose files, relative to the directory. */
+  files: readonly string[];
+}
+
+/**
+ * Creates the containers of these Compose services, with their network and volumes, without starting them.
+ */
+async function createComposeServices(
+  socket: string,
+  { name, dir, files }: ProjectLocation,
+  services: readonly string[],
+): Promise<void> {
+  const action = `creating the containers of ${services.join(", ")}`;
+  const env = { ...getHelperProcessEnv(), DOCKER_HOST: `unix://${socket}`, COMPOSE_PROJECT_NAME: name };
+  const cli = findComposeCli(env);
+  const projectArgs = ["--project-directory", dir, ...files.flatMap((file) => ["-f", `${dir}/${file}`])];
+  const args = [...cli.args, "-p", name, ...projectArgs, "up", "--no-start", "--no-deps", ...services];
+  await new Promise<void>((resolve, reject) => {
+    execFile(cli.program, args, { cwd: dir, env, maxBuffer: 10_000_000 }, (error, _stdout, stderr) => {
+      if (error === null) return resolve();
+      reject(createComposeError(action, getErrorCode(error) === "ENOENT" ? error.message : stderr));
+    });
+  });
+}
+
+/** Patterns of known Compose errors, each with its remediation. */
+const KNOWN_FAILURES: [RegExp, string][] = [
+  [
+    /overlaps with other one|invalid pool request|conflicts with/i,
+    "set docker.subnet to an unused subnet such as 172.31.77.0/24; the current one overlaps with another Docker network (see `docker network ls`) or a VPN on this host",
+  ],
+  [
+    /port is already allocated|address already in use/i,
+    "stop the process that uses the port, or change the node's port in vedette.yaml",
+  ],
+  [
+    /is already in use by container|Conflict\. The container name/i,
+    "remove that container, or change the cluster's `name` in vedette.yaml",
+  ],
+  [/no space left on device/i, "free up space in Docker's data directory (see `docker system df`)"],
+];
+
+function createComposeError(action: string, output: string): VedetteError {
+  const lines = output
+    .split("\n")
+    .filter((line) => line.trim() !== "" && !/^(Creating|Recreating|Pulling|Found) /.test(line.trim()));
+  const text = lines.slice(-3).join("; ") || "Compose failed with no error message";
+  const next = KNOWN_FAILURES.find(([pattern]) => pattern.test(output))?.[1];
+  return new VedetteError(`${action}: ${text.trim()}`, next === undefined ? {} : { next });
 }

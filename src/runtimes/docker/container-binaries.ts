@@ -1,10 +1,20 @@
+import { readFileSync } from "node:fs";
+import { VedetteError } from "../../base/errors.ts";
+import {
+  CONTAINER_TLS_DIR,
+  CONTAINER_TLS_FILES,
+  toInContainerTopology,
+} from "../../config/container-view.ts";
 import { getDockerNetworkName } from "../../config/settings/docker-settings.ts";
-import { buildRedisCliTlsArgs, getEngineBinaryName } from "../../render/node-start-env.ts";
-import { CONTAINER_TLS_DIR, CONTAINER_TLS_FILES } from "../../config/container-view.ts";
 import { usesBridgeNetwork, type Topology } from "../../config/topology.ts";
-import type { BinaryInvocation, BinaryRunOptions, RedisBinaryName } from "../runtime.ts";
+import { buildRedisCliTlsArgs, getEngineBinaryName } from "../../render/node-start-env.ts";
 import { requireBinary } from "../host/binaries.ts";
+import { resolvePackageFile } from "../host/package-files.ts";
+import type { BinaryInvocation, BinaryRunOptions, RedisBinaryName } from "../runtime.ts";
+import { configValidationCache, type ConfigValidationSandbox } from "../validation-sandbox.ts";
 import type { DockerEngine } from "./docker-engine.ts";
+import { getImageId } from "./docker-images.ts";
+import { runScriptInTempContainer } from "./docker-volumes.ts";
 
 /**
  * Returns the command that runs a Redis binary in its own container, attached to the nodes' network if the
@@ -53,4 +63,45 @@ async function getContainerUser(engine: DockerEngine): Promise<string> {
   };
   const rootless = info.SecurityOptions?.some((option) => option.includes("name=rootless")) ?? false;
   return rootless ? "0:0" : `${process.getuid?.() ?? 0}:${process.getgid?.() ?? 0}`;
+}
+
+/** The working directory in the temporary container. Every image has `/tmp`. */
+const SANDBOX_DIR = "/tmp/vedette-config-test";
+
+/**
+ * Returns a validation sandbox that runs the nodes' image in a container without a network. Throws if the
+ * image is not available locally.
+ */
+export async function createDockerValidationSandbox(
+  engine: DockerEngine,
+  topology: Topology,
+): Promise<ConfigValidationSandbox> {
+  const { images } = topology;
+  const { engine: kind } = topology.docker;
+  const serverBuildId = await getImageId(engine, images.redis);
+  if (serverBuildId === null) {
+    throw new VedetteError(`inspecting image ${images.redis}: the image is not available locally`, {
+      next: `run \`docker pull ${images.redis}\``,
+    });
+  }
+  return {
+    view: toInContainerTopology(topology),
+    serverBuildId,
+    ...configValidationCache,
+    async run(files) {
+      const script = readFileSync(resolvePackageFile("assets/config-test.sh"), "utf8");
+      const args = [
+        getEngineBinaryName(kind, "redis-server"),
+        getEngineBinaryName(kind, "redis-cli"),
+        SANDBOX_DIR,
+      ];
+      const action = `testing the configuration in image ${images.redis}`;
+      return runScriptInTempContainer(
+        { engine, image: images.redis },
+        action,
+        { dir: SANDBOX_DIR, files: new Map(files) },
+        { script, args },
+      );
+    },
+  };
 }

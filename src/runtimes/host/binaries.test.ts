@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync, chmodSync, lchownSync, mkdirSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
-import { findOnPath } from "./binaries.ts";
+import { describe, expect, onTestFinished, test, afterEach, beforeEach, it } from "vitest";
+import { findOnPath, getEnvWithBinariesPath } from "./binaries.ts";
 
 test("finds Valkey binaries after Redis binaries in the same directory, but before those in later directories", () => {
   const [first, second] = ["a", "b"].map((name) => mkdtempSync(join(tmpdir(), `vedette-${name}-`)));
@@ -18,4 +18,65 @@ test("finds Valkey binaries after Redis binaries in the same directory, but befo
   expect(findOnPath("redis-server", env)).toBe(valkey);
   const redis = createBinary(first, "redis-server");
   expect(findOnPath("redis-server", env)).toBe(redis);
+});
+
+describe("trusted binaries", () => {
+  const OTHER_UID = 54_321;
+  let root: string;
+  const inRoot = (path: string) => join(root, path);
+  const check = (path: string) => () => getEnvWithBinariesPath({ binaries: inRoot(path) });
+
+  beforeEach(() => {
+    root = mkdtempSync(join(tmpdir(), "vedette-trusted-"));
+    for (const dir of ["opt", "opt/bin", "shared", "sticky"]) mkdirSync(inRoot(dir), { mode: 0o755 });
+    chmodSync(inRoot("shared"), 0o777);
+    chmodSync(inRoot("sticky"), 0o1777);
+    writeFileSync(inRoot("opt/bin/redis-server"), "", { mode: 0o755 });
+  });
+
+  afterEach(() => rmSync(root, { recursive: true }));
+
+  it("accepts an owned directory, including below a sticky directory and through symlinks", () => {
+    symlinkSync("redis-server", inRoot("opt/bin/redis-check-rdb"));
+    symlinkSync("../opt/bin", inRoot("sticky/current"));
+    expect(check("opt/bin")).not.toThrow();
+    expect(check("sticky/current")).not.toThrow();
+  });
+
+  it.each([
+    ["a world-writable directory", "opt/bin", 0o777],
+    ["a group-writable directory", "opt/bin", 0o775],
+    ["a sticky directory, where another user can add a missing binary", "opt/bin", 0o1777],
+    ["a writable parent directory", "opt", 0o777],
+    ["a writable binary", "opt/bin/redis-server", 0o757],
+  ])("refuses %s", (_, path, mode) => {
+    chmodSync(inRoot(path), mode);
+    expect(check("opt/bin")).toThrow(`${inRoot(path)} is writable`);
+  });
+
+  it("refuses a symlink chain that passes through a writable directory", () => {
+    symlinkSync(inRoot("opt/bin/redis-server"), inRoot("shared/hop"));
+    symlinkSync("../../shared/hop", inRoot("opt/bin/valkey-cli"));
+    expect(check("opt/bin")).toThrow(`${inRoot("shared")} is writable`);
+  });
+
+  it("refuses a missing path that another user can create", () => {
+    expect(check("sticky/missing")).toThrow(`${inRoot("sticky")} is writable`);
+    symlinkSync(inRoot("sticky/missing"), inRoot("opt/bin/redis-cli"));
+    expect(check("opt/bin")).toThrow(`${inRoot("sticky")} is writable`);
+  });
+
+  it("refuses a symlink loop", () => {
+    symlinkSync("loop", inRoot("loop"));
+    expect(check("loop")).toThrow("symlink loop");
+  });
+
+  it.skipIf(process.geteuid?.() !== 0).each(["opt", "opt/bin/redis-server", "sticky/current"])(
+    "refuses %s if it belongs to another user",
+    (path) => {
+      symlinkSync("../opt/bin", inRoot("sticky/current"));
+      lchownSync(inRoot(path), OTHER_UID, OTHER_UID);
+      expect(check("sticky/current")).toThrow(`${inRoot(path)} belongs to uid ${OTHER_UID}`);
+    },
+  );
 });

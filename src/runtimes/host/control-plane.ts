@@ -1,7 +1,20 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, existsSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { systemClock, type Clock } from "../../base/clock.ts";
-import type { OperationKind, SupervisorStatus } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
+import type { OperationKind, SupervisorStatus } from "../../cluster/snapshot.ts";
+import { parseRedisConf } from "../../config/conf-parser.ts";
+import {
+  PARTIAL_ACCESS_MIGRATION_MESSAGE,
+  RESTART_REQUIRED_MESSAGE,
+  getAddressOrAccessDriftAdvice,
+} from "../../config/drift-advice.ts";
+import {
+  CLIENT_CERT_MODES,
+  getTlsFiles,
+  type TlsFiles,
+  type TlsSettings,
+} from "../../config/settings/security-settings.ts";
 import {
   findNode,
   type ClusterNode,
@@ -9,32 +22,11 @@ import {
   type RedisNode,
   type Topology,
 } from "../../config/topology.ts";
-import {
-  PARTIAL_ACCESS_MIGRATION_MESSAGE,
-  RESTART_REQUIRED_MESSAGE,
-  getAddressOrAccessDriftAdvice,
-} from "../../config/drift-advice.ts";
-import { ACCESS_MIGRATION_RECORD } from "../../state/legacy-access-record.ts";
-import type { NodeDataFileManager } from "../node-data.ts";
-import { isAppendingToAof, findServerPid } from "../process-progress.ts";
+import { TLS_AUTH_CLIENTS_VALUES } from "../../render/redis/conf-layout.ts";
 import type { OwnBackupOrigin } from "../../state/backup-origin.ts";
-import type { NodeAddress } from "../address-rewrite.ts";
-import type { CertificateManager, PasswordRotator, StateDirectory, SupervisorControl } from "../runtime.ts";
-import type { EffectiveConfigReader, NodeObserver } from "../node-host.ts";
-import type { Secrets } from "../credentials.ts";
 import type { ClusterStore, Lease, LeaseWaitOptions } from "../../state/cluster-store.ts";
-import { parsePersistenceMode } from "../orphaned-data.ts";
-import type { EffectiveAccess } from "../access-settings.ts";
-import { listRestartOnlyAddressChanges } from "./address-changes.ts";
-import { ensureCertificates, readCertificates } from "./certificate-files.ts";
-import {
-  promoteNextPasswordFiles,
-  deletePreviousPasswordFiles,
-  createNextPasswordFiles,
-} from "./password-rotation-files.ts";
-import { FileClusterStore, readStateRecord } from "./file-store.ts";
-import { readEffectiveAccessSettings } from "./effective-access.ts";
-import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
+import { ACCESS_MIGRATION_RECORD } from "../../state/legacy-access-record.ts";
+import { readText } from "../../state/state-files.ts";
 import {
   assertStateDirUsable,
   findAbandonedStateDir,
@@ -43,7 +35,31 @@ import {
   getBackupOrigin,
   readStateDirMarker,
   writeStateDirMarker,
+  type StateDirMarker,
 } from "../../state/state-marker.ts";
+import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
+import { FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
+import { type EffectiveAccess, findVedetteCredentials } from "../access-settings.ts";
+import type { NodeAddress } from "../address-rewrite.ts";
+import type { Secrets } from "../credentials.ts";
+import type { NodeDataFileManager } from "../node-data.ts";
+import type { EffectiveConfigReader, NodeObserver } from "../node-host.ts";
+import { parsePersistenceMode } from "../orphaned-data.ts";
+import { isAppendingToAof, findServerPid } from "../process-progress.ts";
+import type { CertificateManager, PasswordRotator, StateDirectory, SupervisorControl } from "../runtime.ts";
+import { listRestartOnlyAddressChanges } from "./address-changes.ts";
+import { ensureCertificates, readCertificates } from "./certificate-files.ts";
+import { getHelperProcessEnv } from "./child-environment.ts";
+import { loadClientTls, getTrustedServerUids } from "./cluster-secrets.ts";
+import { spawnLogged } from "./detached-process.ts";
+import { FileClusterStore, readStateRecord } from "./file-store.ts";
+import { resolvePackageFile } from "./package-files.ts";
+import {
+  promoteNextPasswordFiles,
+  deletePreviousPasswordFiles,
+  createNextPasswordFiles,
+  getManagedPasswordFile,
+} from "./password-rotation-files.ts";
 import {
   killSupervisorProcess,
   startSupervisorProcess,
@@ -51,10 +67,6 @@ import {
   stopSupervisorProcess,
 } from "./supervisor-process.ts";
 import { updateDesiredState, readRestartState, SUPERVISOR_OWN_PROBLEMS_KEY } from "./supervisor-records.ts";
-import { FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
-import { getHelperProcessEnv } from "./child-environment.ts";
-import { resolvePackageFile } from "./package-files.ts";
-import { spawnLogged } from "./detached-process.ts";
 
 // The parts of a runtime that work on the host where commands run, regardless of where the nodes run.
 
@@ -281,4 +293,69 @@ function startPauseTimer(topology: Topology, paths: StatePaths): void {
     env: getHelperProcessEnv(),
   });
   child.on("error", () => {}); // `sh` is missing; the supervisor and every command also end an expired pause
+}
+
+/**
+ * Returns the node addresses, credentials and TLS settings that the running cluster uses, which may differ
+ * from `vedette.yaml`.
+ * @param conf the configuration file as a running node has rewritten it
+ */
+function readEffectiveAccessSettings(
+  topology: Topology,
+  paths: StatePaths,
+  marker: StateDirMarker,
+  conf: string,
+): EffectiveAccess {
+  const files = resolveTlsFiles(topology, marker);
+  const nodes = marker.nodes.map(({ id, host, port, connectAddress = { host, port } }) => {
+    return [id, { host, port, connectAddress }] as const;
+  });
+  const login = findVedetteCredentials(conf, listKnownPasswords(topology, paths));
+  const tls = files && loadClientTls(files).options;
+  const access = { ...login, tls, trustedUids: getTrustedServerUids(topology) };
+  return { nodes: new Map(nodes), access, tls: files && inferTlsSettings(topology, files, conf) };
+}
+
+/**
+ * Reconstructs the TLS settings that the cluster was started with, from Vedette's client certificate files
+ * and a node's configuration.
+ */
+function inferTlsSettings({ stateDir }: Topology, files: TlsFiles, conf: string): TlsSettings {
+  const authClients = parseRedisConf(conf).find(({ name }) => name === "tls-auth-clients")?.args[0];
+  const clients =
+    CLIENT_CERT_MODES.find((each) => TLS_AUTH_CLIENTS_VALUES[each] === authClients) ?? "required";
+  return {
+    clients,
+    providedFiles: files.cert === join(stateDir, "tls", "client.crt") ? null : files,
+    dir: dirname(files.cert),
+  };
+}
+
+/**
+ * Returns the TLS files recorded in the state marker. Falls back to the configured paths if none were
+ * recorded or the files moved with the state directory.
+ */
+function resolveTlsFiles(
+  { security: { tls } }: Topology,
+  { tls: recorded }: StateDirMarker,
+): TlsFiles | null {
+  if (recorded === null || (recorded !== undefined && existsSync(recorded.ca))) return recorded;
+  return tls && getTlsFiles(tls, "client");
+}
+
+/**
+ * Lists the candidate operator passwords. Includes those that nodes and containers were started with, because
+ * the password file may have been regenerated since.
+ */
+function listKnownPasswords(topology: Topology, paths: StatePaths): string[] {
+  const operatorFile = getManagedPasswordFile(topology, "operator");
+  const nodeSecretFiles = topology.redis.nodes.map(({ id }) => join(paths.redis(id), "secret"));
+  const files = [
+    operatorFile,
+    `${operatorFile}.previous`,
+    `${operatorFile}.next`,
+    ...nodeSecretFiles,
+    join(paths.root, "docker", "secret"),
+  ];
+  return files.flatMap((file) => readText(file)?.trim() ?? []);
 }

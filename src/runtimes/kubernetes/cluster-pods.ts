@@ -1,17 +1,16 @@
-import type { Pod } from "kubernetes-types/core/v1.d.ts";
-import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
+import type { Pod, ContainerState } from "kubernetes-types/core/v1.d.ts";
 import { getErrorCode } from "../../base/errors.ts";
+import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
+import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
+import { listAllNodes, findNode, type NodeId, type Topology } from "../../config/topology.ts";
 import {
   ROLE_LABEL,
   getUsersSecretName,
   formatLabelSelector,
 } from "../../render/kubernetes/object-helpers.ts";
 import { SUPERVISOR_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
-import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
-import { listAllNodes, findNode, type NodeId, type Topology } from "../../config/topology.ts";
-import { KubernetesApi, type PodShell } from "./kubernetes-api.ts";
-import { getPodProcessStatus } from "./pod-process.ts";
 import { probeConnect } from "../host/port-probes.ts";
+import { KubernetesApi, type PodShell } from "./kubernetes-api.ts";
 
 /** Observes and manages the pods of a cluster's nodes through the Kubernetes API. */
 export class ClusterPods {
@@ -257,3 +256,49 @@ const CONNECT_PROBE_TIMEOUT_MS = 300;
 
 /** How long an exit counts as recent. Kubernetes takes at least a second to restart a container. */
 const RECENT_EXIT_MS = 1_000;
+
+/** Linux's maximum PID. No local process has a higher one. */
+const LINUX_MAX_PID = 4_194_304;
+
+/**
+ * Derives a pseudo-PID from a container ID. Kubernetes does not report PIDs, but each new container means a
+ * new process.
+ */
+function toPseudoPid(containerId: string | undefined): number {
+  return LINUX_MAX_PID + parseInt(/[0-9a-f]{8}/.exec(containerId ?? "")?.[0] ?? "0", 16);
+}
+
+/** Derives a node's process status from its pod. `pod` is null if the node has none. */
+export function getPodProcessStatus(node: NodeId, pod: Pod | null): NodeProcess {
+  const container = pod?.status?.containerStatuses?.find(({ name }) => node.startsWith(name));
+  const running = container?.state?.running;
+  const state = running === undefined ? "stopped" : container?.started === true ? "running" : "waiting";
+  return {
+    node,
+    state,
+    pid: running === undefined ? null : toPseudoPid(container?.containerID),
+    startedAt: running?.startedAt === undefined ? null : Date.parse(running.startedAt),
+    reason: running === undefined ? describeStopReason(pod, container?.state, container?.lastState) : null,
+    shouldRun: true,
+    isInBackoff: false,
+    ...(pod?.spec?.nodeName !== undefined && { hostName: pod.spec.nodeName }),
+  };
+}
+
+function describeStopReason(
+  pod: Pod | null,
+  state?: ContainerState,
+  lastState?: ContainerState,
+): string | null {
+  if (pod === null) return "the pod does not exist";
+  const unscheduled = pod.status?.conditions?.find(
+    ({ type, status }) => type === "PodScheduled" && status === "False",
+  );
+  if (unscheduled !== undefined)
+    return `the pod cannot be scheduled: ${unscheduled.message ?? unscheduled.reason}`;
+  const terminated = state?.terminated ?? lastState?.terminated;
+  const exitReason =
+    terminated === undefined ? null : `${terminated.reason ?? "exited"} (exit code ${terminated.exitCode})`;
+  const waiting = state?.waiting;
+  return [waiting?.message ?? waiting?.reason, exitReason].filter((each) => each != null).join("; ") || null;
+}

@@ -1,6 +1,19 @@
-import { readFileSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { readFileSync, readdirSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { gzipSync } from "node:zlib";
+import { pack } from "tar-stream";
+import { pollUntil, systemClock, type Clock } from "../../base/clock.ts";
+import { VedetteError } from "../../base/errors.ts";
+import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
 import { PROMETHEUS_OPERATOR_API } from "../../render/kubernetes/kubernetes-monitoring.ts";
-import { buildKubernetesObjects } from "../../render/kubernetes/kubernetes-objects.ts";
+import {
+  buildKubernetesObjects,
+  BUNDLE_CONFIG_MAP_COUNT,
+  type VedetteBundle,
+} from "../../render/kubernetes/kubernetes-objects.ts";
 import {
   formatManifest,
   formatLabelSelector,
@@ -8,15 +21,11 @@ import {
 } from "../../render/kubernetes/object-helpers.ts";
 import { BOOTSTRAP_DEADLINE_FILE } from "../../render/kubernetes/pod-paths.ts";
 import { STATE_CONFIG_MAP_SUFFIX, SUPERVISOR_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
+import { readStandaloneScript, resolvePackageFile } from "../host/package-files.ts";
+import { getNonHelmStatefulSet } from "./deployment-checks.ts";
 import { KUBECTL_APPLY_ARGS, diffKubernetesObjects, formatObjectRef, KubectlOperation } from "./kubectl.ts";
-import { packVedetteBundle } from "./pack-bundle.ts";
 import { ensureTlsSecret, ensureUsersSecret } from "./kubernetes-secrets.ts";
 import { computeRolloutStatus, type RolloutStatus } from "./rollout.ts";
-import { pollUntil, systemClock, type Clock } from "../../base/clock.ts";
-import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
-import type { NodeId, Topology } from "../../config/topology.ts";
-import { VedetteError } from "../../base/errors.ts";
-import { getNonHelmStatefulSet } from "./deployment-checks.ts";
 
 /**
  * Deploys a cluster on Kubernetes from outside by applying the objects that the topology describes.
@@ -307,4 +316,38 @@ function readConfigText({ file, name }: Topology): string {
       },
     );
   return text;
+}
+
+/** Pods need neither the library entry points nor source maps. */
+const EXCLUDED_FILE_PATTERN = /^(?:index\.c?js|library-.*|types)$|\.map$/;
+
+/**
+ * Packs this Vedette installation into a bundle for the pods. The same files always produce the same archive.
+ *
+ * @param isInImage true if an image already contains Vedette, in which case the bundle has no parts
+ */
+async function packVedetteBundle(isInImage: boolean): Promise<VedetteBundle> {
+  const root = dirname(resolvePackageFile("package.json"));
+  const files = ["dist", "assets", "assets/lib"].flatMap((dir) =>
+    readdirSync(join(root, dir), { withFileTypes: true })
+      .flatMap((entry) => (entry.isDirectory() ? [] : [entry.name]))
+      .filter((name) => !EXCLUDED_FILE_PATTERN.test(name))
+      .sort()
+      .map((name) => join(dir, name)),
+  );
+  const archive = pack();
+  const packed = buffer(archive);
+  for (const name of ["package.json", ...files])
+    archive.entry({ name, mode: 0o644, mtime: new Date(0) }, readFileSync(join(root, name)));
+  archive.finalize();
+  const bytes = gzipSync(await packed, { level: 9 });
+  const partBytes = Math.ceil(bytes.length / BUNDLE_CONFIG_MAP_COUNT);
+  const parts = Array.from({ length: isInImage ? 0 : BUNDLE_CONFIG_MAP_COUNT }, (_, part) =>
+    bytes.subarray(part * partBytes, (part + 1) * partBytes).toString("base64"),
+  );
+  return {
+    parts,
+    id: createHash("sha256").update(bytes).digest("hex").slice(0, 16),
+    scripts: ["node-start.sh", "pod.sh"].map((name) => readStandaloneScript(name)),
+  };
 }

@@ -2,9 +2,8 @@ import { afterEach, expect, it, vi } from "vitest";
 import { systemClock } from "../../base/clock.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { NO_SECRETS } from "../credentials.ts";
-import { getPodProcessStatus } from "./pod-process.ts";
+import { getPodProcessStatus, ClusterPods } from "./cluster-pods.ts";
 import { createKubernetesRuntime } from "./kubernetes-runtime.ts";
-import { ClusterPods } from "./cluster-pods.ts";
 
 afterEach(() => vi.restoreAllMocks());
 

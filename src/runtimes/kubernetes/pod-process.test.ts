@@ -1,6 +1,6 @@
 import type { ContainerStatus, Pod } from "kubernetes-types/core/v1.d.ts";
 import { expect, it } from "vitest";
-import { getPodProcessStatus } from "./pod-process.ts";
+import { getPodProcessStatus } from "./cluster-pods.ts";
 
 const createPod = (status: Partial<ContainerStatus>): Pod => ({
   status: {

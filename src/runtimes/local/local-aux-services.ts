@@ -1,7 +1,20 @@
 import { existsSync, renameSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { AuxServiceStatus } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../base/errors.ts";
+import type { AuxServiceStatus } from "../../cluster/snapshot.ts";
+import {
+  listAuxServices,
+  MONITORING_HOST,
+  isMonitoringService,
+  requireMonitoring,
+  requireAuxService,
+  getAuxServiceUrl,
+  type AuxService,
+} from "../../config/aux-services.ts";
+import { listAlertmanagerSecretFiles } from "../../config/settings/monitoring-settings.ts";
+import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
+import { getTlsFiles, type TlsSettings } from "../../config/settings/security-settings.ts";
+import { type NodeId, type Topology, getProxyTls } from "../../config/topology.ts";
 import { renderAlertmanagerWebConfig } from "../../render/monitoring/alertmanager-config.ts";
 import {
   buildMonitoringServiceArgs,
@@ -16,30 +29,19 @@ import {
 } from "../../render/monitoring/monitoring-files.ts";
 import { LOCAL_PROMETHEUS_TARGETS } from "../../render/monitoring/prometheus-config.ts";
 import { HAPROXY_HARD_STOP } from "../../render/proxy/haproxy-config.ts";
-import { buildHaproxyArgs, PROXY_AUTH_FILE, PROXY_CONFIG_FILE } from "../../render/proxy/proxy-files.ts";
-import type { NodeId, Topology } from "../../config/topology.ts";
-import { listAlertmanagerSecretFiles } from "../../config/settings/monitoring-settings.ts";
-import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
 import {
-  listAuxServices,
-  MONITORING_HOST,
-  isMonitoringService,
-  requireMonitoring,
-  requireAuxService,
-  getAuxServiceUrl,
-  type AuxService,
-} from "../../config/aux-services.ts";
-import type { PendingAuxServiceChange, AuxServiceHost } from "../aux-service-host.ts";
-import {
-  getAlertmanagerPassword,
-  assertServiceFilesReadable,
-  getConsolePassword,
-  readSecretOrEmpty,
-  getGrafanaPassword,
-  getGrafanaPasswordFile,
-  createHttpProxyResolver,
-} from "../host/aux-service-secrets.ts";
+  buildHaproxyArgs,
+  PROXY_AUTH_FILE,
+  PROXY_CONFIG_FILE,
+  renderProxyFiles,
+  getLocalProxyAddressesAndPaths,
+  PROXY_PEM_FILE,
+  renderProxyAuth,
+} from "../../render/proxy/proxy-files.ts";
 import { acquireLock } from "../../state/file-locks.ts";
+import { createPrivateDir, readText, replaceFileIfChanged } from "../../state/state-files.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import type { PendingAuxServiceChange, AuxServiceHost } from "../aux-service-host.ts";
 import type { Secrets } from "../credentials.ts";
 import {
   getPendingAuxServiceChange,
@@ -49,16 +51,23 @@ import {
   type AuxServiceFingerprint,
 } from "../host/aux-service-fingerprints.ts";
 import { AuxServicePortChecker } from "../host/aux-service-ports.ts";
-import { createPrivateDir, readText, replaceFileIfChanged } from "../../state/state-files.ts";
+import {
+  getAlertmanagerPassword,
+  assertServiceFilesReadable,
+  getConsolePassword,
+  readSecretOrEmpty,
+  getGrafanaPassword,
+  getGrafanaPasswordFile,
+  createHttpProxyResolver,
+} from "../host/aux-service-secrets.ts";
+import { getSupervisorEnv } from "../host/child-environment.ts";
 import { resolvePackageFile } from "../host/package-files.ts";
-import type { StatePaths } from "../../state/state-paths.ts";
+import { withProxyTopologyOverrides } from "../host/proxy-overrides.ts";
 import { getSupervisorLockName } from "../host/supervisor-process.ts";
 import { clearRestartState, readRestartState, readDesiredState } from "../host/supervisor-records.ts";
 import { findAuxServiceBinary, type FoundAuxServiceBinary } from "./aux-service-binaries.ts";
 import { releasePidFile, findLiveProcess, getLocalProcessStatus, signalProcess } from "./pid-files.ts";
-import { renderLocalProxyFiles } from "./local-proxy-files.ts";
-import { formatLogTail, spawnStartScript } from "./spawn-start-script.ts";
-import { getSupervisorEnv } from "../host/child-environment.ts";
+import { formatLogTail, spawnStartScript } from "./start-files.ts";
 
 /**
  * Creates the host that runs a cluster's auxiliary services as local processes.
@@ -317,4 +326,26 @@ function getConsoleCommand({ file, baseDir }: Topology): { path: string; args: s
     path: process.execPath,
     args: [...CONSOLE_NODE_FLAGS, resolvePackageFile("dist/console.js"), "--dir", baseDir, ...fileArgs],
   };
+}
+
+/** Renders all files of a local proxy. `dir` is the proxy's working directory. */
+function renderLocalProxyFiles(topology: Topology, { passwords }: Secrets, dir: string): RenderedFile[] {
+  const effectiveTopology = withProxyTopologyOverrides(topology);
+  const tls = getProxyTls(effectiveTopology);
+  return [
+    ...renderProxyFiles(effectiveTopology, getLocalProxyAddressesAndPaths(tls, dir)),
+    ...(passwords === null ? [] : [{ path: PROXY_AUTH_FILE, content: renderProxyAuth(topology, passwords) }]),
+    ...renderProxyPem(tls),
+  ];
+}
+
+/**
+ * Combines the proxy's certificate and key in one PEM file. HAProxy accepts separate files only with specific
+ * names, which user-provided files may not have.
+ */
+function renderProxyPem(tls: TlsSettings | null): RenderedFile[] {
+  if (tls === null) return [];
+  const { cert, key } = getTlsFiles(tls, PROXY_ID);
+  const content = [cert, key].map((file) => `${(readText(file) ?? "").trimEnd()}\n`).join("");
+  return [{ path: PROXY_PEM_FILE, content }];
 }

@@ -1,5 +1,6 @@
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
+import { once } from "node:events";
 import {
   existsSync,
   readFileSync,
@@ -8,12 +9,32 @@ import {
   rmSync,
   symlinkSync,
   writeFileSync,
+  mkdirSync,
+  mkdtempSync,
+  realpathSync,
+  statSync,
 } from "node:fs";
+import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { tryOrNull } from "../../base/errors.ts";
-import { buildRedisCliTlsArgs } from "../../render/node-start-env.ts";
-import type { Topology } from "../../config/topology.ts";
+import { text } from "node:stream/consumers";
+import { tryOrNull, VedetteError } from "../../base/errors.ts";
 import { listContainerAuxServices } from "../../config/aux-services.ts";
+import type { Topology } from "../../config/topology.ts";
+import { buildRedisCliTlsArgs } from "../../render/node-start-env.ts";
+import { createPrivateDir, withFileErrorAdvice, removeTree } from "../../state/state-files.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import type { Secrets } from "../credentials.ts";
+import {
+  requireRedisBinaries,
+  requireBinary,
+  findOnPath,
+  getEnvWithBinariesPath,
+  type RedisBinaries,
+} from "../host/binaries.ts";
+import { getServerEnv } from "../host/child-environment.ts";
+import type { HostState } from "../host/control-plane.ts";
+import { spawnDetached } from "../host/detached-process.ts";
+import { resolvePackageFile } from "../host/package-files.ts";
 import type {
   RedisBinaryProvider,
   BinaryInfo,
@@ -21,12 +42,11 @@ import type {
   BinaryRunOptions,
   RedisBinaryName,
 } from "../runtime.ts";
-import type { HostState } from "../host/control-plane.ts";
-import { createLocalValidationSandbox } from "./local-sandbox.ts";
-import { requireRedisBinaries, requireBinary, findOnPath, getEnvWithBinariesPath } from "../host/binaries.ts";
-import type { Secrets } from "../credentials.ts";
-import { createPrivateDir } from "../../state/state-files.ts";
-import type { StatePaths } from "../../state/state-paths.ts";
+import {
+  configValidationCache,
+  type ConfigValidationSandbox,
+  type SandboxFiles,
+} from "../validation-sandbox.ts";
 import { findAuxServiceBinary, AUX_SERVICE_BINARIES } from "./aux-service-binaries.ts";
 
 /** The timeout for a version query, in ms, so that a hung binary cannot block the result. */
@@ -128,4 +148,52 @@ export function createLocalBinaryProvider(
       createLocalValidationSandbox(topology, requireRedisBinaries(getEnvWithBinariesPath(topology))),
     getSource,
   };
+}
+
+/** Returns a validation sandbox that runs the local binaries in a temporary directory. */
+export function createLocalValidationSandbox(
+  topology: Topology,
+  { server, cli }: RedisBinaries,
+): ConfigValidationSandbox {
+  const file = realpathSync(server);
+  const { size, mtimeMs } = statSync(file);
+  return {
+    view: topology,
+    serverBuildId: `${file} ${size} ${mtimeMs}`,
+    ...configValidationCache,
+    async run(files) {
+      const dir = withFileErrorAdvice("creating a temporary directory for the config dry run", () =>
+        mkdtempSync(join(tmpdir(), "vedette-config-test-")),
+      );
+      try {
+        writeSandboxFiles(dir, files);
+        const args = [resolvePackageFile("assets/config-test.sh"), server, cli, dir];
+        return await runDetachedScript(args);
+      } catch (cause) {
+        throw new VedetteError(`testing the configuration in ${dir}`, { cause });
+      } finally {
+        await removeTree(dir);
+      }
+    },
+  };
+}
+
+/**
+ * Runs a shell script and returns its output. The script is detached, so it can finish and delete its
+ * directory even if this process group is killed.
+ */
+async function runDetachedScript(args: readonly string[]): Promise<string> {
+  const child = spawnDetached("sh", args, { env: getServerEnv(), stdio: ["ignore", "pipe", "pipe"] });
+  const { stdout, stderr } = child;
+  if (stdout === null || stderr === null) throw new Error("the child process has no stdout or stderr pipe");
+  const [output, errorOutput, [code]] = await Promise.all([text(stdout), text(stderr), once(child, "close")]);
+  if (code === 0) return output;
+  throw new VedetteError(`assets/config-test.sh exited with code ${String(code)}: ${errorOutput.trim()}`);
+}
+
+function writeSandboxFiles(dir: string, files: SandboxFiles): void {
+  for (const [path, content] of files) {
+    mkdirSync(dirname(join(dir, path)), { recursive: true, mode: 0o700 });
+    writeFileSync(join(dir, path), content, { mode: 0o600 });
+  }
 }

@@ -8,7 +8,7 @@ import { pollUntil } from "../../base/clock.ts";
 import type { Topology } from "../../config/topology.ts";
 import { createLocalRuntime } from "./local-runtime.ts";
 import type { SupervisableRuntime } from "../runtime.ts";
-import { formatLogTail } from "./spawn-start-script.ts";
+import { formatLogTail } from "./start-files.ts";
 
 // These tests run real processes with stubs instead of Redis. No Sentinel replies, so a data node waits to
 // start.

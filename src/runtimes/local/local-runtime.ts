@@ -46,9 +46,13 @@ import { listLogFiles } from "../../state/log-files.ts";
 import { describePortHolder, describePortConflict, findPortConflicts } from "../host/port-probes.ts";
 import { getPreviousStateDir } from "../../state/state-marker.ts";
 import { clearRestartState, readRestartState, readDesiredState } from "../host/supervisor-records.ts";
-import { listOwnedDirs, markDataDirOwnerCluster, findDataDirConflicts } from "./data-owner.ts";
+import {
+  listOwnedDirs,
+  markDataDirOwnerCluster,
+  findDataDirConflicts,
+  LocalNodeDataFileManager,
+} from "./local-data.ts";
 import { createLocalAuxServices } from "./local-aux-services.ts";
-import { LocalNodeDataFileManager } from "./local-data.ts";
 import {
   findLiveProcess,
   readPidFile,
@@ -60,8 +64,12 @@ import {
 } from "./pid-files.ts";
 import { readLocalDataSetIds, readLocalClusterOnDiskState } from "./local-records.ts";
 import { findOomKill } from "./kernel-log.ts";
-import { createLocalAccessMigrator, writeStartFiles } from "./start-files.ts";
-import { formatLogTail, spawnStartScript } from "./spawn-start-script.ts";
+import {
+  createLocalAccessMigrator,
+  writeStartFiles,
+  formatLogTail,
+  spawnStartScript,
+} from "./start-files.ts";
 import {
   preserveRunningBinary,
   createLocalBinaryProvider,
