@@ -1,7 +1,20 @@
 import { pollUntil } from "../../base/clock.ts";
-import type { Address, Snapshot } from "../../cluster/snapshot.ts";
-import { isExternalMaster } from "../../cluster/external-master.ts";
 import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
+import { isExternalMaster } from "../../cluster/external-master.ts";
+import type { Address, Snapshot } from "../../cluster/snapshot.ts";
+import type { NodeId } from "../../config/topology.ts";
+import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";
+import { parseReplicationErrorCounters } from "../../engine/actions/replication-errors.ts";
+import { requireNode, withLease, withNodeConnection, queryNode, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { createImpactConfirmationPrompt, type Proposal } from "../../engine/operation.ts";
+import {
+  assertOperationAllowed,
+  assertManagedCluster,
+  withoutOwnOperation,
+} from "../../engine/preconditions.ts";
+import { runSteps } from "../../engine/step-runner.ts";
+import type { Step } from "../../engine/steps.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
 import { queryInfo, type RedisConnection } from "../../redis/connection.ts";
 import { getKeyspaceInfo, parseInfo, getReplicationInfo, type ParsedInfo } from "../../redis/info.ts";
@@ -11,37 +24,12 @@ import {
   EXTERNAL_MASTER_RECORD,
   EXTERNAL_MASTER_LOGIN_RECORD,
   type ExternalMaster,
+  type ReplicationErrorCounters,
 } from "../../state/state-records.ts";
-import type { NodeId } from "../../config/topology.ts";
-import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";
-import { parseReplicationErrorCounters } from "../../engine/actions/replication-errors.ts";
-import { requireNode, withLease, withNodeConnection, queryNode, type Context } from "../../engine/context.ts";
-import { observeCluster } from "../../engine/observe-cluster.ts";
-import { planMasterReassignment, type AdoptPlan } from "./plan-adopt.ts";
 import { computeRestoreEpoch } from "../backup/restore/plan-restore.ts";
-import {
-  assertOperationAllowed,
-  assertManagedCluster,
-  withoutOwnOperation,
-} from "../../engine/preconditions.ts";
 import { resetSentinels } from "../failover/reset-sentinels.ts";
-import { runSteps } from "../../engine/step-runner.ts";
-import type { Step } from "../../engine/steps.ts";
-import { createImpactConfirmationPrompt, type Proposal } from "../../engine/operation.ts";
-import { findKeyCountMismatch, findRejectedReplicatedWrites } from "./adoption-divergence.ts";
+import { formatHostPort } from "./adoption-preconditions.ts";
 import type { AdoptionWarningsAndProblems } from "./adoption-report.ts";
-import { restoreOldReplicas } from "./old-replicas.ts";
-import {
-  waitForOldSentinelsToFailBack,
-  retireOldSentinels,
-  resetOldSentinels,
-  restoreOldSentinelAuth,
-} from "./old-sentinels.ts";
-import {
-  assertNoPasswordRotation,
-  beginRevokingExternalAccess,
-  previewPostAdoptionAclReset,
-} from "./revoke-access.ts";
 import {
   connectToExternalServer,
   countAdoptionKeys,
@@ -51,7 +39,19 @@ import {
   type AdoptionKeyCounts,
   type ExternalMasterCredentials,
 } from "./external-master.ts";
-import { formatHostPort } from "./adoption-preconditions.ts";
+import { restoreOldReplicas } from "./old-replicas.ts";
+import {
+  waitForOldSentinelsToFailBack,
+  retireOldSentinels,
+  resetOldSentinels,
+  restoreOldSentinelAuth,
+} from "./old-sentinels.ts";
+import { planMasterReassignment, type AdoptPlan } from "./plan-adopt.ts";
+import {
+  assertNoPasswordRotation,
+  beginRevokingExternalAccess,
+  previewPostAdoptionAclReset,
+} from "./revoke-access.ts";
 
 /** The duration of the write pause during a rollback, after which Redis ends it by itself. */
 const WRITE_PAUSE_MS = 30_000;
@@ -410,4 +410,40 @@ async function requireExternalMaster({ runtime, topology }: Context): Promise<Ex
     `no server is being adopted into ${topology.name}`,
     "run `vedette adopt HOST:PORT` to start an adoption",
   );
+}
+
+/**
+ * Returns the reason why the old server may lack writes although its replication offset equals the master's,
+ * or null if it has applied all of them.
+ * @param baseline its counters when it was last the master
+ * @param current its current counters
+ */
+export function findRejectedReplicatedWrites(
+  baseline: ReplicationErrorCounters | null,
+  current: ReplicationErrorCounters | null,
+): string | null {
+  const describeUnknown = (reason: string) =>
+    `${reason}, so it is unknown whether the old server has applied every replicated write`;
+  if (baseline === null || current === null || baseline.markerCalls === 0)
+    return describeUnknown("the replication error counters are not available");
+  if (current.runId !== baseline.runId)
+    return describeUnknown("a restart has reset the replication error counters");
+  if (current.markerCalls < baseline.markerCalls || current.rejected < baseline.rejected)
+    return describeUnknown("CONFIG RESETSTAT has reset the replication error counters");
+  const count = current.rejected - baseline.rejected;
+  if (count === 0) return null;
+  return `the old server has rejected ${count} replicated ${count === 1 ? "command" : "commands"} (see its log), so a rollback would lose writes`;
+}
+
+/**
+ * Compares the key counts per database, taken at the same replication offset. Returns a description of the
+ * first mismatch, or null if they are equal.
+ */
+export function findKeyCountMismatch(
+  master: Readonly<Record<string, number>>,
+  old: Readonly<Record<string, number>>,
+): string | null {
+  const database = Object.keys({ ...master, ...old }).find((name) => master[name] !== old[name]);
+  if (database === undefined) return null;
+  return `the key count in ${database} is ${old[database] ?? 0} on the old server but ${master[database] ?? 0} on the master, at the same replication offset`;
 }

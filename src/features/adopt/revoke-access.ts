@@ -1,15 +1,17 @@
 import * as z from "zod";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
-import { listTopologyAclUsers, formatPasswordHashRule } from "../../runtimes/auth-config.ts";
-import type { Lease, StateRecord } from "../../state/cluster-store.ts";
-import { EXTERNAL_MASTER_RECORD } from "../../state/state-records.ts";
-import { PASSWORD_ROTATION_RECORD, type PasswordRotationRecord } from "../../state/rotation-record.ts";
-import { listAllNodes, findNodeByAddress, type ClusterNode } from "../../config/topology.ts";
 import type { AclUser } from "../../config/acl-users.ts";
+import { listAllNodes, findNodeByAddress, type ClusterNode } from "../../config/topology.ts";
 import { setNodeAclUsers, buildSetUserCommand } from "../../engine/actions/node-settings.ts";
+import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 import { queryNode, withNodeConnection, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
+import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
 import { runSteps } from "../../engine/step-runner.ts";
+import { listTopologyAclUsers, formatPasswordHashRule } from "../../runtimes/auth-config.ts";
+import type { Lease, StateRecord } from "../../state/cluster-store.ts";
+import { PASSWORD_ROTATION_RECORD, type PasswordRotationRecord } from "../../state/rotation-record.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../state/state-records.ts";
 import {
   beginInternalPasswordRotation,
   completeInternalPasswordRotation,
@@ -17,11 +19,8 @@ import {
   type PasswordRotationOptions,
   type PasswordRotationOutcome,
 } from "../security/password-rotation.ts";
-import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
-import type { AdoptionWarningsAndProblems } from "./adoption-report.ts";
-import { parseAclList, planPostAdoptionAclReset, type PostAdoptionAclReset } from "./user-reset.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
-import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
+import type { AdoptionWarningsAndProblems } from "./adoption-report.ts";
 
 // A replica runs every command in its master's stream without an ACL check, and the external master receives
 // the cluster's internal passwords. This module revokes that access when the adoption ends.
@@ -245,4 +244,45 @@ async function findForeignAddresses(ctx: Context): Promise<string[]> {
     (address) =>
       `the Sentinels still authenticate to ${address}, which is not part of the cluster: stop it, then run vedette sentinel reset --all and vedette rotate password`,
   );
+}
+
+/** The changes that return one node's ACL users to their state before an adoption. */
+interface PostAdoptionAclReset {
+  /** Users that were created during the adoption. */
+  remove: string[];
+  /** Users that were changed during the adoption: the name, then the rules to restore. */
+  restore: string[][];
+}
+
+/** Flags that some server versions add to the output of `ACL LIST`. They grant no permissions. */
+const NEUTRAL_FLAGS: ReadonlySet<string> = new Set(["sanitize-payload", "alldbs"]);
+
+/** Splits the reply of `ACL LIST` into one array per user: the name, then the rules. */
+export function parseAclList(reply: unknown): string[][] {
+  if (!Array.isArray(reply)) throw new TypeError("the reply to ACL LIST is not a list");
+  return reply.map((line) => String(line).split(" ").slice(1));
+}
+
+/**
+ * Compares a node's ACL users with the expected ones and returns the users to remove or restore. A user that
+ * was deleted during the adoption stays deleted.
+ *
+ * @param managed names of the topology's users, which are rewritten separately
+ * @param expected the other users that may exist, in the format of `parseAclList`
+ */
+export function planPostAdoptionAclReset(
+  current: readonly string[][],
+  managed: readonly string[],
+  expected: readonly string[][],
+): PostAdoptionAclReset {
+  const reset: PostAdoptionAclReset = { remove: [], restore: [] };
+  const normalize = (user: readonly string[]) => user.filter((rule) => !NEUTRAL_FLAGS.has(rule)).join(" ");
+  for (const user of current) {
+    const [name = ""] = user;
+    if (managed.includes(name)) continue;
+    const desired = expected.find(([expectedName]) => expectedName === name);
+    if (desired === undefined) reset.remove.push(name);
+    else if (normalize(desired) !== normalize(user)) reset.restore.push(desired);
+  }
+  return reset;
 }

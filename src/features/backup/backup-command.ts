@@ -1,24 +1,25 @@
 import { UsageError } from "../../base/errors.ts";
-import { createBackup } from "./create-backup.ts";
-import { readBackupCatalog, findBackup } from "./catalog/backup-catalog.ts";
+import type { Topology } from "../../config/topology.ts";
+import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
+import { resolvePackageFile } from "../../runtimes/host/package-files.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
+import { openContext, loadTopologyFromOptions } from "../../terminal/open-context.ts";
+import { ProgressBar } from "../../terminal/progress-bar.ts";
+import { formatUnitCommand } from "../lifecycle/systemd-unit.ts";
 import {
   hasFailedVerification,
   hasPassedVerification,
   toBackupListJson,
   type BackupManifest,
 } from "./backup-manifest.ts";
+import { readBackupCatalog, findBackup } from "./catalog/backup-catalog.ts";
+import { createBackup } from "./create-backup.ts";
 import { readAgeIdentities } from "./encoding/backup-encoding.ts";
+import { openLowPriorityBackupContext } from "./open-backups.ts";
+import { renderBackupResult, toDisplayPath, renderBackupTable } from "./render-backups.ts";
 import { triggerScheduledBackup, recordScheduledBackupSuccess } from "./scheduled-backup.ts";
 import { verifyBackups } from "./verify-backups.ts";
-import { resolvePackageFile } from "../../runtimes/host/package-files.ts";
-import type { Invocation } from "../../terminal/command.ts";
-import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
-import { openLowPriorityBackupContext } from "./open-backups.ts";
-import { openContext, loadTopologyFromOptions } from "../../terminal/open-context.ts";
-import { renderBackupResult, toDisplayPath, renderBackupTable } from "./render-backups.ts";
-import { renderBackupCronAndSystemdUnits } from "./render-backup-schedules.ts";
-import { ProgressBar } from "../../terminal/progress-bar.ts";
-import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
 
 /** Implements `vedette backup --scheduled`: asks the supervisor to run the scheduled backup now. */
 async function requestScheduledBackup({ io, options }: Invocation): Promise<number> {
@@ -97,4 +98,57 @@ export async function runBackupVerifyCommand({ io, args, options }: Invocation):
   if (options.json) printJson(io, { ...toBackupListJson(verified, store.location), unreadable });
   else io.out(renderBackupTable(verified, store.location, ctx.clock.now(), io.colors, unreadable));
   return verified.every(hasPassedVerification) && unreadable.length === 0 ? 0 : 1;
+}
+
+const NIGHTLY_CRON = "0 2 * * *";
+
+/**
+ * Renders a crontab line and systemd units that run backups, for users who prefer those to the supervisor's
+ * scheduler.
+ */
+export function renderBackupCronAndSystemdUnits(
+  topology: Topology,
+  nodePath: string,
+  cliPath: string,
+): string {
+  const { baseDir, backup, name, file } = topology;
+  const fileArgs = file === null ? [] : ["-f", file];
+  const toShellCommand = (...command: string[]) =>
+    [nodePath, cliPath, ...fileArgs, ...command].map(quoteForShell).join(" ");
+  const toUnitCommand = (...command: string[]) =>
+    formatUnitCommand(nodePath, cliPath, ...fileArgs, ...command);
+  const prune = toShellCommand("backup", "prune", "--apply", "--yes");
+  const nightly = `cd ${quoteForShell(baseDir)} && ${toShellCommand("backup")} && ${prune}`;
+  return [
+    "# For crontab -e. Percent signs must be escaped, because cron treats them as the end of the command.",
+    `${backup.schedule ?? NIGHTLY_CRON} ${nightly.replaceAll("%", "\\%")}`,
+    "",
+    `# For systemd: /etc/systemd/system/vedette-${name}-backup.service`,
+    "[Unit]",
+    `Description=Vedette backup of cluster ${name}`,
+    "[Service]",
+    "Type=oneshot",
+    `WorkingDirectory=${baseDir.replaceAll("%", "%%")}`,
+    `ExecStart=${toUnitCommand("backup")}`,
+    `ExecStart=${toUnitCommand("backup", "prune", "--apply", "--yes")}`,
+    "",
+    `# /etc/systemd/system/vedette-${name}-backup.timer; then run: systemctl enable --now vedette-${name}-backup.timer`,
+    "[Unit]",
+    `Description=Scheduled Vedette backups of cluster ${name}`,
+    "[Timer]",
+    ...((backup.schedule ?? NIGHTLY_CRON) === NIGHTLY_CRON
+      ? []
+      : [
+          `# Runs nightly. backup.schedule ("${backup.schedule}") was not converted to systemd syntax; see man systemd.time.`,
+        ]),
+    "OnCalendar=*-*-* 02:00:00",
+    "Persistent=true",
+    "[Install]",
+    "WantedBy=timers.target",
+    "",
+  ].join("\n");
+}
+
+function quoteForShell(word: string): string {
+  return /^[\w./:=@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -17,7 +17,7 @@ import type { BackupProgress } from "./rdb-snapshot.ts";
 import { pinBackupsOnKeyDrop } from "./catalog/key-drop-pinning.ts";
 import { formatOriginName, getClusterBackupOrigin } from "./catalog/backup-ownership.ts";
 import { sumKeyCounts, serializeManifest, type BackupManifest } from "./backup-manifest.ts";
-import { verifyNewBackup, type NewBackupVerification } from "./verification/verify-new-backup.ts";
+import { verifyNewBackup, type NewBackupVerification } from "./verification/verify-rdb.ts";
 import { assertSpaceForBackup } from "./free-space.ts";
 import { withPrivateTempDir } from "../../runtimes/work-dir.ts";
 import { getRequestedBackupSourceNode, chooseBackupSourceNode } from "./backup-source.ts";

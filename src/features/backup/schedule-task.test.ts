@@ -1,9 +1,16 @@
-import { expect, it } from "vitest";
+import { expect, it, describe } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-
-import { listScheduledJobs, ScheduledJobLauncher } from "./schedule-task.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
+import {
+  listScheduledJobs,
+  ScheduledJobLauncher,
+  planScheduledRun,
+  createInitialScheduleState,
+  getScheduleJitterMs,
+  getLastScheduledTime,
+  type CronSchedule,
+} from "./schedule-task.ts";
 
 const { topology, snapshot } = buildDefaultCluster();
 
@@ -47,4 +54,70 @@ it("does not prune after a failed backup", async () => {
   expect(commands).toEqual(["backup"]);
   expect(records.get("run/backup")).toMatchObject({ error: "the store is locked" });
   expect(records.has("run/prune")).toBe(false);
+});
+
+const parseTime = (text: string) => Date.parse(text);
+const nightly = (change: Partial<CronSchedule> = {}): CronSchedule => ({
+  name: "shop backup",
+  cron: "0 2 * * *",
+  timeZone: "UTC",
+  jitterMs: 60_000,
+  ...change,
+});
+
+describe("a cron schedule", () => {
+  it("returns the last scheduled time in the schedule's time zone", () => {
+    expect(getLastScheduledTime(nightly(), parseTime("2026-03-10T02:00:00Z"))).toBe(
+      parseTime("2026-03-10T02:00:00Z"),
+    );
+    expect(getLastScheduledTime(nightly(), parseTime("2026-03-10T01:59:59.999Z"))).toBe(
+      parseTime("2026-03-09T02:00:00Z"),
+    );
+    const berlin = nightly({ timeZone: "Europe/Berlin" });
+    expect(getLastScheduledTime(berlin, parseTime("2026-03-10T01:30:00Z"))).toBe(
+      parseTime("2026-03-10T01:00:00Z"),
+    );
+    expect(getLastScheduledTime(berlin, parseTime("2026-07-10T01:30:00Z"))).toBe(
+      parseTime("2026-07-10T00:00:00Z"),
+    );
+  });
+
+  it("starts once per scheduled time after the jitter, and catches up on a missed run", () => {
+    const due = parseTime("2026-03-10T02:00:00Z");
+    const jitter = getScheduleJitterMs(nightly(), due);
+    expect(jitter).toBeGreaterThan(0);
+    expect(jitter).toBeLessThan(60_000);
+    expect(getScheduleJitterMs(nightly(), due)).toBe(jitter);
+    expect(getScheduleJitterMs(nightly({ name: "other backup" }), due)).not.toBe(jitter);
+    const yesterday = createInitialScheduleState(nightly(), parseTime("2026-03-09T12:00:00Z"));
+    expect(planScheduledRun(nightly(), yesterday, due + jitter - 1)).toBeNull();
+    const today = planScheduledRun(nightly(), yesterday, due + jitter);
+    expect(today).toEqual({ lastDueAt: due, at: due + jitter, running: true, attempts: 1, error: null });
+    expect(planScheduledRun(nightly(), { ...yesterday, lastDueAt: due }, due + jitter + 1_000)).toBeNull();
+    const later = parseTime("2026-03-12T09:00:00Z");
+    expect(planScheduledRun(nightly(), yesterday, later)?.lastDueAt).toBe(parseTime("2026-03-12T02:00:00Z"));
+  });
+
+  it("retries a failed or interrupted run with backoff, up to the attempt limit", () => {
+    const due = parseTime("2026-03-10T02:00:00Z");
+    let record = {
+      lastDueAt: due,
+      at: due,
+      running: false,
+      attempts: 1,
+      error: "disk full" as string | null,
+    };
+    const waits: number[] = [];
+    for (let now = due; now < due + 12 * 3_600_000; now += 60_000) {
+      const retry = planScheduledRun(nightly(), record, now);
+      if (retry === null) continue;
+      expect(retry).toMatchObject({ lastDueAt: due, running: true, error: "disk full" });
+      waits.push((now - record.at) / 60_000);
+      record = { ...retry, running: false };
+    }
+    expect(waits).toEqual([10, 20, 40]);
+    const killed = { lastDueAt: due, at: due, running: true, attempts: 1, error: null };
+    expect(planScheduledRun(nightly(), killed, due + 599_999)).toBeNull();
+    expect(planScheduledRun(nightly(), killed, due + 600_000)?.error).toBe("the run was interrupted");
+  });
 });

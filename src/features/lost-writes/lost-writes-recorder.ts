@@ -1,21 +1,30 @@
+import { pollUntil } from "../../base/clock.ts";
+import { describeError, VedetteError } from "../../base/errors.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { describeError } from "../../base/errors.ts";
-import { SWITCHOVER_RECORD } from "../failover/switchover/switchover-record.ts";
-import type { ObservingContext } from "../../engine/context.ts";
-import { getAofDir } from "./collect-lost-writes.ts";
-import { recordDivergence } from "./record-divergence.ts";
-import { hasFullyResynced } from "./unreplicated-tail.ts";
-import { saveUnreplicatedBacklog } from "./save-backlog-tail.ts";
-import { appendOffsetCheckpoint, type OffsetCheckpointLog } from "./offset-checkpoints.ts";
+import type { NodeId, RedisNode } from "../../config/topology.ts";
+import { type ObservingContext, withNodeConnection } from "../../engine/context.ts";
+import { ErrorDeduplicator, type SupervisorTask } from "../../engine/supervisor-task.ts";
+import { getReplicationInfo } from "../../redis/info.ts";
+import { encodeRespCommand, type ReplicationRange } from "../../redis/replication-stream.ts";
+import type { ReplicationPositions } from "../../runtimes/node-records.ts";
 import {
   updateDivergencePoints,
   readDivergencePoints,
   type DivergencePoint,
+  getSavedReplicationStreamBlob,
 } from "../../state/lost-writes-store.ts";
-import type { ReplicationPositions } from "../../runtimes/node-records.ts";
-import type { NodeId, RedisNode } from "../../config/topology.ts";
-import { classifyMasterChangeWriteLoss } from "./classify-master-change.ts";
-import { ErrorDeduplicator, type SupervisorTask } from "../../engine/supervisor-task.ts";
+import { SWITCHOVER_RECORD, type SwitchoverRecord } from "../failover/switchover/switchover-record.ts";
+import { getAofDir } from "./collect-lost-writes.ts";
+import { appendOffsetCheckpoint, type OffsetCheckpointLog } from "./offset-checkpoints.ts";
+import {
+  recordDivergence,
+  type MasterChange,
+  type MasterChangeWriteLoss,
+  getNumericReplicationField,
+  readBacklog,
+  fetchReplicationInfo,
+} from "./record-divergence.ts";
+import { hasFullyResynced } from "./unreplicated-tail.ts";
 
 /**
  * Preserves the data needed to recover the writes that a failover drops. Works in the background.
@@ -159,4 +168,102 @@ export class LostWritesRecorder {
     if (process?.pid != null)
       await runtime.data.pinAofFiles(node.id, "lost-writes", getAofDir(node), `${epoch}.`);
   }
+}
+
+/**
+ * How long after its start a switchover may delay reading the backlog, in ms. The backlog is overwritten
+ * during the wait.
+ */
+const SWITCHOVER_WAIT_MS = 10_000;
+
+/**
+ * Decides from the last switchover's record whether a change of master can have lost writes.
+ *
+ * @param now Unix time in ms
+ * @returns `undecided` while a switchover from that master has not recorded its result yet
+ */
+export function classifyMasterChangeWriteLoss(
+  record: SwitchoverRecord | null,
+  move: MasterChange,
+  now: number,
+): MasterChangeWriteLoss {
+  if (record?.from !== move.from) return "may-have-lost";
+  const { moved, state, startedAt } = record;
+  if (!moved) {
+    const isRecent = Math.abs(now - startedAt) < SWITCHOVER_WAIT_MS;
+    return state === "running" && isRecent ? "undecided" : "may-have-lost";
+  }
+  const isSameMove = moved.epoch === move.epoch && moved.promoted === move.to;
+  return isSameMove && moved.lost === 0 && move.offset >= moved.offset ? "lossless" : "may-have-lost";
+}
+
+/**
+ * Timeout for each phase of saving the backlog. It is short because the node rejects writes and serves stale
+ * reads in the meantime.
+ */
+const BACKLOG_SAVE_TIMEOUT_MS = 2_000;
+
+/**
+ * Saves the writes that a former master without AOF accepted and its successor never received. They stay in
+ * its replication backlog until it becomes a replica. The node must already be rejecting writes.
+ *
+ * @throws {VedetteError} if the divergence point is unknown or the backlog does not reach back to it
+ */
+async function saveUnreplicatedBacklog(ctx: ObservingContext, node: RedisNode): Promise<void> {
+  const { clock, runtime } = ctx;
+  const findDivergence = async () =>
+    (await readDivergencePoints(runtime.store)).findLast(({ from }) => from === node.id);
+  const divergence = await pollUntil(findDivergence, { timeoutMs: BACKLOG_SAVE_TIMEOUT_MS, clock });
+  if (divergence === null)
+    throw new VedetteError(
+      `reading the last writes of ${node.id}: the point at which the new master diverged from it was not recorded`,
+    );
+  const info = await fetchReplicationInfo(ctx, node.id);
+  const replId = getReplicationInfo(info).replId ?? "";
+  const range = {
+    replId,
+    from: divergence.offset + 1,
+    until: getNumericReplicationField(info, "master_repl_offset") + 1,
+  };
+  if (range.until <= range.from) return;
+  const missingBytes = getNumericReplicationField(info, "repl_backlog_first_byte_offset") - range.from;
+  if (missingBytes > 0)
+    throw new VedetteError(
+      `reading the last writes of ${node.id}: its replication backlog starts ${missingBytes} bytes after the first lost write`,
+      { next: "increase repl-backlog-size so that the backlog holds more writes" },
+    );
+  const commands = readBacklogWithinLimits(
+    ctx,
+    node,
+    range,
+    divergence.db ?? (await findFirstUsedDatabase(ctx, node)),
+  );
+  // skip fsync: the node's clients are waiting
+  await getSavedReplicationStreamBlob(runtime.store, divergence).write(commands, { synced: false });
+}
+
+async function* readBacklogWithinLimits(
+  ctx: ObservingContext,
+  node: RedisNode,
+  range: ReplicationRange,
+  db: number,
+): AsyncGenerator<Buffer> {
+  const { clock, topology } = ctx;
+  const deadline = clock.monotonic() + BACKLOG_SAVE_TIMEOUT_MS;
+  let bytes = 0;
+  yield encodeRespCommand(["SELECT", String(db)]);
+  for await (const chunk of readBacklog(ctx, node.id, range, BACKLOG_SAVE_TIMEOUT_MS)) {
+    yield chunk;
+    bytes += chunk.length;
+    if (bytes > topology.lostWrites.maxBytes || clock.monotonic() > deadline) return;
+  }
+}
+
+/**
+ * Returns the first database that has keys. The replication stream contains `SELECT` only when the database
+ * changes, so with a single database the backlog may no longer contain one.
+ */
+async function findFirstUsedDatabase(ctx: ObservingContext, node: RedisNode): Promise<number> {
+  const text = String(await withNodeConnection(ctx, node, (redis) => redis.call("INFO", "keyspace")));
+  return Number(/^db(\d+):/m.exec(text)?.[1] ?? 0);
 }

@@ -18,7 +18,7 @@ import {
   findReasonToCloseAofChain,
   findReasonToSwitchArchiveNode,
   type AofStatus,
-} from "./chain-continuity.ts";
+} from "./aof-status.ts";
 
 const createSegment = (change: Partial<ChainSegment> = {}): ChainSegment => ({
   file: "chain-1.000001.aof.gz",

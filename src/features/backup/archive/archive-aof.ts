@@ -33,8 +33,10 @@ import {
   findReasonToCloseAofChain,
   findReasonToSwitchArchiveNode,
   type AofStatus,
-} from "./chain-continuity.ts";
-import { requestAofRewrite, readAofLocation, readAofStatus } from "./aof-status.ts";
+  requestAofRewrite,
+  readAofLocation,
+  readAofStatus,
+} from "./aof-status.ts";
 import { AOF_ARCHIVE_POSITION_RECORD, type AofArchivePosition } from "../../../state/state-records.ts";
 
 export interface AofArchiveRunResult {

@@ -14,13 +14,20 @@ import {
   type StoredAofChainFile,
 } from "./archive-chain.ts";
 import { getArchiveUploadOwner, writeAofChainManifest } from "./chain-store.ts";
-import { getRecoverableUntil, findReasonToCloseAofChain, type AofStatus } from "./chain-continuity.ts";
-import { requestAofRewrite, isRewritePending, readAofStatus, type AofLocation } from "./aof-status.ts";
+import {
+  getRecoverableUntil,
+  findReasonToCloseAofChain,
+  type AofStatus,
+  requestAofRewrite,
+  isRewritePending,
+  readAofStatus,
+  type AofLocation,
+} from "./aof-status.ts";
 import { pollUntil } from "../../../base/clock.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { RedisNode } from "../../../config/topology.ts";
 import { formatTimestampedId } from "../backup-manifest.ts";
-import { parseRdbCreationTime, isRdbCheckOk } from "../verification/check-rdb.ts";
+import { parseRdbCreationTime, isRdbCheckOk } from "../verification/verify-rdb.ts";
 import { withPrivateTempDir } from "../../../runtimes/work-dir.ts";
 import { runBinary } from "../../../engine/run-binary.ts";
 import { ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";

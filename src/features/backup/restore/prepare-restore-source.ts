@@ -1,25 +1,13 @@
-import { join, dirname } from "node:path";
-import { appendFile, rename, stat } from "node:fs/promises";
-import {
-  fetchRestoreDataFromPath,
-  convertAndMeasureDataAtPath,
-  SCRATCH_SAVE_TIMEOUT_MS,
-} from "./restore-from-path.ts";
-import type { FetchedRestoreData, RestoreSource, RestoreSourceRequest } from "./restore-source.ts";
+import { createReadStream, createWriteStream } from "node:fs";
+import { appendFile, rename, stat, cp, lstat, readdir, realpath } from "node:fs/promises";
+import { join, dirname, basename, resolve } from "node:path";
+import { pipeline } from "node:stream/promises";
 import { VedetteError, describeError } from "../../../base/errors.ts";
-import { findBackup, includeHiddenBackup } from "../catalog/backup-catalog.ts";
-import { countVolatileKeys, type BackupManifest, type KeyCounts } from "../backup-manifest.ts";
-import { fetchRdb } from "../verification/fetch-rdb.ts";
-import { InsufficientMemoryError, withScratchServer } from "../verification/scratch-server.ts";
-import { verifyRdb, assertFreeMemory } from "../verification/verify-rdb.ts";
-import { tryIncludeHiddenBackups, type BackupStore } from "../store/backup-store.ts";
-import { getRequiredDatabaseCount } from "./load-settings.ts";
 import { detectInstalledServerBuild } from "../../../engine/installed-server.ts";
-import {
-  readAofChainCatalog,
-  getAofChainOwnershipFields,
-  type AofChainCatalog,
-} from "../archive/chain-store.ts";
+import { runBinary } from "../../../engine/run-binary.ts";
+import { queryInfo } from "../../../redis/connection.ts";
+import { getMemoryInfo } from "../../../redis/info.ts";
+import { encodeRespCommand } from "../../../redis/replication-stream.ts";
 import {
   findAofChainsCoveringTime,
   listAofChainFiles,
@@ -28,16 +16,37 @@ import {
   type ArchiveChain,
 } from "../archive/archive-chain.ts";
 import {
+  readAofChainCatalog,
+  getAofChainOwnershipFields,
+  type AofChainCatalog,
+} from "../archive/chain-store.ts";
+import { rebuildAofDirectory } from "../archive/rebuild-aof.ts";
+import { countVolatileKeys, type BackupManifest, type KeyCounts } from "../backup-manifest.ts";
+import { findBackup, includeHiddenBackup } from "../catalog/backup-catalog.ts";
+import {
   groupBackupsByOriginCluster,
   selectRestoreCandidates,
   describeForeignOrigin,
 } from "../catalog/backup-ownership.ts";
-import { rebuildAofDirectory } from "../archive/rebuild-aof.ts";
-import { parseRdbEndOffset, parseExpiredKeyCount } from "../verification/check-rdb.ts";
-import { runBinary } from "../../../engine/run-binary.ts";
-import { queryInfo } from "../../../redis/connection.ts";
+import { decodeBackupStream } from "../encoding/backup-encoding.ts";
+import { STREAM_CHUNK_BYTES, ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
+import { getUsableLocalBytes } from "../free-space.ts";
 import { parseKeyCounts } from "../rdb-snapshot.ts";
-import { encodeRespCommand } from "../../../redis/replication-stream.ts";
+import { tryIncludeHiddenBackups, type BackupStore } from "../store/backup-store.ts";
+import {
+  parseRdbEndOffset,
+  parseExpiredKeyCount,
+  verifyRdb,
+  assertFreeMemory,
+} from "../verification/verify-rdb.ts";
+import { fetchRdb } from "../verification/fetch-rdb.ts";
+import { InsufficientMemoryError, withScratchServer } from "../verification/scratch-server.ts";
+import {
+  getRequiredDatabaseCount,
+  selectSharedDataLoadingSettings,
+  selectAofCommandRenames,
+} from "./load-settings.ts";
+import type { FetchedRestoreData, RestoreSource, RestoreSourceRequest } from "./restore-source.ts";
 
 /**
  * Fetches the data for a restore to a local RDB file and verifies that it loads. Throws, without changing the
@@ -305,4 +314,117 @@ async function persistExpiredKeys(
     const counts = parseKeyCounts(await queryInfo(redis, "keyspace"));
     return { keys: counts.keys, expires: countVolatileKeys(counts) };
   });
+}
+
+/** The `databases` setting of a scratch server that loads a file with unknown contents. */
+export const SCRATCH_DATABASE_COUNT = 1024;
+
+/** The commands that are sent to a scratch server after it has loaded an AOF. They never appear in an AOF. */
+const LOADER_COMMANDS = ["INFO", "SAVE"];
+
+/** Timeout for `SAVE` on a scratch server. It is very long because `SAVE` reports no progress. */
+const SCRATCH_SAVE_TIMEOUT_MS = 24 * 3_600_000;
+
+/**
+ * Prepares a restore from the RDB file or AOF directory that the request names, which may come from any Redis
+ * server.
+ */
+async function fetchRestoreDataFromPath(request: RestoreSourceRequest): Promise<FetchedRestoreData> {
+  const path = resolve(request.cwd, request.source);
+  return { ...(await convertAndMeasureDataAtPath(request, path)), source: path, storeLocation: null };
+}
+
+/**
+ * Converts the file or directory at a path to an RDB, and loads it on a scratch server to count its keys and
+ * measure its size.
+ */
+async function convertAndMeasureDataAtPath(
+  request: RestoreSourceRequest,
+  path: string,
+): Promise<Omit<FetchedRestoreData, "source" | "storeLocation">> {
+  const { ctx, action, signal, dir } = request;
+  const stats = await stat(path).catch((cause: unknown) => {
+    throw new VedetteError(`${action}: reading ${path}`, { cause });
+  });
+  const rdb = join(dir, "dump.rdb");
+  if (stats.isDirectory()) await convertAofToRdb(request, path, rdb);
+  else await unpackRdbFile(request, path, rdb);
+  const scratchOptions = {
+    rdb,
+    databases: SCRATCH_DATABASE_COUNT,
+    action: `${action}: loading the data into a temporary server`,
+    signal,
+  };
+  const info = await withScratchServer(ctx, scratchOptions, (redis) => queryInfo(redis));
+  const counts = parseKeyCounts(info);
+  const { keys } = counts;
+  const memoryBytes = getMemoryInfo(info).usedBytes ?? 0;
+  const size = { memoryBytes, rdbBytes: (await stat(rdb)).size, databases: getRequiredDatabaseCount(keys) };
+  return { rdb, keys, expires: countVolatileKeys(counts), size, ignoredProblems: null };
+}
+
+/**
+ * Copies an RDB file to `rdb`. A `.gz` or `.age` extension means that it is compressed or encrypted like a
+ * backup, and must be unpacked.
+ */
+async function unpackRdbFile(
+  { action, signal, identities }: RestoreSourceRequest,
+  path: string,
+  rdb: string,
+): Promise<void> {
+  const packed = {
+    file: path,
+    compression: /\.gz(?:\.age)?$/.test(path) ? ("gzip" as const) : ("none" as const),
+    encryption: path.endsWith(".age") ? ("age" as const) : null,
+  };
+  try {
+    const plain = await decodeBackupStream(
+      createReadStream(path, { highWaterMark: STREAM_CHUNK_BYTES }),
+      packed,
+      identities,
+    );
+    const sizeLimited = pipeWithCleanup(
+      plain,
+      new ChecksumStream(() => {}, await getUsableLocalBytes(dirname(rdb))),
+    );
+    await pipeline(sizeLimited, createWriteStream(rdb, { flags: "wx", mode: 0o600 }), { signal });
+  } catch (error) {
+    signal.throwIfAborted();
+    if (error instanceof VedetteError) throw error;
+    throw new VedetteError(`${action}: reading ${path}: ${describeError(error)}`, { cause: error });
+  }
+}
+
+/** Loads an AOF directory on a scratch server and saves the data as an RDB. */
+async function convertAofToRdb(
+  { ctx, action, signal, dir }: RestoreSourceRequest,
+  path: string,
+  rdb: string,
+): Promise<void> {
+  const manifest = (await readdir(path)).find((each) => each.endsWith(".manifest"));
+  if (manifest === undefined)
+    throw new VedetteError(`${action}: ${path} does not contain an AOF manifest`, {
+      next: "pass the path of a dump.rdb, or of an appendonlydir from Redis 7 or later",
+    });
+  const name = basename(path);
+  // Work on a copy without symlinks: the server may truncate the AOF or write a new base, and through a
+  // symlink it could overwrite any file that Vedette can write.
+  const isNotSymlink = async (file: string) => !(await lstat(file)).isSymbolicLink();
+  if (path !== join(dir, name))
+    await cp(await realpath(path), join(dir, name), { recursive: true, filter: isNotSymlink });
+  const { nodes } = ctx.topology.redis;
+  const scratchOptions = {
+    rdb,
+    databases: SCRATCH_DATABASE_COUNT,
+    action: `${action}: reading ${path}`,
+    signal,
+    appendOnly: { dir: name, file: manifest.replace(/\.manifest$/, ""), commands: LOADER_COMMANDS },
+    settings: [
+      ...selectSharedDataLoadingSettings(nodes),
+      ...selectAofCommandRenames(nodes[0].directives, LOADER_COMMANDS),
+    ],
+  };
+  await withScratchServer(ctx, scratchOptions, (redis) =>
+    redis.callWithTimeout(SCRATCH_SAVE_TIMEOUT_MS, "SAVE"),
+  );
 }

@@ -1,13 +1,29 @@
 import { dirname } from "node:path";
+import prettyMs from "pretty-ms";
 import { UsageError } from "../../../base/errors.ts";
+import { formatBytes } from "../../../base/units.ts";
+import { withTaskLock, type Context } from "../../../engine/context.ts";
+import { withPrivateTempDir } from "../../../runtimes/work-dir.ts";
+import type { Colors } from "../../../terminal/colors.ts";
+import type { Invocation } from "../../../terminal/command.ts";
+import { createInterruptAbortSignal, type Io } from "../../../terminal/io.ts";
+import { openContext, openContextForStart } from "../../../terminal/open-context.ts";
+import type { CliOptions } from "../../../terminal/options.ts";
+import { ProgressBar } from "../../../terminal/progress-bar.ts";
+import { runRedisCli } from "../../../terminal/redis-cli.ts";
+import { renderPlanSteps } from "../../../terminal/render-steps.ts";
+import { runOperationInCli } from "../../../terminal/run-operation.ts";
+import { parseTimeArgument } from "../../history/history-range.ts";
 import { formatArchiveTime } from "../archive/archive-chain.ts";
+import { sumKeyCounts, formatTotalKeys } from "../backup-manifest.ts";
 import { includeHiddenBackup, type BackupRepository } from "../catalog/backup-catalog.ts";
 import { readAgeIdentities } from "../encoding/backup-encoding.ts";
+import { openBackupContext } from "../open-backups.ts";
 import { withScratchServer } from "../verification/scratch-server.ts";
-import { withPrivateTempDir } from "../../../runtimes/work-dir.ts";
-import { withTaskLock, type Context } from "../../../engine/context.ts";
-import { prepareRestoreSource } from "./prepare-restore-source.ts";
+import { commitRestoreOperation, requirePendingRestore, rollBackRestoreOperation } from "./finish-restore.ts";
 import { resolveLatestBackup } from "./latest-backup.ts";
+import { prepareRestoreSource, SCRATCH_DATABASE_COUNT } from "./prepare-restore-source.ts";
+import type { RestoreSource } from "./restore-source.ts";
 import {
   assertNoPendingRestore,
   assertDataNode,
@@ -18,20 +34,6 @@ import {
   type RestoreResult,
   type RestorePlan,
 } from "./restore.ts";
-import type { RestoreSource } from "./restore-source.ts";
-import { commitRestoreOperation, requirePendingRestore, rollBackRestoreOperation } from "./finish-restore.ts";
-import { runOperationInCli } from "../../../terminal/run-operation.ts";
-import type { Invocation } from "../../../terminal/command.ts";
-import { createInterruptAbortSignal, type Io } from "../../../terminal/io.ts";
-import { openBackupContext } from "../open-backups.ts";
-import { openContext, openContextForStart } from "../../../terminal/open-context.ts";
-import type { CliOptions } from "../../../terminal/options.ts";
-import { renderRestorePlan, renderRestoreResult } from "./render-restore.ts";
-import { ProgressBar } from "../../../terminal/progress-bar.ts";
-import { runRedisCli } from "../../../terminal/redis-cli.ts";
-import { parseTimeArgument } from "../../history/history-range.ts";
-import { SCRATCH_DATABASE_COUNT } from "./restore-from-path.ts";
-import type { Colors } from "../../../terminal/colors.ts";
 
 /** The inputs of a restore: the context of the target cluster, and the backup to restore from. */
 interface RestoreArgs {
@@ -260,4 +262,66 @@ async function inspectBackup(
     const { REDISCLI_AUTH: _clusterPassword, ...env } = process.env; // the temporary server has no password
     return runRedisCli({ binary: path, args: [...args, "-s", socket, ...command], env });
   });
+}
+
+/**
+ * Renders a restore plan: the data to be restored and the data that it replaces. Lists the individual steps
+ * if `withSteps` is set, for a dry run or a confirmation prompt.
+ */
+function renderRestorePlan(
+  cluster: string,
+  { source: sourceName, keys, size, expired, ignoredProblems }: RestoreSource,
+  { record, steps }: RestorePlan,
+  { colours: colors, withSteps }: { colours: Colors; withSteps: boolean },
+): string {
+  const keyCount = formatTotalKeys(keys);
+  const expiredNotice = `${expired} of ${keyCount} ${expired === 1 ? "has" : "have"} expired since the data was saved`;
+  const lines = [
+    `${colors.bold(sourceName)}: ${keyCount}, ${formatBytes(size.memoryBytes)} in memory; ${describeVerification(ignoredProblems, colors)}.`,
+    ...(expired === 0
+      ? []
+      : record.keepExpired
+        ? [`${expiredNotice}. Expired keys will be restored without a TTL.`]
+        : [
+            colors.yellow(
+              `${expiredNotice} and will not be restored. Pass --keep-expired to restore expired keys without a TTL.`,
+            ),
+          ]),
+    colors.yellow(
+      `This replaces all data in ${colors.bold(cluster)}, and the cluster is down during the restore. The current data is kept until you commit the restore.`,
+    ),
+    `${record.master} loads the data and becomes master; the other nodes resync from it${describeParallelism(record.parallel)}.`,
+    "",
+  ];
+  return lines.join("\n") + (withSteps ? renderPlanSteps(`restore ${sourceName}`, steps, colors) : "");
+}
+
+function describeVerification(ignoredProblems: RestoreSource["ignoredProblems"], colors: Colors): string {
+  if (ignoredProblems === null) return "the data loads, but was not compared with its source";
+  return ignoredProblems.length === 0
+    ? "the backup passed verification"
+    : colors.red("the backup has NOT passed verification");
+}
+
+function describeParallelism(parallel: number | null): string {
+  if (parallel === null) return ", all at once";
+  return parallel === 1 ? ", one at a time" : `, ${parallel} at a time`;
+}
+
+/** Renders the result of a restore, with the commands to commit it or roll it back. */
+export function renderRestoreResult(result: RestoreResult, colors: Colors): string {
+  const { cluster, source: sourceName, master, keys, expected, problems, epoch, durationMs } = result;
+  const expiredCount = sumKeyCounts(expected) - sumKeyCounts(keys);
+  const headline =
+    problems.length === 0
+      ? colors.green(
+          `restored ${sourceName} to ${cluster}: ${formatTotalKeys(keys)}${expiredCount > 0 ? `; another ${expiredCount} had expired` : ", as expected"}`,
+        )
+      : colors.red(`${cluster} is missing keys after the restore of ${sourceName}: ${problems.join("; ")}`);
+  return [
+    headline,
+    `  master ${master}, config epoch ${epoch}, in ${prettyMs(durationMs)}`,
+    "  the previous data is kept: run `vedette restore --commit` to delete it, or `vedette restore --rollback` to return to it",
+    "",
+  ].join("\n");
 }

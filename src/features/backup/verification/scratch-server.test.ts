@@ -1,9 +1,12 @@
 import { describe, expect, it } from "vitest";
+import { createCommandTable } from "../../../../test/support/command-table.ts";
+import { parseRedisConf } from "../../../config/conf-parser.ts";
 import {
   createScratchExitError,
   InsufficientMemoryError,
   IncompatibleSettingsError,
   DataLoadRejectedError,
+  restrictToAofCommands,
 } from "./scratch-server.ts";
 
 const classifyExit = (code: number | null, output: string, exitSignal: string | null = null) =>
@@ -80,4 +83,17 @@ it("names the disabled command in an AOF, and ignores the warning of Valkey's Lu
   expect(getMessage("1:S # Bad file format reading the append only file b")).not.toContain(
     "contains the command",
   );
+});
+
+it("disables every command that is not a read, a write, part of an AOF, or needed by the caller", () => {
+  const settings = restrictToAofCommands([], createCommandTable(), ["INFO"]);
+  expect(settings.map(({ args }) => args)).toEqual(
+    ["pfdebug", "migrate", "eval", "eval_ro", "acl"].map((command) => [command, ""]),
+  );
+});
+
+it("disables a command under its configured name too, and keeps the names of writes", () => {
+  const configured = parseRedisConf("rename-command EVAL run\nrename-command SET put");
+  const settings = restrictToAofCommands(configured, createCommandTable(), []);
+  expect(settings.filter(({ args }) => args[1] !== "").map(({ args }) => args)).toEqual([["SET", "put"]]);
 });

@@ -1,11 +1,28 @@
 import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { dirname } from "node:path";
 import prettyBytes from "pretty-bytes";
-import { describeError } from "../../../base/errors.ts";
+import { describeError, VedetteError } from "../../../base/errors.ts";
+import { describeFreeMemory } from "../../../base/free-memory.ts";
+import { parseRedisConf, type ConfLine } from "../../../config/conf-parser.ts";
+import type { Context } from "../../../engine/context.ts";
+import { readFreeMemory } from "../../../engine/memory-headroom.ts";
+import { runBinary } from "../../../engine/run-binary.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { getMemoryInfo } from "../../../redis/info.ts";
-import { describeFreeMemory } from "../../../base/free-memory.ts";
-import { readFreeMemory } from "../../../engine/memory-headroom.ts";
-import type { Context } from "../../../engine/context.ts";
+import {
+  sumKeyCounts,
+  type ExpectedContents,
+  type KeyCounts,
+  type SampledKey,
+  type BackupVerification,
+  type BackupManifest,
+  createFailedVerification,
+} from "../backup-manifest.ts";
+import { STREAM_CHUNK_BYTES, computeStreamSha256 } from "../encoding/checksum-stream.ts";
+import { getReplicationOffset, parseKeyCounts, type RdbSnapshotMetadata } from "../rdb-snapshot.ts";
+import { selectDataLoadingSettings } from "../restore/load-settings.ts";
+import type { BackupJob, StoredSnapshot } from "../store-snapshot.ts";
 import {
   isKeyTypeDigestSupported,
   parseKeyDigest,
@@ -13,19 +30,12 @@ import {
   type KeyDigest,
 } from "./key-digest.ts";
 import {
-  sumKeyCounts,
-  type ExpectedContents,
-  type KeyCounts,
-  type SampledKey,
-  type BackupVerification,
-} from "../backup-manifest.ts";
-import {
   InsufficientMemoryError,
   DataLoadRejectedError,
   withScratchServer,
   type ScratchServerOptions,
+  IncompatibleSettingsError,
 } from "./scratch-server.ts";
-import { getReplicationOffset, parseKeyCounts } from "../rdb-snapshot.ts";
 
 /** The tolerance for comparing expiry times, in ms. Servers before Redis 7 report only the remaining TTL. */
 const TTL_TOLERANCE_MS = 1_000;
@@ -209,4 +219,145 @@ function isStable(key: KeyDigest): key is Extract<KeyDigest, { status: "known" }
 function xorHashInto(sum: Buffer, text: string): void {
   const hash = createHash("md5").update(text).digest();
   for (let i = 0; i < sum.length; i++) sum[i] = (sum[i] ?? 0) ^ (hash[i] ?? 0);
+}
+
+export interface NewBackupVerification extends Pick<BackupManifest, "verified"> {
+  /** Why the nodes' own settings prevent loading the backup; null if it loads or could not be tried. */
+  settingsError: IncompatibleSettingsError | null;
+}
+
+/**
+ * Verifies that a new backup matches its source: reads the stored bytes back, then loads the data.
+ *
+ * @returns null if the file's checksum or replication offset shows that it does not come from the requested
+ *   save
+ */
+export async function verifyNewBackup(
+  job: BackupJob,
+  { snapshot, stored }: StoredSnapshot,
+): Promise<NewBackupVerification | null> {
+  const { action, rdb, signal, onProgress, request } = job;
+  onProgress({ phase: "verifying", done: 0, total: 0, unit: "keys" });
+  // Hash the two copies sequentially, to leave CPU for the nodes on this host.
+  const plain = await computeStreamSha256(
+    createReadStream(rdb, { highWaterMark: STREAM_CHUNK_BYTES }),
+    stored.rdb.bytes,
+    signal,
+  );
+  if (plain !== stored.rdb.sha256) return null;
+  if (
+    (await computeStreamSha256(await request.store.open(stored.file), stored.bytes, signal)) !== stored.sha256
+  )
+    throw new VedetteError(
+      `${action}: the data read back from ${request.store.location} differs from the data written; the backup was deleted`,
+      { next: "check the backup store's disk and network connection before you rely on it" },
+    );
+  const { offset, ...result } = await loadOrCheckRdb(job, snapshot);
+  const expectedOffset = snapshot.expected.offset;
+  return offset !== null && expectedOffset !== null && offset !== expectedOffset ? null : result;
+}
+
+/**
+ * Verifies the RDB file by loading it into a scratch server. Falls back to `redis-check-rdb` if that is
+ * impossible, for example for lack of memory.
+ */
+async function loadOrCheckRdb(
+  job: BackupJob,
+  { expected, memoryBytes, databases }: RdbSnapshotMetadata,
+): Promise<NewBackupVerification & { offset: number | null }> {
+  const { ctx, action, request, rdb, signal } = job;
+  try {
+    const options = {
+      rdb,
+      databases,
+      settings: await readSourceLoadSettings(job),
+      action: `${action}: loading the backup into a temporary server`,
+      signal,
+    };
+    const full = request.full ? { digest: null } : null;
+    const { verified, offset } = await verifyRdb(ctx, options, { expected, memoryBytes, full });
+    return { verified, offset, settingsError: null };
+  } catch (error) {
+    if (signal.aborted || !(error instanceof VedetteError)) throw error;
+    ctx.report(`not verified: ${error.message}`);
+    return {
+      ...(await checkRdb(job)),
+      settingsError: error instanceof IncompatibleSettingsError ? error : null,
+    };
+  }
+}
+
+/** Returns the settings with which the source node would load its data at its next start. */
+async function readSourceLoadSettings({ ctx, node }: BackupJob): Promise<ConfLine[]> {
+  const configText = await ctx.runtime.data.readConfig(node);
+  return selectDataLoadingSettings(configText === null ? node.directives : parseRedisConf(configText));
+}
+
+/**
+ * Checks an RDB file with `redis-check-rdb`. This needs no memory but is weaker than loading the file, so a
+ * backup that passes remains unverified.
+ *
+ * A backup with errors is kept and marked as failed. If the binary is unavailable, the backup is kept
+ * unchecked.
+ */
+async function checkRdb(
+  job: BackupJob,
+): Promise<{ verified: BackupVerification | null; offset: number | null }> {
+  const { ctx, action, rdb, signal } = job;
+  const startedAt = ctx.clock.monotonic();
+  const binary = await ctx.runtime.binaries
+    .resolve("redis-check-rdb", { dir: dirname(rdb) })
+    .catch((error: unknown) => {
+      ctx.report(`could not check the backup with redis-check-rdb either: ${describeError(error)}`);
+      return null;
+    });
+  if (binary === null) return { verified: null, offset: null };
+  let problem: string;
+  try {
+    const output = await runBinary(`${action}: checking the RDB`, binary, [rdb], { signal });
+    if (isRdbCheckOk(output)) return { verified: null, offset: parseRdbReplicationOffset(output) };
+    problem = "redis-check-rdb did not report the RDB file as valid";
+  } catch (error) {
+    signal.throwIfAborted();
+    problem = describeError(error);
+  }
+  return { verified: createFailedVerification(ctx.clock, startedAt, problem), offset: null };
+}
+
+/** Returns true if the output of `redis-check-rdb` reports a valid file. */
+export function isRdbCheckOk(output: string): boolean {
+  return output.includes("RDB looks OK") && /^\[info\] \d+ keys read$/m.test(output);
+}
+
+/**
+ * Returns the RDB file's creation time from `redis-check-rdb` output (Unix time in ms, with a resolution of
+ * one second), or null.
+ */
+export function parseRdbCreationTime(output: string): number | null {
+  const value = /AUX FIELD ctime = '(\d+)'/.exec(output)?.[1];
+  return value === undefined ? null : Number(value) * 1000;
+}
+
+/**
+ * Returns the byte offset at which the RDB data stops, from `redis-check-rdb` output, or null. Uses the last
+ * match, because earlier lines quote the file's contents.
+ */
+export function parseRdbEndOffset(output: string): number | null {
+  const value = [...output.matchAll(/^\[offset (\d+)\] .*RDB looks OK/gm)].at(-1)?.[1];
+  return value === undefined ? null : Number(value);
+}
+
+/**
+ * Returns the number of already expired keys from `redis-check-rdb` output, or null. A master drops these
+ * keys when it loads the file.
+ */
+export function parseExpiredKeyCount(output: string): number | null {
+  const value = /^\[info\] (\d+) already expired$/m.exec(output)?.[1];
+  return value === undefined ? null : Number(value);
+}
+
+/** Returns the source's replication offset in bytes from `redis-check-rdb` output, or null. */
+export function parseRdbReplicationOffset(output: string): number | null {
+  const value = /AUX FIELD repl-offset = '(\d+)'/.exec(output)?.[1];
+  return value === undefined ? null : Number(value);
 }

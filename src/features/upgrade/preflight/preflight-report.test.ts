@@ -5,8 +5,8 @@ import {
   listPreflightWarnings,
   type Migration,
   type PreflightServerProfile,
+  parseEnabledAclUsers,
 } from "./preflight-report.ts";
-import { parseEnabledAclUsers } from "./preflight-users.ts";
 
 const SETTINGS = {
   maxmemory: "1000",

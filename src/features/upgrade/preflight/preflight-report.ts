@@ -1,3 +1,4 @@
+import { VedetteError } from "../../../base/errors.ts";
 import {
   canLoadRdb,
   compareFeatureVersions,
@@ -5,15 +6,7 @@ import {
   getRdbVersion,
   type Release,
 } from "../../../cluster/version-compatibility.ts";
-import { VedetteError } from "../../../base/errors.ts";
-import { compareSettings, type SettingDifference, type ServerSettings } from "./preflight-settings.ts";
-import {
-  compareSourceAndTargetAclUsers,
-  formatUserClients,
-  type AclUser,
-  type ConnectedClient,
-  type AclUserMigrationCheck,
-} from "./preflight-users.ts";
+import { ACL_USERS } from "../../../config/acl-users.ts";
 
 /**
  * The release, settings, modules and users of one side of a migration. A field is null if it could not be
@@ -224,4 +217,212 @@ export class PreflightRefusal extends VedetteError {
 /** Throws a `PreflightRefusal` if the report has a blocker. */
 export function assertPreflightPassed(action: string, report: PreflightReport): void {
   if (report.blockers.length > 0) throw new PreflightRefusal(action, report);
+}
+
+/** Values as `CONFIG GET` returns them, by setting name. */
+type ServerSettings = ReadonlyMap<string, string>;
+
+export interface SettingDifference {
+  name: string;
+  source: string;
+  target: string;
+  /** How the target's value can lose data or events; null if it cannot. */
+  risk: string | null;
+}
+
+/** The settings that affect data or that an application can notice. None of them holds a secret. */
+export const PREFLIGHT_COMPARED_SETTINGS: readonly string[] = [
+  "maxmemory",
+  "maxmemory-policy",
+  "maxmemory-clients",
+  "appendonly",
+  "appendfsync",
+  "no-appendfsync-on-rewrite",
+  "save",
+  "stop-writes-on-bgsave-error",
+  "min-replicas-to-write",
+  "min-replicas-max-lag",
+  "notify-keyspace-events",
+  "databases",
+  "maxclients",
+  "timeout",
+  "tcp-keepalive",
+  "busy-reply-threshold",
+  "proto-max-bulk-len",
+  "client-query-buffer-limit",
+  "client-output-buffer-limit",
+  "replica-read-only",
+  "replica-serve-stale-data",
+  "lazyfree-lazy-user-del",
+  "lazyfree-lazy-user-flush",
+];
+
+/**
+ * Lists the settings that differ between the source and any of the targets, once per value.
+ *
+ * A setting that one side does not have is left out. Every supported release has all the settings that carry a risk.
+ */
+function compareSettings(source: ServerSettings, targets: readonly ServerSettings[]): SettingDifference[] {
+  const differences = new Map<string, SettingDifference>();
+  for (const name of PREFLIGHT_COMPARED_SETTINGS)
+    for (const target of targets) {
+      const [before, after] = [source.get(name), target.get(name)];
+      if (before === undefined || after === undefined || before === after) continue;
+      const key = `${name} ${after}`;
+      const risk = differences.get(key)?.risk ?? describeRisk(name, source, target);
+      differences.set(key, { name, source: before, target: after, risk });
+    }
+  return [...differences.values()];
+}
+
+const FSYNC_BY_DURABILITY = ["no", "everysec", "always"];
+
+function describeRisk(name: string, source: ServerSettings, target: ServerSettings): string | null {
+  const [before = "", after = ""] = [source.get(name), target.get(name)];
+  const hasAof = (settings: ServerSettings) => settings.get("appendonly") === "yes";
+  const canEvict = getEvictionScope(target) > 0 && target.get("maxmemory") !== "0";
+  const riskIf = (condition: boolean, risk: string) => (condition ? risk : null);
+  switch (name) {
+    case "maxmemory":
+      return riskIf(
+        canEvict && (before === "0" || Number(after) < Number(before)),
+        "keys are evicted at a lower memory limit",
+      );
+    case "maxmemory-policy":
+      return riskIf(
+        canEvict && getEvictionScope(target) > getEvictionScope(source),
+        "keys that are never evicted now can be evicted",
+      );
+    case "appendonly":
+      return riskIf(hasAof(source), "a restart loses the writes since the last snapshot");
+    case "appendfsync":
+      return riskIf(
+        hasAof(source) && FSYNC_BY_DURABILITY.indexOf(after) < FSYNC_BY_DURABILITY.indexOf(before),
+        "a power failure loses more writes",
+      );
+    case "no-appendfsync-on-rewrite":
+      return riskIf(hasAof(source) && after === "yes", "a power failure during a rewrite loses more writes");
+    case "save":
+      return riskIf(after === "" && !hasAof(target), "no data is saved to disk");
+    case "min-replicas-to-write":
+      return riskIf(Number(after) < Number(before), "writes are accepted with fewer replicas");
+    case "notify-keyspace-events":
+      return riskIf(
+        losesNotifications(before, after),
+        "subscribers stop receiving some keyspace notifications",
+      );
+    default:
+      return null;
+  }
+}
+
+/**
+ * Ranks which keys the eviction policy can evict: 0 for none, 1 for keys with a TTL, and 2 for all keys,
+ * which is also assumed for an unknown policy.
+ */
+function getEvictionScope(settings: ServerSettings): number {
+  const policy = settings.get("maxmemory-policy") ?? "";
+  if (policy === "noeviction") return 0;
+  return policy.startsWith("volatile-") ? 1 : 2;
+}
+
+/** The keyspace event classes that the `A` flag includes in every release (keyspaceEventsStringToFlags). */
+const ALL_EVENT_CLASSES = "g$lshzxetd";
+
+function losesNotifications(before: string, after: string): boolean {
+  // Without K or E, the server publishes nothing.
+  if (!/[KE]/.test(before)) return false;
+  const kept = after.replace("A", `A${ALL_EVENT_CLASSES}`);
+  return before.split("").some((flag) => !kept.includes(flag));
+}
+
+/** An enabled ACL user. */
+interface AclUser {
+  name: string;
+  /** SHA-256 of each password; null for `nopass`. */
+  hashes: string[] | null;
+}
+
+/** One entry of `CLIENT LIST`. */
+export interface ConnectedClient {
+  user: string;
+  host: string;
+  name: string;
+}
+
+export interface AclUserMigrationCheck {
+  name: string;
+  /** Whether this user's clients can authenticate after the migration with their current credentials. */
+  canAuthenticate: boolean;
+  clients: { host: string; name: string; connections: number }[];
+}
+
+/** Returns the enabled users in the lines of `ACL LIST`. */
+export function parseEnabledAclUsers(lines: readonly string[]): AclUser[] {
+  return lines.flatMap((line) => {
+    const [, name = "", ...rules] = line.split(" ");
+    if (!rules.includes("on")) return [];
+    return [{ name, hashes: rules.includes("nopass") ? null : rules.filter((rule) => rule.startsWith("#")) }];
+  });
+}
+
+const INTERNAL_USERS: readonly string[] = ACL_USERS.filter((user) => user !== "application");
+
+/**
+ * Lists the source's users with their clients, and whether they can authenticate on every target. Omits
+ * Vedette's internal users if the source is a Vedette cluster.
+ *
+ * @param targets the enabled users of each node that can become master
+ */
+function compareSourceAndTargetAclUsers(
+  users: readonly AclUser[],
+  clients: readonly ConnectedClient[],
+  targets: readonly (readonly AclUser[])[],
+): AclUserMigrationCheck[] {
+  const enabled = users.map(({ name }) => name);
+  const isVedette = INTERNAL_USERS.every((name) => enabled.includes(name));
+  // The connections of a user stay open when the user is disabled.
+  const names = new Set([...enabled, ...clients.map(({ user }) => user)]);
+  return [...names]
+    .filter((name) => !(isVedette && INTERNAL_USERS.includes(name)))
+    .map((name) => {
+      const findUser = (candidates: readonly AclUser[]) => candidates.find((user) => user.name === name);
+      return {
+        name,
+        canAuthenticate: targets.every((target) => acceptsCredentials(findUser(target), findUser(users))),
+        clients: groupClients(clients.filter(({ user }) => user === name)),
+      };
+    });
+}
+
+/**
+ * Returns true if the target user accepts every password of the source user. All are required, because the
+ * server does not report which one a client used.
+ */
+function acceptsCredentials(target: AclUser | undefined, source: AclUser | undefined): boolean {
+  if (target === undefined || source === undefined) return false;
+  // `AUTH password` is an error while the default user has no password.
+  if (target.hashes === null) return source.hashes === null || source.name !== "default";
+  return source.hashes?.every((hash) => target.hashes?.includes(hash)) ?? false;
+}
+
+function groupClients(clients: readonly ConnectedClient[]): AclUserMigrationCheck["clients"] {
+  const groups = new Map<string, AclUserMigrationCheck["clients"][number]>();
+  for (const { host, name } of clients) {
+    const key = `${host} ${name}`;
+    groups.set(key, { host, name, connections: (groups.get(key)?.connections ?? 0) + 1 });
+  }
+  return [...groups.values()];
+}
+
+const MAX_LISTED_CLIENTS = 10;
+
+/** Formats a user's client connections, such as `2 from 10.0.0.7 (checkout), 1 from 10.0.0.8`. */
+export function formatUserClients({ clients }: AclUserMigrationCheck): string {
+  if (clients.length === 0) return "none connected";
+  const listed = clients
+    .slice(0, MAX_LISTED_CLIENTS)
+    .map(({ host, name, connections }) => `${connections} from ${host}${name === "" ? "" : ` (${name})`}`);
+  const omitted = clients.length - listed.length;
+  return [...listed, ...(omitted > 0 ? [`${omitted} more in --json`] : [])].join(", ");
 }

@@ -17,9 +17,10 @@ import {
   buildPreflightReport,
   type PreflightReport,
   type PreflightServerProfile,
+  PREFLIGHT_COMPARED_SETTINGS,
+  parseEnabledAclUsers,
+  type ConnectedClient,
 } from "./preflight-report.ts";
-import { PREFLIGHT_COMPARED_SETTINGS } from "./preflight-settings.ts";
-import { parseEnabledAclUsers, type ConnectedClient } from "./preflight-users.ts";
 
 const TARGET_START_TIMEOUT_MS = 30_000;
 

@@ -1,6 +1,11 @@
-import { formatRdbVersion, PreflightRefusal, type PreflightReport } from "./preflight-report.ts";
-import type { SettingDifference } from "./preflight-settings.ts";
-import { formatUserClients, type AclUserMigrationCheck } from "./preflight-users.ts";
+import {
+  formatRdbVersion,
+  PreflightRefusal,
+  type PreflightReport,
+  type SettingDifference,
+  formatUserClients,
+  type AclUserMigrationCheck,
+} from "./preflight-report.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { printJson } from "../../../terminal/io.ts";
 import type { CliOptions } from "../../../terminal/options.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import type { MasterMoveMeasurements, SwitchoverRecord } from "../failover/switchover/switchover-record.ts";
-import { classifyMasterChangeWriteLoss } from "./classify-master-change.ts";
+import { classifyMasterChangeWriteLoss } from "./lost-writes-recorder.ts";
 
 const MOVE = { from: "a", to: "b", epoch: 2, offset: 100 };
 const MOVED = { promoted: "b", epoch: 2, offset: 100, lost: 0 } as MasterMoveMeasurements;

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { renderBackupCronAndSystemdUnits } from "./render-backup-schedules.ts";
+import { renderBackupCronAndSystemdUnits } from "./backup-command.ts";
 
 it("escapes special characters in paths and uses the configured schedule", () => {
   const { topology } = buildDefaultCluster();

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import type { RestoreResult } from "./restore.ts";
-import { renderRestoreResult } from "./render-restore.ts";
+import { renderRestoreResult } from "./restore-command.ts";
 import { NO_COLORS } from "../../../terminal/colors.ts";
 
 it("reports expired keys without treating them as a restore failure", () => {

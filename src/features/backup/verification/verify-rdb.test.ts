@@ -5,7 +5,7 @@ import {
   parseExpiredKeyCount,
   isRdbCheckOk,
   parseRdbReplicationOffset,
-} from "./check-rdb.ts";
+} from "./verify-rdb.ts";
 
 describe("redis-check-rdb output", () => {
   const validOutput = [

@@ -1,6 +1,6 @@
 import { Readable } from "node:stream";
 import { expect, it } from "vitest";
-import { collectDeleteMarkedS3Versions } from "./s3-versions.ts";
+import { collectDeleteMarkedS3Versions } from "./s3-store.ts";
 
 const createEntry = (name: string, VersionId: string, IsLatest = false) => ({
   Key: `redis/${name}`,

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseAclList, planPostAdoptionAclReset } from "./user-reset.ts";
+import { parseAclList, planPostAdoptionAclReset } from "./revoke-access.ts";
 
 const SAVED = parseAclList(["user own on #1 ~* +get", "user deleted on #2 +get"]);
 

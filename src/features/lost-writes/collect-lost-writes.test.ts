@@ -4,7 +4,7 @@ import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import type { Context } from "../../engine/context.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
 import type { DivergencePoint } from "../../state/lost-writes-store.ts";
-import { diagnoseMasterReplacement } from "./failover-cause.ts";
+import { diagnoseMasterReplacement } from "./collect-lost-writes.ts";
 
 /** When the old master was last observed before the failover (Unix ms). */
 const OBSERVED_AT = 100_100;
