@@ -23,8 +23,10 @@ import { createWatchOnlyRuntime } from "../runtimes/watch/watch-only-runtime.ts"
 import { RunawayScriptGuard } from "../supervisor/guards/runaway-script-guard.ts";
 import { ScriptCacheGuard, SentinelMemoryGuard } from "../supervisor/guards/memory-guards.ts";
 import { DataNodeApplicationBlocker } from "../supervisor/guards/application-blocker.ts";
-import { LegacyAccessCloser } from "../features/security/access-migration/legacy-access-closer.ts";
-import { LegacyAccessTracker } from "../features/security/access-migration/legacy-access-tracker.ts";
+import {
+  LegacyAccessCloser,
+  LegacyAccessTracker,
+} from "../features/security/access-migration/legacy-access-tasks.ts";
 import { ApplicationOverloadRecorder } from "../supervisor/guards/overload-recorder.ts";
 import { SentinelApplicationBlocker } from "../supervisor/guards/sentinel-access-blocker.ts";
 import { Supervisor } from "../supervisor/supervisor.ts";

@@ -19,7 +19,7 @@ import { listAllNodes } from "../config/topology.ts";
 import { formatLogLineJson } from "../features/history/cluster-logs.ts";
 import { toProcessListJson, buildProcessRows } from "../features/diagnostics/status/process-list.ts";
 import { renderNodeInfoReplies } from "../features/diagnostics/status/render-info.ts";
-import { createLogFormatter } from "../features/history/render-logs.ts";
+import { createLogFormatter } from "../features/history/logs-command.ts";
 import { renderProcessTable } from "../features/diagnostics/status/render-processes.ts";
 import { createSlowEventFormatter } from "../features/monitoring/render-slow-events.ts";
 import { createColors, NO_COLORS, type Colors } from "../terminal/colors.ts";

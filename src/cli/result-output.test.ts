@@ -18,7 +18,7 @@ import {
 import { renderBenchmarkResults } from "../features/drills/benchmark/render-benchmark.ts";
 import { renderDrillEvent } from "../features/drills/render-drill.ts";
 import { renderFailoverTestPlan, renderFailoverTestResult } from "../features/drills/render-failover-test.ts";
-import { renderFlushResult, renderFlushPlan } from "../features/lifecycle/render-flush.ts";
+import { renderFlushResult, renderFlushPlan } from "../features/lifecycle/flush-all-command.ts";
 import { renderReplicationTestResult } from "../features/drills/render-replication-test.ts";
 import { TERMINAL_WIDTH } from "../terminal/table.ts";
 import { createColors, NO_COLORS, type Colors } from "../terminal/colors.ts";

@@ -1,18 +1,32 @@
 import { UsageError } from "../../base/errors.ts";
 import { formatList } from "../../cluster/cluster-view.ts";
-import { readFailovers, findUnparsableSentinelLogs } from "./read-failovers.ts";
-import { isMasterChange } from "./failover-correlation.ts";
+import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
+import { warnAboutForeignNodes } from "../../terminal/foreign-node-warning.ts";
+import { createStopAbortSignal } from "../../terminal/io.ts";
 import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
-import { renderFailoverHistory, renderHistoryTable } from "./render-history.ts";
+import { renderTable, wrapText, TERMINAL_WIDTH } from "../../terminal/table.ts";
+import { escapeControlChars, formatPreciseTimestamp } from "../../terminal/text-format.ts";
+import { formatEventJson, type ClusterEvent } from "./cluster-event.ts";
+import { ClusterEventStream } from "./event-stream.ts";
+import { isMasterChange } from "./failover-correlation.ts";
+import {
+  describeFailoverDetails,
+  buildFailoverTimeline,
+  type ReconstructedFailover,
+} from "./failover-history.ts";
 import {
   mergeHistoryEntries,
   formatHistoryJson,
   filterNotableEvents,
   extractFailovers,
+  formatHistoryRow,
+  type HistoryEntry,
 } from "./history-entries.ts";
-import { runEventsCommand } from "./events-command.ts";
 import { parseHistoryRange } from "./history-range.ts";
+import { readFailovers, findUnparsableSentinelLogs } from "./read-failovers.ts";
+import { createEventFormatter, createEventNoiseFilter } from "./render-events.ts";
+import { fetchSentinelVoterIds } from "./sentinel-subscription.ts";
 
 /**
  * Implements `vedette history`: prints past failovers, restarts and operations, or the individual events with
@@ -41,4 +55,78 @@ export async function runHistoryCommand(invocation: Invocation): Promise<number>
   else if (options.failovers) io.out(renderFailoverHistory(extractFailovers(entries), io.colors));
   else io.out(renderHistoryTable(entries, io.colors));
   return 0;
+}
+
+/**
+ * Implements `vedette history --events`: prints past Sentinel and node events in time order, and new ones with
+ * `--follow`.
+ */
+async function runEventsCommand({ io, options }: Invocation): Promise<number> {
+  const follow = options.follow === true;
+  const { count, since } = parseHistoryRange(options, Date.now());
+  const ctx = openPasswordOptionalContext(io, options);
+  await warnAboutForeignNodes(io, ctx);
+  const signal = follow ? createStopAbortSignal() : null;
+  const stream = new ClusterEventStream(ctx);
+  const names = { topology: ctx.topology, voters: await fetchSentinelVoterIds(ctx) };
+  const format = options.json ? formatEventJson : createEventFormatter(names, io.colors);
+  const isRelevant = options.json ? () => true : createEventNoiseFilter();
+  const printEvent = (event: ClusterEvent) => io.out(format(event));
+  const past = await stream.readRecent(count, (event) => isRelevant(event) && event.time >= since);
+  past.forEach(printEvent);
+  if (signal !== null) {
+    if (!options.json) io.log("waiting for new events; press Ctrl-C to stop");
+    await stream.follow(signal, (event) => {
+      if (isRelevant(event)) printEvent(event);
+    });
+  } else if (past.length === 0 && !options.json) io.log("no events found");
+  return 0;
+}
+
+/** Renders `vedette history` as a table with one row per entry, oldest first. */
+export function renderHistoryTable(entries: readonly HistoryEntry[], colors: Colors): string {
+  if (entries.length === 0) return "no history entries found\n";
+  const columns = ["TIME", "EVENT", "NODE", "EPOCH", "DETAILS"];
+  const rows = entries.map((entry) => {
+    const { kind, nodes, epoch, details: reason } = formatHistoryRow(entry);
+    const label = "failover" in entry ? colors.bold(kind) : kind === "crash-loop" ? colors.red(kind) : kind;
+    return [formatPreciseTimestamp(entry.time), label, nodes, epoch, escapeControlChars(reason)];
+  });
+  return `${renderTable(columns, rows).join("\n")}\n`;
+}
+
+/**
+ * Renders `vedette history --failovers` with one block per failover, oldest first. Omits details that are
+ * unknown.
+ */
+export function renderFailoverHistory(failovers: readonly ReconstructedFailover[], colors: Colors): string {
+  if (failovers.length === 0) return "no failovers or switchovers found\n";
+  return `${failovers.map((failover) => renderFailoverBlock(failover, colors)).join("\n\n")}\n`;
+}
+
+function renderFailoverBlock(failover: ReconstructedFailover, colors: Colors): string {
+  const { kind, time, from, to, epoch } = failover;
+  const heading = colors.bold(`${kind} ${from ?? "?"} → ${to ?? "?"}`);
+  const details = [
+    ...describeFailoverDetails(failover).flatMap(([label, text]) => renderDetail(label, text)),
+    ...buildFailoverTimeline(failover).map(
+      ({ ms, text }) => `  ${`${Math.round(ms)}`.padStart(8)} ms  ${text}`,
+    ),
+    ...renderDetail("sources", failover.sources.join(", ")),
+  ];
+  return [
+    `${formatPreciseTimestamp(time)}  ${heading}${epoch === null ? "" : `, epoch ${epoch}`}`,
+    ...details.map((line) => escapeControlChars(line)),
+  ].join("\n");
+}
+
+const LABEL_WIDTH = 12;
+
+function renderDetail(label: string, text: string): string[] {
+  if (text === "") return [];
+  const [first = "", ...continuation] = wrapText(text, TERMINAL_WIDTH - LABEL_WIDTH);
+  return [
+    `  ${label.padEnd(LABEL_WIDTH - 2)}${first}`,
+    ...continuation.map((line) => " ".repeat(LABEL_WIDTH) + line),
+  ];
 }

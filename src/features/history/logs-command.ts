@@ -1,10 +1,15 @@
 import { UsageError } from "../../base/errors.ts";
-import { formatLogLineJson, selectLogs, followLogs, tailMergedLogs, openLogs } from "./cluster-logs.ts";
 import type { LogLine } from "../../runtimes/logs/log-lines.ts";
+import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
-import { createLogFormatter } from "./render-logs.ts";
 import { createStopAbortSignal } from "../../terminal/io.ts";
+import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
+import {
+  escapeControlChars,
+  formatPreciseTimestamp,
+  createNodeNameFormatter,
+} from "../../terminal/text-format.ts";
+import { formatLogLineJson, selectLogs, followLogs, tailMergedLogs, openLogs } from "./cluster-logs.ts";
 
 const DEFAULT_LINES = 50;
 
@@ -32,4 +37,25 @@ function parseLineCount(text: string | undefined): number {
   if (text === "all") return Number.MAX_SAFE_INTEGER;
   if (/^\d{1,9}$/.test(text)) return Number(text);
   throw new UsageError(`reading --lines ${text}: expected a number of lines or \`all\``);
+}
+
+const ROLE_LETTERS = { master: "M", replica: "S", sentinel: "X", child: "C" } as const;
+const LEVEL_SIGNS = { debug: ".", verbose: "-", notice: "*", warning: "#" } as const;
+const TIMESTAMP_WIDTH = "2026-11-23 09:02:05.123".length;
+
+/**
+ * Returns a function that formats log lines of several nodes in aligned columns: the node, the local time,
+ * and the role and level symbols that Redis uses. A line without a timestamp is indented as a continuation of
+ * the previous line.
+ */
+export function createLogFormatter(names: readonly string[], colors: Colors): (line: LogLine) => string {
+  const formatNode = createNodeNameFormatter(names, colors);
+  return ({ node, time, role, level, message, hasTimestamp }) => {
+    const timestamp =
+      hasTimestamp && time !== null ? formatPreciseTimestamp(time) : "".padEnd(TIMESTAMP_WIDTH);
+    const letter = role === null ? " " : ROLE_LETTERS[role];
+    const sign = level === null ? " " : LEVEL_SIGNS[level];
+    const text = level === "warning" ? colors.bold(escapeControlChars(message)) : escapeControlChars(message);
+    return `${formatNode(node)}  ${colors.dim(timestamp)}  ${letter} ${sign} ${text}`;
+  };
 }

@@ -12,8 +12,8 @@ import {
   getEnableSystemdUnitCommands,
   writeSystemdUnit,
   type SystemdUnitLocation,
-} from "./install-service.ts";
-import { uninstallServiceOperation } from "./uninstall-service.ts";
+  uninstallServiceOperation,
+} from "./systemd-service.ts";
 import { renderSystemdUnit, getSystemdUnitName } from "./systemd-unit.ts";
 import { requireRedisBinaries, requireBinary, getEnvWithBinariesPath } from "../../runtimes/host/binaries.ts";
 import { resolvePackageFile } from "../../runtimes/host/package-files.ts";

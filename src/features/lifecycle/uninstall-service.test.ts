@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { parseTopology } from "../../config/load-topology.ts";
 import type { Topology } from "../../config/topology.ts";
 import { renderSystemdUnit } from "./systemd-unit.ts";
-import { uninstallServiceOperation, type SystemdHost } from "./uninstall-service.ts";
+import { uninstallServiceOperation, type SystemdHost } from "./systemd-service.ts";
 
 const createTopology = (file: string) => parseTopology("name: shop\n", file, "vedette.yaml").topology;
 const topology = createTopology("/srv/a/vedette.yaml");

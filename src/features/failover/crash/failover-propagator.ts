@@ -18,8 +18,6 @@ import {
   INITIAL_SENTINEL_FAILOVER_PROGRESS,
   type FailoverWithSelectedReplica,
   type SentinelFailoverProgress,
-} from "./election-progress.ts";
-import {
   hasEnoughSentinelReplies,
   decideFailoverPropagation,
   PROMOTION_TIMEOUT_MS,

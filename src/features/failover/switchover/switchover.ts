@@ -1,14 +1,11 @@
 import { pollUntil } from "../../../base/clock.ts";
+import { describeError, VedetteError, createRefusalError } from "../../../base/errors.ts";
+import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
 import {
   getSwitchoverReadyTimeoutMs,
   getSwitchoverCooldownMs,
 } from "../../../cluster/switchover-preconditions.ts";
-import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
-import { describeError, VedetteError, createRefusalError } from "../../../base/errors.ts";
-import type { Lease } from "../../../state/cluster-store.ts";
 import { findNode, type NodeId } from "../../../config/topology.ts";
-import { assertOperationAllowed, withoutOwnOperation } from "../../../engine/preconditions.ts";
-import { concludeSwitchover } from "./conclude-switchover.ts";
 import {
   withLease,
   trustExternalMasterOsUser,
@@ -16,15 +13,20 @@ import {
   type Context,
 } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
-import { planSwitchover, type SwitchoverPlan } from "./plan-switchover.ts";
-import { runSteps } from "../../../engine/step-runner.ts";
 import type { Operation } from "../../../engine/operation.ts";
+import { assertOperationAllowed, withoutOwnOperation } from "../../../engine/preconditions.ts";
+import type { SwitchoverStepKind, StepExecutors } from "../../../engine/step-executors.ts";
+import { runSteps } from "../../../engine/step-runner.ts";
+import type { Lease } from "../../../state/cluster-store.ts";
+import { concludeSwitchover, restoreSwitchoverSettings } from "./conclude-switchover.ts";
+import { moveMaster } from "./move-master.ts";
+import { planSwitchover, type SwitchoverPlan } from "./plan-switchover.ts";
 import {
   SWITCHOVER_RECORD,
   type MasterMoveMeasurements,
   type SwitchoverRecord,
 } from "./switchover-record.ts";
-import { switchoverExecutors } from "./switchover-executors.ts";
+import { prioritizeReplicaForPromotion } from "./switchover-settings.ts";
 
 export interface SwitchoverRequest {
   /** The node to promote, or null for the best replica. */
@@ -311,3 +313,10 @@ async function recordSwitchover(
   const cluster = ctx.topology.name;
   return { cluster, from, to, epochBefore, reason, totalMs: Math.round(totalMs), ...moved };
 }
+
+/** Executes the steps of a switchover. Pass it to `runSteps`. */
+const switchoverExecutors: StepExecutors<SwitchoverStepKind> = {
+  "prefer-replica": async (ctx, step) => prioritizeReplicaForPromotion(ctx, step.node),
+  "move-master": moveMaster,
+  "restore-settings": restoreSwitchoverSettings,
+};

@@ -7,7 +7,7 @@ import { diagnoseFixture } from "../../../../../test/support/doctor-helpers.ts";
 import { formatUnitOwnerComment, getSystemdUnitName } from "../../../lifecycle/systemd-unit.ts";
 import type { Topology } from "../../../../config/topology.ts";
 import { collectSystemdUnitDiagnostics } from "./collect-systemd-unit.ts";
-import { SYSTEM_UNIT_DIR } from "../../../lifecycle/install-service.ts";
+import { SYSTEM_UNIT_DIR } from "../../../lifecycle/systemd-service.ts";
 
 describe("OUTSIDE_SERVICE", () => {
   const [MASTER, SENTINEL, SUPERVISOR] = [11, 12, 13];

@@ -11,7 +11,7 @@ import { tryReadText } from "../../../../base/file-reads.ts";
 import type { Topology } from "../../../../config/topology.ts";
 import { RUNTIME_TRAITS } from "../../../../config/runtime-traits.ts";
 import { readTextIfExists } from "../../../../engine/write-files.ts";
-import { SYSTEM_UNIT_DIR, getUserUnitDir } from "../../../lifecycle/install-service.ts";
+import { SYSTEM_UNIT_DIR, getUserUnitDir } from "../../../lifecycle/systemd-service.ts";
 
 /**
  * Inspects the cluster's installed systemd unit for missing binaries and for processes that run outside the

@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import { planSwitchover } from "./plan-switchover.ts";
 import type { SwitchoverResult } from "./switchover.ts";
-import { renderSwitchoverResult, renderSwitchoverPlan } from "./render-switchover.ts";
+import { renderSwitchoverResult, renderSwitchoverPlan } from "./switchover-command.ts";
 import { createColors, NO_COLORS } from "../../../terminal/colors.ts";
 
 const getGoldenPath = (name: string) =>

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import type { Step } from "../../engine/steps.ts";
-import { renderUpSummary } from "./render-up-summary.ts";
+import { renderUpSummary } from "./up-command.ts";
 import { NO_COLORS } from "../../terminal/colors.ts";
 
 const { topology, snapshot } = buildDefaultCluster();

@@ -10,7 +10,7 @@ import { LEGACY_ACCESS_CLIENTS_RECORD } from "../../../state/legacy-access-recor
 import type { Runtime } from "../../../runtimes/runtime.ts";
 import { NO_SECRETS } from "../../../runtimes/credentials.ts";
 import { parseTopology } from "../../../config/load-topology.ts";
-import { LegacyAccessTracker } from "./legacy-access-tracker.ts";
+import { LegacyAccessTracker } from "./legacy-access-tasks.ts";
 import { runTasks } from "../../../../test/support/supervisor-tasks.ts";
 
 const { topology } = parseTopology("redis: { port: 17000 }", "/srv/app/vedette.yaml", "vedette.yaml");

@@ -1,7 +1,7 @@
 import { NO_SECRETS } from "../../../runtimes/credentials.ts";
 import { expect, it } from "vitest";
 import { parseTopology } from "../../../config/load-topology.ts";
-import { findFailingSettings, type ConfigTestRunner } from "./isolate-settings.ts";
+import { findFailingSettings, type ConfigTestRunner } from "./config-dry-run.ts";
 import type { ConfigFailure } from "./config-test-failures.ts";
 import { listTestSettings, listConfigTests } from "./config-test.ts";
 

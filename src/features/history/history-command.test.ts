@@ -7,7 +7,7 @@ import { parseTopology } from "../../config/load-topology.ts";
 import { parseSentinelEvent } from "../../redis/sentinel-events.ts";
 import { createEventFormatter, createEventNoiseFilter } from "./render-events.ts";
 import { formatHistoryJson, filterNotableEvents, type HistoryEntry } from "./history-entries.ts";
-import { renderFailoverHistory, renderHistoryTable } from "./render-history.ts";
+import { renderFailoverHistory, renderHistoryTable } from "./history-command.ts";
 import { NO_COLORS } from "../../terminal/colors.ts";
 
 const START_TIME = new Date(2026, 10, 23, 9, 30, 0).getTime();

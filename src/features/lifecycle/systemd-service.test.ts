@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { renderSystemdUnit } from "./systemd-unit.ts";
 import { parseTopology } from "../../config/load-topology.ts";
-import { getEnableSystemdUnitCommands, writeSystemdUnit } from "./install-service.ts";
+import { getEnableSystemdUnitCommands, writeSystemdUnit } from "./systemd-service.ts";
 
 let directory: string;
 beforeEach(() => {
