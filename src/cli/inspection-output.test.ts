@@ -18,10 +18,10 @@ import { parseTopology } from "../config/load-topology.ts";
 import { listAllNodes } from "../config/topology.ts";
 import { formatLogLineJson } from "../features/history/cluster-logs.ts";
 import { toProcessListJson, buildProcessRows } from "../features/diagnostics/status/process-list.ts";
-import { renderNodeInfoReplies } from "../features/diagnostics/status/render-info.ts";
+import { renderNodeInfoReplies } from "../features/diagnostics/status/info-command.ts";
 import { createLogFormatter } from "../features/history/logs-command.ts";
-import { renderProcessTable } from "../features/diagnostics/status/render-processes.ts";
-import { createSlowEventFormatter } from "../features/monitoring/render-slow-events.ts";
+import { renderProcessTable } from "../features/diagnostics/status/ps-command.ts";
+import { createSlowEventFormatter } from "../features/monitoring/slowlog-command.ts";
 import { createColors, NO_COLORS, type Colors } from "../terminal/colors.ts";
 
 const getGoldenPath = (name: string) => new URL(`../../test/golden/${name}.txt`, import.meta.url).pathname;

@@ -15,11 +15,14 @@ import {
   renderBackupManifest,
   renderRetentionTable,
 } from "../features/backup/render-backups.ts";
-import { renderBenchmarkResults } from "../features/drills/benchmark/render-benchmark.ts";
+import { renderBenchmarkResults } from "../features/drills/benchmark/benchmark-command.ts";
 import { renderDrillEvent } from "../features/drills/render-drill.ts";
-import { renderFailoverTestPlan, renderFailoverTestResult } from "../features/drills/render-failover-test.ts";
+import {
+  renderFailoverTestPlan,
+  renderFailoverTestResult,
+} from "../features/drills/test-failover-command.ts";
 import { renderFlushResult, renderFlushPlan } from "../features/lifecycle/flush-all-command.ts";
-import { renderReplicationTestResult } from "../features/drills/render-replication-test.ts";
+import { renderReplicationTestResult } from "../features/drills/test-replication-command.ts";
 import { TERMINAL_WIDTH } from "../terminal/table.ts";
 import { createColors, NO_COLORS, type Colors } from "../terminal/colors.ts";
 import { isCommandField, readDocumentedFields } from "../../test/support/documented-fields.ts";

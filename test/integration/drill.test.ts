@@ -5,7 +5,7 @@ import { afterAll, beforeEach, describe, expect, it, onTestFinished } from "vite
 import { pollUntil } from "../../src/base/clock.ts";
 import { requireNode } from "../../src/engine/context.ts";
 import { runDrill } from "../../src/features/drills/run-drill.ts";
-import { PartitionFault } from "../../src/features/drills/partition-fault.ts";
+import { PartitionFault } from "../../src/features/drills/fault-injector.ts";
 import { DRILL_SCENARIOS } from "../../src/features/drills/drill-scenarios.ts";
 import type { DrillScenarioId } from "../../src/features/drills/drill-scenario.ts";
 import { runDrillSuite } from "../../src/features/drills/drill-suite.ts";

@@ -1,7 +1,7 @@
 import { pollUntil } from "../../src/base/clock.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import type { ReceivedSentinelEvent } from "../../src/features/history/sentinel-subscription.ts";
-import { MasterAddressPoller } from "../../src/features/drills/master-address-poller.ts";
+import { MasterAddressPoller } from "../../src/features/drills/drill-observer.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import { LiveCluster, THREE_REPLICAS_YAML } from "./live-cluster.ts";
 import { WriteProber } from "./write-prober.ts";

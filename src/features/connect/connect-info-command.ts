@@ -1,10 +1,13 @@
 import { UsageError } from "../../base/errors.ts";
-import { toConnectInfoJson, fetchConnectInfo, type ConnectInfo } from "./connect-info.ts";
-import { CLIENT_SNIPPETS } from "./snippets/client-snippets.ts";
+import { formatHostPort } from "../../config/names-and-addresses.ts";
+import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
 import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
-import { getConnectInfoWarnings, renderConnectInfo } from "./render-connect-info.ts";
+import { renderTable } from "../../terminal/table.ts";
+import { toConnectInfoJson, fetchConnectInfo, type ConnectInfo } from "./connect-info.ts";
+import { CLIENT_SNIPPETS } from "./snippets/client-snippets.ts";
+import { formatCaFetchCommand, formatPasswordExport } from "./snippets/snippet-helpers.ts";
 
 /** Implements `vedette connect-info`: prints client connection settings, or example code with `--client`. */
 export async function runConnectInfoCommand({ io, options }: Invocation): Promise<number> {
@@ -26,4 +29,78 @@ function requireClientGuide(name: string) {
   throw new UsageError(`reading --client ${name}: unknown client`, {
     next: `use one of: ${CLIENT_SNIPPETS.map((each) => each.name).join(", ")}`,
   });
+}
+
+/**
+ * Renders `vedette connect-info` without `--client`: the settings that every client needs, and the libraries
+ * for which example code is available.
+ */
+export function renderConnectInfo({ cluster, proxy }: ConnectInfo, colors: Colors): string {
+  const { name, sentinels, master, nat, auth, tls } = cluster;
+  const exportCommand = formatPasswordExport(auth);
+  const caCommand = formatCaFetchCommand(tls);
+  const rows = [
+    ["sentinels", sentinels.map(formatHostPort).join(", ")],
+    ["master name", name],
+    [
+      "current master",
+      master === null ? "unknown" : `${formatHostPort(master)} (changes on failover; query a Sentinel)`,
+    ],
+    ...nat.map(({ advertised: announced, reachable }) => [
+      "announced address",
+      `${formatHostPort(announced)} is reachable from this host at ${formatHostPort(reachable)}`,
+    ]),
+    ...(auth === null
+      ? [["authentication", "off"]]
+      : [
+          ["user", auth.username ?? "none (password only)"],
+          ["password", `$${auth.variable}, from ${auth.source}`],
+        ]),
+    ["TLS", tls === null ? "off" : `on, CA certificate: ${tls.ca}`],
+    ...(caCommand === null ? [] : [["", caCommand]]),
+    ...(tls?.client == null ? [] : [["certificate", `${tls.client.cert}, ${tls.client.key}`]]),
+    ...(proxy === null
+      ? []
+      : [
+          [
+            "proxy",
+            `${formatHostPort(proxy.write)} always routes to the master${proxy.read === null ? "" : `, ${formatHostPort(proxy.read)} to a replica`} (for clients without Sentinel support)`,
+          ],
+        ]),
+  ];
+  return [
+    ...rows.map(([label = "", value = ""]) => `${label.padEnd(20)}${value}`),
+    "",
+    ...renderTable(
+      ["CLIENT", "DESCRIPTION"],
+      CLIENT_SNIPPETS.map((client) => [colors.cyan(client.name), client.description]),
+    ),
+    "",
+    "vedette connect-info --client ioredis    print example code; see docs/guides/clients.md for each client's behavior",
+    ...(exportCommand === null
+      ? []
+      : [
+          "",
+          "The example code reads the password from the environment. Run this first:",
+          `  ${exportCommand}`,
+        ]),
+  ].join("\n");
+}
+
+/**
+ * Returns warnings that the connection settings may be incomplete, because Sentinels or addresses are
+ * unreachable.
+ */
+export function getConnectInfoWarnings({ reachableSentinels, unreachable, cluster }: ConnectInfo): string[] {
+  const total = cluster.sentinels.length;
+  if (reachableSentinels === 0)
+    return [
+      `no Sentinel of ${cluster.name} is responding, so these addresses come from vedette.yaml; run \`vedette up\` to start the cluster`,
+    ];
+  return [
+    ...(reachableSentinels < total ? [`${reachableSentinels} of ${total} Sentinels are responding`] : []),
+    ...(unreachable.length === 0
+      ? []
+      : [`unreachable from this host: ${unreachable.join(", ")}; run \`vedette addresses\` for details`]),
+  ];
 }

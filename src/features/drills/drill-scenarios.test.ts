@@ -7,7 +7,7 @@ import {
   resolveDrillDurationMs,
   type DrillScenarioId,
 } from "./drill-scenario.ts";
-import { findClusterPeerClientIds } from "./partition-fault.ts";
+import { findClusterPeerClientIds } from "./fault-injector.ts";
 import { findDrillScenario, DRILL_SCENARIOS } from "./drill-scenarios.ts";
 
 const FULL_ENVIRONMENT = { hasSupervisor: true, hasSmallDisk: true, isDisposable: true };

@@ -1,11 +1,13 @@
-import { toAlertsJson, fetchClusterAlerts } from "./prometheus-api.ts";
-import { sendTestAlert } from "./send-test-alert.ts";
 import { getAlertmanagerPassword } from "../../runtimes/host/aux-service-secrets.ts";
-import { toAlertDeliveriesJson } from "./alert-deliveries.ts";
+import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
 import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
-import { renderAlerts, renderAlertDeliveries } from "./render-alerts.ts";
+import { TERMINAL_WIDTH, wrapText } from "../../terminal/table.ts";
+import { formatAge } from "../../terminal/text-format.ts";
+import { toAlertDeliveriesJson, type AlertChannelDelivery } from "./alert-deliveries.ts";
+import { toAlertsJson, fetchClusterAlerts, type ActiveAlert } from "./prometheus-api.ts";
+import { sendTestAlert } from "./send-test-alert.ts";
 
 /**
  * Implements `vedette alerts`: lists the current alerts and returns 1 if one above `info` severity is firing.
@@ -30,3 +32,50 @@ export async function runAlertsCommand({ io, options }: Invocation): Promise<num
   );
   return hasSeriousAlert ? 1 : 0;
 }
+
+const INDENT = " ".repeat(10);
+
+/** Renders `vedette alerts`: pending alerts, and firing alerts with their description and runbook link. */
+export function renderAlerts(alerts: readonly ActiveAlert[], now: number, colors: Colors): string {
+  if (alerts.length === 0) return colors.green("no alerts are firing");
+  return alerts.flatMap((alert) => renderAlertLines(alert, now, colors)).join("\n");
+}
+
+function renderAlertLines(alert: ActiveAlert, now: number, colors: Colors): string[] {
+  const { name, state, annotations, activeAt } = alert;
+  const duration = formatAge(now - activeAt);
+  // Most pending alerts never fire: every cluster start and every master change leaves the cluster briefly
+  // without a master.
+  if (state === "pending")
+    return [colors.dim(`pending   ${name}  will fire if the condition persists (pending for ${duration})`)];
+  return [
+    `${formatSeverity(alert, colors)}  ${colors.bold(name)}  ${annotations["summary"] ?? ""} (for ${duration})`,
+    ...wrapText(annotations["description"] ?? "", TERMINAL_WIDTH - INDENT.length).map(
+      (line) => `${INDENT}${line}`,
+    ),
+    `${INDENT}${colors.dim(annotations["runbook_url"] ?? "")}`,
+  ];
+}
+
+function formatSeverity({ labels }: ActiveAlert, colors: Colors): string {
+  const severity = (labels["severity"] ?? "unknown").padEnd(8);
+  if (labels["severity"] === "critical") return colors.red(severity);
+  return labels["severity"] === "warning" ? colors.yellow(severity) : colors.cyan(severity);
+}
+
+/**
+ * Renders `vedette alerts --test`: whether each receiver got the test alert, with the reason for each
+ * failure.
+ */
+export function renderAlertDeliveries(deliveries: readonly AlertChannelDelivery[], colors: Colors): string {
+  const lines = deliveries.map(({ name, state, reason }) =>
+    state === "delivered"
+      ? `${colors.green("delivered")}      ${name}`
+      : `${colors.red("not delivered")}  ${name}: ${reason ?? TIMEOUT_REASON}`,
+  );
+  const [firstFailure] = deliveries.filter(({ state }) => state !== "delivered");
+  const next = "fix monitoring.alertmanager in vedette.yaml, run `vedette up`, and try again";
+  return [...lines, ...(firstFailure === undefined ? [] : [next])].join("\n");
+}
+
+const TIMEOUT_REASON = "timed out; run `vedette logs redis-alertmanager` for details";

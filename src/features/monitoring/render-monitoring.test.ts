@@ -6,8 +6,8 @@ import { buildAlertRules } from "../../render/monitoring/alert-rules.ts";
 import type { AlertName } from "../../config/settings/alert-defaults.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { sanitizeOutput, createColors, NO_COLORS } from "../../terminal/colors.ts";
-import { renderAlerts, renderAlertDeliveries } from "./render-alerts.ts";
-import { renderMetricsSummary } from "./render-metrics.ts";
+import { renderAlerts, renderAlertDeliveries } from "./alerts-command.ts";
+import { renderMetricsSummary } from "./metrics-command.ts";
 
 const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 const NOW = Date.parse("2026-11-27T09:00:00Z");

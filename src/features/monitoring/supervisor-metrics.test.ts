@@ -4,7 +4,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import { connectRawClients, countOpenClients, formatGetRequest } from "../../../test/support/http-flood.ts";
 import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
-import { MetricsServer } from "./metrics-server.ts";
+import { MetricsServer } from "./metrics-task.ts";
 import { findLastMasterChange, SupervisorMetrics } from "./supervisor-metrics.ts";
 
 const masterChange = (

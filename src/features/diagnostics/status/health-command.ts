@@ -1,15 +1,15 @@
+import { pollUntil } from "../../../base/clock.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { isHealthy } from "../../../cluster/finding.ts";
-import { buildHealthChecks } from "./health-checks.ts";
-import { pollUntil } from "../../../base/clock.ts";
 import type { Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
-import { probeWriteAvailability, evaluateClientFacingChecks } from "./write-availability.ts";
+import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { printJson } from "../../../terminal/io.ts";
 import { createContextReloader } from "../../../terminal/open-context.ts";
 import { parseWaitOption } from "../../../terminal/options.ts";
-import { renderHealthChecks } from "./render-health.ts";
+import { buildHealthChecks, type HealthCheck } from "./health-checks.ts";
+import { probeWriteAvailability, evaluateClientFacingChecks } from "./write-availability.ts";
 
 const POLL_INTERVAL_MS = 500;
 
@@ -43,4 +43,18 @@ async function checkHealth(ctx: Context, servingOnly: boolean) {
   const clusterFindings = evaluateFindings(topology, snapshot);
   const checks = buildHealthChecks(topology, snapshot, clusterFindings);
   return { cluster: topology.name, healthy: isHealthy(clusterFindings), checks };
+}
+
+/**
+ * Renders `vedette health` with one line per check. Each line starts with `ok` or `FAIL` and is never
+ * wrapped, so that scripts can parse it.
+ */
+export function renderHealthChecks(checks: readonly HealthCheck[], colors: Colors): string {
+  const width = Math.max(0, ...checks.map(({ check }) => check.length));
+  return checks
+    .map(({ check, ok, detail }) => {
+      const status = ok ? colors.green("ok  ") : colors.red("FAIL");
+      return `${status}  ${check.padEnd(width)}  ${detail}\n`;
+    })
+    .join("");
 }

@@ -1,12 +1,13 @@
 import { VedetteError } from "../../../base/errors.ts";
-import { requireNode } from "../../../engine/context.ts";
-import { toNodeInfoReplyJson, fetchNodeInfoReply, type NodeInfoReply } from "./node-info.ts";
 import { listAllNodes } from "../../../config/topology.ts";
+import { requireNode } from "../../../engine/context.ts";
+import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
-import { printJson } from "../../../terminal/io.ts";
 import { warnAboutForeignNodes } from "../../../terminal/foreign-node-warning.ts";
+import { printJson } from "../../../terminal/io.ts";
 import { openContext } from "../../../terminal/open-context.ts";
-import { renderNodeInfoReplies } from "./render-info.ts";
+import { escapeControlChars } from "../../../terminal/text-format.ts";
+import { toNodeInfoReplyJson, fetchNodeInfoReply, type NodeInfoReply } from "./node-info.ts";
 
 /** Implements `vedette info`: prints the INFO reply of one or all nodes. Returns 1 if no node replies. */
 export async function runInfoCommand({ io, args, options }: Invocation): Promise<number> {
@@ -30,4 +31,28 @@ function assertKnownSection(infos: readonly NodeInfoReply[], section: string): v
   throw new VedetteError(`reading INFO section ${section}: ${subject} no such section`, {
     next: "use one of: server, clients, memory, persistence, stats, replication, cpu, commandstats, latencystats, errorstats, modules, cluster, keyspace, sentinel, all, everything",
   });
+}
+
+/** Renders the INFO replies of several nodes, each under a heading with the node's current role. */
+export function renderNodeInfoReplies(infos: readonly NodeInfoReply[], colors: Colors): string {
+  return infos
+    .map(({ node, role, info, error }) => {
+      const roleLabel = role === null ? colors.red("unreachable") : colors.bold(`currently ${role}`);
+      const heading = `=== ${colors.bold(node.id)}  ${roleLabel}, at ${node.host}:${node.port} ===`;
+      if (info === null) return `${heading}\n${error ?? ""}\n`;
+      if (info.size === 0) return `${heading}\nthis node has no such section\n`;
+      return [heading, ...renderInfoSections(info, colors.cyan), ""].join("\n");
+    })
+    .join("\n");
+}
+
+function renderInfoSections(
+  info: NonNullable<NodeInfoReply["info"]>,
+  colorize: (text: string) => string,
+): string[] {
+  return [...info].flatMap(([section, fields], index) => [
+    ...(index === 0 ? [] : [""]),
+    colorize(`# ${section}`),
+    ...[...fields].map(([name, value]) => `${name}:${escapeControlChars(value)}`),
+  ]);
 }

@@ -1,10 +1,13 @@
+import { formatBytes } from "../../../base/units.ts";
+import { inspectAuxServices } from "../../../runtimes/aux-service-host.ts";
 import { getProcessUsage } from "../../../runtimes/local/process-usage.ts";
-import { toProcessListJson, buildProcessRows } from "./process-list.ts";
+import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { printJson } from "../../../terminal/io.ts";
 import { openPasswordOptionalContext } from "../../../terminal/open-context.ts";
-import { renderProcessTable } from "./render-processes.ts";
-import { inspectAuxServices } from "../../../runtimes/aux-service-host.ts";
+import { renderTable, wrapText, TERMINAL_WIDTH, alignRight, formatOrDash } from "../../../terminal/table.ts";
+import { formatAge } from "../../../terminal/text-format.ts";
+import { toProcessListJson, buildProcessRows, type ProcessRow } from "./process-list.ts";
 
 /** Implements `vedette ps`: lists the cluster's processes with their PID, uptime and memory use. */
 export async function runPsCommand({ io, options }: Invocation): Promise<number> {
@@ -18,4 +21,34 @@ export async function runPsCommand({ io, options }: Invocation): Promise<number>
   if (options.json) printJson(io, toProcessListJson(topology.name, rows, clock.now()));
   else io.out(renderProcessTable(rows, clock.now(), io.colors));
   return 0;
+}
+
+/**
+ * Renders `vedette ps`: a table of processes with their actual and desired state, followed by the reason for
+ * each one that is not running.
+ */
+export function renderProcessTable(rows: readonly ProcessRow[], now: number, colors: Colors): string {
+  const usageColumns = ["UPTIME", "RSS", "CPU"].map(alignRight);
+  const columns = ["NODE", "KIND", alignRight("PID"), "STATE", "SHOULD BE", ...usageColumns];
+  const cells = rows.map((row) => [
+    row.node,
+    row.kind,
+    formatOrDash(row.pid),
+    formatProcessState(row, colors),
+    row.shouldRun ? "up" : "down",
+    row.startedAt === null || row.pid === null ? "-" : formatAge(now - row.startedAt),
+    formatOrDash(row.rssBytes, formatBytes),
+    formatOrDash(row.cpuMs, formatAge),
+  ]);
+  const reasons = rows.flatMap(({ node, state, reason }) =>
+    reason === null || state === "running" ? [] : wrapText(`${node}: ${reason}`, TERMINAL_WIDTH),
+  );
+  return [...renderTable(columns, cells), ...(reasons.length > 0 ? ["", ...reasons] : []), ""].join("\n");
+}
+
+function formatProcessState({ state, shouldRun, isInBackoff }: ProcessRow, colors: Colors): string {
+  if (isInBackoff) return colors.red("failing");
+  if (state === "running") return colors.green(state);
+  if (state === "waiting") return colors.yellow(state);
+  return shouldRun ? colors.red(state) : state;
 }

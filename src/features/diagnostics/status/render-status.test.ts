@@ -8,9 +8,8 @@ import {
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { buildHealthChecks } from "./health-checks.ts";
 import type { WriteAvailability } from "./write-availability.ts";
-import { renderHealthChecks } from "./render-health.ts";
-import { renderSentinelStatus } from "./render-sentinel-status.ts";
-import { renderClusterStatus } from "./render-status.ts";
+import { renderHealthChecks } from "./health-command.ts";
+import { renderSentinelStatus, renderClusterStatus } from "./render-status.ts";
 import { TERMINAL_WIDTH } from "../../../terminal/table.ts";
 import { createColors, NO_COLORS } from "../../../terminal/colors.ts";
 

@@ -9,8 +9,7 @@ import type { Invocation } from "../../../terminal/command.ts";
 import { printJson, createStopAbortSignal, type Io } from "../../../terminal/io.ts";
 import { createContextReloader, openReadOnlyContext } from "../../../terminal/open-context.ts";
 import { CLEAR_SCREEN } from "../../../terminal/colors.ts";
-import { renderSentinelStatus } from "./render-sentinel-status.ts";
-import { renderClusterStatus } from "./render-status.ts";
+import { renderSentinelStatus, renderClusterStatus } from "./render-status.ts";
 
 /**
  * Implements `vedette status`: prints the cluster's state and findings, repeatedly with `--watch`. Returns 1

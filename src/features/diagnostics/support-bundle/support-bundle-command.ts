@@ -1,14 +1,19 @@
 import { existsSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
+import prettyBytes from "pretty-bytes";
 import { UsageError } from "../../../base/errors.ts";
-import { toSupportBundleJson, createSupportBundle } from "./support-bundle.ts";
+import { shellQuote } from "../../../base/shell-quote.ts";
 import { parseDuration } from "../../../base/units.ts";
+import { VERSION } from "../../../base/version.ts";
+import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../../terminal/io.ts";
-import { loadTopologyWithRuntime } from "../../../terminal/open-runtime.ts";
 import { openPasswordOptionalContext } from "../../../terminal/open-context.ts";
-import { renderSupportBundleResult } from "./render-support-bundle.ts";
-import { VERSION } from "../../../base/version.ts";
+import { loadTopologyWithRuntime } from "../../../terminal/open-runtime.ts";
+import { escapeControlChars } from "../../../terminal/text-format.ts";
+import type { MissingSupportBundleFile } from "./bundle-file.ts";
+import { BUNDLE_PRIVACY_WARNINGS } from "./bundle-manifest.ts";
+import { toSupportBundleJson, createSupportBundle, type SupportBundle } from "./support-bundle.ts";
 
 /**
  * Implements `vedette support-bundle`. Returns 0 whenever a bundle was written, even an incomplete one,
@@ -54,4 +59,47 @@ function parseSinceDuration(text: string | undefined, now: number): number | nul
   const duration = parseDuration(text);
   if (duration !== null) return now - duration;
   throw new UsageError(`reading --since ${text}: the value must be a duration such as 90m, 12h or 2d`);
+}
+
+/**
+ * Renders `vedette support-bundle`: the bundle's path, the parts that are missing, and what to review before
+ * sending it.
+ */
+export function renderSupportBundleResult({ path, bytes, manifest }: SupportBundle, colors: Colors): string {
+  const { cluster, files: parts, missing, redaction } = manifest;
+  const { byValue, byPattern } = redaction.replaced;
+  const files = parts.length + 1; // including MANIFEST.json
+  const unpack = colors.cyan(`tar -xzf ${shellQuote(path)}`);
+  return [
+    `${colors.bold(`support bundle for ${cluster}`)}  ${path}`,
+    `${prettyBytes(bytes)}, ${files} files, readable only by you; ${byValue + byPattern} redactions`,
+    ...renderSection(colors.yellow("could not be collected"), groupByReason(missing)),
+    ...renderSection(
+      colors.red("secrets that could not be read, so they were redacted only by pattern"),
+      groupByReason(redaction.unreadable),
+    ),
+    ...renderSection("before you send the bundle", [
+      ...BUNDLE_PRIVACY_WARNINGS,
+      `review the contents: ${unpack}`,
+    ]),
+    "",
+  ].join("\n");
+}
+
+function renderSection(title: string, lines: readonly string[]): string[] {
+  return lines.length === 0 ? [] : ["", title, ...lines.map((line) => `  ${line}`)];
+}
+
+/**
+ * Renders missing parts with one line per reason. For example, if Docker is unavailable, every log is missing
+ * for the same reason.
+ */
+function groupByReason(missing: readonly MissingSupportBundleFile[]): string[] {
+  const partsByReason = new Map<string, string[]>();
+  for (const { path, reason } of missing)
+    partsByReason.set(reason, [...(partsByReason.get(reason) ?? []), path]);
+  return [...partsByReason].map(([reason, parts]) => {
+    const [first = "", ...others] = parts;
+    return escapeControlChars(`${first}${others.length > 0 ? ` and ${others.length} more` : ""}: ${reason}`);
+  });
 }

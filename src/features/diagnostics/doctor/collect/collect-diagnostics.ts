@@ -1,22 +1,52 @@
+import { existsSync } from "node:fs";
 import { realpath } from "node:fs/promises";
 import { createConnection } from "node:net";
+import { join } from "node:path";
 import { pollUntil } from "../../../../base/clock.ts";
-import type { ClusterDiagnostics, SentinelDiagnostics } from "../../../../cluster/diagnostic-data.ts";
-import type { Snapshot, Address } from "../../../../cluster/snapshot.ts";
-import { findNodeByAddress, type NodeId, type SentinelNode } from "../../../../config/topology.ts";
-import { QUERY_TIMEOUT_MS, withNodeConnection, type Context } from "../../../../engine/context.ts";
-import { observeCluster } from "../../../../engine/observe-cluster.ts";
-import { detectInstalledServerBuild } from "../../../../engine/installed-server.ts";
-import { isProxyRoutingToMaster } from "../../../../engine/proxy-probe.ts";
-import { collectAccessDiagnostics } from "./collect-access.ts";
-import { collectBackupDiagnostics } from "../../../backup/backup-diagnostics.ts";
-import { collectHostDiagnostics } from "./collect-host.ts";
-import { startNodeDiagnostics, readNodeLogTail, type NodeDiagnosticsCollector } from "./collect-node.ts";
-import { collectSystemdUnitDiagnostics } from "./collect-systemd-unit.ts";
-import { parseSentinelMaster } from "../../../../redis/sentinel-replies.ts";
-import { parseKeyValueReply } from "../../../../engine/parse-diagnostics.ts";
 import { describeError } from "../../../../base/errors.ts";
+import { tryReadText } from "../../../../base/file-reads.ts";
+import type {
+  ClusterDiagnostics,
+  SentinelDiagnostics,
+  AccessDiagnostics,
+  NodeAuthExposure,
+  HostDiagnostics,
+} from "../../../../cluster/diagnostic-data.ts";
+import type { Snapshot, Address } from "../../../../cluster/snapshot.ts";
 import { isSameAddress } from "../../../../config/names-and-addresses.ts";
+import { RUNTIME_TRAITS } from "../../../../config/runtime-traits.ts";
+import { getProxyHost } from "../../../../config/settings/proxy-settings.ts";
+import {
+  findNodeByAddress,
+  type NodeId,
+  type SentinelNode,
+  listAllNodes,
+  type ClusterNode,
+  type Topology,
+} from "../../../../config/topology.ts";
+import {
+  QUERY_TIMEOUT_MS,
+  withNodeConnection,
+  type Context,
+  SLOW_QUERY_TIMEOUT_MS,
+} from "../../../../engine/context.ts";
+import { detectInstalledServerBuild } from "../../../../engine/installed-server.ts";
+import { observeCluster } from "../../../../engine/observe-cluster.ts";
+import { parseKeyValueReply, parseInfoMetrics } from "../../../../engine/parse-diagnostics.ts";
+import { isProxyRoutingToMaster } from "../../../../engine/proxy-probe.ts";
+import { readTextIfExists } from "../../../../engine/write-files.ts";
+import { NO_CREDENTIALS } from "../../../../redis/access.ts";
+import { withConnection } from "../../../../redis/connection.ts";
+import { RedisError } from "../../../../redis/redis-error.ts";
+import { parseSentinelMaster } from "../../../../redis/sentinel-replies.ts";
+import { collectBackupDiagnostics } from "../../../backup/backup-diagnostics.ts";
+import { SYSTEM_UNIT_DIR, getUserUnitDir } from "../../../lifecycle/systemd-service.ts";
+import {
+  parseUnitExecutables,
+  isUnitOfCluster,
+  getSystemdUnitName,
+} from "../../../lifecycle/systemd-unit.ts";
+import { startNodeDiagnostics, readNodeLogTail, type NodeDiagnosticsCollector } from "./collect-node.ts";
 
 export interface DiagnosticsOptions {
   /** Time between the two samples from which rates are computed, in ms. */
@@ -209,4 +239,129 @@ function probeTcpAddress({ host, port }: Address): Promise<string | null> {
     socket.once("timeout", () => finish("connection timed out"));
     socket.once("error", (error) => finish(describeError(error)));
   });
+}
+
+/**
+ * Queries every node, every Sentinel and the proxy for the access that they currently allow. Omits nodes that
+ * do not reply.
+ */
+async function collectAccessDiagnostics(ctx: Context, snapshot: Snapshot): Promise<AccessDiagnostics> {
+  const [nodes, proxyAcceptsPlaintext] = await Promise.all([
+    Promise.all(listAllNodes(ctx.topology).map((node) => queryNodeAccess(ctx, node).catch(() => null))),
+    probeProxyPlaintext(ctx, snapshot),
+  ]);
+  return { nodes: nodes.filter((each) => each !== null), proxyAcceptsPlaintext };
+}
+
+async function queryNodeAccess(ctx: Context, node: ClusterNode): Promise<NodeAuthExposure | null> {
+  const [acl, info] = await withNodeConnection(
+    ctx,
+    node,
+    (redis) =>
+      redis.callPipelined([
+        ["ACL", "LIST"],
+        ["INFO", "server"],
+      ]),
+    SLOW_QUERY_TIMEOUT_MS,
+  );
+  if (!Array.isArray(acl) || typeof info !== "string") return null;
+  const enabledUsers = acl
+    .map((line) => String(line).split(" ").slice(1))
+    .filter(([, ...rules]) => rules.includes("on"))
+    .map(([name = "", ...rules]) => ({ name, needsPassword: !rules.includes("nopass") }));
+  // `tcp_port` is the plaintext port if one is open, otherwise the TLS port. Sentinel has no CONFIG GET.
+  const acceptsPlaintext = ctx.access.tls === null || parseInfoMetrics(info)["tcp_port"] !== node.port;
+  return { node: node.id, enabledUsers, acceptsPlaintext };
+}
+
+/**
+ * Sends a plaintext PING to the proxy. Any Redis reply, including NOAUTH, means that the proxy forwarded it.
+ */
+async function probeProxyPlaintext({ topology: { proxy } }: Context, snapshot: Snapshot): Promise<boolean> {
+  if (proxy === null || !snapshot.auxServices.some(({ kind, pid }) => kind === "proxy" && pid !== null))
+    return false;
+  const options = {
+    ...NO_CREDENTIALS,
+    host: getProxyHost(proxy),
+    port: proxy.writePort,
+    timeoutMs: SLOW_QUERY_TIMEOUT_MS,
+  };
+  try {
+    await withConnection(options, (redis) => redis.call("PING"));
+    return true;
+  } catch (error) {
+    return error instanceof RedisError && (error.kind === "auth" || error.kind === "reply");
+  }
+}
+
+/**
+ * Reads memory sizes and kernel settings from `/proc` and `/sys`. A value is null if it cannot be read, for
+ * example on a system other than Linux.
+ */
+function collectHostDiagnostics(root: string): HostDiagnostics {
+  const memory = readTrimmed(root, "proc/meminfo") ?? "";
+  return {
+    memoryBytes: parseMeminfoBytes(memory, "MemTotal"),
+    availableBytes: parseMeminfoBytes(memory, "MemAvailable"),
+    overcommit: parseCount(readTrimmed(root, "proc/sys/vm/overcommit_memory")),
+    hugePages:
+      /\[(\w+)\]/.exec(readTrimmed(root, "sys/kernel/mm/transparent_hugepage/enabled") ?? "")?.[1] ?? null,
+    somaxconn: parseCount(readTrimmed(root, "proc/sys/net/core/somaxconn")),
+  };
+}
+
+function readTrimmed(root: string, path: string): string | null {
+  return tryReadText(join(root, path))?.trim() ?? null;
+}
+
+function parseMeminfoBytes(text: string, field: string): number | null {
+  const kilobytes = new RegExp(`^${field}:\\s+(\\d+) kB`, "m").exec(text)?.[1];
+  return kilobytes === undefined ? null : Number(kilobytes) * 1024;
+}
+
+function parseCount(text: string | null): number | null {
+  return text !== null && /^\d+$/.test(text) ? Number(text) : null;
+}
+
+/**
+ * Inspects the cluster's installed systemd unit for missing binaries and for processes that run outside the
+ * unit. Returns null if no unit is installed.
+ */
+export function collectSystemdUnitDiagnostics(
+  topology: Topology,
+  snapshot: Snapshot,
+  root: string,
+): ClusterDiagnostics["service"] {
+  const locations = [
+    { directory: join(root, SYSTEM_UNIT_DIR), user: false },
+    { directory: getUserUnitDir(), user: true },
+  ];
+  const unit = getSystemdUnitName(topology);
+  const { usesImages, spansHosts } = RUNTIME_TRAITS[topology.runtime];
+  // Only plain processes on this host can be in the unit's cgroup, and only if systemd is running.
+  const expectsUnit = !usesImages && !spansHosts && existsSync(join(root, "run/systemd/system"));
+  const isOutside = ({ pid }: { pid: number | null }) =>
+    expectsUnit && pid !== null && !isInUnit(tryReadText(join(root, `proc/${pid}/cgroup`)) ?? "", unit);
+  for (const { directory, user } of locations) {
+    const file = join(directory, unit);
+    const text = readTextIfExists(file);
+    if (text === null || !isUnitOfCluster(text, topology)) continue;
+    return {
+      file,
+      unit,
+      user,
+      missing: parseUnitExecutables(text).filter((program) => !existsSync(program)),
+      nodesOutside: [...snapshot.nodes, ...snapshot.sentinels].filter(isOutside).map(({ node }) => node),
+      supervisorPidOutside: isOutside(snapshot.supervisor) ? snapshot.supervisor.pid : null,
+    };
+  }
+  return null;
+}
+
+/**
+ * Returns true if a process belongs to the systemd unit.
+ * @param cgroups the content of /proc/PID/cgroup, such as `0::/system.slice/vedette-shop.service`
+ */
+function isInUnit(cgroups: string, unit: string): boolean {
+  return cgroups.split(/[/\n]/).includes(unit);
 }

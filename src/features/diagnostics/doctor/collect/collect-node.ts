@@ -1,25 +1,28 @@
 import { lookup } from "node:dns/promises";
 import { statfs } from "node:fs/promises";
+import { readOpenFileLimit } from "../../../../base/file-limit.ts";
 import type {
   NodeDiagnostics,
   NodeActivityRates,
   DiagnosticLogLine,
+  AclUserDiagnostics,
 } from "../../../../cluster/diagnostic-data.ts";
-import type { RedisConnection } from "../../../../redis/connection.ts";
 import type { NodeId, RedisNode } from "../../../../config/topology.ts";
 import { connectNode, type Context } from "../../../../engine/context.ts";
-import { collectAclUserDiagnostics } from "./collect-acl-users.ts";
-import { findBigKeys } from "../../../monitoring/key-sample.ts";
-import { findClientsWritingToReplica } from "./client-activity.ts";
 import {
   parseInfoMetrics,
   parseReplicaBuffers,
   parseAclLog,
   parseConfigReply,
   parseSlowCommands,
+  parseAclUsers,
 } from "../../../../engine/parse-diagnostics.ts";
+import type { RedisConnection } from "../../../../redis/connection.ts";
+import { listTopologyAclUsers } from "../../../../runtimes/auth-config.ts";
 import { openLogs } from "../../../history/cluster-logs.ts";
-import { readOpenFileLimit } from "../../../../base/file-limit.ts";
+import { findBigKeys } from "../../../monitoring/key-sample.ts";
+import { allowsAdminCommands, findExcessAclPermissions, type AclCategories } from "../acl-excess.ts";
+import { findClientsWritingToReplica } from "./client-activity.ts";
 
 /** Timeout for each request to the node, in ms. */
 const NODE_QUERY_TIMEOUT_MS = 5_000;
@@ -209,4 +212,39 @@ export async function readNodeLogTail(ctx: Context, id: NodeId): Promise<Diagnos
   } catch {
     return [];
   }
+}
+
+/**
+ * Describes the users of a node and, with `auth: acl`, compares each with the topology.
+ *
+ * @param aclList the reply to `ACL LIST`
+ * @returns null if the node does not list its users
+ */
+async function collectAclUserDiagnostics(
+  ctx: Context,
+  node: RedisNode,
+  redis: RedisConnection,
+  aclList: unknown,
+): Promise<AclUserDiagnostics[] | null> {
+  const users = parseAclUsers(aclList, ctx);
+  if (users === null || !Array.isArray(aclList) || ctx.topology.security.auth !== "acl") return users;
+  const categories = await readCategories(redis);
+  const defined = listTopologyAclUsers(ctx.topology, node, ctx.secrets);
+  return users.map((user, index) => {
+    const rules = String(aclList[index]).split(" ").slice(2);
+    const expected = defined.find(([name]) => name === user.name)?.slice(1);
+    return expected === undefined
+      ? { ...user, isAdmin: allowsAdminCommands(rules, categories) }
+      : { ...user, excess: findExcessAclPermissions(rules, expected, categories) };
+  });
+}
+
+async function readCategories(redis: RedisConnection): Promise<AclCategories> {
+  const toNames = (reply: unknown) => {
+    if (!Array.isArray(reply)) throw new TypeError("the reply to ACL CAT is not a list", { cause: reply });
+    return reply.map((name) => String(name).toLowerCase());
+  };
+  const names = toNames(await redis.call("ACL", "CAT"));
+  const replies = await redis.callPipelined(names.map((name) => ["ACL", "CAT", name] as const));
+  return new Map(names.map((name, index) => [name, toNames(replies[index])]));
 }

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { createBundleManifestEntry, createBundleManifest, createBundleReadme } from "./bundle-manifest.ts";
 import { formatBundleName } from "./bundle-file.ts";
 import { toSupportBundleJson } from "./support-bundle.ts";
-import { renderSupportBundleResult } from "./render-support-bundle.ts";
+import { renderSupportBundleResult } from "./support-bundle-command.ts";
 import { NO_COLORS } from "../../../terminal/colors.ts";
 import { isCommandField, readDocumentedFields } from "../../../../test/support/documented-fields.ts";
 

@@ -6,7 +6,7 @@ import { createClusterBuilder } from "../../../../../test/support/cluster-builde
 import { diagnoseFixture } from "../../../../../test/support/doctor-helpers.ts";
 import { formatUnitOwnerComment, getSystemdUnitName } from "../../../lifecycle/systemd-unit.ts";
 import type { Topology } from "../../../../config/topology.ts";
-import { collectSystemdUnitDiagnostics } from "./collect-systemd-unit.ts";
+import { collectSystemdUnitDiagnostics } from "./collect-diagnostics.ts";
 import { SYSTEM_UNIT_DIR } from "../../../lifecycle/systemd-service.ts";
 
 describe("OUTSIDE_SERVICE", () => {

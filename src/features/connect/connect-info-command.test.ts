@@ -3,7 +3,7 @@ import { toConnectInfoJson, type ConnectInfo } from "./connect-info.ts";
 import { CLIENT_SNIPPETS } from "./snippets/client-snippets.ts";
 import { buildClientConnectionConfig, getInitialClientAddresses } from "./snippets/client-config.ts";
 import { parseTopology } from "../../config/load-topology.ts";
-import { getConnectInfoWarnings, renderConnectInfo } from "./render-connect-info.ts";
+import { getConnectInfoWarnings, renderConnectInfo } from "./connect-info-command.ts";
 import { NO_COLORS } from "../../terminal/colors.ts";
 import { isCommandField, readDocumentedFields } from "../../../test/support/documented-fields.ts";
 

@@ -5,7 +5,7 @@ import {
   type AdvertisedAddressProbe,
 } from "./advertised-addresses.ts";
 import { parseTopology } from "../../config/load-topology.ts";
-import { renderAddresses } from "./render-addresses.ts";
+import { renderAddresses } from "./addresses-command.ts";
 import { NO_COLORS } from "../../terminal/colors.ts";
 
 const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;

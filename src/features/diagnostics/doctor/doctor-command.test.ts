@@ -7,7 +7,7 @@ import {
 import { diagnoseCluster } from "./diagnose.ts";
 import { toProductionChecklistJson, evaluateProductionChecklist } from "./production-checklist.ts";
 import { toDoctorJson } from "./doctor.ts";
-import { renderProductionChecklist, renderDiagnoses, renderDoctorFixes } from "./render-doctor.ts";
+import { renderProductionChecklist, renderDiagnoses, renderDoctorFixes } from "./doctor-command.ts";
 import { NO_COLORS } from "../../../terminal/colors.ts";
 import { isCommandField, readDocumentedFields } from "../../../../test/support/documented-fields.ts";
 

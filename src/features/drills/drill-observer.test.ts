@@ -3,7 +3,7 @@ import { createContext } from "../../engine/context.ts";
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
-import { MasterAddressPoller } from "./master-address-poller.ts";
+import { MasterAddressPoller } from "./drill-observer.ts";
 
 const OLD = { host: "127.0.0.1", port: 6379 };
 const NEW = { host: "127.0.0.1", port: 6381 };
