@@ -3,7 +3,7 @@ export type { Address } from "./cluster/snapshot.ts";
 export type { NamedAddress, NodeJson, SentinelJson, StatusJson } from "./cluster/status-json.ts";
 export { UsageError, VedetteError } from "./base/errors.ts";
 export type { Cluster, Master, RunningCluster } from "./client/cluster-api.ts";
-export { openCluster } from "./client/open-cluster.ts";
+export { openCluster } from "./client/observed-cluster.ts";
 export { startCluster, type StartOptions } from "./client/start-cluster.ts";
 export {
   confirmedWrites,

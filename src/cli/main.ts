@@ -3,13 +3,12 @@ import { CommanderError } from "commander";
 import { getErrorCode, describeError, UsageError, VedetteError } from "../base/errors.ts";
 import { describeMissingConfigFile, mentionsConfigFile } from "../config/config-file-note.ts";
 import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
-import { KubectlExecutionRequired, type Invocation, type CommandHandler } from "../terminal/command.ts";
-import type { Io } from "../terminal/io.ts";
-import type { CliOptions } from "../terminal/options.ts";
 import { sanitizeOutput } from "../terminal/colors.ts";
-import { prefixCommandsWithNpx } from "./npx-hints.ts";
+import { KubectlExecutionRequired, type Invocation, type CommandHandler } from "../terminal/command.ts";
+import { type Io, isStartedByMake } from "../terminal/io.ts";
+import type { CliOptions } from "../terminal/options.ts";
 import { buildArgumentParser, splitArguments, toUsageError } from "./argument-parser.ts";
-import { isStartedByMake } from "../terminal/io.ts";
+import { COMMANDS } from "./commands.ts";
 
 /**
  * Runs one command line and returns its exit code: 0 for success, 1 for an unhealthy cluster or a failure, 2
@@ -121,4 +120,19 @@ function reportError(io: Io, error: unknown, debug: boolean): number {
     io.log("  this is a bug in vedette: run the command again with --debug and report the output");
   }
   return error instanceof UsageError ? 2 : 1;
+}
+
+const COMMAND_NAMES = [...new Set(COMMANDS.map(({ usage }) => usage.split(" ")[0] ?? ""))].join("|");
+/** Matches `vedette` in a suggested command, but not in an attribution such as `by vedette up`. */
+const SUGGESTED_COMMAND = new RegExp(
+  String.raw`(?<!by |npx |[\w./-])vedette(?=\s+(?:${COMMAND_NAMES})(?![\w-]))`,
+  "g",
+);
+
+/**
+ * Prefixes the suggested commands in a message with `npx`, because in a source checkout `vedette` is not on
+ * PATH.
+ */
+export function prefixCommandsWithNpx(text: string): string {
+  return text.replace(SUGGESTED_COMMAND, "npx vedette");
 }

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { prefixCommandsWithNpx } from "./npx-hints.ts";
+import { prefixCommandsWithNpx } from "./main.ts";
 
 it.each([
   ["→ vedette doctor --fix; or `vedette up`", "→ npx vedette doctor --fix; or `npx vedette up`"],

@@ -1,15 +1,17 @@
 import { pollUntil } from "../base/clock.ts";
-import { evaluateFindings } from "../cluster/evaluate-findings.ts";
+import { VedetteError } from "../base/errors.ts";
+import { isWritableMaster } from "../cluster/cluster-view.ts";
 import { listConvergenceIssues } from "../cluster/convergence.ts";
+import { evaluateFindings } from "../cluster/evaluate-findings.ts";
 import type { Address, Snapshot } from "../cluster/snapshot.ts";
 import { toStatusJson, type StatusJson } from "../cluster/status-json.ts";
-import { isWritableMaster } from "../cluster/cluster-view.ts";
-import { VedetteError } from "../base/errors.ts";
-import { requireNode, type Context } from "../engine/context.ts";
-import { observeCluster, requireMaster } from "../engine/observe-cluster.ts";
-import { createClientOptions, type ClientOptions } from "./connector/sentinel-connector.ts";
 import { listAllNodes, createNatMap, type NodeId } from "../config/topology.ts";
+import { requireNode, type Context, createContext } from "../engine/context.ts";
+import { observeCluster, requireMaster } from "../engine/observe-cluster.ts";
+import { readSecrets } from "../runtimes/host/cluster-secrets.ts";
+import { loadTopologyWithRuntime, openRuntime } from "../terminal/open-runtime.ts";
 import type { Cluster, Master } from "./cluster-api.ts";
+import { createClientOptions, type ClientOptions } from "./connector/sentinel-connector.ts";
 
 /** The default timeout of `settled` and `failedOver`. */
 const DEFAULT_WAIT_TIMEOUT_MS = 60_000;
@@ -92,4 +94,20 @@ export class ObservedCluster implements Cluster {
     };
     return pollUntil(check, { timeoutMs, intervalMs: POLL_INTERVAL_MS, clock: this.ctx.clock });
   }
+}
+
+/**
+ * Returns a read-only handle to the cluster that a configuration file describes. Without `file`, it uses
+ * `vedette.yaml` in the working directory, or else the default topology.
+ */
+export function openCluster(file: string | null = null): Cluster {
+  const { topology } = loadTopologyWithRuntime(file, undefined, () => {});
+  const secrets = readSecrets(topology);
+  return new ObservedCluster(
+    createContext(
+      topology,
+      openRuntime(topology, secrets, () => {}),
+      secrets,
+    ),
+  );
 }

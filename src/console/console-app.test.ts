@@ -3,12 +3,11 @@ import { FIXTURE_NOW, buildDefaultCluster } from "../../test/support/cluster-bui
 import type { Clock } from "../base/clock.ts";
 import { evaluateFindings } from "../cluster/evaluate-findings.ts";
 import { createConsoleApp } from "./console-app.ts";
-import { EventFeed } from "./event-feed.ts";
+import { EventFeed, type ConsolePageModelProvider } from "./cluster-watcher.ts";
 import { CONSOLE_LIMITS } from "./console-limits.ts";
 import { statusResponseSchema } from "./openapi.ts";
 import type { ConsoleJobCliArgs } from "./jobs.ts";
-import type { ConsolePageModelProvider } from "./cluster-watcher.ts";
-import { MAX_SESSIONS } from "./sessions.ts";
+import { MAX_SESSIONS } from "./console-auth.ts";
 
 const { topology, snapshot } = buildDefaultCluster();
 const ORIGIN = "http://localhost:6500";

@@ -3,7 +3,7 @@ import type { Context as Request, Hono } from "hono";
 import { html } from "hono/html";
 import { describeError, VedetteError } from "../base/errors.ts";
 import type { Context } from "../engine/context.ts";
-import { getOperatorSession, getLoginUrl } from "./console-auth.ts";
+import { getOperatorSession, getLoginUrl, type SessionStore } from "./console-auth.ts";
 import {
   JOB_FIELDS,
   isJobName,
@@ -22,7 +22,6 @@ import {
   renderJobPreview,
 } from "./job-pages.ts";
 import type { SseStreamServer } from "./console-limits.ts";
-import type { SessionStore } from "./sessions.ts";
 
 /** The interval at which a running job's output is polled. */
 const JOB_POLL_INTERVAL_MS = 300;

@@ -15,7 +15,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { openCluster } from "../../src/client/open-cluster.ts";
+import { openCluster } from "../../src/client/observed-cluster.ts";
 import { loadTopology } from "../../src/config/load-topology.ts";
 import { copyPackageTo } from "../support/cli.ts";
 import { reserveTestPorts } from "../support/live-cluster.ts";

@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { EventFeed, MAX_SUBSCRIBER_BACKLOG_EVENTS } from "./event-feed.ts";
+import { EventFeed, MAX_SUBSCRIBER_BACKLOG_EVENTS } from "./cluster-watcher.ts";
 
 function createFeed() {
   const runs: { signal: AbortSignal; publish: (event: string) => void; fail: (error: Error) => void }[] = [];

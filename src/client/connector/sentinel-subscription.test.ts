@@ -1,6 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { parseSentinelEvent } from "../../redis/sentinel-events.ts";
-import { FAILOVER_EVENT_CHANNELS, getEventReaction, type SentinelEventReaction } from "./event-reaction.ts";
+import {
+  FAILOVER_EVENT_CHANNELS,
+  getEventReaction,
+  type SentinelEventReaction,
+} from "./sentinel-subscription.ts";
 
 const REPLICA = { host: "10.0.0.2", port: 6380 };
 const REPLICA_MESSAGE = "slave 10.0.0.2:6380 10.0.0.2 6380 @ mymaster 10.0.0.1 6379";
