@@ -1,6 +1,6 @@
 import { html } from "hono/html";
 import prettyBytes from "pretty-bytes";
-import { findCatalogEntry } from "../features/diagnostics/finding-catalog/finding-catalog.ts";
+import { getFindingCatalogEntry } from "../features/diagnostics/finding-catalog/finding-catalog.ts";
 import type { KeyPrefixReport } from "../features/monitoring/key-sample.ts";
 import {
   createNumberCell,
@@ -39,7 +39,7 @@ export function renderMemoryPage({ node, sampled, prefixes }: KeyPrefixReport): 
 
 /** Renders the help page that explains a finding and its remediation. Returns null for an unknown code. */
 export function renderFindingHelpPage(code: string): Html | null {
-  const entry = findCatalogEntry(code);
+  const entry = getFindingCatalogEntry(code);
   if (entry === null) return null;
   const { severities, meaning, action } = entry;
   const paragraphs = [`Severity: ${severities.join(" or ")}.`, meaning, `What to do: ${action}`];

@@ -35,7 +35,7 @@ export interface SupervisorTask {
  *
  * @throws {VedetteError} with a message that names each failed node and its error
  */
-export async function runOnNodes(
+export async function runTaskOnNodesConcurrently(
   nodes: readonly NodeId[],
   work: (node: NodeId) => Promise<void>,
 ): Promise<void> {

@@ -113,7 +113,7 @@ export interface RestartHolds {
 }
 
 /** Reads what the operating system knows about the nodes' processes. */
-export interface ProcessMonitor {
+export interface NodeProcessMonitor {
   /**
    * Returns the load or save progress of a node that is too busy to reply. Returns null if it is doing
    * neither or the progress is unavailable.
@@ -180,7 +180,7 @@ export interface EffectiveConfigReader {
 }
 
 /** Finds other users of the ports, directories and names that the nodes need. */
-export interface ConflictFinder {
+export interface NodeResourceConflictFinder {
   /**
    * Describes the foreign process that listens on a node's address, as
    * `command (pid N) of cluster NAME in DIRECTORY`.

@@ -6,14 +6,14 @@ import type { ClusterStore, Lease, LeaseWaitOptions } from "../state/cluster-sto
 import type { AuxServiceHost } from "./aux-service-host.ts";
 import type { NodeDataFileManager } from "./node-data.ts";
 import type {
-  ConflictFinder,
+  NodeResourceConflictFinder,
   EffectiveConfigReader,
   NodeConfigManager,
   NodeControl,
   NodeLogs,
   NodeObserver,
   NodeRecordReader,
-  ProcessMonitor,
+  NodeProcessMonitor,
   RestartHolds,
 } from "./node-host.ts";
 import type { StatePaths } from "../state/state-paths.ts";
@@ -136,13 +136,13 @@ export interface ObservingRuntime {
   readonly autoRestarts: boolean | "always";
   /** The lease, state records and history, shared by all processes that work on the cluster. */
   readonly store: ClusterStore;
-  readonly stateDirectory: StateDirectory;
+  readonly stateDirectory: StateDirectoryBinding;
   readonly supervisor: SupervisorControl;
   readonly nodes: NodeObserver;
   /** Null if the nodes' processes are not visible from this host. */
-  readonly processMonitor: ProcessMonitor | null;
+  readonly processMonitor: NodeProcessMonitor | null;
   /** Null if the nodes' ports and directories are not on this host. */
-  readonly conflicts: ConflictFinder | null;
+  readonly conflicts: NodeResourceConflictFinder | null;
   /** Null if the runtime runs no auxiliary services for this cluster. */
   readonly auxServices: AuxServiceHost | null;
   // A `Runtime` always has the remaining parts.
@@ -168,7 +168,7 @@ export interface Runtime extends ObservingRuntime {
   /** Null if this runtime does not reconfigure the addresses and access settings of running nodes. */
   readonly accessMigration: RuntimeAccessMigrator | null;
   /** Null on Kubernetes, where `vedette clean` deletes the objects with kubectl. */
-  readonly resources: ResourceCleaner | null;
+  readonly resources: ClusterResourceCleaner | null;
   /** Null if the runtime cannot inspect the environment of the nodes. */
   readonly diagnostics: RuntimeDiagnostics | null;
 }
@@ -179,7 +179,7 @@ export interface SupervisableRuntime extends Runtime {
 }
 
 /** Ties the state directory to the cluster that was started from it. */
-export interface StateDirectory {
+export interface StateDirectoryBinding {
   /** Returns true if a cluster was ever started from this state directory. */
   wasStarted(): boolean;
   /**
@@ -268,7 +268,7 @@ export interface RedisBinaryProvider {
 }
 
 /** Lists and deletes the resources that belong to the cluster. */
-export interface ResourceCleaner {
+export interface ClusterResourceCleaner {
   /** Lists the existing resources that `clean` deletes, in a valid deletion order. */
   list(): Promise<OwnedResource[]>;
   delete(resource: OwnedResource): Promise<void>;

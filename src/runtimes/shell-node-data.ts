@@ -26,7 +26,7 @@ export interface ShellVolume {
 }
 
 /** Reaches the data of nodes through a shell that has the data at `/data`. */
-export interface ShellDataAccess {
+export interface ContainerShellDataAccess {
   /** Returns a shell in the container of a running server. */
   getShell(id: NodeId): ContainerShell;
   /** Returns the node's volume, which is also accessible while the server is stopped. */
@@ -38,8 +38,8 @@ export interface ShellDataAccess {
  * Creates the methods of `NodeDataFileManager` that containers and pods share. The node's records in
  * `/data/vedette` are not data and are never moved.
  */
-export function createShellDataMethods(
-  access: ShellDataAccess,
+export function createContainerShellDataMethods(
+  access: ContainerShellDataAccess,
 ): Omit<NodeDataFileManager, "fetch" | "readConfig" | "install"> {
   return {
     async getDiskUsage(id: NodeId): Promise<DataDiskUsage> {
@@ -132,7 +132,7 @@ export function createShellDataMethods(
 }
 
 /** Throws if the node is running or has files that would be mixed with new data. */
-export async function assertVolumeEmpty(access: ShellDataAccess, id: NodeId): Promise<void> {
+export async function assertVolumeEmpty(access: ContainerShellDataAccess, id: NodeId): Promise<void> {
   const volume = await requireStoppedVolume(access, id, "installing data on");
   const action = `installing data in volume ${volume.name}`;
   const existingFiles = (await volume.run(action, LIST_DATA_SCRIPT, [])).trim();
@@ -143,7 +143,7 @@ export async function assertVolumeEmpty(access: ShellDataAccess, id: NodeId): Pr
 }
 
 async function requireStoppedVolume(
-  access: ShellDataAccess,
+  access: ContainerShellDataAccess,
   id: NodeId,
   action: string,
 ): Promise<ShellVolume> {

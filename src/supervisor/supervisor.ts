@@ -19,7 +19,7 @@ import {
   haveReplicationPositionsChanged,
 } from "../features/failover/replication-positions.ts";
 import { WakeableSleep } from "../engine/wakeable-sleep.ts";
-import { SupervisorTaskRunner, type TaskMetrics } from "./task-runner.ts";
+import { SupervisorTaskRunner, type SupervisorTaskMetrics } from "./task-runner.ts";
 import { setNodeConfig } from "./live-config.ts";
 import {
   FailoverListener,
@@ -104,7 +104,7 @@ export class Supervisor {
     private readonly ctx: ObservingContext,
     private readonly environment: SupervisorHostCallbacks,
     tasks: readonly SupervisorTask[],
-    metrics: TaskMetrics | null,
+    metrics: SupervisorTaskMetrics | null,
   ) {
     this.positions = environment.readPositions();
     this.lastPassAt = ctx.clock.monotonic();

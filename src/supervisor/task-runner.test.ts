@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
 import { systemClock } from "../base/clock.ts";
-import { runOnNodes, type SupervisorTask } from "../engine/supervisor-task.ts";
+import { runTaskOnNodesConcurrently, type SupervisorTask } from "../engine/supervisor-task.ts";
 import { SupervisorMetrics } from "../features/monitoring/supervisor-metrics.ts";
 import { SupervisorTaskRunner } from "./task-runner.ts";
 
@@ -104,7 +104,9 @@ it.each(["observe", "run", "close"])(
 
 it("does not start a task again while it still works on one node after failing on another", async () => {
   const run = vi.fn(() =>
-    runOnNodes(["x", "y"], (id) => (id === "x" ? Promise.reject(new Error("refused")) : workFor(2_500))),
+    runTaskOnNodesConcurrently(["x", "y"], (id) =>
+      id === "x" ? Promise.reject(new Error("refused")) : workFor(2_500),
+    ),
   );
   const { lines, observeFor } = setUpRunner({ run });
   await observeFor(3);

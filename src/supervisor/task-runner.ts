@@ -11,7 +11,7 @@ import type { SupervisorMetrics } from "../features/monitoring/supervisor-metric
 const REPEAT_LOG_INTERVAL_MS = 10 * 60_000;
 
 /** The metrics that the runner updates. */
-export type TaskMetrics = Pick<
+export type SupervisorTaskMetrics = Pick<
   SupervisorMetrics,
   "initTask" | "recordTaskDuration" | "recordTaskFailure" | "recordTaskTimeout"
 >;
@@ -28,7 +28,7 @@ export class SupervisorTaskRunner {
   constructor(
     private readonly ctx: Pick<Context, "clock" | "report">,
     private readonly tasks: readonly SupervisorTask[],
-    private readonly metrics: TaskMetrics | null,
+    private readonly metrics: SupervisorTaskMetrics | null,
   ) {
     for (const { name } of tasks) metrics?.initTask(name);
   }

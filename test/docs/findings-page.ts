@@ -1,6 +1,6 @@
 import {
   FINDING_TOPICS,
-  findCatalogEntry,
+  getFindingCatalogEntry,
 } from "../../src/features/diagnostics/finding-catalog/finding-catalog.ts";
 import { formatCode, joinBlocks } from "./markdown-builders.ts";
 
@@ -29,7 +29,7 @@ export function renderFindingsPage(): string {
 }
 
 function renderFinding(code: string): string {
-  const entry = findCatalogEntry(code);
+  const entry = getFindingCatalogEntry(code);
   if (entry === null) throw new Error(`${code} is not in the finding catalog`);
   const { severities, commands, meaning, action } = entry;
   return joinBlocks(

@@ -1,9 +1,9 @@
 import { parse } from "yaml";
 import packageJson from "../../package.json" with { type: "json" };
 import { AUX_SERVICE_IMAGES, ENGINE_IMAGES, NODEJS_IMAGE } from "../../src/config/settings/default-images.ts";
-import { MINIMUM_VERSIONS } from "../../src/features/diagnostics/doctor/doctor-version-checks.ts";
+import { MIN_PATCHED_SERVER_VERSIONS } from "../../src/features/diagnostics/doctor/doctor-version-checks.ts";
 import { MIN_DOCKER_VERSION } from "../../src/runtimes/docker/docker-engine.ts";
-import { MIN_EXPORTER_VERSION } from "../../src/runtimes/local/aux-service-binaries.ts";
+import { MIN_REDIS_EXPORTER_VERSION } from "../../src/runtimes/local/aux-service-binaries.ts";
 import { readRepoFile } from "../repo-files.ts";
 
 /** Returns the version that follows `name=` in the bootstrap script. */
@@ -34,8 +34,8 @@ that the tests have run with. Other versions from the minimum upward are expecte
 For security fixes, run at least the following patch release of your release line. \`vedette doctor\` reports an older
 upstream build as [VERSION_OUTDATED](findings.md#version_outdated). Distribution packages may contain backported fixes.
 
-- Redis: ${MINIMUM_VERSIONS.redis.join(", ")}
-- Valkey: ${MINIMUM_VERSIONS.valkey.join(", ")}
+- Redis: ${MIN_PATCHED_SERVER_VERSIONS.redis.join(", ")}
+- Valkey: ${MIN_PATCHED_SERVER_VERSIONS.valkey.join(", ")}
 
 ## Platforms
 
@@ -52,7 +52,7 @@ upstream build as [VERSION_OUTDATED](findings.md#version_outdated). Distribution
 | Component | Minimum | Tested | Default image |
 | --- | --- | --- | --- |
 | HAProxy | - | 2.6 | \`${AUX_SERVICE_IMAGES.proxy}\` |
-| redis_exporter | ${MIN_EXPORTER_VERSION.join(".")} | 1.45 | \`${AUX_SERVICE_IMAGES.exporter}\` |
+| redis_exporter | ${MIN_REDIS_EXPORTER_VERSION.join(".")} | 1.45 | \`${AUX_SERVICE_IMAGES.exporter}\` |
 | Prometheus | - | 2.42 | \`${AUX_SERVICE_IMAGES.prometheus}\` |
 | Alertmanager | - | 0.25 | \`${AUX_SERVICE_IMAGES.alertmanager}\` |
 | Grafana | - | The tests check the dashboards without running Grafana. | \`${AUX_SERVICE_IMAGES.grafana}\` |

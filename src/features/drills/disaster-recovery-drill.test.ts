@@ -3,7 +3,7 @@ import { FakeRedis } from "../../../test/support/fake-redis.ts";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import type { Context } from "../../engine/context.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
-import { waitForReplicas } from "./disaster-recovery-drill.ts";
+import { waitForReplicasToCatchUp } from "./disaster-recovery-drill.ts";
 
 it("writes before WAIT, which covers only the writes of its own connection", async () => {
   const commands: string[] = [];
@@ -14,6 +14,6 @@ it("writes before WAIT, which covers only the writes of its own connection", asy
   onTestFinished(() => server.stop());
   const { topology } = parseTestTopology("redis: { replicas: 2 }");
   const master = Object.assign(topology.redis.nodes[0], { connectAddress: server.address });
-  await waitForReplicas({ topology, access: NO_CREDENTIALS } as Context, master.id);
+  await waitForReplicasToCatchUp({ topology, access: NO_CREDENTIALS } as Context, master.id);
   expect(commands).toEqual([expect.stringMatching(/^SET vedette:/), expect.stringMatching(/^WAIT 2 /)]);
 });

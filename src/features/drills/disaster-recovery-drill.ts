@@ -35,7 +35,7 @@ export class DisasterRecoveryDrill {
     const before = ctx.clock.monotonic();
     const master = (await observeCluster(ctx)).master?.node;
     // Any replica may be the backup source.
-    if (master != null) await waitForReplicas(ctx, master);
+    if (master != null) await waitForReplicasToCatchUp(ctx, master);
     const request = { store: this.createStore(), from: null, full: false, holdsLease: true };
     const manifest = await createBackup(ctx, request, this.operation.signal);
     if (!hasPassedVerification(manifest))
@@ -91,7 +91,7 @@ export class DisasterRecoveryDrill {
 }
 
 /** Waits until every replica has all writes that the master has acknowledged so far, or until a timeout. */
-export async function waitForReplicas(ctx: Context, master: NodeId): Promise<void> {
+export async function waitForReplicasToCatchUp(ctx: Context, master: NodeId): Promise<void> {
   const replicas = ctx.topology.redis.nodes.length - 1;
   await withNodeConnection(ctx, master, async (redis) => {
     // WAIT covers only the replication stream up to this connection's last write (redis.io/commands/wait).

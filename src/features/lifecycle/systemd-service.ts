@@ -7,7 +7,7 @@ import { describeError, UsageError, VedetteError, createRefusalError } from "../
 import type { Topology } from "../../config/topology.ts";
 import type { Operation } from "../../engine/operation.ts";
 import { readTextIfExists, writePublicFileAtomic } from "../../engine/write-files.ts";
-import { isUnitOfCluster, getSystemdUnitName } from "./systemd-unit.ts";
+import { isSystemdUnitOfCluster, getSystemdUnitName } from "./systemd-unit.ts";
 
 const SYSTEMCTL_TIMEOUT_MS = 30_000;
 
@@ -47,7 +47,7 @@ export function writeSystemdUnit(
 ): string {
   const file = join(directory, unit);
   const existing = readTextIfExists(file);
-  if (existing !== null && !isUnitOfCluster(existing, topology)) {
+  if (existing !== null && !isSystemdUnitOfCluster(existing, topology)) {
     throw new UsageError(
       `writing ${file}: the unit already exists and belongs to a different configuration file`,
       {
@@ -125,7 +125,7 @@ export const uninstallServiceOperation: Operation<
     const unit = getSystemdUnitName(topology);
     const installed = host.locations
       .map(({ directory, user }) => ({ file: join(directory, unit), user }))
-      .filter(({ file }) => isUnitOfCluster(readTextIfExists(file) ?? "", topology));
+      .filter(({ file }) => isSystemdUnitOfCluster(readTextIfExists(file) ?? "", topology));
     if (!host.isRoot && installed.some(({ user }) => !user))
       throw createRefusalError(
         `removing ${unit}: a system unit requires root`,

@@ -32,7 +32,7 @@ export function formatUnitOwnerComment({ name, file, baseDir }: Topology): strin
  * Returns true if the text of a unit file was generated for this cluster. A unit that was installed before
  * `vedette init` names only the directory, and starts whichever default configuration file it finds there.
  */
-export function isUnitOfCluster(text: string, topology: Topology): boolean {
+export function isSystemdUnitOfCluster(text: string, topology: Topology): boolean {
   const hasDefaultFile = /\/vedette\.ya?ml$/.test(topology.file ?? "");
   const owners = hasDefaultFile ? [topology, { ...topology, file: null }] : [topology];
   return owners.some((owner) => text.split("\n", 1)[0] === formatUnitOwnerComment(owner));

@@ -134,7 +134,7 @@ export async function markPasswordsApplied(
 }
 
 /** Gives a running node's start script the current passwords. Edits of vedette.yaml stay pending. */
-export async function updateStartCredentials({ runtime }: Context, id: NodeId): Promise<void> {
+export async function updateStartScriptCredentials({ runtime }: Context, id: NodeId): Promise<void> {
   const pending = await runtime.config.getPendingChanges(id);
   await runtime.config.prepare(id, null);
   // `prepare` records every change as applied, which is true only for a node that is about to start.

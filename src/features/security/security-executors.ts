@@ -4,7 +4,7 @@ import {
   retireOldPasswords,
   applyOutgoingPasswords,
   markPasswordsApplied,
-  updateStartCredentials,
+  updateStartScriptCredentials,
 } from "./password-steps.ts";
 import { disableLegacyAccess, markLegacyAccessClosing } from "./access-migration/legacy-access-steps.ts";
 import {
@@ -20,7 +20,7 @@ export const securityExecutors: StepExecutors<SecurityStepKind> = {
   "use-passwords": async (ctx, step) => applyOutgoingPasswords(ctx, step.node),
   "retire-passwords": async (ctx, step) => retireOldPasswords(ctx, step.node, step.users),
   "mark-passwords-applied": async (ctx, step) => markPasswordsApplied(ctx, step.node),
-  "update-start-credentials": async (ctx, step) => updateStartCredentials(ctx, step.node),
+  "update-start-credentials": async (ctx, step) => updateStartScriptCredentials(ctx, step.node),
   "begin-access-migration": async (ctx, step) => beginAccessMigration(ctx, step.legacyAccess),
   "migrate-access": migrateNodeAccess,
   "record-addresses": async (ctx) => requireAccessMigrator(ctx).finish(),

@@ -17,8 +17,8 @@ import { getConfFileName } from "../node-files.ts";
 import { runScriptOnVolume, getVolumeAccessParams } from "./docker-volumes.ts";
 import {
   assertVolumeEmpty,
-  createShellDataMethods,
-  type ShellDataAccess,
+  createContainerShellDataMethods,
+  type ContainerShellDataAccess,
   type ContainerShell,
   type ShellVolume,
 } from "../shell-node-data.ts";
@@ -26,7 +26,7 @@ import { decodeDockerFrames } from "./multiplexed-stream.ts";
 
 /** Creates the access to node data in Docker volumes. */
 export function createDockerDataFileManager(engine: DockerEngine, topology: Topology): NodeDataFileManager {
-  const access: ShellDataAccess = {
+  const access: ContainerShellDataAccess = {
     async isRunning(id: NodeId): Promise<boolean> {
       const container = await inspectContainer(engine, getContainerName(topology.name, id));
       return (container?.pid ?? null) !== null;
@@ -42,7 +42,7 @@ export function createDockerDataFileManager(engine: DockerEngine, topology: Topo
     },
   };
   return {
-    ...createShellDataMethods(access),
+    ...createContainerShellDataMethods(access),
 
     async fetch(id: NodeId, name: string, to: string): Promise<void> {
       const file = await openContainerFile(

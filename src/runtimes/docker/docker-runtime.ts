@@ -14,7 +14,7 @@ import type {
   NodeControl,
   NodeLogs,
   NodeObserver,
-  ProcessMonitor,
+  NodeProcessMonitor,
   RestartHolds,
   InitialMaster,
   ProcessFault,
@@ -27,8 +27,8 @@ import { formatRestartHold, isRestartHoldActive } from "../../render/node-start-
 import type {
   CertificateManager,
   RedisBinaryProvider,
-  ResourceCleaner,
-  StateDirectory,
+  ClusterResourceCleaner,
+  StateDirectoryBinding,
   SupervisableRuntime,
   RuntimeAccessMigrator,
   OwnedResource,
@@ -39,17 +39,17 @@ import type {
 import { affectsDataLoading } from "../orphaned-data.ts";
 import type { WorkingConfig } from "../working-config.ts";
 import {
-  applyConfiguredAddresses,
+  applyConfiguredNodeAddresses,
   createCertificateManager,
   createEffectiveConfigReader,
   createPasswordRotator,
-  createStateDirectory,
+  createStateDirectoryBinding,
   createSupervisorControl,
-  openHostState,
+  openControlHostState,
   readEffectiveAccess,
-  readRecordedAddresses,
+  readRecordedNodeAddresses,
   requireNode,
-  type HostState,
+  type ControlHostState,
 } from "../host/control-plane.ts";
 import { readText, replaceWorldReadableFile } from "../../state/state-files.ts";
 import { listLogFiles } from "../../state/log-files.ts";
@@ -81,7 +81,7 @@ import { collectDockerInfo } from "./docker-environment-info.ts";
 import { readTemporaryConfigOverrides } from "../temporary-overrides.ts";
 
 /** The host's state and the access to the cluster's containers, which the parts of the runtime share. */
-interface DockerCluster extends HostState {
+interface DockerCluster extends ControlHostState {
   engine: DockerEngine;
   project: ComposeProject;
   cache: ContainerStateCache;
@@ -107,7 +107,7 @@ export function createDockerRuntime(
   secrets: Secrets,
   report: (line: string) => void,
 ): SupervisableRuntime {
-  const docker = openDockerCluster(openHostState(topology, secrets), report);
+  const docker = openDockerCluster(openControlHostState(topology, secrets), report);
   const { paths, engine, cache, provisioner, volumes } = docker;
   const nodes = createNodeObserver(docker);
   const data = createDockerDataFileManager(engine, topology);
@@ -131,7 +131,7 @@ export function createDockerRuntime(
     holds: createRestartHolds(docker),
     nodeRecords: {
       read: async () => ({
-        ...(await volumes.readRecords(readRecordedAddresses(paths))),
+        ...(await volumes.readRecords(readRecordedNodeAddresses(paths))),
         positions: readRecordedPositions(paths),
       }),
       readDataIds: async () => volumes.readDataIds(await cache.getAll()),
@@ -153,7 +153,7 @@ export function createDockerRuntime(
   };
 }
 
-function openDockerCluster(host: HostState, report: (line: string) => void): DockerCluster {
+function openDockerCluster(host: ControlHostState, report: (line: string) => void): DockerCluster {
   const { topology, secrets, paths, clock } = host;
   const engine = new DockerEngine(resolveDockerSocket(process.env));
   const project = new ComposeProject(topology, paths, secrets, engine.socket);
@@ -178,9 +178,11 @@ function openDockerCluster(host: HostState, report: (line: string) => void): Doc
   };
 }
 
-function createDockerStateDirectory(docker: DockerCluster, nodes: NodeObserver): StateDirectory {
+function createDockerStateDirectory(docker: DockerCluster, nodes: NodeObserver): StateDirectoryBinding {
   const { topology, engine, cache, provisioner, volumes } = docker;
-  const stateDirectory = createStateDirectory(docker, nodes, (previous) => volumes.updateAddresses(previous));
+  const stateDirectory = createStateDirectoryBinding(docker, nodes, (previous) =>
+    volumes.updateAddresses(previous),
+  );
   return {
     ...stateDirectory,
 
@@ -216,7 +218,7 @@ function createNodeObserver({
   };
 }
 
-function createProcessMonitor({ cache, findContainer }: DockerCluster): ProcessMonitor {
+function createProcessMonitor({ cache, findContainer }: DockerCluster): NodeProcessMonitor {
   return {
     async getProgress(id: NodeId): Promise<Progress | null> {
       const pid = findServerPid((await findContainer(id))?.pid ?? 0);
@@ -427,11 +429,11 @@ function createAccessMigrator(docker: DockerCluster): RuntimeAccessMigrator {
       };
     },
     markApplied: (id, changes) => files.markApplied(getDisk(id), requireNode(topology, id), changes),
-    finish: () => applyConfiguredAddresses(docker, (previous) => volumes.updateAddresses(previous)),
+    finish: () => applyConfiguredNodeAddresses(docker, (previous) => volumes.updateAddresses(previous)),
   });
 }
 
-function createResourceCleaner({ topology, paths, engine, project }: DockerCluster): ResourceCleaner {
+function createResourceCleaner({ topology, paths, engine, project }: DockerCluster): ClusterResourceCleaner {
   return {
     async list(): Promise<OwnedResource[]> {
       return listDockerResources(engine, topology, paths, (each) => project.isManaged(each));

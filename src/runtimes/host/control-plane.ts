@@ -46,7 +46,12 @@ import type { NodeDataFileManager } from "../node-data.ts";
 import type { EffectiveConfigReader, NodeObserver } from "../node-host.ts";
 import { parsePersistenceMode } from "../orphaned-data.ts";
 import { isAppendingToAof, findServerPid } from "../process-progress.ts";
-import type { CertificateManager, PasswordRotator, StateDirectory, SupervisorControl } from "../runtime.ts";
+import type {
+  CertificateManager,
+  PasswordRotator,
+  StateDirectoryBinding,
+  SupervisorControl,
+} from "../runtime.ts";
 import { listRestartOnlyAddressChanges } from "./address-changes.ts";
 import { ensureCertificates, readCertificates } from "./certificate-files.ts";
 import { getHelperProcessEnv } from "./child-environment.ts";
@@ -71,7 +76,7 @@ import { updateDesiredState, readRestartState, SUPERVISOR_OWN_PROBLEMS_KEY } fro
 // The parts of a runtime that work on the host where commands run, regardless of where the nodes run.
 
 /** A cluster's settings and its state directory, from which the parts of a runtime are created. */
-export interface HostState {
+export interface ControlHostState {
   readonly topology: Topology;
   readonly secrets: Secrets;
   readonly paths: StatePaths;
@@ -80,10 +85,14 @@ export interface HostState {
 }
 
 /** Rewrites the saved state of the stopped nodes with each other's current addresses. */
-export type AddressUpdater = (previousAddresses: readonly NodeAddress[]) => Promise<void>;
+export type NodeAddressUpdater = (previousAddresses: readonly NodeAddress[]) => Promise<void>;
 
 /** Opens a cluster's state directory with a file-based store. Throws if the directory is not usable. */
-export function openHostState(topology: Topology, secrets: Secrets, clock: Clock = systemClock): HostState {
+export function openControlHostState(
+  topology: Topology,
+  secrets: Secrets,
+  clock: Clock = systemClock,
+): ControlHostState {
   const paths = getStatePaths(topology);
   assertStateDirUsable(topology, paths);
   return { topology, secrets, paths, clock, store: new FileClusterStore(topology, paths, clock) };
@@ -93,11 +102,11 @@ export function openHostState(topology: Topology, secrets: Secrets, clock: Clock
  * Creates the part that checks the state directory's marker against the topology.
  * @param updateAddresses null if `bind` does not need to update the nodes' saved state
  */
-export function createStateDirectory(
-  host: HostState,
+export function createStateDirectoryBinding(
+  host: ControlHostState,
   nodes: NodeObserver,
-  updateAddresses: AddressUpdater | null,
-): StateDirectory {
+  updateAddresses: NodeAddressUpdater | null,
+): StateDirectoryBinding {
   const { topology, paths, store } = host;
 
   async function describeAddressDrift(): Promise<string | null> {
@@ -140,7 +149,7 @@ export function createStateDirectory(
       }
       if (listChangedAddresses(topology, paths).length > 0)
         await assertNoAddressDrift("opening the state directory");
-      await applyConfiguredAddresses(host, updateAddresses);
+      await applyConfiguredNodeAddresses(host, updateAddresses);
     },
 
     async getOrigin(): Promise<OwnBackupOrigin | null> {
@@ -156,23 +165,23 @@ export function createStateDirectory(
 }
 
 /** Makes the configured addresses effective: updates the nodes' saved state and the state marker. */
-export async function applyConfiguredAddresses(
-  { topology, paths }: HostState,
-  updateAddresses: AddressUpdater | null,
+export async function applyConfiguredNodeAddresses(
+  { topology, paths }: ControlHostState,
+  updateAddresses: NodeAddressUpdater | null,
 ): Promise<void> {
   if (updateAddresses !== null && listChangedAddresses(topology, paths).length > 0)
-    await updateAddresses(readRecordedAddresses(paths));
+    await updateAddresses(readRecordedNodeAddresses(paths));
   writeStateDirMarker(topology, paths);
 }
 
 /** Returns the node addresses from the last `up`. */
-export function readRecordedAddresses(paths: StatePaths): NodeAddress[] {
+export function readRecordedNodeAddresses(paths: StatePaths): NodeAddress[] {
   return readStateDirMarker(paths)?.nodes ?? [];
 }
 
 /** Creates the part that reads the effective settings from the nodes' own configuration files. */
 export function createEffectiveConfigReader(
-  host: HostState,
+  host: ControlHostState,
   nodes: NodeObserver,
   data: Pick<NodeDataFileManager, "readConfig">,
 ): EffectiveConfigReader {
@@ -211,7 +220,7 @@ export function createEffectiveConfigReader(
  * @param conf the configuration file as a running node has rewritten it
  */
 export function readEffectiveAccess(
-  { topology, paths }: HostState,
+  { topology, paths }: ControlHostState,
   conf: string | null,
 ): EffectiveAccess | null {
   const marker = readStateDirMarker(paths);
@@ -219,7 +228,7 @@ export function readEffectiveAccess(
 }
 
 /** Creates the part that runs the supervisor and the pause timer as detached processes on this host. */
-export function createSupervisorControl({ topology, secrets, paths }: HostState): SupervisorControl {
+export function createSupervisorControl({ topology, secrets, paths }: ControlHostState): SupervisorControl {
   return {
     async getStatus(): Promise<SupervisorStatus> {
       const lock = getSupervisorLock(paths);
@@ -237,7 +246,7 @@ export function createSupervisorControl({ topology, secrets, paths }: HostState)
 }
 
 /** Creates the part that rotates the password files in the state directory. */
-export function createPasswordRotator({ topology }: HostState): PasswordRotator {
+export function createPasswordRotator({ topology }: ControlHostState): PasswordRotator {
   return {
     generateNext: async (users, given) => createNextPasswordFiles(topology, users, given),
     activateNext: async (users) => promoteNextPasswordFiles(topology, users),
@@ -246,7 +255,7 @@ export function createPasswordRotator({ topology }: HostState): PasswordRotator 
 }
 
 /** Creates the part that manages the certificate files on this host. */
-export function createCertificateManager({ topology, clock }: HostState): CertificateManager {
+export function createCertificateManager({ topology, clock }: ControlHostState): CertificateManager {
   return {
     read: () => readCertificates(topology),
     async renew(): Promise<void> {

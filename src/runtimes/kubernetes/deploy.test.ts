@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
-import { waitForRollout } from "./deploy.ts";
+import { waitForPodRollout } from "./deploy.ts";
 
 const MINUTE_MS = 60_000;
 
@@ -20,7 +20,7 @@ function startRollout(countReady: (elapsedMs: number) => number, pods: object[] 
   };
   const operation = { topology: parseTestTopology("name: shop").topology, action: "deploying shop", run };
   const reports: string[] = [];
-  return { finished: waitForRollout(operation, (line) => reports.push(line), clock), reports, clock };
+  return { finished: waitForPodRollout(operation, (line) => reports.push(line), clock), reports, clock };
 }
 
 it("fails with the pod's problem after five minutes without progress, and reports the problem once", async () => {

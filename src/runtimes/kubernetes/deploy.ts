@@ -110,7 +110,7 @@ export async function deployToKubernetes(
     `statefulset/${getKubernetesObjectName(topology.name, SUPERVISOR_COMPONENT)}`,
   ];
   await Promise.all([
-    waitForRollout(operation, report),
+    waitForPodRollout(operation, report),
     operation
       .run([...supervisorStatusArgs, `--timeout=${ROLLOUT_STALL_TIMEOUT_MS}ms`])
       .then(onSupervisorReady),
@@ -164,7 +164,7 @@ const ROLLOUT_STALL_TIMEOUT_MS = 5 * 60_000;
  *
  * @throws {VedetteError} if the number of ready pods does not change for `ROLLOUT_STALL_TIMEOUT_MS`
  */
-export async function waitForRollout(
+export async function waitForPodRollout(
   operation: Pick<KubectlOperation, "topology" | "action" | "run">,
   report: (line: string) => void,
   clock: Clock = systemClock,
@@ -220,7 +220,7 @@ export async function replacePods(
       "--ignore-not-found",
       getKubernetesObjectName(topology.name, node),
     ]);
-    await waitForRollout(operation, report);
+    await waitForPodRollout(operation, report);
     return [node];
   }
   const kinds = ["sentinel", "redis"] as const;
@@ -231,7 +231,7 @@ export async function replacePods(
       "restart",
       `statefulset/${getKubernetesObjectName(topology.name, kind)}`,
     ]);
-    await waitForRollout(operation, report);
+    await waitForPodRollout(operation, report);
   }
   // A StatefulSet updates its pods in reverse order.
   return kinds.flatMap((kind) => topology[kind].nodes.map(({ id }) => id).toReversed());

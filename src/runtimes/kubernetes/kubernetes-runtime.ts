@@ -37,18 +37,18 @@ import {
   createCertificateManager,
   createEffectiveConfigReader,
   createPasswordRotator,
-  createStateDirectory,
+  createStateDirectoryBinding,
   createSupervisorControl,
-  openHostState,
-  readRecordedAddresses,
+  openControlHostState,
+  readRecordedNodeAddresses,
   requireNode,
-  type HostState,
+  type ControlHostState,
 } from "../host/control-plane.ts";
 import type { ClusterOnDiskState } from "../node-records.ts";
 import type {
   ObservingRuntime,
   PasswordRotator,
-  StateDirectory,
+  StateDirectoryBinding,
   SupervisableRuntime,
   SupervisorControl,
   DesiredNodeState,
@@ -93,7 +93,7 @@ export interface KubernetesRuntime extends SupervisableRuntime {
 }
 
 /** The supervisor's state and the access to the nodes' pods, which the parts of the runtime share. */
-interface PodCluster extends HostState {
+interface PodCluster extends ControlHostState {
   store: KubernetesClusterStore;
   pods: ClusterPods;
   files: ContainerNodeConfigFiles;
@@ -115,7 +115,7 @@ export function createKubernetesRuntime(
   secrets: Secrets,
   namespace: string,
 ): KubernetesRuntime {
-  const cluster = openPodCluster(openHostState(topology, secrets), namespace);
+  const cluster = openPodCluster(openControlHostState(topology, secrets), namespace);
   const { paths, store, pods, nodes } = cluster;
   const data = createPodDataFileManager(pods);
   const effectiveConfig = createEffectiveConfigReader(cluster, nodes, data);
@@ -149,7 +149,7 @@ export function createKubernetesRuntime(
   };
 }
 
-function openPodCluster(host: HostState, namespace: string): PodCluster {
+function openPodCluster(host: ControlHostState, namespace: string): PodCluster {
   const { topology, secrets, paths, clock } = host;
   const podUid = process.env[POD_UID_ENV_VAR.name] ?? "";
   const store = new KubernetesClusterStore(topology, paths, clock, new KubernetesApi(namespace), podUid);
@@ -166,11 +166,11 @@ function openPodCluster(host: HostState, namespace: string): PodCluster {
   };
 }
 
-function createPodStateDirectory(cluster: PodCluster): StateDirectory {
+function createPodStateDirectory(cluster: PodCluster): StateDirectoryBinding {
   const { topology, paths, store, nodes } = cluster;
   return {
     // Each pod updates its own addresses before its server starts (see `preparePod`).
-    ...createStateDirectory(cluster, nodes, null),
+    ...createStateDirectoryBinding(cluster, nodes, null),
 
     /**
      * Writes the marker with the cluster ID, which identifies the cluster's backups in a bucket. If the Service
@@ -178,7 +178,7 @@ function createPodStateDirectory(cluster: PodCluster): StateDirectory {
      * must not prune the original's backups.
      */
     async bind(): Promise<void> {
-      const hosts = [readRecordedAddresses(paths)[0]?.host ?? "", topology.redis.nodes[0].host];
+      const hosts = [readRecordedNodeAddresses(paths)[0]?.host ?? "", topology.redis.nodes[0].host];
       writeStateDirMarker(topology, paths, hosts.every(isIpAddress) && hosts[0] !== hosts[1]);
       await store.persistFile(paths.marker);
     },

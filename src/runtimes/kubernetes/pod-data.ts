@@ -9,8 +9,8 @@ import type { PodShell } from "./kubernetes-api.ts";
 import type { ClusterPods } from "./cluster-pods.ts";
 import {
   assertVolumeEmpty,
-  createShellDataMethods,
-  type ShellDataAccess,
+  createContainerShellDataMethods,
+  type ContainerShellDataAccess,
   type ShellVolume,
 } from "../shell-node-data.ts";
 import { FILE_HEAD_BYTES } from "../data-format.ts";
@@ -21,7 +21,7 @@ import type { NodeDiskAccess } from "../node-files.ts";
  * its volume stays accessible.
  */
 export function createPodDataFileManager(pods: ClusterPods): NodeDataFileManager {
-  const access: ShellDataAccess = {
+  const access: ContainerShellDataAccess = {
     async isRunning(id: NodeId, action: string): Promise<boolean> {
       return (await access.getVolume(id).run(action, PRINT_PID_SCRIPT, [])).trim() !== "";
     },
@@ -34,7 +34,7 @@ export function createPodDataFileManager(pods: ClusterPods): NodeDataFileManager
       return { name: `of ${id}`, run: async (...args) => text(await pods.createShell(id)(...args)) };
     },
   };
-  const shared = createShellDataMethods(access);
+  const shared = createContainerShellDataMethods(access);
   return {
     ...shared,
 

@@ -7,7 +7,7 @@ import { tryOrNull } from "../../base/errors.ts";
  * The oldest supported `redis_exporter` version. Older versions use other names for the metrics that the
  * rules query.
  */
-export const MIN_EXPORTER_VERSION = [1, 44] as const;
+export const MIN_REDIS_EXPORTER_VERSION = [1, 44] as const;
 
 interface BinarySpec {
   /** The binary's possible names, with the upstream name first. */
@@ -85,7 +85,7 @@ function checkExporterVersion(path: string): string | null {
   const version = getExporterVersion(path);
   if (version === null) return `${path} does not report a version and may not be redis_exporter`;
   const [major = 0, minor = 0] = version.split(".").map(Number);
-  const [minMajor, minMinor] = MIN_EXPORTER_VERSION;
+  const [minMajor, minMinor] = MIN_REDIS_EXPORTER_VERSION;
   if (major > minMajor || (major === minMajor && minor >= minMinor)) return null;
-  return `${path} is version ${version}, but the required metrics need ${MIN_EXPORTER_VERSION.join(".")} or newer`;
+  return `${path} is version ${version}, but the required metrics need ${MIN_REDIS_EXPORTER_VERSION.join(".")} or newer`;
 }

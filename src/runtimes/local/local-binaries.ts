@@ -32,7 +32,7 @@ import {
   type RedisBinaries,
 } from "../host/binaries.ts";
 import { getServerEnv } from "../host/child-environment.ts";
-import type { HostState } from "../host/control-plane.ts";
+import type { ControlHostState } from "../host/control-plane.ts";
 import { spawnDetached } from "../host/detached-process.ts";
 import { resolvePackageFile } from "../host/package-files.ts";
 import type {
@@ -139,7 +139,7 @@ function readVersionLine(path: string, versionFlag: string): Promise<string | nu
 
 /** Creates the part of a runtime that runs the Redis binaries that are installed on this host. */
 export function createLocalBinaryProvider(
-  { topology, secrets }: HostState,
+  { topology, secrets }: ControlHostState,
   getSource: RedisBinaryProvider["getSource"],
 ): RedisBinaryProvider {
   return {

@@ -9,12 +9,12 @@ import type { Secrets } from "../credentials.ts";
 import { readLoadOrSaveProgress, readProcessUsage } from "../process-progress.ts";
 import type { Lease, LeaseWaitOptions } from "../../state/cluster-store.ts";
 import {
-  type ConflictFinder,
+  type NodeResourceConflictFinder,
   type EffectiveConfigReader,
   type NodeConfigManager,
   type NodeControl,
   type NodeObserver,
-  type ProcessMonitor,
+  type NodeProcessMonitor,
   type RestartHolds,
   createUnsavedDataError,
   type InitialMaster,
@@ -25,21 +25,21 @@ import {
   type ProcessUsage,
 } from "../node-host.ts";
 import { formatRestartHold, isRestartHoldActive } from "../../render/node-start-env.ts";
-import type { StateDirectory, SupervisableRuntime } from "../runtime.ts";
+import type { StateDirectoryBinding, SupervisableRuntime } from "../runtime.ts";
 import { readTemporaryConfigOverrides } from "../temporary-overrides.ts";
 import { affectsDataLoading } from "../orphaned-data.ts";
 import {
-  applyConfiguredAddresses,
+  applyConfiguredNodeAddresses,
   createCertificateManager,
   createEffectiveConfigReader,
   createPasswordRotator,
-  createStateDirectory,
+  createStateDirectoryBinding,
   createSupervisorControl,
-  openHostState,
-  readRecordedAddresses,
+  openControlHostState,
+  readRecordedNodeAddresses,
   requireNode,
-  type AddressUpdater,
-  type HostState,
+  type NodeAddressUpdater,
+  type ControlHostState,
 } from "../host/control-plane.ts";
 import { readText, removeTree, replaceFile } from "../../state/state-files.ts";
 import { listLogFiles } from "../../state/log-files.ts";
@@ -85,7 +85,7 @@ const BOOTSTRAP_PERIOD_MS = 30_000;
 
 /** Creates a runtime that runs nodes as local processes, which outlive the process that started them. */
 export function createLocalRuntime(topology: Topology, secrets: Secrets, clock?: Clock): SupervisableRuntime {
-  const host = openHostState(topology, secrets, clock);
+  const host = openControlHostState(topology, secrets, clock);
   const { paths } = host;
   const exitReasons = new Map<NodeId, string>();
   const onExit = (id: NodeId, exitReason: string) => void exitReasons.set(id, exitReason);
@@ -108,7 +108,7 @@ export function createLocalRuntime(topology: Topology, secrets: Secrets, clock?:
     control: createNodeControl(host, { config, effectiveConfig, processMonitor, onExit }),
     holds: createRestartHolds(host),
     nodeRecords: {
-      read: async () => readLocalClusterOnDiskState(topology, paths, readRecordedAddresses(paths)),
+      read: async () => readLocalClusterOnDiskState(topology, paths, readRecordedNodeAddresses(paths)),
       readDataIds: async () => readLocalDataSetIds(topology),
     },
     data,
@@ -126,7 +126,7 @@ export function createLocalRuntime(topology: Topology, secrets: Secrets, clock?:
         changes: await config.getPendingChanges(id),
         effectiveAccess: await effectiveConfig.getAccess(id),
       }),
-      finish: () => applyConfiguredAddresses(host, createAddressUpdater(host)),
+      finish: () => applyConfiguredNodeAddresses(host, createAddressUpdater(host)),
     }),
     resources: {
       list: async () => listOwnedDirs(topology, paths).map((name) => ({ kind: "path", name })),
@@ -139,9 +139,9 @@ export function createLocalRuntime(topology: Topology, secrets: Secrets, clock?:
   };
 }
 
-function createLocalStateDirectory(host: HostState, nodes: NodeObserver): StateDirectory {
+function createLocalStateDirectory(host: ControlHostState, nodes: NodeObserver): StateDirectoryBinding {
   const { paths } = host;
-  const stateDirectory = createStateDirectory(host, nodes, createAddressUpdater(host));
+  const stateDirectory = createStateDirectoryBinding(host, nodes, createAddressUpdater(host));
   return {
     ...stateDirectory,
 
@@ -161,7 +161,7 @@ function createLocalStateDirectory(host: HostState, nodes: NodeObserver): StateD
   };
 }
 
-function createAddressUpdater(host: HostState): AddressUpdater {
+function createAddressUpdater(host: ControlHostState): NodeAddressUpdater {
   const { topology, paths } = host;
   return async (lastAddresses) => {
     // Running nodes have already been reconfigured directly.
@@ -170,7 +170,7 @@ function createAddressUpdater(host: HostState): AddressUpdater {
   };
 }
 
-function createNodeObserver({ topology, paths }: HostState): NodeObserver {
+function createNodeObserver({ topology, paths }: ControlHostState): NodeObserver {
   return {
     async inspect(): Promise<NodeProcess[]> {
       const desired = readDesiredState(paths);
@@ -183,9 +183,9 @@ function createNodeObserver({ topology, paths }: HostState): NodeObserver {
 }
 
 function createProcessMonitor(
-  { paths }: HostState,
+  { paths }: ControlHostState,
   exitReasons: ReadonlyMap<NodeId, string>,
-): ProcessMonitor {
+): NodeProcessMonitor {
   return {
     async getProgress(id: NodeId): Promise<Progress | null> {
       const process = findLiveProcess(id, paths);
@@ -209,7 +209,7 @@ function createProcessMonitor(
   };
 }
 
-function createConflictFinder({ topology, paths }: HostState): ConflictFinder {
+function createConflictFinder({ topology, paths }: ControlHostState): NodeResourceConflictFinder {
   return {
     async findStartBlockers(ids: readonly NodeId[]): Promise<string[]> {
       const ports = await findPortConflicts(ids.map((id) => requireNode(topology, id)));
@@ -222,7 +222,7 @@ function createConflictFinder({ topology, paths }: HostState): ConflictFinder {
   };
 }
 
-function createNodeConfigManager(host: HostState): NodeConfigManager {
+function createNodeConfigManager(host: ControlHostState): NodeConfigManager {
   const { topology, paths, store, clock } = host;
   return {
     async getPendingChanges(id: NodeId): Promise<ConfChange[]> {
@@ -262,13 +262,13 @@ function createNodeConfigManager(host: HostState): NodeConfigManager {
 interface NodeControlDependencies {
   config: NodeConfigManager;
   effectiveConfig: EffectiveConfigReader;
-  processMonitor: ProcessMonitor;
+  processMonitor: NodeProcessMonitor;
   /** Called when a process that was started here exits. */
   onExit: (id: NodeId, exitReason: string) => void;
 }
 
 function createNodeControl(
-  { topology, paths, clock }: HostState,
+  { topology, paths, clock }: ControlHostState,
   { config, effectiveConfig, processMonitor, onExit }: NodeControlDependencies,
 ): NodeControl {
   return {
@@ -349,7 +349,7 @@ function createNodeControl(
   };
 }
 
-function createRestartHolds({ paths, clock }: HostState): RestartHolds {
+function createRestartHolds({ paths, clock }: ControlHostState): RestartHolds {
   return {
     async set(id: NodeId, untilMs: number, reason: string): Promise<void> {
       replaceFile(paths.hold(id), formatRestartHold(untilMs, reason));
@@ -365,6 +365,6 @@ function createRestartHolds({ paths, clock }: HostState): RestartHolds {
   };
 }
 
-function getWorkingCopy(host: HostState, id: NodeId): LocalWorkingConfig {
+function getWorkingCopy(host: ControlHostState, id: NodeId): LocalWorkingConfig {
   return new LocalWorkingConfig(host, requireNode(host.topology, id));
 }

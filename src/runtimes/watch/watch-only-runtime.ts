@@ -1,7 +1,11 @@
 import { listAllNodes, type Topology } from "../../config/topology.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import type { Secrets } from "../credentials.ts";
-import { createStateDirectory, createSupervisorControl, openHostState } from "../host/control-plane.ts";
+import {
+  createStateDirectoryBinding,
+  createSupervisorControl,
+  openControlHostState,
+} from "../host/control-plane.ts";
 import type { NodeObserver } from "../node-host.ts";
 import type { ObservingRuntime } from "../runtime.ts";
 
@@ -16,7 +20,7 @@ export interface WatchOnlyRuntime extends ObservingRuntime {
  * cannot detect process exits, and cannot start or stop nodes.
  */
 export function createWatchOnlyRuntime(topology: Topology, secrets: Secrets): WatchOnlyRuntime {
-  const host = openHostState(topology, secrets);
+  const host = openControlHostState(topology, secrets);
   const nodes: NodeObserver = {
     // Every node is reported as running, so that the observation queries it and its reply decides its state.
     inspect: async () =>
@@ -36,7 +40,7 @@ export function createWatchOnlyRuntime(topology: Topology, secrets: Secrets): Wa
     autoRestarts: true,
     paths: host.paths,
     store: host.store,
-    stateDirectory: createStateDirectory(host, nodes, null),
+    stateDirectory: createStateDirectoryBinding(host, nodes, null),
     supervisor: createSupervisorControl(host),
     nodes,
     processMonitor: null,

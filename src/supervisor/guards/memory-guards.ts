@@ -4,7 +4,7 @@ import { withNodeConnection, queryNode, type ObservingContext } from "../../engi
 import type { NodeId } from "../../config/topology.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import type { ApplicationOverloadRecorder } from "./overload-recorder.ts";
-import { runOnNodes, type SupervisorTask } from "../../engine/supervisor-task.ts";
+import { runTaskOnNodesConcurrently, type SupervisorTask } from "../../engine/supervisor-task.ts";
 
 /**
  * Flushes the script cache of each node on which it has grown too large.
@@ -24,7 +24,7 @@ export class ScriptCacheGuard implements SupervisorTask {
     const { ctx } = this;
     if (!ctx.topology.supervisor.restrictApplication) return;
     const large = nodes.filter(hasLargeScriptCache).map(({ node }) => node);
-    await runOnNodes(large, async (id) => {
+    await runTaskOnNodesConcurrently(large, async (id) => {
       await queryNode(ctx, id, "SCRIPT", "FLUSH", "ASYNC");
       ctx.report(`${id}: flushed the script cache, which an application had filled`);
     });
@@ -74,7 +74,7 @@ export class SentinelMemoryGuard implements SupervisorTask {
       else if (now - (this.lastDisconnectAt.get(id) ?? -Infinity) > DISCONNECT_COOLDOWN_MS)
         await this.disconnectSubscribers(id, now);
     };
-    await runOnNodes(
+    await runTaskOnNodesConcurrently(
       topology.sentinel.nodes.map(({ id }) => id),
       checkSentinel,
     );

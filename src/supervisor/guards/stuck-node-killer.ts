@@ -2,7 +2,7 @@ import { getActiveOperation } from "../../cluster/cluster-view.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
 import type { NodeId } from "../../config/topology.ts";
-import { runOnNodes, type SupervisorTask } from "../../engine/supervisor-task.ts";
+import { runTaskOnNodesConcurrently, type SupervisorTask } from "../../engine/supervisor-task.ts";
 
 /** Extra wait in addition to the time that the Sentinels may need for a failover, in ms. */
 const GRACE_PERIOD_MS = 10_000;
@@ -51,7 +51,7 @@ export class StuckNodeKiller implements SupervisorTask {
     if (stuck.length === 0 || signal.aborted) return;
     for (const node of stuck) this.unresponsive.delete(node);
     await this.onStuck(stuck, snapshot);
-    await runOnNodes(stuck, (node) => this.kill(node, snapshot));
+    await runTaskOnNodesConcurrently(stuck, (node) => this.kill(node, snapshot));
   }
 
   private async isStuck(status: RedisStatus): Promise<boolean> {

@@ -65,7 +65,7 @@ export async function requestFailover(
   sentinel: NodeId,
   snapshot: Snapshot,
 ): Promise<RequestedFailoverResult> {
-  const accepted = await startFailover(ctx, sentinel, snapshot);
+  const accepted = await startSentinelFailover(ctx, sentinel, snapshot);
   try {
     const failover = await waitForPromotion(ctx, accepted);
     await propagatePromotion(ctx, failover);
@@ -82,7 +82,7 @@ export async function requestFailover(
  *   wait in between
  * @throws if the Sentinel refuses, or its view has changed since `snapshot`
  */
-export async function startFailover(
+export async function startSentinelFailover(
   ctx: ObservingContext,
   sentinel: NodeId,
   snapshot: Snapshot,

@@ -9,7 +9,7 @@ import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
  * The minimum version of each maintained release line: the Redis security releases of August 2026
  * (https://github.com/redis/redis/releases) and the Valkey security releases of July 2026 (https://github.com/valkey-io/valkey/releases).
  */
-export const MINIMUM_VERSIONS: Record<ServerEngine, readonly string[]> = {
+export const MIN_PATCHED_SERVER_VERSIONS: Record<ServerEngine, readonly string[]> = {
   redis: ["6.2.24", "7.2.16", "7.4.11", "8.2.9", "8.4.6", "8.6.6", "8.8.2", "8.10.1"],
   valkey: ["7.2.14", "8.0.10", "8.1.9", "9.0.5", "9.1.1"],
 };
@@ -55,7 +55,7 @@ export function diagnoseServerVersions(inputs: Inputs): DoctorFinding[] {
 
 function checkServer(inputs: Inputs, server: Server, nodes: string[]): DoctorFinding | null {
   const { product, version } = server;
-  const minimums = MINIMUM_VERSIONS[product].map((each): ServerBuild => ({
+  const minimums = MIN_PATCHED_SERVER_VERSIONS[product].map((each): ServerBuild => ({
     product,
     version: each,
     build: null,

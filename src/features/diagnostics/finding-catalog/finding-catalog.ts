@@ -44,7 +44,7 @@ export interface FindingCatalogEntry extends FindingDescription {
  *
  * The checks do not import the catalog, so that commands start without evaluating it.
  */
-export function findCatalogEntry(code: string): FindingCatalogEntry | null {
+export function getFindingCatalogEntry(code: string): FindingCatalogEntry | null {
   if (!isCatalogCode(code)) return null;
   const commands = code in STATUS_FINDINGS ? ["status", "health", "doctor"] : ["doctor"];
   return { ...FINDING_CATALOG[code], commands };

@@ -32,7 +32,7 @@ import { observeWithoutLogs, observeCluster } from "../../../engine/observe-clus
 import { identifyProxyBackend } from "../../../engine/proxy-probe.ts";
 import {
   propagatePromotion,
-  startFailover,
+  startSentinelFailover,
   summarizeFailover,
   waitForPromotion,
   type AcceptedFailover,
@@ -294,7 +294,7 @@ async function enterRequested(
     fenceCancellation.signal,
   );
   try {
-    const failover = await startFailover(ctx, sentinel, snapshot, assertInTime);
+    const failover = await startSentinelFailover(ctx, sentinel, snapshot, assertInTime);
     const close = () => {
       failover.epochListener.close();
       cancelFence();

@@ -43,7 +43,7 @@ import { collectBackupDiagnostics } from "../../../backup/backup-diagnostics.ts"
 import { SYSTEM_UNIT_DIR, getUserUnitDir } from "../../../lifecycle/systemd-service.ts";
 import {
   parseUnitExecutables,
-  isUnitOfCluster,
+  isSystemdUnitOfCluster,
   getSystemdUnitName,
 } from "../../../lifecycle/systemd-unit.ts";
 import { startNodeDiagnostics, readNodeLogTail, type NodeDiagnosticsCollector } from "./collect-node.ts";
@@ -345,7 +345,7 @@ export function collectSystemdUnitDiagnostics(
   for (const { directory, user } of locations) {
     const file = join(directory, unit);
     const text = readTextIfExists(file);
-    if (text === null || !isUnitOfCluster(text, topology)) continue;
+    if (text === null || !isSystemdUnitOfCluster(text, topology)) continue;
     return {
       file,
       unit,
