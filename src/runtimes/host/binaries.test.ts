@@ -1,10 +1,10 @@
 import { mkdtempSync, rmSync, writeFileSync, chmodSync, lchownSync, mkdirSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
-import { describe, expect, onTestFinished, test, afterEach, beforeEach, it } from "vitest";
+import { describe, expect, onTestFinished, afterEach, beforeEach, it } from "vitest";
 import { findOnPath, getEnvWithBinariesPath } from "./binaries.ts";
 
-test("finds Valkey binaries after Redis binaries in the same directory, but before those in later directories", () => {
+it("finds Valkey binaries after Redis binaries in the same directory, but before those in later directories", () => {
   const [first, second] = ["a", "b"].map((name) => mkdtempSync(join(tmpdir(), `vedette-${name}-`)));
   onTestFinished(() => [first, second].forEach((dir) => rmSync(dir ?? "", { recursive: true })));
   const createBinary = (dir = "", name = "") => {
