@@ -1,7 +1,20 @@
-import { readFileSync } from "node:fs";
+import { readFileSync, existsSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { systemClock, type Clock } from "../../base/clock.ts";
-import type { OperationKind, SupervisorStatus } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
+import type { OperationKind, SupervisorStatus } from "../../cluster/snapshot.ts";
+import { parseRedisConf } from "../../config/conf-parser.ts";
+import {
+  PARTIAL_ACCESS_MIGRATION_MESSAGE,
+  RESTART_REQUIRED_MESSAGE,
+  getAddressOrAccessDriftAdvice,
+} from "../../config/drift-advice.ts";
+import {
+  CLIENT_CERT_MODES,
+  getTlsFiles,
+  type TlsFiles,
+  type TlsSettings,
+} from "../../config/settings/security-settings.ts";
 import {
   findNode,
   type ClusterNode,
@@ -9,32 +22,11 @@ import {
   type RedisNode,
   type Topology,
 } from "../../config/topology.ts";
-import {
-  PARTIAL_ACCESS_MIGRATION_MESSAGE,
-  RESTART_REQUIRED_MESSAGE,
-  getAddressOrAccessDriftAdvice,
-} from "../../config/drift-advice.ts";
-import { ACCESS_MIGRATION_RECORD } from "../../state/legacy-access-record.ts";
-import type { NodeDataFileManager } from "../node-data.ts";
-import { isAppendingToAof, findServerPid } from "../process-progress.ts";
+import { TLS_AUTH_CLIENTS_VALUES } from "../../render/redis/conf-layout.ts";
 import type { OwnBackupOrigin } from "../../state/backup-origin.ts";
-import type { NodeAddress } from "../address-rewrite.ts";
-import type { CertificateManager, PasswordRotator, StateDirectory, SupervisorControl } from "../runtime.ts";
-import type { EffectiveConfigReader, NodeObserver } from "../node-host.ts";
-import type { Secrets } from "../credentials.ts";
 import type { ClusterStore, Lease, LeaseWaitOptions } from "../../state/cluster-store.ts";
-import { parsePersistenceMode } from "../orphaned-data.ts";
-import type { EffectiveAccess } from "../access-settings.ts";
-import { listRestartOnlyAddressChanges } from "./address-changes.ts";
-import { ensureCertificates, readCertificates } from "./certificate-files.ts";
-import {
-  promoteNextPasswordFiles,
-  deletePreviousPasswordFiles,
-  createNextPasswordFiles,
-} from "./password-rotation-files.ts";
-import { FileClusterStore, readStateRecord } from "./file-store.ts";
-import { readEffectiveAccessSettings } from "./effective-access.ts";
-import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
+import { ACCESS_MIGRATION_RECORD } from "../../state/legacy-access-record.ts";
+import { readText } from "../../state/state-files.ts";
 import {
   assertStateDirUsable,
   findAbandonedStateDir,
@@ -43,7 +35,36 @@ import {
   getBackupOrigin,
   readStateDirMarker,
   writeStateDirMarker,
+  type StateDirMarker,
 } from "../../state/state-marker.ts";
+import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
+import { FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
+import { type EffectiveAccess, findVedetteCredentials } from "../access-settings.ts";
+import type { NodeAddress } from "../address-rewrite.ts";
+import type { Secrets } from "../credentials.ts";
+import type { NodeDataFileManager } from "../node-data.ts";
+import type { EffectiveConfigReader, NodeObserver } from "../node-host.ts";
+import { parsePersistenceMode } from "../orphaned-data.ts";
+import { isAppendingToAof, findServerPid } from "../process-progress.ts";
+import type {
+  CertificateManager,
+  PasswordRotator,
+  StateDirectoryBinding,
+  SupervisorControl,
+} from "../runtime.ts";
+import { listRestartOnlyAddressChanges } from "./address-changes.ts";
+import { ensureCertificates, readCertificates } from "./certificate-files.ts";
+import { getHelperProcessEnv } from "./child-environment.ts";
+import { loadClientTls, getTrustedServerUids } from "./cluster-secrets.ts";
+import { spawnLogged } from "./detached-process.ts";
+import { FileClusterStore, readStateRecord } from "./file-store.ts";
+import { resolvePackageFile } from "./package-files.ts";
+import {
+  promoteNextPasswordFiles,
+  deletePreviousPasswordFiles,
+  createNextPasswordFiles,
+  getManagedPasswordFile,
+} from "./password-rotation-files.ts";
 import {
   killSupervisorProcess,
   startSupervisorProcess,
@@ -51,15 +72,11 @@ import {
   stopSupervisorProcess,
 } from "./supervisor-process.ts";
 import { updateDesiredState, readRestartState, SUPERVISOR_OWN_PROBLEMS_KEY } from "./supervisor-records.ts";
-import { FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
-import { getHelperProcessEnv } from "./child-environment.ts";
-import { resolvePackageFile } from "./package-files.ts";
-import { spawnLogged } from "./detached-process.ts";
 
 // The parts of a runtime that work on the host where commands run, regardless of where the nodes run.
 
 /** A cluster's settings and its state directory, from which the parts of a runtime are created. */
-export interface HostState {
+export interface ControlHostState {
   readonly topology: Topology;
   readonly secrets: Secrets;
   readonly paths: StatePaths;
@@ -68,10 +85,14 @@ export interface HostState {
 }
 
 /** Rewrites the saved state of the stopped nodes with each other's current addresses. */
-export type AddressUpdater = (previousAddresses: readonly NodeAddress[]) => Promise<void>;
+export type NodeAddressUpdater = (previousAddresses: readonly NodeAddress[]) => Promise<void>;
 
 /** Opens a cluster's state directory with a file-based store. Throws if the directory is not usable. */
-export function openHostState(topology: Topology, secrets: Secrets, clock: Clock = systemClock): HostState {
+export function openControlHostState(
+  topology: Topology,
+  secrets: Secrets,
+  clock: Clock = systemClock,
+): ControlHostState {
   const paths = getStatePaths(topology);
   assertStateDirUsable(topology, paths);
   return { topology, secrets, paths, clock, store: new FileClusterStore(topology, paths, clock) };
@@ -81,11 +102,11 @@ export function openHostState(topology: Topology, secrets: Secrets, clock: Clock
  * Creates the part that checks the state directory's marker against the topology.
  * @param updateAddresses null if `bind` does not need to update the nodes' saved state
  */
-export function createStateDirectory(
-  host: HostState,
+export function createStateDirectoryBinding(
+  host: ControlHostState,
   nodes: NodeObserver,
-  updateAddresses: AddressUpdater | null,
-): StateDirectory {
+  updateAddresses: NodeAddressUpdater | null,
+): StateDirectoryBinding {
   const { topology, paths, store } = host;
 
   async function describeAddressDrift(): Promise<string | null> {
@@ -128,7 +149,7 @@ export function createStateDirectory(
       }
       if (listChangedAddresses(topology, paths).length > 0)
         await assertNoAddressDrift("opening the state directory");
-      await applyConfiguredAddresses(host, updateAddresses);
+      await applyConfiguredNodeAddresses(host, updateAddresses);
     },
 
     async getOrigin(): Promise<OwnBackupOrigin | null> {
@@ -144,23 +165,23 @@ export function createStateDirectory(
 }
 
 /** Makes the configured addresses effective: updates the nodes' saved state and the state marker. */
-export async function applyConfiguredAddresses(
-  { topology, paths }: HostState,
-  updateAddresses: AddressUpdater | null,
+export async function applyConfiguredNodeAddresses(
+  { topology, paths }: ControlHostState,
+  updateAddresses: NodeAddressUpdater | null,
 ): Promise<void> {
   if (updateAddresses !== null && listChangedAddresses(topology, paths).length > 0)
-    await updateAddresses(readRecordedAddresses(paths));
+    await updateAddresses(readRecordedNodeAddresses(paths));
   writeStateDirMarker(topology, paths);
 }
 
 /** Returns the node addresses from the last `up`. */
-export function readRecordedAddresses(paths: StatePaths): NodeAddress[] {
+export function readRecordedNodeAddresses(paths: StatePaths): NodeAddress[] {
   return readStateDirMarker(paths)?.nodes ?? [];
 }
 
 /** Creates the part that reads the effective settings from the nodes' own configuration files. */
 export function createEffectiveConfigReader(
-  host: HostState,
+  host: ControlHostState,
   nodes: NodeObserver,
   data: Pick<NodeDataFileManager, "readConfig">,
 ): EffectiveConfigReader {
@@ -199,7 +220,7 @@ export function createEffectiveConfigReader(
  * @param conf the configuration file as a running node has rewritten it
  */
 export function readEffectiveAccess(
-  { topology, paths }: HostState,
+  { topology, paths }: ControlHostState,
   conf: string | null,
 ): EffectiveAccess | null {
   const marker = readStateDirMarker(paths);
@@ -207,7 +228,7 @@ export function readEffectiveAccess(
 }
 
 /** Creates the part that runs the supervisor and the pause timer as detached processes on this host. */
-export function createSupervisorControl({ topology, secrets, paths }: HostState): SupervisorControl {
+export function createSupervisorControl({ topology, secrets, paths }: ControlHostState): SupervisorControl {
   return {
     async getStatus(): Promise<SupervisorStatus> {
       const lock = getSupervisorLock(paths);
@@ -225,7 +246,7 @@ export function createSupervisorControl({ topology, secrets, paths }: HostState)
 }
 
 /** Creates the part that rotates the password files in the state directory. */
-export function createPasswordRotator({ topology }: HostState): PasswordRotator {
+export function createPasswordRotator({ topology }: ControlHostState): PasswordRotator {
   return {
     generateNext: async (users, given) => createNextPasswordFiles(topology, users, given),
     activateNext: async (users) => promoteNextPasswordFiles(topology, users),
@@ -234,7 +255,7 @@ export function createPasswordRotator({ topology }: HostState): PasswordRotator 
 }
 
 /** Creates the part that manages the certificate files on this host. */
-export function createCertificateManager({ topology, clock }: HostState): CertificateManager {
+export function createCertificateManager({ topology, clock }: ControlHostState): CertificateManager {
   return {
     read: () => readCertificates(topology),
     async renew(): Promise<void> {
@@ -281,4 +302,69 @@ function startPauseTimer(topology: Topology, paths: StatePaths): void {
     env: getHelperProcessEnv(),
   });
   child.on("error", () => {}); // `sh` is missing; the supervisor and every command also end an expired pause
+}
+
+/**
+ * Returns the node addresses, credentials and TLS settings that the running cluster uses, which may differ
+ * from `vedette.yaml`.
+ * @param conf the configuration file as a running node has rewritten it
+ */
+function readEffectiveAccessSettings(
+  topology: Topology,
+  paths: StatePaths,
+  marker: StateDirMarker,
+  conf: string,
+): EffectiveAccess {
+  const files = resolveTlsFiles(topology, marker);
+  const nodes = marker.nodes.map(({ id, host, port, connectAddress = { host, port } }) => {
+    return [id, { host, port, connectAddress }] as const;
+  });
+  const login = findVedetteCredentials(conf, listKnownPasswords(topology, paths));
+  const tls = files && loadClientTls(files).options;
+  const access = { ...login, tls, trustedUids: getTrustedServerUids(topology) };
+  return { nodes: new Map(nodes), access, tls: files && inferTlsSettings(topology, files, conf) };
+}
+
+/**
+ * Reconstructs the TLS settings that the cluster was started with, from Vedette's client certificate files
+ * and a node's configuration.
+ */
+function inferTlsSettings({ stateDir }: Topology, files: TlsFiles, conf: string): TlsSettings {
+  const authClients = parseRedisConf(conf).find(({ name }) => name === "tls-auth-clients")?.args[0];
+  const clients =
+    CLIENT_CERT_MODES.find((each) => TLS_AUTH_CLIENTS_VALUES[each] === authClients) ?? "required";
+  return {
+    clients,
+    providedFiles: files.cert === join(stateDir, "tls", "client.crt") ? null : files,
+    dir: dirname(files.cert),
+  };
+}
+
+/**
+ * Returns the TLS files recorded in the state marker. Falls back to the configured paths if none were
+ * recorded or the files moved with the state directory.
+ */
+function resolveTlsFiles(
+  { security: { tls } }: Topology,
+  { tls: recorded }: StateDirMarker,
+): TlsFiles | null {
+  if (recorded === null || (recorded !== undefined && existsSync(recorded.ca))) return recorded;
+  return tls && getTlsFiles(tls, "client");
+}
+
+/**
+ * Lists the candidate operator passwords. Includes those that nodes and containers were started with, because
+ * the password file may have been regenerated since.
+ */
+function listKnownPasswords(topology: Topology, paths: StatePaths): string[] {
+  const operatorFile = getManagedPasswordFile(topology, "operator");
+  const nodeSecretFiles = topology.redis.nodes.map(({ id }) => join(paths.redis(id), "secret"));
+  const files = [
+    operatorFile,
+    `${operatorFile}.previous`,
+    `${operatorFile}.next`,
+    ...nodeSecretFiles,
+    join(paths.root, "docker", "secret"),
+  ];
+  return files.flatMap((file) => readText(file)?.trim() ?? []);
 }

@@ -1,0 +1,75 @@
+import { describe, expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import {
+  createClusterDiagnostics,
+  HEALTHY_HOST_DIAGNOSTICS,
+} from "../../../../test/support/diagnostics-fixtures.ts";
+import { diagnoseCluster } from "./diagnose.ts";
+import { toProductionChecklistJson, evaluateProductionChecklist } from "./production-checklist.ts";
+import { toDoctorJson } from "./doctor.ts";
+import { renderProductionChecklist, renderDiagnoses, renderDoctorFixes } from "./doctor-command.ts";
+import { NO_COLORS } from "../../../terminal/colors.ts";
+import { isCommandField, readDocumentedFields } from "../../../../test/support/documented-fields.ts";
+
+const getGoldenPath = (name: string) =>
+  new URL(`../../../../test/golden/${name}.txt`, import.meta.url).pathname;
+
+const fixture = buildDefaultCluster();
+const diagnostics = createClusterDiagnostics(
+  fixture,
+  {
+    "redis-slave-1": { settings: { "replica-priority": "0", port: "6380", "tcp-backlog": "511" } },
+    "redis-master": {
+      bigKeys: { sampled: 40, found: [{ database: 0, key: "cart\u001b]0;gotcha\u0007", bytes: 2e7 }] },
+    },
+  },
+  { host: { ...HEALTHY_HOST_DIAGNOSTICS, overcommit: 0, availableBytes: 1_000_000 } },
+);
+const diagnoses = diagnoseCluster(fixture.topology, fixture.snapshot, diagnostics);
+const items = evaluateProductionChecklist({
+  topology: fixture.topology,
+  snapshot: fixture.snapshot,
+  diagnostics,
+  lastTests: { failover: diagnostics.collectedAt - 86_400_000, restore: null },
+});
+
+const DISMISSED = {
+  ONE_HOST: { reason: "a second host arrives in May", by: "ann", at: Date.UTC(2026, 2, 1) },
+};
+
+function listFieldNames(value: object): string[] {
+  return Object.entries(value).flatMap(([name, field]) =>
+    Array.isArray(field) && typeof field[0] === "object"
+      ? Object.keys(field[0] as object).map((each) => `${name}[].${each}`)
+      : [name],
+  );
+}
+
+describe("vedette doctor output", () => {
+  it("shows each finding with its risk and remediation, and escapes control characters", async () => {
+    const report = { cluster: "mymaster", diagnoses, fixed: [], dismissed: DISMISSED };
+    await expect(renderDiagnoses(report, NO_COLORS)).toMatchFileSnapshot(getGoldenPath("doctor"));
+  });
+
+  it("lists the remediations that --fix will apply", () => {
+    const text = renderDoctorFixes(
+      [{ do: "set-config", node: "redis-slave-1", settings: [["save", ""]] }],
+      NO_COLORS,
+    );
+    expect(text).toContain('  - set save "" on redis-slave-1\n');
+  });
+
+  it("renders the production checklist", async () => {
+    await expect(renderProductionChecklist("mymaster", items, NO_COLORS)).toMatchFileSnapshot(
+      getGoldenPath("doctor-production"),
+    );
+  });
+
+  it("returns the JSON fields documented in docs/reference/json-output.md", () => {
+    const report = toDoctorJson({ cluster: "mymaster", diagnoses, fixed: [], dismissed: DISMISSED });
+    expect(readDocumentedFields("doctor")).toEqual(listFieldNames(report).filter(isCommandField));
+    expect(readDocumentedFields("doctor --production")).toEqual(
+      listFieldNames(toProductionChecklistJson("mymaster", items)).filter(isCommandField),
+    );
+  });
+});
