@@ -166,6 +166,22 @@ done
     const isolationCheck = 'log_to_pod() { :; }; check_isolation role:master; [ -e "$node_dir/commands" ]';
     expect(isTrueInShell(isolationCheck, env)).toBe(shell);
   });
+
+  it.each<[string, View[], boolean]>([
+    ["all confirm the master", [self(1), self(1), self(1)], true],
+    ["one is failing over", [self(1), self(1), self(1, "failover_in_progress")], false],
+    ["one knows a newer master", [self(1), self(1), other(2)], false],
+    ["none is reachable", [null, null, null], true],
+    ["the only reachable one confirms the master", [self(1), null, null], true],
+    ["the only reachable one knows a newer master", [other(2), null, null], false],
+  ])(
+    "decides whether to end the isolation of a master whose replicas are back when %s",
+    (_, views, expected) => {
+      const INFO = [0, 1, 2].map((index) => `slave${index}:state=online,offset=1,lag=0`).join("\n");
+      const { env } = setUpSentinels(views);
+      expect(isTrueInShell('is_master_after_isolation "$INFO"', { ...env, INFO })).toBe(expected);
+    },
+  );
 });
 
 describe("preserving the old master's AOF", () => {

@@ -18,15 +18,26 @@ has_replica_majority() {
   [ "$peer_count" -eq 0 ] || [ $((acked_count * 2)) -gt "$peer_count" ]
 }
 
+# is_master_after_isolation INFO: succeeds if no failover has replaced this node during the partition. Otherwise the node
+# stays fenced until it is demoted. INFO is the reply to INFO replication.
+# The replicas decide only without a majority of the Sentinels, because they reconnect to the old master until a
+# failover reconfigures them.
+is_master_after_isolation() {
+  poll_sentinels_within 2
+  if [ "$reply_count" -ge "$MAJORITY" ]; then
+    is_confirmed_master
+  else
+    [ "${reported_master:-$ADDRESS}" = "$ADDRESS" ] && [ "$failover_pending$failover_finishing" = nono ] && has_replica_majority "$1" 2
+  fi
+}
+
 # check_isolation INFO: fences this master if it can reach neither a majority of its replicas nor a majority of the Sentinels, and
 # lifts the fence when the isolation ends. INFO is the reply to INFO replication.
 # Neither signal is enough alone: a replica may be on the same Kubernetes node, and all Sentinels may be restarting
 # while the master is healthy.
 check_isolation() {
   if [ -e "$isolated_file" ]; then
-    # A failover may have replaced this node during the partition. Lift the fence only if the replicas or the Sentinels
-    # still treat it as master. Otherwise it stays fenced until it is demoted.
-    if has_replica_majority "$1" 2 || { poll_sentinels_within 2 && is_confirmed_master; }; then end_isolation; fi
+    if is_master_after_isolation "$1"; then end_isolation; fi
     return
   fi
   # The replicas still replicate from this node and receive all its writes, so the preserved AOF is not needed.
