@@ -34,7 +34,9 @@ import { ConnectionSlotGuard } from "../supervisor/guards/connection-slot-guard.
 import { StuckNodeKiller } from "../supervisor/guards/stuck-node-killer.ts";
 import { WriteOutageMonitor } from "../supervisor/write-outage-monitor.ts";
 import { toContainerNetworkTopology } from "../config/container-view.ts";
-import type { NodeId } from "../config/topology.ts";
+import type { NodeId, Topology } from "../config/topology.ts";
+import { listAuxServices } from "../config/aux-services.ts";
+import { rotateOpenLog } from "../state/log-files.ts";
 import { loadUntrustedTopology } from "../config/load-topology.ts";
 import { loadTopologyWithRuntime, openRuntime } from "../terminal/open-runtime.ts";
 import { escapeControlChars } from "../terminal/text-format.ts";
@@ -159,7 +161,21 @@ function createMaintenanceTasks(ctx: Context, runtime: SupervisableRuntime): Sup
     new PeriodicAofArchiver(topology, runtime, report),
     new CertificateRenewalTask(topology, runtime, report),
     new LostWritesExtractionTask(ctx, runtime),
+    createAuxServiceLogTask(topology, runtime),
   ];
+}
+
+/** Creates the task that rotates the logs of auxiliary services, which keep the file open that `spawnLogged` gave them. */
+function createAuxServiceLogTask(topology: Topology, { paths }: SupervisableRuntime): SupervisorTask {
+  const { maxBytes, keep } = topology.logs;
+  const services = listAuxServices(topology);
+  return {
+    name: "aux-service-logs",
+    timeoutMs: 10 * 60_000,
+    async run() {
+      for (const { id } of services) await rotateOpenLog(paths.log(id), maxBytes, keep);
+    },
+  };
 }
 
 /** Creates the task that labels each pod with its role, which the Kubernetes Services select on. */

@@ -10,7 +10,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { listLogFiles, rotateLog } from "./log-files.ts";
+import { listLogFiles, rotateLog, rotateOpenLog } from "./log-files.ts";
 
 let log: string;
 beforeEach(() => {
@@ -36,11 +36,11 @@ describe("log rotation", () => {
   it.each([
     [0, ["new"]],
     [2, ["two", "three", "new"]],
-  ])("limits a log that its writer keeps open, with %i old files", (keep, expected) => {
+  ])("limits a log that its writer keeps open, with %i old files", async (keep, expected) => {
     const fd = openSync(log, "a");
     for (const text of ["one", "two", "three"]) {
       writeSync(fd, text);
-      rotateLog(log, 2, keep, "copy-truncate");
+      await rotateOpenLog(log, 2, keep);
     }
     writeSync(fd, "new");
     closeSync(fd);

@@ -1,4 +1,5 @@
-import { copyFileSync, renameSync, rmSync, statSync, truncateSync } from "node:fs";
+import { renameSync, rmSync, statSync, truncateSync } from "node:fs";
+import { copyFile, statfs } from "node:fs/promises";
 
 /** Lists a log and its rotated files (`.1` is the newest), oldest first. Omits files that do not exist. */
 export function listLogFiles(path: string, maxRotated = 100): string[] {
@@ -8,30 +9,47 @@ export function listLogFiles(path: string, maxRotated = 100): string[] {
 }
 
 /**
- * Rotates a log that is larger than `maxBytes`, keeping `keep` old files. Returns true if it was rotated.
- *
- * @param method `rename` loses no lines, but the writer must reopen the log, as Redis does for every line
- *   (`serverLogRaw`). `copy-truncate` is for a writer that keeps the log open in append mode, and loses the
- *   lines written between the copy and the truncation.
+ * Rotates a log that is larger than `maxBytes` by renaming it, and keeps `keep` old files. Returns true if it was
+ * rotated. The writer must reopen the log, as Redis does for every line (`serverLogRaw`).
  */
-export function rotateLog(
-  path: string,
-  maxBytes: number,
-  keep: number,
-  method: "rename" | "copy-truncate" = "rename",
-): boolean {
-  const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
-  if (size <= maxBytes) return false;
-  rmSync(`${path}.${keep}`, { force: true });
+export function rotateLog(path: string, maxBytes: number, keep: number): boolean {
+  if (getSize(path) <= maxBytes) return false;
+  addRotatedFile(path, path, keep);
+  return true;
+}
+
+/**
+ * Rotates a log that its writer keeps open in append mode, by copying and truncating it. Lines written between the
+ * two are lost. If the copy would take more than half of the free space, the log is only truncated, because the
+ * nodes' data may be on the same disk.
+ */
+export async function rotateOpenLog(path: string, maxBytes: number, keep: number): Promise<void> {
+  const size = getSize(path);
+  if (size <= maxBytes) return;
+  const { bavail, bsize } = await statfs(path);
   // Copy under a temporary name, so that a reader never sees a partial file.
-  const source = method === "rename" ? path : `${path}.tmp`;
-  if (method === "copy-truncate" && keep > 0) copyFileSync(path, source);
+  const copy = `${path}.tmp`;
+  try {
+    if (keep === 0 || size > (bavail * bsize) / 2) return;
+    await copyFile(path, copy);
+    addRotatedFile(path, copy, keep);
+  } finally {
+    truncateSync(path);
+    rmSync(copy, { force: true });
+  }
+}
+
+/** Makes `source` the newest rotated file of the log at `path`, and deletes the oldest. */
+function addRotatedFile(path: string, source: string, keep: number): void {
+  rmSync(`${path}.${keep}`, { force: true });
   for (let n = keep - 1; n >= 1; n--)
     if (exists(`${path}.${n}`)) renameSync(`${path}.${n}`, `${path}.${n + 1}`);
   if (keep > 0) renameSync(source, `${path}.1`);
   else rmSync(source, { force: true });
-  if (method === "copy-truncate") truncateSync(path);
-  return true;
+}
+
+function getSize(path: string): number {
+  return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 }
 
 function exists(path: string): boolean {

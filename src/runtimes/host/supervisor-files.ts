@@ -1,5 +1,4 @@
 import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
-import { listAuxServices } from "../../config/aux-services.ts";
 import type { ReplicationPositions } from "../node-records.ts";
 import { getLockHolder } from "../../state/file-locks.ts";
 import { replaceJsonWithoutFsync, replaceJson } from "../../state/state-files.ts";
@@ -58,9 +57,6 @@ export function createSupervisorFileAccessors(
       const { maxBytes, keep } = topology.logs;
       for (const { id } of listAllNodes(topology)) rotateLog(paths.log(id), maxBytes, keep);
       rotateLog(paths.log("supervisor"), maxBytes, keep);
-      // Auxiliary services keep writing to the file descriptor that `spawnLogged` opened.
-      for (const { id } of listAuxServices(topology))
-        rotateLog(paths.log(id), maxBytes, keep, "copy-truncate");
       // Only the supervisor rotates the history. With two concurrent rotations, the second would delete the
       // file that the first just renamed.
       rotateLog(paths.history, HISTORY_MAX_BYTES, 1);

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { getErrorCode } from "../../base/errors.ts";
-import { rotateLog } from "../../state/log-files.ts";
+import { rotateOpenLog } from "../../state/log-files.ts";
 import { LogReader } from "./log-reader.ts";
 import { readdirSync } from "node:fs";
 
@@ -81,7 +81,7 @@ describe("following a log", () => {
     const logs = createReader();
     await logs.tail(5);
     appendFileSync(log, "two\n");
-    rotateLog(log, 2, 2, "copy-truncate");
+    await rotateOpenLog(log, 2, 2);
     appendFileSync(log, "three\n");
     expect(getMessages(await logs.readNewLines())).toEqual(["two", "three"]);
     expect(await logs.readNewLines()).toEqual([]);
