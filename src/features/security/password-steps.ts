@@ -1,5 +1,5 @@
 import { describeError } from "../../base/errors.ts";
-import { parseDirectiveName } from "../../render/redis/conf-merge.ts";
+import { parseDirectiveName, type ConfChange } from "../../render/redis/conf-merge.ts";
 import { formatPasswordHashRule, renderAuthLines } from "../../runtimes/auth-config.ts";
 import type { ClusterNode, NodeId, Topology } from "../../config/topology.ts";
 import {
@@ -130,7 +130,17 @@ export async function markPasswordsApplied(
   // With `auth: password`, this line is rendered only until the old password is removed.
   names.add("user default");
   const pending = await runtime.config.getPendingChanges(id);
-  const applied = pending.filter(({ name }) => names.has(name));
+  const applied = pending.filter((change) => names.has(change.name) && !changesAclRules(change));
   // Without other edits, record the whole configuration: Kubernetes never lists pending changes.
   await runtime.config.markApplied(id, applied.length === pending.length ? undefined : applied);
+}
+
+/** Returns true if a change to an existing ACL user affects more than its passwords. */
+function changesAclRules({ name, from, to }: ConfChange): boolean {
+  if (!name.startsWith("user ") || from.length === 0 || to.length === 0) return false;
+  return withoutPasswordRules(from) !== withoutPasswordRules(to);
+}
+
+function withoutPasswordRules(lines: readonly string[]): string {
+  return lines.join(" ").replaceAll(/ "?(?:#[0-9a-f]{64}|nopass)"?/g, "");
 }
