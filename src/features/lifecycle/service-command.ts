@@ -69,13 +69,17 @@ export async function runServiceUninstallCommand(invocation: Invocation): Promis
     { directory: getUserUnitDir(), user: true },
   ];
   const host = { locations, hasSystemd: hasSystemd(), isRoot: isRoot() };
+  const sudoNote =
+    isRoot() && process.env["SUDO_USER"] !== undefined
+      ? "\nIf you also installed a user unit, run this command again without sudo."
+      : "";
   return runOperationInCli(invocation, { topology }, uninstallServiceOperation, host, {
     plan: ({ commands }) =>
       commands.map((command) => `  ${command.map(shellQuoteIfNeeded).join(" ")}`).join("\n"),
     result: ({ deleted }) =>
       deleted.length === 0
-        ? `cluster ${topology.name} has no systemd unit in ${locations.map(({ directory }) => directory).join(" or ")}`
-        : `deleted ${deleted.join(" and ")}: the cluster will not start at boot\nNo process was stopped and no data was deleted. To stop the cluster, run \`vedette down\`.`,
+        ? `cluster ${topology.name} has no systemd unit in ${locations.map(({ directory }) => directory).join(" or ")}${sudoNote}`
+        : `deleted ${deleted.join(" and ")}\nNo process was stopped and no data was deleted. To stop the cluster, run \`vedette down\`.${sudoNote}`,
   });
 }
 
