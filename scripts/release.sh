@@ -118,7 +118,7 @@ Description: highly available Redis with Sentinel
  Vedette deploys, operates and tests Redis with Sentinel, as local processes,
  in Docker Compose or on Kubernetes. This package includes Node.js $node_version.
 CONTROL
-  dpkg-deb --root-owner-group -Zgzip -z6 --build "$work/deb" "$out" >/dev/null
+  dpkg-deb --root-owner-group -Zgzip -z6 --build "$work/deb" "$out/vedette_${version}_${arch/x64/amd64}.deb" >/dev/null
   add_node_to_sbom
 }
 

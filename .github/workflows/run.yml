@@ -27,8 +27,8 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      # The runner's user owns the workspace, and Vedette does not run as root in another user's directory.
-      - run: chown -R root:root .
+      # The runner's user owns the workspace and its parents. As root, Vedette trusts no file below another user's directory.
+      - run: chown -R root:root . && chown root:root .. ../.. && chmod go-w . .. ../..
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
