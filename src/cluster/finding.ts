@@ -110,7 +110,10 @@ export const STATUS_FINDINGS = {
     group: "persistence",
     risk: "the node loses acknowledged writes in its next crash; if it is the master, its replicas lose them too",
   },
-  AOF_FAILING: { group: "persistence", risk: "acknowledged writes are missing from the data on disk" },
+  AOF_FAILING: {
+    group: "persistence",
+    risk: "acknowledged writes are not reaching the AOF, so this node would lose them in a crash",
+  },
   TRACKING_TABLE_LARGE: {
     group: "memory",
     risk: "keys are evicted and writes fail, even after the client disconnects",

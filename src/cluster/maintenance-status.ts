@@ -165,7 +165,7 @@ export interface OldPortsAndUsersKeptOpen {
 }
 
 /** The recorded state of maintenance work on the cluster, such as backups, restores and migrations. */
-export interface RecordedMaintenanceState {
+export interface RecordedOperationsAndIncidents {
   /**
    * Describes how the addresses of the running nodes differ from the configured ones. Null or absent if they
    * match.
@@ -173,7 +173,7 @@ export interface RecordedMaintenanceState {
   addressMismatch?: string | null;
   /**
    * Describes configuration changes that are not applied yet. Set instead of
-   * `RecordedMaintenanceState.addressMismatch` when the cluster was observed with its running settings, so the rest
+   * `RecordedOperationsAndIncidents.addressMismatch` when the cluster was observed with its running settings, so the rest
    * of the snapshot is valid.
    */
   unappliedChanges?: string | null;

@@ -1,4 +1,4 @@
-import type { RecordedMaintenanceState } from "./maintenance-status.ts";
+import type { RecordedOperationsAndIncidents } from "./maintenance-status.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { SentinelPeriods } from "../config/settings/failover-profiles.ts";
 import type { AuxServiceKind } from "../config/aux-services.ts";
@@ -330,7 +330,7 @@ export interface Snapshot extends Omit<ProcessAndStoredState, "processes"> {
 /**
  * The parts of a snapshot that come from the runtime and the state directory instead of from Redis queries.
  */
-export interface ProcessAndStoredState extends RecordedMaintenanceState {
+export interface ProcessAndStoredState extends RecordedOperationsAndIncidents {
   processes: NodeProcess[];
   supervisor: SupervisorStatus;
   operation: RunningOperationStatus | null;

@@ -27,7 +27,7 @@ const OVERLOADS: Record<OverloadEvent["cause"], { problem: string; fix: string }
   },
   "sentinel-memory": {
     problem: "a Sentinel used more than 512 MB, probably for the channel names of subscribers",
-    fix: "stop the client that subscribes (CLIENT LIST TYPE pubsub on that Sentinel shows it)",
+    fix: "stop the client whose subscriptions fill the Sentinel's memory (find it with CLIENT LIST TYPE pubsub on that Sentinel)",
   },
 };
 

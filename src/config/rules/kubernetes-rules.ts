@@ -20,7 +20,7 @@ export function checkKubernetesClusterName({ name }: Topology, { problems }: Val
 const HOST_ONLY_KEYS: Record<string, string> = {
   stateDir: "the state is stored on the supervisor's volume",
   "backup.dir": "backups are stored on the supervisor's volume",
-  "backup.identityFile": "pass the key when you need it, with `vedette restore --identity FILE`",
+  "backup.identityFile": "pass the private key to each restore, with `vedette restore --identity FILE`",
   binaries: "the binaries come from images.redis",
   bind: "Kubernetes assigns each node its own address",
   announce: "Kubernetes assigns each node its own address",

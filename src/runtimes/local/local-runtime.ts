@@ -67,7 +67,7 @@ import { findOomKill } from "./kernel-log.ts";
 import {
   createLocalAccessMigrator,
   writeStartFiles,
-  writeStartPassword,
+  writeStartScriptPassword,
   formatLogTail,
   spawnStartScript,
 } from "./start-files.ts";
@@ -231,7 +231,7 @@ function createNodeConfigManager(host: ControlHostState): NodeConfigManager {
     },
 
     async updateStartCredentials(id: NodeId): Promise<void> {
-      writeStartPassword(host, requireNode(topology, id));
+      writeStartScriptPassword(host, requireNode(topology, id));
     },
 
     async markApplied(id: NodeId, changes?: readonly ConfChange[]): Promise<void> {

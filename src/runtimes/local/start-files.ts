@@ -39,12 +39,12 @@ export async function writeStartFiles(setup: StartSetup, node: ClusterNode): Pro
   const binaries = requireRedisBinaries(getEnvWithBinariesPath(topology));
   const env = renderStartEnv(topology, node, paths, binaries, tls?.files ?? null, externalMaster);
   replaceFile(`${dir}/start.env`, env);
-  writeStartPassword(setup, node);
+  writeStartScriptPassword(setup, node);
   installStartScript(paths);
 }
 
 /** Writes the password with which a node's start script queries the cluster. */
-export function writeStartPassword({ paths, secrets }: StartSetup, node: ClusterNode): void {
+export function writeStartScriptPassword({ paths, secrets }: StartSetup, node: ClusterNode): void {
   const file = `${paths.nodeDir(node)}/secret`;
   if (secrets.passwords === null) rmSync(file, { force: true });
   else replaceFile(file, secrets.passwords.operator);

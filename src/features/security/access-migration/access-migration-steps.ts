@@ -194,7 +194,7 @@ async function listRunningDataNodes({ runtime, topology }: Context): Promise<Nod
 export function requireAccessMigrator({ runtime, topology }: Context): RuntimeAccessMigrator {
   if (runtime.accessMigration !== null) return runtime.accessMigration;
   throw new VedetteError(
-    `the node addresses of ${topology.name} are assigned at creation and cannot change while the nodes run`,
+    `the ${topology.runtime} runtime cannot change the addresses or access settings of ${topology.name} while the nodes run`,
   );
 }
 
