@@ -37,7 +37,7 @@ export function requireBinary(name: string, env: NodeJS.ProcessEnv): string {
   const found = findOnPath(name, env);
   if (found !== null) return found;
   throw new VedetteError(`looking for ${name}: the binary was not found on PATH`, {
-    next: "install Redis, for example with `sudo apt-get install redis-server redis-tools`, or run `make up`, which installs it",
+    next: "install Redis, for example with `sudo apt-get install redis-server redis-tools`",
   });
 }
 
