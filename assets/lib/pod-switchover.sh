@@ -1,9 +1,9 @@
 # The preStop hook: moves the master role to a replica before the pod stops. Sentinel selects the replica.
-# The supervisor propagates the promotion to the other Sentinels and replicas. If it is not running, the failover's
-# leader does so at its next INFO poll, up to 1 s later. This node accepts no writes in the meantime: it stays paused
-# until it is a replica.
+# The hook propagates the promotion itself, because the supervisor and all Sentinels may be terminating too. If they
+# exited before they had recorded the promotion, they would name this node after the restart, and it would refuse to
+# start as master because it has been demoted.
 #
-# Reads: node_dir, leaving_file, MASTER_NAME, SENTINELS, REDIS_NODES, DATA_DIR, HOLD_FILE
+# Reads: node_dir, leaving_file, MASTER_NAME, SENTINELS, REDIS_NODES, DATA_DIR, HOLD_FILE, FAILOVER_PROPAGATE
 # Sets:  nothing that other files read
 
 # The duration of each CLIENT PAUSE (ms). It must be longer than any step before the pause is renewed or ended.
@@ -32,16 +32,18 @@ pause_writes() {
     END { for (address in offsets) if (offsets[address] + 0 < offset + 0) lagging++; print offset == "" ? replicas : lagging + 0 }')
 }
 
-# probe_sentinels: sets `reachable_sentinels` and `unreachable_sentinels` (one "HOST PORT" per line), so that an
-# unreachable Sentinel does not prolong the write pause.
-# The lists are in reverse order, because clients query the Sentinels in order and the failover's leader may be the last
-# to report the new master. The timeout is only 1 s, because a Sentinel on the same Kubernetes node keeps running for
-# just 3 s.
+# probe_sentinels: finds the reachable Sentinels and selects one to lead the failover.
+# Sets `reachable_sentinels` and `unreachable_sentinels` (one "HOST PORT" per line, in reverse order), `leader`
+# ("HOST PORT") and `leader_id`.
+# The leader is the last reachable Sentinel, because clients query the Sentinels in order and the leader is the last to
+# report the new master. The timeout is only 1 s, because a Sentinel on the same Kubernetes node keeps running for just
+# 3 s.
 probe_sentinels() {
-  reachable_sentinels='' unreachable_sentinels=''
+  reachable_sentinels='' unreachable_sentinels='' leader=''
   while read -r sentinel_host sentinel_port; do
-    if [ -n "$sentinel_host" ] && (query_timeout=1 && query_server "$sentinel_host" "$sentinel_port" SENTINEL MYID) </dev/null >/dev/null; then
-      reachable_sentinels="$sentinel_host $sentinel_port$nl$reachable_sentinels"
+    if [ -n "$sentinel_host" ] && id=$(query_timeout=1 && query_server "$sentinel_host" "$sentinel_port" SENTINEL MYID </dev/null); then
+      leader="$sentinel_host $sentinel_port" leader_id=$id
+      reachable_sentinels=$leader$nl$reachable_sentinels
     else
       unreachable_sentinels="$sentinel_host $sentinel_port$nl$unreachable_sentinels"
     fi
@@ -60,6 +62,86 @@ request_failover() {
 $reachable_sentinels$unreachable_sentinels
 SENTINELS
   return 1
+}
+
+# connect_to_leader: opens two connections to the leader. Descriptor 3 receives its events. Descriptor 4 sends commands
+# to a redis-cli, and descriptor 5 receives the replies. Both connections time out after 4 s, so no `read` blocks
+# forever.
+# Call it before pausing writes: on a Kubernetes node that is being drained, starting a process takes 0.05 to 0.2 s.
+connect_to_leader() {
+  fifo_dir=$node_dir/lines
+  rm -rf "$fifo_dir"
+  [ -n "$leader" ] && mkdir "$fifo_dir" && mkfifo "$fifo_dir/events" "$fifo_dir/in" "$fifo_dir/out" || return 1
+  (query_timeout=4 && query_server "${leader% *}" "${leader#* }" PSUBSCRIBE '*') >"$fifo_dir/events" 2>/dev/null </dev/null &
+  (query_timeout=4 && query_server "${leader% *}" "${leader#* }") <"$fifo_dir/in" >"$fifo_dir/out" 2>/dev/null &
+  exec 3<"$fifo_dir/events" 4<>"$fifo_dir/in" 5<"$fifo_dir/out" # 4 is read-write, to avoid SIGPIPE after redis-cli exits
+  rm -rf "$fifo_dir"
+  read -r word <&3 && [ "$word" = psubscribe ]
+}
+
+# list_replica_addresses INFO: sets `replica_addresses` to the "HOST PORT" of each replica in the reply to INFO
+# replication. Fails if propagate_decision could not reconfigure one of them, because it is unmanaged or its lag is
+# above 2 s.
+list_replica_addresses() {
+  replica_addresses=$(printf '%s\n' "$REDIS_NODES" "$1" | awk -F '[ ,=]' '
+    NF == 3 { managed[$2 " " $3] }
+    /^slave[0-9]+:/ { if (!(($2 " " $4) in managed) || $10 + 0 > 2) exit 1; print $2, $4 }')
+}
+
+# await_promotion: reads the leader's events until it has sent the promotion command to a replica. Fails if the failover
+# is aborted or the connection closes.
+# Sets `candidate` ("HOST PORT") and `epoch`. No Sentinel reply contains the new epoch before the switch, but
+# sentinelStartFailover in the Redis source emits `+new-epoch` immediately before `+try-failover`.
+await_promotion() {
+  channel='' new_epoch='' epoch=''
+  while read -r word _ candidate_host candidate_port _ <&3; do
+    case $channel in
+      +new-epoch) new_epoch=$word ;;
+      +try-failover) epoch=$new_epoch ;;
+      +failover-state-wait-promotion) candidate="$candidate_host $candidate_port" && [ -n "$epoch" ]; return ;;
+      -failover-abort-*) break ;;
+    esac
+    channel=$word
+  done
+  return 1
+}
+
+# await_master_role: waits until `candidate` reports the master role. Keeps one extra ROLE command queued, because the
+# promotion closes the connection and one command may be lost.
+await_master_role() {
+  case $nl$replica_addresses$nl in *"$nl$candidate$nl"*) ;; *) return 1 ;; esac # never send the password to an unknown server
+  printf '%s\n' "connect $candidate" ROLE ROLE >&4
+  while read -r word <&5; do
+    case $word in master) return 0 ;; slave) echo ROLE >&4 ;; esac
+  done
+  return 1
+}
+
+# print_for_each ADDRESSES EXCLUDED COMMAND: prints a redis-cli script that runs COMMAND at each address except
+# EXCLUDED. ADDRESSES has one "HOST PORT" per line.
+print_for_each() {
+  while read -r target; do
+    [ -z "$target" ] || [ "$target" = "$2" ] || printf '%s\n' "connect $target" "$3"
+  done <<ADDRESSES
+$1
+ADDRESSES
+}
+
+# propagate_decision: points this node, the replicas and the other Sentinels to `candidate`, up to a second before the
+# leader would. The supervisor normally does this, but it may be shutting down on the same Kubernetes node. Closes
+# descriptor 4.
+# The replicas come first, because a leader that receives its own decision from another Sentinel stops reconfiguring
+# them.
+propagate_decision() {
+  hello="${leader% *},${leader#* },$leader_id,$epoch,$MASTER_NAME,${candidate% *},${candidate#* },$epoch"
+  {
+    printf '%s\n' "connect ${LOCAL_HOST:-127.0.0.1} $PORT" "REPLICAOF $candidate" 'CLIENT KILL TYPE normal'
+    print_for_each "$replica_addresses" "$candidate" "REPLICAOF $candidate"
+    print_for_each "$reachable_sentinels" "$leader" "PUBLISH __sentinel__:hello $hello"
+    print_for_each "$replica_addresses" "$candidate" 'CONFIG REWRITE'
+  } >&4
+  exec 4>&-
+  while read -r _ <&5; do :; done
 }
 
 # find_successor: renews the write pause, and succeeds if one of the replicas has become master. Sets `successor` to its
@@ -113,23 +195,31 @@ switch_over() {
   [ "$replica_count" -gt 0 ] || return 0 # no replica to promote
   prior_lost_writes=$(ls "$DATA_DIR/held/lost-writes" 2>/dev/null)
   probe_sentinels
+  propagate='' reply=''
+  if [ "${FAILOVER_PROPAGATE:-on}" = on ] && list_replica_addresses "$info" && connect_to_leader; then propagate=yes; fi
   tries=0
   while pause_writes && [ "$lagging_count" -gt 0 ] && [ "$tries" -lt 40 ]; do
     tries=$((tries + 1))
     sleep 0.05
     parse_replicas "$(query_self INFO replication)" # a replica may have become unreachable
   done
-  if ! request_failover; then
-    log_to_pod 'shutting down without a switchover: no Sentinel started a failover'
-    return
-  fi
-  if ! await_successor; then
+  if [ -n "$propagate" ]; then echo "SENTINEL FAILOVER $MASTER_NAME" >&4 && read -r reply <&5; fi
+  case $reply in
+    OK | *INPROG*) ;;
+    *) request_failover || { log_to_pod 'shutting down without a switchover: no Sentinel started a failover'; return; } ;;
+  esac
+  if [ "$reply" = OK ] && await_promotion && await_master_role; then
+    successor=$candidate
+  elif await_successor; then
+    propagate=''
+  else
     log_to_pod 'shutting down without a switchover: the Sentinels did not promote another node in time'
     return
   fi
   # If all replicas caught up, AOF files preserved from now on contain no lost writes. Record the files that existed
   # before, so that the pod's next start can delete the others.
   [ "$lagging_count" -gt 0 ] || printf '%s\n' "$prior_lost_writes" >"$node_dir/handed-over"
+  [ -z "$propagate" ] || propagate_decision
   demote_self "$successor"
   log_to_pod "switchover completed; the new master is $successor"
 }

@@ -48,13 +48,6 @@ const runPodScript = (
   ...args: string[]
 ) => promisify(execFile)("sh", ["assets/pod.sh", cluster.runtime.paths.redis(node), subcommand, ...args]);
 
-/** Returns the role that a node reports: `master` or `slave`. Returns null if the connection is closed. */
-const getRole = (node: NodeId) =>
-  cluster.call(node, "ROLE").then(
-    (reply) => String(reply).split(",")[0],
-    () => null,
-  );
-
 it("switches over before the master shuts down, without losing acknowledged writes", async () => {
   const from = await cluster.getMaster();
   const writer = new TrackingWriter(cluster).start();
@@ -66,6 +59,12 @@ it("switches over before the master shuts down, without losing acknowledged writ
   expect(await cluster.getMaster()).not.toBe(from);
   expect(await writer.findLostWrites(true)).toEqual([]);
 });
+
+const getRole = (node: NodeId) =>
+  cluster.call(node, "ROLE").then(
+    (reply) => String(reply).split(",")[0],
+    () => null,
+  );
 
 it("accepts no write on the old master once a replica is promoted, without a supervisor", async () => {
   const from = await cluster.getMaster();
@@ -79,22 +78,65 @@ it("accepts no write on the old master once a replica is promoted, without a sup
   expect(await getRole(from)).toBe("slave");
 });
 
-it("lets the supervisor propagate the promotion before the leader announces it", async () => {
-  await cluster.runtime.supervisor.start();
-  onTestFinished(() => cluster.runtime.supervisor.kill());
-  // Retry, because the supervisor may not have subscribed yet, and the leader occasionally polls right after
-  // the promotion.
-  const isSupervisorFirst = async () => {
-    const events: string[] = [];
-    const stop = await watchSentinels(cluster.ctx, ({ event }) => events.push(event.channel));
-    await runPodScript(await cluster.getMaster(), "switchover");
-    await cluster.waitForConvergence();
-    stop();
-    expect(events.filter((channel) => channel === "+try-failover")).toHaveLength(1);
-    const first = events.find((channel) => ["+config-update-from", "+promoted-slave"].includes(channel));
-    return first === "+config-update-from";
+/**
+ * Runs the switchover on shutdown and waits for the cluster to settle.
+ * @returns the Sentinel events that were published, and the number of replicas that the script reconfigured
+ */
+async function runShutdownSwitchover(
+  env: Record<string, string> = {},
+): Promise<{ events: string[]; reconfiguredCount: number }> {
+  const from = await cluster.getMaster();
+  const others = cluster.listDataNodeIds().filter((node) => node !== from);
+  await Promise.all(others.map((node) => cluster.call(node, "CONFIG", "RESETSTAT")));
+  const events: string[] = [];
+  const stop = await watchSentinels(cluster.ctx, ({ event }) => events.push(event.channel));
+  const script = ["assets/pod.sh", cluster.runtime.paths.redis(from), "switchover"];
+  await promisify(execFile)("sh", script, { env: { ...process.env, ...env } });
+  await cluster.waitForConvergence();
+  stop();
+  const counts = await Promise.all(others.map((node) => cluster.call(node, "INFO", "commandstats")));
+  // Sentinel sends `SLAVEOF`, so only the script's commands count as `REPLICAOF`.
+  return {
+    events,
+    reconfiguredCount: counts.filter((text) => String(text).includes("cmdstat_replicaof")).length,
   };
-  expect(await pollUntil(isSupervisorFirst, { timeoutMs: 60_000 })).toBe(true);
+}
+
+it("propagates the promotion to the other Sentinels and replicas before the leader does, without a supervisor", async () => {
+  // Retry, because the leader occasionally polls right after the promotion and announces it first.
+  const isScriptFirst = async () => {
+    const { events, reconfiguredCount } = await runShutdownSwitchover();
+    expect(events.filter((channel) => channel === "+try-failover")).toHaveLength(1);
+    // the hello carries the leader's ID and address
+    expect(events.filter((channel) => channel.startsWith("+sentinel"))).toEqual([]);
+    const first = events.find((channel) => ["+config-update-from", "+promoted-slave"].includes(channel));
+    return first === "+config-update-from" && reconfiguredCount === cluster.listDataNodeIds().length - 2;
+  };
+  expect(await pollUntil(isScriptFirst, { timeoutMs: 60_000 })).toBe(true);
+});
+
+it("leaves propagation to the leader with failover.propagate: off", async () => {
+  const { events, reconfiguredCount } = await runShutdownSwitchover({ FAILOVER_PROPAGATE: "off" });
+  expect(events).toContain("+promoted-slave");
+  expect(reconfiguredCount).toBe(0);
+});
+
+it("leaves propagation to the leader if an unmanaged replica is connected", async () => {
+  const master = await cluster.getMaster();
+  const foreignReplica = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
+  const file = `${cluster.runtime.paths.redis(master)}/start.env`;
+  const originalEnv = readFileSync(file, "utf8");
+  writeFileSync(file, originalEnv.replace(new RegExp(`${foreignReplica} \\S+ \\d+\n`), ""));
+  await cluster.call(foreignReplica, "CONFIG", "SET", "replica-priority", "0");
+  await cluster.waitFor("all Sentinels see the replica's priority of 0", ({ sentinels }) =>
+    sentinels.every((each) => each.up && each.replicas.some(({ priority }) => priority === 0)),
+  );
+  await cluster.call(master, "CONFIG", "RESETSTAT");
+  await runPodScript(master, "switchover");
+  writeFileSync(file, originalEnv);
+  await cluster.call(foreignReplica, "CONFIG", "SET", "replica-priority", "100");
+  // Propagation would start with a second `REPLICAOF` call.
+  expect(String(await cluster.call(master, "INFO", "commandstats"))).toContain("cmdstat_replicaof:calls=1,");
 });
 
 it("uses another Sentinel if the last one is unresponsive", async () => {

@@ -142,5 +142,6 @@ function hashStartupConfig(
   const view = toInContainerTopology(topology);
   const configs = view[kind].nodes.map((node) => renderContainerNodeConf(view, node));
   const { auth, application } = topology.security;
-  return computeFingerprint(...scripts, auth, JSON.stringify(application), ...configs);
+  const propagation = String(topology.failover.propagate);
+  return computeFingerprint(...scripts, auth, JSON.stringify(application), propagation, ...configs);
 }

@@ -159,5 +159,6 @@ function renderPodStartEnv(topology: Topology, node: ClusterNode): string {
     ...(topology.security.tls !== null && buildTlsEnv(CONTAINER_TLS_FILES)),
     RESTART_GRACE: CONTAINER_RESTART_DELAY_SECONDS,
     TRUST_CONFIGURED_MASTER: "yes",
+    FAILOVER_PROPAGATE: topology.failover.propagate ? "on" : "off",
   });
 }
