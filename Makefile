@@ -173,6 +173,7 @@ version: | ready-build ## Configuration: Print the version
 .PHONY: docs screenshots
 docs: site/node_modules/.package-lock.json ## Development: Build the documentation site into site/dist/ (ARGS=dev serves it with live reload)
 	@site/node_modules/.bin/vitepress $(or $(ARGS),build) site
+	@$(if $(ARGS),true,echo 'Built site/dist/. To browse it, run `make docs ARGS=dev`.')
 site/node_modules/.package-lock.json: site/package-lock.json
 	@cd site && npm ci --no-audit --no-fund
 screenshots: | ready ## Development: Recreate docs/images/ from a real cluster on the default ports (needs Chromium and VHS)

@@ -49,7 +49,7 @@ find_node() {
   [ -f "$node_license" ] || die "cannot find the LICENSE file of $node_binary. $advice"
   image_version=$(sed -n 's/^FROM node:\([0-9.]*\).* AS build$/\1/p' Dockerfile)
   [ "$node_version" = "$image_version" ] ||
-    echo "release: warning: including Node.js $node_version, but published releases include $image_version." >&2
+    echo "release: warning: including Node.js $node_version, but the recommended version is $image_version (set RELEASE_NODE)." >&2
 }
 
 build_npm() {

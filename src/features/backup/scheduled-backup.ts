@@ -67,7 +67,9 @@ export async function triggerScheduledBackup(
       next: "run `vedette logs supervisor`",
     });
   }
-  ctx.report("the supervisor started the backup; it continues if you interrupt this command");
+  ctx.report(
+    "waiting for the supervisor to run the backup, which can start up to a minute from now; it continues if you interrupt this command",
+  );
   const readFinishedRun = async () => {
     if (!(await runtime.supervisor.getStatus()).running)
       throw new VedetteError(`${action}: the supervisor exited; the backup continues in the background`, {
