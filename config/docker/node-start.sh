@@ -281,7 +281,8 @@ query_server() {
     export REDISCLI_AUTH
     set -- --no-auth-warning "$@"
   fi
-  exec ${timeout_command:+"$timeout_command" "$query_timeout"} "$REDIS_CLI" -h "$query_host" -p "$query_port" "$@" 2>/dev/null
+  # Close descriptor 4, or BusyBox's `timeout` would keep the command pipe of connect_to_leader open.
+  exec ${timeout_command:+"$timeout_command" "$query_timeout"} "$REDIS_CLI" -h "$query_host" -p "$query_port" "$@" 2>/dev/null 4>&-
 }
 
 # query_self [COMMAND...]: runs query_server against this node. Call it only in a subshell.
