@@ -54,7 +54,7 @@ export function defineConfigKey<Written, Value>(
 }
 
 /** Defines a key whose value is used without conversion. The default is not appended to its description. */
-export function defineUnconvertedConfigKey<Value>(
+export function definePlainValueKey<Value>(
   createSchema: () => z.ZodType<Value>,
   fallback: Value,
   description?: string,
@@ -74,7 +74,7 @@ export function defineNullableKey<Value>(
   description?: string,
   format?: (value: Value | null) => string,
 ): ConfigKey<Value | null> {
-  return defineUnconvertedConfigKey<Value | null>(createSchema, null, description, format);
+  return definePlainValueKey<Value | null>(createSchema, null, description, format);
 }
 
 /**
@@ -110,7 +110,7 @@ export function keyWithDefault<Value>(
   fallback: Value,
   description?: string,
 ): ConfigKey<Value> {
-  return defineUnconvertedConfigKey(createSchema, fallback, appendDefault(fallback, description));
+  return definePlainValueKey(createSchema, fallback, appendDefault(fallback, description));
 }
 
 /** Defines a key whose value is one of a fixed set of strings. */

@@ -14,7 +14,7 @@ const FULL_MEMORY_RATIO = 0.99;
  * Explains why writing `bytes` more to the server would evict user keys or cause OOM errors. Returns null if
  * the data fits.
  */
-export function findMemoryShortage(memory: MemoryInfo, bytes: number): string | null {
+export function explainMaxmemoryOverflow(memory: MemoryInfo, bytes: number): string | null {
   const { usedBytes, maxBytes, policy } = memory;
   if (maxBytes === null || maxBytes === 0 || usedBytes === null) return null;
   const headroomBytes = Math.max(0, maxBytes * FULL_MEMORY_RATIO - usedBytes);
@@ -35,7 +35,7 @@ export async function assertMemoryHeadroom(
   action: string,
   next: string,
 ): Promise<void> {
-  const shortage = findMemoryShortage(getMemoryInfo(await queryInfo(redis, "memory")), bytes);
+  const shortage = explainMaxmemoryOverflow(getMemoryInfo(await queryInfo(redis, "memory")), bytes);
   if (shortage !== null) throw new VedetteError(`${action}: ${shortage}; nothing was written`, { next });
 }
 

@@ -11,7 +11,7 @@ export interface NodeAddress extends Address {
  * A node's persisted state: its configuration and, for a Redis node, the record of its role at the last
  * start.
  */
-export interface PersistedNodeState {
+export interface NodeConfAndStartRecord {
   conf: string | null;
   startRecord: string | null;
 }
@@ -37,9 +37,9 @@ const ADDRESS_COMMENT_PATTERN = /^# (\S+) is at (\S+) (\d+)$/;
  */
 export function rewriteNodeAddresses(
   topology: Topology,
-  { conf, startRecord }: PersistedNodeState,
+  { conf, startRecord }: NodeConfAndStartRecord,
   lastAddresses: readonly NodeAddress[],
-): PersistedNodeState {
+): NodeConfAndStartRecord {
   // The addresses recorded in this configuration take precedence, because an earlier rewrite may have been
   // interrupted before it reached every node.
   const known = [...parseAddressComments(conf ?? ""), ...lastAddresses];

@@ -18,7 +18,7 @@ import {
   type RedisOnDiskState,
   type ClusterOnDiskState,
 } from "./node-records.ts";
-import { rewriteNodeAddresses, type PersistedNodeState, type NodeAddress } from "./address-rewrite.ts";
+import { rewriteNodeAddresses, type NodeConfAndStartRecord, type NodeAddress } from "./address-rewrite.ts";
 import { applyTemporaryConfigOverrides, type TemporaryConfigOverrides } from "./temporary-overrides.ts";
 import type { InitialMaster } from "./node-host.ts";
 import {
@@ -229,7 +229,7 @@ function toWorkingCopy(node: ClusterNode, files: FileContents): WorkingConfig {
   };
 }
 
-function toPersistedState(node: ClusterNode, files: FileContents): PersistedNodeState {
+function toPersistedState(node: ClusterNode, files: FileContents): NodeConfAndStartRecord {
   return { conf: emptyToNull(files.get(getConfFileName(node))), startRecord: files.get("started") ?? null };
 }
 

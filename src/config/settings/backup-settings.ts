@@ -8,7 +8,7 @@ import {
   defineFileKey,
   defineBooleanKey,
   defineOptionalKey,
-  defineUnconvertedConfigKey,
+  definePlainValueKey,
   defineRequiredKey,
   defineIntegerKey,
   type ConfigKey,
@@ -100,7 +100,7 @@ const BACKUP_KEYS = {
   /** An S3 bucket to use instead of `backup.dir`. */
   s3: s3Key,
   compression: defineEnumKey(BACKUP_COMPRESSIONS, "gzip", "How backup files are compressed"),
-  recipients: defineUnconvertedConfigKey<string[]>(
+  recipients: definePlainValueKey<string[]>(
     createRecipientsSchema,
     [],
     "The age public keys for which backups are encrypted; default: no encryption",

@@ -1,11 +1,6 @@
 import * as z from "zod";
 import { AUX_SERVICE_IMAGES, ENGINE_IMAGES } from "./default-images.ts";
-import {
-  defineConfigKey,
-  defineOptionalKey,
-  defineUnconvertedConfigKey,
-  type ConfigKey,
-} from "../config-keys.ts";
+import { defineConfigKey, defineOptionalKey, definePlainValueKey, type ConfigKey } from "../config-keys.ts";
 import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
 import type { ServerEngine } from "./docker-settings.ts";
 import type { ConfigValueResolver } from "../value-resolver.ts";
@@ -17,7 +12,7 @@ const IMAGE_FROM_ENGINE = "";
 
 function imageKey(fallback: string, service: string, defaultText = fallback): ConfigKey<string> {
   const pattern = /^[a-z0-9][a-z0-9._/:-]*:[A-Za-z0-9_][\w.-]{0,127}(?:@sha256:[0-9a-f]{64})?$/;
-  return defineUnconvertedConfigKey(
+  return definePlainValueKey(
     () => stringSchema(`an image name with a tag, such as ${ENGINE_IMAGES.redis}`, pattern),
     fallback,
     `The image for ${service}; default: ${defaultText}`,

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { defineEnumKey, defineUnconvertedConfigKey } from "../config-keys.ts";
+import { defineEnumKey, definePlainValueKey } from "../config-keys.ts";
 import { defineSection } from "./config-sections.ts";
 import { isValidClusterSubnet, normalizeSubnet } from "../docker-subnet.ts";
 
@@ -25,7 +25,7 @@ const KEYS = {
     "bridge",
     "A dedicated Docker network (bridge), or the host's network (host, Linux only)",
   ),
-  subnet: defineUnconvertedConfigKey(
+  subnet: definePlainValueKey(
     subnetSchema,
     "172.28.0.0/24",
     "The subnet of the bridge network (a larger one, such as /20, allows more containers); default: 172.28.0.0/24",

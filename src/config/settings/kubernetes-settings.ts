@@ -3,7 +3,7 @@ import { NODEJS_IMAGE } from "./default-images.ts";
 import {
   defineOnOffKey,
   defineOptionalKey,
-  defineUnconvertedConfigKey,
+  definePlainValueKey,
   defineNullableKey,
   keyWithDefault,
   type ConfigKey,
@@ -129,7 +129,7 @@ const KEYS = {
     "The Kubernetes requests and limits of each data node; default: derived from maxmemory",
     (value) => (value === null ? "derived from maxmemory" : formatJson(value)),
   ),
-  labels: defineUnconvertedConfigKey<Record<string, string>>(
+  labels: definePlainValueKey<Record<string, string>>(
     labelsSchema,
     {},
     "Additional labels for all objects",

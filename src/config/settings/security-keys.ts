@@ -4,7 +4,7 @@ import {
   defineNullableKey,
   keyWithDefault,
   defineFileKey,
-  defineUnconvertedConfigKey,
+  definePlainValueKey,
   type ConfigKey,
   type ConfigKeyValuePair,
 } from "../config-keys.ts";
@@ -41,7 +41,7 @@ function stringListKey(
   fallback: string[],
   description: string,
 ): ConfigKey<string[]> {
-  return defineUnconvertedConfigKey(
+  return definePlainValueKey(
     () =>
       z.array(stringSchema(item, pattern), zodRequirementError(`be a list in which each item is ${item}`)),
     fallback,

@@ -1,6 +1,6 @@
 import type { Topology } from "../../config/topology.ts";
 import type { DrillCheck, DrillRunResult } from "./drill-results.ts";
-import type { DrillExpectations, DrillMetricCheckMode, DrillScenario } from "./drill-scenario.ts";
+import type { DrillExpectations, DrillThresholdEnforcement, DrillScenario } from "./drill-scenario.ts";
 
 /** The measurements from which a drill run's checks are evaluated. */
 export type DrillMeasurements = Pick<
@@ -69,7 +69,7 @@ function checkPromotions(
 
 function checkWriteGap(
   slo: Topology["slo"],
-  mode: DrillMetricCheckMode,
+  mode: DrillThresholdEnforcement,
   { writes }: DrillMeasurements,
 ): DrillCheck {
   const { gapMs } = writes;

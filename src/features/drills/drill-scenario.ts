@@ -85,7 +85,7 @@ export type DrillScenarioRequirement = keyof typeof REQUIREMENT_CHECKS;
  * Whether a metric is checked against its threshold, or is only reported, with the reason why it cannot fail
  * the drill.
  */
-export type DrillMetricCheckMode = { check: true } | { check: false; reason: string };
+export type DrillThresholdEnforcement = { check: true } | { check: false; reason: string };
 
 export interface DrillExpectations {
   /**
@@ -96,7 +96,7 @@ export interface DrillExpectations {
    */
   promotions: 0 | 1 | null | "healed";
   /** How to check the longest time without an acknowledged write. */
-  writeGap: DrillMetricCheckMode;
+  writeGap: DrillThresholdEnforcement;
   /**
    * How to check for lost acknowledged writes. The loss of a confirmed write always fails the drill.
    *
@@ -105,14 +105,14 @@ export interface DrillExpectations {
    * - `replicated`: counts only writes that the failed master had time to replicate; replication is
    *   asynchronous, so its last writes may be lost
    */
-  lostWrites: DrillMetricCheckMode | { check: "on disk" | "replicated" | "backed up" };
+  lostWrites: DrillThresholdEnforcement | { check: "on disk" | "replicated" | "backed up" };
   /**
    * How to check for writes that a node accepted while another node was already master.
    *
    * With `returning`, a node that returns as master may accept writes until it learns of the new master, for
    * at most `withinMs` on its own clock.
    */
-  secondMaster: DrillMetricCheckMode | { check: "returning"; withinMs: number };
+  secondMaster: DrillThresholdEnforcement | { check: "returning"; withinMs: number };
 }
 
 export interface DrillScenario {

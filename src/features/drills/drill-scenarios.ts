@@ -1,13 +1,13 @@
 import {
   createMasterFailureSteps,
   type DrillExpectations,
-  type DrillMetricCheckMode,
+  type DrillThresholdEnforcement,
   type DrillScenario,
 } from "./drill-scenario.ts";
 
-const CHECKED: DrillMetricCheckMode = { check: true };
+const CHECKED: DrillThresholdEnforcement = { check: true };
 
-function createReportOnlyMode(reason: string): DrillMetricCheckMode {
+function createReportOnlyMode(reason: string): DrillThresholdEnforcement {
   return { check: false, reason };
 }
 

@@ -19,7 +19,7 @@ import type { ConnectionCredentials } from "../../redis/access.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { Lease } from "../../state/cluster-store.ts";
-import { prepareSwitchover, switchoverWithLease } from "../failover/switchover/switchover.ts";
+import { prepareSwitchover, switchoverUnderHeldLease } from "../failover/switchover/switchover.ts";
 import { DisasterRecoveryDrill } from "./disaster-recovery-drill.ts";
 import type { DrillTargetNodes, DrillStep, DrillTarget } from "./drill-scenario.ts";
 import { restartAfterExit, demoteIfReplaced, resumeFrozenMaster } from "./revert-fault.ts";
@@ -199,7 +199,7 @@ export class FaultInjector {
     this.recordEvent("fault", this.master.id, "switching over to the best replica");
     const { lease, signal } = this.operation;
     const request = { to: null, reason: "drill", by: "vedette drill switchover" };
-    const { promoted, pausedMs } = await switchoverWithLease(this.ctx, request, lease, signal);
+    const { promoted, pausedMs } = await switchoverUnderHeldLease(this.ctx, request, lease, signal);
     this.recordEvent("heal", promoted, `is now master; writes were paused for ${Math.round(pausedMs)} ms`);
   }
 

@@ -38,7 +38,7 @@ async function applyAlternatePasswordRule(
   id: NodeId,
   users: readonly AclUser[],
   toRule: (hash: string) => string,
-  /** Matches an error that means the rule was already applied. */
+  /** Matches an `ACL SETUSER` error that means the password change was already applied. */
   ignoredError?: RegExp,
 ): Promise<void> {
   const node = requireNode(ctx.topology, id);

@@ -8,7 +8,7 @@ import {
   rewriteNodeAddresses,
   toEpochOnlyStartRecord,
   withAddressComments,
-  type PersistedNodeState,
+  type NodeConfAndStartRecord,
   type NodeAddress,
 } from "../address-rewrite.ts";
 import type { InitialMaster } from "../node-host.ts";
@@ -107,7 +107,7 @@ export class LocalWorkingConfig {
   }
 
   /** Returns the node's saved state, updated with the current addresses of the other nodes. */
-  getReaddressedState(addresses: readonly NodeAddress[]): PersistedNodeState {
+  getReaddressedState(addresses: readonly NodeAddress[]): NodeConfAndStartRecord {
     return rewriteNodeAddresses(this.topology, this.readSavedState(), addresses);
   }
 
@@ -164,7 +164,7 @@ export class LocalWorkingConfig {
     };
   }
 
-  private readSavedState(): PersistedNodeState {
+  private readSavedState(): NodeConfAndStartRecord {
     return { conf: readNonEmptyText(this.files.live), startRecord: readText(this.files.started) };
   }
 }

@@ -194,13 +194,13 @@ export function getRecoverableUntil(
   { node: id, segments }: ArchiveChain,
 ): number {
   const node = nodes.find((each) => each.node === id);
-  const lastCommandTime = getLastCommandTime({ segments });
+  const lastCommandTime = getLastArchivedCommandTime({ segments });
   const lagSeconds = node?.role === "master" ? 0 : node?.link === "up" ? node.lagSeconds : null;
   if (node?.state !== "up" || lagSeconds === null) return lastCommandTime;
   return Math.max(lastCommandTime, observedAt - MAX_AOF_WRITE_DELAY_MS - lagSeconds * 1000);
 }
 
 /** Returns the last timestamp in a chain's segments (Unix time in ms), or 0 if there is none. */
-export function getLastCommandTime({ segments }: Pick<ArchiveChain, "segments">): number {
+export function getLastArchivedCommandTime({ segments }: Pick<ArchiveChain, "segments">): number {
   return (segments.findLast(({ lastTime }) => lastTime !== null)?.lastTime ?? 0) * 1000;
 }

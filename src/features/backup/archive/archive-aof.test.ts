@@ -5,7 +5,7 @@ import {
   selectNextIncrementalAofFiles,
   findAofChainsCoveringTime,
   findExpiredAofChains,
-  parseAofChainManifest,
+  parseArchiveChainManifest,
   selectSegmentsUpTo,
   listRecoveryWindows,
   type ArchiveChain,
@@ -54,9 +54,9 @@ const createChain = (change: Partial<ArchiveChain> = {}): ArchiveChain => ({
 
 describe("archive chains", () => {
   it("parses a valid chain manifest and rejects damaged or newer ones", () => {
-    expect(parseAofChainManifest(JSON.stringify(createChain()))).toEqual(createChain());
+    expect(parseArchiveChainManifest(JSON.stringify(createChain()))).toEqual(createChain());
     for (const text of ["", "{}", "null", "[1]", JSON.stringify({ ...createChain(), schema: 2 })])
-      expect(() => parseAofChainManifest(text)).toThrow(
+      expect(() => parseArchiveChainManifest(text)).toThrow(
         /the manifest is corrupted|the manifest was written by a newer Vedette/,
       );
   });
@@ -73,14 +73,16 @@ describe("archive chains", () => {
     ];
     for (const file of foreignFiles) {
       const message = "refers to a file that does not belong to this archive chain";
-      expect(() => parseAofChainManifest(JSON.stringify(createChain({ base: { ...base, file } })))).toThrow(
-        message,
-      );
       expect(() =>
-        parseAofChainManifest(JSON.stringify(createChain({ segments: [createSegment({ file })] }))),
+        parseArchiveChainManifest(JSON.stringify(createChain({ base: { ...base, file } }))),
+      ).toThrow(message);
+      expect(() =>
+        parseArchiveChainManifest(JSON.stringify(createChain({ segments: [createSegment({ file })] }))),
       ).toThrow(message);
     }
-    expect(() => parseAofChainManifest(JSON.stringify(createChain({ until: 1e300 })))).toThrow("corrupted");
+    expect(() => parseArchiveChainManifest(JSON.stringify(createChain({ until: 1e300 })))).toThrow(
+      "corrupted",
+    );
   });
 
   it("lists the chains that cover a time, with the most recent base first", () => {

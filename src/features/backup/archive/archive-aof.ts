@@ -28,7 +28,7 @@ import {
 import {
   isNextAofBaseFile,
   isAofRewritten,
-  getLastCommandTime,
+  getLastArchivedCommandTime,
   getRecoverableUntil,
   findReasonToCloseAofChain,
   findReasonToSwitchArchiveNode,
@@ -143,7 +143,7 @@ async function runArchivePass(job: AofArchiveRunContext): Promise<ArchivePassRes
   const { chain: extended, isComplete } = await extendAofChain(job, active, aofStatus, location);
   const recoverableUntil = isComplete
     ? getRecoverableUntil(snapshot, extended)
-    : getLastCommandTime(extended);
+    : getLastArchivedCommandTime(extended);
   const updated = { ...extended, until: Math.max(active.until, recoverableUntil) };
   if (switchReason !== null) return closeAndRestartChain(job, updated, switchReason);
   if (isAofRewritten(active, aofStatus)) return rollOverChain(job, node, updated, aofStatus);

@@ -87,7 +87,7 @@ function isChainFile(id: string, pattern: string, file: string): boolean {
 }
 
 /** Parses a chain manifest. Throws an error with the reason if the text is not a valid manifest. */
-export function parseAofChainManifest(text: string): ArchiveChain {
+export function parseArchiveChainManifest(text: string): ArchiveChain {
   return parseVersionedManifest(ArchiveChain, CHAIN_SCHEMA_VERSION, text);
 }
 

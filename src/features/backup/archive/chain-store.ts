@@ -9,7 +9,7 @@ import {
 import {
   getAofChainBytes,
   listAofChainFiles,
-  parseAofChainManifest,
+  parseArchiveChainManifest,
   type ArchiveChain,
 } from "./archive-chain.ts";
 
@@ -34,7 +34,7 @@ export async function readAofChainCatalog(
   store: BackupStore,
   owner: BackupOwnerIdentity,
 ): Promise<AofChainCatalog> {
-  const kind = { name: "chain", maxBytes: MAX_CHAIN_MANIFEST_BYTES, parse: parseAofChainManifest };
+  const kind = { name: "chain", maxBytes: MAX_CHAIN_MANIFEST_BYTES, parse: parseArchiveChainManifest };
   const files = await store.list();
   const { found, unreadable } = await readManifests(store, files, kind);
   const hiddenFiles = new Set(files.flatMap(({ name, isHidden }) => (isHidden ? [name] : [])));
@@ -57,7 +57,7 @@ export function getAofChainOwnershipFields(chain: ArchiveChain): BackupOwnership
 /** Reads a chain's manifest. Returns null if it does not exist, and throws if it is unreadable. */
 export async function readAofChainManifest(store: BackupStore, id: string): Promise<ArchiveChain | null> {
   const text = await store.read(`${id}.json`, MAX_CHAIN_MANIFEST_BYTES);
-  return text === null ? null : parseAofChainManifest(text);
+  return text === null ? null : parseArchiveChainManifest(text);
 }
 
 /** Creates or replaces a chain's manifest in the store. */

@@ -118,12 +118,12 @@ export async function switchover(
   request: SwitchoverRequest,
   signal: AbortSignal,
 ): Promise<SwitchoverResult> {
-  const runWithLease = (lease: Lease) => switchoverWithLease(ctx, request, lease, signal);
+  const runWithLease = (lease: Lease) => switchoverUnderHeldLease(ctx, request, lease, signal);
   return withLease(ctx, "switchover", "move-master", runWithLease, signal);
 }
 
 /** Runs `switchover` for a caller that already holds the operation lease. */
-export async function switchoverWithLease(
+export async function switchoverUnderHeldLease(
   baseCtx: Context,
   request: SwitchoverRequest,
   lease: Lease,
