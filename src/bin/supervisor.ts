@@ -113,7 +113,11 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
     const tasks = [
       ...(publisher?.tasks ?? []),
       ...createGuardTasks(ctx, pool),
-      new WriteOutageMonitor(ctx, () => environment.holdsLock()),
+      new WriteOutageMonitor(
+        ctx,
+        () => environment.holdsLock(),
+        (availability) => publisher?.metrics.recordAvailability(availability),
+      ),
       ...(runtime.control === null ? [] : createMaintenanceTasks({ ...ctx, runtime }, runtime)),
       ...(isKubernetesRuntime(runtime) ? [createRoleLabelTask(runtime)] : []),
     ];

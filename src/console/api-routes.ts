@@ -3,10 +3,8 @@ import { toStatusJson } from "../cluster/status-json.ts";
 import { isMasterChange } from "../features/history/failover-correlation.ts";
 import { mergeHistoryEntries, formatHistoryJson } from "../features/history/history-entries.ts";
 import { toMonthlyAvailabilityReportJson } from "../features/history/monthly-report.ts";
-import {
-  evaluateClientFacingChecks,
-  toWriteAvailabilityJson,
-} from "../features/diagnostics/status/write-availability.ts";
+import { evaluateClientFacingChecks } from "../features/diagnostics/status/health-checks.ts";
+import { toWriteAvailabilityJson } from "../cluster/availability.ts";
 import type { Topology } from "../config/topology.ts";
 import { parseSize } from "../base/units.ts";
 import { buildOpenApiDocument } from "./openapi.ts";

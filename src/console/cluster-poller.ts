@@ -5,10 +5,8 @@ import { listConvergenceIssues } from "../cluster/convergence.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { QUERY_TIMEOUT_MS, type Context } from "../engine/context.ts";
 import { observeCluster } from "../engine/observe-cluster.ts";
-import {
-  probeWriteAvailability,
-  type WriteAvailability,
-} from "../features/diagnostics/status/write-availability.ts";
+import { probeWriteAvailability } from "../engine/probe-availability.ts";
+import { type WriteAvailability } from "../cluster/availability.ts";
 import { listAllNodes, type ClusterNode, type NodeId } from "../config/topology.ts";
 
 /** One observation of the cluster: its snapshot, its findings and the result of a write probe. */

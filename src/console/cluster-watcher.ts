@@ -209,7 +209,11 @@ function withUnresponsiveNodes(
   const master = unresponsive.find(({ node }) => node === view.snapshot.master?.node);
   if (master === undefined) return { ...view, unresponsive };
   const reason = `the master ${master.node} ${describeUnresponsiveNode(master)}`;
-  return { ...view, unresponsive, writes: { ok: null, reason, since: null, latencyMs: null } };
+  return {
+    ...view,
+    unresponsive,
+    writes: { ok: null, reason, since: null, latencyMs: null, node: null, cause: null },
+  };
 }
 
 /** A subscriber that is this many events behind is disconnected. */

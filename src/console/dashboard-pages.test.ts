@@ -29,7 +29,7 @@ const NO_BACKGROUND_DATA: SupplementalConsoleData = {
   getMetrics: () => null,
   loadCount: 0,
 };
-const WRITES_OK = { ok: true, reason: null, since: null, latencyMs: 0.4 };
+const WRITES_OK = { ok: true, reason: null, since: null, latencyMs: 0.4, node: null, cause: null };
 
 const FAILOVER: ReconstructedFailover = {
   kind: "failover",
@@ -95,6 +95,8 @@ it("shows in the headline whether clients can write and since when the master ha
     reason: "the master redis-master is down",
     since: FIXTURE_NOW - 14_000,
     latencyMs: null,
+    node: null,
+    cause: null,
   };
   expect(await renderOverview(buildDefaultCluster(), { writes })).toMatch(
     /class="bad">\s*NO WRITES for 14s<small>the master redis-master is down/,
@@ -145,7 +147,14 @@ it("suggests vedette up when the entire cluster is down", async () => {
     .down("redis-master")
     .down("redis-slave-1")
     .sentinelDown("redis-sentinel-1");
-  const writes = { ok: false, reason: "no Sentinel reports a master", since: null, latencyMs: null };
+  const writes = {
+    ok: false,
+    reason: "no Sentinel reports a master",
+    since: null,
+    latencyMs: null,
+    node: null,
+    cause: null,
+  };
   expect(await renderOverview(stopped, { writes })).toMatch(
     /NO WRITES<small>the cluster should be running, but all processes are down.*<code>vedette up<\/code>/s,
   );

@@ -10,7 +10,7 @@ import { describeMissingConfigFile, mentionsConfigFile } from "../config/config-
 import type { Topology } from "../config/topology.ts";
 import type { RecoveryPointSummary } from "../features/backup/catalog/backup-coverage.ts";
 import { findLastRestoreDrillTime } from "../features/diagnostics/doctor/last-verified.ts";
-import { formatWriteAvailability } from "../features/diagnostics/status/write-availability.ts";
+import { formatWriteAvailability } from "../cluster/availability.ts";
 import { findLongestGap, formatSpanDuration } from "../features/history/write-gaps.ts";
 import { roundUpToNiceNumber } from "../html/chart-axis.ts";
 import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, type Html, renderTile } from "../html/html.ts";

@@ -1,7 +1,7 @@
 import * as z from "zod";
 import type { StatusJson } from "../cluster/status-json.ts";
 import { FINDING_CODES } from "../cluster/finding.ts";
-import type { toWriteAvailabilityJson } from "../features/diagnostics/status/write-availability.ts";
+import { WRITE_FAILURE_CAUSES, type toWriteAvailabilityJson } from "../cluster/availability.ts";
 import { AUX_SERVICE_KINDS } from "../config/aux-services.ts";
 
 const stringSchema = z.string();
@@ -81,6 +81,8 @@ export const statusResponseSchema = z.strictObject({
   monitoring: z.array(auxServiceSchema),
   findings: z.array(findingSchema),
   writes: z.strictObject({
+    node: z.string().nullable(),
+    cause: z.enum(WRITE_FAILURE_CAUSES).nullable(),
     ok: z.boolean().nullable(),
     reason: stringSchema.nullable(),
     since: timestampSchema.nullable(),

@@ -1,10 +1,8 @@
 import prettyMs from "pretty-ms";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ObservingContext } from "../engine/context.ts";
-import {
-  probeWriteAvailability,
-  type WriteAvailability,
-} from "../features/diagnostics/status/write-availability.ts";
+import { probeAvailability } from "../engine/probe-availability.ts";
+import type { Availability, WriteAvailability } from "../cluster/availability.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import { WRITE_OUTAGE_RECORD, type WriteOutage } from "../state/state-records.ts";
 import type { SupervisorTask } from "../engine/supervisor-task.ts";
@@ -73,10 +71,13 @@ export class WriteOutageMonitor implements SupervisorTask {
   constructor(
     private readonly ctx: ObservingContext,
     private readonly holdsLock: () => boolean,
+    private readonly onAvailability: (availability: Availability) => void,
   ) {}
 
   async run(snapshot: Snapshot): Promise<void> {
-    await this.recordResult(snapshot, await probeWriteAvailability(this.ctx, snapshot));
+    const availability = await probeAvailability(this.ctx, snapshot);
+    this.onAvailability(availability);
+    await this.recordResult(snapshot, availability.writes);
   }
 
   private async recordResult({ operation }: Snapshot, { ok, reason }: WriteAvailability): Promise<void> {

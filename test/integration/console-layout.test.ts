@@ -53,7 +53,14 @@ describe.skipIf(shouldSkipBrowserTests())("console page layout", () => {
     const status = {
       snapshot,
       findings: evaluateFindings(topology, snapshot),
-      writes: { ok: isUp, reason: isUp ? null : "the master is down", since: null, latencyMs: null },
+      writes: {
+        ok: isUp,
+        reason: isUp ? null : "the master is down",
+        since: null,
+        latencyMs: null,
+        node: null,
+        cause: null,
+      },
       writeLatencyMs: null,
       history: [{ time: snapshot.observedAt - 600_000, kind: "supervisor", by: "supervisor" } as const],
       unresponsive: [],

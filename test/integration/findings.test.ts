@@ -3,7 +3,7 @@ import { createServer, type Server } from "node:net";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { systemClock, pollUntil } from "../../src/base/clock.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
-import { probeWriteAvailability } from "../../src/features/diagnostics/status/write-availability.ts";
+import { probeWriteAvailability } from "../../src/engine/probe-availability.ts";
 import type { RedisNode } from "../../src/config/topology.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { reserveTestPorts, LiveCluster, NO_AUTH_YAML } from "../support/live-cluster.ts";

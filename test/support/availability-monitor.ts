@@ -3,10 +3,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import { createContextReloader } from "../../src/terminal/open-context.ts";
 import type { Context } from "../../src/engine/context.ts";
 import { observeCluster } from "../../src/engine/observe-cluster.ts";
-import {
-  probeWriteAvailability,
-  evaluateClientFacingChecks,
-} from "../../src/features/diagnostics/status/write-availability.ts";
+import { probeWriteAvailability } from "../../src/engine/probe-availability.ts";
+import { evaluateClientFacingChecks } from "../../src/features/diagnostics/status/health-checks.ts";
 import { ConnectionPool } from "../../src/redis/connection-pool.ts";
 import { createSilentIo } from "./cli.ts";
 

@@ -1,4 +1,5 @@
 import { Counter, Gauge, Histogram, Registry } from "prom-client";
+import type { Availability } from "../../cluster/availability.ts";
 import type { Finding } from "../../cluster/finding.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { getDesiredRunStates } from "../../cluster/cluster-view.ts";
@@ -34,6 +35,16 @@ export class SupervisorMetrics {
     "findings",
     "Number of current findings, as reported by vedette status",
     ["code", "severity", "node"],
+  );
+  private readonly available = this.gauge(
+    "available",
+    "1 if the check passes, 0 if it fails, and absent while the result is unknown",
+    ["check"],
+  );
+  private readonly writeFailure = this.gauge(
+    "write_failure",
+    "1 while writes fail, labeled with the master and the cause",
+    ["node", "cause"],
   );
   private readonly master = this.gauge(
     "master",
@@ -162,6 +173,18 @@ export class SupervisorMetrics {
       // Slow log IDs start at 0, so -1 stands for an empty log.
       if (role !== null) this.lastSlowId.set({ node }, lastSlowLogId ?? -1);
     }
+  }
+
+  /** Updates the metrics from the latest write probe and the snapshot that it is based on. */
+  recordAvailability(availability: Availability): void {
+    this.available.reset();
+    for (const check of ["writes", "discovery", "failover"] as const) {
+      const { ok } = availability[check];
+      if (ok !== null) this.available.set({ check }, Number(ok));
+    }
+    this.writeFailure.reset();
+    const { node, cause } = availability.writes;
+    if (cause !== null) this.writeFailure.set({ node: node ?? "", cause }, 1);
   }
 
   /** Exports the last master change from before this supervisor started, without counting it. */

@@ -1,3 +1,4 @@
+import type { WriteAvailability } from "../../../cluster/availability.ts";
 import prettyBytes from "pretty-bytes";
 import type { Topology } from "../../../config/topology.ts";
 import { STATUS_FINDINGS, isHealthy, type HealthCheckGroup, type Finding } from "../../../cluster/finding.ts";
@@ -220,4 +221,27 @@ function summarizePause({
 }: SnapshotWithTopology): ComponentHealth[] {
   if (activePause === null) return [];
   return [{ kind: "failover", summary: describeFailoverPause(activePause, observedAt), isOk: true }];
+}
+
+/**
+ * Evaluates the health checks that matter to clients: writes are accepted, the Sentinels have a quorum, and a
+ * replica is available for promotion.
+ */
+export function evaluateClientFacingChecks(snapshot: Snapshot, writes: WriteAvailability): HealthCheck[] {
+  const { quorum, nodes, sentinels } = snapshot;
+  const replicas = nodes.filter(({ node }) => node !== snapshot.master?.node);
+  const inSync = replicas.filter(({ link, role }) => role === "replica" && link === "up");
+  return [
+    { check: "writes", ok: writes.ok !== false, detail: writes.reason ?? "the master accepts writes" },
+    {
+      check: "quorum",
+      ok: quorum.ok,
+      detail: `${quorum.reachable} of ${sentinels.length} Sentinels reachable, ${quorum.needed} needed`,
+    },
+    {
+      check: "replicas",
+      ok: nodes.length === 1 || inSync.length > 0,
+      detail: `${inSync.length} of ${replicas.length} in sync`,
+    },
+  ];
 }

@@ -9,7 +9,8 @@ import { printJson } from "../../../terminal/io.ts";
 import { createContextReloader } from "../../../terminal/open-context.ts";
 import { parseWaitOption } from "../../../terminal/options.ts";
 import { buildHealthChecks, type HealthCheck } from "./health-checks.ts";
-import { probeWriteAvailability, evaluateClientFacingChecks } from "./write-availability.ts";
+import { probeWriteAvailability } from "../../../engine/probe-availability.ts";
+import { evaluateClientFacingChecks } from "./health-checks.ts";
 
 const POLL_INTERVAL_MS = 500;
 

@@ -7,7 +7,7 @@ import {
 } from "../../../../test/support/cluster-builder.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { buildHealthChecks } from "./health-checks.ts";
-import type { WriteAvailability } from "./write-availability.ts";
+import type { WriteAvailability } from "../../../cluster/availability.ts";
 import { renderHealthChecks } from "./health-command.ts";
 import { renderSentinelStatus, renderClusterStatus } from "./render-status.ts";
 import { TERMINAL_WIDTH } from "../../../terminal/table.ts";
@@ -72,8 +72,10 @@ const getWriteStatus = ({ snapshot }: ClusterFixture): WriteAvailability =>
         reason: "no master is reported by a majority of the Sentinels",
         since: snapshot.observedAt - 14_000,
         latencyMs: null,
+        node: null,
+        cause: null,
       }
-    : { ok: true, reason: null, since: null, latencyMs: null };
+    : { ok: true, reason: null, since: null, latencyMs: null, node: null, cause: null };
 
 const renderers = {
   status: (fixture: ClusterFixture, colors = NO_COLORS) =>

@@ -12,7 +12,7 @@ import { renderAuxServiceLines } from "../../../terminal/render-aux-services.ts"
 import { renderFindingLines } from "../../../terminal/render-findings.ts";
 import { renderTable, alignRight, formatOrDash } from "../../../terminal/table.ts";
 import { formatAge } from "../../../terminal/text-format.ts";
-import { formatWriteAvailability, type WriteAvailability } from "./write-availability.ts";
+import { formatWriteAvailability, type WriteAvailability } from "../../../cluster/availability.ts";
 
 /**
  * Renders `vedette status`: write availability, each node's current role, the Sentinels' views and the

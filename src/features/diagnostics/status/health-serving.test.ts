@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
 import { createClusterBuilder } from "../../../../test/support/cluster-builder.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
-import { evaluateClientFacingChecks } from "./write-availability.ts";
+import { evaluateClientFacingChecks } from "./health-checks.ts";
 
-const WRITES_OK = { ok: true, reason: null, since: null, latencyMs: 1 };
+const WRITES_OK = { ok: true, reason: null, node: null, cause: null, since: null, latencyMs: 1 };
 
 const createSnapshot = (firstLink: "up" | "down", secondLink: "up" | "down") =>
   createClusterBuilder()
