@@ -29,6 +29,7 @@ import {
 } from "../features/security/access-migration/legacy-access-tasks.ts";
 import { ApplicationOverloadRecorder } from "../supervisor/guards/overload-recorder.ts";
 import { SentinelApplicationBlocker } from "../supervisor/guards/sentinel-access-blocker.ts";
+import { createRoleLabelTask } from "../supervisor/role-label-task.ts";
 import { Supervisor } from "../supervisor/supervisor.ts";
 import { ConnectionSlotGuard } from "../supervisor/guards/connection-slot-guard.ts";
 import { StuckNodeKiller } from "../supervisor/guards/stuck-node-killer.ts";
@@ -119,7 +120,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
         (availability) => publisher?.metrics.recordAvailability(availability),
       ),
       ...(runtime.control === null ? [] : createMaintenanceTasks({ ...ctx, runtime }, runtime)),
-      ...(isKubernetesRuntime(runtime) ? [createRoleLabelTask(runtime)] : []),
+      ...(isKubernetesRuntime(runtime) ? [createRoleLabelTask(runtime.pods)] : []),
     ];
     const activeSupervisor = new Supervisor(ctx, environment, tasks, publisher?.metrics ?? null);
     supervisor = activeSupervisor;
@@ -178,26 +179,6 @@ function createAuxServiceLogTask(topology: Topology, { paths }: SupervisableRunt
     timeoutMs: 10 * 60_000,
     async run() {
       for (const { id } of services) await rotateOpenLog(paths.log(id), maxBytes, keep);
-    },
-  };
-}
-
-/** Creates the task that labels each pod with its role, which the Kubernetes Services select on. */
-function createRoleLabelTask({ pods }: KubernetesRuntime): SupervisorTask {
-  let pending: Snapshot | null = null;
-  return {
-    name: "role-labels",
-    timeoutMs: 60_000,
-    observe: (snapshot) => void (pending = snapshot),
-    // A failover can finish during a run, and the new master's label must not wait for another observation.
-    async run(_, signal) {
-      while (pending !== null && !signal.aborted) {
-        const snapshot = pending;
-        pending = null;
-        await pods.labelRoles(snapshot).catch((error: unknown) => {
-          if (pending === null) throw error; // otherwise the newer snapshot retries at once
-        });
-      }
     },
   };
 }
