@@ -12,7 +12,7 @@ import {
   readMountedSecrets,
   getTrustedServerUids,
 } from "../runtimes/host/cluster-secrets.ts";
-import { getSupervisorLockName } from "../runtimes/host/supervisor-process.ts";
+import { getSupervisorLockName, startSupervisorHeartbeat } from "../runtimes/host/supervisor-process.ts";
 import { createSupervisorFileAccessors } from "../runtimes/host/supervisor-files.ts";
 import {
   SUPERVISOR_RESTART_SIGNAL,
@@ -103,6 +103,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
   let supervisor: Supervisor | null = null;
   const pool = new ConnectionPool((host, port) => supervisor?.onConnectionClosed(host, port));
   const ctx = { ...createContext(topology, runtime, secrets, log), pool };
+  const stopHeartbeat = startSupervisorHeartbeat(runtime.paths, lock.token);
   try {
     const publisher = await startPrometheusMetricsPublisher(
       topology,
@@ -128,6 +129,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
       void watchRuntimeEvents(runtime.nodes.watch, signal, () => activeSupervisor.onProcessChanged(), log);
     await activeSupervisor.run(signal);
   } finally {
+    stopHeartbeat();
     pool.close();
     if (environment.holdsLock()) lock.release();
   }

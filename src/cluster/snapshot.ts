@@ -259,9 +259,12 @@ export interface SentinelStatus extends ServerStatus {
 }
 
 export interface SupervisorStatus {
+  /** False if the supervisor has exited or is hung. A hung supervisor still has a `pid`. */
   running: boolean;
   pid: number | null;
   startedAt: number | null;
+  /** The time of a hung supervisor's last heartbeat (Unix ms). Absent unless it is hung. */
+  hungSince?: number;
   /** Why Prometheus cannot scrape the supervisor's metrics. Null or absent if it can. */
   metricsError?: string | null;
 }

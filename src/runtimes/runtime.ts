@@ -213,6 +213,8 @@ export interface SupervisorControl {
    * not running.
    */
   kill(): Promise<void>;
+  /** Kills the supervisor if it is hung, and returns its PID. Returns null if it is responsive or not running. */
+  killIfHung(): Promise<number | null>;
   /** Records which nodes should be running. The supervisor restarts only those. */
   setDesiredState(desired: Partial<Record<NodeId, DesiredNodeState>>): Promise<void>;
   /**

@@ -1,4 +1,4 @@
-import { existsSync, rmSync, truncateSync } from "node:fs";
+import { existsSync, rmSync, statSync, truncateSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import * as z from "zod";
 import { systemClock, pollUntil } from "../base/clock.ts";
@@ -110,6 +110,16 @@ export function releaseLock(dir: string, record: LockRecord): void {
     // and `readLatestLock` treats an empty file as released.
     withFileErrorAdvice(`releasing ${record.name}`, () => truncateSync(getLockFile(dir, record.token)));
   }
+}
+
+/** Sets the modification time of a lock file to `now` (Unix ms). This also works on a full disk. */
+export function touchLock(dir: string, token: number, now: number): void {
+  utimesSync(getLockFile(dir, token), new Date(now), new Date(now));
+}
+
+/** Returns when a lock was acquired or last touched (Unix ms), or null if its file no longer exists. */
+export function getLockTouchTime(dir: string, token: number): number | null {
+  return statSync(getLockFile(dir, token), { throwIfNoEntry: false })?.mtime.getTime() ?? null;
 }
 
 /** Returns true if the result is an acquired lock rather than the record of another holder. */

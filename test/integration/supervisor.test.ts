@@ -18,6 +18,7 @@ import { readHistoryFile } from "../../src/state/history-file.ts";
 import { restartNode, startNode } from "../../src/features/lifecycle/node-operations.ts";
 import { observeCluster } from "../../src/engine/observe-cluster.ts";
 import { ConnectionPool } from "../../src/redis/connection-pool.ts";
+import { runVedetteInProcess } from "../support/cli.ts";
 import { freezeForFirstObservation } from "../support/transient-hang.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
 import { itExtended } from "../support/extended-tests.ts";
@@ -160,6 +161,25 @@ describe("supervisor on a shared cluster", () => {
       expect((await cluster.runtime.supervisor.getStatus()).pid, `without ${file}`).toBe(pid);
       await cluster.waitForConvergence();
     }
+  });
+
+  itExtended("is reported while it is frozen, and replaced by the next up", async () => {
+    const nodePids = await getNodePids();
+    const { pid } = await cluster.runtime.supervisor.getStatus();
+    process.kill(pid ?? NaN, "SIGSTOP");
+    await cluster.waitFor("the supervisor counts as hung", ({ supervisor }) => !supervisor.running, 60_000);
+    const status = await runVedetteInProcess(cluster.dir, "status");
+    expect(status.out).toMatch(/supervisor not responding[^]*SUPERVISOR_DOWN/);
+    const up = await runVedetteInProcess(cluster.dir, "up");
+    expect(up).toMatchObject({ code: 0, err: expect.stringContaining(`killed the supervisor (pid ${pid})`) });
+    const replacement = await cluster.runtime.supervisor.getStatus();
+    expect(replacement.running).toBe(true);
+    expect(replacement.pid).not.toBe(pid);
+    expect(await getNodePids()).toEqual(nodePids);
+    const lockDir = cluster.runtime.paths.lockDir("supervisor");
+    const readHeartbeat = () => statSync(join(lockDir, readdirSync(lockDir).at(-1) ?? "")).mtimeMs;
+    const first = readHeartbeat();
+    expect(await pollUntil(async () => readHeartbeat() > first, { timeoutMs: 20_000 })).toBe(true);
   });
 
   it("exits if the cluster already has a supervisor", async () => {

@@ -25,10 +25,14 @@ export function checkDeploymentBestPractices(view: SnapshotWithTopology): Findin
 }
 
 function checkSupervisorRunning({ snapshot }: SnapshotWithTopology): Finding | null {
-  if (snapshot.supervisor.running) return null;
+  const { running, pid, hungSince } = snapshot.supervisor;
+  if (running) return null;
+  const state =
+    hungSince === undefined
+      ? "is not running"
+      : `(PID ${pid}) has not responded since ${new Date(hungSince).toISOString()}`;
   return createFinding("SUPERVISOR_DOWN", "warning", null, {
-    message:
-      "the supervisor is not running: crashed nodes are not restarted, and failover waits for Sentinel's down-after timeout",
+    message: `the supervisor ${state}: crashed nodes are not restarted, and failover waits for Sentinel's down-after timeout`,
     action: "vedette up",
   });
 }

@@ -72,9 +72,12 @@ export async function triggerScheduledBackup(
   );
   const readFinishedRun = async () => {
     if (!(await runtime.supervisor.getStatus()).running)
-      throw new VedetteError(`${action}: the supervisor exited; the backup continues in the background`, {
-        next: "run `vedette up`, then `vedette backup list`",
-      });
+      throw new VedetteError(
+        `${action}: the supervisor exited or is hung; the backup continues in the background`,
+        {
+          next: "run `vedette up`, then `vedette backup list`",
+        },
+      );
     const [backup, prune] = [
       await readStartedRun(),
       await runtime.store.read(getScheduledRunRecord("prune")),

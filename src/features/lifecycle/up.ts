@@ -135,6 +135,9 @@ export async function assertClusterCanRestart(ctx: Context, rebuilt: readonly No
 /** Starts the cluster or its missing parts, applies configuration changes, and returns the executed steps. */
 export async function bringClusterUp(ctx: Context, options: UpOptions): Promise<Step[]> {
   await assertConfigDryRunPasses(ctx); // before taking the lease, so that the supervisor can still run repairs
+  // A hung supervisor may hold the lease, so kill it before taking the lease.
+  const hungPid = options.supervisor ? await ctx.runtime.supervisor.killIfHung() : null;
+  if (hungPid !== null) ctx.report(`killed the supervisor (pid ${hungPid}) because it was not responding`);
   // This process forwards the legacy addresses while the supervisor is stopped.
   let forwarders: PortForwarders | undefined;
   let recovery: RecoveryProcess | undefined;

@@ -53,7 +53,7 @@ async function prepareRenewalSteps(ctx: Context): Promise<Step[]> {
       auxServices === null
         ? []
         : listSecretConsumers(await auxServices.inspect(), (kind) => auxServices.getRenewalAction(kind)),
-    supervisor: snapshot.supervisor.running,
+    supervisor: snapshot.supervisor.pid !== null,
   });
 }
 

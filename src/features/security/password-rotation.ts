@@ -260,8 +260,9 @@ async function retireOldPasswords(
   await runRotationSteps(ctx, lease, planRetireOldPasswords(ctx.topology, record.users));
   if (!force) await restoreOldPasswordIfUsed(ctx, record, startedAt, lease);
   await ctx.runtime.passwords.deletePrevious(record.users);
-  const { running } = await ctx.runtime.supervisor.getStatus();
-  await runRotationSteps(reloadContext(), lease, planPasswordRotationCleanup(ctx.topology, running));
+  // Restart a hung supervisor too, because it could resume with the old passwords.
+  const { pid } = await ctx.runtime.supervisor.getStatus();
+  await runRotationSteps(reloadContext(), lease, planPasswordRotationCleanup(ctx.topology, pid !== null));
   await afterRetire?.(lease);
   await ctx.runtime.store.write(PASSWORD_ROTATION_RECORD, null);
 }
@@ -311,7 +312,7 @@ async function listPasswordConsumers(ctx: Context, users: readonly AclUser[]): P
     isAffected && auxServices !== null
       ? listSecretConsumers(services, (kind) => auxServices.getRenewalAction(kind))
       : [];
-  return { auxServices: readers, supervisor: supervisor.running };
+  return { auxServices: readers, supervisor: supervisor.pid !== null };
 }
 
 async function requireNoOldConnections(

@@ -80,7 +80,7 @@ export const upgradeOperation: Operation<UpgradeRequest, UpgradePlan, UpgradeRes
     const master = from.find(({ node }) => node === switchoverFrom);
     if (!isRollback) await recordRollbackTarget(ctx, master ?? from[0]);
     // Restart the supervisor, which would otherwise keep starting nodes with the old binaries.
-    if ((await ctx.runtime.supervisor.getStatus()).running) await ctx.runtime.supervisor.start();
+    if ((await ctx.runtime.supervisor.getStatus()).pid !== null) await ctx.runtime.supervisor.start();
     for (const node of failing) await restartNode(ctx, node, false);
     for (const node of rebuilt) {
       await waitUntilRedundant(ctx, describeActivity(ctx.topology), signal);

@@ -66,6 +66,8 @@ import {
   getManagedPasswordFile,
 } from "./password-rotation-files.ts";
 import {
+  getSupervisorHangTime,
+  killHungSupervisorProcess,
   killSupervisorProcess,
   startSupervisorProcess,
   getSupervisorLock,
@@ -228,11 +230,18 @@ export function readEffectiveAccess(
 }
 
 /** Creates the part that runs the supervisor and the pause timer as detached processes on this host. */
-export function createSupervisorControl({ topology, secrets, paths }: ControlHostState): SupervisorControl {
+export function createSupervisorControl({
+  topology,
+  secrets,
+  paths,
+  clock,
+}: ControlHostState): SupervisorControl {
   return {
     async getStatus(): Promise<SupervisorStatus> {
       const lock = getSupervisorLock(paths);
       if (lock === null) return { running: false, pid: null, startedAt: null };
+      const hungSince = getSupervisorHangTime(paths, lock, clock.now());
+      if (hungSince !== null) return { running: false, pid: lock.pid, startedAt: lock.since, hungSince };
       const unserved = readRestartState(paths)[SUPERVISOR_OWN_PROBLEMS_KEY]?.reason ?? null;
       return { running: true, pid: lock.pid, startedAt: lock.since, metricsError: unserved };
     },
@@ -240,6 +249,7 @@ export function createSupervisorControl({ topology, secrets, paths }: ControlHos
     start: async () => startSupervisorProcess(topology, secrets, paths),
     stop: async (timeoutMs) => stopSupervisorProcess(paths, timeoutMs),
     kill: async () => killSupervisorProcess(paths),
+    killIfHung: async () => killHungSupervisorProcess(paths, clock),
     setDesiredState: async (desired) => updateDesiredState(paths, desired),
     startPauseTimer: async () => startPauseTimer(topology, paths),
   };

@@ -1,9 +1,15 @@
 import { createHash } from "node:crypto";
-import { pollUntil } from "../../base/clock.ts";
+import { pollUntil, systemClock, type Clock } from "../../base/clock.ts";
 import { VedetteError, getErrorCode, tryOrNull } from "../../base/errors.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { Secrets } from "../credentials.ts";
-import { getLockHolder, releaseLock, type LockRecord } from "../../state/file-locks.ts";
+import {
+  getLockHolder,
+  getLockTouchTime,
+  releaseLock,
+  touchLock,
+  type LockRecord,
+} from "../../state/file-locks.ts";
 import { findOnPath, getEnvWithBinariesPath } from "./binaries.ts";
 import { getRestartSensitiveEnv, getS3AndHttpProxyEnv, getSupervisorEnv } from "./child-environment.ts";
 import { readText } from "../../state/state-files.ts";
@@ -13,6 +19,15 @@ import type { StatePaths } from "../../state/state-paths.ts";
 import { spawnLogged, describeProcessExit } from "./detached-process.ts";
 
 const START_TIMEOUT_MS = 10_000;
+
+const HEARTBEAT_INTERVAL_MS = 1_000;
+/** The heartbeat age at which a supervisor counts as hung, in ms. A busy host stalls it for a few seconds at most. */
+const HUNG_AFTER_MS = 30_000;
+/**
+ * How long to wait for another heartbeat before a hung supervisor is killed, in ms. The last heartbeat also looks
+ * old after a clock jump, or after the host was suspended.
+ */
+const HANG_CONFIRMATION_MS = 5_000;
 
 /**
  * Limits the V8 heap and semi-space. The supervisor holds only a few kilobytes of data, and V8 would
@@ -55,13 +70,53 @@ export function getSupervisorLock(paths: StatePaths): LockRecord | null {
 }
 
 /**
- * Starts the supervisor unless an up-to-date one is running. Replaces a supervisor with outdated settings.
+ * Touches the supervisor's lock every second to show that its event loop runs. The heartbeat does not depend on the
+ * main loop, which may wait a long time for a node.
+ * @returns a function that stops the heartbeat
+ */
+export function startSupervisorHeartbeat(paths: StatePaths, token: number): () => void {
+  // The lock file is gone once the state directory is deleted, which the main loop detects.
+  const beat = () => tryOrNull(() => touchLock(paths.lockDir("supervisor"), token, Date.now()));
+  const timer = setInterval(beat, HEARTBEAT_INTERVAL_MS).unref();
+  return () => clearInterval(timer);
+}
+
+/** Returns the time of the supervisor's last heartbeat (Unix ms) if it counts as hung, and null otherwise. */
+export function getSupervisorHangTime(paths: StatePaths, { token }: LockRecord, now: number): number | null {
+  const heartbeatAt = getLockTouchTime(paths.lockDir("supervisor"), token);
+  // A heartbeat far in the future was written before the clock was set back, so it is old too.
+  return heartbeatAt !== null && Math.abs(now - heartbeatAt) > HUNG_AFTER_MS ? heartbeatAt : null;
+}
+
+/**
+ * Kills the supervisor if it is hung and stays so for 5 more seconds. Uses SIGKILL, because a hung process cannot
+ * handle SIGTERM.
+ * @returns the PID of the killed supervisor, or null
+ */
+export async function killHungSupervisorProcess(
+  paths: StatePaths,
+  clock: Clock = systemClock,
+): Promise<number | null> {
+  const lock = getSupervisorLock(paths);
+  if (lock === null) return null;
+  const isNoLongerHung = async () =>
+    getSupervisorLock(paths)?.token !== lock.token ||
+    getSupervisorHangTime(paths, lock, clock.now()) === null;
+  if (await pollUntil(isNoLongerHung, { timeoutMs: HANG_CONFIRMATION_MS, clock })) return null;
+  await killSupervisorProcess(paths);
+  return lock.pid;
+}
+
+/**
+ * Starts the supervisor unless an up-to-date one is running. Replaces a supervisor that is hung or has outdated
+ * settings.
  */
 export async function startSupervisorProcess(
   topology: Topology,
   secrets: Secrets,
   paths: StatePaths,
 ): Promise<{ pid: number; alreadyRunning: boolean }> {
+  await killHungSupervisorProcess(paths);
   const lock = getSupervisorLock(paths);
   if (lock !== null && lock.name === getSupervisorLockName(topology, secrets))
     return { pid: lock.pid, alreadyRunning: true };

@@ -4,8 +4,9 @@ export const SERVICE_FINDINGS = {
   SUPERVISOR_DOWN: {
     severities: ["warning"],
     meaning:
-      "The supervisor is not running. Redis and Sentinel keep working, but the supervisor does not restart crashed nodes, and failover waits for Sentinel's down-after timeout.",
-    action: "Run `vedette up`.",
+      "The supervisor is not running, or has not responded for 30 seconds. Redis and Sentinel keep working, but the supervisor does not restart crashed nodes, and failover waits for Sentinel's down-after timeout.",
+    action:
+      "Run `vedette up`, which also replaces a hung supervisor. On Kubernetes, the liveness probe restarts it.",
   },
   SERVICE_BROKEN: {
     severities: ["warning"],

@@ -26,10 +26,10 @@ export function buildProcessRows(
     ...processes.map((nodeProcess) => withUsage(kinds.get(nodeProcess.node) ?? "redis", nodeProcess)),
     withUsage("supervisor", {
       node: "supervisor",
-      state: supervisor.running ? "running" : "stopped",
+      state: supervisor.pid === null ? "stopped" : "running",
       pid: supervisor.pid,
       startedAt: supervisor.startedAt,
-      reason: null,
+      reason: supervisor.hungSince === undefined ? null : "not responding",
       // The supervisor is expected to run only if at least one other process is.
       shouldRun: processes.some(({ shouldRun }) => shouldRun),
       isInBackoff: false,

@@ -40,8 +40,10 @@ export function renderProcessTable(rows: readonly ProcessRow[], now: number, col
     formatOrDash(row.rssBytes, formatBytes),
     formatOrDash(row.cpuMs, formatAge),
   ]);
-  const reasons = rows.flatMap(({ node, state, reason }) =>
-    reason === null || state === "running" ? [] : wrapText(`${node}: ${reason}`, TERMINAL_WIDTH),
+  const reasons = rows.flatMap(({ node, kind, state, reason }) =>
+    reason === null || (state === "running" && kind !== "supervisor")
+      ? []
+      : wrapText(`${node}: ${reason}`, TERMINAL_WIDTH),
   );
   return [...renderTable(columns, cells), ...(reasons.length > 0 ? ["", ...reasons] : []), ""].join("\n");
 }

@@ -198,7 +198,8 @@ function renderSupervisorLines(topology: Topology, snapshot: Snapshot, colors: C
     supervisor.running && topology.failover.onCrash && snapshot.pause === null ? "on" : "off";
   const uptime = supervisor.startedAt === null ? "" : `, up ${formatAge(observedAt - supervisor.startedAt)}`;
   const pid = supervisor.pid === null ? "" : ` (PID ${supervisor.pid}${uptime})`;
-  const line = supervisor.running ? `supervisor running${pid}` : `supervisor ${colors.yellow("not running")}`;
+  const problem = supervisor.hungSince === undefined ? "not running" : "not responding";
+  const line = `supervisor ${supervisor.running ? "running" : colors.yellow(problem)}${pid}`;
   const { detection } = topology.failover;
   const lines = [
     `${line}, fast failover ${fastFailover}${detection === "standard" ? "" : `, failover.detection: ${detection}`}`,
