@@ -21,7 +21,12 @@ import { ensureCertificates } from "./certificate-files.ts";
 
 /** Reads the cluster's existing passwords and TLS files without generating missing ones. */
 export function readSecrets(topology: Topology): Secrets {
-  return buildSecrets(topology, readPasswords(topology), readRotationPasswords(topology));
+  return readSecretsWithPassword(topology, readPassword(topology));
+}
+
+/** @param configured the password from the source that `security` names */
+function readSecretsWithPassword(topology: Topology, configured: string | null): Secrets {
+  return buildSecrets(topology, readPasswords(topology, configured), readRotationPasswords(topology));
 }
 
 function buildSecrets(
@@ -67,11 +72,15 @@ export function readAvailableSecrets(topology: Topology, onWarning: (line: strin
  */
 export function createReloadingSecrets(topology: Topology): Secrets {
   const { rotation } = getStatePaths(topology);
-  let [cached, wasRotating] = [readSecrets(topology), false];
+  const initialPassword = readPassword(topology);
+  // A rotation cannot change the output of `passwordCommand`, and running it again would block the event loop.
+  const isFromCommand = topology.security.password?.from === "command";
+  let [cached, wasRotating] = [readSecretsWithPassword(topology, initialPassword), false];
   const getCurrent = () => {
     const isRotating = existsSync(rotation);
     // Read once more after the rotation ends, because on Kubernetes this process is not restarted.
-    if (isRotating || wasRotating) cached = readSecrets(topology);
+    if (isRotating || wasRotating)
+      cached = readSecretsWithPassword(topology, isFromCommand ? initialPassword : readPassword(topology));
     wasRotating = isRotating;
     return cached;
   };
@@ -88,9 +97,8 @@ export function createReloadingSecrets(topology: Topology): Secrets {
   };
 }
 
-function readPasswords(topology: Topology): UserPasswords | null {
+function readPasswords(topology: Topology, configured: string | null): UserPasswords | null {
   const { auth } = topology.security;
-  const configured = readPassword(topology);
   if (auth === "off" || configured === null) return null;
   if (auth === "password") return mapUsersToPasswords(() => configured);
   const passwords = new Map(
