@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { createClusterBuilder, buildDefaultCluster } from "../../test/support/cluster-builder.ts";
 import {
   findSafeStartConfigReverts,
+  listHeldFencedNodes,
   trackSafeStartConfigReverts,
   type PendingSafeStartConfigRevert,
 } from "./startup-repairs.ts";
@@ -62,6 +63,22 @@ describe("a leftover fence", () => {
   it("stays in place while the node has a restart hold", () => {
     const { topology, snapshot } = fenced().sentinels(3);
     expect(findSafeStartConfigReverts(topology, snapshot, ["redis-master"])).toEqual([]);
+  });
+
+  it("counts as held unless the supervisor has read that the master has no restart hold", async () => {
+    const { snapshot } = fenced().sentinels(3);
+    const unreadable = { isHeld: () => Promise.reject(new Error("EACCES")) };
+    for (const holds of [null, unreadable, { isHeld: async () => true }])
+      expect(await listHeldFencedNodes(snapshot, holds)).toEqual(["redis-master"]);
+    expect(await listHeldFencedNodes(snapshot, { isHeld: async () => false })).toEqual([]);
+  });
+
+  it("does not count as held on a replica in watch-only mode", async () => {
+    const { snapshot } = createClusterBuilder()
+      .master("redis-master")
+      .replica("redis-slave-1", { fenced: true })
+      .sentinels(1);
+    expect(await listHeldFencedNodes(snapshot, null)).toEqual([]);
   });
 
   it("is lifted even if one Sentinel cannot reach the master", () => {

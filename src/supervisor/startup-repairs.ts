@@ -1,5 +1,6 @@
 import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
 import { getSentinelMajority, type NodeId, type RedisNode, type Topology } from "../config/topology.ts";
+import type { RestartHolds } from "../runtimes/node-host.ts";
 
 /**
  * A repair that reverts temporary settings that safe start left on a node.
@@ -28,6 +29,23 @@ export interface PendingSafeStartConfigRevert extends SafeStartConfigRevert {
  * answer. If one is unreachable, it may be leading a failover: the script then waits 5 s, and about 12 s including its query timeouts.
  */
 const FENCE_DELAY_MS = { allReachable: 3_000, someUnreachable: 15_000 };
+
+/**
+ * Lists the fenced nodes that have or may have a restart hold, during which the start script keeps the fence too.
+ * An unreadable hold counts as active.
+ *
+ * @param holds null in watch-only mode, where the supervisor cannot read holds. Every fenced master is then listed.
+ *   Replicas are not, because a hold only keeps a node from acting as master.
+ */
+export async function listHeldFencedNodes(
+  { nodes }: Snapshot,
+  holds: Pick<RestartHolds, "isHeld"> | null,
+): Promise<NodeId[]> {
+  const held: NodeId[] = [];
+  for (const { node, role } of nodes.filter(({ fenced }) => fenced))
+    if (holds === null ? role === "master" : await holds.isHeld(node).catch(() => true)) held.push(node);
+  return held;
+}
 
 /**
  * Returns the repairs that a snapshot calls for, skipping nodes with a restart hold. `trackSafeStartConfigReverts` decides

@@ -33,6 +33,7 @@ import { LostWritesRecorder } from "../features/lost-writes/lost-writes-recorder
 import { MasterProcessExitWatcher } from "../features/failover/crash/master-watcher.ts";
 import {
   findSafeStartConfigReverts,
+  listHeldFencedNodes,
   trackSafeStartConfigReverts,
   type PendingSafeStartConfigRevert,
   type SafeStartConfigRevert,
@@ -294,12 +295,7 @@ export class Supervisor {
     tilted: boolean,
   ): Promise<SafeStartConfigRevert[]> {
     const { topology, runtime, clock } = this.ctx;
-    const held: NodeId[] = [];
-    for (const { node, fenced } of snapshot.nodes) {
-      // The start script keeps the fence during a restart hold. An unreadable hold counts as active.
-      if (fenced && runtime.holds !== null && (await runtime.holds.isHeld(node).catch(() => true)))
-        held.push(node);
-    }
+    const held = await listHeldFencedNodes(snapshot, runtime.holds);
     // Time during which the supervisor was suspended does not count toward a repair's delay.
     const before = tilted ? [] : this.pendingRepairs;
     const observation = { startedAt, finishedAt: clock.monotonic() };
