@@ -77,6 +77,8 @@ export interface ClusterStore {
    * nodes.
    */
   acquireLock(task: ExclusiveTask): Promise<Lock>;
+  /** Returns true if a process holds the lock of this task. */
+  isLocked(task: ExclusiveTask): Promise<boolean>;
   /** Returns the value of a state record, or null if it does not exist. */
   read<T>(record: StateRecord<T>): Promise<T | null>;
   /**

@@ -18,6 +18,7 @@ export function createMemoryStore(
   const store: ClusterStore = {
     acquireLease: async () => createFakeLease(),
     acquireLock: async () => createFakeLease(),
+    isLocked: async () => false,
     getOperation: async () => null,
     read: async <T>({ name, schema }: StateRecord<T>) =>
       records.has(name) ? schema.parse(records.get(name)) : null,

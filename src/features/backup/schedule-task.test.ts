@@ -2,6 +2,7 @@ import { expect, it, describe } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
+import type { ClusterStore } from "../../state/cluster-store.ts";
 import {
   listScheduledJobs,
   ScheduledJobLauncher,
@@ -14,16 +15,13 @@ import {
 
 const { topology, snapshot } = buildDefaultCluster();
 
-/**
- * Runs an overdue scheduled backup in which the given command fails. Returns the jobs' state records and the
- * commands that ran.
- */
-async function runDueBackup(failing: string): Promise<{ records: Map<string, unknown>; commands: string[] }> {
+/** Creates the launcher of an overdue backup, in which the command `failing` fails. */
+function setUpDueBackup(failing = "", store: Partial<ClusterStore> = {}) {
   const missed = { lastDueAt: 0, at: 0, running: false, attempts: 0, error: null };
   const records = new Map<string, unknown>([["run/backup", missed]]);
   const runtime = {
     paths: { logs: "/nowhere" },
-    store: createMemoryStore({}, records),
+    store: createMemoryStore(store, records),
   } as unknown as SupervisableRuntime;
   const commands: string[] = [];
   const run = async (_topology: unknown, _log: string, ...command: string[]) => {
@@ -34,13 +32,28 @@ async function runDueBackup(failing: string): Promise<{ records: Map<string, unk
   const scheduled = { ...topology, backup };
   const job = listScheduledJobs(scheduled)[0]!;
   const schedule = new ScheduledJobLauncher(job, scheduled, runtime, () => {}, run);
-  // A job must not start during another operation, where it would be refused and reported as failed.
-  const up = { name: "up", kind: "change", pid: 1, since: 0, token: 1, isWaiting: false } as const;
-  await schedule.run({ ...snapshot, operation: up });
-  expect(commands).toEqual([]);
+  return { schedule, records, commands };
+}
+
+/** Runs an overdue backup in which the given command fails. Returns the state records and the commands that ran. */
+async function runDueBackup(failing: string): Promise<{ records: Map<string, unknown>; commands: string[] }> {
+  const { schedule, records, commands } = setUpDueBackup(failing);
   await expect(schedule.run(snapshot)).rejects.toThrow(`${failing}: the store is locked`);
   return { records, commands };
 }
+
+it("postpones a backup during every phase of a restore, and starts it afterward", async () => {
+  let isLocked = true;
+  const { schedule, commands } = setUpDueBackup("", { isLocked: async () => isLocked });
+  await schedule.run(snapshot);
+  isLocked = false;
+  const restore = { name: "restore", kind: "restore", pid: 1, since: 0, token: 1 } as const;
+  for (const isWaiting of [false, true])
+    await schedule.run({ ...snapshot, operation: { ...restore, isWaiting } });
+  expect(commands).toEqual([]);
+  await schedule.run(snapshot);
+  expect(commands).toEqual(["backup", "backup prune --apply --yes"]);
+});
 
 it("records a backup as successful even if pruning fails", async () => {
   const { records, commands } = await runDueBackup("prune");

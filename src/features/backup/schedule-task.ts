@@ -1,6 +1,5 @@
 import { createHash } from "node:crypto";
 import { Cron } from "croner";
-import { getActiveOperation } from "../../cluster/cluster-view.ts";
 import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -53,7 +52,9 @@ export class ScheduledJobLauncher implements SupervisorTask {
 
   async run({ observedAt, operation }: Snapshot): Promise<void> {
     if (observedAt - this.lastCheckedAt < CHECK_INTERVAL_MS) return;
-    if (getActiveOperation(operation) !== null) return; // the job would be refused and reported as failed
+    // The job would be refused and reported as failed. A restore holds the backup lock before it takes the lease,
+    // while it fetches the backup and asks for confirmation.
+    if (operation !== null || (await this.runtime.store.isLocked("backup"))) return;
     this.lastCheckedAt = observedAt;
     await this.runIfDue(this.job, observedAt);
   }

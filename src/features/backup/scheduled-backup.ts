@@ -63,8 +63,8 @@ export async function triggerScheduledBackup(
   const options = { intervalMs: POLL_INTERVAL_MS, clock, signal };
   if ((await pollUntil(readStartedRun, { ...options, timeoutMs: START_TIMEOUT_MS + jitterMs })) === null) {
     signal.throwIfAborted();
-    throw new VedetteError(`${action}: the supervisor did not start the backup`, {
-      next: "run `vedette logs supervisor`",
+    throw new VedetteError(`${action}: the supervisor has not started the backup yet`, {
+      next: "it starts after any running operation, backup or restore; if none is running, run `vedette logs supervisor`",
     });
   }
   ctx.report(

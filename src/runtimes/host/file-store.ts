@@ -125,6 +125,10 @@ export class FileClusterStore implements ClusterStore {
     );
   }
 
+  async isLocked(task: ExclusiveTask): Promise<boolean> {
+    return getLockHolder(this.paths.lockDir(task)) !== null;
+  }
+
   async read<T>(record: StateRecord<T>): Promise<T | null> {
     return readStateRecord(this.paths.root, record);
   }
