@@ -101,7 +101,7 @@ it("changes ports without client errors and forwards the old ports until up --co
     ({ legacyAccess }) => legacyAccess?.clients[0] === "127.0.0.1 on redis-master",
   );
   expect(await runOk("status")).toMatch(
-    /LEGACY_ACCESS_OPEN[^]*to the previous\s+addresses[^]*127.0.0.1 on redis-master/,
+    /LEGACY_ACCESS_OPEN[^]*to\s+the\s+previous\s+addresses[^]*127.0.0.1\s+on\s+redis-master[^]*up\s+--commit/,
   );
   legacyClient.close();
   await runOk("up", "--commit");

@@ -78,7 +78,7 @@ export function checkLegacyAccess(view: SnapshotWithTopology): Finding | null {
   if (isClosingInterrupted(view))
     return createFinding("LEGACY_ACCESS_OPEN", "error", null, {
       message:
-        "disabling legacy access did not complete: previous users, passwords or plaintext may still be accepted",
+        "disabling the previous access settings was interrupted: previous users, passwords or plaintext may still be accepted",
       action: "vedette up --commit; a running supervisor also completes it",
     });
   const { clients, lastUsedAt, endpoints } = legacyAccess;
@@ -87,14 +87,14 @@ export function checkLegacyAccess(view: SnapshotWithTopology): Finding | null {
   const minutes = Math.max(0, Math.floor((observedAt - lastUsedAt) / 60_000));
   const usageText =
     first === undefined
-      ? `no client ${minutes === 0 ? "is using it" : `has used it for ${minutes} min`}`
-      : `${first}${more} ${others.length === 0 ? "is" : "are"} using it`;
+      ? `no client ${minutes === 0 ? "connects this way" : `has connected this way for ${minutes} min`}`
+      : `${first}${more} still ${others.length === 0 ? "connects" : "connect"} this way`;
   return createFinding("LEGACY_ACCESS_OPEN", "info", null, {
-    message: `legacy access is still enabled, so clients can connect ${describeLegacyAccess(endpoints)}; ${usageText}`,
+    message: `the access settings have changed, but clients can still connect ${describeLegacyAccess(endpoints)} until you commit the change; ${usageText}`,
     action:
       first === undefined
-        ? "run vedette up to disable legacy access once it has been unused for 10 minutes"
-        : "update these clients with the settings from vedette connect-info; once legacy access is unused, run vedette up to disable it",
+        ? "once all clients use the settings from vedette connect-info, run vedette up --commit to disable the previous ones"
+        : "update these clients with the settings from vedette connect-info, then run vedette up --commit to disable the previous ones",
   });
 }
 

@@ -76,7 +76,7 @@ export const SECURITY_FINDINGS = {
     meaning:
       "After a change of ports, authentication or TLS, clients can still connect with the previous settings. The message says whether any client does. The finding is an error if disabling this access was interrupted.",
     action:
-      "Update the clients with the settings from `vedette connect-info`. `vedette up` disables legacy access once it has been unused for 10 minutes, and `vedette up --commit` disables it immediately.",
+      "Update the clients with the settings from `vedette connect-info`, then run `vedette up --commit` to disable the previous settings. A plain `vedette up` also disables them once they have been unused for 10 minutes.",
   },
   VERSION_OUTDATED: {
     severities: ["warning"],
