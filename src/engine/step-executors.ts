@@ -146,6 +146,7 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   "reload-certificate": async (ctx, step) => reloadNodeCertificate(ctx, step.node),
   "set-users": async (ctx, step) => {
     for (const node of step.nodes) await setNodeAclUsers(ctx, node);
+    ctx.report(`applied the ACL users from vedette.yaml to ${step.nodes.join(", ")}`);
   },
   "start-nodes": async (ctx, step) =>
     Promise.all(step.nodes.map((node) => coreStepExecutors.start(ctx, { do: "start", node, force: false }))),

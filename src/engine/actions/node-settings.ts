@@ -62,7 +62,6 @@ export async function setNodeAclUsers(ctx: Context, id: NodeId): Promise<void> {
       await redis.call("ACL", "SETUSER", ctx.topology.security.application.name, DENY_SCRIPTING_RULE);
     await persistNodeConfig(redis, node);
   });
-  ctx.report(`${id}: applied the ACL users from vedette.yaml`);
 }
 
 /**

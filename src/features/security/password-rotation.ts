@@ -234,6 +234,7 @@ async function activateNewPasswords(
     await reloadContext().runtime.passwords.generateNext(record.users, null);
     const ctx = reloadContext();
     await runRotationSteps(ctx, lease, planAcceptNewPasswords(ctx.topology, record.users));
+    ctx.report("all nodes and Sentinels accept both the old and the new passwords");
     await updateRecord(ctx, { phase: "use", since: ctx.clock.now() });
   }
   if (record.phase === "use") {
@@ -244,6 +245,7 @@ async function activateNewPasswords(
       lease,
       planUseNewPasswords(ctx.topology, record.users, await listPasswordConsumers(ctx, record.users)),
     );
+    ctx.report("the nodes and Sentinels authenticate to each other with the current passwords");
     await updateRecord(ctx, { phase: "retire" });
   }
   return record;
@@ -258,6 +260,7 @@ async function retireOldPasswords(
   if (!force) await requireNoOldConnections(ctx, record);
   const startedAt = ctx.clock.monotonic();
   await runRotationSteps(ctx, lease, planRetireOldPasswords(ctx.topology, record.users));
+  ctx.report("removed the old passwords from all nodes and Sentinels");
   if (!force) await restoreOldPasswordIfUsed(ctx, record, startedAt, lease);
   await ctx.runtime.passwords.deletePrevious(record.users);
   // Restart a hung supervisor too, because it could resume with the old passwords.

@@ -23,14 +23,12 @@ export async function acceptBothPasswords(
   users: readonly AclUser[],
 ): Promise<void> {
   await applyAlternatePasswordRule(ctx, id, users, (hash) => hash);
-  ctx.report(`${id} accepts both the old and the new password`);
 }
 
 /** Removes each user's old password from a node, if it is still set. Existing connections stay open. */
 export async function retireOldPasswords(ctx: Context, id: NodeId, users: readonly AclUser[]): Promise<void> {
   const alreadyRemoved = /password you are trying to remove from the user does not exist/;
   await applyAlternatePasswordRule(ctx, id, users, (hash) => `!${hash.slice(1)}`, alreadyRemoved);
-  ctx.report(`${id} no longer accepts the old password`);
 }
 
 async function applyAlternatePasswordRule(
@@ -83,7 +81,6 @@ export async function applyOutgoingPasswords(ctx: Context, id: NodeId): Promise<
     else await setSentinelPasswords(ctx, redis);
     await persistNodeConfig(redis, node);
   });
-  ctx.report(`${id} now authenticates to other nodes with the new password`);
 }
 
 async function setRedisPasswords({ topology, secrets }: Context, redis: RedisConnection): Promise<void> {

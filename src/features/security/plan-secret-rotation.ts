@@ -79,12 +79,9 @@ function planMarkPasswordsApplied({ security, sentinel }: Topology, node: NodeId
 export function planPasswordRotationCleanup(topology: Topology, hasSupervisor: boolean): Step[] {
   const { redis, sentinel, security } = topology;
   const createSettleStep = (id: NodeId): Step => ({ do: "mark-passwords-applied", node: id });
-  const nodeSteps =
+  const nodeSteps: Step[] =
     security.auth === "acl"
-      ? listNodeIds(topology).flatMap((id): Step[] => [
-          { do: "set-users", nodes: [id] },
-          createSettleStep(id),
-        ])
+      ? [{ do: "set-users", nodes: listNodeIds(topology) }, ...listNodeIds(topology).map(createSettleStep)]
       : [
           ...redis.nodes.map(({ id }) => createSettleStep(id)),
           ...sentinel.nodes.flatMap(({ id }) => planSentinelRestart(id, topology)),
