@@ -26,7 +26,7 @@ import {
   planInstallRestoredData,
 } from "./plan-restore.ts";
 import { assertConfigDryRunPasses } from "../../configuration/dry-run/config-dry-run.ts";
-import { runSteps } from "../../../engine/step-runner.ts";
+import { runSteps, type RunStepsOptions } from "../../../engine/step-runner.ts";
 import type { Step } from "../../../engine/steps.ts";
 import { getStartupSteps } from "../../lifecycle/up.ts";
 import type { Operation } from "../../../engine/operation.ts";
@@ -305,14 +305,19 @@ async function installRestoredData(
 ): Promise<void> {
   const { runtime, topology } = ctx;
   const operation = `restore ${record.source}`;
-  const checkAborted = () => signal.throwIfAborted();
+  const options: RunStepsOptions = {
+    beforeStep: () => signal.throwIfAborted(),
+    // The default executor prints a line for each node. One summary follows the first phase instead.
+    executors: { "set-aside": (_, { node, stamp }) => runtime.data.setAside(node, stamp) },
+  };
   if (!needsRestoreSource(record)) return;
   if (source === null) throw new VedetteError(`${operation}: the data to restore has not been fetched`);
   if (record.phase === "aside") {
     await runtime.store.write(RESTORE_RECORD, record);
     const droppedNodes = await runtime.control.listOrphanedNodes();
     const asideSteps = planMoveDataAside(topology, await observeCluster(ctx), droppedNodes, record.stamp);
-    await runSteps(ctx, operation, lease, asideSteps, { beforeStep: checkAborted });
+    await runSteps(ctx, operation, lease, asideSteps, options);
+    ctx.report(`moved the previous data to aside-${record.stamp} in each node's data directory`);
     await runtime.store.write(RESTORE_RECORD, { ...record, phase: "install" });
   }
   const data = { version: source.serverVersion, rdb: source.rdb };
@@ -321,7 +326,7 @@ async function installRestoredData(
     ...record,
     stamp,
   });
-  await runSteps(ctx, operation, lease, steps, { beforeStep: checkAborted });
+  await runSteps(ctx, operation, lease, steps, options);
   await runtime.store.write(RESTORE_RECORD, { ...record, phase: "start" });
 }
 
