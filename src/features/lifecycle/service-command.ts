@@ -73,12 +73,16 @@ export async function runServiceUninstallCommand(invocation: Invocation): Promis
     isRoot() && process.env["SUDO_USER"] !== undefined
       ? "\nIf you also installed a user unit, run this command again without sudo."
       : "";
+  const noUnitText = `cluster ${topology.name} has no systemd unit in ${locations.map(({ directory }) => directory).join(" or ")}${sudoNote}`;
   return runOperationInCli(invocation, { topology }, uninstallServiceOperation, host, {
-    plan: ({ commands }) =>
-      commands.map((command) => `  ${command.map(shellQuoteIfNeeded).join(" ")}`).join("\n"),
+    plan: ({ commands }) => {
+      if (commands.length === 0) return invocation.options.dryRun === true ? noUnitText : "";
+      const lines = commands.map((command) => `  ${command.map(shellQuoteIfNeeded).join(" ")}`);
+      return ["service uninstall would run", ...lines].join("\n");
+    },
     result: ({ deleted }) =>
       deleted.length === 0
-        ? `cluster ${topology.name} has no systemd unit in ${locations.map(({ directory }) => directory).join(" or ")}${sudoNote}`
+        ? noUnitText
         : `deleted ${deleted.join(" and ")}\nNo process was stopped and no data was deleted. To stop the cluster, run \`vedette down\`.${sudoNote}`,
   });
 }

@@ -2,6 +2,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { runVedetteInProcess } from "../../../test/support/cli.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import type { Topology } from "../../config/topology.ts";
 import { renderSystemdUnit } from "./systemd-unit.ts";
@@ -80,4 +81,13 @@ it("keeps the unit file if systemd cannot disable the unit", async () => {
   stubSystemctl("echo 'Access denied' >&2; exit 1");
   await expect(uninstall()).rejects.toThrow("Access denied");
   expect(existsSync(unitFile)).toBe(true);
+});
+
+it("says where it looked for the unit if a dry run finds none", async () => {
+  writeFileSync(join(directory, "vedette.yaml"), "name: shop\n");
+  const { code, out } = await runVedetteInProcess(directory, "service", "uninstall", "--dry-run");
+  expect([code, out]).toEqual([
+    0,
+    expect.stringContaining("shop has no systemd unit in /etc/systemd/system"),
+  ]);
 });
