@@ -26,6 +26,7 @@ export interface LastSuccessfulDrillTimes {
 export interface ProductionChecklistItem {
   /** A stable identifier for scripts. */
   item: string;
+  /** The topic, not a statement, because it is shown for failed items too. */
   title: string;
   result: "pass" | "fail" | "unverified";
   /** The observed state. */
@@ -79,21 +80,21 @@ const CHECKLIST: readonly (readonly [
   title: string,
   check: (inputs: ChecklistInputs) => ChecklistResult,
 ])[] = [
-  ["authentication", "Redis authentication is enabled", checkAuthentication],
-  ["encryption", "Traffic is encrypted with TLS", checkEncryption],
-  ["versions", "Servers have known security fixes", checkSecurityFixes],
-  ["alerts", "Alerts are sent to a receiver", checkAlerting],
-  ["backups", "Backups are scheduled", checkBackupSchedule],
-  ["failover-tested", "Failover has been tested", checkFailoverTested],
-  ["runbooks", "Incident runbooks are available", checkRunbooks],
-  ["limits", "Resource limits are set", checkResourceLimits],
-  ["application-overload", "Application overload is contained", checkOverloadPolicy],
-  ["logs", "Logs are collected centrally", checkLogCollection],
-  ["pooling", "Clients use a connection pool", checkConnectionPooling],
-  ["restore-tested", "Restore has been tested", checkRestoreTested],
-  ["machines", "The cluster survives a host failure", checkHostRedundancy],
-  ["writes", "Acknowledged writes survive a partition", checkWriteDurability],
-  ["memory", "No key is evicted when memory is full", checkEvictionPolicy],
+  ["authentication", "Authentication", checkAuthentication],
+  ["encryption", "TLS encryption", checkEncryption],
+  ["versions", "Security fixes", checkSecurityFixes],
+  ["alerts", "Alert delivery", checkAlerting],
+  ["backups", "Backup schedule", checkBackupSchedule],
+  ["failover-tested", "Failover test", checkFailoverTested],
+  ["runbooks", "Incident runbooks", checkRunbooks],
+  ["limits", "Resource limits", checkResourceLimits],
+  ["application-overload", "Overload protection", checkOverloadPolicy],
+  ["logs", "Log collection", checkLogCollection],
+  ["pooling", "Connection pooling", checkConnectionPooling],
+  ["restore-tested", "Restore test", checkRestoreTested],
+  ["machines", "Host redundancy", checkHostRedundancy],
+  ["writes", "Write durability", checkWriteDurability],
+  ["memory", "Eviction policy", checkEvictionPolicy],
 ];
 
 function pass(observed: string): ChecklistResult {
