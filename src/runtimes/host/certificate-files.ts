@@ -264,8 +264,8 @@ async function assertUserCertificatesValid(
  * Finds node addresses that the certificate does not cover, matching as clients do (including wildcards such
  * as `*.example.com`).
  *
- * Nodes do not verify host names, so a name lost in a renewal does not block a node that already ran with
- * these files.
+ * Nodes do not verify host names, so a host name that a renewed certificate omits does not block a node that
+ * already ran with these files.
  */
 function findMissingHostNames(
   topology: Topology,
