@@ -247,9 +247,13 @@ itExtended("leaves a pending edit of vedette.yaml for the next up", async () => 
   const result = run("rotate", "password");
   expect(result.code, result.err).toBe(0);
   expect(await listPendingChanges()).toEqual(pending);
-  // A node that crashed now would restart with this file.
-  for (const node of cluster.topology.redis.nodes)
-    expect(readFileSync(cluster.runtime.paths.conf(node), "utf8")).toMatch(/^appendonly yes$/m);
+  cluster = reopenCluster();
+  const directive = "lazyfree-lazy-eviction"; // `profile: cache` sets it to yes
+  for (const node of cluster.topology.redis.nodes) {
+    expect(await cluster.call(node.id, "CONFIG", "GET", directive)).toEqual([directive, "no"]);
+    // A node that crashed now would restart with this file.
+    expect(readFileSync(cluster.runtime.paths.conf(node), "utf8")).not.toContain(`${directive} yes`);
+  }
 });
 
 itExtended("applies a password that was written to the secret file before rotate --commit", async () => {
