@@ -133,7 +133,7 @@ export async function markPasswordsApplied(
 }
 
 /** Returns true if a change to an existing ACL user affects more than its passwords. */
-function changesAclRules({ name, from, to }: ConfChange): boolean {
+export function changesAclRules({ name, from, to }: ConfChange): boolean {
   if (!name.startsWith("user ") || from.length === 0 || to.length === 0) return false;
   return withoutPasswordRules(from) !== withoutPasswordRules(to);
 }
