@@ -20,6 +20,7 @@ export class PeriodicAofArchiver implements SupervisorTask {
     private readonly topology: Topology,
     private readonly runtime: SupervisableRuntime,
     private readonly log: (line: string) => void,
+    private readonly runCommand: typeof runDetachedCliCommand = runDetachedCliCommand,
   ) {}
 
   async run({ observedAt, archive }: Snapshot): Promise<void> {
@@ -31,7 +32,7 @@ export class PeriodicAofArchiver implements SupervisorTask {
 
   private async archive(): Promise<void> {
     const logFile = `${this.runtime.paths.logs}/archive.log`;
-    const failure = await runDetachedCliCommand(this.topology, logFile, "backup", "archive");
+    const failure = await this.runCommand(this.topology, logFile, "backup", "archive");
     // The task runner logs the reason, but not if it logged the same one recently.
     if ((failure !== null) !== this.isFailing)
       this.log(failure === null ? "AOF archiving has resumed" : "AOF archiving is failing");

@@ -1,0 +1,31 @@
+import { expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { describeError } from "../../base/errors.ts";
+import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
+import { PeriodicAofArchiver } from "./archive-task.ts";
+
+it("logs once when archiving starts to fail and once when it resumes, and rejects every failed run", async () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const backup = { ...topology.backup, pointInTime: true, archiveIntervalMs: 1_000 };
+  const runtime = { paths: { logs: "/nowhere" } } as SupervisableRuntime;
+  const failures = [null, "disk full", "access denied", null, null, "disk full"];
+  const output: string[] = [];
+  const archiver = new PeriodicAofArchiver(
+    { ...topology, backup },
+    runtime,
+    (line) => output.push(line),
+    async () => failures.shift() ?? null,
+  );
+  for (let run = 1; run <= 6; run += 1)
+    await archiver
+      .run({ ...snapshot, observedAt: run * 1_000 })
+      .catch((error: unknown) => output.push(`rejected: ${describeError(error)}`));
+  expect(output).toEqual([
+    "AOF archiving is failing",
+    "rejected: disk full",
+    "rejected: access denied",
+    "AOF archiving has resumed",
+    "AOF archiving is failing",
+    "rejected: disk full",
+  ]);
+});
