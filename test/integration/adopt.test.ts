@@ -42,12 +42,7 @@ const waitUntilRollbackReady = (running: LiveCluster) =>
     ),
   );
 
-type AdoptionCase = [how: string, security: string, password: string | null];
-
-it.each<AdoptionCase>([
-  ["without a password", NO_AUTH_YAML, null],
-  ["with its own password", "security: { auth: acl }\n", "ancient"],
-])("adopts a running server %s, rolls back, and detaches from it", async (_, security, password) => {
+async function expectAdoptionAndRollback(security: string, password: string | null): Promise<void> {
   external = await StandaloneServer.start(password);
   const port = await reserveTestPorts(2);
   const proxy = `proxy: { writePort: ${port}, readPort: ${port + 1} }\n`;
@@ -141,79 +136,88 @@ it.each<AdoptionCase>([
   cluster = LiveCluster.open(dir); // the internal passwords were rotated
   expect(await cluster.waitForConvergence().then(({ master }) => master?.node)).toBe("redis-master");
   expect(await listRelevantFindings(cluster)).toEqual([]);
-});
+}
 
-it("adopts a server with its own Sentinels and passwords, redirects their clients, and restores them on rollback", async () => {
-  const password = "ancient";
-  external = await StandaloneServer.start(password);
-  const running = (cluster = await LiveCluster.createAndStart("security: { auth: acl }\n", {
-    supervisor: true,
-  }));
-  await running.waitForConvergence();
-  const { name } = running.topology;
-  const externalSentinels = await external.startSentinels(name);
-  const query = async (address: { host: string; port: number }, ...command: [string, ...string[]]) => {
-    const connection = await connect({ ...NO_CREDENTIALS, password, ...address, timeoutMs: 3_000 });
-    return connection.call(...command).finally(() => connection.close());
-  };
-  const listReportedMasterPorts = () =>
-    Promise.all(
-      externalSentinels.map(async (address) =>
-        Number(((await query(address, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)) as string[])[1]),
-      ),
-    );
-  const runCommand = async (...args: string[]) => {
-    if (args[1] === external?.name) process.env["REDISCLI_AUTH"] = password; // later commands use the stored password
-    const result = await runVedetteInProcess(running.dir, ...args, "--yes");
-    delete process.env["REDISCLI_AUTH"];
-    expect(result, result.err).toMatchObject({ code: 0 });
-  };
-  await runCommand("adopt", external.name, "--sentinels", formatAddressList(externalSentinels));
-  expect(await listReportedMasterPorts()).toEqual([external.port, external.port]);
-  // The Sentinels must be able to authenticate to each other, or they cannot form a majority for a failover.
-  for (const address of externalSentinels)
-    expect(
-      await tryNodeCommand({ ...address, connectAddress: address }, running.ctx.getAccess("sentinel")),
-    ).toBe("PONG");
-  await runCommand("switchover");
-  const { master } = await running.waitForConvergence();
-  const reportsNewMaster = async () =>
-    (await listReportedMasterPorts()).every((port) => port === master?.port);
-  expect(await pollUntil(reportsNewMaster, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
-  const listProblems = (snapshot: Snapshot) =>
-    evaluateFindings(running.topology, snapshot).filter(
-      ({ severity, code }) => severity !== "info" && code !== "ADOPTING",
-    );
-  await running.waitFor("no other warning or error remains", (now) => listProblems(now).length === 0);
+it("adopts a running server with its own password, rolls back, and detaches from it", () =>
+  expectAdoptionAndRollback("security: { auth: acl }\n", "ancient"));
+itExtended("adopts a running server without a password, rolls back, and detaches from it", () =>
+  expectAdoptionAndRollback(NO_AUTH_YAML, null),
+);
 
-  await waitUntilRollbackReady(running);
-  await runCommand("adopt", "--rollback");
-  await runCommand("adopt", "--rollback");
-  const reportsExternalMaster = async () =>
-    (await listReportedMasterPorts()).every((port) => port === external?.port);
-  expect(await pollUntil(reportsExternalMaster, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
-  for (const address of externalSentinels) {
-    const others = (await query(address, "SENTINEL", "SENTINELS", name)) as unknown[];
-    expect(others).toHaveLength(externalSentinels.length - 1);
-    expect(await query(address, "SENTINEL", "CKQUORUM", name)).toMatch(/^OK 2 usable/);
-    expect(await query(address, "ACL", "USERS")).toEqual(["default"]);
-  }
-  expect(await external.call("CONFIG", "GET", "masterauth")).toEqual(["masterauth", password]);
+itExtended(
+  "adopts a server with its own Sentinels and passwords, redirects their clients, and restores them on rollback",
+  async () => {
+    const password = "ancient";
+    external = await StandaloneServer.start(password);
+    const running = (cluster = await LiveCluster.createAndStart("security: { auth: acl }\n", {
+      supervisor: true,
+    }));
+    await running.waitForConvergence();
+    const { name } = running.topology;
+    const externalSentinels = await external.startSentinels(name);
+    const query = async (address: { host: string; port: number }, ...command: [string, ...string[]]) => {
+      const connection = await connect({ ...NO_CREDENTIALS, password, ...address, timeoutMs: 3_000 });
+      return connection.call(...command).finally(() => connection.close());
+    };
+    const listReportedMasterPorts = () =>
+      Promise.all(
+        externalSentinels.map(async (address) =>
+          Number(((await query(address, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)) as string[])[1]),
+        ),
+      );
+    const runCommand = async (...args: string[]) => {
+      if (args[1] === external?.name) process.env["REDISCLI_AUTH"] = password; // later commands use the stored password
+      const result = await runVedetteInProcess(running.dir, ...args, "--yes");
+      delete process.env["REDISCLI_AUTH"];
+      expect(result, result.err).toMatchObject({ code: 0 });
+    };
+    await runCommand("adopt", external.name, "--sentinels", formatAddressList(externalSentinels));
+    expect(await listReportedMasterPorts()).toEqual([external.port, external.port]);
+    // The Sentinels must be able to authenticate to each other, or they cannot form a majority for a failover.
+    for (const address of externalSentinels)
+      expect(
+        await tryNodeCommand({ ...address, connectAddress: address }, running.ctx.getAccess("sentinel")),
+      ).toBe("PONG");
+    await runCommand("switchover");
+    const { master } = await running.waitForConvergence();
+    const reportsNewMaster = async () =>
+      (await listReportedMasterPorts()).every((port) => port === master?.port);
+    expect(await pollUntil(reportsNewMaster, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
+    const listProblems = (snapshot: Snapshot) =>
+      evaluateFindings(running.topology, snapshot).filter(
+        ({ severity, code }) => severity !== "info" && code !== "ADOPTING",
+      );
+    await running.waitFor("no other warning or error remains", (now) => listProblems(now).length === 0);
 
-  const messages: string[] = [];
-  const ctx = { ...running.ctx, report: (line: string) => void messages.push(line) };
-  const recordedSentinels = externalSentinels.map((address) => ({ ...address, users: [], shared: [] }));
-  const stopMonitoring = () =>
-    retireOldSentinels(ctx, { sentinels: recordedSentinels }, { username: null, password });
-  await stopMonitoring();
-  for (const address of externalSentinels)
-    await expect(query(address, "SENTINEL", "MASTER", name)).rejects.toThrow("No such");
-  await stopMonitoring();
-  expect(messages).toEqual([]);
-  await external.stop();
-  await stopMonitoring();
-  expect(messages).toEqual(externalSentinels.map(() => expect.stringContaining("may still monitor")));
-});
+    await waitUntilRollbackReady(running);
+    await runCommand("adopt", "--rollback");
+    await runCommand("adopt", "--rollback");
+    const reportsExternalMaster = async () =>
+      (await listReportedMasterPorts()).every((port) => port === external?.port);
+    expect(await pollUntil(reportsExternalMaster, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
+    for (const address of externalSentinels) {
+      const others = (await query(address, "SENTINEL", "SENTINELS", name)) as unknown[];
+      expect(others).toHaveLength(externalSentinels.length - 1);
+      expect(await query(address, "SENTINEL", "CKQUORUM", name)).toMatch(/^OK 2 usable/);
+      expect(await query(address, "ACL", "USERS")).toEqual(["default"]);
+    }
+    expect(await external.call("CONFIG", "GET", "masterauth")).toEqual(["masterauth", password]);
+
+    const messages: string[] = [];
+    const ctx = { ...running.ctx, report: (line: string) => void messages.push(line) };
+    const recordedSentinels = externalSentinels.map((address) => ({ ...address, users: [], shared: [] }));
+    const stopMonitoring = () =>
+      retireOldSentinels(ctx, { sentinels: recordedSentinels }, { username: null, password });
+    await stopMonitoring();
+    for (const address of externalSentinels)
+      await expect(query(address, "SENTINEL", "MASTER", name)).rejects.toThrow("No such");
+    await stopMonitoring();
+    expect(messages).toEqual([]);
+    await external.stop();
+    await stopMonitoring();
+    expect(messages).toEqual(externalSentinels.map(() => expect.stringContaining("may still monitor")));
+  },
+);
 
 it("resumes a killed adoption with the same command, and refuses to finish while the external server runs", async () => {
   external = await StandaloneServer.start();

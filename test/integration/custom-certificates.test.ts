@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { waitForHealthSuccess, runVedetteInProcess } from "../support/cli.ts";
 import { issueCertificateChain, type CertificateChain } from "../support/certificate-chain.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
+import { itExtended } from "../support/extended-tests.ts";
 
 const SECURITY =
   "security: { auth: acl, tls: on, certificates: { ca: ca.crt, cert: redis.crt, key: redis.key } }";
@@ -39,22 +40,25 @@ it("accepts a certificate chain with only its root CA, and refuses to start with
   await waitForHealthSuccess(cluster.dir);
 });
 
-it("restarts with a renewed certificate that is server-only and lacks the nodes' addresses", async () => {
-  expect(await run("up")).toMatchObject({ code: 0 });
-  await waitForHealthSuccess(cluster.dir);
-  for (let i = 0; i < 2; i++) {
-    writeCertificates(
-      cluster.dir,
-      await initialChain.renew({ usages: ["server"], hosts: ["redis.example.com"] }),
-    );
-    expect(await run("health")).toMatchObject({ code: 0 });
-    const renewed = await run("certs", "renew");
-    expect(renewed.code, renewed.err).toBe(0);
-  }
-  const down = await run("down");
-  expect(down.code, down.err).toBe(0);
-  const up = await run("up");
-  expect(up.code, up.err).toBe(0);
-  expect(up.err).toContain("not valid for 127.0.0.1");
-  await waitForHealthSuccess(cluster.dir);
-});
+itExtended(
+  "restarts with a renewed certificate that is server-only and lacks the nodes' addresses",
+  async () => {
+    expect(await run("up")).toMatchObject({ code: 0 });
+    await waitForHealthSuccess(cluster.dir);
+    for (let i = 0; i < 2; i++) {
+      writeCertificates(
+        cluster.dir,
+        await initialChain.renew({ usages: ["server"], hosts: ["redis.example.com"] }),
+      );
+      expect(await run("health")).toMatchObject({ code: 0 });
+      const renewed = await run("certs", "renew");
+      expect(renewed.code, renewed.err).toBe(0);
+    }
+    const down = await run("down");
+    expect(down.code, down.err).toBe(0);
+    const up = await run("up");
+    expect(up.code, up.err).toBe(0);
+    expect(up.err).toContain("not valid for 127.0.0.1");
+    await waitForHealthSuccess(cluster.dir);
+  },
+);

@@ -11,6 +11,7 @@ import { withBackgroundLoad } from "../support/background-load.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
 import { DoctorHarness } from "../support/doctor-harness.ts";
+import { itExtended } from "../support/extended-tests.ts";
 
 // Covers problems caused by the configuration itself. The printed fix is a change to `vedette.yaml`, followed
 // by `vedette up`.
@@ -136,7 +137,7 @@ describe("vedette doctor on a problematic configuration", () => {
     await harness.waitForBaseline();
   });
 
-  it("reports SYNC_LOOP when full resyncs overflow the output buffer", async () => {
+  itExtended("reports SYNC_LOOP when full resyncs overflow the output buffer", async () => {
     const [{ id }] = cluster.topology.redis.nodes;
     await applySetting("client-output-buffer-limit", "replica 64kb 0 0");
     for (let n = 0; n < 50; n += 1) await cluster.call(id, "SET", `key:${n}`, KILOBYTE);
@@ -218,7 +219,7 @@ describe("vedette doctor on a problematic configuration", () => {
     await harness.waitForBaseline();
   });
 
-  it("reports FRAGMENTED, which a switchover and a restart resolve", async () => {
+  itExtended("reports FRAGMENTED, which a switchover and a restart resolve", async () => {
     const [{ id }] = cluster.topology.redis.nodes;
     // Use batches: one command for all 400,000 keys blocks the master for seconds on a busy host.
     const prefixes = Array.from({ length: 20 }, (_, batch) => `crumb${batch}`);

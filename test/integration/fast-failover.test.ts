@@ -14,6 +14,7 @@ import {
 import { WriteProber } from "../support/write-prober.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
+import { itExtended } from "../support/extended-tests.ts";
 
 let cluster: LiveCluster;
 
@@ -176,7 +177,7 @@ describe("fast failover on a dedicated cluster", () => {
     await cluster.waitForConvergence();
   });
 
-  it("waits for Sentinel's down-after with failover.onCrash: off", async () => {
+  itExtended("waits for Sentinel's down-after with failover.onCrash: off", async () => {
     cluster = await LiveCluster.createAndStart(`failover: { onCrash: off }\n${SHORT_DOWN_AFTER_YAML}`, {
       supervisor: true,
     });
@@ -187,7 +188,7 @@ describe("fast failover on a dedicated cluster", () => {
     await cluster.waitForConvergence();
   });
 
-  it("still fails over before down-after with failover.propagate: off", async () => {
+  itExtended("still fails over before down-after with failover.propagate: off", async () => {
     cluster = await LiveCluster.createAndStart(`failover: { propagate: off }\n${LONG_DOWN_AFTER_YAML}`, {
       supervisor: true,
     });

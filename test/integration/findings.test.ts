@@ -10,6 +10,7 @@ import { reserveTestPorts, LiveCluster, NO_AUTH_YAML } from "../support/live-clu
 import { StandaloneServer } from "../support/standalone-server.ts";
 import { DoctorHarness } from "../support/doctor-harness.ts";
 import { shouldSkipForMissingBinary } from "../support/monitored-cluster.ts";
+import { itExtended } from "../support/extended-tests.ts";
 import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
 
 // Covers the findings that the remediation and `doctor` tests do not. Each test injects a fault, expects the
@@ -156,7 +157,7 @@ describe("Sentinel findings", () => {
     await harness.waitForBaseline();
   });
 
-  it("reports SENTINEL_TILT after a Sentinel was suspended", async () => {
+  itExtended("reports SENTINEL_TILT after a Sentinel was suspended", async () => {
     const id = "redis-sentinel-3";
     await cluster.runtime.control.injectFault(id, "hang");
     await harness.waitForOnlyFinding(`SENTINEL_DOWN ${id}`);
@@ -168,7 +169,7 @@ describe("Sentinel findings", () => {
     await harness.waitForBaseline();
   });
 
-  it("reports SENTINEL_MISSES_PEER and SENTINEL_MISSES_REPLICA after SENTINEL RESET", async () => {
+  itExtended("reports SENTINEL_MISSES_PEER and SENTINEL_MISSES_REPLICA after SENTINEL RESET", async () => {
     const id = "redis-sentinel-1";
     // Lengthen the periods, or the Sentinel would rediscover its peers and replicas within 500 ms.
     for (const each of cluster.listSentinelIds())

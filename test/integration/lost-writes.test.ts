@@ -18,6 +18,7 @@ import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../support/live-cluster.ts";
 import { createMemoryStore } from "../support/memory-store.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { runTasks } from "../support/supervisor-tasks.ts";
+import { itExtended } from "../support/extended-tests.ts";
 
 let getCluster: () => LiveCluster;
 
@@ -170,44 +171,47 @@ describe("lost writes with the AOF enabled", () => {
     expect(await readKey("same")).toBe("57");
   });
 
-  it("collects writes made after a full resync of all replicas, although no backlog shows the divergence point", async () => {
-    await getCluster().waitForConvergence();
-    const master = await getCluster().getMaster();
-    const { host, port } = requireNode(getCluster().topology, master);
-    const { pid } = await getCluster().runtime.supervisor.getStatus();
-    process.kill(pid ?? NaN, "SIGSTOP"); // keeps the supervisor from recording offsets
-    try {
-      await getCluster().call(master, "INCR", "copied");
-      for (const id of getCluster().listDataNodeIds()) {
-        if (id === master) continue;
-        await getCluster().call(id, "REPLICAOF", "NO", "ONE");
-        await getCluster().call(id, "SET", "own", "history");
-        await getCluster().call(id, "REPLICAOF", host, String(port));
+  itExtended(
+    "collects writes made after a full resync of all replicas, although no backlog shows the divergence point",
+    async () => {
+      await getCluster().waitForConvergence();
+      const master = await getCluster().getMaster();
+      const { host, port } = requireNode(getCluster().topology, master);
+      const { pid } = await getCluster().runtime.supervisor.getStatus();
+      process.kill(pid ?? NaN, "SIGSTOP"); // keeps the supervisor from recording offsets
+      try {
+        await getCluster().call(master, "INCR", "copied");
+        for (const id of getCluster().listDataNodeIds()) {
+          if (id === master) continue;
+          await getCluster().call(id, "REPLICAOF", "NO", "ONE");
+          await getCluster().call(id, "SET", "own", "history");
+          await getCluster().call(id, "REPLICAOF", host, String(port));
+        }
+        const areAllResynced = ({ nodes }: Snapshot) =>
+          nodes.every(
+            ({ node, replicaOf, link }) => node === master || (replicaOf?.port === port && link === "up"),
+          );
+        await getCluster().waitFor("the replicas have completed a full resync", areAllResynced);
+        for (const id of getCluster().listDataNodeIds())
+          if (id !== master) await getCluster().call(id, "REPLICAOF", "127.0.0.1", "1");
+        for (const key of ["last-1", "last-2"]) await getCluster().call(master, "SET", key, "1");
+        await waitForAofFlush(master);
+        await getCluster().runtime.control.injectFault(master, "kill");
+        await getCluster().waitForNewMaster(master);
+      } finally {
+        process.kill(pid ?? NaN, "SIGCONT");
       }
-      const areAllResynced = ({ nodes }: Snapshot) =>
-        nodes.every(
-          ({ node, replicaOf, link }) => node === master || (replicaOf?.port === port && link === "up"),
-        );
-      await getCluster().waitFor("the replicas have completed a full resync", areAllResynced);
-      for (const id of getCluster().listDataNodeIds())
-        if (id !== master) await getCluster().call(id, "REPLICAOF", "127.0.0.1", "1");
-      for (const key of ["last-1", "last-2"]) await getCluster().call(master, "SET", key, "1");
-      await waitForAofFlush(master);
-      await getCluster().runtime.control.injectFault(master, "kill");
-      await getCluster().waitForNewMaster(master);
-    } finally {
-      process.kill(pid ?? NaN, "SIGCONT");
-    }
-    const { id, commands, incompleteReason } = await waitForLostWrites(master);
-    expect(incompleteReason).toBeNull();
-    expect(commands).toBeGreaterThanOrEqual(2);
-    // The divergence point is uncertain: the new master may already have the first write, and reapplying it
-    // would count it twice.
-    expect((await run("lost-writes", id)).out).toMatch(/INCR +copied\n[^]*SET +last-1\n[^]*SET +last-2\n/);
-    expect((await run("lost-writes", "--apply", "--yes")).err).toContain("0 writes can be replayed");
-    expect(await readKey("copied")).toBe("1");
-    expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
-  });
+      const { id, commands, incompleteReason } = await waitForLostWrites(master);
+      expect(incompleteReason).toBeNull();
+      expect(commands).toBeGreaterThanOrEqual(2);
+      // The divergence point is uncertain: the new master may already have the first write, and reapplying it
+      // would count it twice.
+      expect((await run("lost-writes", id)).out).toMatch(/INCR +copied\n[^]*SET +last-1\n[^]*SET +last-2\n/);
+      expect((await run("lost-writes", "--apply", "--yes")).err).toContain("0 writes can be replayed");
+      expect(await readKey("copied")).toBe("1");
+      expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
+    },
+  );
 
   it("collects a write that finishes after its master was failed over", async () => {
     await getCluster().waitForConvergence();
@@ -282,7 +286,7 @@ describe("lost writes with the AOF enabled", () => {
   });
 });
 
-it("collects and reapplies lost writes with a state store that is not file-based", async () => {
+itExtended("collects and reapplies lost writes with a state store that is not file-based", async () => {
   const dedicated = await LiveCluster.createAndStart(
     `${SHORT_DOWN_AFTER_YAML}redis: { port: BASE, replicas: 1 }\n`,
   );

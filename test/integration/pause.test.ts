@@ -8,7 +8,7 @@ import { pauseFailover, resumeFailover } from "../../src/features/failover/pause
 import { runVedetteSync, runVedetteInProcess, spawnVedette } from "../support/cli.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML, THREE_REPLICAS_YAML } from "../support/live-cluster.ts";
 import { useHealthySharedCluster } from "../support/shared-cluster.ts";
-import { itExtended } from "../support/extended-tests.ts";
+import { itExtended, IS_EXTENDED_RUN } from "../support/extended-tests.ts";
 import { FAILOVER_PAUSE_RECORD } from "../../src/state/state-records.ts";
 import type { ClusterStore } from "../../src/state/cluster-store.ts";
 
@@ -205,7 +205,7 @@ describe("pause without a supervisor", () => {
     });
 
     it("restores down-after even if the pause command was killed halfway", async () => {
-      for (const killDelayMs of [0, 10]) {
+      for (const killDelayMs of IS_EXTENDED_RUN ? [0, 10] : [0]) {
         const cli = spawnVedette(cluster.dir, "pause", "--for", "3s");
         const exited = new Promise((resolve) => cli.once("exit", resolve));
         // Each round kills the command later, so it is interrupted at a different stage: after recording the

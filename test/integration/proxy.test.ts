@@ -16,7 +16,7 @@ import { getProxyCheckTimeoutMs, PROXY_ID } from "../../src/config/settings/prox
 import { runVedetteInProcess, spawnVedette } from "../support/cli.ts";
 import { LOW_MAXCLIENTS_YAML, reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
 import { listClusterSecrets } from "../support/access-probes.ts";
-import { IS_EXTENDED_RUN } from "../support/extended-tests.ts";
+import { IS_EXTENDED_RUN, itExtended } from "../support/extended-tests.ts";
 import { shouldSkipForMissingBinary } from "../support/monitored-cluster.ts";
 import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
 
@@ -252,41 +252,44 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () 
     for (const attempt of attempts) if (attempt.status === "fulfilled") attempt.value.close();
   });
 
-  it("rejects only new connections at its file descriptor limit, and keeps running health checks", async () => {
-    const { pid: supervisorPid } = await cluster.runtime.supervisor.getStatus();
-    // The restarted proxy inherits the supervisor's resource limits.
-    expect(spawnSync("prlimit", ["--pid", String(supervisorPid), "--nofile=256:256"]).status).toBe(0);
-    const before = await getProxyPid();
-    process.kill(before, "SIGKILL");
-    await pollUntil(async () => ![0, before].includes(await getProxyPid()), POLL_OPTIONS);
-    await waitForProxyRouting();
-    const connections: RedisConnection[] = [];
-    const isLimitReached = async () => {
-      const redis = await connectTo().catch(() => null);
-      if (redis !== null) connections.push(redis);
-      return redis === null || connections.length > 130;
-    };
-    await pollUntil(isLimitReached, { ...POLL_OPTIONS, intervalMs: 1 });
-    try {
-      expect(connections.length).toBeGreaterThan(40);
-      expect(connections.length).toBeLessThan(80);
-      let closedCount = 0;
-      for (const redis of connections) redis.onClose(() => (closedCount += 1));
-      // Wait long enough for two health checks to time out, as they would if they had no file descriptors
-      // left.
-      const hasLostConnection = async () => closedCount > 0;
-      expect(
-        await pollUntil(hasLostConnection, {
-          timeoutMs: 3 * getProxyCheckTimeoutMs(cluster.topology.sentinel),
-        }),
-      ).toBeNull();
-    } finally {
-      for (const redis of connections) redis.close();
-      await cluster.runtime.supervisor.kill();
-      await cluster.runtime.supervisor.start();
-      process.kill(await getProxyPid(), "SIGKILL");
-    }
-  });
+  itExtended(
+    "rejects only new connections at its file descriptor limit, and keeps running health checks",
+    async () => {
+      const { pid: supervisorPid } = await cluster.runtime.supervisor.getStatus();
+      // The restarted proxy inherits the supervisor's resource limits.
+      expect(spawnSync("prlimit", ["--pid", String(supervisorPid), "--nofile=256:256"]).status).toBe(0);
+      const before = await getProxyPid();
+      process.kill(before, "SIGKILL");
+      await pollUntil(async () => ![0, before].includes(await getProxyPid()), POLL_OPTIONS);
+      await waitForProxyRouting();
+      const connections: RedisConnection[] = [];
+      const isLimitReached = async () => {
+        const redis = await connectTo().catch(() => null);
+        if (redis !== null) connections.push(redis);
+        return redis === null || connections.length > 130;
+      };
+      await pollUntil(isLimitReached, { ...POLL_OPTIONS, intervalMs: 1 });
+      try {
+        expect(connections.length).toBeGreaterThan(40);
+        expect(connections.length).toBeLessThan(80);
+        let closedCount = 0;
+        for (const redis of connections) redis.onClose(() => (closedCount += 1));
+        // Wait long enough for two health checks to time out, as they would if they had no file descriptors
+        // left.
+        const hasLostConnection = async () => closedCount > 0;
+        expect(
+          await pollUntil(hasLostConnection, {
+            timeoutMs: 3 * getProxyCheckTimeoutMs(cluster.topology.sentinel),
+          }),
+        ).toBeNull();
+      } finally {
+        for (const redis of connections) redis.close();
+        await cluster.runtime.supervisor.kill();
+        await cluster.runtime.supervisor.start();
+        process.kill(await getProxyPid(), "SIGKILL");
+      }
+    },
+  );
 
   it("keeps client connections open during a port migration, and routes to the new ports afterward", async () => {
     const idle = await connectTo();
@@ -348,7 +351,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () 
     expect(suite.scenarios[0]?.runs[0]?.writes).toMatchObject({ lost: 0 });
   });
 
-  it("keeps running on its old port if the new port is in use", async () => {
+  itExtended("keeps running on its old port if the new port is in use", async () => {
     const file = join(cluster.dir, "vedette.yaml");
     const text = readFileSync(file, "utf8");
     const foreignListener = createServer().listen(0, "127.0.0.1");
@@ -375,7 +378,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () 
     await waitForProxyRouting();
   });
 
-  it("is reported by doctor when it hangs, and is restarted after it is killed", async () => {
+  itExtended("is reported by doctor when it hangs, and is restarted after it is killed", async () => {
     const pid = await getProxyPid();
     process.kill(pid, "SIGSTOP");
     const found = (

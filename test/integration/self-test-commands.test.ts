@@ -21,7 +21,7 @@ import { pollUntil } from "../../src/base/clock.ts";
 import { VedetteError } from "../../src/base/errors.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
-import { IS_EXTENDED_RUN } from "../support/extended-tests.ts";
+import { IS_EXTENDED_RUN, itExtended } from "../support/extended-tests.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 
 /** All tests share one password-protected cluster, and each must leave it healthy. */
@@ -129,7 +129,7 @@ describe("test-replication", () => {
 });
 
 describe("test-failover", () => {
-  // The drill tests use the same engine, and cover a frozen master and a graceful stop.
+  // The drill tests use the same engine, and cover a frozen master.
   it.for<ProcessFault>(["kill", "hang"])(
     "fails over after a %s, loses at most the write in flight, and cleans up",
     async (fault, { skip }) => {
@@ -201,7 +201,7 @@ describe("test-failover", () => {
     expect(test.timings.reconfiguredMs).not.toBeNull();
   });
 
-  it("restarts the master if the test is interrupted", async () => {
+  itExtended("restarts the master if the test is interrupted", async () => {
     const { master } = await prepareFailoverTest(cluster.ctx);
     const controller = new AbortController();
     const running = testFailover(

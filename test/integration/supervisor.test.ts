@@ -265,7 +265,7 @@ describe("supervisor on a new cluster for each test", () => {
     expect(restartIndex).toBeGreaterThan(-1);
   });
 
-  it("reports a crash-looping node as an error and still restarts it", async () => {
+  itExtended("reports a crash-looping node as an error and still restarts it", async () => {
     cluster = await LiveCluster.createAndStart(
       `${ONE_SENTINEL_YAML}supervisor: { restarts: 2, window: 60s }`,
       {
