@@ -150,8 +150,7 @@ describe("failover recorded only in Sentinel and node logs", () => {
       ["redis-slave-2", 308, null],
       ["redis-slave-3", 428, null],
     ]);
-    expect(promotion).toMatchObject({ rule: null, behindBytes: null });
-    expect(promotion.reason).toContain("priorities unknown");
+    expect(promotion).toMatchObject({ rule: null, reason: null, behindBytes: null });
   });
 
   it("reports a failover that the leader has not finished yet", () => {

@@ -145,7 +145,8 @@ function describeCauseAndInitiator({ cause, initiator, attempts, leader }: Recon
       : initiator === "unknown"
         ? "; requested from outside Vedette"
         : `; requested by ${initiator}`;
-  const leaderText = leader === null ? "" : `; led by ${leader}`;
+  // The supervisor names the leader in the cause of a failover that it propagated.
+  const leaderText = leader === null || cause.includes(`leader: ${leader})`) ? "" : `; led by ${leader}`;
   return `${cause}${initiatorText}${leaderText}${attempts !== null && attempts > 1 ? `, on attempt ${attempts}` : ""}`;
 }
 

@@ -145,6 +145,15 @@ it("shows the known details and the timeline of each failover", async () => {
   );
 });
 
+it("names the leader of a propagated failover only once", () => {
+  const cause = "the Sentinels promoted a new master (leader: redis-sentinel-3)";
+  const text = renderFailoverHistory(
+    [{ ...OBSERVED_FAILOVER, cause, leader: "redis-sentinel-3" }],
+    NO_COLORS,
+  );
+  expect(text.match(/redis-sentinel-3/g)).toHaveLength(1);
+});
+
 it("renders the history in the documented JSON format", async () => {
   await expect(
     `${normalizeTimestamps(formatHistoryJson("mymaster", HISTORY_ENTRIES))}\n`,

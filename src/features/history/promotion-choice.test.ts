@@ -17,7 +17,7 @@ const createCandidate = (
 });
 
 describe("explanation of the replica selection", () => {
-  const cases: [string, RecordedPromotionCandidate[], string | null, string][] = [
+  const cases: [string, RecordedPromotionCandidate[], string | null, string | null][] = [
     [
       "selects the lowest priority value first",
       [createCandidate("redis-slave-1", { priority: 50, offset: 1 }), createCandidate("redis-slave-2")],
@@ -63,7 +63,7 @@ describe("explanation of the replica selection", () => {
         createCandidate("redis-slave-3"),
       ],
       null,
-      "unknown: at the last observation, redis-slave-2 ranked higher; the offsets may have changed afterward",
+      "at the last observation, redis-slave-2 ranked higher; the offsets may have changed afterward",
     ],
     [
       "reports no rule if only the offsets from the logs are known",
@@ -72,7 +72,7 @@ describe("explanation of the replica selection", () => {
         createCandidate("redis-slave-2", { priority: null, runId: null, offset: 4_000 }),
       ],
       null,
-      "priorities unknown; highest replication offset (1000 bytes ahead of redis-slave-2)",
+      "highest replication offset (1000 bytes ahead of redis-slave-2)",
     ],
     [
       "reports no rule if run IDs are known but priorities are not",
@@ -81,13 +81,13 @@ describe("explanation of the replica selection", () => {
         createCandidate("redis-slave-2", { priority: null }),
       ],
       null,
-      "priorities unknown; equal offsets; lowest run ID (1f00 sorts before 2f00 of redis-slave-2)",
+      "equal offsets; lowest run ID (1f00 sorts before 2f00 of redis-slave-2)",
     ],
     [
       "reports no rule if an offset is unknown",
       [createCandidate("redis-slave-1"), createCandidate("redis-slave-2", { offset: null })],
       null,
-      "equal priorities; offsets unknown",
+      null,
     ],
   ];
   it.each(cases)("%s", (_, candidates, rule, reason) => {

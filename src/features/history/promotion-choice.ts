@@ -10,8 +10,8 @@ export interface PromotionRuleMatch {
    * the selection.
    */
   rule: PromotionRule | null;
-  /** A human-readable explanation of the selection. */
-  reason: string;
+  /** The known facts that explain the selection, or null if there are none. */
+  reason: string | null;
 }
 
 /**
@@ -73,7 +73,7 @@ export function findPromotionRuleMatch(
     .map((each) => each.node);
   return {
     rule: null,
-    reason: `unknown: at the last observation, ${better.join(" and ")} ranked higher; the offsets may have changed afterward`,
+    reason: `at the last observation, ${better.join(" and ")} ranked higher; the offsets may have changed afterward`,
   };
 }
 
@@ -109,26 +109,25 @@ function compareRunIds(a: string | null, b: string | null): number {
 function findDecidingRule(
   chosen: RecordedPromotionCandidate,
   runnerUp: RecordedPromotionCandidate,
-): [PromotionRule | null, string] {
+): [PromotionRule | null, string | null] {
   if (compareNullable(chosen.priority, runnerUp.priority) !== 0)
     return [
       "priority",
       `lowest replica-priority: ${chosen.priority} (${runnerUp.node} has ${runnerUp.priority})`,
     ];
   const arePrioritiesKnown = chosen.priority !== null && runnerUp.priority !== null;
-  const priorityText = arePrioritiesKnown ? "equal priorities" : "priorities unknown";
-  if (chosen.offset === null || runnerUp.offset === null) return [null, `${priorityText}; offsets unknown`];
+  const priorityText = arePrioritiesKnown ? "equal priorities; " : "";
+  if (chosen.offset === null || runnerUp.offset === null) return [null, null];
   const aheadBytes = chosen.offset - runnerUp.offset;
   if (aheadBytes !== 0)
     return [
       arePrioritiesKnown ? "offset" : null,
-      `${priorityText}; highest replication offset (${aheadBytes} bytes ahead of ${runnerUp.node})`,
+      `${priorityText}highest replication offset (${aheadBytes} bytes ahead of ${runnerUp.node})`,
     ];
-  if (chosen.runId === null || runnerUp.runId === null)
-    return [null, `${priorityText}; equal offsets; run IDs unknown`];
+  if (chosen.runId === null || runnerUp.runId === null) return [null, null];
   const ids = `${chosen.runId.slice(0, 8)} sorts before ${runnerUp.runId.slice(0, 8)} of ${runnerUp.node}`;
   return [
     arePrioritiesKnown ? "run-id" : null,
-    `${arePrioritiesKnown ? "equal priorities and offsets" : `${priorityText}; equal offsets`}; lowest run ID (${ids})`,
+    `${arePrioritiesKnown ? "equal priorities and offsets" : "equal offsets"}; lowest run ID (${ids})`,
   ];
 }
