@@ -1,5 +1,6 @@
 import type { NodeId } from "../config/topology.ts";
 import type { TlsSettings } from "../config/settings/security-settings.ts";
+import type { AvailabilityHeartbeat } from "./recorded-availability.ts";
 
 /** The state of a scheduled task and the outcome of its last run. Times are wall clock ms. */
 export interface ScheduledTaskStatus {
@@ -209,4 +210,6 @@ export interface RecordedOperationsAndIncidents {
   keyBaseline?: KeyCountBaseline | null;
   /** Dismissed informational findings, keyed by finding code. Null or absent if there are none. */
   dismissed?: Record<string, FindingDismissal> | null;
+  /** Null or absent if no supervisor has probed writes yet. */
+  availabilityHeartbeat?: AvailabilityHeartbeat | null;
 }

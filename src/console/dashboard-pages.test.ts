@@ -5,6 +5,7 @@ import {
   FIXTURE_NOW,
   buildDefaultCluster,
 } from "../../test/support/cluster-builder.ts";
+import { createPeriodEvent } from "../../test/support/availability-history.ts";
 import { FINDING_CODES } from "../cluster/finding.ts";
 import { evaluateFindings } from "../cluster/evaluate-findings.ts";
 import type { ReconstructedFailover } from "../features/history/failover-history.ts";
@@ -57,6 +58,13 @@ const FAILOVER: ReconstructedFailover = {
   promotion: { rule: "only-one", reason: "the only eligible replica", behindBytes: null, candidates: null },
   sources: ["supervisor"],
 };
+
+/** The record of 50 minutes in which writes failed only during `FAILOVER`. */
+const RECORDED_OUTAGE = [
+  createPeriodEvent("writes", FIXTURE_NOW - 50 * 60_000, FAILOVER.time),
+  createPeriodEvent("writes", FAILOVER.time, FAILOVER.time + 250, "the master redis-slave-1 is down"),
+  createPeriodEvent("writes", FAILOVER.time + 250, FIXTURE_NOW),
+];
 
 function createView(
   fixture = buildDefaultCluster(),
@@ -112,6 +120,7 @@ it("shows write outages, the reason for the replica choice, and user actions in 
   });
   const history = [
     createEvent(50, { kind: "supervisor" }),
+    ...RECORDED_OUTAGE,
     createEvent(30, { node: "redis-slave-1" }),
     createEvent(29.9, { kind: "failover", from: "redis-slave-1", to: "redis-master" }),
     createEvent(20, { kind: "node-up", node: "redis-slave-1" }),
@@ -119,7 +128,7 @@ it("shows write outages, the reason for the replica choice, and user actions in 
   ];
   const text = await renderOverview(buildDefaultCluster(), { history, failovers: { value: [FAILOVER] } });
   expect(text).toContain("The history starts on");
-  expect(text).toMatch(/could not write for 250ms: failover from redis-slave-1 to redis-master/);
+  expect(text).toMatch(/could not write for 250ms: the master redis-slave-1 is down/);
   expect(text).toMatch(/<title>redis-slave-1: down, \d\d:\d\d to \d\d:\d\d/);
   expect(text).toContain("selection: the only eligible replica");
   expect(text).toContain("0ms redis-slave-1 failed → 250ms redis-master was promoted to master");
@@ -243,11 +252,11 @@ it("renders a self-contained monthly report and states when a month has no data"
   const { snapshot } = buildDefaultCluster();
   const span = parseMonthSpan(formatMonth(FIXTURE_NOW)) ?? { fromMs: 0, toMs: 0 };
   const failed = { time: FIXTURE_NOW - 60_000, kind: "drill", cause: "<b>kill: FAILED", by: "x" } as const;
-  const history = [{ time: FIXTURE_NOW - 3_600_000, kind: "supervisor", by: "supervisor" } as const, failed];
+  const history = [...RECORDED_OUTAGE, failed];
   const report = await renderMonthlyAvailabilityReport(
     buildMonthlyAvailabilityReport(snapshot, history, [FAILOVER], span),
   );
-  expect(report).toMatch(/99\.993 % available/);
+  expect(report).toMatch(/99\.991 % available/);
   expect(report).toMatch(/badge bad">failed<.*&lt;b&gt;kill: FAILED/s);
   expect(report).toMatch(/no writes for 250ms/);
   expect(report).not.toMatch(/https?:|src=|@import|url\(|<script|<link|<img/i);

@@ -6,14 +6,15 @@ import {
   buildFailoverTimeline,
   type ReconstructedFailover,
 } from "../features/history/failover-history.ts";
-import { describeWriteGaps, computeWriteGaps, findObservedOutages } from "../features/history/write-gaps.ts";
+import { getAvailabilityPeriods } from "../features/history/availability-periods.ts";
+import { describeWriteGaps, listWriteGaps, sumAvailability } from "../features/history/write-gaps.ts";
 import {
   mergeHistoryEntries,
   formatHistoryRow,
   filterNotableEvents,
   type HistoryEntry,
 } from "../features/history/history-entries.ts";
-import { buildRoleTimelines, findShutdownPeriods } from "../features/history/role-timeline.ts";
+import { buildRoleTimelines } from "../features/history/role-timeline.ts";
 import type { Topology } from "../config/topology.ts";
 import { createWallClockAxis, PHONE_CHART_SIZE } from "../html/chart-axis.ts";
 import { getLoadedValue } from "./background-data.ts";
@@ -58,7 +59,7 @@ export function renderTimeline(
   );
   if (historyStart > now) return html`${clockWarning}`;
   const failovers = getLoadedValue(view.failovers) ?? [];
-  const { roles, gaps } = getRolesAndOutages(view, since);
+  const { roles, gaps, unknownMs } = getRolesAndOutages(view, since);
   const notableEvents = filterNotableEvents(topology, history).filter((event) => !isMasterChange(event));
   const entries = mergeHistoryEntries(failovers, notableEvents, since).filter(({ time }) => time <= now);
   const seriesList: RoleChartSeries[] = [
@@ -73,6 +74,7 @@ export function renderTimeline(
   return html`${clockWarning}
     <p>
       ${historyStart > since ? `The history starts on ${formatDayMonth(historyStart)} ${formatHourMinute(historyStart)}. ` : ""}${describeWriteGaps(gaps)}
+      ${unknownMs === 0 ? "" : `Writes were not monitored for ${prettyMs(unknownMs, { compact: true })}.`}
     </p>
     <div class="scroll roomy">
       ${renderRoleChart(seriesList, createWallClockAxis(from, to), failoverTimes)}
@@ -96,19 +98,13 @@ function renderClockWarning(count: number): Html | null {
   </p>`;
 }
 
-/** Returns each node's roles and the write outages since the given time (Unix time in ms). */
-export function getRolesAndOutages({ snapshot, history, failovers }: ConsolePageModel, since: number) {
-  const { observedAt: now, supervisor } = snapshot;
-  const roles = buildRoleTimelines(snapshot, history, since);
-  const observedOutages = findObservedOutages(history, supervisor.running ? now : null);
+/** Returns each node's roles, the write outages and the unmonitored time (ms) since the given time (Unix ms). */
+export function getRolesAndOutages({ snapshot, history }: ConsolePageModel, since: number) {
+  const periods = getAvailabilityPeriods(snapshot, history, { fromMs: since, toMs: snapshot.observedAt });
   return {
-    roles,
-    gaps: computeWriteGaps(
-      roles,
-      getLoadedValue(failovers) ?? [],
-      findShutdownPeriods(history, now),
-      observedOutages,
-    ),
+    roles: buildRoleTimelines(snapshot, history, since),
+    gaps: listWriteGaps(periods),
+    unknownMs: sumAvailability(periods).unknownMs,
   };
 }
 
@@ -118,7 +114,12 @@ export function getRolesAndOutages({ snapshot, history, failovers }: ConsolePage
  */
 function toActionMarkers(entry: HistoryEntry): RoleChartSeries["periods"] {
   const { time } = entry;
-  if ("failover" in entry || ["node-down", "node-up", "supervisor"].includes(entry.event.kind)) return [];
+  if (
+    "failover" in entry ||
+    entry.event.periods !== undefined ||
+    ["node-down", "node-up", "supervisor"].includes(entry.event.kind)
+  )
+    return [];
   const { kind, nodes, details } = formatHistoryRow(entry);
   const tooltip = [kind, nodes, details].filter((part) => part !== "").join(" ");
   return [{ fromMs: time, toMs: time, state: "event", tooltip }];

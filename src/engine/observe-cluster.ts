@@ -17,6 +17,7 @@ import { scanLostWrites } from "../state/lost-writes-store.ts";
 import {
   APPLICATION_OVERLOAD_RECORD,
   AOF_ARCHIVE_POSITION_RECORD,
+  AVAILABILITY_HEARTBEAT_RECORD,
   DISMISSED_FINDINGS_RECORD,
   EXTERNAL_MASTER_RECORD,
   KEY_COUNT_BASELINE_RECORD,
@@ -176,6 +177,7 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     keyBaseline: runtime.store.read(KEY_COUNT_BASELINE_RECORD),
     alertDeliveryFailures: runtime.store.read(FAILED_ALERT_DELIVERIES_RECORD),
     dismissed: runtime.store.read(DISMISSED_FINDINGS_RECORD),
+    availabilityHeartbeat: runtime.store.read(AVAILABILITY_HEARTBEAT_RECORD),
   });
   return { ...facts, lostWrites: dropped.entries, unreadableLostWrites: dropped.unreadable };
 }

@@ -73,6 +73,7 @@ td.wide, th.wide { padding-left: 12px; white-space: nowrap; }
 .lane.rejecting-writes { fill: var(--rejecting-writes); } .lane.link-down { fill: var(--link-down); } .lane.loading { fill: var(--loading); }
 .lane.locked { fill: var(--locked); } .lane.unreachable { fill: var(--unreachable); } .lane.down { fill: var(--down); } .lane.gap { fill: var(--bad); stroke: var(--ink); }
 .lane.event { fill: var(--soft); }
+.lane.unresponsive { fill: var(--unreachable); } .lane.unknown { fill: var(--neutral-bg); stroke: var(--soft); stroke-dasharray: 2 2; }
 .legend { list-style: none; display: flex; flex-wrap: wrap; gap: 4px 18px; margin: 8px 0 0; padding: 0; font-size: 13px; color: var(--soft); }
 .legend li { display: flex; align-items: center; gap: 6px; }
 .legend svg { width: 14px; height: 14px; }

@@ -1,6 +1,7 @@
 import { appendFileSync, mkdirSync, readFileSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { getErrorCode } from "../base/errors.ts";
+import type { RecordedPeriod } from "../cluster/recorded-availability.ts";
 import type { NodeId } from "../config/topology.ts";
 import { tryParseJson, withOpenFile, readBytesAt } from "../base/file-reads.ts";
 
@@ -31,14 +32,23 @@ export interface HistoryEvent {
     | "supervisor"
     | "node-down"
     | "node-up"
+    | "node-unresponsive"
+    | "node-responsive"
     | "crash-loop"
     | "failover"
     | "lost-writes"
     | "writes-stopped"
     | "writes-resumed"
+    | "discovery-lost"
+    | "discovery-restored"
+    | "protection-lost"
+    | "protection-restored"
+    /** Only stores `periods`: an answer became unknown, or the supervisor wrote a checkpoint. */
+    | "availability"
     | "switchover"
     | "drill"
     | "backup"
+    | "restore-started"
     | "restore"
     | "config"
     | "flush"
@@ -64,6 +74,8 @@ export interface HistoryEvent {
   candidates?: RecordedPromotionCandidate[];
   /** For a failover, set if an operator had explicitly stopped the old master. */
   onRequest?: true;
+  /** The availability periods that this event ends or saves. */
+  periods?: RecordedPeriod[];
   /** The initiator, such as `vedette up` or `supervisor`. */
   by: string;
 }

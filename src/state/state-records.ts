@@ -7,6 +7,7 @@ import type {
   ScriptingDisabledStatus,
   AlertDeliveryFailures,
 } from "../cluster/maintenance-status.ts";
+import type { AvailabilityHeartbeat } from "../cluster/recorded-availability.ts";
 import type { StateRecord } from "./cluster-store.ts";
 import { ImportedBackupOrigin } from "./backup-origin.ts";
 
@@ -177,16 +178,32 @@ export const EXTERNAL_MASTER_LOGIN_RECORD: StateRecord<z.infer<typeof externalMa
   schema: externalMasterLoginSchema,
 };
 
-/** An ongoing write outage: when it began and when it was last observed (Unix ms). */
-const writeOutageSchema = z.object({ since: z.number(), observedAt: z.number() });
-export type WriteOutage = z.infer<typeof writeOutageSchema>;
+/** Exists during a write outage, and holds the time at which it began (Unix ms). */
+export const WRITE_OUTAGE_RECORD: StateRecord<{ since: number }> = {
+  name: "run/outage",
+  schema: z.object({ since: z.number() }),
+};
 
 /**
- * Exists during a write outage, so that a new supervisor knows when its predecessor last observed the outage.
+ * The supervisor's heartbeat, which continues the history. It is written every few seconds, so it is outside
+ * the folders that are copied to a ConfigMap on Kubernetes.
  */
-export const WRITE_OUTAGE_RECORD: StateRecord<WriteOutage> = {
-  name: "run/outage",
-  schema: writeOutageSchema,
+export const AVAILABILITY_HEARTBEAT_RECORD: StateRecord<AvailabilityHeartbeat> = {
+  name: "availability/heartbeat",
+  schema: z.object({
+    at: z.number(),
+    periods: z.array(
+      z.object({
+        check: z.enum(["writes", "discovery", "failover", "responsive"]),
+        ok: z.boolean(),
+        fromMs: z.number(),
+        toMs: z.number(),
+        node: z.string().optional(),
+        cause: z.string().optional(),
+        reason: z.string().optional(),
+      }),
+    ),
+  }),
 };
 
 /**

@@ -1,39 +1,81 @@
-import { expect, it } from "vitest";
-import { trackWriteOutage } from "./write-outage-monitor.ts";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import { createMemoryStore } from "../../test/support/memory-store.ts";
+import type { Clock } from "../base/clock.ts";
+import type { Availability, WriteAvailability } from "../cluster/availability.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import type { ObservingContext } from "../engine/context.ts";
+import { AVAILABILITY_HEARTBEAT_RECORD, WRITE_OUTAGE_RECORD } from "../state/state-records.ts";
+import { WriteOutageMonitor } from "./write-outage-monitor.ts";
 
-const firstFailure = { at: 1_000, reason: "the master a is not responding" };
-const MIN = 60_000;
+const { topology, snapshot } = buildDefaultCluster();
+const OK: WriteAvailability = { ok: true, reason: null, node: "a", cause: null, since: null, latencyMs: 1 };
+const FULL: WriteAvailability = { ...OK, ok: false, reason: "full", cause: "maxmemory" };
 
-it("reports an outage once at the second failed observation, and once when writes recover", () => {
-  expect(trackWriteOutage(null, firstFailure, 1_000)).toEqual({ events: [], outage: null });
-  const started = trackWriteOutage(null, firstFailure, 2_000);
-  expect(started).toEqual({
-    events: [{ time: 1_000, kind: "writes-stopped", cause: firstFailure.reason }],
-    outage: { since: 1_000, observedAt: 2_000 },
+/** Starts a monitor at time 0 of a fake clock, with a single observation. */
+async function startMonitor(getResult: (now: number) => WriteAvailability, observed: Snapshot = snapshot) {
+  vi.useFakeTimers({ now: 0 });
+  const clock: Clock = {
+    now: () => Date.now(),
+    monotonic: () => Date.now(),
+    sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+  };
+  const store = createMemoryStore();
+  const write = vi.spyOn(store, "write");
+  const ctx = { topology, clock, runtime: { store }, report: () => {} } as unknown as ObservingContext;
+  const published: Availability[] = [];
+  const probe = { probe: async () => getResult(Date.now()), close: () => {} };
+  const monitor = new WriteOutageMonitor(
+    ctx,
+    () => true,
+    (each) => published.push(each),
+    probe,
+  );
+  onTestFinished(() => {
+    monitor.close();
+    vi.useRealTimers();
   });
-  const later = trackWriteOutage(started.outage, firstFailure, 9_000);
-  expect(later).toEqual({ events: [], outage: { since: 1_000, observedAt: 9_000 } });
-  expect(trackWriteOutage(later.outage, null, 11_000)).toEqual({
-    events: [{ time: 11_000, kind: "writes-resumed", cause: "after 10s" }],
-    outage: null,
+  monitor.observe(observed);
+  await monitor.run(observed);
+  return { monitor, store, write, published };
+}
+
+it("keeps probing while the main loop is stuck, and publishes its stale answers as unknown", async () => {
+  const { store, published } = await startMonitor((now) => (now < 15_000 ? OK : FULL));
+  await vi.advanceTimersByTimeAsync(17_000);
+  expect(published[0]).toMatchObject({ discovery: { ok: true }, failover: { ok: true } });
+  expect(published.at(-1)).toMatchObject({
+    writes: { cause: "maxmemory", since: 15_000 },
+    discovery: { ok: null },
+    failover: { ok: null },
   });
+  expect((await store.readHistory()).at(-1)).toMatchObject({ kind: "writes-stopped", time: 15_000 });
+  expect(await store.read(WRITE_OUTAGE_RECORD)).toEqual({ since: 15_000 });
 });
 
-it("ends a previous supervisor's outage at its last observation after a long gap", () => {
-  const inherited = { since: 1_000, observedAt: 5_000 };
-  const endEvent = {
-    time: 5_000,
-    kind: "writes-resumed",
-    cause: "after 4s or later (the supervisor was not monitoring the cluster after that)",
-  };
-  expect(trackWriteOutage(inherited, null, 5 * MIN)).toEqual({ events: [endEvent], outage: null });
-  expect(trackWriteOutage(inherited, { ...firstFailure, at: 5 * MIN }, 5 * MIN)).toEqual({
-    events: [endEvent],
-    outage: null,
+it("writes only a heartbeat every five seconds while healthy, and a last one when it stops", async () => {
+  const { monitor, store, write } = await startMonitor(() => OK);
+  await vi.advanceTimersByTimeAsync(100);
+  write.mockClear();
+  await vi.advanceTimersByTimeAsync(9_000);
+  expect(write.mock.calls.map(([record]) => record)).toEqual([AVAILABILITY_HEARTBEAT_RECORD]);
+  monitor.close();
+  expect(await store.read(AVAILABILITY_HEARTBEAT_RECORD)).toMatchObject({ at: 9_000 });
+});
+
+it("moves the periods of the previous supervisor to the history", async () => {
+  const periods = [{ check: "writes", ok: true, fromMs: -9_000, toMs: -5_000 } as const];
+  const { store } = await startMonitor(() => OK, {
+    ...snapshot,
+    availabilityHeartbeat: { at: -5_000, periods },
   });
-  // A supervisor that restarted immediately continues the same outage.
-  expect(trackWriteOutage(inherited, { ...firstFailure, at: 8_000 }, 9_000)).toEqual({
-    events: [],
-    outage: { since: 1_000, observedAt: 9_000 },
-  });
+  await vi.advanceTimersByTimeAsync(100);
+  expect(await store.readHistory()).toMatchObject([{ kind: "availability", periods }]);
+});
+
+it("keeps an event that it cannot append, and appends it later", async () => {
+  const { store } = await startMonitor((now) => (now < 1_000 ? OK : FULL));
+  vi.spyOn(store, "appendEvent").mockRejectedValueOnce(new Error("ENOSPC"));
+  await vi.advanceTimersByTimeAsync(5_000);
+  expect(await store.readHistory()).toMatchObject([{ kind: "writes-stopped", time: 1_000 }]);
 });

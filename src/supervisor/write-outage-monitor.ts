@@ -1,100 +1,160 @@
-import prettyMs from "pretty-ms";
+import { describeError } from "../base/errors.ts";
+import {
+  evaluateDiscovery,
+  evaluateFailover,
+  type Availability,
+  type WriteAvailability,
+} from "../cluster/availability.ts";
+import { HEARTBEAT_INTERVAL_MS } from "../cluster/recorded-availability.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ObservingContext } from "../engine/context.ts";
-import { probeAvailability } from "../engine/probe-availability.ts";
-import type { Availability, WriteAvailability } from "../cluster/availability.ts";
-import type { HistoryEvent } from "../state/history-file.ts";
-import { WRITE_OUTAGE_RECORD, type WriteOutage } from "../state/state-records.ts";
-import type { SupervisorTask } from "../engine/supervisor-task.ts";
+import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-task.ts";
+import { WakeableSleep } from "../engine/wakeable-sleep.ts";
+import { AVAILABILITY_HEARTBEAT_RECORD, WRITE_OUTAGE_RECORD } from "../state/state-records.ts";
+import { AvailabilityRecorder, type AvailabilityEvent } from "./availability-recorder.ts";
+import { createUnknownResult, MasterWriteProbe } from "./master-write-probe.ts";
+
+const PROBE_INTERVAL_MS = 500;
+/** The probe interval while an outage is likely to end at any moment, in ms. */
+const FAST_PROBE_INTERVAL_MS = 50;
+/** How long a fast failover may take, in ms. Meanwhile the monitor does not block the event loop with disk writes. */
+const FAST_FAILOVER_MS = 1_000;
+const OUTAGE_HEARTBEAT_INTERVAL_MS = 1_000;
+/** The age (ms) at which an observation no longer answers whether discovery and failover work. */
+const MAX_SNAPSHOT_AGE_MS = 10_000;
+
+const STALE_ANSWER = { ok: null, reason: "the supervisor has no recent observation of the cluster" };
 
 /**
- * Maximum gap between observations of the same outage, in ms. After a longer gap, the outage counts as ended
- * at its last observation.
- */
-const MAX_OBSERVATION_GAP_MS = 60_000;
-
-/** The result of one observation: the history events to append, and the new outage state. */
-interface OutageUpdate {
-  events: Pick<HistoryEvent, "time" | "kind" | "cause">[];
-  outage: WriteOutage | null;
-}
-
-/**
- * Updates the write outage state with one observation. An outage starts only at the second failed
- * observation, because a single one may be due to a busy host or a switchover.
+ * Probes writes continuously, and records and publishes the three availability answers.
  *
- * @param firstFailure when and why writes were first found to fail; null if they succeed
- * @param now Unix time in ms
+ * It has its own loop, because the main loop's observations take seconds while nodes hang or a failover runs.
  */
-export function trackWriteOutage(
-  outage: WriteOutage | null,
-  firstFailure: { at: number; reason: string } | null,
-  now: number,
-): OutageUpdate {
-  const hasObservationGap = outage !== null && now - outage.observedAt > MAX_OBSERVATION_GAP_MS;
-  if (outage !== null && (firstFailure === null || hasObservationGap)) {
-    const formatElapsed = (until: number) =>
-      `after ${prettyMs(Math.max(0, until - outage.since), { compact: true })}`;
-    const [time, cause] = hasObservationGap
-      ? [
-          outage.observedAt,
-          `${formatElapsed(outage.observedAt)} or later (the supervisor was not monitoring the cluster after that)`,
-        ]
-      : [now, formatElapsed(now)];
-    const endEvent: OutageUpdate["events"][number] = { time, kind: "writes-resumed", cause };
-    const next =
-      firstFailure === null
-        ? { events: [], outage: null }
-        : trackWriteOutage(null, { ...firstFailure, at: now }, now);
-    return { ...next, events: [endEvent, ...next.events] };
-  }
-  if (firstFailure === null || firstFailure.at === now) return { events: [], outage };
-  if (outage !== null) return { events: [], outage: { ...outage, observedAt: now } };
-  return {
-    events: [{ time: firstFailure.at, kind: "writes-stopped", cause: firstFailure.reason }],
-    outage: { since: firstFailure.at, observedAt: now },
-  };
-}
-
-/** Appends a history event when writes start failing, for any reason, and another when they succeed again. */
 export class WriteOutageMonitor implements SupervisorTask {
   readonly name = "write-outage";
   readonly timeoutMs = 30_000;
-  private outage: WriteOutage | null | undefined;
-  private firstFailure: { at: number; reason: string } | null = null;
-  private hasSucceeded = false;
+  private readonly stopped = new AbortController();
+  private readonly recorder = new AvailabilityRecorder();
+  private readonly probeSleep: WakeableSleep;
+  private readonly errors: ErrorDeduplicator;
+  /** The latest observation, and when it arrived (monotonic ms). */
+  private latest: { snapshot: Snapshot; receivedAt: number } | null = null;
+  private isStarted = false;
+  private readonly unsavedEvents: AvailabilityEvent[] = [];
+  /** The time of the last probe and the start of the current outage (Unix ms). */
+  private probedAt: number | null = null;
+  private failingSince: number | null = null;
+  private saved: { at: number; node: string | null } | null = null;
 
   /**
-   * @param holdsLock returns false once the state directory was deleted, so that a history write does not
-   *   recreate it
+   * @param holdsLock returns false once the state directory was deleted, so that a write does not recreate it
+   * @param onAvailability called after every probe
    */
   constructor(
     private readonly ctx: ObservingContext,
     private readonly holdsLock: () => boolean,
     private readonly onAvailability: (availability: Availability) => void,
-  ) {}
-
-  async run(snapshot: Snapshot): Promise<void> {
-    const availability = await probeAvailability(this.ctx, snapshot);
-    this.onAvailability(availability);
-    await this.recordResult(snapshot, availability.writes);
+    private readonly probe: Pick<MasterWriteProbe, "probe" | "close"> = new MasterWriteProbe(ctx, () =>
+      this.probeSleep.wake(),
+    ),
+  ) {
+    this.probeSleep = new WakeableSleep(ctx.clock);
+    this.errors = new ErrorDeduplicator((reason) => ctx.report(`could not record availability: ${reason}`));
   }
 
-  private async recordResult({ operation }: Snapshot, { ok, reason }: WriteAvailability): Promise<void> {
-    const { runtime, clock } = this.ctx;
-    const { store } = runtime;
-    this.hasSucceeded ||= ok === true;
-    // Failed writes are not an outage while the cluster is starting or being stopped on request.
-    if (ok === null || (!ok && operation !== null && (operation.kind === "stop" || !this.hasSucceeded)))
-      return;
-    if (!this.holdsLock()) return;
-    const now = clock.now();
-    this.firstFailure = ok ? null : (this.firstFailure ?? { at: now, reason: reason ?? "" });
-    const before = this.outage ?? (await store.read(WRITE_OUTAGE_RECORD));
-    const { events, outage } = trackWriteOutage(before, this.firstFailure, now);
-    for (const event of events) await store.appendEvent({ ...event, by: "supervisor" });
-    if (outage !== before) await store.write(WRITE_OUTAGE_RECORD, outage, { synced: false });
-    if (before !== null && outage === null) this.firstFailure = null;
-    this.outage = outage;
+  observe(snapshot: Snapshot): void {
+    this.latest = { snapshot, receivedAt: this.ctx.clock.monotonic() };
+  }
+
+  /** Starts the probe loop after the first observation. */
+  async run({ availabilityHeartbeat }: Snapshot): Promise<void> {
+    if (this.isStarted) return;
+    this.isStarted = true;
+    const { periods = [] } = availabilityHeartbeat ?? {};
+    const cause = "the previous supervisor stopped probing";
+    if (periods.length > 0)
+      this.unsavedEvents.push({ time: this.ctx.clock.now(), kind: "availability", cause, periods });
+    void this.probeUntilStopped();
+  }
+
+  close(): void {
+    this.stopped.abort();
+    this.probe.close();
+    if (this.holdsLock()) this.saveHeartbeat().catch((error) => this.errors.reportOnce(describeError(error)));
+  }
+
+  private async probeUntilStopped(): Promise<void> {
+    const { clock } = this.ctx;
+    const { signal } = this.stopped;
+    while (!signal.aborted && this.latest !== null) {
+      const { snapshot } = this.latest;
+      const [startedAt, startTime] = [clock.monotonic(), clock.now()];
+      const writes = await this.probe
+        .probe(snapshot)
+        .catch((error: unknown) => createUnknownResult(describeError(error)));
+      if (signal.aborted) return;
+      // A write has failed since it was sent, but has succeeded only when the reply arrives.
+      const at = writes.ok === false ? startTime : clock.now();
+      this.record(at, writes, this.latest);
+      const isNewOutage =
+        this.failingSince !== null && Math.abs(clock.now() - this.failingSince) < FAST_FAILOVER_MS;
+      if (!isNewOutage)
+        await this.saveIfDue(at, writes).catch((error) => this.errors.reportOnce(describeError(error)));
+      // An operation that starts the master must not finish before the probe has seen the master.
+      const isStarting =
+        writes.ok === false && snapshot.operation !== null && snapshot.operation.kind !== "drill";
+      const intervalMs = isNewOutage || isStarting ? FAST_PROBE_INTERVAL_MS : PROBE_INTERVAL_MS;
+      await this.probeSleep.sleep(Math.max(1, startedAt + intervalMs - clock.monotonic()), signal);
+    }
+  }
+
+  private record(
+    at: number,
+    writes: WriteAvailability,
+    { snapshot, receivedAt }: { snapshot: Snapshot; receivedAt: number },
+  ): void {
+    const { topology, clock } = this.ctx;
+    const isStale = clock.monotonic() - receivedAt > MAX_SNAPSHOT_AGE_MS;
+    this.probedAt = at;
+    this.failingSince = writes.ok === false ? (this.failingSince ?? at) : null;
+    const availability = {
+      writes: { ...writes, since: this.failingSince },
+      discovery: isStale ? STALE_ANSWER : evaluateDiscovery(topology, snapshot),
+      failover: isStale ? STALE_ANSWER : evaluateFailover(topology, snapshot),
+    };
+    this.onAvailability(availability);
+    this.unsavedEvents.push(...this.recorder.record(at, availability, snapshot.nodes));
+  }
+
+  private async saveIfDue(at: number, { ok, node }: WriteAvailability): Promise<void> {
+    const { store } = this.ctx.runtime;
+    const { saved, failingSince, unsavedEvents } = this;
+    const intervalMs = ok === false ? OUTAGE_HEARTBEAT_INTERVAL_MS : HEARTBEAT_INTERVAL_MS;
+    const hasChanged = saved === null || unsavedEvents.length > 0;
+    const isDue = hasChanged || saved.node !== node || at - saved.at >= intervalMs;
+    if (!isDue || !this.holdsLock()) return;
+    await this.saveHeartbeat();
+    for (const event of unsavedEvents.slice()) {
+      await store.appendEvent({ ...event, by: "supervisor" });
+      unsavedEvents.shift();
+    }
+    // On Kubernetes this is an API request, so it shares the rate limit of the events.
+    if (hasChanged) {
+      const outage = failingSince === null ? null : { since: failingSince };
+      await store.write(WRITE_OUTAGE_RECORD, outage, { synced: false });
+    }
+    this.saved = { at, node };
+    this.errors.reset();
+  }
+
+  /** Includes the periods of unsaved events, so that the next supervisor records them if this one exits now. */
+  private async saveHeartbeat(): Promise<void> {
+    if (this.probedAt === null) return;
+    const periods = [
+      ...this.unsavedEvents.flatMap((event) => event.periods ?? []),
+      ...this.recorder.listOpenPeriods(),
+    ];
+    const heartbeat = { at: this.probedAt, periods };
+    await this.ctx.runtime.store.write(AVAILABILITY_HEARTBEAT_RECORD, heartbeat, { synced: false });
   }
 }

@@ -1,5 +1,7 @@
 import { UsageError } from "../../base/errors.ts";
+import { formatDateAndMinute } from "../../base/time-format.ts";
 import { formatList } from "../../cluster/cluster-view.ts";
+import { AVAILABILITY_HEARTBEAT_RECORD } from "../../state/state-records.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { warnAboutForeignNodes } from "../../terminal/foreign-node-warning.ts";
@@ -7,6 +9,7 @@ import { createStopAbortSignal } from "../../terminal/io.ts";
 import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { renderTable, wrapText, TERMINAL_WIDTH } from "../../terminal/table.ts";
 import { escapeControlChars, formatPreciseTimestamp } from "../../terminal/text-format.ts";
+import { getAvailabilityPeriods, type AvailabilityPeriods } from "./availability-periods.ts";
 import { formatEventJson, type ClusterEvent } from "./cluster-event.ts";
 import { ClusterEventStream } from "./event-stream.ts";
 import { isMasterChange } from "./failover-correlation.ts";
@@ -27,6 +30,7 @@ import { parseHistoryRange } from "./history-range.ts";
 import { readFailovers, findUnparsableSentinelLogs } from "./read-failovers.ts";
 import { createEventFormatter, createEventNoiseFilter } from "./render-events.ts";
 import { fetchSentinelVoterIds } from "./sentinel-subscription.ts";
+import { describeAvailabilityTotals, sumAvailability } from "./write-gaps.ts";
 
 /**
  * Implements `vedette history`: prints past failovers, restarts and operations, or the individual events with
@@ -41,7 +45,13 @@ export async function runHistoryCommand(invocation: Invocation): Promise<number>
   }
   const range = parseHistoryRange(options, Date.now());
   const ctx = openPasswordOptionalContext(io, options);
+  const status = {
+    availabilityHeartbeat: await ctx.runtime.store.read(AVAILABILITY_HEARTBEAT_RECORD),
+    supervisor: await ctx.runtime.supervisor.getStatus(),
+    observedAt: ctx.clock.now(),
+  };
   const events = await ctx.runtime.store.readHistory();
+  const periods = getAvailabilityPeriods(status, events, { fromMs: range.since, toMs: Infinity });
   const failovers = await readFailovers(ctx, events, range.since);
   const unreadable = failovers.length === 0 ? await findUnparsableSentinelLogs(ctx) : [];
   if (unreadable.length > 0)
@@ -51,9 +61,9 @@ export async function runHistoryCommand(invocation: Invocation): Promise<number>
   const relevant = options.json ? events : filterNotableEvents(ctx.topology, events);
   const others = options.failovers ? [] : relevant.filter((event) => !isMasterChange(event));
   const entries = mergeHistoryEntries(failovers, others, range.since).slice(-range.count);
-  if (options.json) io.out(formatHistoryJson(ctx.topology.name, entries));
+  if (options.json) io.out(formatHistoryJson(ctx.topology.name, entries, periods));
   else if (options.failovers) io.out(renderFailoverHistory(extractFailovers(entries), io.colors));
-  else io.out(renderHistoryTable(entries, io.colors));
+  else io.out(renderHistoryTable(entries, io.colors) + renderAvailabilityTotals(periods));
   return 0;
 }
 
@@ -93,6 +103,16 @@ export function renderHistoryTable(entries: readonly HistoryEntry[], colors: Col
     return [formatPreciseTimestamp(entry.time), label, nodes, epoch, escapeControlChars(reason)];
   });
   return `${renderTable(columns, rows).join("\n")}\n`;
+}
+
+/** Renders the totals below the history table, or nothing if the history does not reach into the range. */
+function renderAvailabilityTotals(periods: AvailabilityPeriods): string {
+  const { fromMs, toMs } = periods.span;
+  if (fromMs === toMs) return "";
+  const rows = describeAvailabilityTotals(sumAvailability(periods));
+  const width = Math.max(...rows.map(([label]) => label.length));
+  const lines = rows.map(([label, duration]) => `  ${label.padEnd(width)}  ${duration}\n`);
+  return `\nTime since ${formatDateAndMinute(fromMs)}:\n${lines.join("")}`;
 }
 
 /**

@@ -2,7 +2,8 @@ import type { ReconstructedFailover } from "./failover-history.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import { listAuxServices } from "../../config/aux-services.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
-import { omitFailoverOutages } from "./write-gaps.ts";
+import { findShutdownPeriods, type AvailabilityPeriods } from "./availability-periods.ts";
+import { toAvailabilityJson } from "./write-gaps.ts";
 
 /**
  * An entry shown by `vedette history`: either a failover reconstructed from several sources, or an event as
@@ -30,13 +31,18 @@ export function extractFailovers(entries: readonly HistoryEntry[]): Reconstructe
 }
 
 /** Formats the output of `vedette history --json`, as specified in docs/reference/json-output.md. */
-export function formatHistoryJson(cluster: string, entries: readonly HistoryEntry[]): string {
+export function formatHistoryJson(
+  cluster: string,
+  entries: readonly HistoryEntry[],
+  periods?: AvailabilityPeriods,
+): string {
   const failovers = extractFailovers(entries).map((each) => ({
     ...each,
     time: new Date(each.time).toISOString(),
   }));
   const events = entries.flatMap((each) => ("event" in each ? [toHistoryEventJson(each.event)] : []));
-  return JSON.stringify({ schema: 2, cluster, failovers, events }, null, 2);
+  const availability = periods && toAvailabilityJson(periods);
+  return JSON.stringify({ schema: 2, cluster, failovers, events, availability }, null, 2);
 }
 
 /** Converts an event from `history.jsonl` to its JSON output form, in which every key is always present. */
@@ -59,12 +65,16 @@ export function toHistoryEventJson(event: HistoryEvent): { by: string } & Record
  * Filters history events for human-readable output; `--json` shows all of them.
  *
  * Omits node starts that an operation's entry already covers, routine starts and stops of auxiliary services
- * such as exporters, and write outages that a failover explains.
+ * such as exporters, the supervisor's availability checkpoints, and failed checks of a cluster that was still
+ * starting.
  */
 export function filterNotableEvents(topology: Topology, events: readonly HistoryEvent[]): HistoryEvent[] {
   const auxServiceIds = new Set<NodeId>(listAuxServices(topology).map(({ id }) => id));
   const downNodes = new Set<NodeId>();
-  return omitFailoverOutages(events).filter(({ kind, node }) => {
+  const shutdowns = findShutdownPeriods(events, Infinity);
+  const isStopped = (time: number) => shutdowns.some(({ fromMs, toMs }) => time >= fromMs && time <= toMs);
+  return events.filter(({ kind, node, time, periods }) => {
+    if (periods !== undefined) return kind !== "availability" && !isStopped(time);
     if (node === undefined || (kind !== "node-down" && kind !== "node-up")) return true;
     if (kind === "node-up") return downNodes.delete(node) && !auxServiceIds.has(node);
     downNodes.add(node);

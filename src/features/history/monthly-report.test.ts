@@ -1,12 +1,15 @@
 import { expect, it } from "vitest";
 import { FIXTURE_NOW, buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { createPeriodEvent } from "../../../test/support/availability-history.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import {
   buildMonthlyAvailabilityReport,
   formatMonth,
   parseMonthSpan,
   formatAvailability,
+  toMonthlyAvailabilityReportJson,
 } from "./monthly-report.ts";
+import { renderMonthlyAvailabilityReport } from "./monthly-report-page.ts";
 
 const { snapshot } = buildDefaultCluster();
 const month = parseMonthSpan(formatMonth(FIXTURE_NOW)) ?? { fromMs: 0, toMs: 0 };
@@ -26,28 +29,40 @@ it("parses valid months, including December, and rejects other text", () => {
   for (const text of ["2026-13", "2026", "12-2026", "2026-1", ""]) expect(parseMonthSpan(text)).toBeNull();
 });
 
-it("excludes intentional shutdowns and events of other months from the report", () => {
+it("excludes unknown time, shutdowns and other months from the percentage", async () => {
+  const at = (hours: number) => month.fromMs + hours * HOUR;
   const history = [
     createEvent(-40, { kind: "drill", cause: "kill: passed" }),
-    createEvent(1, { kind: "node-down", node: "redis-master" }),
-    createEvent(2, { kind: "node-up", node: "redis-master" }),
-    createEvent(3, { kind: "operation", by: "vedette down" }),
+    createPeriodEvent("writes", at(-40), at(1)),
+    createPeriodEvent("writes", at(1), at(2), "redis-master was down"),
+    createPeriodEvent("writes", at(2), at(3)),
+    createPeriodEvent("failover", at(0), at(3), "no replica"),
+    createEvent(3, { kind: "operation", cause: "down: done", by: "vedette down" }),
     createEvent(4, { kind: "operation", by: "vedette up" }),
     createEvent(5, { kind: "drill", cause: "kill: FAILED, 3 lost" }),
     createEvent(5, { kind: "drill", cause: "restore: passed, 0 lost" }),
     createEvent(6, { kind: "backup", cause: "dump-1 to /b: 3 keys, 9 bytes, verified" }),
     createEvent(6, { kind: "backup", cause: "dump-2 to /b: 3 keys, 9 bytes, not verified" }),
     createEvent(7, { kind: "backup", cause: "deleted dump-0" }),
+    createPeriodEvent("writes", at(4), at(11)),
   ];
-  const currentSnapshot = { ...snapshot, observedAt: month.fromMs + 11 * HOUR };
+  const currentSnapshot = { ...snapshot, observedAt: month.fromMs + 13 * HOUR };
   const report = buildMonthlyAvailabilityReport(currentSnapshot, history, [], month);
   expect(report).toMatchObject({
     availability: 0.9,
     stoppedMs: HOUR,
+    unknownMs: 2 * HOUR,
+    withoutFailoverMs: 3 * HOUR,
     backups: { created: 2, verified: 1 },
     drills: [{ ok: false }, { ok: true }],
   });
   expect(report.gaps.map(({ reason }) => reason)).toEqual(["redis-master was down"]);
+  expect(toMonthlyAvailabilityReportJson(report).gaps).toMatchObject([
+    { from: new Date(at(1)).toISOString(), until: new Date(at(2)).toISOString() },
+  ]);
+  const page = await renderMonthlyAvailabilityReport(report);
+  expect(page).toContain("90 % of the 10h in which writes were monitored");
+  expect(page).toMatch(/Time unknown \(not monitored\)<\/td>\s*<td[^>]*>2h</);
   // A month before the start of the history has no availability.
   const before = { fromMs: month.fromMs - 900 * HOUR, toMs: month.fromMs - 200 * HOUR };
   expect(buildMonthlyAvailabilityReport(currentSnapshot, history, [], before).availability).toBeNull();

@@ -2,28 +2,27 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { ReconstructedFailover } from "./failover-history.ts";
-import { sumSpanDurations, computeWriteGaps, findObservedOutages, type WriteGap } from "./write-gaps.ts";
-import { buildRoleTimelines, findShutdownPeriods, type StatePeriod, type TimeSpan } from "./role-timeline.ts";
+import { getAvailabilityPeriods, type AvailabilityPeriods } from "./availability-periods.ts";
+import { buildRoleTimelines, type StatePeriod } from "./role-timeline.ts";
+import { clipPeriods, type TimeSpan } from "./time-periods.ts";
+import {
+  formatSpanDuration,
+  listWriteGaps,
+  sumAvailability,
+  toAvailabilityJson,
+  type AvailabilityTotals,
+  type WriteGap,
+} from "./write-gaps.ts";
 
 /** The availability report for one month, based on the history. */
-export interface MonthlyAvailabilityReport {
+export interface MonthlyAvailabilityReport extends AvailabilityTotals {
   cluster: string;
   /** The month, such as `2026-12`. */
   month: string;
   span: TimeSpan;
-  /**
-   * The part of the month that the report covers: not before the first history entry, and not after the
-   * current time.
-   */
-  coveredSpan: TimeSpan;
-  /**
-   * The fraction of the covered time in which clients could write (0 to 1), excluding intentional shutdowns.
-   * Null if the cluster never ran.
-   */
-  availability: number | null;
+  /** The periods in the part of the month that the history covers. */
+  periods: AvailabilityPeriods;
   gaps: WriteGap[];
-  /** How long the cluster was stopped with `vedette down`, in ms. */
-  stoppedMs: number;
   failovers: ReconstructedFailover[];
   drills: { time: number; summary: string; ok: boolean }[];
   backups: { created: number; verified: number };
@@ -59,24 +58,9 @@ export function buildMonthlyAvailabilityReport(
   failovers: readonly ReconstructedFailover[],
   span: TimeSpan,
 ): MonthlyAvailabilityReport {
-  const now = snapshot.observedAt;
-  const historyStart = Math.min(now, ...history.map(({ time }) => time));
-  const coveredSpan = { fromMs: Math.max(span.fromMs, historyStart), toMs: Math.min(span.toMs, now) };
-  const clipAll = <T extends TimeSpan>(spans: readonly T[]) =>
-    spans.flatMap((each) => clipSpan(each, coveredSpan) ?? []);
+  const periods = getAvailabilityPeriods(snapshot, history, span);
   const monthEvents = history.filter(({ time }) => time >= span.fromMs && time < span.toMs);
-  const shutdowns = findShutdownPeriods(history, now);
-  const timelines = buildRoleTimelines(snapshot, history, coveredSpan.fromMs);
-  const gaps = clipAll(
-    computeWriteGaps(
-      timelines,
-      failovers,
-      shutdowns,
-      findObservedOutages(history, snapshot.supervisor.running ? now : null),
-    ),
-  );
-  const stoppedMs = sumSpanDurations(clipAll(shutdowns));
-  const ranMs = coveredSpan.toMs - coveredSpan.fromMs - stoppedMs;
+  const timelines = buildRoleTimelines(snapshot, history, span.fromMs);
   const backups = monthEvents.filter(
     ({ kind, cause }) => kind === "backup" && cause?.startsWith("dump-") === true,
   );
@@ -84,10 +68,9 @@ export function buildMonthlyAvailabilityReport(
     cluster: snapshot.cluster,
     month: formatMonth(span.fromMs),
     span,
-    coveredSpan,
-    availability: ranMs > 0 ? Math.max(0, 1 - sumSpanDurations(gaps) / ranMs) : null,
-    gaps,
-    stoppedMs,
+    periods,
+    ...sumAvailability(periods),
+    gaps: listWriteGaps(periods),
     failovers: failovers.filter(({ time }) => time >= span.fromMs && time < span.toMs),
     drills: monthEvents.flatMap(({ kind, time, cause = "" }) =>
       kind === "drill" ? [{ time, summary: cause, ok: cause.includes(": passed") }] : [],
@@ -98,13 +81,8 @@ export function buildMonthlyAvailabilityReport(
     },
     // An entry for replayed writes has no epoch, and is not counted.
     lostWrites: monthEvents.filter(({ kind, epoch }) => kind === "lost-writes" && epoch !== undefined).length,
-    roles: new Map([...timelines].map(([node, periods]) => [node, clipAll(periods)])),
+    roles: new Map([...timelines].map(([node, roles]) => [node, clipPeriods(roles, span)])),
   };
-}
-
-function clipSpan<T extends TimeSpan>(span: T, { fromMs, toMs }: TimeSpan): T | null {
-  const part = { ...span, fromMs: Math.max(span.fromMs, fromMs), toMs: Math.min(span.toMs, toMs) };
-  return part.toMs > part.fromMs ? part : null;
 }
 
 /**
@@ -115,25 +93,22 @@ export function formatAvailability(availability: number): string {
   return `${(Math.floor(availability * 100_000) / 1_000).toFixed(3).replace(/\.?0+$/, "")} %`;
 }
 
+/** States the availability and the time of which it is a percentage. */
+export function describeAvailability({ availability, monitoredMs }: AvailabilityTotals): string {
+  if (availability === null) return "unknown, because the supervisor did not monitor the cluster";
+  const duration = formatSpanDuration({ fromMs: 0, toMs: monitoredMs });
+  return `${formatAvailability(availability)} of the ${duration} in which writes were monitored`;
+}
+
 /** Returns the output of `vedette report --json`, as specified in docs/reference/json-output.md. */
 export function toMonthlyAvailabilityReportJson(month: MonthlyAvailabilityReport) {
-  const { cluster, coveredSpan, availability, gaps, stoppedMs, failovers, drills, backups, lostWrites } =
-    month;
+  const { cluster, periods, failovers, drills, backups, lostWrites } = month;
   const toIsoString = (time: number) => new Date(time).toISOString();
   return {
     schema: 1,
     cluster,
     month: month.month,
-    from: toIsoString(coveredSpan.fromMs),
-    until: toIsoString(Math.max(coveredSpan.fromMs, coveredSpan.toMs)),
-    availability,
-    withoutWritesMs: sumSpanDurations(gaps),
-    stoppedMs,
-    gaps: gaps.map(({ fromMs, toMs, reason }) => ({
-      from: toIsoString(fromMs),
-      until: toIsoString(toMs),
-      reason,
-    })),
+    ...toAvailabilityJson(periods),
     failovers: failovers.filter(({ kind }) => kind === "failover").length,
     switchovers: failovers.filter(({ kind }) => kind === "switchover").length,
     lostWrites,

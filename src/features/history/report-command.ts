@@ -1,12 +1,12 @@
 import { renderMonthlyAvailabilityReport } from "./monthly-report-page.ts";
 import { UsageError } from "../../base/errors.ts";
-import { describeWriteGaps } from "./write-gaps.ts";
+import { describeAvailabilityTotals, describeWriteGaps } from "./write-gaps.ts";
 import {
   buildMonthlyAvailabilityReport,
   toMonthlyAvailabilityReportJson,
   formatMonth,
   parseMonthSpan,
-  formatAvailability,
+  describeAvailability,
   type MonthlyAvailabilityReport,
 } from "./monthly-report.ts";
 import { readFailovers } from "./read-failovers.ts";
@@ -38,13 +38,15 @@ export async function runReportCommand({ io, args, options }: Invocation): Promi
 
 /** Renders the monthly report as text. */
 function renderMonthSummary(month: MonthlyAvailabilityReport): string {
-  const { cluster, availability, gaps, failovers, drills, backups, lostWrites, coveredSpan } = month;
-  if (availability === null) return `no data is available for ${cluster} in ${month.month}`;
+  const { cluster, gaps, failovers, drills, backups, lostWrites } = month;
+  const coveredSpan = month.periods.span;
+  if (coveredSpan.fromMs === coveredSpan.toMs) return `no data is available for ${cluster} in ${month.month}`;
   const unplanned = failovers.filter(({ kind }) => kind === "failover").length;
   return [
     `${cluster} in ${month.month}, from ${formatDateAndMinute(coveredSpan.fromMs)} to ${formatDateAndMinute(coveredSpan.toMs)}`,
     "",
-    `available    ${formatAvailability(availability)}`,
+    `available    ${describeAvailability(month)}`,
+    ...describeAvailabilityTotals(month).map(([label, duration]) => `             ${label}: ${duration}`),
     `writes       ${describeWriteGaps(gaps)}`,
     `failovers    ${unplanned} unplanned, ${failovers.length - unplanned} planned (switchovers)`,
     `lost writes  ${lostWrites === 0 ? "none" : `in ${lostWrites} incident(s); run \`vedette lost-writes\``}`,

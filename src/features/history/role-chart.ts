@@ -1,5 +1,5 @@
 import { html } from "hono/html";
-import type { StatePeriod } from "./role-timeline.ts";
+import type { StatePeriod, TimelineRole } from "./role-timeline.ts";
 import {
   truncateMiddle,
   roundToTenth,
@@ -21,7 +21,7 @@ const LABEL_CHAR_WIDTH = 7.5;
  * The state that a bar represents: a node's role, a write outage (`gap`) or an action on the cluster
  * (`event`).
  */
-type BarState = DrillNodeState | "gap" | "event";
+type BarState = DrillNodeState | TimelineRole | "gap" | "event";
 
 const STATE_LABELS: Record<BarState, string> = {
   master: "master",
@@ -32,7 +32,9 @@ const STATE_LABELS: Record<BarState, string> = {
   loading: "loading data",
   locked: "authentication failed",
   unreachable: "unreachable",
+  unresponsive: "unresponsive",
   down: "down",
+  unknown: "unknown (not monitored)",
   gap: "write outage",
   event: "operation",
 };

@@ -1,9 +1,8 @@
 import { expect, it } from "vitest";
 import { FIXTURE_NOW, buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
-import type { ReconstructedFailover } from "./failover-history.ts";
-import { computeWriteGaps } from "./write-gaps.ts";
-import { buildRoleTimelines, findShutdownPeriods } from "./role-timeline.ts";
+import { createPeriodEvent } from "../../../test/support/availability-history.ts";
+import { buildRoleTimelines } from "./role-timeline.ts";
 
 const { snapshot } = buildDefaultCluster();
 const createEvent = (ago: number, overrides: Partial<HistoryEvent>): HistoryEvent => ({
@@ -12,13 +11,15 @@ const createEvent = (ago: number, overrides: Partial<HistoryEvent>): HistoryEven
   by: "supervisor",
   ...overrides,
 });
+const createMonitoredEvent = (fromAgo: number, toAgo: number) =>
+  createPeriodEvent("writes", FIXTURE_NOW - fromAgo, FIXTURE_NOW - toAgo);
 /** Formats a node's timeline as `master 60-20, down 20-15, …`, with times in ms before now. */
-const describeTimeline = (history: HistoryEvent[], id: string) =>
-  (buildRoleTimelines(snapshot, history, FIXTURE_NOW - 60).get(id) ?? []).map(
+const describeTimeline = (history: HistoryEvent[], id: string, current = snapshot) =>
+  (buildRoleTimelines(current, history, FIXTURE_NOW - 60).get(id) ?? []).map(
     ({ state, fromMs, toMs }) => `${state} ${FIXTURE_NOW - fromMs}-${FIXTURE_NOW - toMs}`,
   );
 
-it("reconstructs earlier roles backward from the current roles", () => {
+it("reconstructs the roles from master changes, exits and starts", () => {
   const history = [
     createEvent(90, { kind: "switchover", from: "redis-slave-3", to: "redis-slave-1" }), // before the requested range
     createEvent(20, { kind: "node-down", node: "redis-slave-1" }),
@@ -26,6 +27,7 @@ it("reconstructs earlier roles backward from the current roles", () => {
     createEvent(5, { kind: "node-up", node: "redis-slave-1" }),
     createEvent(3, { kind: "backup", node: "redis-slave-2" }),
     createEvent(2, { kind: "switchover", from: "redis-master" }), // a failed switchover
+    createMonitoredEvent(90, 0),
   ];
   expect(describeTimeline(history, "redis-slave-1")).toEqual(["master 60-20", "down 20-5", "replica 5-0"]);
   expect(describeTimeline(history, "redis-master")).toEqual(["replica 60-19", "master 19-0"]);
@@ -36,79 +38,59 @@ it("reconstructs earlier roles backward from the current roles", () => {
   );
 });
 
-it("starts the timeline at the first history entry", () => {
-  expect(describeTimeline([createEvent(30, { kind: "supervisor" })], "redis-master")).toEqual([
-    "master 30-0",
-  ]);
+it("starts at the first history entry, and shows unmonitored time as unknown", () => {
+  const history = [createEvent(30, { kind: "supervisor" }), createMonitoredEvent(30, 10)];
+  expect(describeTimeline(history, "redis-master")).toEqual(["master 30-10", "unknown 10-0"]);
   expect(describeTimeline([], "redis-master")).toEqual([]);
 });
 
-it("shows all nodes as down while the cluster was stopped", () => {
-  const createOperationEvent = (ago: number, by: string) => createEvent(ago, { kind: "operation", by });
+it("shows all nodes as down while the cluster is stopped, and their roles before that", () => {
   const history = [
-    createOperationEvent(59, "vedette up"),
-    createOperationEvent(50, "vedette down"),
-    createOperationEvent(40, "vedette up for Anna"),
-    createOperationEvent(30, "vedette up"),
+    createEvent(20, { kind: "node-down", node: "redis-slave-1" }),
+    createMonitoredEvent(60, 10),
+    createEvent(10, { kind: "operation", cause: "down: done", by: "vedette down for Anna" }),
   ];
-  expect(describeTimeline(history, "redis-master")).toEqual(["master 59-50", "down 50-40", "master 40-0"]);
-  // If the cluster is still stopped, the timelines show the roles from before the shutdown.
-  const stoppedSnapshot = {
+  const stopped = {
     ...snapshot,
     master: null,
+    supervisor: { running: false, pid: null, startedAt: null },
     nodes: snapshot.nodes.map((node) => ({ ...node, state: "down" as const })),
   };
-  const earlierEvents = [
-    createOperationEvent(50, "vedette up"),
-    createEvent(20, { kind: "node-down", node: "redis-slave-1" }),
-  ];
-  const roles = buildRoleTimelines(
-    stoppedSnapshot,
-    [...earlierEvents, createOperationEvent(10, "vedette down")],
-    FIXTURE_NOW - 60,
-  );
-  expect(["redis-master", "redis-slave-1"].map((id) => roles.get(id)?.map(({ state }) => state))).toEqual([
-    ["master", "down"],
-    ["replica", "down"],
-  ]);
-  expect(
-    findShutdownPeriods([...history, createOperationEvent(9, "vedette down")], FIXTURE_NOW),
-  ).toHaveLength(2);
+  expect(describeTimeline(history, "redis-master", stopped)).toEqual(["master 60-10", "down 10-0"]);
+  expect(describeTimeline(history, "redis-slave-1", stopped)).toEqual(["replica 60-20", "down 20-0"]);
 });
 
-const MINUTE_MS = 60_000;
-const createFailover = (ago: number, overrides: Partial<ReconstructedFailover> = {}) =>
-  ({
-    kind: "failover",
-    time: FIXTURE_NOW - ago,
-    from: "redis-slave-1",
-    to: "redis-master",
-    writeGapMs: null,
-    durationsMs: { firstWrite: null, switched: 300, promoted: 200 },
-    ...overrides,
-  }) as ReconstructedFailover;
-
-it("finds the write gaps of a failover and of a master that recovered without one", () => {
+it("shows the nodes as down during a restore, but not before it", () => {
   const history = [
-    createEvent(60 * MINUTE_MS, { kind: "supervisor" }),
-    createEvent(50 * MINUTE_MS, { kind: "node-down", node: "redis-slave-1" }),
-    createEvent(49 * MINUTE_MS, { kind: "node-up", node: "redis-slave-1" }),
-    createEvent(20 * MINUTE_MS, { kind: "node-down", node: "redis-slave-1" }),
-    createEvent(20 * MINUTE_MS - 900, { kind: "failover", from: "redis-slave-1", to: "redis-master" }),
-    createEvent(19 * MINUTE_MS, { kind: "node-up", node: "redis-slave-1" }),
-    createEvent(9 * MINUTE_MS, { kind: "operation", by: "vedette down" }),
-    createEvent(8 * MINUTE_MS, { kind: "operation", by: "vedette up" }),
+    createEvent(60, { kind: "supervisor" }),
+    createMonitoredEvent(60, 30),
+    createEvent(30, { kind: "restore-started" }),
+    createEvent(25, { kind: "supervisor" }),
+    createEvent(22, { kind: "node-up", node: "redis-master" }),
+    createEvent(15, { kind: "node-up", node: "redis-slave-1" }),
+    createMonitoredEvent(20, 0),
   ];
-  const roles = buildRoleTimelines(snapshot, history, 0);
-  const gaps = computeWriteGaps(
-    roles,
-    [createFailover(20 * MINUTE_MS - 10)],
-    findShutdownPeriods(history, FIXTURE_NOW),
-    [],
-  );
-  expect(gaps.map(({ fromMs, toMs, reason }) => [toMs - fromMs, reason])).toEqual([
-    [MINUTE_MS, "redis-slave-1 was down"],
-    [310, "failover from redis-slave-1 to redis-master"],
+  expect(describeTimeline(history, "redis-master")).toEqual(["master 60-30", "down 30-20", "master 20-0"]);
+  expect(describeTimeline(history, "redis-slave-1")).toEqual(["replica 60-30", "down 30-15", "replica 15-0"]);
+});
+
+it("shows a frozen node as unresponsive, also while it is still frozen", () => {
+  const frozen = { check: "responsive", ok: false, node: "redis-slave-1" } as const;
+  const at = FIXTURE_NOW - 5;
+  const history = [
+    createEvent(40, {
+      kind: "node-responsive",
+      periods: [{ ...frozen, fromMs: FIXTURE_NOW - 50, toMs: FIXTURE_NOW - 40 }],
+    }),
+    createMonitoredEvent(60, 5),
+  ];
+  const availabilityHeartbeat = { at, periods: [{ ...frozen, fromMs: FIXTURE_NOW - 20, toMs: at }] };
+  const current = { ...snapshot, availabilityHeartbeat };
+  expect(describeTimeline(history, "redis-slave-1", current)).toEqual([
+    "replica 60-50",
+    "unresponsive 50-40",
+    "replica 40-20",
+    "unresponsive 20-0",
   ]);
-  expect(computeWriteGaps(new Map(), [], [], [])).toEqual([]);
+  expect(describeTimeline(history, "redis-master", current)).toEqual(["master 60-0"]);
 });

@@ -1,15 +1,12 @@
-import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import type { NodeId } from "../../config/topology.ts";
+import { findRestorePeriods, getAvailabilityPeriods, listRecordedPeriods } from "./availability-periods.ts";
 import { isMasterChange } from "./failover-correlation.ts";
+import { overlayPeriods, type TimeSpan } from "./time-periods.ts";
 
-export type TimelineRole = "master" | "replica" | "down";
-
-/** A time range in ms. For history data, the bounds are Unix timestamps. */
-export interface TimeSpan {
-  fromMs: number;
-  toMs: number;
-}
+/** A node's state in a timeline. It is `unknown` while the supervisor could not monitor the cluster. */
+export type TimelineRole = "master" | "replica" | "down" | "unresponsive" | "unknown";
 
 /** A time range during which a state, such as a node's role, did not change. */
 export interface StatePeriod<State = TimelineRole> extends TimeSpan {
@@ -17,114 +14,88 @@ export interface StatePeriod<State = TimelineRole> extends TimeSpan {
 }
 
 /**
- * Returns the role timeline of each node. The history records only changes, so the timeline is reconstructed
- * backward from the current roles. It never starts before the first history entry.
+ * Returns the role timeline of each node. It ends at the snapshot's time, and never starts before the first
+ * history entry.
  * @param since the requested start of the timelines (Unix ms)
  */
 export function buildRoleTimelines(
-  { nodes, master, observedAt }: Snapshot,
+  snapshot: Snapshot,
   history: readonly HistoryEvent[],
   since: number,
 ): Map<NodeId, StatePeriod[]> {
+  const now = snapshot.observedAt;
   // Sort by time: after a clock was set back, the events in the file are out of order.
-  const events = history.filter(({ time }) => time <= observedAt).toSorted((a, b) => a.time - b.time);
-  const masterChanges = events.filter(isMasterChange);
-  const from = Math.max(since, events[0]?.time ?? observedAt);
-  // If the master has never changed, it is the first node.
-  const findMasterAt = (time: number) =>
-    masterChanges.findLast((change) => change.time < time)?.to ??
-    masterChanges[0]?.from ??
-    nodes[0]?.node ??
-    null;
-  const isDownAt = (time: number, id: NodeId) =>
-    events.findLast((event) => event.node === id && event.time < time && isNodeStateEvent(event))?.kind ===
-    "node-down";
-  let down = new Set(nodes.filter(({ state }) => state === "down").map(({ node }) => node));
-  let masterId = master?.node ?? findMasterAt(observedAt);
-  const getRole = (id: NodeId): TimelineRole =>
-    down.has(id) ? "down" : id === masterId ? "master" : "replica";
-  const timelines = new Map<NodeId, StatePeriod[]>(nodes.map(({ node }) => [node, []]));
-  const periodEnds = new Map<NodeId, number>(nodes.map(({ node }) => [node, observedAt]));
-  const addPeriod = (id: NodeId, at: number) => {
-    const toMs = periodEnds.get(id) ?? at;
-    // Skip the empty period between two events with the same timestamp.
-    if (toMs > at) timelines.get(id)?.unshift({ fromMs: at, toMs, state: getRole(id) });
-    periodEnds.set(id, at);
-  };
-  for (const event of events.toReversed()) {
-    const { time, kind, node } = event;
-    if (time < from) break;
-    if (isMasterChange(event)) {
-      for (const id of [event.from, event.to]) if (id != null && timelines.has(id)) addPeriod(id, time);
-      masterId = event.from ?? findMasterAt(time);
-    } else if (isCommandCompletion(event, "down")) {
-      // `vedette down` does not record an event for each node.
-      for (const id of timelines.keys()) addPeriod(id, time);
-      down = new Set([...timelines.keys()].filter((id) => isDownAt(time, id)));
-    } else if (node !== undefined && timelines.has(node) && isNodeStateEvent(event)) {
-      addPeriod(node, time);
-      if (kind === "node-up") down.add(node);
-      else down.delete(node);
-    }
-  }
-  for (const { node } of nodes) addPeriod(node, from);
-  const shutdowns = findShutdownPeriods(events, observedAt);
+  const events = history.filter(({ time }) => time <= now).toSorted((a, b) => a.time - b.time);
+  const { span, writes } = getAvailabilityPeriods(snapshot, history, { fromMs: since, toMs: now });
+  const recorded = listRecordedPeriods(history, snapshot.availabilityHeartbeat ?? null);
+  const unknown = writes.filter(({ state }) => state === "unknown");
+  const stopped = [
+    ...writes.filter(({ state }) => state === "stopped"),
+    ...findRestorePeriods(history, now, recorded),
+  ];
+  const masters = listMasterPeriods(snapshot, events);
+  const unresponsive = recorded.filter(({ check }) => check === "responsive");
+  // The record ends at the last heartbeat. A state that lasted until then still holds.
+  const withState = (spans: readonly TimeSpan[], state: TimelineRole) =>
+    spans.map(({ fromMs, toMs }) => ({ fromMs, toMs: toMs === span.toMs ? now : toMs, state }));
   return new Map(
-    [...timelines].map(([id, periods]) => [
-      id,
-      mergeAdjacentPeriods(periods.flatMap((each) => overlayPeriods(each, shutdowns))),
-    ]),
+    snapshot.nodes.map((status) => {
+      const isOwn = ({ node }: { node?: NodeId | null | undefined }) => node === status.node;
+      const overlays = [
+        ...withState(masters.filter(isOwn), "master"),
+        ...withState(unresponsive.filter(isOwn), "unresponsive"),
+        ...withState(listDownPeriods(snapshot, status, events), "down"),
+        ...withState(unknown, "unknown"),
+        ...withState(stopped, "down"),
+      ];
+      const base: StatePeriod = { fromMs: span.fromMs, toMs: now, state: "replica" };
+      return [status.node, overlayPeriods(base, overlays, (one, other) => one.state === other.state)];
+    }),
   );
 }
 
-const isNodeStateEvent = ({ kind }: HistoryEvent) => kind === "node-down" || kind === "node-up";
-
-/**
- * Returns true if the event records the completion of the given command, including one run on behalf of a
- * user (`vedette up for Anna`).
- */
-export function isCommandCompletion({ kind, by }: HistoryEvent, command: "up" | "down"): boolean {
-  return kind === "operation" && (by === `vedette ${command}` || by.startsWith(`vedette ${command} for `));
+function listMasterPeriods(
+  { master, nodes, observedAt }: Snapshot,
+  events: readonly HistoryEvent[],
+): (TimeSpan & { node: NodeId | null })[] {
+  const changes = events.filter((event) => isMasterChange(event) || event.kind === "restore");
+  // If the master has never changed, it is the first node.
+  const first = changes[0]?.from ?? master?.node ?? nodes[0]?.node ?? null;
+  return [{ time: -Infinity, to: first }, ...changes].map(({ time, to }, index) => ({
+    fromMs: time,
+    toMs: changes[index]?.time ?? observedAt,
+    node: to ?? null,
+  }));
 }
 
-/** Returns the periods in which the cluster was stopped with `vedette down`. */
-export function findShutdownPeriods(history: readonly HistoryEvent[], now: number): StatePeriod<"down">[] {
-  const periods: StatePeriod<"down">[] = [];
-  for (const event of history) {
-    const { time } = event;
-    const last = periods.at(-1);
-    if (isCommandCompletion(event, "down") && last?.toMs !== now)
-      periods.push({ fromMs: time, toMs: now, state: "down" });
-    if (isCommandCompletion(event, "up") && last?.toMs === now) last.toMs = time;
+/**
+ * Returns the periods in which a node had no process. A supervisor records only the exits and starts that it
+ * sees, so an event without its counterpart says nothing about the time of another supervisor.
+ */
+function listDownPeriods(
+  { observedAt, supervisor }: Snapshot,
+  { node, state }: RedisStatus,
+  events: readonly HistoryEvent[],
+): TimeSpan[] {
+  const periods: TimeSpan[] = [];
+  let exit: { at: number; nextSupervisorAt: number | null } | null = null;
+  let watchedSince = observedAt;
+  for (const { kind, time, node: eventNode } of events) {
+    if (kind === "supervisor") {
+      watchedSince = time;
+      if (exit !== null) exit.nextSupervisorAt ??= time;
+    }
+    if (eventNode !== node || (kind !== "node-up" && kind !== "node-down")) continue;
+    if (kind === "node-up") periods.push({ fromMs: exit?.at ?? watchedSince, toMs: time });
+    else if (exit !== null) periods.push({ fromMs: exit.at, toMs: exit.nextSupervisorAt ?? time });
+    exit = kind === "node-down" ? { at: time, nextSupervisorAt: null } : null;
+    watchedSince = time;
   }
-  return periods;
-}
-
-/** Splits a period so that the overlays replace the parts that they cover. */
-function overlayPeriods(period: StatePeriod, overlays: readonly StatePeriod[]): StatePeriod[] {
-  const overlap = overlays.find(({ fromMs, toMs }) => fromMs < period.toMs && toMs > period.fromMs);
-  if (overlap === undefined) return [period];
-  const [fromMs, toMs] = [Math.max(overlap.fromMs, period.fromMs), Math.min(overlap.toMs, period.toMs)];
-  const before = { ...period, toMs: fromMs };
-  const after = { ...period, fromMs: toMs };
-  return [
-    ...(before.toMs > before.fromMs ? [before] : []),
-    { ...overlap, fromMs, toMs },
-    ...(after.toMs > after.fromMs ? overlayPeriods(after, overlays) : []),
-  ];
-}
-
-/**
- * Merges adjacent periods with the same state. They occur, for example, when a replica restart was not
- * observed.
- */
-function mergeAdjacentPeriods(periods: readonly StatePeriod[]): StatePeriod[] {
-  return periods.reduce<StatePeriod[]>((merged, period) => {
-    const last = merged.at(-1);
-    if (last?.state === period.state && last.toMs === period.fromMs)
-      return [...merged.slice(0, -1), { ...last, toMs: period.toMs }];
-    return [...merged, period];
-  }, []);
+  if (state === "down" && supervisor.running)
+    return [...periods, { fromMs: exit?.at ?? watchedSince, toMs: observedAt }];
+  return exit === null
+    ? periods
+    : [...periods, { fromMs: exit.at, toMs: exit.nextSupervisorAt ?? observedAt }];
 }
 
 /**

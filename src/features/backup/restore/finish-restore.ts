@@ -11,6 +11,7 @@ import type { Operation } from "../../../engine/operation.ts";
 import {
   getDataNodeOrFirst,
   appendRestoreHistory,
+  createDowntimeRecorder,
   startRestoredCluster,
   RESUME_OR_ROLL_BACK_HINT,
   withRestoreLease,
@@ -80,7 +81,7 @@ async function rollBackRestore(ctx: Context, record: RestoreRecord): Promise<voi
     // Stay in the `aside` phase if moving the old data was interrupted: the files still in place are part of
     // the old data.
     if (record.phase !== "aside") await runtime.store.write(RESTORE_RECORD, { ...record, phase: "rollback" });
-    await runSteps(ctx, operation, lease, steps);
+    await runSteps(ctx, operation, lease, steps, { beforeStep: createDowntimeRecorder(ctx, record) });
     await startRestoredCluster(ctx, lease, master, record);
     await runtime.store.write(KEY_COUNT_BASELINE_RECORD, createEmptyKeyCountBaseline(ctx.clock.now()));
     await deletePreRestoreData(ctx);

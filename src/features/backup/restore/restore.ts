@@ -312,7 +312,13 @@ async function installRestoredData(
     await runtime.store.write(RESTORE_RECORD, record);
     const droppedNodes = await runtime.control.listOrphanedNodes();
     const asideSteps = planMoveDataAside(topology, await observeCluster(ctx), droppedNodes, record.stamp);
-    await runSteps(ctx, operation, lease, asideSteps, { beforeStep: checkAborted });
+    const recordDowntime = createDowntimeRecorder(ctx, record);
+    await runSteps(ctx, operation, lease, asideSteps, {
+      beforeStep: (step) => {
+        checkAborted();
+        return recordDowntime(step);
+      },
+    });
     await runtime.store.write(RESTORE_RECORD, { ...record, phase: "install" });
   }
   const data = { version: source.serverVersion, rdb: source.rdb };
@@ -323,6 +329,24 @@ async function installRestoredData(
   });
   await runSteps(ctx, operation, lease, steps, { beforeStep: checkAborted });
   await runtime.store.write(RESTORE_RECORD, { ...record, phase: "start" });
+}
+
+/**
+ * Returns a `beforeStep` callback that records the start of the downtime before the first data node is stopped
+ * or loses its data. The supervisor cannot record it, because the restore has stopped the supervisor by then.
+ */
+export function createDowntimeRecorder(
+  ctx: Context,
+  { source }: RestoreRecord,
+): (step: Step) => Promise<void> {
+  let isRecorded = false;
+  return async (step) => {
+    const stopsDataNode = step.do === "stop" && ctx.topology.redis.nodes.some(({ id }) => id === step.node);
+    if (isRecorded || !(stopsDataNode || step.do === "set-aside" || step.do === "restore-aside")) return;
+    isRecorded = true;
+    const cause = `the nodes were stopped for the restore of ${source}`;
+    await appendHistory(ctx, { kind: "restore-started", cause, by: "vedette restore" });
+  };
 }
 
 /** Starts the cluster with `node` as master. All nodes and Sentinels must already be configured with it. */

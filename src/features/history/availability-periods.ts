@@ -1,0 +1,176 @@
+import type { Availability } from "../../cluster/availability.ts";
+import {
+  HEARTBEAT_INTERVAL_MS,
+  MAX_PROBE_GAP_MS,
+  type AvailabilityHeartbeat,
+  type RecordedPeriod,
+} from "../../cluster/recorded-availability.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { HistoryEvent } from "../../state/history-file.ts";
+import { isMasterChange } from "./failover-correlation.ts";
+import { clipPeriods, overlayPeriods, type TimeSpan } from "./time-periods.ts";
+
+/** A period with one answer to an availability question. `stopped` means that the cluster was stopped on request. */
+export interface AvailabilityPeriod extends TimeSpan {
+  state: "ok" | "failing" | "unknown" | "stopped";
+  /** The failing node, why it failed (a `WriteFailureCause`), and the same as a clause. Null if not known. */
+  node: string | null;
+  cause: string | null;
+  reason: string | null;
+}
+
+/** For each question, consecutive periods that cover all of `span`, oldest first. */
+export type AvailabilityPeriods = { span: TimeSpan } & Record<keyof Availability, AvailabilityPeriod[]>;
+
+/** The parts of a snapshot that tell how far the record reaches. */
+export type RecordingStatus = Pick<Snapshot, "observedAt" | "supervisor" | "availabilityHeartbeat">;
+
+/**
+ * Returns when the cluster accepted writes, could be discovered and could fail over, according to the
+ * supervisor's record. Time that the supervisor did not record is `unknown`.
+ *
+ * The returned `span` is the part of `range` (Unix ms) from the start of the history until now. While a
+ * supervisor is probing, it ends at the last heartbeat, a few seconds earlier.
+ */
+export function getAvailabilityPeriods(
+  status: RecordingStatus,
+  history: readonly HistoryEvent[],
+  range: TimeSpan,
+): AvailabilityPeriods {
+  const recorded = listRecordedPeriods(history, status.availabilityHeartbeat ?? null);
+  const toMs = Math.min(range.toMs, getRecordEnd(status));
+  const span = { fromMs: Math.min(toMs, Math.max(range.fromMs, findHistoryStart(history, recorded))), toMs };
+  const shutdowns = findShutdownPeriods(history, toMs, recorded).map((each) => createPeriod(each, "stopped"));
+  const restores = findRestorePeriods(history, toMs, recorded);
+  const listPeriods = (check: keyof Availability) => {
+    const periods = clipPeriods(recorded, span).filter((each) => each.check === check);
+    const ok = periods.filter((each) => each.ok).map((each) => createPeriod(each, "ok"));
+    const failing = periods.filter((each) => !each.ok).map((each) => createPeriod(each, "failing"));
+    const shortGaps = check === "writes" ? findShortWriteGaps(history, ok, failing) : [];
+    // Periods overlap after the clock was set back. A failure then takes precedence.
+    const overlays = [...restores, ...ok, ...shortGaps, ...failing, ...shutdowns];
+    return overlayPeriods(createPeriod(span, "unknown"), overlays, isSameAnswer);
+  };
+  return {
+    span,
+    writes: listPeriods("writes"),
+    discovery: listPeriods("discovery"),
+    failover: listPeriods("failover"),
+  };
+}
+
+/** Returns the periods in the history and the heartbeat. They may overlap, and are not sorted. */
+export function listRecordedPeriods(
+  history: readonly HistoryEvent[],
+  heartbeat: AvailabilityHeartbeat | null,
+): RecordedPeriod[] {
+  let recorded: RecordedPeriod[] = [];
+  for (const { time, periods } of history) {
+    if (!Array.isArray(periods)) continue;
+    const valid = periods.filter((each) => Number.isFinite(each?.fromMs) && Number.isFinite(each.toMs));
+    recorded.push(...valid);
+    // The clock was set back. The times ahead of it will occur again, and nothing is known about them yet.
+    if (valid.some(({ toMs }) => toMs > time))
+      recorded = recorded.flatMap((each) =>
+        each.ok ? clipPeriods([each], { ...each, toMs: time }) : [each],
+      );
+  }
+  return [...recorded, ...(heartbeat?.periods ?? [])];
+}
+
+function findHistoryStart(history: readonly HistoryEvent[], recorded: readonly RecordedPeriod[]): number {
+  const times = [...history.map(({ time }) => time), ...recorded.map(({ fromMs }) => fromMs)];
+  return times.reduce((earliest, time) => Math.min(earliest, time), Infinity);
+}
+
+function getRecordEnd({ observedAt, supervisor, availabilityHeartbeat: heartbeat }: RecordingStatus): number {
+  if (heartbeat == null || !supervisor.running) return observedAt;
+  const isProbing = observedAt - heartbeat.at <= HEARTBEAT_INTERVAL_MS + MAX_PROBE_GAP_MS;
+  return isProbing ? Math.min(heartbeat.at, observedAt) : observedAt;
+}
+
+function createPeriod(
+  { fromMs, toMs, node, cause, reason }: TimeSpan & Pick<RecordedPeriod, "node" | "cause" | "reason">,
+  state: AvailabilityPeriod["state"],
+): AvailabilityPeriod {
+  return { fromMs, toMs, state, node: node ?? null, cause: cause ?? null, reason: reason ?? null };
+}
+
+function isSameAnswer(one: AvailabilityPeriod, other: AvailabilityPeriod): boolean {
+  return one.state === other.state && one.reason === other.reason;
+}
+
+/**
+ * Returns the write gaps of the switchovers and fast failovers that fell between two successful probes. The
+ * probe's own measurement is used for all others.
+ */
+function findShortWriteGaps(
+  history: readonly HistoryEvent[],
+  ok: readonly TimeSpan[],
+  failing: readonly TimeSpan[],
+): AvailabilityPeriod[] {
+  return history.filter(isMasterChange).flatMap(({ kind, from, to, requestedAt, durationsMs }) => {
+    const { paused, propagated, caughtUp = 0 } = durationsMs ?? {};
+    const durationMs = paused ?? propagated;
+    if (requestedAt === undefined || durationMs === undefined) return [];
+    // A switchover pauses writes before it waits for the replica and requests the failover.
+    const fromMs = Math.round(requestedAt - caughtUp);
+    const gap = {
+      fromMs,
+      toMs: fromMs + Math.ceil(durationMs),
+      reason: `${kind} from ${from ?? "?"} to ${to}`,
+    };
+    const overlaps = (other: TimeSpan) => other.fromMs <= gap.toMs && other.toMs >= gap.fromMs;
+    return ok.some(overlaps) && !failing.some(overlaps) ? [createPeriod(gap, "failing")] : [];
+  });
+}
+
+/**
+ * Returns the periods in which the cluster was stopped on request: from `vedette down` until it accepts writes
+ * again. The first `vedette up` counts too.
+ */
+export function findShutdownPeriods(
+  history: readonly HistoryEvent[],
+  now: number,
+  recorded: readonly RecordedPeriod[] = listRecordedPeriods(history, null),
+): TimeSpan[] {
+  const historyStart = findHistoryStart(history, recorded);
+  return history.flatMap((event, index) => {
+    const fromMs = event.time - (event.durationsMs?.["total"] ?? 0);
+    if (isOperation(event, "up") && fromMs <= historyStart)
+      return [{ fromMs, toMs: findRestartTime(fromMs, [event], recorded, now) }];
+    if (!isOperation(event, "down") || event.cause?.startsWith("down: done") !== true) return [];
+    return [{ fromMs, toMs: findRestartTime(event.time, history.slice(index), recorded, now) }];
+  });
+}
+
+/** Returns the periods in which a restore had stopped the nodes. It stops the supervisor too, so it records them itself. */
+export function findRestorePeriods(
+  history: readonly HistoryEvent[],
+  now: number,
+  recorded: readonly RecordedPeriod[],
+): AvailabilityPeriod[] {
+  return history.flatMap(({ kind, time, cause }, index) => {
+    if (kind !== "restore-started") return [];
+    const toMs = findRestartTime(time, history.slice(index), recorded, now);
+    return [createPeriod({ fromMs: time, toMs, cause: "down", reason: cause }, "failing")];
+  });
+}
+
+/** Returns when a stopped cluster first accepted a write, or else when the command that started it finished. */
+function findRestartTime(
+  stoppedAt: number,
+  laterEvents: readonly HistoryEvent[],
+  recorded: readonly RecordedPeriod[],
+  now: number,
+): number {
+  const start = laterEvents.find((event) => event.kind === "restore" || isOperation(event, "up"));
+  return recorded
+    .filter(({ check, ok, fromMs }) => check === "writes" && ok && fromMs >= stoppedAt)
+    .reduce((earliest, { fromMs }) => Math.min(earliest, fromMs), start?.time ?? now);
+}
+
+/** Returns true if the event ends the given command, also one run on behalf of a user (`vedette up for Anna`). */
+function isOperation({ kind, by }: HistoryEvent, command: "up" | "down"): boolean {
+  return kind === "operation" && (by === `vedette ${command}` || by.startsWith(`vedette ${command} for `));
+}
