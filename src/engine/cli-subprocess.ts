@@ -33,7 +33,8 @@ export async function runDetachedCliCommand(
       resolve(signal === null ? (code === 0 ? null : `exit code ${code}`) : `killed by ${signal}`);
     });
   });
-  return failure === null ? null : (readErrorFromLog(logFile) ?? failure);
+  // The last line that a killed command logged is only its progress.
+  return failure === null || child.signalCode !== null ? failure : (readErrorFromLog(logFile) ?? failure);
 }
 
 /** Returns true if the supervisor started the current command. */

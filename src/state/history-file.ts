@@ -48,6 +48,7 @@ export interface HistoryEvent {
     | "switchover"
     | "drill"
     | "backup"
+    | "backup-failed"
     | "restore-started"
     | "restore"
     | "config"

@@ -15,11 +15,11 @@ import {
 const { topology, snapshot } = buildDefaultCluster();
 
 /**
- * Runs an overdue scheduled backup in which the given command fails. Returns the jobs' state records and the
- * commands that ran.
+ * Runs an overdue scheduled backup in which the given command fails. Returns the jobs' state records, the
+ * commands that ran and the history.
  */
-async function runDueBackup(failing: string): Promise<{ records: Map<string, unknown>; commands: string[] }> {
-  const missed = { lastDueAt: 0, at: 0, running: false, attempts: 0, error: null };
+async function runDueBackup(failing: string, { cannotStart = false, wasInterrupted = false } = {}) {
+  const missed = { lastDueAt: 0, at: 0, running: wasInterrupted, attempts: 2, error: null };
   const records = new Map<string, unknown>([["run/backup", missed]]);
   const runtime = {
     paths: { logs: "/nowhere" },
@@ -28,6 +28,7 @@ async function runDueBackup(failing: string): Promise<{ records: Map<string, unk
   const commands: string[] = [];
   const run = async (_topology: unknown, _log: string, ...command: string[]) => {
     commands.push(command.join(" "));
+    if (cannotStart) throw new Error("the store is locked");
     return command.includes(failing) ? "the store is locked" : null;
   };
   const backup = { ...topology.backup, schedule: "0 2 * * *", jitterMs: 0 };
@@ -39,7 +40,7 @@ async function runDueBackup(failing: string): Promise<{ records: Map<string, unk
   await schedule.run({ ...snapshot, operation: up });
   expect(commands).toEqual([]);
   await expect(schedule.run(snapshot)).rejects.toThrow(`${failing}: the store is locked`);
-  return { records, commands };
+  return { records, commands, history: await runtime.store.readHistory() };
 }
 
 it("records a backup as successful even if pruning fails", async () => {
@@ -54,6 +55,24 @@ it("does not prune after a failed backup", async () => {
   expect(commands).toEqual(["backup"]);
   expect(records.get("run/backup")).toMatchObject({ error: "the store is locked" });
   expect(records.has("run/prune")).toBe(false);
+});
+
+it.each([false, true])(
+  "adds a failed backup to the history (process cannot start: %s)",
+  async (cannotStart) => {
+    const { records, history } = await runDueBackup("backup", { cannotStart });
+    expect(history).toMatchObject([
+      { kind: "backup-failed", cause: "scheduled backup, attempt 1 of 4: the store is locked" },
+    ]);
+    expect(records.get("run/backup")).toMatchObject({ running: false });
+  },
+);
+
+it("adds a backup that was killed together with the supervisor to the history, but not failed pruning", async () => {
+  const { history } = await runDueBackup("prune", { wasInterrupted: true });
+  expect(history).toMatchObject([
+    { time: 0, kind: "backup-failed", cause: expect.stringContaining("attempt 2 of 4: it was interrupted") },
+  ]);
 });
 
 const parseTime = (text: string) => Date.parse(text);

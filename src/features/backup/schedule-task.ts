@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { Cron } from "croner";
+import { describeError } from "../../base/errors.ts";
 import { getActiveOperation } from "../../cluster/cluster-view.ts";
 import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
@@ -66,6 +67,12 @@ export class ScheduledJobLauncher implements SupervisorTask {
     const started = planScheduledRun(schedule, previous, now);
     if (started === null) return;
     await runtime.store.write(getScheduledRunRecord(kind), started);
+    if (previous.running)
+      await this.recordFailure(
+        kind,
+        previous,
+        "it was interrupted, and the supervisor exited before it had a result",
+      );
     this.log(`starting the scheduled ${kind} (due at ${new Date(started.lastDueAt).toISOString()})`);
     await this.runJob(kind, started);
     // Pruning has its own result; a failure does not count against the backup.
@@ -79,10 +86,19 @@ export class ScheduledJobLauncher implements SupervisorTask {
       topology,
       `${runtime.paths.logs}/${kind}.log`,
       ...JOB_COMMANDS[kind],
-    );
+    ).catch(describeError);
     await runtime.store.write(getScheduledRunRecord(kind), { ...started, running: false, error: failure });
     this.log(`the scheduled ${kind} ${failure === null ? "finished" : "failed"}`);
-    if (failure !== null) throw new Error(`${kind}: ${failure}`);
+    if (failure === null) return;
+    await this.recordFailure(kind, started, failure);
+    throw new Error(`${kind}: ${failure}`);
+  }
+
+  /** Adds a failed backup to the history, at the time of its start. A process that was killed cannot do this itself. */
+  private async recordFailure(kind: ScheduledTask, run: ScheduledTaskStatus, reason: string): Promise<void> {
+    if (kind !== "backup") return;
+    const cause = `scheduled backup, attempt ${run.attempts} of ${MAX_ATTEMPTS}: ${reason}`;
+    await this.runtime.store.appendEvent({ time: run.at, kind: "backup-failed", cause, by: "supervisor" });
   }
 }
 

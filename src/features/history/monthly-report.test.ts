@@ -29,7 +29,7 @@ it("parses valid months, including December, and rejects other text", () => {
   for (const text of ["2026-13", "2026", "12-2026", "2026-1", ""]) expect(parseMonthSpan(text)).toBeNull();
 });
 
-it("excludes unknown time, shutdowns and other months from the percentage", async () => {
+it("excludes unknown time, shutdowns and other months from the percentage, and counts failed backups", async () => {
   const at = (hours: number) => month.fromMs + hours * HOUR;
   const history = [
     createEvent(-40, { kind: "drill", cause: "kill: passed" }),
@@ -44,6 +44,7 @@ it("excludes unknown time, shutdowns and other months from the percentage", asyn
     createEvent(6, { kind: "backup", cause: "dump-1 to /b: 3 keys, 9 bytes, verified" }),
     createEvent(6, { kind: "backup", cause: "dump-2 to /b: 3 keys, 9 bytes, not verified" }),
     createEvent(7, { kind: "backup", cause: "deleted dump-0" }),
+    createEvent(8, { kind: "backup-failed" }),
     createPeriodEvent("writes", at(4), at(11)),
   ];
   const currentSnapshot = { ...snapshot, observedAt: month.fromMs + 13 * HOUR };
@@ -53,7 +54,7 @@ it("excludes unknown time, shutdowns and other months from the percentage", asyn
     stoppedMs: HOUR,
     unknownMs: 2 * HOUR,
     withoutFailoverMs: 3 * HOUR,
-    backups: { created: 2, verified: 1 },
+    backups: { created: 2, verified: 1, failed: 1 },
     drills: [{ ok: false }, { ok: true }],
   });
   expect(report.gaps.map(({ reason }) => reason)).toEqual(["redis-master was down"]);
@@ -63,6 +64,7 @@ it("excludes unknown time, shutdowns and other months from the percentage", asyn
   const page = await renderMonthlyAvailabilityReport(report);
   expect(page).toContain("90 % of the 10h in which writes were monitored");
   expect(page).toMatch(/Time unknown \(not monitored\)<\/td>\s*<td[^>]*>2h</);
+  expect(page).toContain("failed scheduled attempts: 1");
   // A month before the start of the history has no availability.
   const before = { fromMs: month.fromMs - 900 * HOUR, toMs: month.fromMs - 200 * HOUR };
   expect(buildMonthlyAvailabilityReport(currentSnapshot, history, [], before).availability).toBeNull();

@@ -25,7 +25,8 @@ export interface MonthlyAvailabilityReport extends AvailabilityTotals {
   gaps: WriteGap[];
   failovers: ReconstructedFailover[];
   drills: { time: number; summary: string; ok: boolean }[];
-  backups: { created: number; verified: number };
+  /** `failed` counts the failed attempts of scheduled backups. */
+  backups: { created: number; verified: number; failed: number };
   /** Number of failovers that lost writes. */
   lostWrites: number;
   roles: ReadonlyMap<NodeId, readonly StatePeriod[]>;
@@ -78,6 +79,7 @@ export function buildMonthlyAvailabilityReport(
     backups: {
       created: backups.length,
       verified: backups.filter(({ cause }) => cause?.includes(", verified")).length,
+      failed: monthEvents.filter(({ kind }) => kind === "backup-failed").length,
     },
     // An entry for replayed writes has no epoch, and is not counted.
     lostWrites: monthEvents.filter(({ kind, epoch }) => kind === "lost-writes" && epoch !== undefined).length,

@@ -51,6 +51,6 @@ function renderMonthSummary(month: MonthlyAvailabilityReport): string {
     `failovers    ${unplanned} unplanned, ${failovers.length - unplanned} planned (switchovers)`,
     `lost writes  ${lostWrites === 0 ? "none" : `in ${lostWrites} incident(s); run \`vedette lost-writes\``}`,
     `drills       ${drills.filter(({ ok }) => ok).length} of ${drills.length} passed`,
-    `backups      ${backups.verified} of ${backups.created} verified`,
+    `backups      ${backups.verified} of ${backups.created} verified; failed scheduled attempts: ${backups.failed}`,
   ].join("\n");
 }
