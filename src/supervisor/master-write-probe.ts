@@ -119,6 +119,8 @@ export class MasterWriteProbe {
   private async connect(target: ProbeTarget, { externalMaster }: Snapshot): Promise<RedisConnection> {
     const ctx = externalMaster == null ? this.ctx : await trustExternalMasterOsUser(this.ctx);
     const connection = await connectNode(ctx, target, SEARCH_TIMEOUT_MS);
+    // A full master may evict clients (`maxmemory-clients`), which would look like an exit. Redis 6 has neither.
+    connection.call("CLIENT", "NO-EVICT", "ON").catch(() => {});
     this.master = { id: target.id, connection };
     connection.onClose(() => {
       if (this.master?.connection !== connection) return;
@@ -177,14 +179,14 @@ async function assertNotFenced(connection: RedisConnection): Promise<void> {
 }
 
 /** The error codes with which Redis rejects every write (server.c, processCommand). */
-const REJECTIONS = new Map<string | null, [WriteFailureCause, string]>([
-  ["NOREPLICAS", ["min-replicas", "fewer replicas are in sync than min-replicas-to-write requires"]],
-  ["MISCONF", ["persistence", "it cannot persist data to disk"]],
-  ["OOM", ["maxmemory", "it has reached maxmemory"]],
-  ["READONLY", ["read-only", "it has become a replica"]],
-  ["LOADING", ["loading", "it is still loading its data set"]],
-  ["BUSY", ["busy", "it is busy running a script"]],
-]);
+const REJECTIONS: Record<string, [WriteFailureCause, string]> = {
+  NOREPLICAS: ["min-replicas", "fewer replicas are in sync than min-replicas-to-write requires"],
+  MISCONF: ["persistence", "it cannot persist data to disk"],
+  OOM: ["maxmemory", "it has reached maxmemory"],
+  READONLY: ["read-only", "it has become a replica"],
+  LOADING: ["loading", "it is still loading its data set"],
+  BUSY: ["busy", "it is busy running a script"],
+};
 
 /** The system errors that concern the path to the server. Others, such as `EMFILE`, concern this process. */
 const NETWORK_ERROR_CODE = /^E(?:HOSTUNREACH|HOSTDOWN|NETUNREACH|NOTFOUND|AI_AGAIN)$/;
@@ -192,7 +194,7 @@ const NETWORK_ERROR_CODE = /^E(?:HOSTUNREACH|HOSTDOWN|NETUNREACH|NOTFOUND|AI_AGA
 /** Converts a failed probe to an answer. It is unknown unless the application's writes must fail too. */
 function explainWriteError(id: string, error: RedisError, { nodes, sentinels }: Snapshot): WriteAvailability {
   const { kind, reply, cause, message } = error;
-  const rejection = REJECTIONS.get(reply);
+  const rejection = reply === null ? undefined : REJECTIONS[reply];
   if (rejection !== undefined)
     return createFailedResult(id, rejection[0], `the master ${id} does not accept writes: ${rejection[1]}`);
   if (kind === "refused" || (kind === "closed" && !isAtMaxClients({ reason: message })))

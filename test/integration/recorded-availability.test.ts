@@ -50,6 +50,17 @@ it("records a crash of the master as one outage", async () => {
   expect((await waitUntilWritable()).gaps).toMatchObject([{ node: master, cause: "down" }]);
 });
 
+it("records a full master as an outage with its cause", async () => {
+  const master = await getCluster().getMaster();
+  await getCluster().call(master, "CONFIG", "SET", "maxmemory-policy", "noeviction");
+  await getCluster().call(master, "SETRANGE", "filler", "20000000", "x");
+  await getCluster().call(master, "CONFIG", "SET", "maxmemory", "10mb");
+  await waitForRecord("the outage", ({ gaps }) => gaps.length > 0);
+  await getCluster().call(master, "DEL", "filler");
+  await getCluster().call(master, "CONFIG", "SET", "maxmemory", "0");
+  expect((await waitUntilWritable()).gaps).toMatchObject([{ node: master, cause: "maxmemory" }]);
+});
+
 it("records the downtime of a restore", async () => {
   const backup = await runVedetteInProcess(getCluster().dir, "backup", "--json");
   const { id } = JSON.parse(backup.out) as { id: string };
