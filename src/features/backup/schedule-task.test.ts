@@ -16,8 +16,15 @@ import {
 const { topology, snapshot } = buildDefaultCluster();
 
 /** Creates the launcher of an overdue backup, in which the command `failing` fails. */
-function setUpDueBackup(failing = "", store: Partial<ClusterStore> = {}) {
-  const missed = { lastDueAt: 0, at: 0, running: false, attempts: 0, error: null };
+function setUpDueBackup(
+  failing = "",
+  {
+    store,
+    cannotStart = false,
+    wasInterrupted = false,
+  }: { store?: Partial<ClusterStore>; cannotStart?: boolean; wasInterrupted?: boolean } = {},
+) {
+  const missed = { lastDueAt: 0, at: 0, running: wasInterrupted, attempts: 2, error: null };
   const records = new Map<string, unknown>([["run/backup", missed]]);
   const runtime = {
     paths: { logs: "/nowhere" },
@@ -26,25 +33,26 @@ function setUpDueBackup(failing = "", store: Partial<ClusterStore> = {}) {
   const commands: string[] = [];
   const run = async (_topology: unknown, _log: string, ...command: string[]) => {
     commands.push(command.join(" "));
+    if (cannotStart) throw new Error("the store is locked");
     return command.includes(failing) ? "the store is locked" : null;
   };
   const backup = { ...topology.backup, schedule: "0 2 * * *", jitterMs: 0 };
   const scheduled = { ...topology, backup };
   const job = listScheduledJobs(scheduled)[0]!;
   const schedule = new ScheduledJobLauncher(job, scheduled, runtime, () => {}, run);
-  return { schedule, records, commands };
+  return { schedule, runtime, records, commands };
 }
 
-/** Runs an overdue backup in which the given command fails. Returns the state records and the commands that ran. */
-async function runDueBackup(failing: string): Promise<{ records: Map<string, unknown>; commands: string[] }> {
-  const { schedule, records, commands } = setUpDueBackup(failing);
+/** Runs an overdue backup in which the given command fails. Returns the state records, commands and history. */
+async function runDueBackup(failing: string, options: Parameters<typeof setUpDueBackup>[1] = {}) {
+  const { schedule, runtime, records, commands } = setUpDueBackup(failing, options);
   await expect(schedule.run(snapshot)).rejects.toThrow(`${failing}: the store is locked`);
-  return { records, commands };
+  return { records, commands, history: await runtime.store.readHistory() };
 }
 
 it("postpones a backup during every phase of a restore, and starts it afterward", async () => {
   let isLocked = true;
-  const { schedule, commands } = setUpDueBackup("", { isLocked: async () => isLocked });
+  const { schedule, commands } = setUpDueBackup("", { store: { isLocked: async () => isLocked } });
   await schedule.run(snapshot);
   isLocked = false;
   const restore = { name: "restore", kind: "restore", pid: 1, since: 0, token: 1 } as const;
@@ -67,6 +75,24 @@ it("does not prune after a failed backup", async () => {
   expect(commands).toEqual(["backup"]);
   expect(records.get("run/backup")).toMatchObject({ error: "the store is locked" });
   expect(records.has("run/prune")).toBe(false);
+});
+
+it.each([false, true])(
+  "adds a failed backup to the history (process cannot start: %s)",
+  async (cannotStart) => {
+    const { records, history } = await runDueBackup("backup", { cannotStart });
+    expect(history).toMatchObject([
+      { kind: "backup-failed", cause: "scheduled backup, attempt 1 of 4: the store is locked" },
+    ]);
+    expect(records.get("run/backup")).toMatchObject({ running: false });
+  },
+);
+
+it("adds a backup that was killed together with the supervisor to the history, but not failed pruning", async () => {
+  const { history } = await runDueBackup("prune", { wasInterrupted: true });
+  expect(history).toMatchObject([
+    { time: 0, kind: "backup-failed", cause: expect.stringContaining("attempt 2 of 4: it was interrupted") },
+  ]);
 });
 
 const parseTime = (text: string) => Date.parse(text);

@@ -316,7 +316,14 @@ async function installRestoredData(
     await runtime.store.write(RESTORE_RECORD, record);
     const droppedNodes = await runtime.control.listOrphanedNodes();
     const asideSteps = planMoveDataAside(topology, await observeCluster(ctx), droppedNodes, record.stamp);
-    await runSteps(ctx, operation, lease, asideSteps, options);
+    const recordDowntime = createDowntimeRecorder(ctx, record);
+    await runSteps(ctx, operation, lease, asideSteps, {
+      ...options,
+      beforeStep: (step) => {
+        signal.throwIfAborted();
+        return recordDowntime(step);
+      },
+    });
     ctx.report(`moved the previous data to aside-${record.stamp} in each node's data directory`);
     await runtime.store.write(RESTORE_RECORD, { ...record, phase: "install" });
   }
@@ -328,6 +335,24 @@ async function installRestoredData(
   });
   await runSteps(ctx, operation, lease, steps, options);
   await runtime.store.write(RESTORE_RECORD, { ...record, phase: "start" });
+}
+
+/**
+ * Returns a `beforeStep` callback that records the start of the downtime before the first data node is stopped
+ * or loses its data. The supervisor cannot record it, because the restore has stopped the supervisor by then.
+ */
+export function createDowntimeRecorder(
+  ctx: Context,
+  { source }: RestoreRecord,
+): (step: Step) => Promise<void> {
+  let isRecorded = false;
+  return async (step) => {
+    const stopsDataNode = step.do === "stop" && ctx.topology.redis.nodes.some(({ id }) => id === step.node);
+    if (isRecorded || !(stopsDataNode || step.do === "set-aside" || step.do === "restore-aside")) return;
+    isRecorded = true;
+    const cause = `the nodes were stopped for the restore of ${source}`;
+    await appendHistory(ctx, { kind: "restore-started", cause, by: "vedette restore" });
+  };
 }
 
 /** Starts the cluster with `node` as master. All nodes and Sentinels must already be configured with it. */
