@@ -154,8 +154,16 @@ supervisor:
   # connections and block it temporarily. See docs/guides/security.md.
   restrictApplication: off
 
-# Log rotation. Each node's log is rotated at maxSize, and keep is the number of rotated files to retain.
+# Log files. See docs/guides/logs.md.
 logs:
+  # The format (text or json) and the lowest level (info, warn or error) of the supervisor's and the console's logs.
+  format: text
+  level: info
+  # To let a log shipper read the logs, store them outside the state directory and give them the shipper's group.
+  # dir: /var/log/vedette/mymaster
+  # group: adm
+  # mode: "0640"
+  # Each log is rotated at maxSize, and keep is the number of rotated files to retain.
   maxSize: 10mb
   keep: 5
 
@@ -202,6 +210,9 @@ monitoring:
   supervisor:
     # The port of the supervisor's metrics endpoint.
     port: 9120
+  # Also serve the supervisor's and the exporters' metrics on this address, for a Prometheus on another host.
+  # Requires authentication, and each request needs a bearer token.
+  # metricsBind: 0.0.0.0
   prometheus:
     port: 9092
     scrapeInterval: 15s

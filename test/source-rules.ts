@@ -280,7 +280,7 @@ export function checkNoFixedSleep(source: ParsedSource): string[] {
 /**
  * The files that may write to stdout and stderr. Each strips terminal control sequences from untrusted text.
  */
-const outputFiles = /^src\/(terminal\/(io|prompts|progress-bar)|bin\/[^/]+)\.ts$/;
+const outputFiles = /^src\/(terminal\/(io|prompts|progress-bar|process-logger)|bin\/[^/]+)\.ts$/;
 const harmlessUses = new Set(["isTTY", "columns", "once"]);
 
 /** Reports direct use of stdout, stderr or `console`. A command must write its output through its `io`. */

@@ -6,10 +6,10 @@ import { createLocalRuntime } from "../runtimes/local/local-runtime.ts";
 import { readAvailableSecrets } from "../runtimes/host/cluster-secrets.ts";
 import { loadTopology } from "../config/load-topology.ts";
 import { createConsoleDependencies } from "../console/console-dependencies.ts";
-import { escapeControlChars } from "../terminal/text-format.ts";
+import { createProcessLogger } from "../terminal/process-logger.ts";
 
-const log = (line: string) =>
-  void process.stdout.write(`${new Date().toISOString()} ${escapeControlChars(line)}\n`);
+/** Uses the configured format and level once they are known. */
+let log = createProcessLogger("console", null);
 
 /**
  * Runs the web console process: `node dist/console.js --dir DIR [-f FILE]`. `vedette up` starts it with the
@@ -22,8 +22,9 @@ async function main(args: string[]): Promise<void> {
   });
   process.chdir(values.dir ?? ".");
   const { topology } = loadTopology(values.file ?? null, process.cwd(), "local");
+  log = createProcessLogger("console", topology);
   if (topology.console === null) return log("the console is no longer enabled in vedette.yaml; exiting");
-  const secrets = readAvailableSecrets(topology, log);
+  const secrets = readAvailableSecrets(topology, (line) => log(line, { level: "warn" }));
   const ctx = createContext(topology, createLocalRuntime(topology, secrets), secrets, log);
   const shutdown = new AbortController();
   for (const name of ["SIGTERM", "SIGINT"] as const) process.once(name, () => shutdown.abort());
@@ -36,7 +37,7 @@ async function main(args: string[]): Promise<void> {
 main(process.argv.slice(2)).then(
   () => process.exit(0),
   (error: unknown) => {
-    log(`console: ${describeError(error)}`);
+    log(`exiting: ${describeError(error)}`, { level: "fatal", err: error });
     process.exit(1);
   },
 );

@@ -14,15 +14,13 @@ import { createWatchOnlyRuntime } from "../runtimes/watch/watch-only-runtime.ts"
 import { FailoverPropagator } from "../features/failover/crash/failover-propagator.ts";
 import { loadTopology } from "../config/load-topology.ts";
 import { findNodeByAddress, type NodeId } from "../config/topology.ts";
-import { escapeControlChars } from "../terminal/text-format.ts";
+import { createProcessLogger } from "../terminal/process-logger.ts";
 
 /**
  * The interval between observations, in ms. The supervisor reacts faster, so a change that it has not handled
  * within one interval is left to the role labeler.
  */
 const OBSERVE_INTERVAL_MS = 2_000;
-
-const log = (line: string) => void process.stdout.write(`${escapeControlChars(line)}\n`);
 
 /**
  * Runs the role labeler on Kubernetes. It updates the pod labels that route clients to the master when the
@@ -31,6 +29,7 @@ const log = (line: string) => void process.stdout.write(`${escapeControlChars(li
  */
 async function main(namespace: string): Promise<void> {
   const { topology } = loadTopology(join(POD_STATE_DIR, TOPOLOGY_FILE), POD_STATE_DIR, "kubernetes");
+  const log = createProcessLogger("role-labeler", topology);
   const pods = new ClusterPods(topology, namespace);
   const pool = new ConnectionPool(() => {});
   let standby: StandbyPropagator | undefined;
@@ -51,7 +50,7 @@ async function main(namespace: string): Promise<void> {
       [previousRoles, lastError] = [roles, ""];
     } catch (error) {
       const message = describeError(error);
-      if (message !== lastError) log(message);
+      if (message !== lastError) log(message, { level: "warn", err: error });
       lastError = message;
     }
     await systemClock.sleep(OBSERVE_INTERVAL_MS);
@@ -79,7 +78,11 @@ class StandbyPropagator {
         !forced && this.colocatedNodes.includes(findNodeByAddress(topology, from.host, from.port)?.id ?? ""),
       onPropagating: () => {},
       onPropagated: ({ leader, to }) =>
-        log(`propagated the failover to the other nodes: ${leader} promoted ${to} to master`),
+        ctx.report(`propagated the failover to the other nodes: ${leader} promoted ${to} to master`, {
+          level: "warn",
+          event: "failover",
+          to,
+        }),
     });
     this.subscriptions = topology.sentinel.nodes.map(
       (node) =>

@@ -1,8 +1,7 @@
-import { appendFileSync, existsSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { systemClock } from "../base/clock.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { getErrorCode, describeError, toSingleLine, UsageError } from "../base/errors.ts";
+import { describeError, UsageError } from "../base/errors.ts";
 import { canControlNodes, createContext, type Context, type ObservingContext } from "../engine/context.ts";
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import { tryAcquireLock, isLockAcquired } from "../state/file-locks.ts";
@@ -34,12 +33,11 @@ import { ConnectionSlotGuard } from "../supervisor/guards/connection-slot-guard.
 import { StuckNodeKiller } from "../supervisor/guards/stuck-node-killer.ts";
 import { WriteOutageMonitor } from "../supervisor/write-outage-monitor.ts";
 import { toContainerNetworkTopology } from "../config/container-view.ts";
-import type { NodeId, Topology } from "../config/topology.ts";
-import { listAuxServices } from "../config/aux-services.ts";
-import { rotateOpenLog } from "../state/log-files.ts";
+import type { NodeId } from "../config/topology.ts";
+import { createAuxServiceLogTask } from "../supervisor/aux-service-log-task.ts";
 import { loadUntrustedTopology } from "../config/load-topology.ts";
 import { loadTopologyWithRuntime, openRuntime } from "../terminal/open-runtime.ts";
-import { escapeControlChars } from "../terminal/text-format.ts";
+import { createFileWriter, createProcessLogger, writeToStdout } from "../terminal/process-logger.ts";
 import { PeriodicAofArchiver } from "../features/backup/archive-task.ts";
 import { CertificateRenewalTask } from "../features/security/certificate-renewal-task.ts";
 import { AlertDeliveryFailureMonitor } from "../features/monitoring/alert-delivery-task.ts";
@@ -50,11 +48,15 @@ import { startPrometheusMetricsPublisher } from "../features/monitoring/metrics-
 import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-task.ts";
 import type { NodeObserver } from "../runtimes/node-host.ts";
 import type { SupervisableRuntime } from "../runtimes/runtime.ts";
+import type { Reporter } from "../base/reporter.ts";
 
 const RETRY_INTERVAL_MS = 1_000;
 
 const WATCH_ONLY_NOTICE =
   "running in watch-only mode: process exits cannot be detected, so fast failover is off and only Docker restarts nodes (see docs/guides/docker.md)";
+
+/** Logs while the supervisor does not hold its lock. Uses the configured format once that is known. */
+let logToStdout = createProcessLogger("supervisor", null);
 
 /**
  * Runs the supervisor: `node dist/supervisor.js [-f FILE] [--runtime RUNTIME]`. `vedette up` or systemd starts
@@ -73,6 +75,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
   const { topology, secrets, runtime } = watchOnly
     ? openWatchOnlyCluster(values.file ?? null)
     : openManagedCluster(values.file ?? null, values.runtime, (line) => log(line));
+  logToStdout = createProcessLogger("supervisor", topology);
   if (isKubernetesRuntime(runtime)) await acquireSupervisorLease(runtime);
   const lock = tryAcquireLock(
     runtime.paths.lockDir("supervisor"),
@@ -80,20 +83,17 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
     Date.now(),
   );
   if (!isLockAcquired(lock)) {
-    process.stdout.write(
-      `${formatLogLine(`cluster ${topology.name} already has a supervisor (pid ${lock.pid})`)}\n`,
-    );
+    logToStdout(`cluster ${topology.name} already has a supervisor (pid ${lock.pid})`, { level: "warn" });
     return 0;
   }
-  // Append by path instead of using the inherited descriptor, because log rotation renames the file.
-  const log = (line: string) => {
-    const dir = runtime.paths.logs;
-    if (watchOnly || isKubernetesRuntime(runtime)) process.stdout.write(`${formatLogLine(line)}\n`);
-    if (!watchOnly && existsSync(dir)) appendIfPossible(`${dir}/supervisor.log`, `${formatLogLine(line)}\n`);
-  };
+  const writeToFile = createFileWriter(runtime.paths.log("supervisor"));
+  const log = createProcessLogger("supervisor", topology, (line) => {
+    if (watchOnly || isKubernetesRuntime(runtime)) writeToStdout(line);
+    if (!watchOnly) writeToFile(line);
+  });
   // Log unhandled errors and keep running. The cluster needs the supervisor even if some files are
   // unreadable, for example after a command run by another user.
-  const failureLog = new ErrorDeduplicator((reason) => log(`unhandled error: ${reason}`));
+  const failureLog = new ErrorDeduplicator((reason) => log(`unhandled error: ${reason}`, { level: "error" }));
   process
     .removeAllListeners("unhandledRejection")
     .on("unhandledRejection", (error) => failureLog.reportOnce(describeError(error)));
@@ -159,27 +159,14 @@ function createMaintenanceTasks(ctx: Context, runtime: SupervisableRuntime): Sup
   return [
     ...new LegacyAccessTracker(ctx).tasks,
     new LegacyAccessCloser(ctx),
-    new KeyCountDropMonitor(runtime, report),
+    new KeyCountDropMonitor(runtime),
     new AlertDeliveryFailureMonitor(topology, runtime, report),
     ...listScheduledJobs(topology).map((job) => new ScheduledJobLauncher(job, topology, runtime, report)),
     new PeriodicAofArchiver(topology, runtime, report),
     new CertificateRenewalTask(topology, runtime, report),
     new LostWritesExtractionTask(ctx, runtime),
-    createAuxServiceLogTask(topology, runtime),
+    createAuxServiceLogTask(topology, runtime.paths, report),
   ];
-}
-
-/** Creates the task that rotates the logs of auxiliary services, which keep the file open that `spawnLogged` gave them. */
-function createAuxServiceLogTask(topology: Topology, { paths }: SupervisableRuntime): SupervisorTask {
-  const { maxBytes, keep } = topology.logs;
-  const services = listAuxServices(topology);
-  return {
-    name: "aux-service-logs",
-    timeoutMs: 10 * 60_000,
-    async run() {
-      for (const { id } of services) await rotateOpenLog(paths.log(id), maxBytes, keep);
-    },
-  };
 }
 
 /** Creates the task that labels each pod with its role, which the Kubernetes Services select on. */
@@ -214,7 +201,7 @@ let releaseLease: (() => Promise<void>) | null = null;
  */
 async function acquireSupervisorLease(runtime: KubernetesRuntime): Promise<void> {
   if (releaseLease === null) {
-    const log = (line: string) => void process.stdout.write(`${formatLogLine(line)}\n`);
+    const log = logToStdout;
     startPodHousekeeping(log);
     const stopRenewal = new AbortController();
     const renewal = (await retryUntilSuccess(() => runtime.store.takeOver(log), log))
@@ -232,22 +219,18 @@ async function acquireSupervisorLease(runtime: KubernetesRuntime): Promise<void>
  * Retries the task until it succeeds. Exiting whenever the Kubernetes API is unavailable would put the
  * container into a restart backoff of several minutes.
  */
-async function retryUntilSuccess<T>(task: () => Promise<T>, log: (line: string) => void): Promise<T> {
+async function retryUntilSuccess<T>(task: () => Promise<T>, log: Reporter): Promise<T> {
   for (let lastError = ""; ; await systemClock.sleep(RETRY_INTERVAL_MS)) {
     try {
       return await task();
     } catch (error) {
       if (describeError(error) !== lastError)
-        log(`retrying after an error: ${(lastError = describeError(error))}`);
+        log(`retrying after an error: ${(lastError = describeError(error))}`, { level: "warn", err: error });
     }
   }
 }
 
-function openManagedCluster(
-  file: string | null,
-  runtimeName: string | undefined,
-  log: (line: string) => void,
-) {
+function openManagedCluster(file: string | null, runtimeName: string | undefined, log: Reporter) {
   const { topology } = loadTopologyWithRuntime(file, runtimeName, () => {});
   const secrets = createReloadingSecrets(topology);
   return { topology, secrets, runtime: openRuntime(topology, secrets, log) };
@@ -273,7 +256,7 @@ async function watchRuntimeEvents(
   watch: NonNullable<NodeObserver["watch"]>,
   signal: AbortSignal,
   onChange: () => void,
-  log: (line: string) => void,
+  log: Reporter,
 ): Promise<void> {
   let lastError = ""; // log each outage only once
   while (!signal.aborted) {
@@ -283,30 +266,14 @@ async function watchRuntimeEvents(
     } catch (error) {
       const reason = describeError(error);
       if (!signal.aborted && reason !== lastError)
-        log(`could not subscribe to runtime events; falling back to polling: ${reason}`);
+        log(`could not subscribe to runtime events; falling back to polling: ${reason}`, {
+          level: "warn",
+          err: error,
+        });
       lastError = reason;
     }
     await systemClock.sleep(RETRY_INTERVAL_MS, signal);
   }
-}
-
-/**
- * Appends a line to a log file and ignores system errors, so that a full disk does not stop the supervisor.
- */
-function appendIfPossible(file: string, line: string): void {
-  try {
-    appendFileSync(file, line);
-  } catch (error) {
-    if (getErrorCode(error) === null) throw error;
-  }
-}
-
-/**
- * Formats a log entry with a timestamp. Removes line breaks and escapes control characters, so that untrusted
- * text cannot forge entries.
- */
-function formatLogLine(line: string): string {
-  return `${new Date().toISOString()} ${escapeControlChars(toSingleLine(line))}`;
 }
 
 /**
@@ -334,10 +301,9 @@ async function runWithReloads(args: string[]): Promise<number> {
 }
 
 function exitWithError(error: unknown): never {
-  process.stdout.write(`${formatLogLine(`supervisor: ${describeError(error)}`)}\n`);
-  if (!(error instanceof UsageError)) process.exit(1);
-  if (error.next) process.stdout.write(`${formatLogLine(error.next)}\n`);
-  process.exit(error.exitCode);
+  const next = error instanceof UsageError && error.next !== null ? `; ${error.next}` : "";
+  logToStdout(`exiting: ${describeError(error)}${next}`, { level: "fatal", err: error });
+  process.exit(error instanceof UsageError ? error.exitCode : 1);
 }
 
 runWithReloads(process.argv.slice(2)).then((code) => process.exit(code), exitWithError);

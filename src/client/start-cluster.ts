@@ -70,7 +70,7 @@ export async function startCluster(options: StartOptions = {}): Promise<RunningC
     await ensureSecrets(topology, Date.now());
     const secrets = readSecrets(topology);
     const runtime = createLocalRuntime(topology, secrets);
-    const ctx = createContext(topology, runtime, secrets, options.report);
+    const ctx = createContext(topology, runtime, secrets, (line) => options.report?.(line));
     const temporaryCluster = await TemporaryCluster.createWithReaper(dir, ports, { topology, runtime });
     return await bringUpOrCleanUp(new OwnedCluster(ctx, dir, temporaryCluster), options.supervisor === true);
   } catch (error) {

@@ -21,7 +21,7 @@ const RESERVED_COMMON: Record<string, string> = {
   daemonize: SUPERVISION_HINT,
   pidfile: SUPERVISION_HINT,
   supervised: SUPERVISION_HINT,
-  logfile: "logs are written to the state directory; see logs.maxSize and logs.keep",
+  logfile: "Vedette manages the log files; see logs.dir, logs.maxSize and logs.keep",
   masterauth: PASSWORD_HINT,
   masteruser: PASSWORD_HINT,
   requirepass: PASSWORD_HINT,

@@ -60,6 +60,9 @@ export function renderSandboxConfig(
     "images",
     "resources",
     "docker",
+    "logs.dir",
+    "logs.group",
+    "logs.mode",
     "redis.dataDir",
     "security.certificates",
   ])

@@ -7,6 +7,7 @@ import * as durability from "./rules/data-rules.ts";
 import * as docker from "./rules/docker-rules.ts";
 import * as failover from "./rules/failover-rules.ts";
 import * as kubernetes from "./rules/kubernetes-rules.ts";
+import * as logs from "./rules/log-rules.ts";
 import type { ValidationRuleContext, ValidationRule } from "./rules/validation-rule.ts";
 import * as security from "./rules/security-rules.ts";
 
@@ -52,12 +53,15 @@ const RULES: ValidationRule[] = [
   data.checkProductionEvictionPolicy,
   data.checkPointInTimePrerequisites,
   checkRuntimeRules,
+  logs.checkLogAccess,
+  logs.checkLogDirOverlap,
   security.checkManagedAclUsers,
   security.checkManagedTlsDirectives,
   security.checkHelloChannelAccess,
   security.checkScriptDebugAccess,
   security.checkModuleCommandAccess,
   auxServices.checkExposedProxyRequiresAuth,
+  auxServices.checkExposedMetricsRequireAuth,
   auxServices.checkProxyCheckInterval,
   auxServices.checkExposedConsoleRequiresTls,
   auxServices.checkAuxServicePorts,

@@ -8,6 +8,7 @@ import { CONSOLE_LIMITS } from "./console-limits.ts";
 import { statusResponseSchema } from "./openapi.ts";
 import type { ConsoleJobCliArgs } from "./jobs.ts";
 import { MAX_SESSIONS } from "./console-auth.ts";
+import type { LogFields } from "../base/reporter.ts";
 
 const { topology, snapshot } = buildDefaultCluster();
 const ORIGIN = "http://localhost:6500";
@@ -26,6 +27,8 @@ const clock: Clock = {
   monotonic: () => now,
   sleep: async (ms) => void sleepsMs.push(ms),
 };
+
+const logEntries: ({ line: string } & LogFields)[] = [];
 
 function createApp(
   bind = "127.0.0.1",
@@ -73,7 +76,11 @@ function createApp(
     getMonthReport: async () => null,
   };
   return createConsoleApp(
-    { topology: { ...topology, security: { ...topology.security, auth } }, clock },
+    {
+      topology: { ...topology, security: { ...topology.security, auth } },
+      clock,
+      report: (line, fields) => void logEntries.push({ line, ...fields }),
+    },
     deps,
     {
       ...watcher,
@@ -351,3 +358,39 @@ it.each([
     expect(await getStatus(app, path)).toBe(500);
   },
 );
+
+it("logs logins, started jobs and errors without passwords, tokens or query strings", async () => {
+  logEntries.length = 0;
+  const app = createApp("0.0.0.0", "acl", { getKeyPrefixes: () => Promise.reject(new Error("no replica")) });
+  await post(app, "/login", { name: "typed-secret", password: "wrong-secret" });
+  await app.request(`${ORIGIN}/share/old-secret`);
+  await app.request(`${ORIGIN}/share/link-${password}`);
+  const cookie = await logIn(app);
+  await app.request(`${ORIGIN}/memory?token=query-secret`, { headers: { cookie } });
+  const form = await (await app.request(`${ORIGIN}/job/switchover`, { headers: { cookie } })).text();
+  const token = getFormField(form, "token");
+  const preview = await (await post(app, "/job/switchover", { token }, { cookie })).text();
+  const confirmation = { token, shown: getFormField(preview, "shown"), sure: topology.name };
+  await post(app, "/job/switchover", confirmation, { cookie });
+  expect(logEntries).toMatchObject([
+    { event: "login-failed", level: "warn" },
+    { event: "login-failed", level: "warn" },
+    { event: "login", role: "viewer" },
+    { event: "login", role: "operator", user: "Anna" },
+    { event: "request-failed", level: "error", line: "GET /memory failed: no replica" },
+    { event: "job-started", job: "switchover", user: "Anna" },
+  ]);
+  for (const secret of ["-secret", password, token, cookie.split("=")[1]])
+    expect(JSON.stringify(logEntries)).not.toContain(secret);
+});
+
+it("logs at most 20 failed logins per minute", async () => {
+  logEntries.length = 0;
+  const app = createApp();
+  for (let i = 0; i < 30; i += 1) await app.request(`${ORIGIN}/share/guess`);
+  expect(logEntries).toHaveLength(20);
+  expect(logEntries.at(-1)?.line).toContain("further entries of this kind are omitted");
+  now += 60_000;
+  await app.request(`${ORIGIN}/share/guess`);
+  expect(logEntries).toHaveLength(21);
+});

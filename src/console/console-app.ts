@@ -26,6 +26,7 @@ import { CONSOLE_PAGE_CSS } from "./page-style.ts";
 import type { ConsolePageModelProvider } from "./cluster-watcher.ts";
 import type { CliRunner } from "./background-data.ts";
 import type { ConsoleJobRunner } from "./jobs.ts";
+import { logRequestErrors } from "./console-log.ts";
 
 /** The dependencies of the console. The caller supplies them because they depend on the runtime. */
 export interface ConsoleDependencies {
@@ -45,7 +46,7 @@ export interface ConsoleDependencies {
   runCli: CliRunner;
 }
 
-type ConsoleAppContext = Pick<Context, "topology" | "clock">;
+type ConsoleAppContext = Pick<Context, "topology" | "clock" | "report">;
 
 /** The maximum size of a form submission, in bytes. */
 const MAX_FORM_BYTES = 16_384;
@@ -69,6 +70,7 @@ export function createConsoleApp(
   const isAuthorized = (request: Request) => !needsLogin || sessions.find(request) !== null;
   const streams = new SseStreamServer(isAuthorized);
   const app = new Hono();
+  app.use(logRequestErrors(ctx));
   // Prevent DNS rebinding: another site could point its host name at the loopback address and read the
   // console through a local browser.
   app.use(async (request, next) => {

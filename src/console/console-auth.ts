@@ -1,4 +1,4 @@
-import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import type { Context as Request, Hono } from "hono";
 import { deleteCookie, getCookie, setCookie } from "hono/cookie";
 import { html } from "hono/html";
@@ -7,6 +7,8 @@ import { HOUR_MS } from "../base/units.ts";
 import type { Context } from "../engine/context.ts";
 import { renderStaticConsolePage } from "../html/html.ts";
 import { sanitizeInputLine } from "./jobs.ts";
+import { LoginLog } from "./console-log.ts";
+import { isSameSecret } from "../runtimes/host/aux-service-secrets.ts";
 
 /**
  * Paths that need no session: health checks, because load balancers and probes have no password, and the
@@ -49,10 +51,11 @@ export function getLoginUrl(path: string): string {
 /** Registers the routes for login, logout and the read-only share link. */
 export function registerAuthRoutes(
   app: Hono,
-  { topology, clock }: Pick<Context, "topology" | "clock">,
+  { topology, clock, report }: Pick<Context, "topology" | "clock" | "report">,
   sessions: SessionStore,
 ): void {
   const throttle = new LoginThrottle(clock);
+  const loginLog = new LoginLog({ clock, report });
   const respondWithLoginPage = (
     request: Request,
     returnPath: string,
@@ -74,11 +77,13 @@ export function registerAuthRoutes(
     const form = await request.req.parseBody();
     const [returnPath, name] = [sanitizeReturnPath(form["to"]), sanitizeUserName(form["name"])];
     if (!sessions.isPassword(form["password"])) {
+      loginLog.logFailure(request, "wrong password");
       await throttle.delayFailure(request.req.raw.signal);
       return respondWithLoginPage(request, returnPath, name, true);
     }
     throttle.reset();
     sessions.start(request, "operator", name || "unknown user");
+    loginLog.logSuccess(request, "operator", name || "unknown user");
     return request.redirect(returnPath, 303);
   });
   app.post("/logout", (request) => {
@@ -86,7 +91,8 @@ export function registerAuthRoutes(
     return request.redirect("/", 303);
   });
   app.get("/share/:token", (request) => {
-    if (!sessions.isShareToken(request.req.param("token")))
+    if (!sessions.isShareToken(request.req.param("token"))) {
+      loginLog.logFailure(request, "invalid or expired read-only link");
       return request.html(
         renderStaticConsolePage(
           "This link has expired",
@@ -97,7 +103,9 @@ export function registerAuthRoutes(
         ),
         403,
       );
+    }
     const session = sessions.find(request);
+    if (session === null) loginLog.logSuccess(request, "viewer", "a user of the read-only link");
     if (session === null || session.role === "viewer") sessions.start(request, "viewer", "");
     // A browser that arrives from another site, such as a chat, sends the cookie only after a same-site
     // navigation. So serve a page that refreshes instead of an HTTP redirect.
@@ -310,13 +318,4 @@ export class SessionStore {
 
 function generateToken(): string {
   return randomBytes(32).toString("base64url");
-}
-
-/**
- * Compares two secrets in constant time. A slow hash would add no protection, because the password is stored
- * in plaintext so that it can be printed.
- */
-function isSameSecret(one: string, other: string): boolean {
-  const digest = (text: string) => createHash("sha256").update(text).digest();
-  return timingSafeEqual(digest(one), digest(other));
 }

@@ -35,7 +35,7 @@ const JOB_POLL_INTERVAL_MS = 300;
  */
 export function registerJobRoutes(
   app: Hono,
-  ctx: Pick<Context, "topology" | "clock">,
+  ctx: Pick<Context, "topology" | "clock" | "report">,
   jobRunner: ConsoleJobRunner,
   sessions: SessionStore,
   streams: SseStreamServer,
@@ -77,6 +77,12 @@ export function registerJobRoutes(
     if (!isConfirmation || problems.length > 0)
       return request.html(renderJobPreview(topology, formState, preview, fingerprint, problems));
     const id = jobRunner.start(job, session.name, preview.question !== null);
+    ctx.report(`${session.name} started job ${id}`, {
+      event: "job-started",
+      user: session.name,
+      job: name,
+      id,
+    });
     return request.redirect(`/jobs/${id}`, 303);
   });
   app.get("/jobs", (request) => request.html(renderJobList(topology, jobRunner.listRecent())));

@@ -1,10 +1,11 @@
 import { execFile, type StdioOptions } from "node:child_process";
-import { closeSync, openSync, readFileSync } from "node:fs";
+import { closeSync, readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { getErrorCode } from "../base/errors.ts";
 import { spawnDetached } from "../runtimes/host/detached-process.ts";
 import { resolvePackageFile } from "../runtimes/host/package-files.ts";
 import type { Topology } from "../config/topology.ts";
+import { openLogFile } from "../state/log-files.ts";
 
 /** The topology fields that identify a cluster on the command line. */
 type ClusterRef = Pick<Topology, "file" | "runtime" | "baseDir">;
@@ -22,7 +23,7 @@ export async function runDetachedCliCommand(
   logFile: string,
   ...command: string[]
 ): Promise<string | null> {
-  const logFd = openSync(logFile, "w", 0o600);
+  const logFd = openLogFile(logFile, "w");
   const stdio = ["ignore", "ignore", logFd] satisfies StdioOptions;
   const options = { cwd: topology.baseDir, stdio, env: { ...process.env, VEDETTE_VIA: "supervisor" } };
   const child = spawnDetached(process.execPath, buildCliArgs(topology, command), options);

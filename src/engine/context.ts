@@ -21,6 +21,7 @@ import {
 import type { AclUser } from "../config/acl-users.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import type { EffectiveAccess } from "../runtimes/access-settings.ts";
+import type { Reporter } from "../base/reporter.ts";
 
 /**
  * The dependencies of code that also runs in the watch-only supervisor: topology, runtime, credentials, clock
@@ -36,8 +37,8 @@ export interface ObservingContext {
   /** The credentials that nodes are configured to accept and to present to each other. */
   secrets: Secrets;
   clock: Clock;
-  /** Reports progress, one sentence per call. */
-  report: (line: string) => void;
+  /** Reports progress and failures, one sentence per call. */
+  report: Reporter;
   /** A connection pool for callers that observe the cluster repeatedly. */
   pool?: ConnectionPool;
   /** Open connections that `withNodeConnection` reuses instead of connecting; see `withPooledConnections`. */
@@ -71,7 +72,7 @@ export function createContext<R extends ObservingRuntime>(
   topology: Topology,
   runtime: R,
   secrets: Secrets,
-  report: (line: string) => void = () => {},
+  report: Reporter = () => {},
 ): Omit<ObservingContext, "runtime"> & { runtime: R } {
   const resolveUserAccess = (user: AclUser) => getUserConnectionCredentials(topology, secrets, user);
   return {

@@ -73,7 +73,10 @@ async function recordFailure(error: unknown, ctx: Context, journal: Journal): Pr
     await recordOutcome(ctx, journal);
   } catch (journalError) {
     if (!describeError(error).includes(describeError(journalError)))
-      ctx.report(`could not write the journal: ${describeError(journalError)}`);
+      ctx.report(`could not write the journal: ${describeError(journalError)}`, {
+        level: "warn",
+        err: journalError,
+      });
   }
 }
 

@@ -115,6 +115,7 @@ export function isWaitOnlyStep(step: Step): boolean {
 
 /** Formats a cluster resource for display: a path as it is, anything else as its kind and name. */
 export function formatResourceName({ kind, name }: OwnedResource): string {
+  if (kind === "logs") return `the cluster's log files in ${name}`;
   return kind === "path" ? name : `${kind} ${name}`;
 }
 

@@ -24,8 +24,8 @@ import type { CertificateInfo } from "../certificates/pem.ts";
 
 /** A resource that `clean` deletes. */
 export interface OwnedResource {
-  kind: "path" | "container" | "volume" | "network";
-  /** The resource's name. For the kind `path`, an absolute path. */
+  kind: "path" | "logs" | "container" | "volume" | "network";
+  /** The resource's name. For `path`, an absolute path; for `logs`, the directory that contains them. */
   name: string;
 }
 
@@ -184,7 +184,7 @@ export interface StateDirectoryBinding {
   wasStarted(): boolean;
   /**
    * Marks the state directory as belonging to this topology, and updates the addresses in the files of
-   * stopped nodes. Throws if the cluster is running at other addresses.
+   * stopped nodes. Also sets up `logs.dir`. Throws if the cluster is running at other addresses.
    */
   bind(): Promise<void>;
   /**

@@ -1,5 +1,44 @@
-import { renameSync, rmSync, statSync, truncateSync } from "node:fs";
+import {
+  chmodSync,
+  closeSync,
+  existsSync,
+  openSync,
+  renameSync,
+  rmSync,
+  statSync,
+  truncateSync,
+} from "node:fs";
 import { copyFile, statfs } from "node:fs/promises";
+import { dirname } from "node:path";
+import { tryReadLink } from "../base/file-reads.ts";
+import { createPrivateDir } from "./state-files.ts";
+
+/**
+ * Creates the log directory unless it exists. If it links to a `logs.dir` that is gone, a private directory replaces
+ * the link until the next `vedette up`, because Redis does not start without its log.
+ */
+export function ensureLogDir(dir: string): void {
+  if (!existsSync(dir) && tryReadLink(dir) !== null) rmSync(dir, { force: true });
+  createPrivateDir(dir);
+}
+
+/** Opens a log for appending (`a`) or overwriting (`w`), and returns the descriptor. Creates it if necessary. */
+export function openLogFile(path: string, flags: "a" | "w"): number {
+  shareLogFile(path);
+  return openSync(path, flags, 0o600);
+}
+
+/**
+ * Ensures that a log in `logs.dir` exists and has the mode `logs.mode`, which follows from the directory's mode.
+ * Redis would create the file with the umask that protects its configuration. Does nothing for a log in the state
+ * directory.
+ */
+export function shareLogFile(path: string): void {
+  if (tryReadLink(dirname(path)) === null) return;
+  const mode = statSync(dirname(path)).mode & 0o644;
+  closeSync(openSync(path, "a", mode));
+  if ((statSync(path).mode & 0o777) !== mode) chmodSync(path, mode);
+}
 
 /** Lists a log and its rotated files (`.1` is the newest), oldest first. Omits files that do not exist. */
 export function listLogFiles(path: string, maxRotated = 100): string[] {
@@ -22,21 +61,35 @@ export function rotateLog(path: string, maxBytes: number, keep: number): boolean
  * Rotates a log that its writer keeps open in append mode, by copying and truncating it. Lines written between the
  * two are lost. If the copy would take more than half of the free space, the log is only truncated, because the
  * nodes' data may be on the same disk.
+ *
+ * @returns `discarded` if the log was truncated for lack of space
  */
-export async function rotateOpenLog(path: string, maxBytes: number, keep: number): Promise<void> {
+export async function rotateOpenLog(
+  path: string,
+  maxBytes: number,
+  keep: number,
+  getFreeBytes = readFreeBytes,
+): Promise<"unchanged" | "rotated" | "discarded"> {
   const size = getSize(path);
-  if (size <= maxBytes) return;
-  const { bavail, bsize } = await statfs(path);
+  if (size <= maxBytes) return "unchanged";
+  const freeBytes = await getFreeBytes(path);
   // Copy under a temporary name, so that a reader never sees a partial file.
   const copy = `${path}.tmp`;
   try {
-    if (keep === 0 || size > (bavail * bsize) / 2) return;
+    if (keep === 0) return "rotated";
+    if (size > freeBytes / 2) return "discarded";
     await copyFile(path, copy);
     addRotatedFile(path, copy, keep);
+    return "rotated";
   } finally {
     truncateSync(path);
     rmSync(copy, { force: true });
   }
+}
+
+async function readFreeBytes(path: string): Promise<number> {
+  const { bavail, bsize } = await statfs(path);
+  return bavail * bsize;
 }
 
 /** Makes `source` the newest rotated file of the log at `path`, and deletes the oldest. */

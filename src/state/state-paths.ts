@@ -5,6 +5,8 @@ import type { ExclusiveTask } from "./cluster-store.ts";
 /** The absolute paths of a cluster's state files on this host. */
 export type StatePaths = ReturnType<typeof getStatePaths>;
 
+export const STDIN_FILE = "vedette.stdin";
+
 /** Returns the log directory within the state directory `root`. */
 export const getLogDir = (root: string): string => join(root, "log");
 
@@ -15,7 +17,10 @@ export function getStatePaths(topology: Topology) {
   return {
     root,
     run,
+    /** The log directory, or a symbolic link to `logs.dir`; see runtimes/host/log-directory.ts. */
     logs: getLogDir(root),
+    /** The empty standard input of the cluster's processes, which identifies them; see `findClusterByPid`. */
+    stdin: join(run, STDIN_FILE),
     history: join(root, "history.jsonl"),
     startScript: join(root, "bin", "node-start.sh"),
     /** Server binaries that a package upgrade replaced, kept for rollback. */

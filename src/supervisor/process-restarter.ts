@@ -12,6 +12,9 @@ export interface StartableProcesses {
   start(node: NodeId): Promise<unknown>;
 }
 
+/** The cause of an exit that an operator asked for. */
+export const STOPPED_ON_REQUEST = "stopped on request";
+
 /** Callbacks through which the restarter reports events for the supervisor to record. */
 export interface ProcessRestarterEvents {
   onDown(node: NodeId, cause: string): void;
@@ -104,7 +107,7 @@ export class ProcessRestarter {
     // A changed PID also counts as an exit, because Docker can restart a container between two passes.
     if (previousPid === null || pid === previousPid || (pid !== null && !this.ctx.runtime.autoRestarts))
       return;
-    if (!shouldRun && pid === null) return this.events.onDown(node, "stopped on request");
+    if (!shouldRun && pid === null) return this.events.onDown(node, STOPPED_ON_REQUEST);
     const reason = await this.exitInfo.readExitReason(node);
     const exitStatus = this.exitInfo.describeExit(node, previousPid) ?? "the process no longer exists";
     this.events.onDown(node, reason === null ? exitStatus : `${exitStatus}: ${reason}`);

@@ -20,6 +20,7 @@ import {
 } from "../features/failover/replication-positions.ts";
 import { WakeableSleep } from "../engine/wakeable-sleep.ts";
 import { SupervisorTaskRunner, type SupervisorTaskMetrics } from "./task-runner.ts";
+import { HistoryLogger } from "./history-logger.ts";
 import { setNodeConfig } from "./live-config.ts";
 import {
   FailoverListener,
@@ -90,6 +91,7 @@ export class Supervisor {
   private masterMayHaveExited = false;
   private readonly masterChanges: MasterChangeDetector;
   private readonly lostWrites: LostWritesRecorder;
+  private readonly historyLogger: HistoryLogger;
   private readonly taskRunner: SupervisorTaskRunner;
   private snapshot: Snapshot | null = null;
   private pendingRepairs: PendingSafeStartConfigRevert[] = [];
@@ -113,7 +115,12 @@ export class Supervisor {
     this.timing = new SentinelTimingReconciler(ctx);
     this.masterChanges = new MasterChangeDetector(ctx.runtime.store);
     this.lostWrites = new LostWritesRecorder(ctx, this.positions);
-    this.taskRunner = new SupervisorTaskRunner(ctx, [...this.lostWrites.tasks, ...tasks], metrics);
+    this.historyLogger = new HistoryLogger(ctx);
+    this.taskRunner = new SupervisorTaskRunner(
+      ctx,
+      [...this.lostWrites.tasks, this.historyLogger, ...tasks],
+      metrics,
+    );
     const { master, epoch } = this.positions ?? { master: null, epoch: -1 };
     this.failoverListener = new FailoverListener(
       ctx,
@@ -181,6 +188,7 @@ export class Supervisor {
     if (tilted)
       this.ctx.report(
         "the supervisor was suspended or the clock jumped; observing the cluster again before taking any action",
+        { level: "warn" },
       );
     try {
       const processes = await this.inspectProcesses();
@@ -201,7 +209,7 @@ export class Supervisor {
       }
     } catch (error) {
       // Keep supervising after errors such as a full disk.
-      this.ctx.report(`supervision cycle failed: ${describeError(error)}`);
+      this.ctx.report(`supervision cycle failed: ${describeError(error)}`, { level: "error", err: error });
     }
     // Measure from the end of the pass, so that a slow pass is not mistaken for a suspension.
     this.lastPassAt = this.ctx.clock.monotonic();
@@ -221,6 +229,7 @@ export class Supervisor {
     if ("skipReason" in reaction) {
       this.ctx.report(
         `master ${from} exited; skipping the fast failover and leaving the failover to Sentinel: ${reaction.skipReason}`,
+        { level: "warn", node: from },
       );
       return;
     }
@@ -314,7 +323,9 @@ export class Supervisor {
 
   private async applyRepair(repair: SafeStartConfigRevert): Promise<void> {
     await setNodeConfig(this.ctx, repair.node, repair.settings);
-    this.ctx.report(`${repair.node}: set ${repair.settings.join(" ")}: ${repair.reason}`);
+    this.ctx.report(`${repair.node}: set ${repair.settings.join(" ")}: ${repair.reason}`, {
+      node: repair.node,
+    });
   }
 
   private async makeFreshestPromotable(before: Snapshot | null, snapshot: Snapshot): Promise<void> {
@@ -371,25 +382,21 @@ export class Supervisor {
       },
       onRecovered: (node: NodeId) => this.environment.clearCrashLoop(node),
       onStartFailed: (node: NodeId, reason: string) =>
-        this.ctx.report(`could not restart ${node}: ${reason}`),
+        this.ctx.report(`could not restart ${node}: ${reason}`, { level: "error", node }),
     };
   }
 
   private recordEvent(event: Omit<HistoryEvent, "time" | "by">): void {
     // If the state directory was deleted, writing the history must not recreate it.
     if (!this.environment.holdsLock()) return;
-    this.ctx.runtime.store
-      .appendEvent({
-        time: this.ctx.clock.now(),
-        ...event,
-        ...getRequestedFailoverFlag(event, this.snapshot),
-        by: "supervisor",
-      })
-      .catch((error: unknown) => this.ctx.report(`could not append to the history: ${describeError(error)}`));
-    this.ctx.report(
-      [event.kind, event.node, event.from && `${event.from} -> ${event.to}`, event.cause]
-        .filter(Boolean)
-        .join(" "),
+    const flag = getRequestedFailoverFlag(event, this.snapshot);
+    const entry = { time: this.ctx.clock.now(), ...event, ...flag, by: "supervisor" };
+    this.ctx.runtime.store.appendEvent(entry).catch((error: unknown) =>
+      this.ctx.report(`could not append to the history: ${describeError(error)}`, {
+        level: "error",
+        err: error,
+      }),
     );
+    this.historyLogger.logNow(entry);
   }
 }

@@ -3,6 +3,7 @@ import type { Snapshot } from "../cluster/snapshot.ts";
 import type { SupervisorTask } from "../engine/supervisor-task.ts";
 import type { Context } from "../engine/context.ts";
 import type { SupervisorMetrics } from "../features/monitoring/supervisor-metrics.ts";
+import type { LogFields } from "../base/reporter.ts";
 
 /**
  * How long a repeated error stays out of the log, in ms. A successful run does not end this period, because
@@ -89,21 +90,26 @@ export class SupervisorTaskRunner {
     this.metrics?.recordTaskTimeout(name);
     this.logUnlessRepeated(
       `task ${name} exceeded its timeout of ${timeoutMs / 1000} s; it will not run again until this run ends`,
+      { level: "warn", task: name },
     );
     controller.abort();
   }
 
   private reportFailure({ name }: SupervisorTask, error: unknown): void {
     this.metrics?.recordTaskFailure(name);
-    this.logUnlessRepeated(`task ${name} failed: ${describeError(error)}`);
+    this.logUnlessRepeated(`task ${name} failed: ${describeError(error)}`, {
+      level: "error",
+      task: name,
+      err: error,
+    });
   }
 
-  private logUnlessRepeated(line: string): void {
+  private logUnlessRepeated(line: string, fields: LogFields): void {
     const now = this.ctx.clock.monotonic();
     for (const [logged, at] of this.loggedAt)
       if (now - at >= REPEAT_LOG_INTERVAL_MS) this.loggedAt.delete(logged);
     if (this.loggedAt.has(line)) return;
     this.loggedAt.set(line, now);
-    this.ctx.report(line);
+    this.ctx.report(line, fields);
   }
 }

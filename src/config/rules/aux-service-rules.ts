@@ -159,6 +159,16 @@ export const checkExposedProxyRequiresAuth: ValidationRule = ({ proxy, security 
   });
 };
 
+/** Reports an error if metrics are served to other hosts while the cluster has no authentication. */
+export const checkExposedMetricsRequireAuth: ValidationRule = ({ monitoring, security }, { problems }) => {
+  const bind = monitoring?.metricsBind ?? null;
+  if (bind === null || isLoopback(bind) || security.auth !== "off" || problems.hasError("security")) return;
+  problems.error("monitoring.metricsBind", "requires authentication on a non-loopback address", {
+    found: bind,
+    hint: "set security: on, or remove the key and use an SSH tunnel (ssh -L)",
+  });
+};
+
 /**
  * Reports an error if the proxy's health check interval is out of range. Clients stay connected to a demoted
  * master until the next check.

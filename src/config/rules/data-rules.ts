@@ -91,7 +91,7 @@ export function checkDirectoryOverlap(
 }
 
 /** Returns whether `inner` is the same path as `outer` or is inside it. */
-function isWithin(inner: string, outer: string): boolean {
+export function isWithin(inner: string, outer: string): boolean {
   const relative = path.relative(outer, inner);
   return relative === "" || (relative !== ".." && !relative.startsWith("../"));
 }

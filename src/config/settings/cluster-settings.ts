@@ -19,6 +19,7 @@ import {
   defineIntegerKey,
 } from "../config-keys.ts";
 import { KUBERNETES_SECTION } from "./kubernetes-settings.ts";
+import { LOGS_SECTION } from "./log-settings.ts";
 import { MONITORING_SECTION } from "./monitoring-settings.ts";
 import { CLUSTER_NAME_PATTERN, NAMING_SCHEMES } from "../names-and-addresses.ts";
 import { WORKLOAD_PROFILES, NODE_SIZES } from "./tuning-profiles.ts";
@@ -132,13 +133,7 @@ const KEYS = {
     },
     "The background process that restarts nodes and runs scheduled jobs",
   ),
-  logs: defineSection(
-    {
-      maxBytes: defineSizeKey("maxSize", "10mb", "The size at which a log file is rotated"),
-      keep: defineIntegerKey(0, 1000, 5, "The number of rotated log files to keep per node"),
-    },
-    "Log rotation",
-  ),
+  logs: LOGS_SECTION,
   lostWrites: defineSection(
     {
       maxBytes: defineSizeKey("maxSize", "1gb", "The maximum total size of the saved writes"),

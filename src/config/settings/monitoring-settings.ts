@@ -19,6 +19,7 @@ import {
   type ResolvedConfigValues,
 } from "./config-sections.ts";
 import { zodRequirementError, stringSchema } from "../value-schemas.ts";
+import { isIpAddress } from "../names-and-addresses.ts";
 import { formatDuration } from "../../base/units.ts";
 
 import * as shapes from "../value-schemas.ts";
@@ -174,6 +175,11 @@ const KEYS = {
   ),
   alertmanager: alertmanagerKey,
   supervisorPort: portSectionKey("supervisor", 9120, "The port of the supervisor's metrics endpoint"),
+  metricsBind: defineNullableKey(
+    () => stringSchema("an IP address", isIpAddress),
+    "An address on which the supervisor's port serves its own and the exporters' metrics to other hosts, with a bearer token; default: none",
+    (address) => address ?? "none",
+  ),
   alerts: defineSection(
     Object.fromEntries(ALERT_NAMES.map((name) => [name, alertKey(ALERT_DEFAULTS[name])])) as Record<
       AlertName,

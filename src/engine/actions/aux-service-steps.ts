@@ -21,7 +21,10 @@ async function runOrReport(ctx: Context, failureMessage: string, work: () => Pro
   try {
     await work();
   } catch (error) {
-    ctx.report(`${failureMessage}: ${describeError(error)}; the cluster itself is not affected`);
+    ctx.report(`${failureMessage}: ${describeError(error)}; the cluster itself is not affected`, {
+      level: "warn",
+      err: error,
+    });
   }
 }
 
@@ -51,7 +54,7 @@ async function repairAndStart(ctx: Context, id: NodeId): Promise<{ pid: number; 
     const movedTo = await auxServices.setAside(id, part);
     if (movedTo === null) continue;
     const cause = `could not read ${part} in its data directory; the data was moved to ${movedTo}`;
-    ctx.report(`${id} ${cause}`);
+    ctx.report(`${id} ${cause}`, { level: "warn", node: id });
     await appendHistory(ctx, { kind: "config", node: id, cause, by: "vedette" });
   }
   return auxServices.start(id);

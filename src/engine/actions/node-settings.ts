@@ -31,7 +31,8 @@ export async function setNodeConfig(
   });
   const applied = settings.map(([name]) => name).filter((name) => !refused.has(name));
   if (applied.length > 0) ctx.report(`${id}: set ${applied.join(", ")}`);
-  for (const [name, reason] of refused) ctx.report(`${id}: could not set ${name}: ${reason}`);
+  for (const [name, reason] of refused)
+    ctx.report(`${id}: could not set ${name}: ${reason}`, { level: "warn", node: id });
 }
 
 /**

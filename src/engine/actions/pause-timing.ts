@@ -99,6 +99,7 @@ export async function startPauseTimer(ctx: Context): Promise<void> {
   } catch (error) {
     ctx.report(
       `could not start the pause timer (${describeError(error)}); the supervisor or the next command will end the pause when it expires`,
+      { level: "warn", err: error },
     );
   }
 }

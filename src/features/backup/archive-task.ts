@@ -4,6 +4,7 @@ import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../state/state-records.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
+import type { Reporter } from "../../base/reporter.ts";
 
 /**
  * A supervisor task that runs `vedette backup archive` at the configured interval. The command runs in a
@@ -19,7 +20,7 @@ export class PeriodicAofArchiver implements SupervisorTask {
   constructor(
     private readonly topology: Topology,
     private readonly runtime: SupervisableRuntime,
-    private readonly log: (line: string) => void,
+    private readonly log: Reporter,
   ) {}
 
   async run({ observedAt, archive }: Snapshot): Promise<void> {
@@ -34,7 +35,10 @@ export class PeriodicAofArchiver implements SupervisorTask {
     const failure = await runDetachedCliCommand(this.topology, logFile, "backup", "archive");
     // The task runner logs the reason, but not if it logged the same one recently.
     if ((failure !== null) !== this.isFailing)
-      this.log(failure === null ? "AOF archiving has resumed" : "AOF archiving is failing");
+      this.log(failure === null ? "AOF archiving has resumed" : "AOF archiving is failing", {
+        level: failure === null ? "info" : "error",
+        task: this.name,
+      });
     this.isFailing = failure !== null;
     if (failure !== null) throw new Error(failure);
   }

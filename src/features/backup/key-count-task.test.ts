@@ -10,7 +10,7 @@ it("records a key count drop once, after two consecutive observations outside an
   const store = createMemoryStore({
     write: async (_, record) => void records.push(record as KeyCountBaseline),
   });
-  const task = new KeyCountDropMonitor({ store }, () => {});
+  const task = new KeyCountDropMonitor({ store });
   const keysKept = {
     id: "dump-1",
     location: "",

@@ -18,10 +18,7 @@ export class KeyCountDropMonitor implements SupervisorTask {
    */
   private suspectedDrop: KeyCountBaseline["time"] | null = null;
 
-  constructor(
-    private readonly runtime: Pick<Runtime, "store">,
-    private readonly log: (line: string) => void,
-  ) {}
+  constructor(private readonly runtime: Pick<Runtime, "store">) {}
 
   async run(snapshot: Snapshot): Promise<void> {
     const { keyBaseline, operation, master, observedAt } = snapshot;
@@ -41,6 +38,5 @@ export class KeyCountDropMonitor implements SupervisorTask {
       drop: { time: observedAt, keys: drop.actual },
     });
     await store.appendEvent({ time: observedAt, kind: "flush", ...nodeField, cause, by: "supervisor" });
-    this.log(cause);
   }
 }

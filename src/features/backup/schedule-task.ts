@@ -8,6 +8,7 @@ import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
 import { getScheduledRunRecord, type ScheduledTask } from "../../state/state-records.ts";
+import type { Reporter } from "../../base/reporter.ts";
 
 /** The interval between schedule checks, in ms. Schedules have a resolution of one minute. */
 const CHECK_INTERVAL_MS = 5_000;
@@ -45,7 +46,7 @@ export class ScheduledJobLauncher implements SupervisorTask {
     private readonly job: ScheduledJob,
     private readonly topology: Topology,
     private readonly runtime: SupervisableRuntime,
-    private readonly log: (line: string) => void,
+    private readonly log: Reporter,
     private readonly runCommand: typeof runDetachedCliCommand = runDetachedCliCommand,
   ) {
     this.name = `scheduled-${job.kind}`;
@@ -66,7 +67,9 @@ export class ScheduledJobLauncher implements SupervisorTask {
     const started = planScheduledRun(schedule, previous, now);
     if (started === null) return;
     await runtime.store.write(getScheduledRunRecord(kind), started);
-    this.log(`starting the scheduled ${kind} (due at ${new Date(started.lastDueAt).toISOString()})`);
+    this.log(`starting the scheduled ${kind} (due at ${new Date(started.lastDueAt).toISOString()})`, {
+      task: this.name,
+    });
     await this.runJob(kind, started);
     // Pruning has its own result; a failure does not count against the backup.
     if (kind === "backup") await this.runJob("prune", started);
@@ -81,7 +84,10 @@ export class ScheduledJobLauncher implements SupervisorTask {
       ...JOB_COMMANDS[kind],
     );
     await runtime.store.write(getScheduledRunRecord(kind), { ...started, running: false, error: failure });
-    this.log(`the scheduled ${kind} ${failure === null ? "finished" : "failed"}`);
+    this.log(`the scheduled ${kind} ${failure === null ? "finished" : "failed"}`, {
+      level: failure === null ? "info" : "error",
+      task: this.name,
+    });
     if (failure !== null) throw new Error(`${kind}: ${failure}`);
   }
 }

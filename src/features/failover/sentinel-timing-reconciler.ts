@@ -72,7 +72,10 @@ export class SentinelTimingReconciler {
     const lease = await runtime.stateDirectory.acquireLease(`restart of ${node}`, "repair").catch(() => null);
     if (lease === null) return; // an operation has just started; retry in the next pass
     try {
-      this.ctx.report(`${node}: restarting this Sentinel because its system clock was set back`);
+      this.ctx.report(`${node}: restarting this Sentinel because its system clock was set back`, {
+        level: "warn",
+        node,
+      });
       await runtime.control.stop(node, "graceful", STOP_TIMEOUT_MS);
       await runtime.control.start(node);
     } finally {
@@ -84,10 +87,15 @@ export class SentinelTimingReconciler {
     try {
       const steps = await applySentinelTiming(this.ctx, node);
       this.failing.delete(node.id);
-      for (const step of steps) this.ctx.report(`${node.id}: ${describeSentinelTimingChange(step)}`);
+      for (const step of steps)
+        this.ctx.report(`${node.id}: ${describeSentinelTimingChange(step)}`, { node: node.id });
     } catch (error) {
       if (!this.failing.has(node.id))
-        this.ctx.report(`${node.id}: could not apply the Sentinel timing settings: ${describeError(error)}`);
+        this.ctx.report(`${node.id}: could not apply the Sentinel timing settings: ${describeError(error)}`, {
+          level: "warn",
+          node: node.id,
+          err: error,
+        });
       this.failing.add(node.id);
     }
   }
@@ -107,7 +115,10 @@ export async function reconcileFailoverPause(ctx: ObservingContext): Promise<Fai
   try {
     await withLease(ctx, "resume", "change", () => endExpiredFailoverPause(ctx, "supervisor"));
   } catch (error) {
-    ctx.report(`could not end the expired failover pause yet: ${describeError(error)}`);
+    ctx.report(`could not end the expired failover pause yet: ${describeError(error)}`, {
+      level: "warn",
+      err: error,
+    });
   }
   return null;
 }

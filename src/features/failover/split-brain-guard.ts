@@ -57,7 +57,7 @@ export class SplitBrainGuard {
   private readonly demoting = new Map<NodeId, SentinelMajorityMaster>();
   /** The epoch of the last decision sent to each node. */
   private readonly sentEpochs = new Map<NodeId, number>();
-  private readonly errors = new ErrorDeduplicator((reason) => this.ctx.report(reason));
+  private readonly errors = new ErrorDeduplicator((reason) => this.ctx.report(reason, { level: "error" }));
   private closed = false;
 
   constructor(
@@ -164,6 +164,7 @@ export class SplitBrainGuard {
     if (this.sentEpochs.get(id) !== epoch)
       this.ctx.report(
         `${id}: demoting it to a replica because ${master} replaced it as master (config epoch ${epoch})`,
+        { level: "warn", node: id, epoch },
       );
     this.sentEpochs.set(id, epoch);
     await command?.applied;

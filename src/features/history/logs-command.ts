@@ -28,7 +28,8 @@ export async function runLogsCommand({ io, args, options }: Invocation): Promise
   const lines = await tailMergedLogs(readers, count);
   printLines(lines);
   if (interrupted !== null) await followLogs(ctx, readers, interrupted, printLines);
-  else if (lines.length === 0 && count > 0) io.log(`no log entries found in ${ctx.topology.stateDir}/log`);
+  else if (lines.length === 0 && count > 0)
+    io.log(`no log entries found in ${ctx.topology.logs.dir ?? `${ctx.topology.stateDir}/log`}`);
   return 0;
 }
 

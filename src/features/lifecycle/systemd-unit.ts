@@ -50,7 +50,8 @@ const ENGINE_UNITS: Record<RuntimeKind, string | null> = {
  * processes: Vedette's supervisor does, and they outlive the supervisor, `up`, and an upgrade of either.
  */
 export function renderSystemdUnit(topology: Topology, options: SystemdUnitOptions): string {
-  const { file, baseDir, stateDir } = topology;
+  const { file, baseDir, stateDir, logs } = topology;
+  const requiredPaths = [baseDir, stateDir, options.vedette, ...(logs.dir === null ? [] : [logs.dir])];
   const baseArgs = [options.vedette, ...(file === null ? [] : ["-f", file])];
   const formatVedetteCommand = (...args: string[]) => formatUnitCommand(options.node, ...baseArgs, ...args);
   const isSystemUnit = options.user !== null;
@@ -67,9 +68,7 @@ export function renderSystemdUnit(topology: Topology, options: SystemdUnitOption
     "[Unit]",
     `Description=Redis with Sentinel: cluster ${topology.name} (vedette)`,
     ...(isSystemUnit ? [...network, ...engineDependency] : []),
-    ...(isSystemUnit
-      ? [`RequiresMountsFor=${[baseDir, stateDir, options.vedette].map(quoteForUnit).join(" ")}`]
-      : []),
+    ...(isSystemUnit ? [`RequiresMountsFor=${requiredPaths.map(quoteForUnit).join(" ")}`] : []),
     "",
     "[Service]",
     "# `up` exits once the cluster is healthy. The processes that it started keep running.",

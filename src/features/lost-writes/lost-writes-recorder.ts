@@ -56,7 +56,7 @@ export class LostWritesRecorder {
   /** True while an old master has not yet been observed as a replica. */
   private awaitingRejoin = true;
   private readonly errors = new ErrorDeduplicator((reason) =>
-    this.ctx.report(`saving the writes lost in a failover: ${reason}`),
+    this.ctx.report(`saving the writes lost in a failover: ${reason}`, { level: "error" }),
   );
 
   constructor(

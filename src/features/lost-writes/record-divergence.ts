@@ -104,6 +104,7 @@ export async function recordDivergence(
   if (isDivergenceSearchPending(divergence, ctx.clock.now())) return false;
   ctx.report(
     `could not determine the exact point at which ${master.node} diverged from ${checkpointLog.master}: ${reason}`,
+    { level: "warn", node: master.node },
   );
   return true;
 }

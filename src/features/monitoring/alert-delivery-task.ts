@@ -14,6 +14,7 @@ import {
   type AlertChannelKind,
 } from "../../config/settings/monitoring-settings.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../../engine/supervisor-task.ts";
+import type { Reporter } from "../../base/reporter.ts";
 
 /** The interval between delivery checks, in ms. Alertmanager abandons a notification after one minute. */
 const CHECK_INTERVAL_MS = 10_000;
@@ -39,13 +40,13 @@ export class AlertDeliveryFailureMonitor implements SupervisorTask {
    */
   private failingKinds: Set<AlertChannelKind> | null = null;
   private readonly failureLog = new ErrorDeduplicator((reason) =>
-    this.log(`alert delivery is failing: ${reason}`),
+    this.log(`alert delivery is failing: ${reason}`, { level: "error", task: this.name }),
   );
 
   constructor(
     private readonly topology: Topology,
     private readonly runtime: Pick<Runtime, "store" | "logs">,
-    private readonly log: (line: string) => void,
+    private readonly log: Reporter,
   ) {
     const settings = topology.monitoring?.alertmanager ?? null;
     this.receivers = settings === null ? [] : listAlertChannels(settings);

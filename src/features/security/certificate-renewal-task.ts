@@ -5,6 +5,7 @@ import type { Topology } from "../../config/topology.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
+import type { Reporter } from "../../base/reporter.ts";
 
 /**
  * The interval between reads of the certificate files, and the delay before a failed renewal is retried, in
@@ -34,7 +35,7 @@ export class CertificateRenewalTask implements SupervisorTask {
   constructor(
     private readonly topology: Topology,
     private readonly runtime: Pick<SupervisableRuntime, "certificates" | "paths">,
-    private readonly log: (line: string) => void,
+    private readonly log: Reporter,
     private readonly runCommand: typeof runDetachedCliCommand = runDetachedCliCommand,
   ) {}
 
@@ -69,13 +70,17 @@ export class CertificateRenewalTask implements SupervisorTask {
       this.filesExpireAt = Math.min(...certificates.map(({ notAfter }) => notAfter));
     } catch (error) {
       // Continue, because the certificates that the nodes serve may still be due for renewal.
-      this.log(`could not read the certificate files: ${describeError(error)}`);
+      this.log(`could not read the certificate files: ${describeError(error)}`, {
+        level: "warn",
+        task: this.name,
+        err: error,
+      });
     }
     return this.filesExpireAt;
   }
 
   private async renew(message: string): Promise<void> {
-    this.log(message);
+    this.log(message, { task: this.name });
     const failure = await this.runCommand(
       this.topology,
       `${this.runtime.paths.logs}/certs-renew.log`,

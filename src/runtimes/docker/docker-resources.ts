@@ -8,6 +8,7 @@ import { inspectContainer, listContainerIds, type DockerContainer } from "./cont
 import type { DockerEngine } from "./docker-engine.ts";
 import { inspectNetwork } from "./docker-network.ts";
 import { listVolumes } from "./docker-volumes.ts";
+import { listLogDirResources } from "../host/log-directory.ts";
 
 /**
  * Lists a cluster's resources in a valid deletion order. Omits the volumes and the network if a foreign
@@ -34,6 +35,7 @@ export async function listDockerResources(
     ...managed.map(({ name }) => ({ kind: "container", name }) as const),
     ...(isSoleOwner ? volumes.map((name) => ({ kind: "volume", name }) as const) : []),
     ...(isSoleOwner && existing !== null ? [{ kind: "network", name: network } as const] : []),
+    ...listLogDirResources(paths),
     ...(existsSync(paths.root) ? [{ kind: "path", name: paths.root } as const] : []),
   ];
 }

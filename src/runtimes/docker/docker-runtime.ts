@@ -79,6 +79,7 @@ import { SentinelSuspender } from "./suspended-sentinels.ts";
 import { ComposeProject } from "./compose-project.ts";
 import { collectDockerInfo } from "./docker-environment-info.ts";
 import { readTemporaryConfigOverrides } from "../temporary-overrides.ts";
+import { deleteLogs } from "../host/log-directory.ts";
 
 /** The host's state and the access to the cluster's containers, which the parts of the runtime share. */
 interface DockerCluster extends ControlHostState {
@@ -445,6 +446,7 @@ function createResourceCleaner({ topology, paths, engine, project }: DockerClust
 
     async delete({ kind, name }: OwnedResource): Promise<void> {
       if (kind === "path") rmSync(name, { recursive: true, force: true });
+      else if (kind === "logs") deleteLogs(name);
       else await removeDockerResource(engine, kind, name);
     },
   };

@@ -58,6 +58,7 @@ export function startRecoveryProcess(
   const child = spawnLogged("sh", ["-c", RUN_UNLESS_DISMISSED, "watchdog", ...command], {
     cwd: topology.baseDir,
     log,
+    paths,
     stdin: "pipe",
     env: getSupervisorEnv(topology),
   });

@@ -58,6 +58,7 @@ import { getHelperProcessEnv } from "./child-environment.ts";
 import { loadClientTls, getTrustedServerUids } from "./cluster-secrets.ts";
 import { spawnLogged } from "./detached-process.ts";
 import { FileClusterStore, readStateRecord } from "./file-store.ts";
+import { applyLogDirSettings } from "./log-directory.ts";
 import { resolvePackageFile } from "./package-files.ts";
 import {
   promoteNextPasswordFiles,
@@ -150,6 +151,7 @@ export function createStateDirectoryBinding(
       if (listChangedAddresses(topology, paths).length > 0)
         await assertNoAddressDrift("opening the state directory");
       await applyConfiguredNodeAddresses(host, updateAddresses);
+      applyLogDirSettings(topology.logs, paths);
     },
 
     async getOrigin(): Promise<OwnBackupOrigin | null> {
@@ -299,6 +301,7 @@ function startPauseTimer(topology: Topology, paths: StatePaths): void {
   const child = spawnLogged("sh", ["-c", script, "pause-timer", paths.pause, record.id, ...resume], {
     cwd: topology.baseDir,
     log: paths.log("pause"),
+    paths,
     env: getHelperProcessEnv(),
   });
   child.on("error", () => {}); // `sh` is missing; the supervisor and every command also end an expired pause

@@ -1,8 +1,9 @@
 import { spawn, type ChildProcess, type SpawnOptions } from "node:child_process";
-import { readdirSync, openSync, closeSync } from "node:fs";
-import { dirname } from "node:path";
+import { closeSync, constants, openSync, readdirSync } from "node:fs";
 import { tryReadText } from "../../base/file-reads.ts";
 import { findOnPath } from "./binaries.ts";
+import { ensureLogDir, openLogFile } from "../../state/log-files.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
 import { createPrivateDir } from "../../state/state-files.ts";
 
 /** The O_CLOEXEC flag in `/proc/PID/fdinfo`. */
@@ -28,7 +29,9 @@ export function spawnDetached(command: string, args: readonly string[], options:
 interface LoggedSpawnOptions extends Pick<SpawnOptions, "cwd" | "env"> {
   /** The file that stdout and stderr are appended to. */
   log: string;
-  stdin?: "ignore" | "pipe";
+  paths: StatePaths;
+  /** Defaults to the empty file `StatePaths.stdin`. */
+  stdin?: "pipe";
 }
 
 /**
@@ -38,14 +41,21 @@ interface LoggedSpawnOptions extends Pick<SpawnOptions, "cwd" | "env"> {
 export function spawnLogged(
   command: string,
   args: readonly string[],
-  { log, stdin = "ignore", ...options }: LoggedSpawnOptions,
+  { log, paths, stdin, ...options }: LoggedSpawnOptions,
 ): ChildProcess {
-  createPrivateDir(dirname(log));
-  const fd = openSync(log, "a", 0o600);
-  const child = spawnDetached(command, args, { ...options, stdio: [stdin, fd, fd] });
-  closeSync(fd);
-  child.unref();
-  return child;
+  ensureLogDir(paths.logs);
+  createPrivateDir(paths.run);
+  const input = openSync(paths.stdin, constants.O_RDONLY | constants.O_CREAT, 0o600);
+  let output: number | undefined;
+  try {
+    output = openLogFile(log, "a");
+    const child = spawnDetached(command, args, { ...options, stdio: [stdin ?? input, output, output] });
+    child.unref();
+    return child;
+  } finally {
+    closeSync(input);
+    if (output !== undefined) closeSync(output);
+  }
 }
 
 /** Describes how a child process exited, given the arguments of its `exit` event. */

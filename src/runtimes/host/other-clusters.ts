@@ -1,6 +1,6 @@
 import { constants, fstatSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { getLogDir } from "../../state/state-paths.ts";
+import { basename, dirname, join } from "node:path";
+import { STDIN_FILE } from "../../state/state-paths.ts";
 import { isStateDirMarker, resolveRealPath, type StateDirMarker } from "../../state/state-marker.ts";
 import { tryReadLink, tryParseJson, withOpenFile } from "../../base/file-reads.ts";
 import { tryOrNull } from "../../base/errors.ts";
@@ -26,7 +26,7 @@ export function findClusterByPath(path: string): OtherCluster | null {
 /**
  * Reads a marker's JSON, accepting only a small regular file.
  *
- * The path comes from another process's stdout, so another user may control it. A FIFO or an endless file
+ * The path comes from another process's open file, so another user may control it. A FIFO or an endless file
  * would block the supervisor forever.
  */
 function readUntrustedMarker(file: string): unknown {
@@ -54,17 +54,20 @@ export function formatOwningClusterSuffix(cluster: OtherCluster | null): string 
  * Returns the cluster that a process belongs to, or null for unrelated processes and on systems without
  * /proc.
  *
- * Nodes and supervisors send stdout to a log in their state directory, and /proc shows that file's current
- * path.
+ * Nodes and supervisors keep a file in their state directory open, and /proc shows that file's current path.
  */
 export function findClusterByPid(pid: number): OtherCluster | null {
-  const log = getStdoutPath(pid);
-  return log === null ? null : findClusterByPath(dirname(log));
+  const file = getIdentifyingFile(pid);
+  return file === null ? null : findClusterByPath(dirname(file));
 }
 
-/** Returns the path of a process's stdout, or null if the process has exited or belongs to another user. */
-function getStdoutPath(pid: number): string | null {
-  return tryReadLink(`/proc/${pid}/fd/1`);
+/**
+ * Returns the open file that identifies a process's cluster, or null if the process has exited or belongs to another
+ * user. This is its stdin, because its log may be in `logs.dir`. A process of an earlier version has only its log.
+ */
+function getIdentifyingFile(pid: number): string | null {
+  const stdin = tryReadLink(`/proc/${pid}/fd/0`);
+  return stdin !== null && basename(stdin).startsWith(STDIN_FILE) ? stdin : tryReadLink(`/proc/${pid}/fd/1`);
 }
 
 /**
@@ -72,9 +75,9 @@ function getStdoutPath(pid: number): string | null {
  * when `root` is a copy of that cluster's directory.
  */
 export function isProcessOfOriginalCluster(pid: number, root: string): boolean {
-  const [log, realRoot] = [getStdoutPath(pid), resolveRealPath(root)];
+  const [file, realRoot] = [getIdentifyingFile(pid), resolveRealPath(root)];
   // Fast path that reads no marker, because every observation runs this check for every process.
-  if (log === null || dirname(log) === getLogDir(realRoot)) return false;
-  const cluster = findClusterByPath(dirname(log));
+  if (file === null || dirname(dirname(file)) === realRoot) return false;
+  const cluster = findClusterByPath(dirname(file));
   return cluster !== null && cluster.root !== realRoot;
 }

@@ -1,8 +1,9 @@
+import { existsSync } from "node:fs";
 import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import type { ReplicationPositions } from "../node-records.ts";
 import { getLockHolder } from "../../state/file-locks.ts";
 import { replaceJsonWithoutFsync, replaceJson } from "../../state/state-files.ts";
-import { rotateLog } from "../../state/log-files.ts";
+import { rotateLog, shareLogFile } from "../../state/log-files.ts";
 import {
   readRecordedPositions,
   clearRestartState,
@@ -55,8 +56,11 @@ export function createSupervisorFileAccessors(
     },
     rotateLogs: () => {
       const { maxBytes, keep } = topology.logs;
-      for (const { id } of listAllNodes(topology)) rotateLog(paths.log(id), maxBytes, keep);
-      rotateLog(paths.log("supervisor"), maxBytes, keep);
+      for (const name of [...listAllNodes(topology).map(({ id }) => id), "supervisor"]) {
+        const log = paths.log(name);
+        // Also share an existing log, because its writer recreates it if a user deletes it.
+        if (rotateLog(log, maxBytes, keep) || existsSync(log)) shareLogFile(log);
+      }
       // Only the supervisor rotates the history. With two concurrent rotations, the second would delete the
       // file that the first just renamed.
       rotateLog(paths.history, HISTORY_MAX_BYTES, 1);

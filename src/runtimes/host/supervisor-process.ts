@@ -11,6 +11,7 @@ import { isProcessOfOriginalCluster } from "./other-clusters.ts";
 import { resolvePackageFile } from "./package-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { spawnLogged, describeProcessExit } from "./detached-process.ts";
+import { decodeJsonLogLine } from "../logs/log-lines.ts";
 
 const START_TIMEOUT_MS = 10_000;
 
@@ -76,7 +77,12 @@ export async function startSupervisorProcess(
     intervalMs: 20,
   });
   if (pid !== null && pid > 0) return { pid, alreadyRunning: false };
-  const log = (readText(`${paths.logs}/supervisor.log`) ?? "").trimEnd().split("\n").slice(-5).join("\n  ");
+  const log = (readText(`${paths.logs}/supervisor.log`) ?? "")
+    .trimEnd()
+    .split("\n")
+    .slice(-5)
+    .map(decodeJsonLogLine)
+    .join("\n  ");
   throw new VedetteError(
     `starting the supervisor: ${exit.text ?? "the process did not acquire its lock in time"}\n  ${log}`,
     {
@@ -123,6 +129,7 @@ function spawnSupervisor(topology: Topology, paths: StatePaths): { text: string 
     {
       cwd: topology.baseDir,
       log: paths.log("supervisor"),
+      paths,
       env: getSupervisorEnv(topology),
     },
   );

@@ -235,9 +235,16 @@ class LocalAuxServices implements AuxServiceHost {
     // Only these services can reload their configuration.
     const canReload = auxService.kind === "prometheus" || auxService.kind === "alertmanager";
     const content = files.map((each) => each.content);
+    // A service keeps its log open, so it must restart to follow a move to another file system.
+    const { dir: logDir } = this.topology.logs;
     return computeAuxServiceFingerprint(
       getAuxServiceUrl(this.topology, auxService),
-      [this.buildArgs(auxService), this.buildEnv(auxService), canReload ? [] : content],
+      [
+        this.buildArgs(auxService),
+        this.buildEnv(auxService),
+        canReload ? [] : content,
+        ...(logDir === null ? [] : [logDir]),
+      ],
       canReload ? content : [],
     );
   }

@@ -77,6 +77,7 @@ import {
   collectLocalBinaryInfo,
 } from "./local-binaries.ts";
 import { LocalWorkingConfig } from "./local-working-copy.ts";
+import { deleteLogs, listLogDirResources } from "../host/log-directory.ts";
 
 /**
  * The bootstrap period, in ms: how long `up`'s observation that the cluster has no data stays valid. It only
@@ -130,8 +131,11 @@ export function createLocalRuntime(topology: Topology, secrets: Secrets, clock?:
       finish: () => applyConfiguredNodeAddresses(host, createAddressUpdater(host)),
     }),
     resources: {
-      list: async () => listOwnedDirs(topology, paths).map((name) => ({ kind: "path", name })),
-      delete: ({ name }) => removeTree(name),
+      list: async () => [
+        ...listLogDirResources(paths),
+        ...listOwnedDirs(topology, paths).map((name) => ({ kind: "path", name }) as const),
+      ],
+      delete: async ({ kind, name }) => (kind === "logs" ? deleteLogs(name) : removeTree(name)),
     },
     diagnostics: {
       getEnvironmentInfo: async () => ({ binaries: await collectLocalBinaryInfo(topology), docker: null }),

@@ -24,6 +24,7 @@ import {
   buildWorkingConfigTemplate,
   type WorkingConfig,
 } from "../working-config.ts";
+import { ensureLogDir } from "../../state/log-files.ts";
 
 /** The topology, paths and passwords needed to manage a local node's configuration file. */
 export interface WorkingConfigContext {
@@ -58,7 +59,7 @@ export class LocalWorkingConfig {
     const { paths } = this.context;
     createPrivateDir(paths.nodeDir(this.node));
     if (this.node.kind === "redis") createPrivateDir(this.node.dataDir);
-    createPrivateDir(paths.logs);
+    ensureLogDir(paths.logs);
     createPrivateDir(paths.run);
   }
 

@@ -133,6 +133,7 @@ export async function spawnStartScript(
   const child = spawnLogged("sh", script, {
     cwd: dir,
     log: paths.log(id),
+    paths,
     env: { ...getServerEnv(), ...env },
   });
   let spawnError: Error | null = null;

@@ -75,9 +75,11 @@ export function findLoggedExitReason(lines: readonly LogLine[]): LoggedExitReaso
 
 /**
  * Returns the last error in an auxiliary service's log. Prometheus, Alertmanager, Grafana and the exporters
- * share a log format.
+ * share a log format. The console logs the reason for its exit last.
  */
 export function findAuxServiceError(lines: readonly LogLine[]): string | null {
+  const lastLine = lines.at(-1);
+  if (lastLine?.isFatal === true) return shortenMessage(lastLine.message);
   const errors = lines.filter(
     ({ message }) =>
       /\b(?:level=(?:error|fatal)|panic:|lvl=eror)/i.test(message) &&

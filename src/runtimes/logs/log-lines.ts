@@ -1,3 +1,5 @@
+import * as z from "zod";
+import { tryOrNull } from "../../base/errors.ts";
 import type { NodeId } from "../../config/topology.ts";
 
 /** A parsed line from the log of a node or the supervisor. */
@@ -13,6 +15,8 @@ export interface LogLine {
   role: "master" | "replica" | "sentinel" | "child" | null;
   level: "debug" | "verbose" | "notice" | "warning" | null;
   message: string;
+  /** Set on the line in which the supervisor or the console says why it exits. */
+  isFatal?: true;
   /** False if the line has no timestamp and therefore continues the previous line. */
   hasTimestamp: boolean;
 }
@@ -52,14 +56,18 @@ const REDIS_LINE =
 /** Matches a line in Valkey's `log-format logfmt`. */
 const LOGFMT_LINE = /^pid=(\d+) role=(\S+) timestamp="([^"]+)" level=(\w+) message="(.*)"$/;
 const SCRIPT_LINE = /^(\d{1,2} \w{3} \d{4} \d\d:\d\d:\d\d) vedette\[[^\]]*\]: (.*)$/;
-const SUPERVISOR_LINE = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z) (.*)$/;
+/** Matches `TIME LEVEL [FIELDS] MESSAGE`. Earlier versions wrote only the time and the message. */
+const VEDETTE_LINE =
+  /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z) (?:(INFO|WARN|ERROR|FATAL) \[(?:[^\]"]|"(?:[^"\\]|\\.)*")*\] )?(.*)$/;
+
+const jsonEntrySchema = z.object({ time: z.string(), level: z.string(), msg: z.string() });
 
 /**
  * Parses one log line. Never throws: a line in an unknown format (a crash report, a child's output) becomes
  * the message as is.
  */
 export function parseLogLine(node: NodeId, text: string, previousTime: number | null): LogLine {
-  const parsed = parseRedisLine(text) ?? parseScriptLine(text) ?? parseSupervisorLine(text);
+  const parsed = parseRedisLine(text) ?? parseScriptLine(text) ?? parseVedetteLine(text);
   if (parsed !== null) return { node, ...parsed, hasTimestamp: true };
   return { node, time: previousTime, pid: null, role: null, level: null, message: text, hasTimestamp: false };
 }
@@ -96,12 +104,24 @@ function parseScriptLine(text: string): ParsedFields | null {
   return time === null ? null : { time, pid: null, role: null, level: "notice", message };
 }
 
-/** Parses a supervisor line: an ISO timestamp such as `2026-11-23T09:02:05.123Z`, then the message. */
-function parseSupervisorLine(text: string): ParsedFields | null {
-  const [, stamp, message = ""] = SUPERVISOR_LINE.exec(text) ?? [];
-  return stamp === undefined
-    ? null
-    : { time: Date.parse(stamp), pid: null, role: null, level: "notice", message };
+/** Parses a line of the supervisor or the console, in either format of `terminal/process-logger.ts`. */
+function parseVedetteLine(line: string): ParsedFields | null {
+  const [, stamp, level = "INFO", message = ""] = VEDETTE_LINE.exec(decodeJsonLogLine(line)) ?? [];
+  if (stamp === undefined) return null;
+  const fields = { time: Date.parse(stamp), pid: null, role: null, message };
+  if (level === "FATAL") return { ...fields, level: "warning", isFatal: true };
+  return { ...fields, level: level === "INFO" ? "notice" : "warning" };
+}
+
+/**
+ * Converts a JSON entry of the supervisor or the console to the text format, whose message is not escaped. Omits
+ * the other fields. Returns any other line unchanged, including a JSON line of the history file.
+ */
+export function decodeJsonLogLine(line: string): string {
+  const entry = line.startsWith('{"level":"')
+    ? jsonEntrySchema.safeParse(tryOrNull((): unknown => JSON.parse(line))).data
+    : undefined;
+  return entry === undefined ? line : `${entry.time} ${entry.level.toUpperCase()} [] ${entry.msg}`;
 }
 
 /** Parses a Redis timestamp, which is in the local time zone of this host. */

@@ -46,7 +46,7 @@ export class DataNodeApplicationBlocker implements SupervisorTask {
     if (before !== null) return;
     const cause = `user ${topology.security.application.name} is blocked until a master is available again, because its commands made all nodes unresponsive`;
     await appendHistory(this.ctx, { kind: "config", cause, by: "supervisor" });
-    report(cause);
+    report(cause, { level: "warn", task: this.name });
   }
 
   async run(snapshot: Snapshot): Promise<void> {
@@ -79,7 +79,7 @@ export class DataNodeApplicationBlocker implements SupervisorTask {
     // A node that is down stays in the record until it is back, because it may have persisted the block.
     const unblocked = responsive.filter((_, index) => results[index]?.status === "fulfilled");
     if (unblocked.length === 0) return;
-    report(`unblocked the application user on ${unblocked.join(", ")}`);
+    report(`unblocked the application user on ${unblocked.join(", ")}`, { task: this.name });
     const remaining = block.nodes.filter((id) => !unblocked.includes(id));
     await runtime.store.write(
       APP_USER_DATA_NODE_BLOCK_RECORD,

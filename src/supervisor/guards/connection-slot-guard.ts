@@ -68,7 +68,10 @@ export class ConnectionSlotGuard {
       await clock.sleep(ROUND_INTERVAL_MS, signal);
     }
     if (totalKilled > 0)
-      report(`${id}: closed ${totalKilled} connections to free up connection slots (maxclients)`);
+      report(`${id}: closed ${totalKilled} connections to free up connection slots (maxclients)`, {
+        level: "warn",
+        node: id,
+      });
   }
 
   private async killExcessClients(

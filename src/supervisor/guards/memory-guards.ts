@@ -26,7 +26,11 @@ export class ScriptCacheGuard implements SupervisorTask {
     const large = nodes.filter(hasLargeScriptCache).map(({ node }) => node);
     await runTaskOnNodesConcurrently(large, async (id) => {
       await queryNode(ctx, id, "SCRIPT", "FLUSH", "ASYNC");
-      ctx.report(`${id}: flushed the script cache, which an application had filled`);
+      ctx.report(`${id}: flushed the script cache, which an application had filled`, {
+        level: "warn",
+        task: this.name,
+        node: id,
+      });
     });
   }
 }
@@ -88,6 +92,7 @@ export class SentinelMemoryGuard implements SupervisorTask {
     const killed = await withNodeConnection(this.ctx, id, kill, CLIENT_KILL_TIMEOUT_MS);
     report(
       `${id}: memory usage exceeds 512 MB; closed ${String(killed)} Pub/Sub connections of user ${name}`,
+      { level: "warn", task: this.name, node: id },
     );
   }
 }

@@ -19,7 +19,12 @@ export class ApplicationOverloadRecorder {
   record(cause: OverloadEvent["cause"], node: NodeId | null = null): Promise<void> {
     this.queue = this.queue
       .then(() => this.write({ cause, node, at: this.ctx.clock.now() }))
-      .catch((error: unknown) => this.ctx.report(`could not record an overload: ${describeError(error)}`));
+      .catch((error: unknown) =>
+        this.ctx.report(`could not record an overload: ${describeError(error)}`, {
+          level: "error",
+          err: error,
+        }),
+      );
     return this.queue;
   }
 
@@ -34,6 +39,7 @@ export class ApplicationOverloadRecorder {
     ]);
     report(
       `${describeOverload(event)}; the application is not restricted (supervisor.restrictApplication is off)`,
+      { level: "warn", ...(event.node !== null && { node: event.node }) },
     );
   }
 }

@@ -119,7 +119,7 @@ export class RunawayScriptGuard implements SupervisorTask {
     await runtime.store.write(SCRIPTS_DISABLED_RECORD, { since: clock.now(), killedScripts: killCount });
     const cause = `user ${topology.security.application.name} is no longer allowed to run scripts: ${killCount} runaway scripts had to be killed within minutes`;
     await appendHistory(this.ctx, { kind: "config", cause, by: "supervisor" });
-    report(cause);
+    report(cause, { level: "warn", task: this.name });
   }
 
   private async applyToNode(id: NodeId, scriptsDenied: boolean): Promise<void> {

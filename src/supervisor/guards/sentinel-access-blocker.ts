@@ -119,6 +119,7 @@ export class SentinelApplicationBlocker {
       await runtime.store.write(APP_USER_SENTINEL_BLOCK_RECORD, record, { synced: false });
       report(
         "there is no master and the Sentinels are too overloaded to fail over; blocking the application user on the Sentinels",
+        { level: "warn" },
       );
     }
     const results = await Promise.allSettled(nodes.map((node) => this.blockOnSentinel(node)));
@@ -162,7 +163,9 @@ export class SentinelApplicationBlocker {
     if (control === null || due.length === 0 || this.masterlessSince === null) return;
     const lease = await runtime.stateDirectory.acquireLease(`restart of ${due.join(", ")}`, "repair");
     try {
-      report(`${due.join(", ")}: too overloaded to apply the application block; restarting`);
+      report(`${due.join(", ")}: too overloaded to apply the application block; restarting`, {
+        level: "warn",
+      });
       const restartOne = async (id: NodeId) => {
         this.lastRestartAt.set(id, now);
         await control.stop(id, "kill", STOP_TIMEOUT_MS);

@@ -83,6 +83,7 @@ export class StuckNodeKiller implements SupervisorTask {
     if (!hasOtherMaster && !(await runtime.effectiveConfig.startsFromAof(node))) return;
     report(
       `${node}: killing the process so that it restarts, because it has been busy on the CPU and unresponsive for too long`,
+      { level: "warn", task: this.name, node },
     );
     await runtime.control.injectFault(node, "kill");
   }

@@ -60,7 +60,11 @@ async function sendBestEffort(
       FAILOVER_COMMAND_TIMEOUT_MS,
     );
   } catch (error) {
-    ctx.report(`could not notify ${node.id} of the failover: ${describeError(error)}`);
+    ctx.report(`could not notify ${node.id} of the failover: ${describeError(error)}`, {
+      level: "warn",
+      node: node.id,
+      err: error,
+    });
   }
 }
 

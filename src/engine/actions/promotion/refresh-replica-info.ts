@@ -43,7 +43,9 @@ export async function forceSentinelToPollReplicas(
         const choice = evaluateSentinelReplicaChoice(ctx.topology, status, snapshot);
         if (choice === "stale" && !isPeriodShortened) {
           isPeriodShortened = true;
-          ctx.report(`${sentinel} has outdated replication offsets; refreshing them before the failover`);
+          ctx.report(`${sentinel} has outdated replication offsets; refreshing them before the failover`, {
+            node: sentinel,
+          });
           await setInfoPeriod(ctx, sentinel, IMMEDIATE_INFO_PERIOD_MS);
         }
         return choice === "good" ? snapshot : null;
@@ -51,7 +53,11 @@ export async function forceSentinelToPollReplicas(
       { timeoutMs: REFRESH_TIMEOUT_MS, intervalMs: 10, clock: ctx.clock },
     );
   } catch (error) {
-    ctx.report(`could not refresh the replication offsets on ${sentinel}: ${describeError(error)}`); // Redis 6.2 has no `SENTINEL DEBUG`
+    ctx.report(`could not refresh the replication offsets on ${sentinel}: ${describeError(error)}`, {
+      level: "warn",
+      node: sentinel,
+      err: error,
+    }); // Redis 6.2 has no `SENTINEL DEBUG`
     return null;
   } finally {
     if (isPeriodShortened)

@@ -301,7 +301,7 @@ function checkOverloadPolicy({ topology: { supervisor, security } }: ChecklistIn
 }
 
 function checkLogCollection({ topology }: ChecklistInputs): ChecklistResult {
-  const logFiles = `the files in ${topology.stateDir}/log`;
+  const logFiles = `the files in ${topology.logs.dir ?? `${topology.stateDir}/log`}`;
   const locations: Record<RuntimeKind, string> = {
     local: logFiles,
     docker: "the containers' logs",

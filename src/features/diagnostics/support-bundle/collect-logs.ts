@@ -3,7 +3,7 @@ import { getErrorCode } from "../../../base/errors.ts";
 import { findNode, type NodeId } from "../../../config/topology.ts";
 import { inferTimeZoneShiftMs } from "../../history/cluster-logs.ts";
 import type { Context } from "../../../engine/context.ts";
-import { parseLogLine } from "../../../runtimes/logs/log-lines.ts";
+import { decodeJsonLogLine, parseLogLine } from "../../../runtimes/logs/log-lines.ts";
 import {
   toMissingBundleFileResult,
   toCollectedBundleFiles,
@@ -138,7 +138,8 @@ interface SanitizedLog {
 
 /**
  * Returns the recent lines of a log without user data. Redis and Sentinel log fragments of client input in
- * crash reports and error messages; other logs are only filtered by time.
+ * crash reports and error messages; other logs are only filtered by time. JSON entries are converted to text,
+ * because redaction would not recognize a secret that JSON has escaped.
  *
  * @param since starts at the first line with this time or later (wall-clock ms)
  * @param clockOffsetMs is added to each line's timestamp before the comparison (ms)
@@ -152,7 +153,7 @@ export function sanitizeLog(
   const recent = lines.slice(findFirstLineSince(lines, node, since, clockOffsetMs));
   return isServer
     ? removeUserData(recent, node)
-    : { text: recent.map(appendNewline).join(""), omittedLines: 0 };
+    : { text: recent.map(decodeJsonLogLine).map(appendNewline).join(""), omittedLines: 0 };
 }
 
 function findFirstLineSince(

@@ -164,7 +164,7 @@ export async function restoreSwitchoverSettings(ctx: ObservingContext): Promise<
     if (isManaged && !processes.some((each) => each.node === id && each.state === "running")) continue;
     await restoreServer(ctx, id, nodeSettings).catch((error: unknown) => {
       if (isManaged) failures.push({ id, error });
-      else ctx.report(describeError(error)); // an external server may never come back
+      else ctx.report(describeError(error), { level: "warn", err: error }); // an external server may never come back
     });
   }
   // Throw only after all nodes were tried, so that an unreachable node does not block the others.

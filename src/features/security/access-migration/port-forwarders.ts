@@ -95,7 +95,10 @@ export class PortForwarders {
     this.forwarders.set(address, forwarder);
     const fail = (error: unknown) => {
       if (!this.lastFailureAt.has(address))
-        report(`cannot forward connections from the previous address ${address}: ${describeError(error)}`);
+        report(`cannot forward connections from the previous address ${address}: ${describeError(error)}`, {
+          level: "error",
+          err: error,
+        });
       this.lastFailureAt.set(address, clock.monotonic());
       this.closeForwarder(address, forwarder);
     };
@@ -117,6 +120,7 @@ export class PortForwarders {
     if (!this.isFull)
       this.ctx.report(
         `reached the limit of ${maxClients} connections forwarded from previous addresses; rejecting new ones`,
+        { level: "warn" },
       );
     this.isFull = true;
     return true;

@@ -1,0 +1,40 @@
+import { expect, it } from "vitest";
+import { listTopologyProblems, parseTestTopology } from "../../../test/support/topology-text.ts";
+import { renderSystemdUnit } from "../../features/lifecycle/systemd-unit.ts";
+import { renderSandboxConfig } from "../sandbox-config.ts";
+import { getLogFileMode } from "../settings/log-settings.ts";
+
+it.each([
+  ["logs: { dir: /l, mode: 0666 }", "logs.mode: must be 0600, 0640 or 0644"],
+  ["logs: { dir: /l, group: -x }", "logs.group: must be the name or ID of a group"],
+  ["logs: { dir: /l, group: adm, mode: 0600 }", "logs.mode: does not let logs.group read"],
+  ["logs: { group: adm }", "logs.group: requires logs.dir"],
+  ["logs: { dir: . }", "logs.dir: overlaps"],
+  ["logs: { dir: .vedette/mymaster/log }", "logs.dir: overlaps"],
+  ["logs: { dir: backups }", "logs.dir: overlaps"],
+  ["runtime: kubernetes\nlogs: { dir: /l }", "logs.dir: does not apply on Kubernetes"],
+  ["monitoring: { metricsBind: 0.0.0.0 }", "monitoring.metricsBind: requires authentication"],
+])("rejects %j", (text, problem) => {
+  expect(listTopologyProblems(text)).toEqual([expect.stringContaining(problem)]);
+});
+
+it.each([
+  ["mode: 0644", 0o644],
+  ['mode: "0640"', 0o640],
+  ["group: adm", 0o640],
+  ["", 0o600],
+])("reads the file mode of %j as octal", (keys, mode) => {
+  expect(getLogFileMode(parseTestTopology(`logs: { dir: /l, ${keys} }`).topology.logs)).toBe(mode);
+});
+
+it("keeps a drill's sandbox out of the log directory", () => {
+  const text = "logs: { dir: /l, group: adm, mode: 0640 }";
+  const sandbox = renderSandboxConfig(text, parseTestTopology(text).topology, 21_000, false);
+  expect(parseTestTopology(sandbox).topology.logs.dir).toBeNull();
+});
+
+it("makes the systemd unit wait for the mount of the log directory", () => {
+  const { topology } = parseTestTopology("logs: { dir: /mnt/logs }");
+  const unit = renderSystemdUnit(topology, { node: "/node", vedette: "/vedette", path: [], user: "redis" });
+  expect(unit).toMatch(/^RequiresMountsFor=.* "\/mnt\/logs"$/m);
+});

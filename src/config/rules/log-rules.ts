@@ -1,0 +1,35 @@
+import type { ValidationRule } from "./validation-rule.ts";
+import { isWithin } from "./data-rules.ts";
+
+/** Reports an error if `logs.group` or `logs.mode` would not let another user read the logs. */
+export const checkLogAccess: ValidationRule = ({ logs }, { problems }) => {
+  for (const key of ["group", "mode"] as const)
+    if (logs[key] !== null && logs.dir === null && !problems.hasError(`logs.${key}`))
+      problems.error(
+        `logs.${key}`,
+        "requires logs.dir, because other users cannot enter the state directory",
+        {
+          hint: "set logs.dir to a directory such as /var/log/vedette/NAME",
+        },
+      );
+  if (logs.group !== null && logs.mode === 0o600)
+    problems.error("logs.mode", "does not let logs.group read the logs", { hint: "use 0640" });
+};
+
+/** Reports an error if `logs.dir`, which other users can read, overlaps a directory with secrets or data. */
+export const checkLogDirOverlap: ValidationRule = (
+  { logs, baseDir, stateDir, backup, redis },
+  { problems },
+) => {
+  const { dir } = logs;
+  if (dir === null || problems.hasError("logs.dir")) return;
+  const privateDirs = [stateDir, backup.dir, ...redis.nodes.map(({ dataDir }) => dataDir)];
+  const overlap = isWithin(baseDir, dir)
+    ? baseDir
+    : privateDirs.find((other) => isWithin(dir, other) || isWithin(other, dir));
+  if (overlap === undefined) return;
+  problems.error("logs.dir", `overlaps ${overlap}`, {
+    found: dir,
+    hint: "use a directory that holds only logs, such as /var/log/vedette/NAME",
+  });
+};

@@ -1,0 +1,76 @@
+import type { LogLevel } from "../base/reporter.ts";
+import type { ObservingContext } from "../engine/context.ts";
+import type { SupervisorTask } from "../engine/supervisor-task.ts";
+import type { HistoryReader } from "../state/cluster-store.ts";
+import type { HistoryEvent } from "../state/history-file.ts";
+import { STOPPED_ON_REQUEST } from "./process-restarter.ts";
+
+/** The most events that are expected between two runs. */
+const MAX_RECENT_EVENTS = 100;
+
+/** The level of each kind of event that is not part of normal operation. */
+const EVENT_LEVELS: Partial<Record<HistoryEvent["kind"], LogLevel>> = {
+  "node-down": "warn",
+  failover: "warn",
+  "lost-writes": "warn",
+  "crash-loop": "error",
+  "writes-stopped": "error",
+};
+
+/**
+ * Copies history events to the supervisor's log, with their fields. It follows the history file, so the log also
+ * has the events that tasks and commands record.
+ */
+export class HistoryLogger implements SupervisorTask {
+  readonly name = "history-log";
+  readonly timeoutMs = 30_000;
+  private readonly startedAt: number;
+  private reader: HistoryReader | null = null;
+  /** Identifies the recent events that `logNow` has logged. */
+  private loggedKeys: string[] = [];
+
+  constructor(private readonly ctx: ObservingContext) {
+    this.startedAt = ctx.clock.now();
+  }
+
+  /** Logs an event without waiting for the next run, and even if the history cannot be written. */
+  logNow(event: HistoryEvent): void {
+    this.loggedKeys = [...this.loggedKeys.slice(-MAX_RECENT_EVENTS), getEventKey(event)];
+    this.logEvent(event);
+  }
+
+  async run(): Promise<void> {
+    for (const event of await this.readNewEvents())
+      if (!this.loggedKeys.includes(getEventKey(event))) this.logEvent(event);
+  }
+
+  private async readNewEvents(): Promise<HistoryEvent[]> {
+    if (this.reader !== null) return this.reader.readNew();
+    const reader = this.ctx.runtime.store.followHistory();
+    const recent = await reader.tail(MAX_RECENT_EVENTS);
+    this.reader = reader;
+    return recent.filter(({ time }) => time >= this.startedAt);
+  }
+
+  private logEvent(event: HistoryEvent): void {
+    const { time, kind, cause, candidates: _, ...fields } = event;
+    const line = [kind, event.node, event.from && `${event.from} -> ${event.to}`, cause];
+    this.ctx.report(line.filter(Boolean).join(" "), {
+      event: kind,
+      ...fields,
+      eventTime: new Date(time).toISOString(),
+      level: getEventLevel(event),
+    });
+  }
+}
+
+function getEventKey({ time, kind, node }: HistoryEvent): string {
+  return `${time} ${kind} ${node}`;
+}
+
+function getEventLevel({ kind, by, cause, onRequest }: HistoryEvent): LogLevel {
+  // The supervisor records a flush only if it did not come from a Vedette command.
+  if (kind === "flush" && by === "supervisor") return "warn";
+  if (kind === "operation" && cause?.endsWith(": done") === false) return "warn";
+  return onRequest === true || cause === STOPPED_ON_REQUEST ? "info" : (EVENT_LEVELS[kind] ?? "info");
+}
