@@ -39,8 +39,14 @@ ${joinBlocks(...paths.filter(([path]) => !isPublicPath(path)).map(renderEndpoint
 Returns the [supervisor's metrics](metrics.md) in the Prometheus text format. The default port is ${topology.monitoring?.supervisorPort}
 (\`monitoring.supervisor.port\`), and \`monitoring: off\` disables the endpoint. Any other request returns 404.
 
-The endpoint has no authentication. It accepts connections from this host and, with Docker, from the cluster's
-network. On Kubernetes, it accepts connections from any address that can reach the supervisor's pod.`;
+The endpoint accepts connections without authentication from this host and, with Docker, from the cluster's
+network. On Kubernetes, it accepts connections from any address that can reach the supervisor's pod.
+
+### GET \`/metrics/{node}\`
+
+Returns the metrics of a node's exporter, or 502 if the exporter is down. The endpoint exists only if
+\`monitoring.metricsBind\` is set. Other hosts can then request both endpoints with a
+[bearer token](../guides/monitoring.md#scrape-from-another-host), and get 401 without it.`;
 }
 
 function renderEndpoint([path, { get }]: [string, OpenApiPath]): string {

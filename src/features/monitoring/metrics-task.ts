@@ -7,7 +7,7 @@ import { VERSION } from "../../base/version.ts";
 import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
 import { MONITORING_HOST } from "../../config/aux-services.ts";
 import { isInSubnet } from "../../config/docker-subnet.ts";
-import { isLoopback } from "../../config/names-and-addresses.ts";
+import { isLoopback, isWildcardAddress } from "../../config/names-and-addresses.ts";
 import { usesBridgeNetwork, type Topology } from "../../config/topology.ts";
 import { captureCliOutput } from "../../engine/cli-subprocess.ts";
 import { HTTP_SERVER_OPTIONS, serveWithLimits, type HttpHandler } from "../../engine/http-limits.ts";
@@ -21,7 +21,15 @@ import { IMPORTED_BACKUP_ORIGINS_RECORD, TEST_ALERT_RECORD } from "../../state/s
 import { findNewestLocalBackup, type NewestBackup } from "../backup/catalog/backup-coverage.ts";
 import { isFutureTimestamp } from "../backup/catalog/future-timestamp.ts";
 import { getLongestScheduleInterval } from "../backup/scheduled-backup.ts";
+import {
+  hasMetricsToken,
+  METRICS_CONTENT_TYPE,
+  prepareRemoteScrapes,
+  relayExporterMetrics,
+  type RemoteScrapeOptions,
+} from "./remote-scrape.ts";
 import { findLastMasterChange, SupervisorMetrics } from "./supervisor-metrics.ts";
+import type { Reporter } from "../../base/reporter.ts";
 
 /**
  * The interval between checks for a new backup in a directory, in ms. Backups are infrequent, so this is
@@ -56,7 +64,7 @@ export async function startPrometheusMetricsPublisher(
   topology: Topology,
   store: ClusterStore,
   listenOnAllInterfaces: boolean,
-  report: (line: string) => void,
+  report: Reporter,
   onServerErrorChange: (reason: string | null) => void = () => {},
 ): Promise<PrometheusMetricsPublisher | null> {
   const { monitoring } = topology;
@@ -66,7 +74,8 @@ export async function startPrometheusMetricsPublisher(
   metrics.initLastMasterChange(findLastMasterChange(await history.tail(HISTORY_TAIL_LENGTH)));
   const listenOptions = getListenOptions(topology, monitoring.supervisorPort, listenOnAllInterfaces);
   const server = new MetricsServer(
-    listenOptions,
+    // A supervisor in its own container has neither the token nor access to the host's loopback ports.
+    listenOnAllInterfaces ? listenOptions : withRemoteScrapes(listenOptions, topology),
     () => metrics.registry.metrics(),
     report,
     describePortHolder,
@@ -153,6 +162,15 @@ function getListenOptions(
   }
 }
 
+/** Adds the address in `monitoring.metricsBind`, if it is set. */
+function withRemoteScrapes(options: MetricsServerOptions, topology: Topology): MetricsServerOptions {
+  const bind = topology.monitoring?.metricsBind ?? null;
+  if (bind === null) return options;
+  // A wildcard covers the other addresses, and cannot share its port with them.
+  const hosts = () => (isWildcardAddress(bind) ? [bind] : [...options.hosts(), bind]);
+  return { ...options, hosts, remote: prepareRemoteScrapes(topology) };
+}
+
 const backupListSchema = z.object({
   backups: z.array(z.object({ time: z.string(), bytes: z.number(), verified: z.boolean().nullable() })),
 });
@@ -192,6 +210,8 @@ interface MetricsServerOptions {
   port: number;
   /** The subnet that is accepted in addition to loopback, such as `172.28.0.0/24`; null for loopback only. */
   subnet: string | null;
+  /** If set, all other clients are accepted too, but must present the token. */
+  remote?: RemoteScrapeOptions;
 }
 
 /**
@@ -208,7 +228,7 @@ export class MetricsServer {
   constructor(
     private readonly options: MetricsServerOptions,
     private readonly render: () => Promise<string>,
-    private readonly report: (line: string) => void,
+    private readonly report: Reporter,
     /** Describes the process that holds a local port, or returns null. */
     private readonly describePortOwner: (port: number) => string | null = () => null,
   ) {}
@@ -239,20 +259,30 @@ export class MetricsServer {
 
   private listen(host: string): void {
     const handleRequest: HttpHandler = async (request, response) => {
+      const { remote } = this.options;
+      const isLocalClient = this.isLocalClient(request.socket.remoteAddress ?? "");
+      if (!isLocalClient && (remote === undefined || !hasMetricsToken(request, remote))) {
+        response.writeHead(401, { "www-authenticate": "Bearer" }).end("a valid bearer token is required\n");
+        return;
+      }
+      const exporterPort =
+        request.method === "GET" ? remote?.exporterPorts.get(request.url ?? "") : undefined;
+      if (exporterPort !== undefined) return relayExporterMetrics(exporterPort, response);
       if (request.method !== "GET" || request.url !== "/metrics") {
-        response.writeHead(404, { "content-type": "text/plain" }).end("only GET /metrics is supported\n");
+        const paths = ["/metrics", ...(remote?.exporterPorts.keys() ?? [])].join(", ");
+        response.writeHead(404, { "content-type": "text/plain" }).end(`only GET ${paths} is supported\n`);
         return;
       }
       await this.render().then(
-        (text) =>
-          response.writeHead(200, { "content-type": "text/plain; version=0.0.4; charset=utf-8" }).end(text),
+        (text) => response.writeHead(200, { "content-type": METRICS_CONTENT_TYPE }).end(text),
         (error: unknown) => response.writeHead(500).end(`${describeError(error)}\n`),
       );
     };
     const server = createServer(HTTP_SERVER_OPTIONS);
     // A bridge address belongs to this host, so other hosts on the network could send packets to it.
     server.on("connection", (socket: Socket) => {
-      if (!this.isClientAllowed(socket.remoteAddress ?? "")) socket.destroy();
+      if (this.options.remote === undefined && !this.isLocalClient(socket.remoteAddress ?? ""))
+        socket.destroy();
     });
     serveWithLimits(server, MAX_CONNECTIONS, handleRequest);
     server.once("error", (error) => {
@@ -277,11 +307,11 @@ export class MetricsServer {
   private recordListenError(host: string, reason: string): void {
     const message = `cannot serve metrics on ${host}:${this.options.port}: ${reason}`;
     this.listenErrors.set(host, message);
-    if (!this.reported.has(message)) this.report(message);
+    if (!this.reported.has(message)) this.report(message, { level: "error" });
     this.reported.add(message);
   }
 
-  private isClientAllowed(address: string): boolean {
+  private isLocalClient(address: string): boolean {
     const { subnet } = this.options;
     const bare = address.replace(/^::ffff:/, "");
     return isLoopback(bare) || (subnet !== null && isInSubnet(subnet, bare));

@@ -1,0 +1,67 @@
+import { get, type IncomingMessage, type ServerResponse } from "node:http";
+import { pipeline } from "node:stream/promises";
+import { describeError } from "../../base/errors.ts";
+import { listMonitoringServices, MONITORING_HOST } from "../../config/aux-services.ts";
+import type { Topology } from "../../config/topology.ts";
+import { tryReadText } from "../../base/file-reads.ts";
+import { ensureMetricsTokenFile, isSameSecret } from "../../runtimes/host/aux-service-secrets.ts";
+
+// Lets a Prometheus on another host scrape the exporters through the supervisor (`monitoring.metricsBind`).
+//
+// The exporters themselves stay on loopback. redis_exporter 1.45 has no password or token authentication, and its
+// `/scrape?target=` endpoint cannot be disabled: a caller could make it connect to any address, and present the
+// cluster's client certificate there.
+
+/** The longest time for which a scrape is relayed, in ms. It equals the longest scrape interval. */
+const RELAY_TIMEOUT_MS = 60_000;
+
+export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
+
+/** The credential and the targets of remote scrapes. */
+export interface RemoteScrapeOptions {
+  /** Returns the current bearer token; empty if it is unavailable, which denies every request. */
+  readToken: () => string;
+  /** The loopback port of each exporter, by the request path `/metrics/NODE`. */
+  exporterPorts: ReadonlyMap<string, number>;
+}
+
+/** Returns the options for remote scrapes of a cluster, and generates its token if there is none. */
+export function prepareRemoteScrapes(topology: Topology): RemoteScrapeOptions {
+  const tokenFile = ensureMetricsTokenFile(topology.stateDir);
+  const exporters = listMonitoringServices(topology).flatMap(({ target, port }) =>
+    target === null ? [] : [[`/metrics/${target.id}`, port] as const],
+  );
+  return { readToken: () => tryReadText(tokenFile)?.trim() ?? "", exporterPorts: new Map(exporters) };
+}
+
+/** Returns true if the request presents the bearer token. */
+export function hasMetricsToken({ headers }: IncomingMessage, { readToken }: RemoteScrapeOptions): boolean {
+  const presented = /^Bearer (.+)$/i.exec(headers.authorization ?? "")?.[1];
+  return presented !== undefined && isSameSecret(presented, readToken());
+}
+
+/**
+ * Responds with the metrics of the exporter on a loopback port, or with 502 if it is unreachable. Sends the
+ * exporter nothing from the client's request.
+ */
+export async function relayExporterMetrics(port: number, response: ServerResponse): Promise<void> {
+  const request = get({
+    host: MONITORING_HOST,
+    port,
+    path: "/metrics",
+    agent: false,
+    signal: AbortSignal.timeout(RELAY_TIMEOUT_MS),
+  });
+  response.once("close", () => request.destroy());
+  let reply: IncomingMessage;
+  try {
+    reply = await new Promise((resolve, reject) => request.once("response", resolve).on("error", reject));
+  } catch (error) {
+    response.writeHead(502).end(`the exporter on port ${port} is unreachable: ${describeError(error)}\n`);
+    return;
+  }
+  await pipeline(
+    reply,
+    response.writeHead(reply.statusCode === 200 ? 200 : 502, { "content-type": METRICS_CONTENT_TYPE }),
+  );
+}
