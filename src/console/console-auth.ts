@@ -8,7 +8,7 @@ import type { Context } from "../engine/context.ts";
 import { renderStaticConsolePage } from "../html/html.ts";
 import { sanitizeInputLine } from "./jobs.ts";
 import { LoginLog } from "./console-log.ts";
-import { isSameSecret } from "../runtimes/host/aux-service-secrets.ts";
+import { isSameSecret } from "../base/secret-comparison.ts";
 
 /**
  * Paths that need no session: health checks, because load balancers and probes have no password, and the

@@ -187,6 +187,8 @@ export interface StateDirectoryBinding {
    * stopped nodes. Also sets up `logs.dir`. Throws if the cluster is running at other addresses.
    */
   bind(): Promise<void>;
+  /** Throws a `UsageError` if `bind` could not set up `logs.dir`. Changes nothing. */
+  assertLogDirUsable(): void;
   /**
    * Returns a sentence that describes how the running nodes' addresses differ from the topology. Returns null
    * if they match or no node is running.

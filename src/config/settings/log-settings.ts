@@ -11,7 +11,16 @@ import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
 
 function groupSchema() {
   const message = zodRequirementError("be the name or ID of a group");
-  return z.union([z.string(message).regex(/^\w[\w.-]*$/, message), z.int(message).min(0, message).max(2 ** 32 - 2, message)], message);
+  return z.union(
+    [
+      z.string(message).regex(/^\w[\w.-]*$/, message),
+      z
+        .int(message)
+        .min(0, message)
+        .max(2 ** 32 - 2, message),
+    ],
+    message,
+  );
 }
 
 /** YAML 1.2 reads an unquoted `0640` as the decimal number 640, so the digits are accepted as a number too. */

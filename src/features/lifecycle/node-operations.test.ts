@@ -13,6 +13,7 @@ it("checks a forced master start under the lease, after supervisor repairs that 
   const runtime = createFakeRuntime({
     stateDirectory: {
       describeAddressDrift: async () => null,
+      assertLogDirUsable: () => {},
       acquireLease: async () => {
         leased = true;
         return createFakeLease();

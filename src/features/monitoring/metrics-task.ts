@@ -13,6 +13,7 @@ import { captureCliOutput } from "../../engine/cli-subprocess.ts";
 import { HTTP_SERVER_OPTIONS, serveWithLimits, type HttpHandler } from "../../engine/http-limits.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import { findHostAddressInSubnet } from "../../runtimes/host-addresses.ts";
+import { ensureMetricsTokenFile } from "../../runtimes/host/aux-service-secrets.ts";
 import { describePortHolder } from "../../runtimes/host/port-probes.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
 import { getBackupOrigin } from "../../state/state-marker.ts";
@@ -24,7 +25,7 @@ import { getLongestScheduleInterval } from "../backup/scheduled-backup.ts";
 import {
   hasMetricsToken,
   METRICS_CONTENT_TYPE,
-  prepareRemoteScrapes,
+  getRemoteScrapeOptions,
   relayExporterMetrics,
   type RemoteScrapeOptions,
 } from "./remote-scrape.ts";
@@ -168,7 +169,11 @@ function withRemoteScrapes(options: MetricsServerOptions, topology: Topology): M
   if (bind === null) return options;
   // A wildcard covers the other addresses, and cannot share its port with them.
   const hosts = () => (isWildcardAddress(bind) ? [bind] : [...options.hosts(), bind]);
-  return { ...options, hosts, remote: prepareRemoteScrapes(topology) };
+  return {
+    ...options,
+    hosts,
+    remote: getRemoteScrapeOptions(topology, ensureMetricsTokenFile(topology.stateDir)),
+  };
 }
 
 const backupListSchema = z.object({

@@ -4,7 +4,7 @@ import { describeError } from "../../base/errors.ts";
 import { listMonitoringServices, MONITORING_HOST } from "../../config/aux-services.ts";
 import type { Topology } from "../../config/topology.ts";
 import { tryReadText } from "../../base/file-reads.ts";
-import { ensureMetricsTokenFile, isSameSecret } from "../../runtimes/host/aux-service-secrets.ts";
+import { isSameSecret } from "../../base/secret-comparison.ts";
 
 // Lets a Prometheus on another host scrape the exporters through the supervisor (`monitoring.metricsBind`).
 //
@@ -25,9 +25,8 @@ export interface RemoteScrapeOptions {
   exporterPorts: ReadonlyMap<string, number>;
 }
 
-/** Returns the options for remote scrapes of a cluster, and generates its token if there is none. */
-export function prepareRemoteScrapes(topology: Topology): RemoteScrapeOptions {
-  const tokenFile = ensureMetricsTokenFile(topology.stateDir);
+/** Returns the options for remote scrapes of a cluster. The token is read for each request. */
+export function getRemoteScrapeOptions(topology: Topology, tokenFile: string): RemoteScrapeOptions {
   const exporters = listMonitoringServices(topology).flatMap(({ target, port }) =>
     target === null ? [] : [[`/metrics/${target.id}`, port] as const],
   );

@@ -1,4 +1,4 @@
-import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { accessSync, constants, existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { VedetteError } from "../../base/errors.ts";
@@ -80,15 +80,6 @@ export function ensureMetricsTokenFile(stateDir: string): string {
   const file = join(stateDir, "metrics", "token");
   readOrGeneratePassword(file);
   return file;
-}
-
-/**
- * Compares two secrets in constant time. A slow hash would add no protection, because the password is stored
- * in plaintext so that it can be printed.
- */
-export function isSameSecret(one: string, other: string): boolean {
-  const digest = (text: string) => createHash("sha256").update(text).digest();
-  return timingSafeEqual(digest(one), digest(other));
 }
 
 function readOrGeneratePassword(file: string): string {

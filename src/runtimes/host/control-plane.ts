@@ -58,7 +58,7 @@ import { getHelperProcessEnv } from "./child-environment.ts";
 import { loadClientTls, getTrustedServerUids } from "./cluster-secrets.ts";
 import { spawnLogged } from "./detached-process.ts";
 import { FileClusterStore, readStateRecord } from "./file-store.ts";
-import { applyLogDirSettings } from "./log-directory.ts";
+import { applyLogDirSettings, assertLogDirUsable } from "./log-directory.ts";
 import { resolvePackageFile } from "./package-files.ts";
 import {
   promoteNextPasswordFiles,
@@ -136,6 +136,7 @@ export function createStateDirectoryBinding(
 
   return {
     describeAddressDrift,
+    assertLogDirUsable: () => assertLogDirUsable(topology.logs, paths),
 
     wasStarted(): boolean {
       return readStateDirMarker(paths) !== null;

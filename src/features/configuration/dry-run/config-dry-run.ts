@@ -34,8 +34,6 @@ import {
   omitSettings,
   type ConfigTest,
 } from "./config-test.ts";
-import { assertLogDirUsable } from "../../../runtimes/host/log-directory.ts";
-import { getStatePaths } from "../../../state/state-paths.ts";
 
 /**
  * Validates the topology's configurations on real servers. Each distinct configuration is started, exercised
@@ -108,7 +106,7 @@ function withPlaceholderPasswords(
  * @throws {UsageError} if `logs.dir` or `logs.group` cannot be used on this host
  */
 export async function assertConfigDryRunPasses(ctx: Context): Promise<void> {
-  assertLogDirUsable(ctx.topology.logs, getStatePaths(ctx.topology));
+  ctx.runtime.stateDirectory.assertLogDirUsable();
   const problems = await runConfigDryRun(ctx, await ctx.runtime.binaries.getValidationSandbox());
   const errors = problems.filter(({ level }) => level === "error");
   if (errors.length > 0) throw new TopologyError(errors);
