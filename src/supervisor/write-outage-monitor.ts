@@ -59,7 +59,9 @@ export class WriteOutageMonitor implements SupervisorTask {
     ),
   ) {
     this.probeSleep = new WakeableSleep(ctx.clock);
-    this.errors = new ErrorDeduplicator((reason) => ctx.report(`could not record availability: ${reason}`));
+    this.errors = new ErrorDeduplicator((reason) =>
+      ctx.report(`could not record availability: ${reason}`, { level: "error", task: this.name }),
+    );
   }
 
   observe(snapshot: Snapshot): void {

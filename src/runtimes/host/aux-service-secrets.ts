@@ -75,6 +75,13 @@ function getConsolePasswordFile(stateDir: string): string {
   return join(stateDir, "console", "password");
 }
 
+/** Returns the path of the bearer token for remote scrapes. The token is generated once and stored. */
+export function ensureMetricsTokenFile(stateDir: string): string {
+  const file = join(stateDir, "metrics", "token");
+  readOrGeneratePassword(file);
+  return file;
+}
+
 function readOrGeneratePassword(file: string): string {
   const stored = existsSync(file) ? readFileSync(file, "utf8").trim() : "";
   if (stored !== "") return stored;

@@ -103,8 +103,10 @@ function withPlaceholderPasswords(
  * failover or restart.
  *
  * @throws {TopologyError} listing every key at fault; the cluster is unchanged
+ * @throws {UsageError} if `logs.dir` or `logs.group` cannot be used on this host
  */
 export async function assertConfigDryRunPasses(ctx: Context): Promise<void> {
+  ctx.runtime.stateDirectory.assertLogDirUsable();
   const problems = await runConfigDryRun(ctx, await ctx.runtime.binaries.getValidationSandbox());
   const errors = problems.filter(({ level }) => level === "error");
   if (errors.length > 0) throw new TopologyError(errors);
