@@ -3,7 +3,11 @@ import { promisify } from "node:util";
 import type { Invocation } from "../terminal/command.ts";
 import { printJson } from "../terminal/io.ts";
 import { VERSION } from "../base/version.ts";
-import { findOnPath } from "../runtimes/host/binaries.ts";
+import { VedetteError } from "../base/errors.ts";
+import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
+import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
+import { findOnPath, getEnvWithBinariesPath } from "../runtimes/host/binaries.ts";
+import { loadTopologyWithRuntime } from "../terminal/open-runtime.ts";
 
 /** Timeout for `--version` of a Redis binary, in ms, so that a hanging binary does not block the command. */
 const VERSION_TIMEOUT_MS = 2_000;
@@ -13,34 +17,54 @@ interface BinaryVersion {
   path: string | null;
 }
 
-/** Implements `vedette version`: prints the versions of Vedette, Node.js, redis-server and redis-cli. */
-export async function runVersionCommand({ io, options }: Invocation): Promise<number> {
-  const [server, cli] = await Promise.all([
-    detectBinaryVersion("redis-server"),
-    detectBinaryVersion("redis-cli"),
-  ]);
+/**
+ * Implements `vedette version`: prints the versions of Vedette and Node.js, and the Redis binaries or the image
+ * that the cluster uses.
+ */
+export async function runVersionCommand(invocation: Invocation): Promise<number> {
+  const { io, options } = invocation;
+  const { image, env } = findRedisSource(invocation);
+  const [redisServer, redisCli] =
+    image === null
+      ? await Promise.all([detectBinaryVersion("redis-server", env), detectBinaryVersion("redis-cli", env)])
+      : [null, null];
   if (options.json) {
-    printJson(io, {
-      schema: 1,
-      vedette: VERSION,
-      node: process.versions.node,
-      redisServer: server,
-      redisCli: cli,
-    });
+    printJson(io, { schema: 1, vedette: VERSION, node: process.versions.node, image, redisServer, redisCli });
     return 0;
   }
-  const lines = [
-    ["vedette", VERSION],
-    ["node", process.versions.node],
-    ["redis-server", formatBinaryVersion(server)],
-    ["redis-cli", formatBinaryVersion(cli)],
-  ];
-  for (const [name = "", value = ""] of lines) io.out(`${name.padEnd(12)}  ${value}`);
+  const lines = {
+    vedette: VERSION,
+    node: process.versions.node,
+    "redis image": image,
+    "redis-server": redisServer && formatBinaryVersion(redisServer),
+    "redis-cli": redisCli && formatBinaryVersion(redisCli),
+  };
+  for (const [name, value] of Object.entries(lines))
+    if (value !== null) io.out(`${name.padEnd(12)}  ${value}`);
   return 0;
 }
 
-async function detectBinaryVersion(binary: string): Promise<BinaryVersion> {
-  const path = findOnPath(binary, process.env);
+/**
+ * Returns the cluster's image, or the environment in which to look for its binaries. Falls back to PATH if the
+ * configuration is unusable, because bug reports need this command most in that case.
+ */
+function findRedisSource({ io, options }: Invocation): { image: string | null; env: NodeJS.ProcessEnv } {
+  try {
+    const { topology } = loadTopologyWithRuntime(options.file ?? null, options.runtime, (line) =>
+      io.log(line),
+    );
+    return RUNTIME_TRAITS[topology.runtime].usesImages
+      ? { image: topology.images.redis, env: process.env }
+      : { image: null, env: getEnvWithBinariesPath(topology) };
+  } catch (error) {
+    if (!(error instanceof VedetteError) || error instanceof MustRunAsClusterOwnerError) throw error;
+    io.log(`showing the Redis binaries on PATH, because the configuration is unusable: ${error.message}`);
+    return { image: null, env: process.env };
+  }
+}
+
+async function detectBinaryVersion(binary: string, env: NodeJS.ProcessEnv): Promise<BinaryVersion> {
+  const path = findOnPath(binary, env);
   if (path === null) return { version: null, path: null };
   try {
     const { stdout } = await promisify(execFile)(path, ["--version"], { timeout: VERSION_TIMEOUT_MS });
