@@ -1,10 +1,16 @@
 import type { NodeProcess, SupervisorStatus } from "../../../cluster/snapshot.ts";
-import { listAuxServices, type AuxServiceKind } from "../../../config/aux-services.ts";
+import {
+  listAuxServiceAddresses,
+  listAuxServices,
+  type AuxServiceKind,
+} from "../../../config/aux-services.ts";
 import { listAllNodes, type Topology } from "../../../config/topology.ts";
 
 /** One row of `vedette ps`. */
 export interface ProcessRow extends NodeProcess {
   kind: "redis" | "sentinel" | "supervisor" | AuxServiceKind;
+  /** The TCP ports on which the process listens when it runs. */
+  ports: number[];
   rssBytes: number | null;
   cpuMs: number | null;
 }
@@ -18,9 +24,23 @@ export function buildProcessRows(
 ): ProcessRow[] {
   const members = [...listAllNodes(topology), ...listAuxServices(topology)];
   const kinds = new Map<string, ProcessRow["kind"]>(members.map(({ id, kind }) => [id, kind]));
+  const ports = new Map<string, number[]>([
+    ...listAllNodes(topology).map(({ id, port }): [string, number[]] => [id, [port]]),
+    ...listAuxServices(topology).map((service): [string, number[]] => [
+      service.id,
+      listAuxServiceAddresses(topology, service).map(({ port }) => port),
+    ]),
+    ["supervisor", topology.monitoring === null ? [] : [topology.monitoring.supervisorPort]],
+  ]);
   const withUsage = (kind: ProcessRow["kind"], nodeProcess: NodeProcess): ProcessRow => {
     const usage = nodeProcess.pid === null ? null : getUsage(nodeProcess.pid);
-    return { ...nodeProcess, kind, rssBytes: usage?.rssBytes ?? null, cpuMs: usage?.cpuMs ?? null };
+    return {
+      ...nodeProcess,
+      kind,
+      ports: ports.get(nodeProcess.node) ?? [],
+      rssBytes: usage?.rssBytes ?? null,
+      cpuMs: usage?.cpuMs ?? null,
+    };
   };
   return [
     ...processes.map((nodeProcess) => withUsage(kinds.get(nodeProcess.node) ?? "redis", nodeProcess)),
@@ -44,9 +64,10 @@ export function toProcessListJson(cluster: string, rows: readonly ProcessRow[], 
     cluster,
     observedAt: new Date(now).toISOString(),
     processes: rows.map(
-      ({ node, kind, pid, state, reason, shouldRun, isInBackoff, startedAt, rssBytes, cpuMs }) => ({
+      ({ node, kind, ports, pid, state, reason, shouldRun, isInBackoff, startedAt, rssBytes, cpuMs }) => ({
         node,
         kind,
+        ports,
         pid,
         state,
         reason,

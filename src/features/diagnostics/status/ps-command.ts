@@ -4,14 +4,14 @@ import { getProcessUsage } from "../../../runtimes/local/process-usage.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { printJson } from "../../../terminal/io.ts";
-import { openPasswordOptionalContext } from "../../../terminal/open-context.ts";
+import { openReadOnlyContext } from "../../../terminal/open-context.ts";
 import { renderTable, wrapText, TERMINAL_WIDTH, alignRight, formatOrDash } from "../../../terminal/table.ts";
 import { formatAge } from "../../../terminal/text-format.ts";
 import { toProcessListJson, buildProcessRows, type ProcessRow } from "./process-list.ts";
 
-/** Implements `vedette ps`: lists the cluster's processes with their PID, uptime and memory use. */
+/** Implements `vedette ps`: lists the cluster's processes with their ports, PID, uptime and memory use. */
 export async function runPsCommand({ io, options }: Invocation): Promise<number> {
-  const { topology, runtime, clock } = openPasswordOptionalContext(io, options);
+  const { topology, runtime, clock } = await openReadOnlyContext(io, options);
   const [processes, auxServices, supervisor] = await Promise.all([
     runtime.nodes.inspect(),
     inspectAuxServices(runtime.auxServices),
@@ -29,10 +29,11 @@ export async function runPsCommand({ io, options }: Invocation): Promise<number>
  */
 export function renderProcessTable(rows: readonly ProcessRow[], now: number, colors: Colors): string {
   const usageColumns = ["UPTIME", "RSS", "CPU"].map(alignRight);
-  const columns = ["NODE", "KIND", alignRight("PID"), "STATE", "SHOULD BE", ...usageColumns];
+  const columns = ["NODE", "KIND", "PORT", alignRight("PID"), "STATE", "SHOULD BE", ...usageColumns];
   const cells = rows.map((row) => [
     row.node,
     row.kind,
+    row.ports.join(",") || "-",
     formatOrDash(row.pid),
     formatProcessState(row, colors),
     row.shouldRun ? "up" : "down",
