@@ -2,11 +2,54 @@ import { createMeasurement, type Measurement } from "./measurement.ts";
 import { ManagedCluster, timeNodeProcess } from "./managed-cluster.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
 
-/**
- * Measures the wall-clock time of `vedette status` and `vedette --version` against an empty Node.js process.
- * Interactive commands must respond quickly.
- */
+/** Measures the wall-clock time of the interactive commands, which must respond quickly even if nodes hang. */
 export async function benchCliStartup(bench: BenchContext): Promise<Measurement[]> {
+  return [
+    ...(await measureHealthyCluster(bench)),
+    ...(await measureHungNodes(bench, "plaintext", "")),
+    ...(await measureHungNodes(bench, "TLS and ACL", "security: { auth: acl, tls: on }")),
+  ];
+}
+
+/** Measures `vedette status` and `vedette health` while nodes are frozen, against the same command without the fault. */
+async function measureHungNodes(
+  bench: BenchContext,
+  label: string,
+  security: string,
+): Promise<Measurement[]> {
+  const cluster = await ManagedCluster.create(bench.cleanup, {}, security);
+  // Without a supervisor and with a pause, the same node stays master in every run.
+  await cluster.timeCommand("up", "--no-supervisor");
+  await cluster.timeCommand("pause", "--yes");
+  const { redis, sentinel } = cluster.topology;
+  const cases = [
+    { command: "status", fault: "frozen master", nodes: [redis.nodes[0]] },
+    { command: "health", fault: "frozen master", nodes: [redis.nodes[0]] },
+    { command: "status", fault: "two frozen Sentinels", nodes: sentinel.nodes.slice(1) },
+    { command: "status", fault: "all nodes frozen", nodes: [...redis.nodes, ...sentinel.nodes] },
+  ];
+  const measurements: Measurement[] = [];
+  for (const { command, fault, nodes } of cases) {
+    const samples = { healthy: [] as number[], frozen: [] as number[] };
+    for (let run = 0; run < bench.runs; run++) {
+      samples.healthy.push(cluster.timeCommandSync(command));
+      await Promise.all(nodes.map(({ id }) => cluster.injectFault(id, "hang")));
+      samples.frozen.push(cluster.timeCommandSync(command));
+      await Promise.all(nodes.map(({ id }) => cluster.injectFault(id, "continue")));
+    }
+    measurements.push(
+      createMeasurement("status", `vedette ${command}, ${fault}, ${label}`, "ms", samples.frozen, {
+        baseline: { label: "no fault", samples: samples.healthy },
+        targets: [{ field: "value", bound: "most", value: 2_000 }],
+      }),
+    );
+  }
+  await cluster.destroy();
+  return measurements;
+}
+
+/** Measures `vedette status` and `vedette --version` against an empty Node.js process. */
+async function measureHealthyCluster(bench: BenchContext): Promise<Measurement[]> {
   const cluster = await ManagedCluster.create(bench.cleanup);
   await cluster.timeCommand("up");
   const samples = { status: [] as number[], version: [] as number[], emptyNode: [] as number[] };

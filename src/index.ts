@@ -1,3 +1,4 @@
+export type { AvailabilityAnswer, WriteFailureCause } from "./cluster/availability.ts";
 export type { Finding } from "./cluster/finding.ts";
 export type { Address } from "./cluster/snapshot.ts";
 export type { NamedAddress, NodeJson, SentinelJson, StatusJson } from "./cluster/status-json.ts";

@@ -22,7 +22,7 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
     usage: "health",
     summary: "run the health checks, one line each; exits with 0 or 1, for scripts",
     options: [
-      ["--serving", "check only what affects clients: writes, Sentinel majority, a replica in sync"],
+      ["--serving", "check only that the master accepts writes"],
       ["--wait <duration>", "wait up to this long for the cluster to become healthy, such as 60s"],
       JSON_OPTION,
     ],

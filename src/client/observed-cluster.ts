@@ -8,6 +8,7 @@ import { toStatusJson, type StatusJson } from "../cluster/status-json.ts";
 import { listAllNodes, createNatMap, type NodeId } from "../config/topology.ts";
 import { requireNode, type Context, createContext } from "../engine/context.ts";
 import { observeCluster, requireMaster } from "../engine/observe-cluster.ts";
+import { probeAvailability } from "../engine/probe-availability.ts";
 import { readSecrets } from "../runtimes/host/cluster-secrets.ts";
 import { loadTopologyWithRuntime, openRuntime } from "../terminal/open-runtime.ts";
 import type { Cluster, Master } from "./cluster-api.ts";
@@ -80,8 +81,10 @@ export class ObservedCluster implements Cluster {
     );
   }
 
-  private toStatusJson(snapshot: Snapshot): StatusJson {
-    return toStatusJson(this.ctx.topology, snapshot, evaluateFindings(this.ctx.topology, snapshot));
+  private async toStatusJson(snapshot: Snapshot): Promise<StatusJson> {
+    const { topology } = this.ctx;
+    const availability = await probeAvailability(this.ctx, snapshot);
+    return toStatusJson(topology, snapshot, evaluateFindings(topology, snapshot), availability);
   }
 
   private waitForSnapshot(

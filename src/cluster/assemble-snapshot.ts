@@ -1,4 +1,5 @@
-import { getSentinelMajority, type Topology } from "../config/topology.ts";
+import { getSentinelMajority, type NodeId, type Topology } from "../config/topology.ts";
+import { findServingMaster } from "./availability.ts";
 import { getRequiredFailoverVotes } from "./failover-readiness.ts";
 import type { Address, RedisStatus, ProcessAndStoredState, SentinelStatus, Snapshot } from "./snapshot.ts";
 import { findRedisNodeIdAt } from "./cluster-view.ts";
@@ -21,7 +22,7 @@ export function assembleSnapshot(
     master,
     epoch: findMax(sentinels.map((sentinel) => sentinel.epoch)),
     quorum: computeQuorum(topology, sentinels),
-    nodes: withReplicaLag(nodes, master),
+    nodes: withReplicaLag(nodes, findServingMaster({ master, nodes, sentinels })),
     sentinels,
     hostByNode: new Map(
       processes.flatMap(({ node, hostName: host }) => (host === undefined ? [] : [[node, host]])),
@@ -60,8 +61,8 @@ function computeQuorum(topology: Topology, sentinels: SentinelStatus[]): Snapsho
  * Adds each replica's lag in bytes. Offsets are only comparable within one replication ID, so a replica with
  * a different ID (restarted, not yet synced, or replicating from another master) gets no lag.
  */
-function withReplicaLag(nodes: RedisStatus[], majorityMaster: Snapshot["master"]): RedisStatus[] {
-  const master = nodes.find((node) => node.node === majorityMaster?.node && node.role === "master");
+function withReplicaLag(nodes: RedisStatus[], masterId: NodeId | null): RedisStatus[] {
+  const master = nodes.find((node) => node.node === masterId && node.role === "master");
   return nodes.map((node) => {
     if (node.role !== "replica" || node.offset === null) return node;
     if (master === undefined || master.offset === null || master.replId !== node.replId) return node;

@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { createServer, type AddressInfo } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
 import { systemClock } from "../base/clock.ts";
+import { IdleTimeout } from "../base/idle-timeout.ts";
 import { NO_CREDENTIALS } from "../redis/access.ts";
 import { queryNodeBatch } from "./batch-query.ts";
 
@@ -25,4 +26,24 @@ it("resets an unpooled connection after the query, to avoid TIME_WAIT", async ()
 
   expect(reply).toMatchObject({ replies: ["OK"] });
   await expect(closed).rejects.toMatchObject({ code: "ECONNRESET" });
+});
+
+it.each([
+  ["a reply", {}],
+  ["authentication", { password: "secret" }],
+  ["the TLS handshake", { tls: {} }],
+])("ends the wait for %s when the idle timeout expires", async (_, access) => {
+  const server = createServer((socket) => socket.on("error", () => {}).resume()).listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
+
+  const reply = await queryNodeBatch({ id: "node", ...address, connectAddress: address }, [["PING"]], {
+    access: { ...NO_CREDENTIALS, ...access },
+    timeoutMs: 3_600_000,
+    clock: systemClock,
+    idleTimeout: new IdleTimeout(50),
+  });
+
+  expect(reply).toMatchObject({ error: { kind: "timeout" } });
 });

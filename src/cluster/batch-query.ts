@@ -1,5 +1,6 @@
 import type { Clock } from "../base/clock.ts";
 import { describeError } from "../base/errors.ts";
+import type { IdleTimeout } from "../base/idle-timeout.ts";
 import type { ConnectionCredentials } from "../redis/access.ts";
 import { connect, type RedisArgument } from "../redis/connection.ts";
 import type { ConnectionPool } from "../redis/connection-pool.ts";
@@ -19,6 +20,8 @@ export interface ObserveOptions {
    * Keeps connections open between observations. Without a pool, each observation opens and closes its own.
    */
   pool?: ConnectionPool;
+  /** Ends all pending queries before `timeoutMs` once no node makes progress. Do not combine it with `pool`. */
+  idleTimeout?: IdleTimeout;
 }
 
 /** The address of a node or another server, with the name to use for it in error messages. */
@@ -42,15 +45,21 @@ export async function queryNodeBatch(
   options: ObserveOptions,
 ): Promise<NodeBatchResult> {
   const { host, port } = getConnectTarget(node);
-  const deadline =
-    options.clock.monotonic() +
-    (options.pool?.getTimeoutMs(host, port, options.timeoutMs) ?? options.timeoutMs);
-  const getRemainingMs = () => Math.max(1, Math.round(deadline - options.clock.monotonic()));
+  const { clock, pool, idleTimeout } = options;
+  const startedAt = clock.monotonic();
+  const deadline = startedAt + (pool?.getTimeoutMs(host, port, options.timeoutMs) ?? options.timeoutMs);
+  const getRemainingMs = () => Math.max(1, Math.round(deadline - clock.monotonic()));
   try {
     return await sendBatch(node, commands, options, getRemainingMs);
   } catch (error) {
+    if (idleTimeout?.signal.aborted === true) {
+      const reason = `timed out after ${Math.round(clock.monotonic() - startedAt)} ms`;
+      return { error: new RedisError("timeout", `querying ${host}:${port}`, reason) };
+    }
     if (error instanceof RedisError) return { error };
     return { error: new RedisError("other", `querying ${node.id}`, describeError(error), error) };
+  } finally {
+    idleTimeout?.restart();
   }
 }
 
@@ -60,11 +69,19 @@ async function sendBatch(
   options: ObserveOptions,
   getRemainingMs: () => number,
 ): Promise<NodeBatchResult> {
-  const connectOptions = { ...getConnectTarget(node), ...options.access, timeoutMs: getRemainingMs() };
-  const { pool } = options;
+  const { pool, access } = options;
+  const signal = options.idleTimeout?.signal;
+  const connectOptions = {
+    ...getConnectTarget(node),
+    ...access,
+    timeoutMs: getRemainingMs(),
+    ...(signal && { signal }),
+  };
   const { connection, reused } = pool
     ? await pool.get(connectOptions)
     : { connection: await connect(connectOptions), reused: false };
+  const abort = () => connection.abort();
+  signal?.addEventListener("abort", abort);
   try {
     const replies = await connection.callPipelined(commands, getRemainingMs());
     const [info] = replies;
@@ -80,6 +97,7 @@ async function sendBatch(
       return sendBatch(node, commands, options, getRemainingMs);
     throw error;
   } finally {
+    signal?.removeEventListener("abort", abort);
     // Reset the connection. After a normal close it would stay in the kernel's socket table (TIME_WAIT) for a
     // minute, and the socket ownership check has to read that table.
     if (!pool) connection.abort();

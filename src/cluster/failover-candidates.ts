@@ -10,6 +10,7 @@ import {
   createSnapshotWithTopology,
 } from "./cluster-view.ts";
 import { describeFailoverPause } from "./failover-pause.ts";
+import { findServingMaster } from "./availability.ts";
 import { findFailoverBlocker } from "./failover-readiness.ts";
 import { isFlaggedUnreachable } from "./sentinel-entries.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
@@ -219,9 +220,9 @@ function getOffset({ offset }: RedisStatus): number {
  * it lags.
  */
 export function describeFailoverForecast(topology: Topology, snapshot: Snapshot): string {
-  const { master, pause, observedAt, supervisor, nodes } = snapshot;
-  if (master?.node == null) return "No node of this cluster is the master.";
-  const { node } = master;
+  const { pause, observedAt, supervisor, nodes } = snapshot;
+  const node = findServingMaster(snapshot);
+  if (node === null) return "No node of this cluster is the master.";
   const state = nodes.find((each) => each.node === node)?.state;
   const isDown = state === "down" || state === "unreachable";
   const condition = isDown

@@ -41,11 +41,13 @@ export function canSentinelsReplaceMaster(topology: Topology, snapshot: Snapshot
  * there until the promoted node has been seen up and the replicas replicate from it
  * (sentinelFailoverDetectEnd). If the promoted node fails before that, the leader waits indefinitely and
  * cannot vote on it.
+ *
+ * @param id the master, or null if it is not a managed node
  */
 export function findFailoverBlocker(
   topology: Topology,
   { nodes, sentinels }: Pick<Snapshot, "nodes" | "sentinels">,
-  id: NodeId,
+  id: NodeId | null,
 ): string | null {
   const needed = getRequiredFailoverVotes(topology, sentinels);
   const voters = sentinels.filter(({ up, tilt, monitoredNode }) => up && !tilt && monitoredNode === id);

@@ -1,3 +1,7 @@
+import { getErrorCode } from "../base/errors.ts";
+import type { RedisError } from "../redis/redis-error.ts";
+import type { QueryFailure } from "./snapshot.ts";
+
 /** The cause of a node's error message. Only causes that need different remediation are distinguished. */
 export type NodeErrorCause =
   /** The data is intact, but was written by a newer version or by a different product. */
@@ -74,4 +78,14 @@ export function isDataLoadFailure(cause: NodeErrorCause | null): boolean {
 export function classifyNodeError(message: string | null | undefined): NodeErrorCause | null {
   if (message == null) return null;
   return CAUSE_PATTERNS.find(([, pattern]) => pattern.test(message))?.[0] ?? null;
+}
+
+/** The system errors that concern the path to the server. All others, such as `EMFILE`, concern this process. */
+const NETWORK_ERROR_CODE = /^E(?:HOSTUNREACH|HOSTDOWN|NETUNREACH|NOTFOUND|AI_AGAIN)$/;
+
+/** Classifies a failed query by what it shows about the server. */
+export function classifyQueryFailure({ kind, reply, cause }: RedisError): QueryFailure {
+  if (kind === "timeout") return "timeout";
+  if (kind === "refused" || kind === "closed" || kind === "loading" || reply === "BUSY") return "rejected";
+  return NETWORK_ERROR_CODE.test(getErrorCode(cause) ?? "") ? "network" : "inconclusive";
 }

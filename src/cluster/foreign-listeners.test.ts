@@ -168,7 +168,9 @@ it("attributes a single address conflict to the affected node", () => {
   const reported = evaluateFindings(topology, snapshot);
   expect(reported[0]).toMatchObject({ code: "FOREIGN_LISTENER", node: "redis-slave-1" });
   expect(reported[0]?.message).toContain("the Sentinels mistake it for a replica");
-  const failed = buildHealthChecks(topology, snapshot, reported).filter(({ ok }) => !ok);
+  const failed = buildHealthChecks(topology, snapshot, reported, buildDefaultCluster().availability).filter(
+    ({ ok }) => !ok,
+  );
   expect(failed.map(({ check }) => check)).toEqual(["redis-slave-1"]);
 });
 

@@ -18,7 +18,7 @@ import type { RedisError } from "../redis/redis-error.ts";
 import { START_FENCE_MIN_REPLICAS } from "../config/settings/durability.ts";
 import type { RedisNode } from "../config/topology.ts";
 import type { NodeBatchResult } from "./batch-query.ts";
-import { NOT_LISTENING_YET_REASON } from "./failure-cause.ts";
+import { classifyQueryFailure, NOT_LISTENING_YET_REASON } from "./failure-cause.ts";
 import type { NodeProcess, NodeState, Progress, RedisStatus } from "./snapshot.ts";
 
 /** The state and reason of a node that is still loading its data set. */
@@ -87,6 +87,7 @@ function buildUnavailableStatus(node: RedisNode, process: NodeProcess, error: Re
     state,
     reason:
       state === "waiting" || state === "down" ? process.reason : describeUnreachableReason(process, error),
+    queryFailure: classifyQueryFailure(error),
     logErrors: {},
     ...(error.reply === "BUSY" && { isInScript: true }),
     authError: error.kind === "auth",

@@ -13,6 +13,7 @@ import type { SentinelNode, Topology } from "../config/topology.ts";
 import { isFlaggedUnreachable } from "./sentinel-entries.ts";
 import type { NodeBatchResult } from "./batch-query.ts";
 import { describeUnreachableReason, buildProcessStatus } from "./redis-status.ts";
+import { classifyQueryFailure } from "./failure-cause.ts";
 import type { NodeProcess, SentinelStatus } from "./snapshot.ts";
 import { findRedisNodeIdAt } from "./cluster-view.ts";
 
@@ -94,6 +95,7 @@ function buildUnavailableStatus(node: SentinelNode, process: NodeProcess, error:
     up: false,
     reason:
       isStopped || process.state === "waiting" ? process.reason : describeUnreachableReason(process, error),
+    queryFailure: classifyQueryFailure(error),
     logErrors: {},
     authError: error.kind === "auth",
     allowsAnonymous: false,

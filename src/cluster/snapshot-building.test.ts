@@ -227,7 +227,7 @@ describe("assembling a snapshot", () => {
     ).toBe(false);
   });
 
-  it("computes a non-negative lag behind the reported master, only for the same replication ID", () => {
+  it("computes a non-negative lag behind the serving master, only for the same replication ID", () => {
     const withOffset = (status: RedisStatus | undefined, offset: number, replId = "h") => ({
       ...status!,
       lagBytes: null,
@@ -244,6 +244,6 @@ describe("assembling a snapshot", () => {
     const getLags = (list: SentinelStatus[]) =>
       buildSnapshot(statuses, list).nodes.map(({ lagBytes }) => lagBytes);
     expect(getLags(sentinels)).toEqual([null, 40, 0, null]);
-    expect(getLags([downSentinel, downSentinel, downSentinel])).toEqual([null, null, null, null]);
+    expect(getLags([downSentinel, downSentinel, downSentinel])).toEqual([null, 40, 0, null]);
   });
 });

@@ -91,11 +91,23 @@ export interface NodeLogErrors {
   aofWrite?: string;
 }
 
+/**
+ * How the query of a server failed.
+ *
+ * - `rejected`: the server's host refused or closed the connection, or the server is loading or busy.
+ * - `timeout`: no reply arrived in time.
+ * - `network`: the host name did not resolve, or there is no route to the host.
+ * - `inconclusive`: the failure concerns only Vedette, such as a rejected password or too many open files.
+ */
+export type QueryFailure = "rejected" | "timeout" | "network" | "inconclusive";
+
 /** The status fields that data nodes and Sentinels have in common. */
 interface ServerStatus extends Address {
   node: NodeId;
   /** Why the server is not up: the reason it is waiting, or the query error. Null while it is up. */
   reason: string | null;
+  /** Absent if the server replied. */
+  queryFailure?: QueryFailure;
   logErrors: NodeLogErrors;
   /** True if the server rejected the credentials with `NOAUTH` or `WRONGPASS`. */
   authError: boolean;
@@ -145,7 +157,7 @@ export interface RedisStatus extends ServerStatus {
    */
   replId2?: string | null;
   /**
-   * Replication lag. `lagBytes` is the offset difference to the master that a majority of Sentinels reports;
+   * Replication lag. `lagBytes` is the offset difference to the serving master;
    * `lagSeconds` is the time since the replica last received data.
    */
   lagBytes: number | null;

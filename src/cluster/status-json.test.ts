@@ -6,14 +6,14 @@ import {
 } from "../../test/support/cluster-builder.ts";
 import { evaluateFindings } from "./evaluate-findings.ts";
 import type { Progress } from "./snapshot.ts";
-import { toStatusJson } from "./status-json.ts";
+import { toSentinelStatusJson, toStatusJson } from "./status-json.ts";
 import { isCommandField, readDocumentedFields } from "../../test/support/documented-fields.ts";
 
 const getGoldenPath = (name: string) => new URL(`../../test/golden/${name}`, import.meta.url).pathname;
 
 function buildStatusJson(builder: ReturnType<typeof createClusterBuilder>) {
   const { topology, snapshot } = builder;
-  return toStatusJson(topology, snapshot, evaluateFindings(topology, snapshot));
+  return toStatusJson(topology, snapshot, evaluateFindings(topology, snapshot), builder.availability);
 }
 
 it("matches the golden files for a healthy and a degraded cluster", async () => {
@@ -50,11 +50,21 @@ it("has every field documented in docs/reference/json-output.md", () => {
   const listFields = (prefix: string, value: object) => Object.keys(value).map((key) => prefix + key);
   expect(readDocumentedFields("status")).toEqual([
     ...listFields("", status).filter(isCommandField),
+    ...listFields("writes.", status.writes),
     ...listFields("master.", status.master ?? {}),
     ...listFields("quorum.", status.quorum),
     ...listFields("nodes[].", status.nodes[0] ?? {}),
     ...listFields("nodes[].progress.", progress),
     ...listFields("sentinels[].", status.sentinels[0] ?? {}),
     ...listFields("findings[].", status.findings[0] ?? {}),
+  ]);
+});
+
+it("outputs only the documented fields for sentinel-status", () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const { sentinels, ...status } = toSentinelStatusJson(topology, snapshot);
+  expect(readDocumentedFields("sentinel-status")).toEqual([
+    ...Object.keys(status).filter(isCommandField),
+    ...Object.keys(sentinels[0] ?? {}).map((key) => `sentinels[].${key}`),
   ]);
 });

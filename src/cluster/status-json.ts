@@ -1,5 +1,6 @@
 import { isHiddenNode, type NodeId, type Topology } from "../config/topology.ts";
 import type { AuxServiceKind } from "../config/aux-services.ts";
+import type { Availability, AvailabilityAnswer, WriteAvailability } from "./availability.ts";
 import type { Finding } from "./finding.ts";
 import type {
   Address,
@@ -21,6 +22,13 @@ export interface StatusJson {
   cluster: string;
   /** When the status was observed, as an ISO 8601 time in UTC. */
   observedAt: string;
+  /** Whether the master accepts writes. `since` is an ISO 8601 time in UTC. */
+  writes: Omit<WriteAvailability, "since"> & { since: string | null };
+  /** Whether a new client can discover the master through a Sentinel. */
+  discovery: AvailabilityAnswer;
+  /** Whether the Sentinels would promote a replica if the master failed now. */
+  failover: AvailabilityAnswer;
+  /** The master that a majority of the Sentinels reports. Without a majority, see `writes.node`. */
   master: NamedAddress | null;
   epoch: number | null;
   quorum: { ok: boolean; needed: number; reachable: number };
@@ -71,16 +79,20 @@ export interface SentinelJson {
   flags: string[];
 }
 
-/** Converts a snapshot and its findings to the output of `vedette status --json`. */
+/** Converts a snapshot, its findings and its availability to the output of `vedette status --json`. */
 export function toStatusJson(
   topology: Topology,
   snapshot: Snapshot,
   findings: readonly Finding[],
+  { writes, discovery, failover }: Availability,
 ): StatusJson {
   return {
     schema: 1,
     cluster: snapshot.cluster,
     observedAt: new Date(snapshot.observedAt).toISOString(),
+    writes: { ...writes, since: writes.since === null ? null : new Date(writes.since).toISOString() },
+    discovery,
+    failover,
     master: snapshot.master === null ? null : toNamedAddress(topology, snapshot.master),
     epoch: snapshot.epoch,
     quorum: {
@@ -103,6 +115,40 @@ export function toStatusJson(
       node,
       message,
       action,
+    })),
+  };
+}
+
+/** Converts a snapshot to the output of `vedette sentinel-status --json`. */
+export function toSentinelStatusJson(topology: Topology, snapshot: Snapshot) {
+  const { cluster, observedAt, master, epoch, quorum, sentinels } = snapshot;
+  return {
+    schema: 1,
+    cluster,
+    observedAt: new Date(observedAt).toISOString(),
+    master: master === null ? null : toNamedAddress(topology, master),
+    epoch,
+    quorum,
+    sentinels: sentinels.map((sentinel) => ({
+      ...toSentinelJson(topology, sentinel),
+      reason: sentinel.reason,
+      quorumOk: sentinel.quorumOk,
+      quorumMessage: sentinel.quorumMessage,
+      tilt: sentinel.tilt,
+      downAfterMs: sentinel.downAfterMs,
+      replicas: sentinel.replicas.map(({ host, port, flags, linkUp, priority, offset }) => ({
+        ...toNamedAddress(topology, { host, port }),
+        flags,
+        linkUp,
+        priority,
+        offset,
+      })),
+      peers: sentinel.peers.map(({ host, port, up, lastPingReplyMs }) => ({
+        host,
+        port,
+        up,
+        lastPingReplyMs,
+      })),
     })),
   };
 }

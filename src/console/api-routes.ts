@@ -3,16 +3,19 @@ import { toStatusJson } from "../cluster/status-json.ts";
 import { isMasterChange } from "../features/history/failover-correlation.ts";
 import { mergeHistoryEntries, formatHistoryJson } from "../features/history/history-entries.ts";
 import { toMonthlyAvailabilityReportJson } from "../features/history/monthly-report.ts";
-import { evaluateClientFacingChecks } from "../features/diagnostics/status/health-checks.ts";
-import { toWriteAvailabilityJson } from "../cluster/availability.ts";
+import { buildWritesCheck } from "../features/diagnostics/status/health-checks.ts";
+import { evaluateAvailability, isConfirmedMaster } from "../cluster/availability.ts";
 import type { Topology } from "../config/topology.ts";
 import { parseSize } from "../base/units.ts";
 import { buildOpenApiDocument } from "./openapi.ts";
 import { getLoadedValue } from "./background-data.ts";
 import type { SseStreamServer } from "./console-limits.ts";
-import type { ConsolePageModel, ConsolePageModelProvider } from "./cluster-watcher.ts";
+import type { ConsolePageModelProvider } from "./cluster-watcher.ts";
 
 const NOT_LOADED_MESSAGE = "the data is still loading; try again\n";
+// The probes need no login, so the message does not list the nodes.
+const UNKNOWN_NODE_MESSAGE =
+  "the cluster has no data node with this name; run `vedette status` to list them\n";
 export const INVALID_MONTH_MESSAGE = "use the format YYYY-MM, for example ?month=2026-12\n";
 
 /**
@@ -24,16 +27,10 @@ export function registerApiRoutes(
   watcher: Omit<ConsolePageModelProvider, "close">,
   streams: SseStreamServer,
 ): void {
-  const respondToProbe = (isOk: boolean, message: string, request: Request) =>
-    request.text(`${message}\n`, isOk ? 200 : 503);
-  const findNodeStatus = ({ snapshot }: ConsolePageModel, id: string) =>
-    snapshot.nodes.find(({ node }) => node === id);
   app.get("/api/status", async (request) => {
     const { snapshot, findings, writes } = await watcher.getView(true);
-    return request.json({
-      ...toStatusJson(topology, snapshot, findings),
-      writes: toWriteAvailabilityJson(writes),
-    });
+    const availability = evaluateAvailability(topology, snapshot, writes);
+    return request.json(toStatusJson(topology, snapshot, findings, availability));
   });
   app.get("/api/history", async (request) => {
     const { history, failovers } = await watcher.getView();
@@ -65,38 +62,47 @@ export function registerApiRoutes(
     }),
   );
   app.get("/openapi.json", (request) => request.json(buildOpenApiDocument(topology.name)));
-  app.get("/liveness", (request) => request.text("ok\n"));
+  registerProbeRoutes(app, topology, watcher);
+}
+
+function registerProbeRoutes(
+  app: Hono,
+  topology: Topology,
+  watcher: Pick<ConsolePageModelProvider, "getView">,
+): void {
+  const pass = (request: Request, message: string) => request.text(`${message}\n`);
+  const fail = (request: Request, message: string) => request.text(`${message}\n`, 503);
+  const isDataNode = (id: string) => topology.redis.nodes.some((node) => node.id === id);
+  app.get("/liveness", (request) => pass(request, "ok"));
   app.get("/readiness", async (request) => {
-    const { snapshot, writes } = await watcher.getView();
-    const failed = evaluateClientFacingChecks(snapshot, writes).filter(({ ok }) => !ok);
-    return respondToProbe(
-      failed.length === 0,
-      failed.map(({ check, detail }) => `${check}: ${detail}`).join("\n") || "ready",
-      request,
-    );
+    const { ok, detail } = buildWritesCheck((await watcher.getView()).writes);
+    return ok ? pass(request, "ready") : fail(request, `writes ${detail}`);
   });
   app.get("/primary/:node", async (request) => {
-    const view = await watcher.getView();
-    const { node } = request.req.param();
-    const isMaster = view.snapshot.master?.node === node && view.writes.ok === true;
-    return respondToProbe(
-      isMaster,
-      isMaster ? "master, accepts writes" : "not the master, or does not accept writes",
-      request,
-    );
+    const id = request.req.param("node");
+    if (!isDataNode(id)) return request.text(UNKNOWN_NODE_MESSAGE, 404);
+    const { snapshot, writes } = await watcher.getView();
+    const { ok, detail } = buildWritesCheck(writes);
+    if (!ok) return fail(request, `writes ${detail}`);
+    if (writes.node !== id) return fail(request, "not the master");
+    return isConfirmedMaster(snapshot, id)
+      ? pass(request, "master, accepts writes")
+      : fail(request, "accepts writes, but a failover may have replaced it");
   });
   app.get("/replica/:node", async (request) => {
-    const node = findNodeStatus(await watcher.getView(), request.req.param("node"));
+    const id = request.req.param("node");
+    if (!isDataNode(id)) return request.text(UNKNOWN_NODE_MESSAGE, 404);
     const lagParam = request.req.query("lag");
     const maxLagBytes = lagParam === undefined ? Infinity : parseSize(lagParam);
     if (maxLagBytes === null)
       return request.text(`lag=${lagParam} is not a valid size; use a value such as 1mb\n`, 400);
-    const isHealthyReplica =
-      node?.role === "replica" && node.link === "up" && (node.lagBytes ?? 0) <= maxLagBytes;
-    return respondToProbe(
-      isHealthyReplica,
-      isHealthyReplica ? "replica, in sync" : "not a connected replica, or lags too far behind the master",
-      request,
-    );
+    const node = (await watcher.getView()).snapshot.nodes.find((each) => each.node === id);
+    if (node?.role !== "replica" || node.link !== "up") return fail(request, "not a connected replica");
+    return (node.lagBytes ?? Infinity) <= maxLagBytes
+      ? pass(request, "replica, in sync")
+      : fail(
+          request,
+          `the replication lag is ${node.lagBytes === null ? "unknown" : `${node.lagBytes} bytes`}`,
+        );
   });
 }

@@ -35,7 +35,7 @@ function createApp(
   const view = {
     snapshot,
     findings: evaluateFindings(topology, snapshot),
-    writes: { ok: true, reason: null, since: null, latencyMs: 1, node: null, cause: null },
+    writes: { ok: true, reason: null, since: null, latencyMs: 1, node: "redis-master", cause: null },
     history: [],
     failovers: null,
     clients: null,

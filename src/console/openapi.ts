@@ -1,7 +1,7 @@
 import * as z from "zod";
 import type { StatusJson } from "../cluster/status-json.ts";
 import { FINDING_CODES } from "../cluster/finding.ts";
-import { WRITE_FAILURE_CAUSES, type toWriteAvailabilityJson } from "../cluster/availability.ts";
+import { WRITE_FAILURE_CAUSES } from "../cluster/availability.ts";
 import { AUX_SERVICE_KINDS } from "../config/aux-services.ts";
 
 const stringSchema = z.string();
@@ -10,6 +10,8 @@ const timestampSchema = z.iso.datetime();
 const namedAddressSchema = z
   .strictObject({ node: stringSchema.nullable(), host: stringSchema, port: z.number() })
   .nullable();
+
+const answerSchema = z.strictObject({ ok: z.boolean().nullable(), reason: stringSchema.nullable() });
 
 const progressSchema = z.strictObject({
   work: z.enum(["load", "sync", "load-sync", "save"]),
@@ -70,6 +72,14 @@ export const statusResponseSchema = z.strictObject({
   schema: z.literal(1),
   cluster: stringSchema,
   observedAt: timestampSchema,
+  writes: answerSchema.extend({
+    node: stringSchema.nullable(),
+    cause: z.enum(WRITE_FAILURE_CAUSES).nullable(),
+    since: timestampSchema.nullable(),
+    latencyMs: nullableNumberSchema,
+  }),
+  discovery: answerSchema,
+  failover: answerSchema,
   master: namedAddressSchema,
   epoch: nullableNumberSchema,
   quorum: z.strictObject({ ok: z.boolean(), needed: z.number(), reachable: z.number() }),
@@ -80,15 +90,7 @@ export const statusResponseSchema = z.strictObject({
     .nullable(),
   monitoring: z.array(auxServiceSchema),
   findings: z.array(findingSchema),
-  writes: z.strictObject({
-    node: z.string().nullable(),
-    cause: z.enum(WRITE_FAILURE_CAUSES).nullable(),
-    ok: z.boolean().nullable(),
-    reason: stringSchema.nullable(),
-    since: timestampSchema.nullable(),
-    latencyMs: z.number().nullable(),
-  }),
-}) satisfies z.ZodType<StatusJson & { writes: ReturnType<typeof toWriteAvailabilityJson> }>;
+}) satisfies z.ZodType<StatusJson>;
 
 const PLAIN_TEXT_CONTENT = { "text/plain": { schema: { type: "string" } } };
 
@@ -125,8 +127,18 @@ const HEALTH_CHECK_RESPONSES = {
   503: { description: "The check failed; the body contains the reason", content: PLAIN_TEXT_CONTENT },
 };
 
-const createHealthCheckPath = (summary: string, parameters: OpenApiParameter[] = []) =>
-  createGetPath(summary, HEALTH_CHECK_RESPONSES, parameters);
+const createTextResponse = (description: string) => ({ description, content: PLAIN_TEXT_CONTENT });
+
+const NODE_CHECK_RESPONSES = {
+  ...HEALTH_CHECK_RESPONSES,
+  404: createTextResponse("The cluster has no data node with this name"),
+};
+
+/** The errors that every endpoint under `/api` can return. */
+const API_ERROR_RESPONSES = {
+  401: createTextResponse("A login is required, and the request has no valid session"),
+  503: createTextResponse("The console is handling too many requests"),
+};
 
 const nodeParameter = {
   name: "node",
@@ -165,12 +177,21 @@ const monthParameter = {
 };
 
 const JSON_ENDPOINT_RESPONSES = {
+  ...API_ERROR_RESPONSES,
   200: createJsonResponse({ type: "object" }),
-  503: { description: "The data is unavailable or still loading", content: PLAIN_TEXT_CONTENT },
+  503: createTextResponse(
+    "The data is unavailable or still loading, or the console is handling too many requests",
+  ),
 };
 
 const createJsonPath = (path: string, summary: string) =>
-  createGetPath(summary, JSON_ENDPOINT_RESPONSES, path === "/api/report" ? [monthParameter] : []);
+  path === "/api/report"
+    ? createGetPath(
+        summary,
+        { ...JSON_ENDPOINT_RESPONSES, 400: createTextResponse("The month is invalid") },
+        [monthParameter],
+      )
+    : createGetPath(summary, JSON_ENDPOINT_RESPONSES);
 
 /** Builds the OpenAPI 3.1 document that describes the console's HTTP API. */
 export function buildOpenApiDocument(cluster: string) {
@@ -181,6 +202,7 @@ export function buildOpenApiDocument(cluster: string) {
     info: { title: `Vedette console API for ${cluster}`, version: "1" },
     paths: {
       "/api/status": createGetPath("The cluster status, in the format of `vedette status --json`", {
+        ...API_ERROR_RESPONSES,
         200: createJsonResponse(status),
       }),
       ...Object.fromEntries(
@@ -191,17 +213,18 @@ export function buildOpenApiDocument(cluster: string) {
       ),
       "/api/events": createGetPath(
         "A stream of new events; each `data` field is one object in the format of `vedette history --follow --json`",
-        { 200: { description: "Server-sent events", content: stream } },
+        { ...API_ERROR_RESPONSES, 200: { description: "Server-sent events", content: stream } },
       ),
-      "/readiness": createHealthCheckPath(
-        "Check that the cluster accepts writes, a majority of the Sentinels is reachable and a replica is in sync",
+      "/readiness": createGetPath("Check that the master accepts writes", HEALTH_CHECK_RESPONSES),
+      "/liveness": createGetPath("Check that the console is running", { 200: HEALTH_CHECK_RESPONSES[200] }),
+      "/primary/{node}": createGetPath(
+        "Check that the node is the master, accepts writes and cannot have been replaced",
+        NODE_CHECK_RESPONSES,
+        [nodeParameter],
       ),
-      "/liveness": createHealthCheckPath("Check that the console is running"),
-      "/primary/{node}": createHealthCheckPath("Check that the node is the master and accepts writes", [
-        nodeParameter,
-      ]),
-      "/replica/{node}": createHealthCheckPath(
+      "/replica/{node}": createGetPath(
         "Check that the node replicates from the master within the allowed lag",
+        { ...NODE_CHECK_RESPONSES, 400: createTextResponse("The lag is not a valid size") },
         [nodeParameter, lagParameter],
       ),
     },

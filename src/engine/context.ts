@@ -1,4 +1,6 @@
 import { systemClock, type Clock } from "../base/clock.ts";
+import { IdleTimeout } from "../base/idle-timeout.ts";
+import type { ObserveOptions } from "../cluster/batch-query.ts";
 import type { OperationKind } from "../cluster/snapshot.ts";
 import { UsageError } from "../base/errors.ts";
 import type { ConnectionCredentials } from "../redis/access.ts";
@@ -49,6 +51,8 @@ export interface ObservingContext {
   unapplied?: string;
   /** True if this process runs at low CPU priority. */
   isLowPriority?: boolean;
+  /** Shortens observations while nodes hang; see `withIdleTimeout`. */
+  idleTimeoutMs?: number;
 }
 
 /** The dependencies shared by all operations, which need a runtime that controls the nodes. */
@@ -96,6 +100,28 @@ export function getQueryTimeoutMs({ access, pool, isLowPriority = false }: Obser
   return isLowPriority || (access.tls !== null && pool === undefined)
     ? SLOW_QUERY_TIMEOUT_MS
     : QUERY_TIMEOUT_MS;
+}
+
+/** How long `withIdleTimeout` waits, in ms. With the process start, a command then takes under 2 s. */
+const REPORT_IDLE_TIMEOUT_MS = 1_300;
+
+/**
+ * Returns a context whose observations end soon if nodes hang, but take up to `SLOW_QUERY_TIMEOUT_MS` on a
+ * host that is only slow. Use it for commands that only report; a command that acts on a snapshot must wait
+ * longer before it considers a node unreachable.
+ */
+export function withIdleTimeout<C extends ObservingContext>(ctx: C): C {
+  return { ...ctx, idleTimeoutMs: REPORT_IDLE_TIMEOUT_MS };
+}
+
+/** Returns the options for one round of concurrent queries. An idle timeout starts with this call. */
+export function createObserveOptions(
+  ctx: ObservingContext,
+  timeoutMs = getQueryTimeoutMs(ctx),
+): ObserveOptions {
+  const { access, clock, pool, idleTimeoutMs } = ctx;
+  if (idleTimeoutMs === undefined) return { access, clock, timeoutMs, ...(pool && { pool }) };
+  return { access, clock, timeoutMs: SLOW_QUERY_TIMEOUT_MS, idleTimeout: new IdleTimeout(idleTimeoutMs) };
 }
 
 /** Opens a connection to a node. The caller must close it. */

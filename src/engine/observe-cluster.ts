@@ -30,6 +30,7 @@ import { RESTORE_RECORD } from "../state/restore-record.ts";
 import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";
 import type { ClusterNode } from "../config/topology.ts";
 import {
+  createObserveOptions,
   getQueryTimeoutMs,
   SLOW_QUERY_TIMEOUT_MS,
   requireNode,
@@ -54,9 +55,10 @@ export async function observeCluster(ctx: ObservingContext, pool = ctx.pool): Pr
  */
 export async function observeWithoutLogs(ctx: ObservingContext, pool = ctx.pool): Promise<Snapshot> {
   const first = await observeOnce(ctx, pool);
-  const observed = shouldRetryObservation(first, pool)
-    ? await observeOnce(ctx, pool, SLOW_QUERY_TIMEOUT_MS)
-    : first;
+  const observed =
+    ctx.idleTimeoutMs === undefined && shouldRetryObservation(first, pool)
+      ? await observeOnce(ctx, pool, SLOW_QUERY_TIMEOUT_MS)
+      : first;
   const snapshot = await addLoadProgress(ctx, observed);
   // A node that started between the process inspection and its reply appears to be a foreign process, so
   // observe again to confirm.
@@ -141,14 +143,12 @@ async function observeOnce(
   pool: ConnectionPool | undefined,
   timeoutMs = getQueryTimeoutMs(ctx),
 ): Promise<Snapshot> {
-  const { access, clock } = ctx;
   const facts = await collectRuntimeFacts(ctx);
-  return collectSnapshot(ctx.topology, facts, {
-    access,
-    clock,
-    timeoutMs,
-    ...(pool && { pool }),
-  });
+  return collectSnapshot(
+    ctx.topology,
+    facts,
+    createObserveOptions({ ...ctx, ...(pool && { pool }) }, timeoutMs),
+  );
 }
 
 async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndStoredState> {

@@ -84,15 +84,14 @@ it("dismisses only informational findings, and requires and records a reason", a
 });
 
 it("shows write availability in the first line of status, and waits for it in health --serving", async () => {
-  const readStatusHeadline = async () =>
-    (await runVedetteInProcess(cluster.dir, "status")).out.split("\n")[0];
+  const readStatus = async () => (await runVedetteInProcess(cluster.dir, "status")).out;
   const checkServing = (...args: string[]) =>
     runVedetteInProcess(cluster.dir, "health", "--serving", ...args);
-  expect(await readStatusHeadline()).toMatch(/ writes OK$/);
+  expect(await readStatus()).toMatch(/^\S+ +writes OK, failover OK, discovery OK\n/);
   const master = await cluster.getMaster();
   await cluster.call(master, "CONFIG", "SET", "min-replicas-to-write", "9");
-  expect(await readStatusHeadline()).toMatch(
-    /NO WRITES: the master .* does not accept writes: fewer replicas are in sync/,
+  expect(await readStatus()).toMatch(
+    /^\S+ +NO WRITES, .*\n +writes: the master .* does not accept writes: fewer replicas are in sync/,
   );
   expect(await checkServing("--wait", "1s")).toMatchObject({
     code: 1,
@@ -138,6 +137,26 @@ it("reports writes as unavailable if the reported master is a replica or has pau
     ok: false,
     reason: expect.stringContaining("is not responding"),
   });
+});
+
+it("leaves no trace of the write probe in the data, the hit rate, the errors or the replication stream", async () => {
+  const server = await StandaloneServer.start();
+  onTestFinished(() => server.stop());
+  const snapshot = await cluster.observe();
+  const address = { host: snapshot.master!.host, port: server.port };
+  const externalMaster = { ...address, isSynced: true } as NonNullable<Snapshot["externalMaster"]>;
+  const probe = () =>
+    probeWriteAvailability(cluster.ctx, { ...snapshot, externalMaster, master: { ...address, node: null } });
+  const readCounters = async () =>
+    String(await server.call("INFO")).match(
+      /^(?:keyspace_\w+|total_error_replies|rdb_changes_since_last_save|db0):.*/gm,
+    );
+  const before = await readCounters();
+  expect(await probe()).toMatchObject({ ok: true });
+  expect(before).toHaveLength(4);
+  expect(await readCounters()).toEqual(before);
+  await server.call("CONFIG", "SET", "maxmemory", "1");
+  expect(await probe()).toMatchObject({ ok: false, cause: "maxmemory" });
 });
 
 describe("Sentinel findings", () => {

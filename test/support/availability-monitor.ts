@@ -4,11 +4,10 @@ import { createContextReloader } from "../../src/terminal/open-context.ts";
 import type { Context } from "../../src/engine/context.ts";
 import { observeCluster } from "../../src/engine/observe-cluster.ts";
 import { probeWriteAvailability } from "../../src/engine/probe-availability.ts";
-import { evaluateClientFacingChecks } from "../../src/features/diagnostics/status/health-checks.ts";
 import { ConnectionPool } from "../../src/redis/connection-pool.ts";
 import { createSilentIo } from "./cli.ts";
 
-/** Repeatedly runs the checks of `vedette health --serving` and measures the longest outage. */
+/** Repeatedly runs the check of `vedette health --serving` and measures the longest outage. */
 export class AvailabilityMonitor {
   /** The polling interval while all checks pass, in ms. */
   intervalMs = 100;
@@ -57,10 +56,7 @@ export class AvailabilityMonitor {
       const opened = await open();
       const ctx = { ...opened, pool: this.getPool(opened.access) };
       const snapshot = await observeCluster(ctx);
-      const isServing = evaluateClientFacingChecks(
-        snapshot,
-        await probeWriteAvailability(ctx, snapshot),
-      ).every(({ ok }) => ok);
+      const isServing = (await probeWriteAvailability(ctx, snapshot)).ok === true;
       if (!isServing) failingSince ??= startedAt;
       this.longestOutageMs = Math.max(
         this.longestOutageMs,

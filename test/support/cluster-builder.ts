@@ -12,6 +12,7 @@ import type {
   Snapshot,
   SupervisorStatus,
 } from "../../src/cluster/snapshot.ts";
+import { evaluateAvailability, planWriteProbe, type Availability } from "../../src/cluster/availability.ts";
 import type { Directive, RedisNode, SentinelNode, Topology } from "../../src/config/topology.ts";
 import { AUX_SERVICE_IMAGES, ENGINE_IMAGES, NODEJS_IMAGE } from "../../src/config/settings/default-images.ts";
 
@@ -270,6 +271,15 @@ class ClusterBuilder {
       pause: this.pauseStatus,
       auxServices: [],
     };
+  }
+
+  /** The availability of this snapshot, assuming that a write probe succeeds if one is needed. */
+  get availability(): Availability {
+    const { topology, snapshot } = this;
+    const plan = planWriteProbe(snapshot);
+    const node = "master" in plan ? plan.master.node : null;
+    const accepted = { ok: true, reason: null, node, cause: null, since: null, latencyMs: 1 };
+    return evaluateAvailability(topology, snapshot, "answer" in plan ? plan.answer : accepted);
   }
 
   /** The process states that the runtime would report for this snapshot. */

@@ -6,11 +6,13 @@ import { buildHealthChecks } from "../../features/diagnostics/status/health-chec
 import type { Snapshot } from "../snapshot.ts";
 
 function listErrors(change: (snapshot: Snapshot) => void): string[] {
-  const { topology, snapshot } = buildDefaultCluster();
+  const { topology, snapshot, availability } = buildDefaultCluster();
   change(snapshot);
   const found = evaluateFindings({ ...topology, security: { ...topology.security, auth: "acl" } }, snapshot);
   const errors = found.filter(({ severity }) => severity === "error").map(({ code }) => code);
-  expect(buildHealthChecks(topology, snapshot, found).every(({ ok }) => ok)).toBe(errors.length === 0);
+  expect(buildHealthChecks(topology, snapshot, found, availability).every(({ ok }) => ok)).toBe(
+    errors.length === 0,
+  );
   return errors;
 }
 

@@ -14,11 +14,13 @@ const createStopped = (overrides: Partial<AuxServiceStatus> = {}) =>
   seen({ state: "stopped", pid: null, ...overrides });
 
 function evaluateServices(...auxServices: AuxServiceStatus[]) {
-  const { topology, snapshot } = buildDefaultCluster();
+  const { topology, snapshot, availability } = buildDefaultCluster();
   const withServices = { ...snapshot, auxServices };
   const all = evaluateFindings(topology, withServices);
   const found = all.filter(({ code }) => code.startsWith("AUX_SERVICE"));
-  const check = buildHealthChecks(topology, withServices, all).find((each) => each.check === "monitoring");
+  const check = buildHealthChecks(topology, withServices, all, availability).find(
+    (each) => each.check === "monitoring",
+  );
   return { found, check };
 }
 

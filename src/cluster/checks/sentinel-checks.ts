@@ -1,7 +1,14 @@
 import prettyMs from "pretty-ms";
 import type { SentinelPeriods } from "../../config/settings/failover-profiles.ts";
 import { isHiddenNode, type Topology } from "../../config/topology.ts";
-import { formatList, formatNodeOrAddress, isSameNode, type SnapshotWithTopology } from "../cluster-view.ts";
+import { findServingMaster, isInconclusive } from "../availability.ts";
+import {
+  formatList,
+  formatNodeOrAddress,
+  isSameNode,
+  isWritableMaster,
+  type SnapshotWithTopology,
+} from "../cluster-view.ts";
 import { isPeerLinkDown, isSentinelJustStarted } from "../convergence.ts";
 import { isExternalMaster } from "../external-master.ts";
 import { createFinding, type Finding } from "../finding.ts";
@@ -26,7 +33,7 @@ function checkSentinelQuorum(view: SnapshotWithTopology): Finding[] {
   const { snapshot, reachableSentinels } = view;
   const { needed, reachable: count } = snapshot.quorum;
   if (count < needed) {
-    const message = `${count} of ${snapshot.sentinels.length} Sentinels are reachable, but ${needed} are required to confirm a master or fail over${describeLastMasterDown(view)}`;
+    const message = `${count} of ${snapshot.sentinels.length} Sentinels are reachable, but ${needed} are required for a failover${describeServingMaster(view)}`;
     return [createFinding("NO_QUORUM", "error", null, { message, action: getQuorumHint(view) })];
   }
   return reachableSentinels
@@ -39,16 +46,15 @@ function checkSentinelQuorum(view: SnapshotWithTopology): Finding[] {
     );
 }
 
-/**
- * Returns a message suffix if the last known master is not up. Without a quorum there may be no agreed
- * master, but a remaining Sentinel still knows the last one.
- */
-function describeLastMasterDown({ snapshot, reachableSentinels }: SnapshotWithTopology): string {
-  const lastMaster = reachableSentinels.find(({ masterNode }) => masterNode !== null)?.masterNode;
-  const status = snapshot.nodes.find(({ node }) => node === lastMaster);
-  return status === undefined || status.state === "up"
+/** Returns a message suffix about the node that clients still use as master, or an empty string. */
+function describeServingMaster({ snapshot }: SnapshotWithTopology): string {
+  const id = findServingMaster(snapshot);
+  const status = snapshot.nodes.find(({ node }) => node === id);
+  if (status === undefined) return "";
+  if (isWritableMaster(status)) return `; ${id} is still the master, but cannot be replaced if it fails`;
+  return status.state === "up" || isInconclusive(status)
     ? ""
-    : `; the last known master, ${status.node}, is not responding, so no node accepts writes`;
+    : `; the last known master, ${id}, is not responding, so no node accepts writes`;
 }
 
 /**

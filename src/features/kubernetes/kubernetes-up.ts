@@ -1,4 +1,5 @@
 import { parseImageRelease } from "../../cluster/version-compatibility.ts";
+import { pollUntil } from "../../base/clock.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import {
   assertRollingUpdatePossible,
@@ -26,6 +27,8 @@ export type KubectlContext = Pick<Context, "topology" | "report">;
 export const KUBERNETES_STARTUP_TIMEOUT = "10m";
 /** How long to wait for the Sentinels to catch up after a change. They poll replicas every ten seconds. */
 const SETTLE_TIMEOUT = "2m";
+/** How long to wait for the Sentinels to discover each other once their pods are ready, in ms. */
+const QUORUM_TIMEOUT_MS = 120_000;
 
 /**
  * Applies the topology to Kubernetes and returns whether the cluster is healthy afterward.
@@ -51,6 +54,8 @@ export async function startOnKubernetes(
   await deployToKubernetes(topology, report, () => startStoppedNodes(topology, report));
   report("waiting for all nodes to join the cluster");
   await succeedsInSupervisorPod(topology, "health", "--serving", "--wait", KUBERNETES_STARTUP_TIMEOUT);
+  const hasQuorum = () => succeedsInSupervisorPod(topology, "sentinel-status");
+  await pollUntil(hasQuorum, { timeoutMs: QUORUM_TIMEOUT_MS, intervalMs: 1_000 });
   // makes the Sentinels forget nodes that were removed from the topology
   await succeedsInSupervisorPod(topology, "sentinel", "reset", "--yes");
   return succeedsInSupervisorPod(topology, "health", "--wait", SETTLE_TIMEOUT);

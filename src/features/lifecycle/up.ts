@@ -1,6 +1,7 @@
 import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
 import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
 import { toStatusJson } from "../../cluster/status-json.ts";
+import { probeAvailability } from "../../engine/probe-availability.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
 import type { NodeId } from "../../config/topology.ts";
 import {
@@ -222,7 +223,8 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
     const startedAt = ctx.clock.monotonic();
     const steps = await bringClusterUp(ctx, request);
     const snapshot = await observeCluster(ctx);
-    const status = toStatusJson(ctx.topology, snapshot, evaluateFindings(ctx.topology, snapshot));
+    const findings = evaluateFindings(ctx.topology, snapshot);
+    const status = toStatusJson(ctx.topology, snapshot, findings, await probeAvailability(ctx, snapshot));
     return { steps, snapshot, ms: ctx.clock.monotonic() - startedAt, status };
   },
   toJson: ({ status }) => status,

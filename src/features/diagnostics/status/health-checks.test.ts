@@ -1,6 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
+  createAuxServiceStatus,
   createClusterBuilder,
   createUnreachableStatus,
   buildDefaultCluster,
@@ -13,7 +14,7 @@ type ClusterBuilder = ReturnType<typeof createClusterBuilder>;
 
 function getChecks(builder: ClusterBuilder) {
   const { topology, snapshot } = builder;
-  return buildHealthChecks(topology, snapshot, evaluateFindings(topology, snapshot));
+  return buildHealthChecks(topology, snapshot, evaluateFindings(topology, snapshot), builder.availability);
 }
 
 const listFailedChecks = (builder: ClusterBuilder) =>
@@ -23,10 +24,10 @@ const listFailedChecks = (builder: ClusterBuilder) =>
 
 describe("health checks", () => {
   it("fails a check for every finding code, even for components that are not configured", () => {
-    const { topology, snapshot } = buildDefaultCluster();
+    const { topology, snapshot, availability } = buildDefaultCluster();
     const unreported = (Object.keys(STATUS_FINDINGS) as Finding["code"][]).filter((code) => {
       const warning: Finding = { code, severity: "warning", node: "redis-master", message: "", action: "" };
-      return !buildHealthChecks(topology, snapshot, [warning]).some(
+      return !buildHealthChecks(topology, snapshot, [warning], availability).some(
         ({ ok, detail }) => !ok && detail.includes(code),
       );
     });
@@ -36,6 +37,9 @@ describe("health checks", () => {
   it("passes one check per component on a healthy cluster", () => {
     expect(listFailedChecks(buildDefaultCluster())).toEqual([]);
     expect(getChecks(buildDefaultCluster()).map(({ check }) => check)).toEqual([
+      "writes",
+      "discovery",
+      "failover",
       "master",
       "redis-master",
       "redis-slave-1",
@@ -53,27 +57,51 @@ describe("health checks", () => {
     ]);
   });
 
-  it("fails the dependent checks when no Sentinel is up to report the master", () => {
+  it("passes the checks of writes and the master when no Sentinel is up", () => {
     const builder = createClusterBuilder()
       .master("redis-master")
       .sentinelDown("redis-sentinel-1")
       .reportedMaster(null);
     expect(listFailedChecks(builder)).toEqual([
-      "master",
+      "discovery",
+      "failover",
       "redis-sentinel-1",
       "sentinels",
       "quorum",
-      "memory",
     ]);
   });
 
-  it("returns a single check for a cluster that was not started", () => {
+  it("returns only the three answers and one cause for a cluster that was not started", () => {
     const builder = createClusterBuilder()
       .down("redis-master", { shouldRun: false })
       .sentinelDown("redis-sentinel-1", { shouldRun: false });
     expect(getChecks(builder)).toEqual([
+      ...["writes", "discovery", "failover"].map((check) => ({
+        check,
+        ok: false,
+        detail: expect.any(String),
+      })),
       { check: "cluster", ok: false, detail: expect.stringContaining("NOT_STARTED") },
     ]);
+  });
+
+  it.each([false, null])("fails without any finding if the answer for writes is %s", (ok) => {
+    const { topology, snapshot, availability } = buildDefaultCluster();
+    const writes = { ...availability.writes, ok, reason: "paused" };
+    const checks = buildHealthChecks(topology, snapshot, [], { ...availability, writes });
+    expect(checks.filter((check) => !check.ok).map(({ check }) => check)).toEqual(["writes"]);
+  });
+
+  it("passes if failover is unavailable because of a pause or a topology without replicas", () => {
+    expect(listFailedChecks(buildDefaultCluster().paused())).toEqual([]);
+    expect(listFailedChecks(createClusterBuilder().master("redis-master").sentinels(3))).toEqual([]);
+  });
+
+  it("does not count the console as a monitoring service", () => {
+    const { topology, snapshot, availability } = buildDefaultCluster();
+    const auxServices = [createAuxServiceStatus({ node: "redis-console", kind: "console" })];
+    const checks = buildHealthChecks(topology, { ...snapshot, auxServices }, [], availability);
+    expect(checks.map(({ check }) => check)).not.toContain("monitoring");
   });
 
   it("fails for a replica that rejects the password, is loading, lags or cannot save", () => {
@@ -86,8 +114,8 @@ describe("health checks", () => {
         ...createUnreachableStatus("unreachable", "NOAUTH Authentication required."),
         authError: true,
       }),
-    ).toEqual(["redis-slave-1"]);
-    expect(listFailuresForReplica({ state: "loading" })).toEqual(["redis-slave-1"]);
+    ).toEqual(["failover", "redis-slave-1"]);
+    expect(listFailuresForReplica({ state: "loading" })).toEqual(["failover", "redis-slave-1"]);
     expect(listFailuresForReplica({ lagBytes: 20e6 })).toEqual(["redis-slave-1"]);
     const persistence = { aofEnabled: true, lastSaveOk: false, lastAofWriteOk: true, lastAofRewriteOk: true };
     expect(listFailuresForReplica({ persistence })).toEqual(["persistence"]);
@@ -141,7 +169,9 @@ describe("health checks", () => {
         }
         const { topology, snapshot } = builder;
         const reported = evaluateFindings(topology, snapshot);
-        const failed = buildHealthChecks(topology, snapshot, reported).some(({ ok }) => !ok);
+        const failed = buildHealthChecks(topology, snapshot, reported, builder.availability).some(
+          ({ ok }) => !ok,
+        );
         expect(failed).toBe(!isHealthy(reported));
         if (failed) unhealthy += 1;
       }),

@@ -1,9 +1,13 @@
-import type { WriteAvailability } from "../../../cluster/availability.ts";
 import prettyBytes from "pretty-bytes";
+import {
+  findServingMaster,
+  type Availability,
+  type AvailabilityAnswer,
+  type WriteAvailability,
+} from "../../../cluster/availability.ts";
 import type { Topology } from "../../../config/topology.ts";
 import { STATUS_FINDINGS, isHealthy, type HealthCheckGroup, type Finding } from "../../../cluster/finding.ts";
 import { isExternalMaster } from "../../../cluster/external-master.ts";
-import { describeFailoverPause } from "../../../cluster/failover-pause.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import {
   formatList,
@@ -22,35 +26,62 @@ export interface HealthCheck {
 }
 
 /**
- * Converts findings into the pass/fail checks that `vedette health` prints.
+ * Converts the availability answers and the findings into the pass/fail checks that `vedette health` prints.
  *
- * At least one check fails if and only if there is a warning or an error. In that case, a component that is
- * unhealthy only as a consequence of another finding fails too, so `ok` always means observed to be healthy.
+ * At least one check fails if and only if there is a warning or an error, writes or discovery fail, or an
+ * answer is unknown. With a warning or an error, a component that is unhealthy only as a consequence of
+ * another finding fails too.
  */
 export function buildHealthChecks(
   topology: Topology,
   snapshot: Snapshot,
   findings: readonly Finding[],
+  { writes, discovery, failover }: Availability,
 ): HealthCheck[] {
   const problems = findings.filter((finding) => finding.severity !== "info");
   const getGroup = ({ code, node }: Finding) =>
     STATUS_FINDINGS[code].group === "node" && node === null ? "cluster" : STATUS_FINDINGS[code].group;
-  const clusterWide = problems.filter((finding) => getGroup(finding) === "cluster");
-  if (clusterWide.length > 0) return [createFailedCheck("cluster", clusterWide)];
-  const view = createSnapshotWithTopology(topology, snapshot);
-  const components = summarizeComponents(view);
+  const listProblems = (group: HealthCheckGroup) => problems.filter((each) => getGroup(each) === group);
+  const failoverCheck = toAnswerCheck("failover", failover, "the Sentinels can promote a replica");
+  // Without a warning, the user has chosen to have no failover, for example with a pause or with no replicas.
+  const isFailoverOff = failover.ok === false && (snapshot.pause !== null || isHealthy(findings));
+  const answers = [
+    buildWritesCheck(writes),
+    toAnswerCheck("discovery", discovery, "clients can find the master through the Sentinels"),
+    listProblems("failover").length > 0
+      ? createFailedCheck("failover", listProblems("failover"))
+      : { ...failoverCheck, ok: failoverCheck.ok || isFailoverOff },
+  ];
+  if (listProblems("cluster").length > 0)
+    return [...answers, createFailedCheck("cluster", listProblems("cluster"))];
+  const components = summarizeComponents(createSnapshotWithTopology(topology, snapshot));
   // Optional components have a line only when they are configured, but can have a finding regardless.
-  const unlisted = [...new Set(problems.map(getGroup))].filter((group) =>
-    components.every(({ kind }) => kind !== group),
+  const unlisted = [...new Set(problems.map(getGroup))].filter(
+    (group) => group !== "failover" && components.every(({ kind }) => kind !== group),
   );
   const extra = unlisted.map((kind): ComponentHealth => ({ kind, summary: "", isOk: false }));
-  return [...components, ...extra].map(({ kind, check = kind, summary, isOk }) => {
-    const related = problems.filter(
-      (finding) => getGroup(finding) === kind && (kind !== "node" || finding.node === check),
-    );
+  const componentChecks = [...components, ...extra].map(({ kind, check = kind, summary, isOk }) => {
+    const related = listProblems(kind).filter(({ node }) => kind !== "node" || node === check);
     if (related.length > 0) return createFailedCheck(check, related);
     return { check, ok: isOk || isHealthy(findings), detail: summary };
   });
+  return [...answers, ...componentChecks];
+}
+
+/**
+ * Returns the only check of `vedette health --serving` and `/readiness`. It ignores the Sentinels and the
+ * replicas, so that a load balancer never removes a cluster that accepts writes.
+ */
+export function buildWritesCheck(writes: WriteAvailability): HealthCheck {
+  return toAnswerCheck("writes", writes, `the master ${writes.node} accepts writes`);
+}
+
+function toAnswerCheck(check: string, { ok, reason }: AvailabilityAnswer, success: string): HealthCheck {
+  return {
+    check,
+    ok: ok === true,
+    detail: ok === true ? success : `${ok === null ? "unknown" : "unavailable"}: ${reason}`,
+  };
 }
 
 function createFailedCheck(check: string, findings: Finding[]): HealthCheck {
@@ -72,28 +103,32 @@ interface ComponentHealth {
 
 function summarizeComponents(view: SnapshotWithTopology): ComponentHealth[] {
   const { snapshot } = view;
+  const master = snapshot.nodes.find(({ node }) => node === findServingMaster(snapshot)) ?? null;
   return [
-    summarizeMaster(view),
+    summarizeMaster(view, master),
     ...snapshot.nodes.map(summarizeNode),
     ...snapshot.sentinels.map(summarizeSentinel),
     summarizeAgreement(view),
     summarizeQuorum(view),
     summarizePersistence(view),
-    summarizeMemory(view),
+    summarizeMemory(master),
     summarizeVersions(view),
     summarizeSupervisor(view),
     ...summarizeProxy(view),
     ...summarizeMonitoring(view),
     ...summarizeBackups(view),
-    ...summarizePause(view),
   ];
 }
 
-function summarizeMaster({ topology, snapshot, master }: SnapshotWithTopology): ComponentHealth {
+function summarizeMaster(
+  { topology, snapshot }: SnapshotWithTopology,
+  master: RedisStatus | null,
+): ComponentHealth {
+  const address = snapshot.master ?? master;
   const summary =
-    snapshot.master === null
+    address === null
       ? "unknown"
-      : `${formatNodeOrAddress(topology, snapshot.master)} at ${snapshot.master.host}:${snapshot.master.port}, epoch ${snapshot.epoch ?? "unknown"}`;
+      : `${formatNodeOrAddress(topology, address)} at ${address.host}:${address.port}, epoch ${snapshot.epoch ?? "unknown"}`;
   const isAdopted = snapshot.master !== null && isExternalMaster(snapshot, snapshot.master);
   const isOk = isAdopted || (master?.state === "up" && master.role === "master");
   return { kind: "master", summary, isOk };
@@ -149,7 +184,7 @@ function summarizePersistence({ snapshot }: SnapshotWithTopology): ComponentHeal
   return { kind: "persistence", summary, isOk: reporting.length > 0 };
 }
 
-function summarizeMemory({ master }: SnapshotWithTopology): ComponentHealth {
+function summarizeMemory(master: RedisStatus | null): ComponentHealth {
   if (master === null || master.memoryBytes === null)
     return { kind: "memory", summary: "unknown", isOk: false };
   const limit = master.maxMemoryBytes ? ` of ${formatBytes(master.maxMemoryBytes)}` : ", no limit";
@@ -180,9 +215,9 @@ function summarizeProxy({ snapshot: { auxServices } }: SnapshotWithTopology): Co
   }));
 }
 
-/** Summarizes the monitoring services. Returns no line if none is configured. */
+/** Summarizes the monitoring services. Returns no line if monitoring is off. */
 function summarizeMonitoring({ snapshot }: SnapshotWithTopology): ComponentHealth[] {
-  const services = snapshot.auxServices.filter(({ kind }) => kind !== "proxy");
+  const services = snapshot.auxServices.filter(({ kind }) => kind !== "proxy" && kind !== "console");
   if (services.length === 0) return [];
   const installed = services.filter(({ unavailableReason }) => unavailableReason === null);
   const running = installed.filter(({ state }) => state === "running").length;
@@ -210,38 +245,4 @@ function summarizeBackups({
     ...(pointInTime ? [archiveText] : []),
   ].join(", ");
   return [{ kind: "backups", summary, isOk: true }];
-}
-
-/**
- * Summarizes an active failover pause, or returns no line. The check passes because the user requested the
- * pause.
- */
-function summarizePause({
-  snapshot: { pause: activePause, observedAt },
-}: SnapshotWithTopology): ComponentHealth[] {
-  if (activePause === null) return [];
-  return [{ kind: "failover", summary: describeFailoverPause(activePause, observedAt), isOk: true }];
-}
-
-/**
- * Evaluates the health checks that matter to clients: writes are accepted, the Sentinels have a quorum, and a
- * replica is available for promotion.
- */
-export function evaluateClientFacingChecks(snapshot: Snapshot, writes: WriteAvailability): HealthCheck[] {
-  const { quorum, nodes, sentinels } = snapshot;
-  const replicas = nodes.filter(({ node }) => node !== snapshot.master?.node);
-  const inSync = replicas.filter(({ link, role }) => role === "replica" && link === "up");
-  return [
-    { check: "writes", ok: writes.ok !== false, detail: writes.reason ?? "the master accepts writes" },
-    {
-      check: "quorum",
-      ok: quorum.ok,
-      detail: `${quorum.reachable} of ${sentinels.length} Sentinels reachable, ${quorum.needed} needed`,
-    },
-    {
-      check: "replicas",
-      ok: nodes.length === 1 || inSync.length > 0,
-      detail: `${inSync.length} of ${replicas.length} in sync`,
-    },
-  ];
 }

@@ -1,16 +1,14 @@
 import { pollUntil } from "../../../base/clock.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
-import { isHealthy } from "../../../cluster/finding.ts";
-import type { Context } from "../../../engine/context.ts";
+import { withIdleTimeout, type Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { printJson } from "../../../terminal/io.ts";
 import { createContextReloader } from "../../../terminal/open-context.ts";
 import { parseWaitOption } from "../../../terminal/options.ts";
-import { buildHealthChecks, type HealthCheck } from "./health-checks.ts";
-import { probeWriteAvailability } from "../../../engine/probe-availability.ts";
-import { evaluateClientFacingChecks } from "./health-checks.ts";
+import { buildHealthChecks, buildWritesCheck, type HealthCheck } from "./health-checks.ts";
+import { probeAvailability } from "../../../engine/probe-availability.ts";
 
 const POLL_INTERVAL_MS = 500;
 
@@ -21,7 +19,7 @@ const POLL_INTERVAL_MS = 500;
 export async function runHealthCommand({ io, options }: Invocation): Promise<number> {
   const waitMs = parseWaitOption(options) ?? 0;
   const reloadContext = createContextReloader(io, options);
-  const check = async () => checkHealth(await reloadContext(), options.serving === true);
+  const check = async () => checkHealth(withIdleTimeout(await reloadContext()), options.serving === true);
   let health = await check();
   const hasBecomeHealthy = async () => health.healthy || (health = await check()).healthy;
   if (waitMs > 0) await pollUntil(hasBecomeHealthy, { timeoutMs: waitMs, intervalMs: POLL_INTERVAL_MS });
@@ -32,18 +30,16 @@ export async function runHealthCommand({ io, options }: Invocation): Promise<num
 
 /**
  * Observes the cluster and runs the health checks.
- * @param servingOnly run only the checks that affect clients
+ * @param servingOnly check only that the master accepts writes
  */
 async function checkHealth(ctx: Context, servingOnly: boolean) {
   const { topology } = ctx;
   const snapshot = await observeCluster(ctx);
-  if (servingOnly) {
-    const checks = evaluateClientFacingChecks(snapshot, await probeWriteAvailability(ctx, snapshot));
-    return { cluster: topology.name, healthy: checks.every(({ ok }) => ok), checks };
-  }
-  const clusterFindings = evaluateFindings(topology, snapshot);
-  const checks = buildHealthChecks(topology, snapshot, clusterFindings);
-  return { cluster: topology.name, healthy: isHealthy(clusterFindings), checks };
+  const availability = await probeAvailability(ctx, snapshot);
+  const checks = servingOnly
+    ? [buildWritesCheck(availability.writes)]
+    : buildHealthChecks(topology, snapshot, evaluateFindings(topology, snapshot), availability);
+  return { cluster: topology.name, healthy: checks.every(({ ok }) => ok), checks };
 }
 
 /**

@@ -7,7 +7,6 @@ import {
 } from "../../../../test/support/cluster-builder.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { buildHealthChecks } from "./health-checks.ts";
-import type { WriteAvailability } from "../../../cluster/availability.ts";
 import { renderHealthChecks } from "./health-command.ts";
 import { renderSentinelStatus, renderClusterStatus } from "./render-status.ts";
 import { TERMINAL_WIDTH } from "../../../terminal/table.ts";
@@ -58,6 +57,13 @@ const SCENARIOS: Record<string, () => ClusterFixture> = {
   healthy: buildDefaultCluster,
   "after-failover": buildAfterFailover,
   degraded: buildDegraded,
+  "no-quorum": () =>
+    createClusterBuilder()
+      .master("redis-master")
+      .replica("redis-slave-1")
+      .sentinel("redis-sentinel-1")
+      .sentinelDown("redis-sentinel-2", { pid: 801, reason: "timed out after 1300 ms" })
+      .sentinelDown("redis-sentinel-3", { pid: 802, reason: "timed out after 1300 ms" }),
   nothing: buildStopped,
   paused: () => buildDefaultCluster().paused(),
 };
@@ -65,25 +71,13 @@ const SCENARIOS: Record<string, () => ClusterFixture> = {
 const getGoldenPath = (name: string) =>
   new URL(`../../../../test/golden/${name}.txt`, import.meta.url).pathname;
 
-const getWriteStatus = ({ snapshot }: ClusterFixture): WriteAvailability =>
-  snapshot.master === null
-    ? {
-        ok: false,
-        reason: "no master is reported by a majority of the Sentinels",
-        since: snapshot.observedAt - 14_000,
-        latencyMs: null,
-        node: null,
-        cause: null,
-      }
-    : { ok: true, reason: null, since: null, latencyMs: null, node: null, cause: null };
-
 const renderers = {
   status: (fixture: ClusterFixture, colors = NO_COLORS) =>
     renderClusterStatus(
       fixture.topology,
       fixture.snapshot,
       evaluateFindings(fixture.topology, fixture.snapshot),
-      getWriteStatus(fixture),
+      fixture.availability,
       colors,
     ),
   "sentinel-status": (fixture: ClusterFixture, colors = NO_COLORS) =>
@@ -96,7 +90,7 @@ const renderers = {
   health: (fixture: ClusterFixture, colors = NO_COLORS) => {
     const { topology, snapshot } = fixture;
     return renderHealthChecks(
-      buildHealthChecks(topology, snapshot, evaluateFindings(topology, snapshot)),
+      buildHealthChecks(topology, snapshot, evaluateFindings(topology, snapshot), fixture.availability),
       colors,
     );
   },

@@ -1,8 +1,7 @@
 import prettyBytes from "pretty-bytes";
 import { formatBytes } from "../../../base/units.ts";
-import { formatNodeOrAddress } from "../../../cluster/cluster-view.ts";
+import { formatList, formatNodeOrAddress } from "../../../cluster/cluster-view.ts";
 import { isExternalMaster } from "../../../cluster/external-master.ts";
-import { describeFailoverPause } from "../../../cluster/failover-pause.ts";
 import type { Finding, FindingCode } from "../../../cluster/finding.ts";
 import { formatProgressPercent } from "../../../cluster/node-progress.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
@@ -10,25 +9,30 @@ import { isHiddenNode, type Topology } from "../../../config/topology.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import { renderAuxServiceLines } from "../../../terminal/render-aux-services.ts";
 import { renderFindingLines } from "../../../terminal/render-findings.ts";
-import { renderTable, alignRight, formatOrDash } from "../../../terminal/table.ts";
+import { renderTable, alignRight, formatOrDash, wrapText, TERMINAL_WIDTH } from "../../../terminal/table.ts";
 import { formatAge } from "../../../terminal/text-format.ts";
-import { formatWriteAvailability, type WriteAvailability } from "../../../cluster/availability.ts";
+import {
+  findServingMaster,
+  formatWriteAvailability,
+  type Availability,
+} from "../../../cluster/availability.ts";
 
 /**
- * Renders `vedette status`: write availability, each node's current role, the Sentinels' views and the
+ * Renders `vedette status`: the availability answers, each node's current role, the Sentinels' views and the
  * findings. Designed for one screen of 100 columns.
  */
 export function renderClusterStatus(
   topology: Topology,
   snapshot: Snapshot,
   findings: readonly Finding[],
-  writes: WriteAvailability,
+  availability: Availability,
   colors: Colors,
 ): string {
   const isClusterDown = findings.some(({ code }) => code === "NOT_STARTED" || code === "ALL_DOWN");
   return [
-    `${colors.bold(snapshot.cluster)}  ${formatHeadline(snapshot, writes, colors)}`,
-    ...renderHeadline(snapshot, colors),
+    ...renderAvailability(snapshot, availability, colors),
+    formatMasterLine(snapshot, colors),
+    formatQuorumLine(snapshot, colors),
     ...(isClusterDown
       ? []
       : [
@@ -41,49 +45,65 @@ export function renderClusterStatus(
     ...renderSupervisorLines(topology, snapshot, colors),
     ...renderAuxServiceLines(snapshot, colors),
     "",
-    ...(findings.length > 0 ? renderFindingLines(findings, colors) : [colors.green("no problems found")]),
+    ...renderFindingLines(findings, colors),
+    ...(findings.length === 0 && availability.writes.ok === true ? [colors.green("no problems found")] : []),
     "",
   ].join("\n");
 }
 
 /**
- * Describes whether the cluster accepts writes. This is the first line, because it is the first question in
- * an incident.
+ * Renders the three availability answers, followed by the reason for each that is not yes. They come first,
+ * because they are the first questions in an incident.
  */
-function formatHeadline({ observedAt }: Snapshot, writes: WriteAvailability, colors: Colors): string {
-  const text = formatWriteAvailability(writes, observedAt);
-  if (writes.ok === true) return colors.green(text);
-  return `${writes.ok === null ? text : colors.red(text)}: ${writes.reason}`;
+function renderAvailability(
+  { cluster, observedAt }: Snapshot,
+  availability: Availability,
+  colors: Colors,
+): string[] {
+  const formatLabel = (name: keyof Availability) => {
+    const { ok } = availability[name];
+    const text =
+      name === "writes"
+        ? formatWriteAvailability(availability.writes, observedAt)
+        : `${name} ${ok === null ? "unknown" : ok ? "OK" : "unavailable"}`;
+    if (ok === true) return colors.green(text);
+    return ok === false && name === "writes" ? colors.red(text) : colors.yellow(text);
+  };
+  const names = ["writes", "failover", "discovery"] as const;
+  const reasons = new Set(names.flatMap((name) => availability[name].reason ?? []));
+  const reasonLines = [...reasons].flatMap((reason) => {
+    const affected = names.filter((name) => availability[name].reason === reason);
+    return wrapText(`${formatList(affected)}: ${reason}`, TERMINAL_WIDTH - 2).map((line) => `  ${line}`);
+  });
+  return [`${colors.bold(cluster)}  ${names.map(formatLabel).join(", ")}`, ...reasonLines];
 }
 
-function renderHeadline(snapshot: Snapshot, colors: Colors): string[] {
-  const { master, epoch, quorum } = snapshot;
-  const masterLine =
-    master === null
-      ? colors.red("the Sentinels report no master")
-      : isExternalMaster(snapshot, master)
-        ? `external master ${colors.bold(`${master.host}:${master.port}`)}, to be replaced by ${snapshot.cluster}`
-        : master.node === null
-          ? colors.red(`master ${master.host}:${master.port}, which is not a node of this cluster`)
-          : `master ${colors.bold(master.node)} at ${master.host}:${master.port}`;
-  const votes = `${quorum.reachable} of ${snapshot.sentinels.length} Sentinels reachable, ${quorum.needed} needed`;
-  const state = quorum.ok ? "quorum ok" : colors.red("no quorum");
-  const { pause, observedAt } = snapshot;
-  return [
-    masterLine,
-    `epoch ${epoch ?? "-"}, ${state} (${votes})`,
-    ...(pause === null ? [] : [colors.yellow(describeFailoverPause(pause, observedAt))]),
-  ];
+function formatMasterLine(snapshot: Snapshot, colors: Colors): string {
+  const { master, nodes, cluster } = snapshot;
+  if (master === null) {
+    const serving = nodes.find(({ node }) => node === findServingMaster(snapshot));
+    return serving === undefined
+      ? colors.red("no master found")
+      : `master ${colors.bold(serving.node)} at ${serving.host}:${serving.port}, not confirmed by a majority of the Sentinels`;
+  }
+  const address = `${master.host}:${master.port}`;
+  if (isExternalMaster(snapshot, master))
+    return `external master ${colors.bold(address)}, to be replaced by ${cluster}`;
+  return master.node === null
+    ? colors.red(`master ${address}, which is not a node of this cluster`)
+    : `master ${colors.bold(master.node)} at ${address}`;
 }
 
-function renderNodeTable(topology: Topology, { nodes, master }: Snapshot, colors: Colors): string[] {
-  const rows = nodes.map((node) => [
+function formatQuorumLine({ epoch, quorum, sentinels }: Snapshot, colors: Colors): string {
+  const votes = `${quorum.reachable} of ${sentinels.length} Sentinels reachable, ${quorum.needed} needed`;
+  return `epoch ${epoch ?? "-"}, ${quorum.ok ? "quorum ok" : colors.red("no quorum")} (${votes})`;
+}
+
+function renderNodeTable(topology: Topology, snapshot: Snapshot, colors: Colors): string[] {
+  const master = findServingMaster(snapshot);
+  const rows = snapshot.nodes.map((node) => [
     node.node,
-    formatRole(
-      node,
-      { isElected: master?.node === node.node, hidden: isHiddenNode(topology, node.node) },
-      colors,
-    ),
+    formatRole(node, { isServing: master === node.node, hidden: isHiddenNode(topology, node.node) }, colors),
     `${node.host}:${node.port}`,
     formatNodeState(node, colors),
     formatLinkState(node, colors),
@@ -113,12 +133,12 @@ function renderNodeTable(topology: Topology, { nodes, master }: Snapshot, colors
 
 function formatRole(
   { role, fenced }: RedisStatus,
-  { isElected, hidden }: { isElected: boolean; hidden: boolean },
+  { isServing, hidden }: { isServing: boolean; hidden: boolean },
   colors: Colors,
 ): string {
   if (role === null) return "-";
   if (role === "replica") return hidden ? `${role}, hidden` : role;
-  return isElected && !fenced ? colors.green(role) : colors.red(role);
+  return isServing && !fenced ? colors.green(role) : colors.red(role);
 }
 
 function formatNodeState(node: RedisStatus, colors: Colors): string {

@@ -1,10 +1,9 @@
 import { isHealthy } from "../../../cluster/finding.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
-import { toStatusJson } from "../../../cluster/status-json.ts";
+import { toSentinelStatusJson, toStatusJson } from "../../../cluster/status-json.ts";
 import { UsageError } from "../../../base/errors.ts";
-import type { Context } from "../../../engine/context.ts";
-import { probeWriteAvailability } from "../../../engine/probe-availability.ts";
-import { toWriteAvailabilityJson } from "../../../cluster/availability.ts";
+import { withIdleTimeout, type Context } from "../../../engine/context.ts";
+import { probeAvailability } from "../../../engine/probe-availability.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { printJson, createStopAbortSignal, type Io } from "../../../terminal/io.ts";
@@ -14,17 +13,17 @@ import { renderSentinelStatus, renderClusterStatus } from "./render-status.ts";
 
 /**
  * Implements `vedette status`: prints the cluster's state and findings, repeatedly with `--watch`. Returns 1
- * if the cluster is unhealthy.
+ * if the cluster is unhealthy or is not known to accept writes.
  */
 export async function runStatusCommand({ io, options }: Invocation): Promise<number> {
   const reloadContext = createContextReloader(io, options);
   if (options.watch === undefined || options.watch === false)
-    return printStatusOnce(await reloadContext(), io, options.json === true, "");
+    return printStatusOnce(withIdleTimeout(await reloadContext()), io, options.json === true, "");
   const intervalMs = parseWatchInterval(options.watch);
   const signal = createStopAbortSignal();
   let code = 0;
   while (!signal.aborted) {
-    const ctx = await reloadContext();
+    const ctx = withIdleTimeout(await reloadContext());
     code = await printStatusOnce(ctx, io, options.json === true, io.terminal ? CLEAR_SCREEN : "");
     await ctx.clock.sleep(intervalMs, signal);
   }
@@ -37,10 +36,9 @@ export async function runStatusCommand({ io, options }: Invocation): Promise<num
  */
 export async function runSentinelStatusCommand({ io, options }: Invocation): Promise<number> {
   const ctx = await openReadOnlyContext(io, options);
-  const snapshot = await observeCluster(ctx);
-  const { master, epoch, quorum, sentinels } = snapshot;
-  if (options.json)
-    printJson(io, { schema: 1, cluster: ctx.topology.name, master, epoch, quorum, sentinels });
+  const snapshot = await observeCluster(withIdleTimeout(ctx));
+  const { master, quorum } = snapshot;
+  if (options.json) printJson(io, toSentinelStatusJson(ctx.topology, snapshot));
   else
     io.out(renderSentinelStatus(ctx.topology, snapshot, evaluateFindings(ctx.topology, snapshot), io.colors));
   return quorum.ok && master !== null ? 0 : 1;
@@ -48,15 +46,11 @@ export async function runSentinelStatusCommand({ io, options }: Invocation): Pro
 
 async function printStatusOnce(ctx: Context, io: Io, asJson: boolean, prefix: string): Promise<number> {
   const snapshot = await observeCluster(ctx);
-  const clusterFindings = evaluateFindings(ctx.topology, snapshot);
-  const writes = await probeWriteAvailability(ctx, snapshot);
-  if (asJson)
-    printJson(io, {
-      ...toStatusJson(ctx.topology, snapshot, clusterFindings),
-      writes: toWriteAvailabilityJson(writes),
-    });
-  else io.out(prefix + renderClusterStatus(ctx.topology, snapshot, clusterFindings, writes, io.colors));
-  return isHealthy(clusterFindings) ? 0 : 1;
+  const findings = evaluateFindings(ctx.topology, snapshot);
+  const availability = await probeAvailability(ctx, snapshot);
+  if (asJson) printJson(io, toStatusJson(ctx.topology, snapshot, findings, availability));
+  else io.out(prefix + renderClusterStatus(ctx.topology, snapshot, findings, availability, io.colors));
+  return isHealthy(findings) && availability.writes.ok === true ? 0 : 1;
 }
 
 function parseWatchInterval(watch: string | true): number {

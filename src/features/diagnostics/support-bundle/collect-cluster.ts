@@ -1,11 +1,11 @@
 import { diagnoseCluster } from "../doctor/diagnose.ts";
 import { evaluateProductionChecklist } from "../doctor/production-checklist.ts";
-import { isHealthy } from "../../../cluster/finding.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { buildHealthChecks } from "../status/health-checks.ts";
 import { collectSnapshot } from "../../../cluster/collect-snapshot.ts";
 import type { ProcessAndStoredState, Snapshot } from "../../../cluster/snapshot.ts";
 import { toStatusJson } from "../../../cluster/status-json.ts";
+import { probeAvailability } from "../../../engine/probe-availability.ts";
 import { describeError } from "../../../base/errors.ts";
 import { QUERY_TIMEOUT_MS, type Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
@@ -64,12 +64,13 @@ export async function collectStatusFiles(
   const { topology } = ctx;
   const { snapshot, missing } = await observeWithFallback(ctx);
   const clusterFindings = evaluateFindings(topology, snapshot);
-  const status = toStatusJson(topology, snapshot, clusterFindings);
-  const checks = buildHealthChecks(topology, snapshot, clusterFindings);
+  const availability = await probeAvailability(ctx, snapshot);
+  const status = toStatusJson(topology, snapshot, clusterFindings, availability);
+  const checks = buildHealthChecks(topology, snapshot, clusterFindings, availability);
   const health = {
     schema: 1,
     cluster: topology.name,
-    healthy: isHealthy(clusterFindings),
+    healthy: checks.every(({ ok }) => ok),
     checks,
     findings: clusterFindings,
   };
