@@ -116,8 +116,10 @@ export function isConfirmedMaster(snapshot: ObservedServers, id: NodeId): boolea
   const newest = listNewestReports(sentinels);
   if (newest.length > 0 && newest.every(({ masterNode }) => masterNode !== id)) return false;
   if (master !== null) return true;
-  const hasRival = nodes.some((node) => node !== status && node.role !== "replica" && !isStopped(node));
-  return !hasRival && 1 + listFollowers(nodes, status).length > nodes.length / 2;
+  const hasOtherCandidate = nodes.some(
+    (node) => node !== status && node.role !== "replica" && !isStopped(node),
+  );
+  return !hasOtherCandidate && 1 + listFollowers(nodes, status).length > nodes.length / 2;
 }
 
 /** Returns the reachable Sentinels that have the highest config epoch. */

@@ -79,14 +79,16 @@ async function sendProbe(
 }
 
 /** The error codes with which Redis rejects every write (server.c, processCommand). */
-const CAUSE_BY_ERROR_CODE = new Map<string | null, MasterFailureCause>([
-  ["NOREPLICAS", "min-replicas"],
-  ["MISCONF", "persistence"],
-  ["OOM", "maxmemory"],
-  ["READONLY", "read-only"],
-  ["LOADING", "loading"],
-  ["BUSY", "busy"],
-]);
+const CAUSE_BY_ERROR_CODE = new Map<string | null, MasterFailureCause>(
+  Object.entries({
+    NOREPLICAS: "min-replicas",
+    MISCONF: "persistence",
+    OOM: "maxmemory",
+    READONLY: "read-only",
+    LOADING: "loading",
+    BUSY: "busy",
+  } as const),
+);
 
 /** Returns null if the error does not show that the application's writes fail too. */
 function getWriteFailureCause(error: RedisError): MasterFailureCause | null {
