@@ -109,7 +109,7 @@ describe("backups in a bucket with versioning", EXTENDED, () => {
     await cluster.writeReplicated("key", "archived");
     const time = Math.ceil(Date.now() / 1000) * 1000;
     const isArchived = async () =>
-      (JSON.parse(await run("backup", "archive", "--json")) as { until: number }).until > time;
+      Date.parse((JSON.parse(await run("backup", "archive", "--json")) as { until: string }).until) > time;
     expect(await pollUntil(isArchived, { timeoutMs: 30_000, intervalMs: 500 })).toBe(true);
     const toTime = ["--to-time", new Date(time).toISOString()];
     await deleteObjects(/\.aof/);

@@ -83,7 +83,11 @@ it("keeps BACKUP_FAILED after a manual backup, and clears it when backup --sched
   expect(await isFailureReported()).toBe(true);
   const retry = await runVedetteInProcess(cluster.dir, "backup", "--scheduled", "--json");
   expect(retry, retry.err).toMatchObject({ code: 0 });
-  expect(JSON.parse(retry.out)).toMatchObject({ error: null });
+  expect(JSON.parse(retry.out)).toMatchObject({
+    cluster: cluster.topology.name,
+    at: expect.stringMatching(/Z$/),
+    error: null,
+  });
   expect(await isFailureReported()).toBe(false);
   expect(await runVedetteInProcess(cluster.dir, "backup", "--scheduled", "--full")).toMatchObject({
     code: 2,

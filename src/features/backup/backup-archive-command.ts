@@ -12,7 +12,8 @@ export async function runBackupArchiveCommand({ io, options }: Invocation): Prom
     store,
     createInterruptAbortSignal(io, `archiving ${ctx.topology.name}`),
   );
-  if (options.json) printJson(io, { schema: 1, ...result });
+  const [from, until] = [result.from, result.until].map((time) => new Date(time).toISOString());
+  if (options.json) printJson(io, { schema: 1, ...result, from, until });
   else io.out(renderAofArchiveResult(result));
   return 0;
 }

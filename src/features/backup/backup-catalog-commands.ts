@@ -54,6 +54,7 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
   if (options.json)
     printJson(io, {
       ...toBackupListJson(visibleBackups, store.location),
+      cluster: ctx.topology.name,
       archive: toArchiveJson(chains),
       hidden: toBackupListJson(hiddenBackups, store.location).backups,
       hiddenArchive: toArchiveJson(hiddenChains),
@@ -116,7 +117,8 @@ export async function runBackupPruneCommand(invocation: Invocation): Promise<num
         `deleted ${pluralize(deleted.length, "backup")}${renderHiddenBackupsNotice(hidden)}`,
       afterResult: assertBackupsDeleted,
     });
-  if (options.json === true) printJson(io, toRetentionJson(decisions, false));
+  if (options.json === true)
+    printJson(io, { ...toRetentionJson(decisions, false), cluster: ctx.topology.name });
   if (listPrunableBackups(decisions).length > 0)
     io.log("nothing was deleted; add --apply to delete the prunable backups");
   return 0;

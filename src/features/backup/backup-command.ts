@@ -38,7 +38,13 @@ async function requestScheduledBackup({ io, options }: Invocation): Promise<numb
     ctx,
     createInterruptAbortSignal(io, `backing up ${ctx.topology.name}`),
   );
-  if (options.json) printJson(io, { schema: 1, at: result.at, error: result.error });
+  if (options.json)
+    printJson(io, {
+      schema: 1,
+      cluster: ctx.topology.name,
+      at: new Date(result.at).toISOString(),
+      error: result.error,
+    });
   else
     io.out(
       "the scheduled backup was created and old backups were pruned; run `vedette backup list` to see the result",
@@ -95,7 +101,8 @@ export async function runBackupVerifyCommand({ io, args, options }: Invocation):
   const request = { store, backups, identities, full: options.full === true };
   const verified = await verifyBackups(ctx, request, createInterruptAbortSignal(io, "verifying backups"));
   const unreadable = catalog?.unreadable ?? [];
-  if (options.json) printJson(io, { ...toBackupListJson(verified, store.location), unreadable });
+  if (options.json)
+    printJson(io, { ...toBackupListJson(verified, store.location), cluster: topology.name, unreadable });
   else io.out(renderBackupTable(verified, store.location, ctx.clock.now(), io.colors, unreadable));
   return verified.every(hasPassedVerification) && unreadable.length === 0 ? 0 : 1;
 }

@@ -172,12 +172,17 @@ export function toLostWritesJson(
   listings: readonly LostWritesListing[],
   includeValues: boolean,
 ) {
+  const toIso = (time: number) => new Date(time).toISOString();
   return {
     schema: 1,
     cluster,
     lostWrites: listings.map(({ entry: { schema: _stored, ...entry }, commands }) => ({
       ...entry,
-      writes: commands.map(({ argv, ...command }) => ({
+      at: toIso(entry.at),
+      from: toIso(entry.from),
+      until: toIso(entry.until),
+      writes: commands.map(({ argv, time, ...command }) => ({
+        time: time === null ? null : toIso(time),
         ...command,
         ...(includeValues && { arguments: argv.slice(1) }),
       })),

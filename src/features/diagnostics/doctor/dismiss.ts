@@ -60,7 +60,15 @@ export const dismissFindingOperation: Operation<DismissFindingRequest, object, D
     });
     return { dismissed: await readDismissedFindings(ctx) };
   },
+  toJson: ({ dismissed }) => ({ dismissed: toDismissedFindingsJson(dismissed) }),
 };
+
+/** Converts the suppressed findings to their JSON output form, with times in ISO 8601 (UTC). */
+export function toDismissedFindingsJson(dismissed: Readonly<Record<string, FindingDismissal>>) {
+  return Object.fromEntries(
+    Object.entries(dismissed).map(([code, each]) => [code, { ...each, at: new Date(each.at).toISOString() }]),
+  );
+}
 
 /** Returns the suppressed findings, by code. */
 export async function readDismissedFindings({ runtime }: Context): Promise<Record<string, FindingDismissal>> {

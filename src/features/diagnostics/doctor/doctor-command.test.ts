@@ -67,6 +67,7 @@ describe("vedette doctor output", () => {
 
   it("returns the JSON fields documented in docs/reference/json-output.md", () => {
     const report = toDoctorJson({ cluster: "mymaster", diagnoses, fixed: [], dismissed: DISMISSED });
+    expect(report.dismissed["ONE_HOST"]?.at).toMatch(/^2026-03-01T/);
     expect(readDocumentedFields("doctor")).toEqual(listFieldNames(report).filter(isCommandField));
     expect(readDocumentedFields("doctor --production")).toEqual(
       listFieldNames(toProductionChecklistJson("mymaster", items)).filter(isCommandField),

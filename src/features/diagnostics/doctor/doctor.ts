@@ -3,7 +3,7 @@ import type { Diagnosis, DoctorFix } from "./diagnosis.ts";
 import { isHealthy } from "../../../cluster/finding.ts";
 import type { FindingDismissal } from "../../../cluster/maintenance-status.ts";
 import { QUERY_TIMEOUT_MS, withLease, type Context } from "../../../engine/context.ts";
-import { readDismissedFindings } from "./dismiss.ts";
+import { readDismissedFindings, toDismissedFindingsJson } from "./dismiss.ts";
 import { collectDiagnostics, type DiagnosticsOptions } from "./collect/collect-diagnostics.ts";
 import { assertManagedCluster } from "../../../engine/preconditions.ts";
 import { runSteps } from "../../../engine/step-runner.ts";
@@ -69,7 +69,7 @@ export function toDoctorJson({ cluster, diagnoses, fixed, dismissed }: DoctorRep
       fix: fix === null ? null : describeStep(fix),
     })),
     fixed: fixed.map(describeStep),
-    dismissed,
+    dismissed: toDismissedFindingsJson(dismissed),
   };
 }
 

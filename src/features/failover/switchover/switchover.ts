@@ -92,6 +92,7 @@ export const switchoverOperation: Operation<
   SwitchoverPlan,
   SwitchoverResult
 > = {
+  toJson: (result) => ({ ...result, requestedAt: new Date(result.requestedAt).toISOString() }),
   propose: async (ctx, { to }, isShown) => {
     const plan = isShown
       ? await prepareSwitchover(ctx, to, { isDryRun: true })
