@@ -20,7 +20,7 @@ async function measureHungNodes(
   const cluster = await ManagedCluster.create(bench.cleanup, {}, security);
   // Without a supervisor and with a pause, the same node stays master in every run.
   await cluster.timeCommand("up", "--no-supervisor");
-  await cluster.timeCommand("pause", "--yes");
+  await cluster.timeCommand("pause", "--for", "30m");
   const { redis, sentinel } = cluster.topology;
   const cases = [
     { command: "status", fault: "frozen master", nodes: [redis.nodes[0]] },
