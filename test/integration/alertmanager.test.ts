@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
+import { awaitAuxServices } from "../../src/engine/actions/aux-service-steps.ts";
 import { requirePrometheus } from "../../src/features/monitoring/prometheus-api.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
@@ -54,6 +55,12 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus", "alertmanag
       const arrived = await pollUntil(hasArrived, { timeoutMs: 30_000 });
       expect(arrived, `${fragments.join(" ")} in\n${mailbox.received.join("\n\n")}`).toBe(true);
     }
+
+    it("recognizes during up that Alertmanager is ready, although it requires a password", async () => {
+      const messages: string[] = [];
+      await awaitAuxServices({ ...cluster.ctx, report: (line) => messages.push(line) }, 20_000);
+      expect(messages).toEqual([]);
+    });
 
     it("requires the password to create silences or read the receiver configuration", async () => {
       const { port = 0 } = cluster.topology.monitoring?.alertmanager ?? {};

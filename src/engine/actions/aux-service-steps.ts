@@ -166,7 +166,9 @@ async function isReady(ctx: Context, { kind, url }: AuxServiceStatus): Promise<b
   const probeUrl = `${url}${READY_PATHS[kind]}`;
   if (probeUrl.startsWith("https")) return isReadyOverTls(probeUrl, ctx.access.tls ?? {});
   try {
-    return (await fetch(probeUrl, { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) })).ok;
+    const { ok, status } = await fetch(probeUrl, { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) });
+    // Alertmanager requires its password on every path, and is ready as soon as it listens.
+    return ok || (kind === "alertmanager" && status === 401);
   } catch {
     return false;
   }
