@@ -153,3 +153,20 @@ it("ignores delivery failures of receivers that are no longer configured", () =>
   expect(listDeliveryFindings(`{ ${MAIL} }`, [{ id: "webhook[0]", reason: null }])).toEqual([]);
   expect(listDeliveryFindings("off", [{ id: "webhook[0]", reason: null }])).toEqual([]);
 });
+
+it.each(["alertmanager", "prometheus", "exporter"] as const)(
+  "fails the health check if a receiver is configured and %s is not installed",
+  (kind) => {
+    const text = `monitoring: { alertmanager: { ${WEBHOOK} } }`;
+    const { topology } = parseTopology(text, "/x/vedette.yaml", "vedette.yaml");
+    const missing = createStopped({ kind, shouldRun: false, unavailableReason: "it is not installed" });
+    const snapshot = { ...buildDefaultCluster().snapshot, auxServices: [missing] };
+    const findings = evaluateFindings(topology, snapshot);
+    expect(findings).toContainEqual(
+      expect.objectContaining({ code: "AUX_SERVICE_MISSING", severity: "warning" }),
+    );
+    expect(buildHealthChecks(topology, snapshot, findings)).toContainEqual(
+      expect.objectContaining({ check: "monitoring", ok: false }),
+    );
+  },
+);

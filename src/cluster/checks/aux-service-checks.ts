@@ -33,7 +33,7 @@ export function checkAuxServices({ topology, snapshot }: SnapshotWithTopology): 
     ...groupByReason(
       stopped.filter(({ kind }) => kind !== "grafana"),
       "unavailableReason",
-    ).map(([reason, services]) => createNotInstalledFinding(reason, services)),
+    ).map(([reason, services]) => createNotInstalledFinding(topology, reason, services)),
   ].filter((service) => service !== null);
 }
 
@@ -133,10 +133,16 @@ function createPortConflictFinding(reason: string, services: readonly AuxService
   });
 }
 
-function createNotInstalledFinding(reason: string, services: readonly AuxServiceStatus[]): Finding {
+function createNotInstalledFinding(
+  { monitoring }: Topology,
+  reason: string,
+  services: readonly AuxServiceStatus[],
+): Finding {
   const settingSuffix = services[0]?.kind === "alertmanager" ? ".alertmanager" : "";
-  return createFinding("AUX_SERVICE_MISSING", "info", getSoleServiceId(services), {
-    message: `${formatServiceList(services)} cannot run: ${reason}`,
+  // Monitoring is on by default, but an operator who configured a receiver relies on its notifications.
+  const hasReceiver = monitoring?.alertmanager != null;
+  return createFinding("AUX_SERVICE_MISSING", hasReceiver ? "warning" : "info", getSoleServiceId(services), {
+    message: `${formatServiceList(services)} cannot run: ${reason}${hasReceiver ? "; failures may go unreported" : ""}`,
     action: `install the missing binary and run vedette up, or set monitoring${settingSuffix}: off`,
   });
 }

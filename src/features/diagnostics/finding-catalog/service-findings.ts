@@ -56,8 +56,9 @@ export const SERVICE_FINDINGS = {
     action: "Set the keys that the finding lists to free ports, and run `vedette up`.",
   },
   AUX_SERVICE_MISSING: {
-    severities: ["info"],
-    meaning: "A monitoring service is enabled, but its program is not installed or is too old.",
+    severities: ["warning", "info"],
+    meaning:
+      "A monitoring service is enabled, but its program is not installed or is too old. The finding is a warning if `monitoring.alertmanager` is configured, because notifications depend on the service.",
     action: "Install the program and run `vedette up`, or set `monitoring: off`.",
   },
   ALERTS_UNDELIVERED: {
