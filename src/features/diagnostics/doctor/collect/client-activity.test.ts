@@ -1,5 +1,9 @@
 import { expect, it } from "vitest";
-import { findClientsWritingToReplica, diffRejectionCounters } from "./client-activity.ts";
+import {
+  findClientsWritingToReplica,
+  diffRejectionCounters,
+  parseRejectionCounters,
+} from "./client-activity.ts";
 
 it("identifies clients that write to a replica by the last command of each connection", () => {
   const formatClientLine = (addr: string, name: string, flags: string, cmd: string) =>
@@ -32,4 +36,20 @@ it("counts the rejections between two samples, and none if the process has chang
   ]);
   expect(diffRejectionCounters(before, { ...now, process_id: 8 })).toEqual([]);
   expect(diffRejectionCounters(undefined, now)).toEqual([]);
+});
+
+it("does not count the exporter's denied SLOWLOG GET as a rejection", () => {
+  const parseCounters = (denied: number, slowlogDenied: number) =>
+    parseRejectionCounters(
+      [
+        "# Commandstats",
+        `cmdstat_slowlog|get:calls=9,usec=9,usec_per_call=1.00,rejected_calls=${slowlogDenied},failed_calls=0`,
+        "# Errorstats",
+        `errorstat_NOPERM:count=${denied}`,
+      ].join("\r\n"),
+    );
+  expect(diffRejectionCounters(parseCounters(4, 4), parseCounters(9, 9))).toEqual([]);
+  expect(diffRejectionCounters(parseCounters(4, 4), parseCounters(11, 9))).toEqual([
+    { reason: "NOPERM", count: 2 },
+  ]);
 });

@@ -52,15 +52,20 @@ export function findClientsWritingToReplica(reply: unknown): ClientWritingToRepl
 const REJECTION_STAT_PATTERN =
   /^errorstat_(READONLY|NOREPLICAS|MISCONF|OOM|LOADING|BUSY|MASTERDOWN|NOAUTH|NOPERM|WRONGPASS)$/;
 
+/** One command reads all counters, so that they are consistent with each other. */
+const COUNTER_QUERIES: BatchCommand[] = [["INFO", "all"]];
+
 /**
- * The `INFO` sections that contain the counters. Each needs its own command, because `INFO` accepts several
- * sections only since Redis 7.0.
+ * Parses a node's `INFO` counters, and excludes denied `SLOWLOG GET` commands from `errorstat_NOPERM`.
+ *
+ * redis_exporter sends that command at every scrape and has no option to disable it. Its ACL user must not
+ * run it, because the reply contains keys and values.
  */
-const COUNTER_QUERIES: BatchCommand[] = [
-  ["INFO", "server"],
-  ["INFO", "stats"],
-  ["INFO", "errorstats"],
-];
+export function parseRejectionCounters(info: string): Record<string, number> {
+  const counters = parseInfoMetrics(info);
+  const denied = Number(/^cmdstat_slowlog\|get:.*\brejected_calls=(\d+)/m.exec(info)?.[1] ?? 0);
+  return { ...counters, errorstat_NOPERM: Math.max(0, (counters["errorstat_NOPERM"] ?? 0) - denied) };
+}
 
 /** Tracks rejected commands and connections by polling the error counters of each node. */
 export class ClientRejectionTracker {
@@ -91,7 +96,7 @@ export class ClientRejectionTracker {
     const options = { ...this.ctx, timeoutMs: QUERY_TIMEOUT_MS };
     const response = await queryNodeBatch(node, COUNTER_QUERIES, options);
     if ("error" in response) return { rejections: [], misdirected: [] };
-    const metrics = parseInfoMetrics(response.replies.join("\r\n"));
+    const metrics = parseRejectionCounters(response.replies.join("\r\n"));
     const rejections = diffRejectionCounters(this.previousCounters.get(node.id), metrics).map((each) => ({
       node: node.id,
       ...each,
