@@ -11,6 +11,7 @@ import {
   createTablePanel,
   type DashboardDefinition,
   type DashboardRow,
+  type PanelDefinition,
 } from "./dashboard-model.ts";
 import {
   QUORUM_STATUS_PANEL_MAPPING,
@@ -28,9 +29,36 @@ import {
 
 const FIRING_ALERTS_EXPR = `ALERTS{alertstate="firing", ${CLUSTER_PROMQL_MATCHER}}`;
 
+/** Creates a panel for one of the three availability answers. A missing result is shown as unknown. */
+function createAvailabilityPanel(check: string, title: string, description: string): PanelDefinition {
+  const answer = `max by (cluster) (vedette_available{job="vedette", ${CLUSTER_PROMQL_MATCHER}, check="${check}"})`;
+  return createStatPanel({
+    title,
+    description: `${description} Unknown while the supervisor is down. Run \`vedette status\` to see the reason.`,
+    width: 8,
+    mapping: {
+      "1": { text: "available", color: "green" },
+      "0": { text: "unavailable", color: "red" },
+      "-1": { text: "unknown", color: "text" },
+    },
+    queries: [createPanelQuery(`${answer} or -group by (cluster) (up{${CLUSTER_PROMQL_MATCHER}})`, check)],
+  });
+}
+
 const STATE_ROW: DashboardRow = {
   title: "State",
   panels: [
+    createAvailabilityPanel("writes", "Writes", "Whether the master accepts writes."),
+    createAvailabilityPanel(
+      "discovery",
+      "Discovery",
+      "Whether a new client can discover the master through a Sentinel.",
+    ),
+    createAvailabilityPanel(
+      "failover",
+      "Failover",
+      "Whether the Sentinels would promote a replica if the master failed now.",
+    ),
     createStatPanel({
       title: "Master",
       description:
@@ -96,11 +124,11 @@ const STATE_ROW: DashboardRow = {
       ],
     }),
     createStatPanel({
-      title: "Failover",
+      title: "Failover pause",
       description:
         "Paused means that an operator has paused automatic failover, so a failed master is not replaced. Run `vedette resume` to enable it again.",
       width: 3,
-      mapping: { "0": { text: "ready", color: "green" }, "1": { text: "paused", color: "orange" } },
+      mapping: { "0": { text: "not paused", color: "green" }, "1": { text: "paused", color: "orange" } },
       queries: [
         createPanelQuery(`max by (cluster) (vedette_paused${SUPERVISOR_PROMQL_SELECTOR})`, "failover"),
       ],
