@@ -305,7 +305,7 @@ services:
     command:
       - -redis.addr=redis://172.28.0.10:6379
       - -web.listen-address=0.0.0.0:9121
-      - -connection-timeout=8s
+      - -connection-timeout=4s
       - -log-format=txt
     ports:
       - 127.0.0.1:9121:9121
@@ -335,7 +335,7 @@ services:
     command:
       - -redis.addr=redis://172.28.0.11:6380
       - -web.listen-address=0.0.0.0:9122
-      - -connection-timeout=8s
+      - -connection-timeout=4s
       - -log-format=txt
     ports:
       - 127.0.0.1:9122:9122
@@ -365,7 +365,7 @@ services:
     command:
       - -redis.addr=redis://172.28.0.12:6381
       - -web.listen-address=0.0.0.0:9123
-      - -connection-timeout=8s
+      - -connection-timeout=4s
       - -log-format=txt
     ports:
       - 127.0.0.1:9123:9123
@@ -395,7 +395,7 @@ services:
     command:
       - -redis.addr=redis://172.28.0.13:6382
       - -web.listen-address=0.0.0.0:9124
-      - -connection-timeout=8s
+      - -connection-timeout=4s
       - -log-format=txt
     ports:
       - 127.0.0.1:9124:9124
@@ -424,9 +424,12 @@ services:
       io.vedette.node: redis-exporter-sentinel-1
     command:
       - -redis.addr=redis://172.28.0.120:26379
+      - -config-command=INFO
       - -web.listen-address=0.0.0.0:9125
-      - -connection-timeout=8s
+      - -connection-timeout=4s
       - -log-format=txt
+    environment:
+      REDIS_EXPORTER_EXCLUDE_LATENCY_HISTOGRAM_METRICS: "true"
     ports:
       - 127.0.0.1:9125:9125
 
@@ -454,9 +457,12 @@ services:
       io.vedette.node: redis-exporter-sentinel-2
     command:
       - -redis.addr=redis://172.28.0.121:26380
+      - -config-command=INFO
       - -web.listen-address=0.0.0.0:9126
-      - -connection-timeout=8s
+      - -connection-timeout=4s
       - -log-format=txt
+    environment:
+      REDIS_EXPORTER_EXCLUDE_LATENCY_HISTOGRAM_METRICS: "true"
     ports:
       - 127.0.0.1:9126:9126
 
@@ -484,9 +490,12 @@ services:
       io.vedette.node: redis-exporter-sentinel-3
     command:
       - -redis.addr=redis://172.28.0.122:26381
+      - -config-command=INFO
       - -web.listen-address=0.0.0.0:9127
-      - -connection-timeout=8s
+      - -connection-timeout=4s
       - -log-format=txt
+    environment:
+      REDIS_EXPORTER_EXCLUDE_LATENCY_HISTOGRAM_METRICS: "true"
     ports:
       - 127.0.0.1:9127:9127
 
@@ -517,7 +526,8 @@ services:
       - --storage.tsdb.path=/prometheus
       - --storage.tsdb.retention.time=15d
       - --storage.tsdb.retention.size=1073741824B
-      - --query.lookback-delta=30s
+      - --web.user-assets=/etc/vedette/docs
+      - --query.lookback-delta=15s
       - --web.listen-address=0.0.0.0:9092
       - --log.level=warn
     ports:

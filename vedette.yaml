@@ -204,7 +204,7 @@ monitoring:
     port: 9120
   prometheus:
     port: 9092
-    scrapeInterval: 15s
+    scrapeInterval: 5s
     # Metrics are deleted after the retention time, or oldest first when they exceed maxSize.
     retention: 15d
     maxSize: 1gb
@@ -234,9 +234,9 @@ monitoring:
     #   threshold: 0.8
   # Multiplies every duration in the alert rules. To test alerts, use 0.05, so that they fire within seconds.
   timeScale: 1
-  # The base URL or path of the runbooks. Each alert links to AlertName.md under it. Set it to the location where
-  # you publish docs/runbooks or your own runbooks.
-  runbooks: docs/runbooks
+  # The base URL at which you publish docs/runbooks or your own runbooks. Each alert links to AlertName.md under
+  # it. By default, Prometheus serves the runbooks on this host.
+  # runbooks: https://wiki.example.com/redis
 
 # Container images for the docker and kubernetes runtimes. Each image must have a fixed tag.
 # images:

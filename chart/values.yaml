@@ -48,12 +48,14 @@ tls:
 networkPolicy:
   enabled: false
 
-# Runs an exporter sidecar for each node, and creates a PodMonitor and alerts for the Prometheus Operator, and
-# dashboards for Grafana.
+# Runs an exporter sidecar for each node, and creates a PodMonitor, alerts and inhibition rules for the Prometheus
+# Operator, and dashboards for Grafana.
 metrics:
   enabled: false
   # Same format as monitoring.alerts in vedette.yaml: { RedisLowHitRate: off, RedisMemoryHigh: { threshold: 0.8, for: 10m } }
   alerts: {}
+  # The base URL at which you publish docs/runbooks. By default, alerts link to their description in Prometheus.
+  runbooks: ""
   # The exporter image. Defaults to the official image.
   image: ""
 

@@ -4,7 +4,10 @@ import {
   buildKubernetesObjects,
   BUNDLE_CONFIG_MAP_COUNT,
 } from "../src/render/kubernetes/kubernetes-objects.ts";
-import { PROMETHEUS_OPERATOR_API } from "../src/render/kubernetes/kubernetes-monitoring.ts";
+import {
+  ALERTMANAGER_CONFIG_API,
+  PROMETHEUS_OPERATOR_API,
+} from "../src/render/kubernetes/kubernetes-monitoring.ts";
 import { ROLE_LABEL, type KubernetesObject } from "../src/render/kubernetes/object-helpers.ts";
 import { parseTopology } from "../src/config/load-topology.ts";
 import {
@@ -30,7 +33,10 @@ const EXISTING_SECRET = {
 const currentKubernetes = new OfflineHelmRenderer(
   "policy/v1",
   {},
-  { [PROMETHEUS_OPERATOR_API]: { podmonitors: "PodMonitor", prometheusrules: "PrometheusRule" } },
+  {
+    [PROMETHEUS_OPERATOR_API]: { podmonitors: "PodMonitor", prometheusrules: "PrometheusRule" },
+    [ALERTMANAGER_CONFIG_API]: { alertmanagerconfigs: "AlertmanagerConfig" },
+  },
 );
 const oldKubernetes = new OfflineHelmRenderer("policy/v1beta1", {
   "/api/v1/namespaces/default/secrets/cache-users": EXISTING_SECRET,
@@ -61,11 +67,13 @@ const loadYaml = (text: string) => parseTopology(text, "/srv/vedette.yaml", "ved
 
 /**
  * Indexes objects by kind and name for comparison. Omits Secrets, the objects that hold Vedette's bundle, the
- * `managed-by` label, and annotations, which only trigger pod replacement.
+ * `managed-by` label, and Kubernetes annotations, which only trigger pod replacement.
  */
 function toComparable(objects: readonly KubernetesObject[]): Record<string, unknown> {
+  const isPodAnnotations = (key: string, value: unknown) =>
+    key === "annotations" && !Object.hasOwn(value as object, "runbook_url");
   const omitIgnoredFields = (key: string, value: unknown) =>
-    key === "app.kubernetes.io/managed-by" || key === "annotations" ? undefined : value;
+    key === "app.kubernetes.io/managed-by" || isPodAnnotations(key, value) ? undefined : value;
   return Object.fromEntries(
     objects
       .filter(({ kind, metadata }) => kind !== "Secret" && !/-vedette-\d$/.test(metadata.name ?? ""))
@@ -163,6 +171,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
           metrics: {
             enabled: true,
             image: "registry.example/exporter:1",
+            runbooks: "https://wiki.example.com/redis/",
             alerts: { RedisLowHitRate: "off", RedisMemoryHigh: { threshold: 0.8, for: "10m" } },
           },
           networkPolicy: { enabled: true },

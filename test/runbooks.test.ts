@@ -1,7 +1,7 @@
 import { posix } from "node:path";
 import prettyMs from "pretty-ms";
 import { describe, expect, it, test } from "vitest";
-import { buildAlertRules } from "../src/render/monitoring/alert-rules.ts";
+import { TEST_ALERT_NAME } from "../src/render/monitoring/alertmanager-config.ts";
 import { renderPrometheusRules } from "../src/render/monitoring/prometheus-config.ts";
 import { ALERT_DEFAULTS, ALERT_NAMES } from "../src/config/settings/alert-defaults.ts";
 import { parseTopology } from "../src/config/load-topology.ts";
@@ -51,7 +51,7 @@ function parseSections(page: string): Map<string, string> {
 
 describe("runbooks", () => {
   it("has exactly one page for each alert and each incident", () => {
-    expect([...runbookNames].sort()).toEqual([...ALERT_NAMES, ...INCIDENTS].sort());
+    expect([...runbookNames].sort()).toEqual([...ALERT_NAMES, TEST_ALERT_NAME, ...INCIDENTS].sort());
   });
 
   it("links to every runbook from the index", () => {
@@ -59,18 +59,25 @@ describe("runbooks", () => {
     expect(runbookNames.filter((name) => !links.includes(`${name}.md`))).toEqual([]);
   });
 
-  it("links every alert to its runbook, including under a custom base URL", () => {
-    const { topology, monitoring } = parseMonitoredTopology("");
-    const listRunbookUrls = (text: string) =>
-      [...text.matchAll(/runbook_url: (\S+)/g)].map(([, link]) => link);
-    const pages = buildAlertRules(topology, monitoring).map(({ alert }) => `${RUNBOOK_DIR}/${alert}.md`);
-    expect(listRunbookUrls(renderPrometheusRules(topology, monitoring))).toEqual(pages);
-    expect(pages.filter((page) => !repoFiles.includes(page))).toEqual([]);
-    const customUrl = parseMonitoredTopology("monitoring: { runbooks: https://wiki.example.com/redis/ }");
-    expect(listRunbookUrls(renderPrometheusRules(customUrl.topology, customUrl.monitoring))).toContain(
-      "https://wiki.example.com/redis/RedisNoMaster.md",
+  it.each([
+    ["", "http://127.0.0.1:9092/user/runbooks/NAME.md"],
+    ["monitoring: { runbooks: https://wiki.example.com/redis/ }", "https://wiki.example.com/redis/NAME.md"],
+    ["monitoring: { prometheus: off }", "{{ $externalURL }}/alerts?search=NAME"],
+  ])("gives every alert an absolute runbook URL with the configuration '%s'", (text, url) => {
+    const { topology, monitoring } = parseMonitoredTopology(text);
+    const matches = renderPrometheusRules(topology, monitoring).matchAll(/runbook_url: "?([^"\n]+)/g);
+    expect([...matches].map(([, link]) => link)).toEqual(
+      [...ALERT_NAMES, TEST_ALERT_NAME].map((name) => url.replace("NAME", name)),
     );
   });
+
+  it.each(["docs/runbooks", "https://wiki.example.com/?page=redis", "https://example.com/{{"])(
+    "rejects the base URL %s",
+    (url) =>
+      expect(() => parseMonitoredTopology(`monitoring: { runbooks: "${url}" }`)).toThrow(
+        "monitoring.runbooks",
+      ),
+  );
 
   test.each(runbookNames)("%s has one title and the required sections in order", (name) => {
     const { headings } = parseMarkdownPage(readRunbook(name));

@@ -27,7 +27,13 @@
 {{- end }}
 {{- $watched := "" }}
 {{- if .Values.metrics.enabled }}
-{{- $watched = .Values.metrics.alerts | empty | ternary "on" (dict "alerts" .Values.metrics.alerts) }}
+{{- $settings := dict }}
+{{- range $key := list "alerts" "runbooks" }}
+{{- with get $.Values.metrics $key }}
+{{- $_ := set $settings $key . }}
+{{- end }}
+{{- end }}
+{{- $watched = $settings | default "on" }}
 {{- end }}
 {{- $file := dict "name" $name "runtime" "kubernetes" }}
 {{- range $path, $value := dict
@@ -107,6 +113,8 @@
   "networkPolicy" .Values.networkPolicy.enabled
   "metrics" .Values.metrics.enabled
   "operator" (and .Values.metrics.enabled (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1"))
+  "alertmanagerConfig" (and .Values.metrics.enabled (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1alpha1"))
+  "runbooks" (regexReplaceAll "/+$" .Values.metrics.runbooks "")
   "exporterImage" (.Values.metrics.image | default $usual.images.exporter)
   "majority" (div $sentinels 2 | add1)
   "alerts" $alerts

@@ -21,6 +21,7 @@ spec:
   podMetricsEndpoints:
     {{- if $v.metrics }}
     - port: "exporter"
+      interval: "5s"
       relabelings:
         - sourceLabels:
             - "__meta_kubernetes_pod_label_app_kubernetes_io_component"
@@ -64,6 +65,7 @@ spec:
     {{- end }}
     {{- if $v.metrics }}
     - port: "metrics"
+      interval: "5s"
       relabelings:
         - sourceLabels:
             - "__meta_kubernetes_pod_label_app_kubernetes_io_component"

@@ -15,10 +15,15 @@ metadata:
     app.kubernetes.io/managed-by: "{{ $.Release.Service }}"
 spec:
   groups:
-    - name: "redis-recording"
+    - name: "redis-alerts"
+      interval: "5s"
       rules:
         - record: "redis:is_master"
           expr: "max by (cluster, instance) (redis_instance_info{job=\"redis\", role=\"master\"})\nor max by (cluster, instance) (redis_instance_info{job=\"redis\", role=\"slave\"}) * 0"
+        - record: "redis:node_up"
+          expr: "redis_up{job=~\"redis|redis-sentinel\"}\nor (up{job=~\"redis|redis-sentinel\"} == 0) + on (cluster, instance) group_left ()\n  max by (cluster, instance) (label_replace(vedette_node_up{job=\"vedette\"}, \"instance\", \"$1\", \"node\", \"(.+)\"))\nor (up{job=~\"redis|redis-sentinel\"} == 0 and scrape_duration_seconds{job=~\"redis|redis-sentinel\"} > 4.5)"
+        - record: "cluster:redis_write_failure:info"
+          expr: "group by (cluster, namespace, node, cause) (vedette_write_failure{job=\"vedette\"}\nor ((label_replace((label_replace(irate(redis_errors_total{job=\"redis\", err=\"OOM\"}[1m]) > 0 or (redis_memory_used_bytes{job=\"redis\"} - redis_mem_not_counted_for_eviction_bytes > (redis_memory_max_bytes > 0) and on (cluster, instance) redis_instance_info{maxmemory_policy=\"noeviction\"}), \"cause\", \"maxmemory\", \"\", \"\")\nor label_replace(irate(redis_errors_total{job=\"redis\", err=\"NOREPLICAS\"}[1m]) > 0, \"cause\", \"min-replicas\", \"\", \"\")\nor label_replace(irate(redis_errors_total{job=\"redis\", err=\"MISCONF\"}[1m]) > 0 or redis_aof_last_write_status{job=\"redis\"} == 0, \"cause\", \"persistence\", \"\", \"\"))\nand on (cluster, instance) redis:is_master == 1, \"node\", \"$1\", \"instance\", \"(.+)\")\nor label_replace(group by (cluster, namespace) (up{job=\"redis\"})\nunless on (cluster) redis:is_master == 1\nunless on (cluster) (up{job=\"redis\"} == 0 and on (cluster) redis_sentinel_master_status{job=\"redis-sentinel\"} == 1)\nunless on (cluster) vedette_available{job=\"vedette\", check=\"writes\"} == 1, \"cause\", \"no-master\", \"\", \"\"))\nunless on (cluster) vedette_available{job=\"vedette\", check=\"writes\"}))"
         - record: "cluster:redis_masters:count"
           expr: "sum by (cluster) (redis:is_master)"
         - record: "cluster:redis_replicas:desired"
@@ -41,11 +46,22 @@ spec:
           expr: "(rate(redis_commands_processed_total{job=\"redis\"}[1m]) and on (cluster, instance) redis:is_master == 1)\nor (sum by (cluster, instance, job) (rate(redis_commands_total{job=\"redis\", cmd!~\"append|bitfield|bitop|blmove|blmpop|blpop|brpop|brpoplpush|bzmpop|bzpopmax|bzpopmin|copy|decr|decrby|del|expire|expireat|flushall|flushdb|function\\\\|delete|function\\\\|flush|function\\\\|load|function\\\\|restore|geoadd|georadius|georadiusbymember|geosearchstore|getdel|getex|getset|hdel|hincrby|hincrbyfloat|hmset|hset|hsetnx|incr|incrby|incrbyfloat|linsert|lmove|lmpop|lpop|lpush|lpushx|lrem|lset|ltrim|migrate|move|mset|msetnx|persist|pexpire|pexpireat|pfadd|pfdebug|pfmerge|psetex|rename|renamenx|restore|restore-asking|rpop|rpoplpush|rpush|rpushx|sadd|sdiffstore|set|setbit|setex|setnx|setrange|sinterstore|smove|sort|spop|srem|sunionstore|swapdb|unlink|xack|xadd|xautoclaim|xclaim|xdel|xgroup\\\\|create|xgroup\\\\|createconsumer|xgroup\\\\|delconsumer|xgroup\\\\|destroy|xgroup\\\\|setid|xreadgroup|xsetid|xtrim|zadd|zdiffstore|zincrby|zinterstore|zmpop|zpopmax|zpopmin|zrangestore|zrem|zremrangebylex|zremrangebyrank|zremrangebyscore|zunionstore|multi|exec|select|ping|replconf|replconf\\\\|getack|publish|spublish|script\\\\|flush\"}[1m]))\n  and on (cluster, instance) redis:is_master == 0)"
         - record: "cluster:redis_client_commands:rate1m"
           expr: "sum by (cluster) (redis:client_commands:rate1m)"
-    - name: "redis-alerts"
-      rules:
+        {{- if (not (has "RedisWritesFailing" $v.disabledAlerts)) }}
+        - alert: "RedisWritesFailing"
+          expr: "group by (cluster, namespace) (cluster:redis_write_failure:info)"
+          {{- with dig `RedisWritesFailing` `for` `10s` $v.alerts }}
+          for: "{{ . }}"
+          {{- end }}
+          labels:
+            severity: "critical"
+          annotations:
+            summary: "Writes to {{`{{`}} $labels.cluster }} are failing{{`{{`}} with printf \"cluster:redis_write_failure:info{cluster=%q}\" $labels.cluster | query }}{{`{{`}} $node := . | first | label \"node\" }}{{`{{`}} $cause := . | first | label \"cause\" }}: {{`{{`}} if eq $cause \"no-master\" }}no node is master{{`{{`}} end }}{{`{{`}} if eq $cause \"down\" }}the master {{`{{`}} $node }} is down{{`{{`}} end }}{{`{{`}} if eq $cause \"unresponsive\" }}the master {{`{{`}} $node }} is not responding{{`{{`}} end }}{{`{{`}} if eq $cause \"maxmemory\" }}{{`{{`}} $node }} has reached maxmemory{{`{{`}} range printf \"redis_memory_max_bytes{cluster=%q, instance=%q} > 0\" $labels.cluster $node | query }} ({{`{{`}} .Value | humanize1024 }}B){{`{{`}} end }}{{`{{`}} end }}{{`{{`}} if eq $cause \"min-replicas\" }}{{`{{`}} $node }} has fewer replicas in sync than min-replicas-to-write requires{{`{{`}} end }}{{`{{`}} if eq $cause \"persistence\" }}{{`{{`}} $node }} cannot write to disk{{`{{`}} end }}{{`{{`}} if eq $cause \"read-only\" }}{{`{{`}} $node }} has become a replica{{`{{`}} end }}{{`{{`}} if eq $cause \"loading\" }}{{`{{`}} $node }} is still loading its data set{{`{{`}} end }}{{`{{`}} if eq $cause \"busy\" }}{{`{{`}} $node }} is busy running a script{{`{{`}} end }}{{`{{`}} end }}"
+            description: "The master rejects writes or does not respond, and no failover has restored them. Run `vedette status` to see the cause and how to fix it."
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisWritesFailing.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisWritesFailing{{ end }}"
+        {{- end }}
         {{- if (not (has "RedisNoMaster" $v.disabledAlerts)) }}
         - alert: "RedisNoMaster"
-          expr: "(max by (cluster) (up{job=\"redis\"}) * 0) unless on (cluster) (redis:is_master == 1)"
+          expr: "group by (cluster, namespace) (up{job=\"redis\"})\nunless on (cluster) redis:is_master == 1\nunless on (cluster) (up{job=\"redis\"} == 0 and on (cluster) redis_sentinel_master_status{job=\"redis-sentinel\"} == 1)\nunless on (cluster) vedette_available{job=\"vedette\", check=\"writes\"} == 1"
           {{- with dig `RedisNoMaster` `for` `30s` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
@@ -54,11 +70,11 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.cluster }} has no master and does not accept writes"
             description: "No reachable node reports the master role, and the Sentinels have not promoted a replica. Run `vedette status` to see what prevents the failover."
-            runbook_url: "docs/runbooks/RedisNoMaster.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisNoMaster.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisNoMaster{{ end }}"
         {{- end }}
         {{- if (not (has "RedisMultipleMasters" $v.disabledAlerts)) }}
         - alert: "RedisMultipleMasters"
-          expr: "cluster:redis_masters:count > 1"
+          expr: "count by (cluster, namespace) (redis_instance_info{job=\"redis\", role=\"master\"}) > 1"
           {{- with dig `RedisMultipleMasters` `for` `30s` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
@@ -67,20 +83,20 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.cluster }} has {{`{{`}} $value }} masters: writes to all but one of them will be lost"
             description: "More than one node has reported the master role for longer than a failover takes. The Sentinels demote the old master as soon as they can reach it. Run `vedette sentinel-status`."
-            runbook_url: "docs/runbooks/RedisMultipleMasters.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisMultipleMasters.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisMultipleMasters{{ end }}"
         {{- end }}
         {{- if (not (has "RedisSentinelQuorumLost" $v.disabledAlerts)) }}
         - alert: "RedisSentinelQuorumLost"
-          expr: "max by (cluster) (redis_sentinel_master_ckquorum_status{job=\"redis-sentinel\"}) == 0\nor sum by (cluster) (redis_up{job=\"redis-sentinel\"}) < {{ $v.majority }}"
+          expr: "max by (cluster, namespace) (redis_sentinel_master_ckquorum_status{job=\"redis-sentinel\"}) == 0\nor (sum by (cluster, namespace) (redis:node_up{job=\"redis-sentinel\"}) < {{ $v.majority }}\n  unless on (cluster) redis_sentinel_master_ckquorum_status{job=\"redis-sentinel\"} == 1)"
           {{- with dig `RedisSentinelQuorumLost` `for` `30s` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
           labels:
             severity: "critical"
           annotations:
-            summary: "the Sentinels of {{`{{`}} $labels.cluster }} have lost quorum: failover is not possible"
+            summary: "failover of {{`{{`}} $labels.cluster }} is unavailable: the Sentinels have lost quorum"
             description: "Too few Sentinels can reach each other. The master keeps serving clients, but if it fails, the Sentinels cannot promote a replica. Run `vedette up` to start the missing Sentinels."
-            runbook_url: "docs/runbooks/RedisSentinelQuorumLost.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisSentinelQuorumLost.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisSentinelQuorumLost{{ end }}"
         {{- end }}
         {{- if (not (has "RedisSentinelsDisagree" $v.disabledAlerts)) }}
         - alert: "RedisSentinelsDisagree"
@@ -93,50 +109,53 @@ spec:
           annotations:
             summary: "the Sentinels of {{`{{`}} $labels.cluster }} report {{`{{`}} $value }} different masters"
             description: "Clients that query different Sentinels write to different nodes. This is normal for a short time during a master change. If it persists, run `vedette sentinel-status`."
-            runbook_url: "docs/runbooks/RedisSentinelsDisagree.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisSentinelsDisagree.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisSentinelsDisagree{{ end }}"
         {{- end }}
         {{- if (not (has "RedisPersistenceFailing" $v.disabledAlerts)) }}
         - alert: "RedisPersistenceFailing"
           expr: "redis_rdb_last_bgsave_status{job=\"redis\"} == 0\nor redis_aof_last_write_status{job=\"redis\"} == 0\nor redis_aof_last_bgrewrite_status{job=\"redis\"} == 0"
-          {{- with dig `RedisPersistenceFailing` `for` `1m` $v.alerts }}
+          {{- with dig `RedisPersistenceFailing` `for` `30s` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
           labels:
             severity: "critical"
+            node: "{{`{{`}} $labels.instance }}"
           annotations:
             summary: "{{`{{`}} $labels.instance }} of {{`{{`}} $labels.cluster }} cannot write to disk"
             description: "The last RDB save, AOF rewrite or AOF write failed, so a restart would lose the data that was not persisted. A master rejects writes after a failed AOF write and, by default, after a failed RDB save, but not after a failed AOF rewrite. Check for a full disk, then run `vedette logs NODE`."
-            runbook_url: "docs/runbooks/RedisPersistenceFailing.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisPersistenceFailing.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisPersistenceFailing{{ end }}"
         {{- end }}
         {{- if (not (has "RedisNodeDown" $v.disabledAlerts)) }}
         - alert: "RedisNodeDown"
-          expr: "redis_up{job=\"redis\"} == 0\nunless on (cluster, instance) label_replace(vedette_node_desired_up{job=\"vedette\"} == 0, \"instance\", \"$1\", \"node\", \"(.+)\")"
+          expr: "redis:node_up{job=\"redis\"} == 0\nunless on (cluster, instance) label_replace(vedette_node_desired_up{job=\"vedette\"} == 0, \"instance\", \"$1\", \"node\", \"(.+)\")"
           {{- with dig `RedisNodeDown` `for` `1m` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
           labels:
             severity: "warning"
+            node: "{{`{{`}} $labels.instance }}"
           annotations:
             summary: "{{`{{`}} $labels.instance }} of {{`{{`}} $labels.cluster }} is not responding"
-            description: "The node's exporter is running but cannot query the node. If the node was the master, a replica should have been promoted. Run `vedette status`. The supervisor keeps trying to restart a node that exits repeatedly; run `vedette start NODE` to retry immediately."
-            runbook_url: "docs/runbooks/RedisNodeDown.md"
+            description: "The node is down, frozen or unreachable. If the node was the master, a replica should have been promoted. Run `vedette status`. The supervisor keeps trying to restart a node that exits repeatedly; run `vedette start NODE` to retry immediately."
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisNodeDown.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisNodeDown{{ end }}"
         {{- end }}
         {{- if (not (has "RedisSentinelDown" $v.disabledAlerts)) }}
         - alert: "RedisSentinelDown"
-          expr: "redis_up{job=\"redis-sentinel\"} == 0\nunless on (cluster, instance) label_replace(vedette_node_desired_up{job=\"vedette\"} == 0, \"instance\", \"$1\", \"node\", \"(.+)\")"
+          expr: "redis:node_up{job=\"redis-sentinel\"} == 0\nunless on (cluster, instance) label_replace(vedette_node_desired_up{job=\"vedette\"} == 0, \"instance\", \"$1\", \"node\", \"(.+)\")"
           {{- with dig `RedisSentinelDown` `for` `1m` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
           labels:
             severity: "warning"
+            node: "{{`{{`}} $labels.instance }}"
           annotations:
             summary: "{{`{{`}} $labels.instance }} of {{`{{`}} $labels.cluster }} is not responding"
             description: "One fewer Sentinel is available for the failover quorum. Run `vedette start NODE` before a second Sentinel fails."
-            runbook_url: "docs/runbooks/RedisSentinelDown.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisSentinelDown.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisSentinelDown{{ end }}"
         {{- end }}
         {{- if (not (has "RedisExporterDown" $v.disabledAlerts)) }}
         - alert: "RedisExporterDown"
-          expr: "up{job=~\"redis|redis-sentinel\"} == 0"
+          expr: "up{job=~\"redis|redis-sentinel\"} == 0 unless on (cluster, instance) redis:node_up == 0"
           {{- with dig `RedisExporterDown` `for` `1m` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
@@ -144,8 +163,8 @@ spec:
             severity: "warning"
           annotations:
             summary: "the exporter of {{`{{`}} $labels.instance }} ({{`{{`}} $labels.cluster }}) is not responding"
-            description: "The state of the node is unknown until its exporter is back. Check `vedette ps`, and run `vedette up` to start the missing processes."
-            runbook_url: "docs/runbooks/RedisExporterDown.md"
+            description: "The node's metrics are missing until its exporter is back. Check `vedette ps`, and run `vedette up` to start the missing processes."
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisExporterDown.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisExporterDown{{ end }}"
         {{- end }}
         {{- if and (not (has "RedisReplicaLinkDown" $v.disabledAlerts)) (gt (int $v.redis.count) 1) }}
         - alert: "RedisReplicaLinkDown"
@@ -155,10 +174,11 @@ spec:
           {{- end }}
           labels:
             severity: "warning"
+            node: "{{`{{`}} $labels.instance }}"
           annotations:
             summary: "replica {{`{{`}} $labels.instance }} of {{`{{`}} $labels.cluster }} is disconnected from its master"
             description: "The replica serves stale data and cannot be promoted. Run `vedette logs NODE` to see why it does not sync. Common causes are a wrong password, a network problem, a full disk, or a replication backlog on the master that is too small."
-            runbook_url: "docs/runbooks/RedisReplicaLinkDown.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisReplicaLinkDown.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisReplicaLinkDown{{ end }}"
         {{- end }}
         {{- if and (not (has "RedisReplicasMissing" $v.disabledAlerts)) (gt (int $v.redis.count) 1) }}
         - alert: "RedisReplicasMissing"
@@ -171,20 +191,21 @@ spec:
           annotations:
             summary: "the master of {{`{{`}} $labels.cluster }} has only {{`{{`}} $value }} connected replicas"
             description: "Fewer replicas are connected to the master than should be running. A disconnected replica has no measurable lag, so this alert fires instead of the replication lag alert."
-            runbook_url: "docs/runbooks/RedisReplicasMissing.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisReplicasMissing.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisReplicasMissing{{ end }}"
         {{- end }}
         {{- if and (not (has "RedisReplicationLag" $v.disabledAlerts)) (gt (int $v.redis.count) 1) }}
         - alert: "RedisReplicationLag"
           expr: "redis:replication_lag_bytes > {{ toJson (dig `RedisReplicationLag` `threshold` 10000000 $v.alerts) }}"
-          {{- with dig `RedisReplicationLag` `for` `1m` $v.alerts }}
+          {{- with dig `RedisReplicationLag` `for` `2m` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
           labels:
             severity: "warning"
+            node: "{{`{{`}} $labels.replica }}"
           annotations:
             summary: "{{`{{`}} $labels.replica }} of {{`{{`}} $labels.cluster }} is {{`{{`}} $value | humanize1024 }}B behind its master"
             description: "If the master fails now, this much data could be lost. Writes arrive faster than the network or the replica's disk can handle them."
-            runbook_url: "docs/runbooks/RedisReplicationLag.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisReplicationLag.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisReplicationLag{{ end }}"
         {{- end }}
         {{- if and (not (has "RedisReplicaUnresponsive" $v.disabledAlerts)) (gt (int $v.redis.count) 1) }}
         - alert: "RedisReplicaUnresponsive"
@@ -194,10 +215,11 @@ spec:
           {{- end }}
           labels:
             severity: "warning"
+            node: "{{`{{`}} $labels.replica }}"
           annotations:
             summary: "{{`{{`}} $labels.replica }} of {{`{{`}} $labels.cluster }} has not acknowledged replication for {{`{{`}} $value | humanizeDuration }}"
             description: "The replica is connected but sends no acknowledgments. Either it is blocked (swapping, a slow disk, a long-running script) or the network is dropping packets."
-            runbook_url: "docs/runbooks/RedisReplicaUnresponsive.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisReplicaUnresponsive.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisReplicaUnresponsive{{ end }}"
         {{- end }}
         {{- if and (not (has "RedisFullResyncs" $v.disabledAlerts)) (gt (int $v.redis.count) 1) }}
         - alert: "RedisFullResyncs"
@@ -210,7 +232,7 @@ spec:
           annotations:
             summary: "replicas of {{`{{`}} $labels.instance }} ({{`{{`}} $labels.cluster }}) repeatedly need a full resync"
             description: "Replicas lose their connection to the master, and the writes they missed are no longer in the replication backlog. Increase `repl-backlog-size`. If the log mentions the output buffer limit, also increase `client-output-buffer-limit replica`."
-            runbook_url: "docs/runbooks/RedisFullResyncs.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisFullResyncs.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisFullResyncs{{ end }}"
         {{- end }}
         {{- if and (not (has "RedisReplicaLinkFlapping" $v.disabledAlerts)) (gt (int $v.redis.count) 1) }}
         - alert: "RedisReplicaLinkFlapping"
@@ -223,12 +245,12 @@ spec:
           annotations:
             summary: "replicas of {{`{{`}} $labels.instance }} ({{`{{`}} $labels.cluster }}) repeatedly lose their replication link"
             description: "The replicas catch up each time, so status checks show no problem, but a failover during a disconnect loses writes. The network or a host is failing intermittently. The replicas' logs show when the link was lost."
-            runbook_url: "docs/runbooks/RedisReplicaLinkFlapping.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisReplicaLinkFlapping.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisReplicaLinkFlapping{{ end }}"
         {{- end }}
         {{- if (not (has "RedisSentinelPeersLost" $v.disabledAlerts)) }}
         - alert: "RedisSentinelPeersLost"
           expr: "redis_sentinel_master_ok_sentinels{job=\"redis-sentinel\"}\n< on (cluster) group_left () cluster:redis_sentinels:desired"
-          {{- with dig `RedisSentinelPeersLost` `for` `1m` $v.alerts }}
+          {{- with dig `RedisSentinelPeersLost` `for` `2m` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
           labels:
@@ -236,7 +258,7 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.instance }} of {{`{{`}} $labels.cluster }} can reach only {{`{{`}} $value }} Sentinels"
             description: "The count includes this Sentinel. The other Sentinels are down, or this one cannot reach them. Run `vedette sentinel-status`."
-            runbook_url: "docs/runbooks/RedisSentinelPeersLost.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisSentinelPeersLost.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisSentinelPeersLost{{ end }}"
         {{- end }}
         {{- if (not (has "RedisMemoryHigh" $v.disabledAlerts)) }}
         - alert: "RedisMemoryHigh"
@@ -249,7 +271,7 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.instance }} of {{`{{`}} $labels.cluster }} is using {{`{{`}} $value | humanizePercentage }} of maxmemory"
             description: "At maxmemory, the node evicts keys or rejects writes, depending on `maxmemory-policy`. Increase `maxmemory`, shorten TTLs, or run `vedette info NODE` to find out what is growing."
-            runbook_url: "docs/runbooks/RedisMemoryHigh.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisMemoryHigh.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisMemoryHigh{{ end }}"
         {{- end }}
         {{- if (not (has "RedisEvicting" $v.disabledAlerts)) }}
         - alert: "RedisEvicting"
@@ -262,7 +284,7 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.instance }} of {{`{{`}} $labels.cluster }} is evicting {{`{{`}} $value | humanize }} keys per second"
             description: "The node has reached maxmemory and is evicting keys. For a data store, this is data loss. For a cache, it is expected: disable this alert with `monitoring.alerts.RedisEvicting: off`."
-            runbook_url: "docs/runbooks/RedisEvicting.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisEvicting.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisEvicting{{ end }}"
         {{- end }}
         {{- if (not (has "RedisLowHitRate" $v.disabledAlerts)) }}
         - alert: "RedisLowHitRate"
@@ -275,7 +297,7 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.instance }} of {{`{{`}} $labels.cluster }} has a hit rate of {{`{{`}} $value | humanizePercentage }}"
             description: "If this is a cache, it is too small, or the requested keys expire too early or were never stored. The alert is ignored at 10 or fewer lookups per second."
-            runbook_url: "docs/runbooks/RedisLowHitRate.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisLowHitRate.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisLowHitRate{{ end }}"
         {{- end }}
         {{- if (not (has "RedisClientsHigh" $v.disabledAlerts)) }}
         - alert: "RedisClientsHigh"
@@ -288,7 +310,7 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.instance }} of {{`{{`}} $labels.cluster }} is using {{`{{`}} $value | humanizePercentage }} of maxclients"
             description: "At maxclients, the node rejects new connections, including those from Sentinels. A client may be leaking connections, or connection pools may be too large."
-            runbook_url: "docs/runbooks/RedisClientsHigh.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisClientsHigh.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisClientsHigh{{ end }}"
         {{- end }}
         {{- if (not (has "RedisClientsRejected" $v.disabledAlerts)) }}
         - alert: "RedisClientsRejected"
@@ -301,7 +323,7 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.instance }} of {{`{{`}} $labels.cluster }} is rejecting connections"
             description: "The node has reached maxclients. Run `CLIENT LIST` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead."
-            runbook_url: "docs/runbooks/RedisClientsRejected.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisClientsRejected.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisClientsRejected{{ end }}"
         {{- end }}
         {{- if (not (has "RedisFailoverHappened" $v.disabledAlerts)) }}
         - alert: "RedisFailoverHappened"
@@ -310,11 +332,11 @@ spec:
           for: "{{ . }}"
           {{- end }}
           labels:
-            severity: "warning"
+            severity: "info"
           annotations:
             summary: "{{`{{`}} $labels.cluster }} had an unplanned failover"
             description: "The previous master failed and the Sentinels promoted a replica. No action is needed to restore service. Run `vedette history` to find the cause."
-            runbook_url: "docs/runbooks/RedisFailoverHappened.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisFailoverHappened.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisFailoverHappened{{ end }}"
         {{- end }}
         {{- if (not (has "RedisFailoverStorm" $v.disabledAlerts)) }}
         - alert: "RedisFailoverStorm"
@@ -327,7 +349,7 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.cluster }} has failed over {{`{{`}} $value }} times"
             description: "Each failover briefly interrupts clients and can lose writes. The hosts may be overloaded, the network may be unstable, or the Sentinel down-after timeout may be too short for this environment."
-            runbook_url: "docs/runbooks/RedisFailoverStorm.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisFailoverStorm.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisFailoverStorm{{ end }}"
         {{- end }}
         {{- if (not (has "RedisNodeRestarted" $v.disabledAlerts)) }}
         - alert: "RedisNodeRestarted"
@@ -340,7 +362,7 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.instance }} of {{`{{`}} $labels.cluster }} was restarted"
             description: "The node's process exited and was started again. Run `vedette history` to see why it exited and what started it."
-            runbook_url: "docs/runbooks/RedisNodeRestarted.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisNodeRestarted.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisNodeRestarted{{ end }}"
         {{- end }}
         {{- if (not (has "VedetteWritesDropped" $v.disabledAlerts)) }}
         - alert: "VedetteWritesDropped"
@@ -353,7 +375,7 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.cluster }}: a failover dropped writes that {{`{{`}} $labels.node }} had acknowledged"
             description: "The old master accepted writes that never reached the new master. Run `vedette lost-writes` to see whether they were saved and can be replayed."
-            runbook_url: "docs/runbooks/VedetteWritesDropped.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/VedetteWritesDropped.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=VedetteWritesDropped{{ end }}"
         {{- end }}
         {{- if (not (has "VedetteKeyCountDrop" $v.disabledAlerts)) }}
         - alert: "VedetteKeyCountDrop"
@@ -366,7 +388,7 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.cluster }}: the key count has dropped sharply since the last backup"
             description: "Most keys were deleted before they expired. Likely causes are a `FLUSHALL`, a script, or an application that connected to the wrong server. The backup that contains the keys is pinned until an operator releases it. Run `vedette status` to see its name."
-            runbook_url: "docs/runbooks/VedetteKeyCountDrop.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/VedetteKeyCountDrop.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=VedetteKeyCountDrop{{ end }}"
         {{- end }}
         {{- if (not (has "VedetteBackupFailed" $v.disabledAlerts)) }}
         - alert: "VedetteBackupFailed"
@@ -379,7 +401,7 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.cluster }}: a backup, pruning, archiving or a restore drill is failing"
             description: "A restore now could lose more data than planned. Run `vedette status` to see the cause. Run `vedette backup` to create a backup now, or `vedette backup archive` to update the archive."
-            runbook_url: "docs/runbooks/VedetteBackupFailed.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/VedetteBackupFailed.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=VedetteBackupFailed{{ end }}"
         {{- end }}
         {{- if and (not (has "VedetteBackupOld" $v.disabledAlerts)) ($v.keepsKeys) }}
         - alert: "VedetteBackupOld"
@@ -392,7 +414,7 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.cluster }} has no recent successful backup"
             description: "The last backup is older than two schedule periods, or there is no schedule and no recent manual backup. Data that is deleted by mistake cannot be recovered from replicas, because they delete it too. Run `vedette backup` to create a backup now, and set `backup.schedule` in `vedette.yaml` for regular backups."
-            runbook_url: "docs/runbooks/VedetteBackupOld.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/VedetteBackupOld.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=VedetteBackupOld{{ end }}"
         {{- end }}
         {{- if and (not (has "VedetteBackupOld" $v.disabledAlerts)) (not $v.keepsKeys) }}
         - alert: "VedetteBackupOld"
@@ -405,7 +427,7 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.cluster }} has no recent successful backup"
             description: "The last backup is older than two schedule periods, or there is no schedule and no recent manual backup. Data that is deleted by mistake cannot be recovered from replicas, because they delete it too. Run `vedette backup` to create a backup now, and set `backup.schedule` in `vedette.yaml` for regular backups."
-            runbook_url: "docs/runbooks/VedetteBackupOld.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/VedetteBackupOld.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=VedetteBackupOld{{ end }}"
         {{- end }}
         {{- if (not (has "VedetteMemoryLow" $v.disabledAlerts)) }}
         - alert: "VedetteMemoryLow"
@@ -418,7 +440,7 @@ spec:
           annotations:
             summary: "the host of {{`{{`}} $labels.cluster }} has only {{`{{`}} $value | humanizePercentage }} of its memory available"
             description: "When memory runs out, saves fail and then the kernel kills the largest process, which is often the master. Run `vedette ps` to see the memory usage of each process. The cause may be a process outside the cluster."
-            runbook_url: "docs/runbooks/VedetteMemoryLow.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/VedetteMemoryLow.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=VedetteMemoryLow{{ end }}"
         {{- end }}
         {{- if (not (has "VedetteCertificateExpires" $v.disabledAlerts)) }}
         - alert: "VedetteCertificateExpires"
@@ -431,7 +453,7 @@ spec:
           annotations:
             summary: "the certificate of {{`{{`}} $labels.node }} in {{`{{`}} $labels.cluster }} expires soon"
             description: "After it expires, clients, replicas and Sentinels can no longer connect. Run `vedette certs renew` to renew the certificates while the cluster is running."
-            runbook_url: "docs/runbooks/VedetteCertificateExpires.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/VedetteCertificateExpires.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=VedetteCertificateExpires{{ end }}"
         {{- end }}
         {{- if (not (has "VedetteAlertsUndelivered" $v.disabledAlerts)) }}
         - alert: "VedetteAlertsUndelivered"
@@ -444,7 +466,7 @@ spec:
           annotations:
             summary: "alerts for {{`{{`}} $labels.cluster }} are not reaching all receivers"
             description: "Alertmanager could not deliver a notification. Run `vedette status` to see the receiver and the error, and `vedette alerts --test` to test all receivers."
-            runbook_url: "docs/runbooks/VedetteAlertsUndelivered.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/VedetteAlertsUndelivered.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=VedetteAlertsUndelivered{{ end }}"
         {{- end }}
         {{- if (not (has "VedetteSupervisorDown" $v.disabledAlerts)) }}
         - alert: "VedetteSupervisorDown"
@@ -457,11 +479,11 @@ spec:
           annotations:
             summary: "the supervisor of {{`{{`}} $labels.cluster }} is not responding"
             description: "The cluster keeps running and Sentinel still performs failovers with its own timing, but processes that exit are not restarted. Run `vedette up` to start the supervisor."
-            runbook_url: "docs/runbooks/VedetteSupervisorDown.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/VedetteSupervisorDown.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=VedetteSupervisorDown{{ end }}"
         {{- end }}
         {{- if (not (has "VedetteFindingError" $v.disabledAlerts)) }}
         - alert: "VedetteFindingError"
-          expr: "max by (cluster, code, node) (vedette_findings{job=\"vedette\", severity=\"error\"}) > 0"
+          expr: "max by (cluster, namespace, code, node) (vedette_findings{job=\"vedette\", severity=\"error\"}) > 0"
           {{- with dig `VedetteFindingError` `for` `2m` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
@@ -470,7 +492,7 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.cluster }}: {{`{{`}} $labels.code }} {{`{{`}} $labels.node }}"
             description: "The supervisor reports a finding with severity error. Run `vedette status` to see the details and how to fix it."
-            runbook_url: "docs/runbooks/VedetteFindingError.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/VedetteFindingError.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=VedetteFindingError{{ end }}"
         {{- end }}
         {{- if (not (has "VedetteNodeStopped" $v.disabledAlerts)) }}
         - alert: "VedetteNodeStopped"
@@ -483,7 +505,7 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.node }} in {{`{{`}} $labels.cluster }} was stopped by an operator"
             description: "This alert does not page. The node stays stopped until you run `vedette start NODE` or `vedette up`. Until then, the cluster tolerates fewer failures."
-            runbook_url: "docs/runbooks/VedetteNodeStopped.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/VedetteNodeStopped.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=VedetteNodeStopped{{ end }}"
         {{- end }}
         {{- if (not (has "VedetteMasterMoved" $v.disabledAlerts)) }}
         - alert: "VedetteMasterMoved"
@@ -496,7 +518,7 @@ spec:
           annotations:
             summary: "an operator moved the master of {{`{{`}} $labels.cluster }} from {{`{{`}} $labels.from }} to {{`{{`}} $labels.to }}"
             description: "An operator ran a switchover or stopped the master node. Run `vedette history` to see all master changes and who requested them."
-            runbook_url: "docs/runbooks/VedetteMasterMoved.md"
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/VedetteMasterMoved.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=VedetteMasterMoved{{ end }}"
         {{- end }}
     - name: "vedette-test"
       rules:
@@ -507,4 +529,5 @@ spec:
           annotations:
             summary: "test alert for {{`{{`}} $labels.cluster }}: alert delivery works"
             description: "An operator ran `vedette alerts --test`. No action is required."
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/VedetteTest.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=VedetteTest{{ end }}"
 {{- end }}

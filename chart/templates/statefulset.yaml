@@ -169,7 +169,7 @@ spec:
             - "touch /tmp/exporter-started; tls=; [ ! -e /run/vedette-tls/ca.crt ] || tls=s; login=; [ ! -s /run/secrets/exporter_password ] || login=\"exporter:$(tr -d '\\r\\n' </run/secrets/exporter_password | od -An -v -tx1 | tr -d ' \\n' | sed 's/../%&/g')@\"; REDIS_ADDR=\"redis$tls://${login}127.0.0.1:{{ toJson $v.sentinel.port }}\" exec /redis_exporter \"$@\""
             - "exporter"
           args:
-            - "-config-command=-"
+            - "-config-command=INFO"
             {{- if $v.tlsSecret }}
             - "-tls-ca-cert-file=/run/vedette-tls/ca.crt"
             {{- end }}
@@ -180,7 +180,7 @@ spec:
             - "-tls-client-key-file=/run/vedette-tls/tls.key"
             {{- end }}
             - "-web.listen-address=:9121"
-            - "-connection-timeout=8s"
+            - "-connection-timeout=4s"
             - "-log-format=txt"
           livenessProbe:
             exec:
@@ -451,7 +451,7 @@ spec:
             - "touch /tmp/exporter-started; tls=; [ ! -e /run/vedette-tls/ca.crt ] || tls=s; login=; [ ! -s /run/secrets/exporter_password ] || login=\"exporter:$(tr -d '\\r\\n' </run/secrets/exporter_password | od -An -v -tx1 | tr -d ' \\n' | sed 's/../%&/g')@\"; REDIS_ADDR=\"redis$tls://${login}127.0.0.1:{{ toJson $v.redis.port }}\" exec /redis_exporter \"$@\""
             - "exporter"
           args:
-            - "-config-command=-"
+            - "-config-command=INFO"
             {{- if $v.tlsSecret }}
             - "-tls-ca-cert-file=/run/vedette-tls/ca.crt"
             {{- end }}
@@ -462,7 +462,7 @@ spec:
             - "-tls-client-key-file=/run/vedette-tls/tls.key"
             {{- end }}
             - "-web.listen-address=:9121"
-            - "-connection-timeout=8s"
+            - "-connection-timeout=4s"
             - "-log-format=txt"
           livenessProbe:
             exec:

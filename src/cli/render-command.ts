@@ -7,7 +7,7 @@ import { renderClusterManifest } from "../runtimes/kubernetes/deploy.ts";
 import { UsageError } from "../base/errors.ts";
 import { ComposeProject } from "../runtimes/docker/compose-project.ts";
 import { ensureSecrets, readSecrets } from "../runtimes/host/cluster-secrets.ts";
-import { readStandaloneScript } from "../runtimes/host/package-files.ts";
+import { readRunbooks, readStandaloneScript } from "../runtimes/host/package-files.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateDirUsable } from "../state/state-marker.ts";
 import { assertStateDirNotHijackable } from "../runtimes/host/reserved-path.ts";
@@ -44,7 +44,13 @@ async function writeComposeFiles(topology: Topology, invocation: Invocation): Pr
   const script = readStandaloneScript("node-start.sh");
   const dir = toComposePath(relative(topology.baseDir, join(topology.stateDir, "docker")));
   const passwordFile = getMountedPasswordPath(topology, dir);
-  const files = await renderDockerFiles(topology, { script, passwordFile, dir, supervisorHost: null });
+  const files = await renderDockerFiles(topology, {
+    script,
+    runbooks: readRunbooks(),
+    passwordFile,
+    dir,
+    supervisorHost: null,
+  });
   if (!options.dryRun) await writeMountedSecrets(topology);
   writeFiles(topology.baseDir, files, invocation);
   if (!options.dryRun) io.log("To start the cluster without Vedette, run: docker compose up -d");

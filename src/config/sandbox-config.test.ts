@@ -59,7 +59,7 @@ describe("sandbox configuration", () => {
       RedisEvicting: null,
       RedisNodeDown: { forMs: 10_000 },
       RedisNodeRestarted: { forMs: 0 },
-      RedisReplicationLag: { threshold: 5, forMs: 60_000 },
+      RedisReplicationLag: { threshold: 5, forMs: 120_000 },
       RedisReplicaUnresponsive: { threshold: 2 },
     });
     expect(loadSandbox("monitoring: off", true).monitoring).toBeNull();

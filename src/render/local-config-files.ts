@@ -44,8 +44,8 @@ export function renderNodeConfigFiles(topology: Topology): RenderedFile[] {
 }
 
 /**
- * Renders the monitoring configuration: `prometheus.yml`, `rules.yml`, `alertmanager.yml`, and Grafana's
- * files in `grafana/`.
+ * Renders the monitoring configuration: `prometheus.yml`, `rules.yml`, `inhibit-rules.yml`,
+ * `alertmanager.yml`, and Grafana's files in `grafana/`.
  */
 export async function renderMonitoringFiles(topology: Topology): Promise<RenderedFile[]> {
   const { monitoring } = topology;

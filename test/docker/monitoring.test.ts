@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { pollLastValue, pollUntil } from "../../src/base/clock.ts";
 import { fetchClusterAlerts, requirePrometheus } from "../../src/features/monitoring/prometheus-api.ts";
 import { connect } from "../../src/redis/connection.ts";
+import { getRunbookUrl } from "../../src/render/monitoring/prometheus-config.ts";
 import { findAuxServiceBinary } from "../../src/runtimes/local/aux-service-binaries.ts";
 import { listAllNodes } from "../../src/config/topology.ts";
 import { PROXY_ID } from "../../src/config/settings/proxy-settings.ts";
@@ -67,6 +68,11 @@ security: { passwordFile: ${passwordFile}, tls: on }
   it("reports no auxiliary service as a dropped node or as having pending changes", async () => {
     expect(await cluster.runtime.control.listOrphanedNodes()).toEqual([]);
     expect(await cluster.runtime.auxServices!.getPendingChanges()).toEqual([]);
+  });
+
+  it("serves the runbooks at the URL to which the alerts link", async () => {
+    const url = getRunbookUrl(cluster.topology.monitoring!, "RedisWritesFailing");
+    expect(await (await fetch(url)).text()).toMatch(/^# RedisWritesFailing\n/);
   });
 
   it("fires the failover alert and then reports the new master", async () => {

@@ -174,12 +174,11 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       );
     });
 
-    it("fires RedisReplicationLag and RedisReplicaUnresponsive when a replica hangs", async () => {
+    it("fires RedisNodeDown and the replication alerts when a replica hangs", async () => {
       const frozen = await findReplica();
       await verifyAlertCycle(
         // With TLS, the exporter blocks in the handshake with the hung node and the scrape times out.
-        // `monitoring.test.ts` covers the plaintext case.
-        ["RedisReplicationLag", "RedisReplicaUnresponsive", "RedisExporterDown"],
+        ["RedisReplicationLag", "RedisReplicaUnresponsive", "RedisNodeDown"],
         async () => {
           await cluster.runtime.control.injectFault(frozen.id, "hang");
           await call((await getMaster()).id, "SET", "bulk", "x".repeat(1_000_000));

@@ -166,8 +166,8 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
     // state.
     for (const desiredStates of [createDesiredStates("0x4 1x80", "0x4 1x80"), {}]) {
       const down = { ...cluster, ...desiredStates, ...createPeerCounts(1, 2) };
-      expectFiring(down, "8m", "RedisNodeDown", [{ instance: "b" }]);
-      expectFiring(down, "8m", "RedisSentinelDown", [{ instance: "t" }]);
+      expectFiring(down, "8m", "RedisNodeDown", [{ instance: "b", node: "b" }]);
+      expectFiring(down, "8m", "RedisSentinelDown", [{ instance: "t", node: "t" }]);
       expectFiring(down, "8m", "RedisReplicasMissing", [{ instance: "a" }]);
       expectFiring(down, "8m", "RedisSentinelPeersLost", [{ instance: "s" }]);
       expectFiring(down, "8m", "VedetteNodeStopped", []);
@@ -214,7 +214,7 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
     };
     expectFiring(series, "45s", "RedisNoMaster", []);
     expectFiring(series, "4m", "RedisNoMaster", [{}]);
-    expectFiring(series, "4m", "RedisNodeDown", [{ instance: "a" }]);
+    expectFiring(series, "4m", "RedisNodeDown", [{ instance: "a", node: "a" }]);
   });
 
   it("fires RedisMemoryHigh only if maxmemory is set", () => {
@@ -231,7 +231,7 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
       'redis_connected_slave_offset_bytes{job="redis", instance="a", replica="b"}': "1000x40",
       'redis_connected_slave_offset_bytes{job="redis", instance="a", replica="c"}': "49000000x40",
     };
-    expectFiring(series, "3m", "RedisReplicationLag", [{ instance: "a", replica: "b" }]);
+    expectFiring(series, "3m", "RedisReplicationLag", [{ instance: "a", replica: "b", node: "b" }]);
   });
 
   it("reports a lost quorum when the error message changes, and when all Sentinels are down", () => {
@@ -311,7 +311,7 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
     expectFiring(series(healthy), "4m", "RedisPersistenceFailing", []);
     for (const operation of Object.keys(healthy))
       expectFiring(series({ ...healthy, [operation]: "0x40" }), "4m", "RedisPersistenceFailing", [
-        { instance: "a" },
+        { instance: "a", node: "a" },
       ]);
   });
 
@@ -319,7 +319,7 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
     const up = (job: string) => `up{job="${job}", instance="x"}`;
     const sentinelUp = 'redis_up{job="redis-sentinel", instance="x"}';
     expectFiring({ [sentinelUp]: "1x2 0 1x40" }, "2m", "RedisSentinelDown", []);
-    expectFiring({ [sentinelUp]: "0x40" }, "3m", "RedisSentinelDown", [{ instance: "x" }]);
+    expectFiring({ [sentinelUp]: "0x40" }, "3m", "RedisSentinelDown", [{ instance: "x", node: "x" }]);
     expectFiring({ [up("redis")]: "0x40" }, "45s", "RedisExporterDown", []);
     expectFiring({ [up("redis")]: "0x40" }, "3m", "RedisExporterDown", [{ instance: "x" }]);
     expectFiring({ [up("redis-sentinel")]: "0x40" }, "3m", "RedisExporterDown", [{ instance: "x" }]);
@@ -337,7 +337,7 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
     const a = '{job="redis", instance="a"}';
     const link = `redis_master_link_up${a}`;
     expectFiring({ [link]: "1x40" }, "3m", "RedisReplicaLinkDown", []);
-    expectFiring({ [link]: "0x40" }, "3m", "RedisReplicaLinkDown", [{ instance: "a" }]);
+    expectFiring({ [link]: "0x40" }, "3m", "RedisReplicaLinkDown", [{ instance: "a", node: "a" }]);
     const master = {
       ...createTargets("redis", "a", "b", "c", "d"),
       'redis_instance_info{job="redis", instance="a", role="master"}': "1x80",
@@ -350,7 +350,9 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
     expectFiring({ ...replica, [replicas]: "0x80" }, "5m", "RedisReplicasMissing", []);
     const lag = 'redis_connected_slave_lag_seconds{job="redis", instance="a", replica="b"}';
     expectFiring({ [lag]: "1x40" }, "3m", "RedisReplicaUnresponsive", []);
-    expectFiring({ [lag]: "11+15x40" }, "3m", "RedisReplicaUnresponsive", [{ instance: "a", replica: "b" }]);
+    expectFiring({ [lag]: "11+15x40" }, "3m", "RedisReplicaUnresponsive", [
+      { instance: "a", replica: "b", node: "b" },
+    ]);
     const full = `redis_replica_resyncs_full${a}`;
     // The initial sync of three replicas must not fire the alert.
     expectFiring({ [full]: "0x8 3x80" }, "10m", "RedisFullResyncs", []);

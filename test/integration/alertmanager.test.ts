@@ -125,23 +125,19 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus", "alertmanag
       "delivers firing alerts by webhook, email and Slack, and then the resolution by webhook",
       async () => {
         const receivedText = [...hook.received, ...slack.received, ...mail.received].join("\n");
-        expect(receivedText).not.toContain("RedisReplicasMissing");
-        const { nodes } = await cluster.observe();
-        const replica = nodes.find(({ role }) => role === "replica")?.node ?? "";
+        expect(receivedText).not.toContain("VedetteSupervisorDown");
         const { name } = cluster.topology;
         await cluster.runtime.supervisor.stop(5_000);
-        await cluster.kill(replica);
-        await expectDelivery(hook, '"status":"firing"', "RedisReplicasMissing", name);
+        await expectDelivery(hook, '"status":"firing"', "VedetteSupervisorDown", name);
         await expectDelivery(
           slack,
           "#redis",
-          "RedisReplicasMissing",
-          "docs/runbooks/RedisReplicasMissing.md",
+          "VedetteSupervisorDown",
+          "/user/runbooks/VedetteSupervisorDown.md",
         );
-        await expectDelivery(mail, "Subject:", "RedisReplicasMissing", name);
-        await cluster.start(replica);
-        await cluster.waitForConvergence();
-        await expectDelivery(hook, '"status":"resolved"', "RedisReplicasMissing");
+        await expectDelivery(mail, "Subject:", "VedetteSupervisorDown", name);
+        await cluster.runtime.supervisor.start();
+        await expectDelivery(hook, '"status":"resolved"', "VedetteSupervisorDown");
       },
     );
   },

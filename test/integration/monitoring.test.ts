@@ -17,6 +17,7 @@ import {
 } from "../../src/render/monitoring/dashboards/dashboard-catalog.ts";
 import { buildRecordingRules } from "../../src/render/monitoring/recording-rules.ts";
 import { WRITE_COMMANDS } from "../../src/render/monitoring/write-commands.ts";
+import { WRITE_FAILURE_SERIES } from "../../src/render/monitoring/write-failure-rules.ts";
 import { findOnPath } from "../../src/runtimes/host/binaries.ts";
 import { ALERT_NAMES } from "../../src/config/settings/alert-defaults.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
@@ -41,10 +42,16 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     // Rates have values only for traffic between two scrapes.
     await waitForSamples("count(sum_over_time(up[1m]) >= 6) == 8");
     await generateTraffic();
-    for (const { record } of buildRecordingRules(cluster.topology.monitoring!)) await waitForSamples(record);
+    for (const record of listHealthySeries()) await waitForSamples(record);
   });
 
   afterAll(async () => cluster?.destroy());
+
+  /** Returns the recorded series that exist in a healthy cluster. */
+  const listHealthySeries = () =>
+    buildRecordingRules(cluster.topology.monitoring!)
+      .map(({ record }) => record)
+      .filter((record) => record !== WRITE_FAILURE_SERIES);
 
   async function generateTraffic(): Promise<void> {
     await withNodeConnection(
@@ -183,7 +190,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     const { monitoring } = cluster.topology;
     if (monitoring === null) throw new Error("monitoring is not enabled");
     const api = await requirePrometheus(cluster.ctx);
-    for (const { record } of buildRecordingRules(monitoring))
+    for (const record of listHealthySeries())
       expect([record, (await api.query(record)).length > 0]).toEqual([record, true]);
     for (const { alert, expr } of buildAlertRules(cluster.topology, monitoring))
       await expect(api.query(expr), alert).resolves.toBeInstanceOf(Array);
@@ -250,6 +257,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
         of: [snapshot.nodes.length],
         linked: [master?.connectedReplicas],
         quorum: [1],
+        availability: [[1], [1], [1]],
         keys: [master?.keys?.["db0"]],
         lagging: replicas
           .filter(({ lagBytes }) => (lagBytes ?? Infinity) > LAG_TOLERANCE_BYTES)
@@ -262,6 +270,9 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
       of: await readPanelValues("Nodes up", 1),
       linked: await readPanelValues("Connected replicas"),
       quorum: await readPanelValues("Sentinel quorum"),
+      availability: await Promise.all(
+        ["Writes", "Discovery", "Failover"].map((title) => readPanelValues(title)),
+      ),
       keys: await readPanelValues("Keys per database"),
       lagging: (await queryPanel("Replication lag in bytes"))
         .filter(({ value }) => value > LAG_TOLERANCE_BYTES)

@@ -1,4 +1,4 @@
-import { PROMETHEUS_OPERATOR_API } from "../../src/render/kubernetes/kubernetes-monitoring.ts";
+import { PROMETHEUS_OPERATOR_RESOURCES } from "../../src/render/kubernetes/kubernetes-monitoring.ts";
 
 /**
  * Validates objects against the published schemas of Kubernetes versions. The schema packages have one model
@@ -39,7 +39,7 @@ export async function findSchemaErrors(modelsPackage: string, object: ObjectToVa
   const { apiVersion, kind, metadata } = object;
   const label = `${kind} ${metadata.name}`;
   const path =
-    apiVersion === PROMETHEUS_OPERATOR_API
+    apiVersion in PROMETHEUS_OPERATOR_RESOURCES
       ? `${PROMETHEUS_OPERATOR_MODELS}/${apiVersion}`
       : `${modelsPackage}/${apiVersion}`;
   const models = (await import(path).catch(() => ({}))) as Record<string, new (data: object) => Model>;

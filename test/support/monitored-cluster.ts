@@ -18,8 +18,8 @@ export function shouldSkipForMissingBinary(...kinds: ContainerAuxService["kind"]
 }
 
 /**
- * Creates a test cluster with exporters and a Prometheus that scrapes every 500 ms.
- * @param timeScale the value of `monitoring.timeScale`
+ * Creates a test cluster with exporters and Prometheus.
+ * @param timeScale the value of `monitoring.timeScale`; at 0.1 or less, Prometheus scrapes every 500 ms
  * @param monitoringYaml additional YAML keys under `monitoring`; `PORT` is replaced with a free port
  * @param extraYaml additional top-level YAML keys
  */
@@ -29,7 +29,7 @@ export async function createMonitoredCluster(
   extraYaml = "",
 ): Promise<LiveCluster> {
   const port = await reserveTestPorts(12);
-  const services = `exporters: { port: ${port} }, supervisor: { port: ${port + 8} }, prometheus: { port: ${port + 9}, scrapeInterval: 500ms }`;
+  const services = `exporters: { port: ${port} }, supervisor: { port: ${port + 8} }, prometheus: { port: ${port + 9} }`;
   const extraSettings =
     monitoringYaml === "" ? "" : `, ${monitoringYaml.replaceAll("PORT", String(port + 10))}`;
   return LiveCluster.create(

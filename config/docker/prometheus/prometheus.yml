@@ -1,9 +1,9 @@
 # Generated from vedette.yaml. Edit that file instead of this one. See docs/guides/monitoring.md for details.
 
 global:
-  scrape_interval: 15s
-  scrape_timeout: 10s
-  evaluation_interval: 15s
+  scrape_interval: 5s
+  scrape_timeout: 5s
+  evaluation_interval: 5s
 rule_files:
   - rules.yml
 scrape_configs:

@@ -1,12 +1,31 @@
 # Generated from vedette.yaml. Edit that file instead of this one. See docs/guides/monitoring.md for details.
 
 groups:
-  - name: redis-recording
+  - name: redis-alerts
+    interval: 5s
     rules:
       - record: redis:is_master
         expr: |-
           max by (cluster, instance) (redis_instance_info{job="redis", role="master"})
           or max by (cluster, instance) (redis_instance_info{job="redis", role="slave"}) * 0
+      - record: redis:node_up
+        expr: |-
+          redis_up{job=~"redis|redis-sentinel"}
+          or (up{job=~"redis|redis-sentinel"} == 0) + on (cluster, instance) group_left ()
+            max by (cluster, instance) (label_replace(vedette_node_up{job="vedette"}, "instance", "$1", "node", "(.+)"))
+          or (up{job=~"redis|redis-sentinel"} == 0 and scrape_duration_seconds{job=~"redis|redis-sentinel"} > 4.5)
+      - record: cluster:redis_write_failure:info
+        expr: |-
+          group by (cluster, namespace, node, cause) (vedette_write_failure{job="vedette"}
+          or ((label_replace((label_replace(irate(redis_errors_total{job="redis", err="OOM"}[1m]) > 0 or (redis_memory_used_bytes{job="redis"} - redis_mem_not_counted_for_eviction_bytes > (redis_memory_max_bytes > 0) and on (cluster, instance) redis_instance_info{maxmemory_policy="noeviction"}), "cause", "maxmemory", "", "")
+          or label_replace(irate(redis_errors_total{job="redis", err="NOREPLICAS"}[1m]) > 0, "cause", "min-replicas", "", "")
+          or label_replace(irate(redis_errors_total{job="redis", err="MISCONF"}[1m]) > 0 or redis_aof_last_write_status{job="redis"} == 0, "cause", "persistence", "", ""))
+          and on (cluster, instance) redis:is_master == 1, "node", "$1", "instance", "(.+)")
+          or label_replace(group by (cluster, namespace) (up{job="redis"})
+          unless on (cluster) redis:is_master == 1
+          unless on (cluster) (up{job="redis"} == 0 and on (cluster) redis_sentinel_master_status{job="redis-sentinel"} == 1)
+          unless on (cluster) vedette_available{job="vedette", check="writes"} == 1, "cause", "no-master", "", ""))
+          unless on (cluster) vedette_available{job="vedette", check="writes"}))
       - record: cluster:redis_masters:count
         expr: sum by (cluster) (redis:is_master)
       - record: cluster:redis_replicas:desired
@@ -38,37 +57,49 @@ groups:
             and on (cluster, instance) redis:is_master == 0)
       - record: cluster:redis_client_commands:rate1m
         expr: sum by (cluster) (redis:client_commands:rate1m)
-  - name: redis-alerts
-    rules:
+      - alert: RedisWritesFailing
+        expr: group by (cluster, namespace) (cluster:redis_write_failure:info)
+        for: 10s
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Writes to {{ $labels.cluster }} are failing{{ with printf "cluster:redis_write_failure:info{cluster=%q}" $labels.cluster | query }}{{ $node := . | first | label "node" }}{{ $cause := . | first | label "cause" }}: {{ if eq $cause "no-master" }}no node is master{{ end }}{{ if eq $cause "down" }}the master {{ $node }} is down{{ end }}{{ if eq $cause "unresponsive" }}the master {{ $node }} is not responding{{ end }}{{ if eq $cause "maxmemory" }}{{ $node }} has reached maxmemory{{ range printf "redis_memory_max_bytes{cluster=%q, instance=%q} > 0" $labels.cluster $node | query }} ({{ .Value | humanize1024 }}B){{ end }}{{ end }}{{ if eq $cause "min-replicas" }}{{ $node }} has fewer replicas in sync than min-replicas-to-write requires{{ end }}{{ if eq $cause "persistence" }}{{ $node }} cannot write to disk{{ end }}{{ if eq $cause "read-only" }}{{ $node }} has become a replica{{ end }}{{ if eq $cause "loading" }}{{ $node }} is still loading its data set{{ end }}{{ if eq $cause "busy" }}{{ $node }} is busy running a script{{ end }}{{ end }}'
+          description: The master rejects writes or does not respond, and no failover has restored them. Run `vedette status` to see the cause and how to fix it.
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisWritesFailing.md
       - alert: RedisNoMaster
-        expr: (max by (cluster) (up{job="redis"}) * 0) unless on (cluster) (redis:is_master == 1)
+        expr: |-
+          group by (cluster, namespace) (up{job="redis"})
+          unless on (cluster) redis:is_master == 1
+          unless on (cluster) (up{job="redis"} == 0 and on (cluster) redis_sentinel_master_status{job="redis-sentinel"} == 1)
+          unless on (cluster) vedette_available{job="vedette", check="writes"} == 1
         for: 30s
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.cluster }} has no master and does not accept writes"
           description: No reachable node reports the master role, and the Sentinels have not promoted a replica. Run `vedette status` to see what prevents the failover.
-          runbook_url: docs/runbooks/RedisNoMaster.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisNoMaster.md
       - alert: RedisMultipleMasters
-        expr: cluster:redis_masters:count > 1
+        expr: count by (cluster, namespace) (redis_instance_info{job="redis", role="master"}) > 1
         for: 30s
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.cluster }} has {{ $value }} masters: writes to all but one of them will be lost"
           description: More than one node has reported the master role for longer than a failover takes. The Sentinels demote the old master as soon as they can reach it. Run `vedette sentinel-status`.
-          runbook_url: docs/runbooks/RedisMultipleMasters.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisMultipleMasters.md
       - alert: RedisSentinelQuorumLost
         expr: |-
-          max by (cluster) (redis_sentinel_master_ckquorum_status{job="redis-sentinel"}) == 0
-          or sum by (cluster) (redis_up{job="redis-sentinel"}) < 2
+          max by (cluster, namespace) (redis_sentinel_master_ckquorum_status{job="redis-sentinel"}) == 0
+          or (sum by (cluster, namespace) (redis:node_up{job="redis-sentinel"}) < 2
+            unless on (cluster) redis_sentinel_master_ckquorum_status{job="redis-sentinel"} == 1)
         for: 30s
         labels:
           severity: critical
         annotations:
-          summary: "the Sentinels of {{ $labels.cluster }} have lost quorum: failover is not possible"
+          summary: "failover of {{ $labels.cluster }} is unavailable: the Sentinels have lost quorum"
           description: Too few Sentinels can reach each other. The master keeps serving clients, but if it fails, the Sentinels cannot promote a replica. Run `vedette up` to start the missing Sentinels.
-          runbook_url: docs/runbooks/RedisSentinelQuorumLost.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelQuorumLost.md
       - alert: RedisSentinelsDisagree
         expr: count by (cluster) (count by (cluster, master_address) (redis_sentinel_master_status{job="redis-sentinel"})) > 1
         for: 30s
@@ -77,59 +108,63 @@ groups:
         annotations:
           summary: the Sentinels of {{ $labels.cluster }} report {{ $value }} different masters
           description: Clients that query different Sentinels write to different nodes. This is normal for a short time during a master change. If it persists, run `vedette sentinel-status`.
-          runbook_url: docs/runbooks/RedisSentinelsDisagree.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelsDisagree.md
       - alert: RedisPersistenceFailing
         expr: |-
           redis_rdb_last_bgsave_status{job="redis"} == 0
           or redis_aof_last_write_status{job="redis"} == 0
           or redis_aof_last_bgrewrite_status{job="redis"} == 0
-        for: 1m
+        for: 30s
         labels:
           severity: critical
+          node: "{{ $labels.instance }}"
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} cannot write to disk"
           description: The last RDB save, AOF rewrite or AOF write failed, so a restart would lose the data that was not persisted. A master rejects writes after a failed AOF write and, by default, after a failed RDB save, but not after a failed AOF rewrite. Check for a full disk, then run `vedette logs NODE`.
-          runbook_url: docs/runbooks/RedisPersistenceFailing.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisPersistenceFailing.md
       - alert: RedisNodeDown
         expr: |-
-          redis_up{job="redis"} == 0
+          redis:node_up{job="redis"} == 0
           unless on (cluster, instance) label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")
         for: 1m
         labels:
           severity: warning
+          node: "{{ $labels.instance }}"
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding"
-          description: The node's exporter is running but cannot query the node. If the node was the master, a replica should have been promoted. Run `vedette status`. The supervisor keeps trying to restart a node that exits repeatedly; run `vedette start NODE` to retry immediately.
-          runbook_url: docs/runbooks/RedisNodeDown.md
+          description: The node is down, frozen or unreachable. If the node was the master, a replica should have been promoted. Run `vedette status`. The supervisor keeps trying to restart a node that exits repeatedly; run `vedette start NODE` to retry immediately.
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisNodeDown.md
       - alert: RedisSentinelDown
         expr: |-
-          redis_up{job="redis-sentinel"} == 0
+          redis:node_up{job="redis-sentinel"} == 0
           unless on (cluster, instance) label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")
         for: 1m
         labels:
           severity: warning
+          node: "{{ $labels.instance }}"
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding"
           description: One fewer Sentinel is available for the failover quorum. Run `vedette start NODE` before a second Sentinel fails.
-          runbook_url: docs/runbooks/RedisSentinelDown.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelDown.md
       - alert: RedisExporterDown
-        expr: up{job=~"redis|redis-sentinel"} == 0
+        expr: up{job=~"redis|redis-sentinel"} == 0 unless on (cluster, instance) redis:node_up == 0
         for: 1m
         labels:
           severity: warning
         annotations:
           summary: the exporter of {{ $labels.instance }} ({{ $labels.cluster }}) is not responding
-          description: The state of the node is unknown until its exporter is back. Check `vedette ps`, and run `vedette up` to start the missing processes.
-          runbook_url: docs/runbooks/RedisExporterDown.md
+          description: The node's metrics are missing until its exporter is back. Check `vedette ps`, and run `vedette up` to start the missing processes.
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisExporterDown.md
       - alert: RedisReplicaLinkDown
         expr: redis_master_link_up{job="redis"} == 0
         for: 1m
         labels:
           severity: warning
+          node: "{{ $labels.instance }}"
         annotations:
           summary: replica {{ $labels.instance }} of {{ $labels.cluster }} is disconnected from its master
           description: The replica serves stale data and cannot be promoted. Run `vedette logs NODE` to see why it does not sync. Common causes are a wrong password, a network problem, a full disk, or a replication backlog on the master that is too small.
-          runbook_url: docs/runbooks/RedisReplicaLinkDown.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicaLinkDown.md
       - alert: RedisReplicasMissing
         expr: |-
           (redis_connected_slaves{job="redis"} < on (cluster) group_left () cluster:redis_replicas:desired)
@@ -140,25 +175,27 @@ groups:
         annotations:
           summary: the master of {{ $labels.cluster }} has only {{ $value }} connected replicas
           description: Fewer replicas are connected to the master than should be running. A disconnected replica has no measurable lag, so this alert fires instead of the replication lag alert.
-          runbook_url: docs/runbooks/RedisReplicasMissing.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicasMissing.md
       - alert: RedisReplicationLag
         expr: redis:replication_lag_bytes > 10000000
-        for: 1m
+        for: 2m
         labels:
           severity: warning
+          node: "{{ $labels.replica }}"
         annotations:
           summary: "{{ $labels.replica }} of {{ $labels.cluster }} is {{ $value | humanize1024 }}B behind its master"
           description: If the master fails now, this much data could be lost. Writes arrive faster than the network or the replica's disk can handle them.
-          runbook_url: docs/runbooks/RedisReplicationLag.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicationLag.md
       - alert: RedisReplicaUnresponsive
         expr: redis:replication_lag_seconds > 10
         for: 1m
         labels:
           severity: warning
+          node: "{{ $labels.replica }}"
         annotations:
           summary: "{{ $labels.replica }} of {{ $labels.cluster }} has not acknowledged replication for {{ $value | humanizeDuration }}"
           description: The replica is connected but sends no acknowledgments. Either it is blocked (swapping, a slow disk, a long-running script) or the network is dropping packets.
-          runbook_url: docs/runbooks/RedisReplicaUnresponsive.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicaUnresponsive.md
       - alert: RedisFullResyncs
         expr: increase(redis_replica_resyncs_full{job="redis"}[15m]) > 2 * 3
         labels:
@@ -166,7 +203,7 @@ groups:
         annotations:
           summary: replicas of {{ $labels.instance }} ({{ $labels.cluster }}) repeatedly need a full resync
           description: Replicas lose their connection to the master, and the writes they missed are no longer in the replication backlog. Increase `repl-backlog-size`. If the log mentions the output buffer limit, also increase `client-output-buffer-limit replica`.
-          runbook_url: docs/runbooks/RedisFullResyncs.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisFullResyncs.md
       - alert: RedisReplicaLinkFlapping
         expr: increase(redis_replica_partial_resync_accepted{job="redis"}[15m]) > 2 * 3
         labels:
@@ -174,18 +211,18 @@ groups:
         annotations:
           summary: replicas of {{ $labels.instance }} ({{ $labels.cluster }}) repeatedly lose their replication link
           description: The replicas catch up each time, so status checks show no problem, but a failover during a disconnect loses writes. The network or a host is failing intermittently. The replicas' logs show when the link was lost.
-          runbook_url: docs/runbooks/RedisReplicaLinkFlapping.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisReplicaLinkFlapping.md
       - alert: RedisSentinelPeersLost
         expr: |-
           redis_sentinel_master_ok_sentinels{job="redis-sentinel"}
           < on (cluster) group_left () cluster:redis_sentinels:desired
-        for: 1m
+        for: 2m
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} can reach only {{ $value }} Sentinels"
           description: The count includes this Sentinel. The other Sentinels are down, or this one cannot reach them. Run `vedette sentinel-status`.
-          runbook_url: docs/runbooks/RedisSentinelPeersLost.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelPeersLost.md
       - alert: RedisMemoryHigh
         expr: redis:memory_used:ratio > 0.9
         for: 5m
@@ -194,7 +231,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxmemory"
           description: At maxmemory, the node evicts keys or rejects writes, depending on `maxmemory-policy`. Increase `maxmemory`, shorten TTLs, or run `vedette info NODE` to find out what is growing.
-          runbook_url: docs/runbooks/RedisMemoryHigh.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisMemoryHigh.md
       - alert: RedisEvicting
         expr: rate(redis_evicted_keys_total{job="redis"}[5m]) > 0
         for: 5m
@@ -203,7 +240,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} is evicting {{ $value | humanize }} keys per second"
           description: "The node has reached maxmemory and is evicting keys. For a data store, this is data loss. For a cache, it is expected: disable this alert with `monitoring.alerts.RedisEvicting: off`."
-          runbook_url: docs/runbooks/RedisEvicting.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisEvicting.md
       - alert: RedisLowHitRate
         expr: redis:keyspace_hits:ratio_rate5m < 0.8 and redis:keyspace_lookups:rate5m > 10
         for: 15m
@@ -212,7 +249,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} has a hit rate of {{ $value | humanizePercentage }}"
           description: If this is a cache, it is too small, or the requested keys expire too early or were never stored. The alert is ignored at 10 or fewer lookups per second.
-          runbook_url: docs/runbooks/RedisLowHitRate.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisLowHitRate.md
       - alert: RedisClientsHigh
         expr: |-
           max by (cluster, instance) (redis_connected_clients{job="redis"})
@@ -223,7 +260,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients"
           description: At maxclients, the node rejects new connections, including those from Sentinels. A client may be leaking connections, or connection pools may be too large.
-          runbook_url: docs/runbooks/RedisClientsHigh.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisClientsHigh.md
       - alert: RedisClientsRejected
         expr: increase(redis_rejected_connections_total{job="redis"}[5m]) > 0
         labels:
@@ -231,7 +268,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} is rejecting connections"
           description: The node has reached maxclients. Run `CLIENT LIST` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead.
-          runbook_url: docs/runbooks/RedisClientsRejected.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisClientsRejected.md
       - alert: RedisFailoverHappened
         expr: |-
           sum by (cluster) (increase(vedette_failovers_total{job="vedette"}[10m])) > 0
@@ -241,11 +278,11 @@ groups:
             unless on (cluster) up{job="vedette"} == 1
         for: 30s
         labels:
-          severity: warning
+          severity: info
         annotations:
           summary: "{{ $labels.cluster }} had an unplanned failover"
           description: The previous master failed and the Sentinels promoted a replica. No action is needed to restore service. Run `vedette history` to find the cause.
-          runbook_url: docs/runbooks/RedisFailoverHappened.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisFailoverHappened.md
       - alert: RedisFailoverStorm
         expr: round(sum by (cluster) (increase(vedette_failovers_total{job="vedette"}[1h]))) >= 3
         labels:
@@ -253,7 +290,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }} has failed over {{ $value }} times"
           description: Each failover briefly interrupts clients and can lose writes. The hosts may be overloaded, the network may be unstable, or the Sentinel down-after timeout may be too short for this environment.
-          runbook_url: docs/runbooks/RedisFailoverStorm.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisFailoverStorm.md
       - alert: RedisNodeRestarted
         expr: |-
           redis_uptime_in_seconds < 300
@@ -263,7 +300,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} was restarted"
           description: The node's process exited and was started again. Run `vedette history` to see why it exited and what started it.
-          runbook_url: docs/runbooks/RedisNodeRestarted.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisNodeRestarted.md
       - alert: VedetteWritesDropped
         expr: max by (cluster, node) (vedette_findings{job="vedette", code="WRITES_DROPPED"}) > 0
         labels:
@@ -271,7 +308,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: a failover dropped writes that {{ $labels.node }} had acknowledged"
           description: The old master accepted writes that never reached the new master. Run `vedette lost-writes` to see whether they were saved and can be replayed.
-          runbook_url: docs/runbooks/VedetteWritesDropped.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteWritesDropped.md
       - alert: VedetteKeyCountDrop
         expr: max by (cluster) (vedette_findings{job="vedette", severity="warning", code="KEY_COUNT_DROP"}) > 0
         labels:
@@ -279,7 +316,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: the key count has dropped sharply since the last backup"
           description: Most keys were deleted before they expired. Likely causes are a `FLUSHALL`, a script, or an application that connected to the wrong server. The backup that contains the keys is pinned until an operator releases it. Run `vedette status` to see its name.
-          runbook_url: docs/runbooks/VedetteKeyCountDrop.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteKeyCountDrop.md
       - alert: VedetteBackupFailed
         expr: max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|PRUNE_FAILED|ARCHIVE_BEHIND|DRILL_FAILED"}) > 0
         for: 1m
@@ -288,7 +325,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: a backup, pruning, archiving or a restore drill is failing"
           description: A restore now could lose more data than planned. Run `vedette status` to see the cause. Run `vedette backup` to create a backup now, or `vedette backup archive` to update the archive.
-          runbook_url: docs/runbooks/VedetteBackupFailed.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteBackupFailed.md
       - alert: VedetteBackupOld
         expr: time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"}) > 2 * max by (cluster) (vedette_backup_period_seconds{job="vedette"})
         for: 5m
@@ -297,7 +334,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }} has no recent successful backup"
           description: The last backup is older than two schedule periods, or there is no schedule and no recent manual backup. Data that is deleted by mistake cannot be recovered from replicas, because they delete it too. Run `vedette backup` to create a backup now, and set `backup.schedule` in `vedette.yaml` for regular backups.
-          runbook_url: docs/runbooks/VedetteBackupOld.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteBackupOld.md
       - alert: VedetteMemoryLow
         expr: |-
           max by (cluster) (vedette_host_memory_available_bytes{job="vedette"}
@@ -308,7 +345,7 @@ groups:
         annotations:
           summary: the host of {{ $labels.cluster }} has only {{ $value | humanizePercentage }} of its memory available
           description: When memory runs out, saves fail and then the kernel kills the largest process, which is often the master. Run `vedette ps` to see the memory usage of each process. The cause may be a process outside the cluster.
-          runbook_url: docs/runbooks/VedetteMemoryLow.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteMemoryLow.md
       - alert: VedetteCertificateExpires
         expr: max by (cluster, node) (vedette_findings{job="vedette", code="CERTIFICATE_EXPIRES"}) > 0
         for: 1m
@@ -317,7 +354,7 @@ groups:
         annotations:
           summary: the certificate of {{ $labels.node }} in {{ $labels.cluster }} expires soon
           description: After it expires, clients, replicas and Sentinels can no longer connect. Run `vedette certs renew` to renew the certificates while the cluster is running.
-          runbook_url: docs/runbooks/VedetteCertificateExpires.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteCertificateExpires.md
       - alert: VedetteAlertsUndelivered
         expr: max by (cluster) (vedette_findings{job="vedette", code="ALERTS_UNDELIVERED"}) > 0
         labels:
@@ -325,7 +362,7 @@ groups:
         annotations:
           summary: alerts for {{ $labels.cluster }} are not reaching all receivers
           description: Alertmanager could not deliver a notification. Run `vedette status` to see the receiver and the error, and `vedette alerts --test` to test all receivers.
-          runbook_url: docs/runbooks/VedetteAlertsUndelivered.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteAlertsUndelivered.md
       - alert: VedetteSupervisorDown
         expr: up{job="vedette"} == 0
         for: 1m
@@ -334,16 +371,16 @@ groups:
         annotations:
           summary: the supervisor of {{ $labels.cluster }} is not responding
           description: The cluster keeps running and Sentinel still performs failovers with its own timing, but processes that exit are not restarted. Run `vedette up` to start the supervisor.
-          runbook_url: docs/runbooks/VedetteSupervisorDown.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteSupervisorDown.md
       - alert: VedetteFindingError
-        expr: max by (cluster, code, node) (vedette_findings{job="vedette", severity="error"}) > 0
+        expr: max by (cluster, namespace, code, node) (vedette_findings{job="vedette", severity="error"}) > 0
         for: 2m
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.code }} {{ $labels.node }}"
           description: The supervisor reports a finding with severity error. Run `vedette status` to see the details and how to fix it.
-          runbook_url: docs/runbooks/VedetteFindingError.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteFindingError.md
       - alert: VedetteNodeStopped
         expr: max by (cluster, node) (vedette_node_desired_up{job="vedette"}) == 0
         for: 1m
@@ -352,7 +389,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }} in {{ $labels.cluster }} was stopped by an operator"
           description: This alert does not page. The node stays stopped until you run `vedette start NODE` or `vedette up`. Until then, the cluster tolerates fewer failures.
-          runbook_url: docs/runbooks/VedetteNodeStopped.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteNodeStopped.md
       - alert: VedetteMasterMoved
         expr: max by (cluster, from, to) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="switchover"}) < 600
         labels:
@@ -360,7 +397,7 @@ groups:
         annotations:
           summary: an operator moved the master of {{ $labels.cluster }} from {{ $labels.from }} to {{ $labels.to }}
           description: An operator ran a switchover or stopped the master node. Run `vedette history` to see all master changes and who requested them.
-          runbook_url: docs/runbooks/VedetteMasterMoved.md
+          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteMasterMoved.md
   - name: vedette-test
     rules:
       - alert: VedetteTest
@@ -370,3 +407,4 @@ groups:
         annotations:
           summary: "test alert for {{ $labels.cluster }}: alert delivery works"
           description: An operator ran `vedette alerts --test`. No action is required.
+          runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteTest.md

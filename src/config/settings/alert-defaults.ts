@@ -34,18 +34,23 @@ function defineThresholdAlert(
 const S = 1_000;
 const MIN = 60 * S;
 
+/**
+ * An alert that inhibits another (see render/monitoring/inhibit-rules.ts) must fire first, so its duration is
+ * shorter.
+ */
 export const ALERT_DEFAULTS = {
+  RedisWritesFailing: defineAlert("critical", 10 * S),
   RedisNoMaster: defineAlert("critical", 30 * S),
   RedisMultipleMasters: defineAlert("critical", 30 * S),
   RedisSentinelQuorumLost: defineAlert("critical", 30 * S),
   RedisSentinelsDisagree: defineAlert("critical", 30 * S),
-  RedisPersistenceFailing: defineAlert("critical", MIN),
+  RedisPersistenceFailing: defineAlert("critical", 30 * S),
   RedisNodeDown: defineAlert("warning", MIN),
   RedisSentinelDown: defineAlert("warning", MIN),
   RedisExporterDown: defineAlert("warning", MIN),
   RedisReplicaLinkDown: defineAlert("warning", MIN),
   RedisReplicasMissing: defineAlert("warning", 2 * MIN),
-  RedisReplicationLag: defineThresholdAlert("warning", MIN, 10_000_000, "replication lag in bytes"),
+  RedisReplicationLag: defineThresholdAlert("warning", 2 * MIN, 10_000_000, "replication lag in bytes"),
   RedisReplicaUnresponsive: defineThresholdAlert(
     "warning",
     MIN,
@@ -59,7 +64,7 @@ export const ALERT_DEFAULTS = {
     2,
     "link interruptions per replica within 15 minutes",
   ),
-  RedisSentinelPeersLost: defineAlert("warning", MIN),
+  RedisSentinelPeersLost: defineAlert("warning", 2 * MIN),
   RedisMemoryHigh: {
     ...defineThresholdAlert("warning", 5 * MIN, 0.9, "fraction of `maxmemory` in use"),
     isRatio: true,
@@ -74,7 +79,7 @@ export const ALERT_DEFAULTS = {
     isRatio: true,
   },
   RedisClientsRejected: defineAlert("warning", 0),
-  RedisFailoverHappened: defineAlert("warning", 30 * S),
+  RedisFailoverHappened: defineAlert("info", 30 * S),
   RedisFailoverStorm: defineThresholdAlert("critical", 0, 3, "unplanned failovers within an hour"),
   RedisNodeRestarted: defineAlert("info", 0),
   VedetteWritesDropped: defineAlert("warning", 0),

@@ -2,6 +2,7 @@ import * as z from "zod";
 import { ALERT_NAMES, ALERT_DEFAULTS, type AlertDefault, type AlertName } from "./alert-defaults.ts";
 import {
   defineNullableKey,
+  defineOptionalKey,
   keyWithDefault,
   defineDurationKey,
   defineFileKey,
@@ -23,8 +24,11 @@ import { formatDuration } from "../../base/units.ts";
 
 import * as shapes from "../value-schemas.ts";
 
-/** The default scrape interval in ms. It is also assumed when Vedette does not run Prometheus. */
-export const DEFAULT_SCRAPE_INTERVAL_MS = 15_000;
+/**
+ * The default scrape interval in ms. It is also assumed when Vedette does not run Prometheus. A write outage
+ * waits for one scrape and one rule evaluation, and must page within 30 s.
+ */
+export const DEFAULT_SCRAPE_INTERVAL_MS = 5_000;
 
 const prometheusSection = defineSection({
   port: definePortKey(9092, "The Prometheus port"),
@@ -186,10 +190,11 @@ const KEYS = {
     1,
     "Multiplies the scrape interval and every duration in the rules, for testing alerts",
   ),
-  runbooks: keyWithDefault(
-    () => stringSchema("a URL or a path without spaces", /^\S+$/),
-    "docs/runbooks",
-    "The base URL or path of the runbooks (each alert links to AlertName.md under it)",
+  runbooks: defineOptionalKey(
+    // The URL becomes part of a Prometheus template, and a file name is appended to it.
+    () => stringSchema("an http:// or https:// URL without a query", /^https?:\/\/[^\s"{}?#]+$/),
+    "served by Prometheus",
+    "The base URL of the runbooks (each alert links to AlertName.md under it)",
   ),
 };
 

@@ -62,7 +62,7 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
       { do: "continue", target: "replica" },
     ],
     expects: NO_FAILOVER,
-    alert: "RedisReplicaUnresponsive",
+    alert: "RedisNodeDown",
     caveat: null,
   },
   {
@@ -260,7 +260,7 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
       lostWrites: { check: "backed up" },
       secondMaster: CHECKED,
     },
-    alert: "RedisNoMaster",
+    alert: "RedisWritesFailing",
     caveat:
       "Writes made after the backup are lost, as in a real disaster. The backup interval determines how much data you can lose.",
   },

@@ -33,7 +33,7 @@ function createAlert(
     annotations: {
       summary,
       description: rule.description,
-      runbook_url: `docs/runbooks/${name}.md`,
+      runbook_url: `http://127.0.0.1:9092/user/runbooks/${name}.md`,
     },
     activeAt: NOW - seconds * 1000,
   };

@@ -74,6 +74,16 @@ describe("supervisor metrics", () => {
     expect(await getDesiredSeries(false)).toBeNull();
   });
 
+  it("exports which nodes and Sentinels respond", async () => {
+    const metrics = new SupervisorMetrics("1.0.0", "local");
+    metrics.recordSnapshot(createClusterBuilder().master("a").down("b").sentinel("s").snapshot, []);
+    expect((await metrics.registry.metrics()).match(/^vedette_node_up\{.*$/gm)).toEqual([
+      'vedette_node_up{node="a"} 1',
+      'vedette_node_up{node="b"} 0',
+      'vedette_node_up{node="s"} 1',
+    ]);
+  });
+
   it("exports only the latest master change", async () => {
     const metrics = new SupervisorMetrics("1.0.0", "local");
     metrics.recordEvents([

@@ -51,6 +51,11 @@ export class SupervisorMetrics {
     "1 for the node that a majority of the Sentinels report as master",
     ["node"],
   );
+  private readonly nodeUp = this.gauge(
+    "node_up",
+    "1 if the node responds to the supervisor, 0 if it does not",
+    ["node"],
+  );
   private readonly nodeDesired = this.gauge(
     "node_desired_up",
     "1 if the node should be running, 0 if it was stopped on request",
@@ -165,6 +170,9 @@ export class SupervisorMetrics {
     this.quorumReachable.set(snapshot.quorum.reachable);
     this.paused.set(snapshot.pause === null ? 0 : 1);
     this.lastObservationTime.set(snapshot.observedAt / 1000);
+    for (const { node, state } of snapshot.nodes)
+      this.nodeUp.set({ node }, Number(state === "up" || state === "loading"));
+    for (const { node, up } of snapshot.sentinels) this.nodeUp.set({ node }, Number(up));
     this.recordDesiredState(snapshot);
     this.recordCertificates(snapshot);
     for (const { node, role, maxClients, lastSlowLogId } of snapshot.nodes) {

@@ -18,6 +18,7 @@ import {
   formatExporterRedisUrl,
   getExporterUserName,
   getExporterTarget,
+  SENTINEL_EXPORTER_ENV,
 } from "../monitoring/monitoring-args.ts";
 import {
   COMPOSE_CONFIG_DIR,
@@ -148,6 +149,7 @@ export function createMonitoringComposeService(
     listen: bridged ? `0.0.0.0:${port}` : `${MONITORING_HOST}:${port}`,
     configDir: config,
     dataDir: data,
+    docsDir: `${config}/docs`,
     webConfigFile: ALERTMANAGER_SECRETS.web.file,
     tls: topology.security.tls === null ? null : CONTAINER_TLS_FILES,
   });
@@ -161,6 +163,7 @@ export function createMonitoringComposeService(
       entrypoint: ["sh", "-c", escapeComposeValue(buildExporterStartCommand(topology, service)), "exporter"],
     }),
     ...(kind === "grafana" ? createGrafanaEntrypoint() : { command: args.map(escapeComposeValue) }),
+    ...(service.target?.kind === "sentinel" && { environment: { ...SENTINEL_EXPORTER_ENV } }),
     ...(secrets.length > 0 && { secrets }),
     ...(bridged && { ports: [`${MONITORING_HOST}:${port}:${port}`] }),
     ...(volumes.length > 0 && { volumes }),

@@ -20,6 +20,8 @@ import { renderSentinelConf } from "../redis/sentinel-conf.ts";
 interface DockerRenderOptions extends ComposeRenderOptions {
   /** `assets/node-start.sh`, with the files that it sources inlined. */
   script: string;
+  /** The runbooks for Prometheus to serve, with paths under `docs/`. */
+  runbooks?: readonly RenderedFile[];
   /**
    * The address at which Prometheus reaches the supervisor on the host, or null if the supervisor also runs
    * in a container.
@@ -38,12 +40,19 @@ interface DockerRenderOptions extends ComposeRenderOptions {
  */
 export async function renderDockerFiles(
   topology: Topology,
-  { script, supervisorHost, resolveHttpProxy = () => ({}), ...composeOptions }: DockerRenderOptions,
+  {
+    script,
+    runbooks = [],
+    supervisorHost,
+    resolveHttpProxy = () => ({}),
+    ...composeOptions
+  }: DockerRenderOptions,
 ): Promise<RenderedFile[]> {
   const containerTopology = toInContainerTopology(topology);
   const renderServiceFiles = async ({ kind }: ContainerAuxService) => {
     const files = await renderContainerServiceFiles(topology, kind, supervisorHost, resolveHttpProxy);
-    return files.map((file) => ({ path: getOutputPath(kind, file), content: file.content }));
+    const docs = kind === "prometheus" ? runbooks : [];
+    return [...files, ...docs].map((file) => ({ path: getOutputPath(kind, file), content: file.content }));
   };
   return [
     { path: "docker-compose.yml", content: renderComposeFile(topology, composeOptions) },

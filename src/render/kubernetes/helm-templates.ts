@@ -6,7 +6,7 @@ import type { MonitoringSettings } from "../../config/settings/monitoring-settin
 import type { Topology } from "../../config/topology.ts";
 import { ALERT_TEMPLATES, REPLICATION_ALERTS } from "../monitoring/alert-rules.ts";
 import { renderDashboards } from "../monitoring/dashboards/dashboard-json.ts";
-import { ALERT_GROUP, toPrometheusAlertRule } from "../monitoring/prometheus-config.ts";
+import { ALERT_GROUP, getRunbookUrl, toPrometheusAlertRule } from "../monitoring/prometheus-config.ts";
 import { formatPromDuration, createPromqlRangeWindows } from "../monitoring/rule-timing.ts";
 import { EXPORTER_SIDECAR_NAME } from "./kubernetes-monitoring.ts";
 import { buildKubernetesObjects, BUNDLE_CONFIG_MAP_COUNT } from "./kubernetes-objects.ts";
@@ -71,6 +71,7 @@ const BLOCK_RULES: [RegExp, string][] = [
   [/^named tls$|^-tls-/, "if $v.tlsSecret"],
   [/^named (?:exporter|metrics)$|-dashboard-/, "if $v.metrics"],
   [/^(?:PodMonitor|PrometheusRule) /, "if $v.operator"],
+  [/^AlertmanagerConfig /, "if $v.alertmanagerConfig"],
   [/\$redis\b/, "range $redis := until (int $v.redis.count)"],
   [/\$sentinel\b/, "range $sentinel := until (int $v.sentinel.count)"],
   [/-vedette-\d+$/, "if not $v.vedetteImage"],
@@ -154,14 +155,40 @@ function withKeepPolicy(object: KubernetesObject): object {
 function withAlerts(object: KubernetesObject, monitoring: MonitoringSettings): object {
   const { spec, ...others } = object as PrometheusRule;
   const alerts = buildHelmChartAlertRules(monitoring);
-  const groups = spec.groups.map((group) =>
-    group.name === ALERT_GROUP ? { ...group, rules: alerts } : group,
-  );
+  const groups = spec.groups.map((group) => {
+    if (group.name === ALERT_GROUP)
+      return { ...group, rules: [...group.rules.filter((rule) => "record" in rule), ...alerts] };
+    return {
+      ...group,
+      rules: group.rules.map((rule) => ("alert" in rule ? toChartAlertRule(rule, monitoring) : rule)),
+    };
+  });
   return { ...others, spec: { groups } };
 }
 
+type PrometheusAlertRule = ReturnType<typeof toPrometheusAlertRule>;
+
 interface PrometheusRule extends KubernetesObject {
-  spec: { groups: { name: string; rules: unknown[] }[] };
+  spec: { groups: { name: string; rules: (PrometheusAlertRule | { record: string })[] }[] };
+}
+
+/** Escapes the Prometheus templates in an alert rule, and reads its runbook's base URL from the chart's values. */
+function toChartAlertRule(
+  { labels, annotations, ...rule }: PrometheusAlertRule,
+  monitoring: MonitoringSettings,
+) {
+  const escapeTemplate = (text: string) => text.replaceAll("{{", "{{`{{`}}");
+  const escapeValues = (values: Record<string, string>) =>
+    Object.fromEntries(Object.entries(values).map(([key, text]) => [key, escapeTemplate(text)]));
+  const customUrl = getRunbookUrl({ ...monitoring, runbooks: "{{ . }}" }, rule.alert);
+  return {
+    ...rule,
+    labels: escapeValues(labels),
+    annotations: {
+      ...escapeValues(annotations),
+      runbook_url: `{{ with $v.runbooks }}${customUrl}{{ else }}${escapeTemplate(annotations.runbook_url)}{{ end }}`,
+    },
+  };
 }
 
 /**
@@ -241,13 +268,10 @@ function isLeaf(value: unknown): value is string | number | boolean | null | und
   return typeof value !== "object" || value === null || Object.keys(value).length === 0;
 }
 
-/**
- * Renders a scalar or empty value. Strings are quoted so that any substituted value stays a string.
- * Prometheus's own template expressions are escaped so that Helm ignores them.
- */
+/** Renders a scalar or empty value. Strings are quoted so that any substituted value stays a string. */
 function renderLeaf(value: unknown): string {
   if (typeof value === "string" && value.startsWith("{{ toJson ")) return value;
-  return JSON.stringify(value).replaceAll(/\{\{(?= \$(?:labels|value)\b)/g, "{{`{{`}}");
+  return JSON.stringify(value);
 }
 
 function getConditionMarker(value: unknown): string {
@@ -308,7 +332,7 @@ function buildHelmChartAlertRules(monitoring: MonitoringSettings): HelmCondition
 }
 
 function buildChartRule(monitoring: MonitoringSettings, alert: AlertName, retainsKeys: boolean) {
-  const { expr, summary, description } = ALERT_TEMPLATES[alert];
+  const { expr, ...template } = ALERT_TEMPLATES[alert];
   const { severity, forMs, threshold } = ALERT_DEFAULTS[alert];
   const buildValueLookup = (key: string, fallback: string) =>
     `dig \`${alert}\` \`${key}\` ${fallback} $v.alerts`;
@@ -320,9 +344,10 @@ function buildChartRule(monitoring: MonitoringSettings, alert: AlertName, retain
     majority: toHelmExpression("$v.majority"),
     retainsKeys,
   };
-  const alertRule = { alert, expr: expr(params), severity, for: null, summary, description };
+  const alertRule = { alert, expr: expr(params), severity, for: null, ...template };
   const forLookup = buildValueLookup("for", forMs === 0 ? "``" : `\`${formatPromDuration(forMs)}\``);
-  const { alert: name, expr: text, ...others } = toPrometheusAlertRule(alertRule, monitoring);
+  const rule = toPrometheusAlertRule(alertRule, getRunbookUrl(monitoring, alert));
+  const { alert: name, expr: text, ...others } = toChartAlertRule(rule, monitoring);
   return {
     alert: name,
     expr: text,

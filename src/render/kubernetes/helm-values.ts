@@ -96,6 +96,7 @@ export function buildHelmChartValuesSchema(): JsonSchema {
       metrics: createObjectSchema({
         enabled: { type: "boolean" },
         alerts: getProperties(getMappingVariant(monitoring))["alerts"] ?? {},
+        runbooks: allowEmptyString(getProperties(getMappingVariant(monitoring))["runbooks"]),
         image: allowEmptyString(kubernetesKeys["image"]),
       }),
       config: createObjectSchema({

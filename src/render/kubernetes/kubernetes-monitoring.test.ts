@@ -40,7 +40,7 @@ test("adds an exporter sidecar to each node, Prometheus Operator objects and Gra
     );
   }
   const kinds = objects.map(({ kind }) => kind);
-  expect(kinds).toEqual(expect.arrayContaining(["PodMonitor", "PrometheusRule"]));
+  expect(kinds).toEqual(expect.arrayContaining(["PodMonitor", "PrometheusRule", "AlertmanagerConfig"]));
   expect(
     objects.filter(({ metadata }) => metadata.labels?.["grafana_dashboard"] === "1").length,
   ).toBeGreaterThan(2);

@@ -3,10 +3,16 @@ import { parse } from "yaml";
 import { CONTAINER_TLS_FILES } from "../../config/container-view.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { ClusterNode, Topology } from "../../config/topology.ts";
-import { EXPORTER_ADDRESS_ENV, buildExporterArgs } from "../monitoring/monitoring-args.ts";
+import {
+  EXPORTER_ADDRESS_ENV,
+  SENTINEL_EXPORTER_ENV,
+  buildExporterArgs,
+} from "../monitoring/monitoring-args.ts";
 import { buildUrlEncodeExpression, EXPORTER_SECRET } from "../compose/compose-monitoring.ts";
 import { renderDashboards } from "../monitoring/dashboards/dashboard-json.ts";
+import { INHIBIT_RULES, type InhibitRule } from "../monitoring/inhibit-rules.ts";
 import { renderPrometheusRules } from "../monitoring/prometheus-config.ts";
+import { formatPromDuration, getScrapeIntervalMs } from "../monitoring/rule-timing.ts";
 import {
   buildConfigMap,
   getSelectorLabels,
@@ -43,6 +49,9 @@ export function createExporterSidecars(topology: Topology, kind: ClusterNode["ki
       image: images.exporter,
       command: ["sh", "-c", buildStartCommand(topology, node.port), EXPORTER_SIDECAR_NAME],
       args: buildExporterArgs(aclTopology, monitoring, node, endpoint),
+      ...(kind === "sentinel" && {
+        env: Object.entries(SENTINEL_EXPORTER_ENV).map(([name, value]) => ({ name, value })),
+      }),
       livenessProbe: {
         exec: { command: ["sh", "-c", PASSWORD_UNCHANGED_TEST] },
         periodSeconds: 60,
@@ -100,23 +109,32 @@ export function createExporterVolumes(topology: Topology): Volume[] {
  * installed.
  */
 export const PROMETHEUS_OPERATOR_API = "monitoring.coreos.com/v1";
+/** The API version of the operator's AlertmanagerConfig, which can be missing even if the others are installed. */
+export const ALERTMANAGER_CONFIG_API = "monitoring.coreos.com/v1alpha1";
+
+/** The Prometheus Operator's resources that Vedette creates, by API version. */
+export const PROMETHEUS_OPERATOR_RESOURCES: Readonly<Record<string, readonly string[]>> = {
+  [PROMETHEUS_OPERATOR_API]: ["podmonitor", "prometheusrule"],
+  [ALERTMANAGER_CONFIG_API]: ["alertmanagerconfig"],
+};
 
 /**
- * Returns the PodMonitor and PrometheusRule for the Prometheus Operator, and the dashboard ConfigMaps with
- * the label that Grafana's Helm charts discover.
+ * Returns the PodMonitor, PrometheusRule and AlertmanagerConfig for the Prometheus Operator, and the dashboard
+ * ConfigMaps with the label that Grafana's Helm charts discover.
  */
 export function createMonitoringObjects(topology: Topology): (KubernetesObject | ConfigMap)[] {
   const { monitoring } = topology;
   if (monitoring === null) return [];
   const labels = { ...buildObjectMetadata(topology, "dashboards").labels, grafana_dashboard: "1" };
   return [
-    createPodMonitor(topology),
+    createPodMonitor(topology, getScrapeIntervalMs(monitoring)),
     {
       apiVersion: PROMETHEUS_OPERATOR_API,
       kind: "PrometheusRule",
       metadata: buildObjectMetadata(topology, "rules"),
       spec: parse(renderPrometheusRules(topology, monitoring)) as unknown,
     } as KubernetesObject,
+    createAlertmanagerConfig(topology),
     ...renderDashboards().map(({ file, json }) =>
       buildConfigMap(
         { ...buildObjectMetadata(topology, `dashboard-${file.replace(/\.json$/, "")}`), labels },
@@ -124,6 +142,24 @@ export function createMonitoringObjects(topology: Topology): (KubernetesObject |
       ),
     ),
   ];
+}
+
+/** Returns an AlertmanagerConfig with only the inhibition rules. It has no route, so it changes no routing. */
+function createAlertmanagerConfig(topology: Topology): KubernetesObject {
+  const toMatchers = (patterns: InhibitRule["source"]) =>
+    Object.entries(patterns).map(([name, value]) => ({ name, matchType: "=~", value }));
+  return {
+    apiVersion: ALERTMANAGER_CONFIG_API,
+    kind: "AlertmanagerConfig",
+    metadata: buildObjectMetadata(topology, "inhibit-rules"),
+    spec: {
+      inhibitRules: INHIBIT_RULES.map(({ source, target, equal }) => ({
+        sourceMatch: toMatchers(source),
+        targetMatch: toMatchers(target),
+        equal: [...equal],
+      })),
+    },
+  } as KubernetesObject;
 }
 
 /** Returns a relabeling rule that sets `targetLabel` to `replacement` if the source labels match `regex`. */
@@ -135,7 +171,7 @@ function createRelabelRule(sourceLabels: string[], regex: string, targetLabel: s
  * Returns the PodMonitor. It relabels targets so that rules and dashboards see the same labels in every
  * runtime.
  */
-function createPodMonitor(topology: Topology): KubernetesObject {
+function createPodMonitor(topology: Topology, scrapeIntervalMs: number): KubernetesObject {
   const component = "__meta_kubernetes_pod_label_app_kubernetes_io_component";
   const relabelings = [
     createRelabelRule([component], "redis", "job", "redis"),
@@ -164,6 +200,7 @@ function createPodMonitor(topology: Topology): KubernetesObject {
       selector: { matchLabels: getSelectorLabels(topology) },
       podMetricsEndpoints: [EXPORTER_SIDECAR_NAME, METRICS_PORT_NAME].map((port) => ({
         port,
+        interval: formatPromDuration(scrapeIntervalMs),
         relabelings,
         metricRelabelings,
       })),

@@ -26,6 +26,7 @@ export interface AlertRule {
   summary: string;
   /** Explains the alert and the first step to take. */
   description: string;
+  nodeLabel?: AlertTemplate["nodeLabel"];
 }
 
 export const ALERT_TEMPLATES: Record<AlertName, AlertTemplate> = { ...REDIS_ALERTS, ...VEDETTE_ALERTS };
@@ -37,7 +38,7 @@ export function buildAlertRules(topology: Topology, monitoring: MonitoringSettin
   return ALERT_NAMES.flatMap((alert): AlertRule[] => {
     const settings = monitoring.alerts[alert];
     if (settings === null || (replicas === 0 && REPLICATION_ALERTS.has(alert))) return [];
-    const { expr, summary, description } = ALERT_TEMPLATES[alert];
+    const { expr, ...template } = ALERT_TEMPLATES[alert];
     const threshold = settings.threshold ?? 0;
     const params = {
       ...spans,
@@ -55,8 +56,7 @@ export function buildAlertRules(topology: Topology, monitoring: MonitoringSettin
         expr: expr(params),
         severity: ALERT_DEFAULTS[alert].severity,
         for: forDuration,
-        summary,
-        description,
+        ...template,
       },
     ];
   });

@@ -8,6 +8,8 @@ export interface AlertTemplate {
   expr: (params: AlertTemplateParams) => string;
   summary: string;
   description: string;
+  /** The label that names the affected node. The alert copies it to `node`, which inhibition rules compare. */
+  nodeLabel?: "instance" | "replica";
 }
 
 export interface AlertTemplateParams extends PromqlRangeWindows {

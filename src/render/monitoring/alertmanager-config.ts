@@ -3,6 +3,7 @@ import { Document } from "yaml";
 import { encodeBase64, hashSync } from "bcryptjs";
 import { isLoopback } from "../../config/names-and-addresses.ts";
 import type { AlertmanagerSettings } from "../../config/settings/monitoring-settings.ts";
+import { buildAlertmanagerInhibitRules } from "./inhibit-rules.ts";
 import { formatPromDuration } from "./rule-timing.ts";
 
 /**
@@ -108,17 +109,17 @@ export function renderAlertmanagerConfig(
         // Informational alerts report requested actions or recoveries. They send no notification and appear
         // only in `vedette alerts`.
         { receiver: "discard", matchers: ['severity="info"'] },
+        // `group_wait` collects similar alerts and lets inhibition take effect. A write outage needs neither.
+        {
+          receiver: "operators",
+          matchers: ['alertname="RedisWritesFailing"'],
+          group_wait: "0s",
+          repeat_interval: "1h",
+        },
         { receiver: "operators", matchers: ['severity="critical"'], repeat_interval: "1h" },
       ],
     },
-    // A missing master explains the alerts for down nodes and broken replica links, so suppress those.
-    inhibit_rules: [
-      {
-        source_matchers: ['alertname="RedisNoMaster"'],
-        target_matchers: ['alertname=~"RedisReplicaLinkDown|RedisNodeDown|VedetteFindingError"'],
-        equal: ["cluster"],
-      },
-    ],
+    inhibit_rules: buildAlertmanagerInhibitRules(),
     receivers: [
       { name: "discard" },
       createReceiver("operators", { send_resolved: true }),

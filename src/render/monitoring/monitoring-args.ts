@@ -17,6 +17,8 @@ export interface MonitoringServicePaths {
    * The path of Alertmanager's web configuration, which lists its users. See `renderAlertmanagerWebConfig`.
    */
   webConfigFile: string;
+  /** The directory that contains `runbooks/`. Prometheus serves it under `/user`. */
+  docsDir: string;
   /** The TLS files with which exporters connect to their nodes; null for plaintext. */
   tls: TlsFiles | null;
 }
@@ -61,9 +63,9 @@ export function buildExporterArgs(
 ): string[] {
   return [
     ...(security.auth === "off" ? [`-redis.addr=${formatExporterRedisUrl(node, tls !== null)}`] : []),
-    // Disable `CONFIG GET`, which would be denied at every scrape. The exporter's ACL forbids it because it
-    // reveals `masterauth`, which allows replicating all data.
-    ...(security.auth === "acl" ? ["-config-command=-"] : []),
+    // `CONFIG GET *` would fail at every scrape: Sentinels lack it, and the exporter's ACL forbids it because it
+    // reveals `masterauth`. `INFO GET *` returns nothing instead. The value `-` needs exporter 1.61.
+    ...(security.auth === "acl" || node.kind === "sentinel" ? ["-config-command=INFO"] : []),
     ...(tls === null ? [] : buildExporterTlsArgs(tls)),
     `-web.listen-address=${listen}`,
     // Time out before Prometheus does, so that a hung Redis is reported as `redis_up 0` rather than as a
@@ -72,6 +74,12 @@ export function buildExporterArgs(
     "-log-format=txt",
   ];
 }
+
+/**
+ * The environment of a Sentinel's exporter. Sentinels have no `LATENCY` command, and the exporter would log that
+ * as an error. Exporters before 1.60 ignore the variable, whereas they would reject the flag.
+ */
+export const SENTINEL_EXPORTER_ENV = { REDIS_EXPORTER_EXCLUDE_LATENCY_HISTOGRAM_METRICS: "true" };
 
 /**
  * Returns the node that an exporter scrapes.
@@ -88,7 +96,7 @@ export function getExporterTarget({ target }: AuxService): ClusterNode {
  */
 function buildPrometheusArgs(
   monitoring: MonitoringSettings,
-  { listen, configDir, dataDir }: MonitoringServicePaths,
+  { listen, configDir, dataDir, docsDir }: MonitoringServicePaths,
 ): string[] {
   const { prometheus } = monitoring;
   return [
@@ -96,6 +104,7 @@ function buildPrometheusArgs(
     `--storage.tsdb.path=${dataDir}`,
     `--storage.tsdb.retention.time=${formatPromDuration(prometheus?.retentionMs ?? 0)}`,
     `--storage.tsdb.retention.size=${prometheus?.maxBytes ?? 0}B`,
+    `--web.user-assets=${docsDir}`,
     `--query.lookback-delta=${formatPromDuration(getLookbackDeltaMs(monitoring))}`,
     `--web.listen-address=${listen}`,
     "--log.level=warn",

@@ -9,6 +9,7 @@ import {
   type AlertSecretPathResolver,
   type HttpProxyResolver,
 } from "./alertmanager-config.ts";
+import { renderInhibitRules } from "./inhibit-rules.ts";
 import {
   renderPrometheusConfig,
   renderPrometheusRules,
@@ -54,6 +55,7 @@ export async function renderMonitoringServiceFiles(
           content: renderPrometheusConfig(topology, monitoring, environment.targets),
         },
         { path: "rules.yml", content: renderPrometheusRules(topology, monitoring) },
+        { path: "inhibit-rules.yml", content: renderInhibitRules() },
       ];
     case "alertmanager":
       if (alertmanager === null) return [];

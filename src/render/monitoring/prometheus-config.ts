@@ -1,7 +1,12 @@
 import { Document } from "yaml";
 import type { RedisNode, Topology } from "../../config/topology.ts";
 import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
-import { listAuxServices, MONITORING_HOST, type AuxService } from "../../config/aux-services.ts";
+import {
+  getMonitoringUrl,
+  listAuxServices,
+  MONITORING_HOST,
+  type AuxService,
+} from "../../config/aux-services.ts";
 import { buildAlertRules, type AlertRule } from "./alert-rules.ts";
 import { ALERTMANAGER_USER, TEST_ALERT_NAME } from "./alertmanager-config.ts";
 import { buildRecordingRules } from "./recording-rules.ts";
@@ -88,7 +93,10 @@ export function renderPrometheusConfig(
   });
 }
 
-/** The name of the Prometheus rule group with the alerts that docs/reference/alerts.md describes. */
+/**
+ * The name of the Prometheus rule group with the recording rules and the alerts. They share a group because
+ * its rules run in order, so an alert sees the values that were recorded in the same evaluation.
+ */
 export const ALERT_GROUP = "redis-alerts";
 
 /** Renders Prometheus's `rules.yml`, which contains the recording rules and alerting rules. */
@@ -96,12 +104,15 @@ export function renderPrometheusRules(topology: Topology, monitoring: Monitoring
   return toYamlWithHeader({
     groups: [
       {
-        name: "redis-recording",
-        rules: buildRecordingRules(monitoring).map(({ record, expr }) => ({ record, expr })),
-      },
-      {
         name: ALERT_GROUP,
-        rules: buildAlertRules(topology, monitoring).map((rule) => toPrometheusAlertRule(rule, monitoring)),
+        // The default of a Prometheus that Vedette does not run is too long for `RedisWritesFailing`.
+        interval: formatPromDuration(getScrapeIntervalMs(monitoring)),
+        rules: [
+          ...buildRecordingRules(monitoring).map(({ record, expr }) => ({ record, expr })),
+          ...buildAlertRules(topology, monitoring).map((rule) =>
+            toPrometheusAlertRule(rule, getRunbookUrl(monitoring, rule.alert)),
+          ),
+        ],
       },
       {
         name: "vedette-test",
@@ -113,6 +124,7 @@ export function renderPrometheusRules(topology: Topology, monitoring: Monitoring
             annotations: {
               summary: "test alert for {{ $labels.cluster }}: alert delivery works",
               description: "An operator ran `vedette alerts --test`. No action is required.",
+              runbook_url: getRunbookUrl(monitoring, TEST_ALERT_NAME),
             },
           },
         ],
@@ -121,17 +133,38 @@ export function renderPrometheusRules(topology: Topology, monitoring: Monitoring
   });
 }
 
-/** Converts an alert rule to Prometheus's rule file format and adds its runbook URL. */
-export function toPrometheusAlertRule(rule: AlertRule, { runbooks }: MonitoringSettings) {
+/**
+ * Returns the base URL of the runbooks, or null if they are not served anywhere. By default, Vedette's
+ * Prometheus serves them, because it is the only process that is certain to run while an alert fires.
+ */
+export function getRunbookBaseUrl({ runbooks, prometheus }: MonitoringSettings): string | null {
+  if (runbooks !== null) return runbooks.replace(/\/+$/, "");
+  return prometheus === null ? null : `${getMonitoringUrl(prometheus)}/user/runbooks`;
+}
+
+/**
+ * Returns an alert's absolute `runbook_url`. If the runbooks are not served, it is a template for the alert's
+ * description in the Prometheus that evaluates the rule.
+ */
+export function getRunbookUrl(monitoring: MonitoringSettings, alert: string): string {
+  const baseUrl = getRunbookBaseUrl(monitoring);
+  return baseUrl === null ? `{{ $externalURL }}/alerts?search=${alert}` : `${baseUrl}/${alert}.md`;
+}
+
+/** Converts an alert rule to Prometheus's rule file format. */
+export function toPrometheusAlertRule(rule: AlertRule, runbookUrl: string) {
   return {
     alert: rule.alert,
     expr: rule.expr,
     ...(rule.for !== null && { for: rule.for }),
-    labels: { severity: rule.severity },
+    labels: {
+      severity: rule.severity,
+      ...(rule.nodeLabel !== undefined && { node: `{{ $labels.${rule.nodeLabel} }}` }),
+    },
     annotations: {
       summary: rule.summary,
       description: rule.description,
-      runbook_url: `${runbooks.replace(/\/+$/, "")}/${rule.alert}.md`,
+      runbook_url: runbookUrl,
     },
   };
 }

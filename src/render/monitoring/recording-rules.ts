@@ -1,6 +1,7 @@
-import { createPromqlRangeWindows } from "./rule-timing.ts";
+import { createPromqlRangeWindows, getScrapeTimeoutMs } from "./rule-timing.ts";
 import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
 import { buildReplicatedCommandsRegex } from "./write-commands.ts";
+import { buildWriteFailureExpr, WRITE_FAILURE_SERIES } from "./write-failure-rules.ts";
 
 /** A Prometheus recording rule, which precomputes a series for alerts and dashboards. */
 export interface RecordingRule {
@@ -23,6 +24,24 @@ function buildDesiredCountExpr(kind: keyof typeof JOBS): string {
   );
 }
 
+/**
+ * Returns the PromQL for whether a node or Sentinel responds.
+ *
+ * A failed scrape does not prove that the exporter is down: with TLS, the exporter waits 10 s for the handshake
+ * with a frozen node, regardless of `-connection-timeout`. The supervisor then decides. Without the supervisor,
+ * a scrape that timed out counts against the node, and one that was refused leaves the state unknown.
+ */
+function buildNodeUpExpr(monitoring: MonitoringSettings): string {
+  const jobs = '{job=~"redis|redis-sentinel"}';
+  const timeoutSeconds = Math.round(0.9 * getScrapeTimeoutMs(monitoring)) / 1000;
+  return (
+    `redis_up${jobs}\n` +
+    `or (up${jobs} == 0) + on (cluster, instance) group_left ()\n` +
+    '  max by (cluster, instance) (label_replace(vedette_node_up{job="vedette"}, "instance", "$1", "node", "(.+)"))\n' +
+    `or (up${jobs} == 0 and scrape_duration_seconds${jobs} > ${timeoutSeconds})`
+  );
+}
+
 /** Returns the Prometheus recording rules in dependency order. */
 export function buildRecordingRules(monitoring: MonitoringSettings): RecordingRule[] {
   const { window } = createPromqlRangeWindows(monitoring);
@@ -35,6 +54,16 @@ export function buildRecordingRules(monitoring: MonitoringSettings): RecordingRu
         'max by (cluster, instance) (redis_instance_info{job="redis", role="master"})\n' +
         'or max by (cluster, instance) (redis_instance_info{job="redis", role="slave"}) * 0',
       help: "1 if the node reports the master role, 0 if it reports the replica role. Absent if the node is unreachable.",
+    },
+    {
+      record: "redis:node_up",
+      expr: buildNodeUpExpr(monitoring),
+      help: "1 if a data node or Sentinel responds, 0 if it does not. Absent if both its exporter and the supervisor are down.",
+    },
+    {
+      record: WRITE_FAILURE_SERIES,
+      expr: buildWriteFailureExpr(window),
+      help: "1 while writes fail, with the labels `node` and `cause`; absent otherwise. Based on the supervisor's write probe, or on the exporters' metrics if the probe has no result.",
     },
     {
       record: "cluster:redis_masters:count",

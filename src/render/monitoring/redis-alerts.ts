@@ -1,6 +1,7 @@
 import type { AlertName } from "../../config/settings/alert-defaults.ts";
 import type { AlertTemplate } from "./alert-template.ts";
 import { buildMaxClientsExpr } from "./recording-rules.ts";
+import { NO_MASTER_EXPR, WRITE_FAILURE_SERIES, WRITE_FAILURE_SUMMARY } from "./write-failure-rules.ts";
 
 /**
  * Returns the PromQL that detects a master change from Sentinel metrics: the config epoch changed, or more
@@ -14,16 +15,24 @@ const buildMasterChangedExpr = (window: string): string =>
 const STOPPED_NODES_EXPR =
   'label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")';
 
+const CKQUORUM_STATUS = 'redis_sentinel_master_ckquorum_status{job="redis-sentinel"}';
+
 /** The alert templates that are based on metrics from Redis nodes and Sentinels. */
 export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTemplate> = {
+  RedisWritesFailing: {
+    expr: () => `group by (cluster, namespace) (${WRITE_FAILURE_SERIES})`,
+    summary: WRITE_FAILURE_SUMMARY,
+    description:
+      "The master rejects writes or does not respond, and no failover has restored them. Run `vedette status` to see the cause and how to fix it.",
+  },
   RedisNoMaster: {
-    expr: () => '(max by (cluster) (up{job="redis"}) * 0) unless on (cluster) (redis:is_master == 1)',
+    expr: () => NO_MASTER_EXPR,
     summary: "{{ $labels.cluster }} has no master and does not accept writes",
     description:
       "No reachable node reports the master role, and the Sentinels have not promoted a replica. Run `vedette status` to see what prevents the failover.",
   },
   RedisMultipleMasters: {
-    expr: () => "cluster:redis_masters:count > 1",
+    expr: () => 'count by (cluster, namespace) (redis_instance_info{job="redis", role="master"}) > 1',
     summary: "{{ $labels.cluster }} has {{ $value }} masters: writes to all but one of them will be lost",
     description:
       "More than one node has reported the master role for longer than a failover takes. The Sentinels demote the old master as soon as they can reach it. Run `vedette sentinel-status`.",
@@ -32,9 +41,10 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
     // Use the best result, because one partitioned Sentinel reports NOQUORUM while the others are healthy.
     // The second condition covers the case in which no Sentinel is left to report.
     expr: ({ majority: majorityCount }) =>
-      'max by (cluster) (redis_sentinel_master_ckquorum_status{job="redis-sentinel"}) == 0\n' +
-      `or sum by (cluster) (redis_up{job="redis-sentinel"}) < ${majorityCount}`,
-    summary: "the Sentinels of {{ $labels.cluster }} have lost quorum: failover is not possible",
+      `max by (cluster, namespace) (${CKQUORUM_STATUS}) == 0\n` +
+      `or (sum by (cluster, namespace) (redis:node_up{job="redis-sentinel"}) < ${majorityCount}\n` +
+      `  unless on (cluster) ${CKQUORUM_STATUS} == 1)`,
+    summary: "failover of {{ $labels.cluster }} is unavailable: the Sentinels have lost quorum",
     description:
       "Too few Sentinels can reach each other. The master keeps serving clients, but if it fails, the Sentinels cannot promote a replica. Run `vedette up` to start the missing Sentinels.",
   },
@@ -53,30 +63,35 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
     summary: "{{ $labels.instance }} of {{ $labels.cluster }} cannot write to disk",
     description:
       "The last RDB save, AOF rewrite or AOF write failed, so a restart would lose the data that was not persisted. A master rejects writes after a failed AOF write and, by default, after a failed RDB save, but not after a failed AOF rewrite. Check for a full disk, then run `vedette logs NODE`.",
+    nodeLabel: "instance",
   },
   RedisNodeDown: {
-    expr: () => `redis_up{job="redis"} == 0\nunless on (cluster, instance) ${STOPPED_NODES_EXPR}`,
+    expr: () => `redis:node_up{job="redis"} == 0\nunless on (cluster, instance) ${STOPPED_NODES_EXPR}`,
     summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding",
     description:
-      "The node's exporter is running but cannot query the node. If the node was the master, a replica should have been promoted. Run `vedette status`. The supervisor keeps trying to restart a node that exits repeatedly; run `vedette start NODE` to retry immediately.",
+      "The node is down, frozen or unreachable. If the node was the master, a replica should have been promoted. Run `vedette status`. The supervisor keeps trying to restart a node that exits repeatedly; run `vedette start NODE` to retry immediately.",
+    nodeLabel: "instance",
   },
   RedisSentinelDown: {
-    expr: () => `redis_up{job="redis-sentinel"} == 0\nunless on (cluster, instance) ${STOPPED_NODES_EXPR}`,
+    expr: () =>
+      `redis:node_up{job="redis-sentinel"} == 0\nunless on (cluster, instance) ${STOPPED_NODES_EXPR}`,
     summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding",
     description:
       "One fewer Sentinel is available for the failover quorum. Run `vedette start NODE` before a second Sentinel fails.",
+    nodeLabel: "instance",
   },
   RedisExporterDown: {
-    expr: () => 'up{job=~"redis|redis-sentinel"} == 0',
+    expr: () => 'up{job=~"redis|redis-sentinel"} == 0 unless on (cluster, instance) redis:node_up == 0',
     summary: "the exporter of {{ $labels.instance }} ({{ $labels.cluster }}) is not responding",
     description:
-      "The state of the node is unknown until its exporter is back. Check `vedette ps`, and run `vedette up` to start the missing processes.",
+      "The node's metrics are missing until its exporter is back. Check `vedette ps`, and run `vedette up` to start the missing processes.",
   },
   RedisReplicaLinkDown: {
     expr: () => 'redis_master_link_up{job="redis"} == 0',
     summary: "replica {{ $labels.instance }} of {{ $labels.cluster }} is disconnected from its master",
     description:
       "The replica serves stale data and cannot be promoted. Run `vedette logs NODE` to see why it does not sync. Common causes are a wrong password, a network problem, a full disk, or a replication backlog on the master that is too small.",
+    nodeLabel: "instance",
   },
   RedisReplicasMissing: {
     expr: () =>
@@ -92,6 +107,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       "{{ $labels.replica }} of {{ $labels.cluster }} is {{ $value | humanize1024 }}B behind its master",
     description:
       "If the master fails now, this much data could be lost. Writes arrive faster than the network or the replica's disk can handle them.",
+    nodeLabel: "replica",
   },
   RedisReplicaUnresponsive: {
     expr: ({ threshold }) => `redis:replication_lag_seconds > ${threshold}`,
@@ -99,6 +115,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       "{{ $labels.replica }} of {{ $labels.cluster }} has not acknowledged replication for {{ $value | humanizeDuration }}",
     description:
       "The replica is connected but sends no acknowledgments. Either it is blocked (swapping, a slow disk, a long-running script) or the network is dropping packets.",
+    nodeLabel: "replica",
   },
   RedisFullResyncs: {
     expr: ({ window, threshold, replicas }) =>

@@ -1,5 +1,6 @@
 import { expect, it } from "vitest";
 import { ALERT_DEFAULTS } from "../../config/settings/alert-defaults.ts";
+import { DEFAULT_SCRAPE_INTERVAL_MS } from "../../config/settings/monitoring-settings.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { getAlertPendingDurationMs, getScrapeIntervalMs } from "./rule-timing.ts";
 
@@ -20,7 +21,7 @@ it("shortens the scrape interval with monitoring.timeScale, down to the minimum"
 it.each([1, 0.05, 0.01])(
   "requires at least two scrapes before a delayed alert fires at timeScale %s",
   (timeScale) => {
-    const monitoring = createMonitoring(timeScale);
+    const monitoring = createMonitoring(timeScale, `${DEFAULT_SCRAPE_INTERVAL_MS}ms`);
     const delayedAlerts = Object.values(ALERT_DEFAULTS).filter(({ forMs }) => forMs > 0);
     for (const { forMs } of delayedAlerts)
       expect(getAlertPendingDurationMs(monitoring, forMs)).toBeGreaterThanOrEqual(

@@ -51,10 +51,11 @@ export function getScrapeTimeoutMs(monitoring: MonitoringSettings): number {
 /**
  * Returns Prometheus's lookback delta (the maximum age of a current sample), in ms. With the default of 5
  * minutes, series from before a Prometheus restart would overlap with new ones. After a switchover, they
- * would show two masters and fire alerts on a healthy cluster.
+ * would show two masters and fire alerts on a healthy cluster. Two intervals are too few, because a scrape
+ * that times out is stored one interval after its timestamp.
  */
 export function getLookbackDeltaMs(monitoring: MonitoringSettings): number {
-  return Math.max(2 * getScrapeIntervalMs(monitoring), 2_000);
+  return Math.max(3 * getScrapeIntervalMs(monitoring), 2_000);
 }
 
 /** Returns a range window scaled by `monitoring.timeScale`, in ms. It covers at least four scrapes. */

@@ -91,7 +91,8 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
       "An operator ran a switchover or stopped the master node. Run `vedette history` to see all master changes and who requested them.",
   },
   VedetteFindingError: {
-    expr: () => 'max by (cluster, code, node) (vedette_findings{job="vedette", severity="error"}) > 0',
+    expr: () =>
+      'max by (cluster, namespace, code, node) (vedette_findings{job="vedette", severity="error"}) > 0',
     summary: "{{ $labels.cluster }}: {{ $labels.code }} {{ $labels.node }}",
     description:
       "The supervisor reports a finding with severity error. Run `vedette status` to see the details and how to fix it.",

@@ -46,7 +46,7 @@ import {
 } from "../host/aux-service-secrets.ts";
 import { getHelperProcessEnv } from "../host/child-environment.ts";
 import { findClusterByPath } from "../host/other-clusters.ts";
-import { readStandaloneScript } from "../host/package-files.ts";
+import { readRunbooks, readStandaloneScript } from "../host/package-files.ts";
 import { withProxyTopologyOverrides } from "../host/proxy-overrides.ts";
 import type { DockerContainer } from "./container-status.ts";
 
@@ -132,6 +132,7 @@ export class ComposeProject {
     }
     const files = await renderDockerFiles(withProxyTopologyOverrides(topology), {
       script: readStandaloneScript("node-start.sh"),
+      runbooks: readRunbooks(),
       passwordFile: this.secrets.passwords === null ? null : "./secret",
       dir: ".",
       supervisorHost: getHostAddressForContainers(topology.docker.subnet),

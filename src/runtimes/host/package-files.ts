@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { VedetteError } from "../../base/errors.ts";
@@ -19,6 +19,20 @@ export function resolvePackageFile(relative: string): string {
   throw new VedetteError(`locating ${relative} in the vedette package: the file is missing`, {
     next: "reinstall vedette",
   });
+}
+
+/** Returns the absolute path of the package's documentation. Some installations, such as the image, omit it. */
+export function getPackageDocsDir(): string {
+  return join(dirname(resolvePackageFile("package.json")), "docs");
+}
+
+/** Returns the runbooks, with paths relative to the package. Empty if the documentation is not installed. */
+export function readRunbooks(): { path: string; content: string }[] {
+  const dir = join(getPackageDocsDir(), "runbooks");
+  return (existsSync(dir) ? readdirSync(dir) : []).map((name) => ({
+    path: `docs/runbooks/${name}`,
+    content: readFileSync(join(dir, name), "utf8"),
+  }));
 }
 
 /** Matches a line that sources a file from `assets/lib`. */

@@ -8,7 +8,7 @@ import { pollUntil, systemClock, type Clock } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
-import { PROMETHEUS_OPERATOR_API } from "../../render/kubernetes/kubernetes-monitoring.ts";
+import { PROMETHEUS_OPERATOR_RESOURCES } from "../../render/kubernetes/kubernetes-monitoring.ts";
 import {
   buildKubernetesObjects,
   BUNDLE_CONFIG_MAP_COUNT,
@@ -54,7 +54,7 @@ async function renderSupportedObjects(
     extraFiles,
   );
   return objects.filter(
-    ({ apiVersion }) => apiVersion !== PROMETHEUS_OPERATOR_API || versions.includes(PROMETHEUS_OPERATOR_API),
+    ({ apiVersion }) => !(apiVersion in PROMETHEUS_OPERATOR_RESOURCES) || versions.includes(apiVersion),
   );
 }
 
@@ -153,7 +153,7 @@ async function findObsoleteObjects(
 /** Returns the object kinds of the Prometheus Operator, or none if it is not installed. */
 async function listPrometheusKinds(operation: KubectlOperation): Promise<string[]> {
   const versions = await operation.run(["api-versions"]);
-  return versions.split("\n").includes(PROMETHEUS_OPERATOR_API) ? ["podmonitor", "prometheusrule"] : [];
+  return versions.split("\n").flatMap((version) => PROMETHEUS_OPERATOR_RESOURCES[version] ?? []);
 }
 
 /** A rollout that makes no progress for this long (ms) is considered stuck. */

@@ -21,6 +21,7 @@ import {
   EXPORTER_ADDRESS_ENV,
   formatExporterRedisUrl,
   getExporterUserName,
+  SENTINEL_EXPORTER_ENV,
 } from "../../render/monitoring/monitoring-args.ts";
 import {
   renderMonitoringServiceFiles,
@@ -61,7 +62,7 @@ import {
   createHttpProxyResolver,
 } from "../host/aux-service-secrets.ts";
 import { getSupervisorEnv } from "../host/child-environment.ts";
-import { resolvePackageFile } from "../host/package-files.ts";
+import { getPackageDocsDir, resolvePackageFile } from "../host/package-files.ts";
 import { withProxyTopologyOverrides } from "../host/proxy-overrides.ts";
 import { getSupervisorLockName } from "../host/supervisor-process.ts";
 import { clearRestartState, readRestartState, readDesiredState } from "../host/supervisor-records.ts";
@@ -252,6 +253,7 @@ class LocalAuxServices implements AuxServiceHost {
       listen: `${MONITORING_HOST}:${auxService.port}`,
       configDir: dir,
       dataDir: join(dir, "data"),
+      docsDir: getPackageDocsDir(),
       webConfigFile: join(dir, WEB_CONFIG_FILE),
       tls: secrets.tls?.files ?? null,
     });
@@ -265,10 +267,11 @@ class LocalAuxServices implements AuxServiceHost {
     // The commands that the console starts may need the supervisor's full environment.
     if (kind === "console") return getSupervisorEnv(this.topology);
     const { passwords, tls } = this.secrets;
-    if (target === null || this.topology.security.auth === "off") return {};
+    const env = target?.kind === "sentinel" ? SENTINEL_EXPORTER_ENV : {};
+    if (target === null || this.topology.security.auth === "off") return env;
     const login =
       passwords && `${getExporterUserName(this.topology)}:${encodeURIComponent(passwords.exporter)}`;
-    return { [EXPORTER_ADDRESS_ENV]: formatExporterRedisUrl(target, tls !== null, login) };
+    return { ...env, [EXPORTER_ADDRESS_ENV]: formatExporterRedisUrl(target, tls !== null, login) };
   }
 
   private async renderFiles(auxService: AuxService): Promise<RenderedFile[]> {

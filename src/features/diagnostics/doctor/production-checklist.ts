@@ -5,6 +5,7 @@ import {
   type Topology,
   type RuntimeKind,
 } from "../../../config/topology.ts";
+import { getRunbookBaseUrl } from "../../../render/monitoring/prometheus-config.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { listAlertChannels } from "../../../config/settings/monitoring-settings.ts";
 import type { ClusterDiagnostics, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
@@ -251,7 +252,13 @@ function checkRunbooks({ topology }: ChecklistInputs): ChecklistResult {
       "there are no alerts that link to runbooks",
       "enable monitoring in vedette.yaml, then run vedette up",
     );
-  return pass(`each alert links to its runbook under ${monitoring.runbooks}`);
+  const baseUrl = getRunbookBaseUrl(monitoring);
+  if (baseUrl === null)
+    return fail(
+      "the alerts do not link to runbooks",
+      "publish docs/runbooks, and set monitoring.runbooks to its URL",
+    );
+  return pass(`each alert links to its runbook under ${baseUrl}`);
 }
 
 /** Whether the checklist requires `resources.memory` and `resources.cpus`. */
