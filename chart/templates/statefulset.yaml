@@ -182,6 +182,9 @@ spec:
             - "-web.listen-address=:9121"
             - "-connection-timeout=4s"
             - "-log-format=txt"
+          env:
+            - name: "REDIS_EXPORTER_EXCLUDE_LATENCY_HISTOGRAM_METRICS"
+              value: "true"
           livenessProbe:
             exec:
               command:
