@@ -24,6 +24,8 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       ["--cron", "only print crontab lines and systemd units for scheduling backups"],
       JSON_OPTION,
     ],
+    // Passed by the console.
+    hiddenFlags: ["--progress"],
     load: async () => (await import("../features/backup/backup-command.ts")).runBackupCommand,
   },
   {

@@ -1,5 +1,11 @@
 import { BACKUP_COMMANDS } from "./backup-commands.ts";
-import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup, type CliCommandSpec } from "../terminal/command.ts";
+import {
+  CONSOLE_JOB_FLAGS,
+  DRY_RUN_OPTION,
+  JSON_OPTION,
+  defineCommandGroup,
+  type CliCommandSpec,
+} from "../terminal/command.ts";
 import { SECURITY_COMMANDS } from "./security-commands.ts";
 import { TESTING_COMMANDS } from "./testing-commands.ts";
 import { MONITORING_COMMANDS } from "./monitoring-commands.ts";
@@ -20,7 +26,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       JSON_OPTION,
     ],
     // Passed by the recovery process after an interrupted `up`. Does nothing if the cluster was stopped since.
-    hiddenFlags: ["--recover"],
+    hiddenFlags: ["--recover", ...CONSOLE_JOB_FLAGS],
     load: async () => (await import("../features/lifecycle/up-command.ts")).runUpCommand,
   },
   {
@@ -44,6 +50,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
+    hiddenFlags: CONSOLE_JOB_FLAGS,
     load: async () => (await import("../features/lifecycle/restart-command.ts")).runRestartCommand,
   },
   {
@@ -70,6 +77,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
+    hiddenFlags: CONSOLE_JOB_FLAGS,
     load: async () => (await import("../features/lifecycle/start-stop-command.ts")).runStartCommand,
   },
   {
@@ -81,6 +89,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
+    hiddenFlags: CONSOLE_JOB_FLAGS,
     load: async () => (await import("../features/lifecycle/start-stop-command.ts")).runStopCommand,
   },
   {
@@ -92,6 +101,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
+    hiddenFlags: CONSOLE_JOB_FLAGS,
     load: async () => (await import("../features/failover/pause/pause-command.ts")).runPauseCommand,
   },
   {
@@ -99,7 +109,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     summary: "resume automatic failover and the supervisor after a pause",
     options: [DRY_RUN_OPTION, JSON_OPTION],
     // Passed by the pause timer. Ends the pause only if it has expired.
-    hiddenFlags: ["--expired"],
+    hiddenFlags: ["--expired", ...CONSOLE_JOB_FLAGS],
     load: async () => (await import("../features/failover/pause/pause-command.ts")).runResumeCommand,
   },
   {
@@ -134,6 +144,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
+    hiddenFlags: CONSOLE_JOB_FLAGS,
     load: async () =>
       (await import("../features/failover/switchover/switchover-command.ts")).runSwitchoverCommand,
   },

@@ -21,6 +21,38 @@ export interface Proposal<Plan> {
   question: ConfirmationPrompt | null;
 }
 
+/** The areas that an operation can affect. */
+export const IMPACT_AREAS = ["writes", "connections", "data", "failover", "configuration"] as const;
+
+/** One expected effect of an operation on the cluster's clients. */
+export interface Impact {
+  area: (typeof IMPACT_AREAS)[number];
+  /** `destructive` if writes fail or data can be lost. */
+  severity: "disruptive" | "destructive";
+  /**
+   * A clause, starting in lowercase and without a final period. `assertImpactsConfirmed` compares it, so apart
+   * from quantities it must not change while the cluster is stable.
+   */
+  text: string;
+}
+
+/** Creates an impact that clients can notice, but that causes neither a write outage nor data loss. */
+export function createDisruptiveImpact(area: Impact["area"], text: string): Impact {
+  return { area, severity: "disruptive", text };
+}
+
+/** Creates an impact that causes a write outage or can lose data. */
+export function createDestructiveImpact(area: Impact["area"], text: string): Impact {
+  return { area, severity: "destructive", text };
+}
+
+/** A plan as a user reviews it. An operation without impacts is harmless. */
+export interface OperationPreview {
+  /** One clause for each step, in order. */
+  steps: string[];
+  impacts: Impact[];
+}
+
 /**
  * A cluster operation as offered by every interface (CLI, console, library): `propose` returns the plan and
  * the confirmation prompt, and `run` executes it.
@@ -35,6 +67,11 @@ export interface Operation<Request, Plan extends object, Result extends object, 
    *   empty plan.
    */
   propose: (ctx: On, request: Request, isShown: boolean) => Promise<Proposal<Plan>>;
+  /**
+   * Describes the steps of a plan, and the impacts that it would have on the cluster in its current state.
+   * Changes nothing. An operation needs it to be offered in the console.
+   */
+  preview?: (ctx: On, request: Request, plan: Plan) => Promise<OperationPreview>;
   /**
    * Executes the plan that the user confirmed.
    *
@@ -71,13 +108,21 @@ export function assertImpactsConfirmed(
   costs: readonly string[],
   confirmed: readonly string[],
 ): void {
-  const known = confirmed.map(stripQuantities);
-  const unconfirmed = costs.find((cost) => !known.includes(stripQuantities(cost)));
+  const unconfirmed = findUnconfirmedImpact(costs, confirmed);
   if (unconfirmed === undefined) return;
   throw createRefusalError(
     `${activity} now has an impact that was not in the confirmed plan: ${unconfirmed}`,
     "check `vedette status`, then run the command again",
   );
+}
+
+/** Returns the first current impact that `assertImpactsConfirmed` would reject, or undefined if there is none. */
+export function findUnconfirmedImpact(
+  costs: readonly string[],
+  confirmed: readonly string[],
+): string | undefined {
+  const known = confirmed.map(stripQuantities);
+  return costs.find((cost) => !known.includes(stripQuantities(cost)));
 }
 
 /** Removes quantities such as `12.5 MiB`, `3 kB` and `1m 42s` from a text. Digits in node names are kept. */

@@ -118,6 +118,17 @@ export function formatResourceName({ kind, name }: OwnedResource): string {
   return kind === "path" ? name : `${kind} ${name}`;
 }
 
+/**
+ * Step kinds that only update Vedette's own state. They are not shown, because they do not affect the user's
+ * decision.
+ */
+const HIDDEN_STEP_KINDS: readonly StepKind[] = ["bind-state-dir", "set-desired-state"];
+
+/** Describes the steps of a plan for a user who reviews it. */
+export function describeVisibleSteps(steps: readonly Step[]): string[] {
+  return steps.filter((step) => !HIDDEN_STEP_KINDS.includes(step.do)).map(describeStep);
+}
+
 /** Describes a step in one sentence, for `--dry-run`, progress output and the journal. */
 export function describeStep(step: Step): string {
   switch (step.do) {

@@ -58,6 +58,9 @@ export function defineCommandGroup(
 export const JSON_OPTION = ["--json", "print JSON (see docs/reference/json-output.md)"] as const;
 export const DRY_RUN_OPTION = ["--dry-run", "show the steps without changing anything"] as const;
 
+/** The hidden flags that the console passes to an operation. See `CliOptions`. */
+export const CONSOLE_JOB_FLAGS = ["--confirmed <impacts>", "--progress"] as const;
+
 /**
  * Thrown when a command opens a Kubernetes cluster from outside, where its nodes are unreachable. The CLI
  * catches it and runs the command through kubectl.

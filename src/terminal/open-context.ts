@@ -126,7 +126,8 @@ export function createCliContext(
   knownSecrets?: Secrets,
 ): ManagedClusterContext {
   const secrets = knownSecrets ?? readSecrets(topology);
-  const report = options.json === true ? () => {} : (line: string) => io.log(`  ${line}`);
+  const isQuiet = options.json === true && options.progress !== true;
+  const report = isQuiet ? () => {} : (line: string) => io.log(`  ${line}`);
   const runtime = openRuntime(topology, secrets, report);
   return { ...createContext(topology, runtime, secrets, report), runtime };
 }

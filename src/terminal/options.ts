@@ -12,6 +12,10 @@ export interface CliOptions {
   yes?: boolean;
   runtime?: string;
   dryRun?: boolean;
+  /** The impacts that the user confirmed in the console, one per line. */
+  confirmed?: string;
+  /** Reports progress on stderr even with `--json`. */
+  progress?: boolean;
   force?: boolean;
   /** A node name for `up --force-master NODE`, or a flag for `start`. */
   forceMaster?: string | boolean;

@@ -1,6 +1,6 @@
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import type { Context } from "../engine/context.ts";
-import type { Operation } from "../engine/operation.ts";
+import { createDisruptiveImpact, type Operation } from "../engine/operation.ts";
 import { runOperationInCli, type OperationPresenter } from "./run-operation.ts";
 import type { Io } from "./io.ts";
 import type { CliOptions } from "./options.ts";
@@ -82,4 +82,42 @@ it("prints the result before it fails with an error or exit code 1", async () =>
     "after printed",
   );
   expect(await runWithOptions({ yes: true }, true, { hasFailed: () => true })).toContain(1);
+});
+
+/** Runs an operation whose impact is the next of `impacts` each time it is previewed. Returns whether it ran. */
+async function runWithChangingImpact(options: CliOptions, interactive: boolean, ...impacts: string[]) {
+  const run = vi.fn<typeof deleteOperation.run>(deleteOperation.run);
+  const preview = async () => ({
+    steps: [],
+    impacts: [createDisruptiveImpact("writes", impacts.shift() ?? "")],
+  });
+  const io = { out: () => {}, log: () => {}, colors: NO_COLORS, interactive } as unknown as Io;
+  const ctx = { topology: { name: "mymaster" } } as Context;
+  const operation = { ...deleteOperation, preview, run };
+  const outcome = await runOperationInCli(
+    { io, options },
+    ctx,
+    operation,
+    { costs: true },
+    { result: () => "" },
+    async () => true,
+  ).catch((error: Error) => error.message);
+  return { outcome, runs: run.mock.calls.length };
+}
+
+const REFUSED = { outcome: expect.stringContaining("not in the confirmed plan: writes fail;"), runs: 0 };
+
+it("refuses an operation that gains an impact while the prompt is open", async () => {
+  expect(await runWithChangingImpact({}, true, "writes pause for 2 s", "writes pause for 3 s")).toEqual({
+    outcome: 0,
+    runs: 1,
+  });
+  expect(await runWithChangingImpact({}, true, "writes pause", "writes fail")).toEqual(REFUSED);
+});
+
+it("refuses an operation with an impact that the console user did not confirm, despite --yes", async () => {
+  const run = (confirmed: string) => runWithChangingImpact({ yes: true, confirmed }, false, "writes fail");
+  expect(await run("clients reconnect\nwrites fail")).toEqual({ outcome: 0, runs: 1 });
+  expect(await run("writes pause")).toEqual(REFUSED);
+  expect(await run("")).toEqual(REFUSED);
 });

@@ -1,5 +1,5 @@
 import type { Context } from "../engine/context.ts";
-import type { Operation } from "../engine/operation.ts";
+import { assertImpactsConfirmed, type Operation } from "../engine/operation.ts";
 import type { Invocation } from "./command.ts";
 import { confirmAction, printJson } from "./io.ts";
 import { NO_COLORS, type Colors } from "./colors.ts";
@@ -34,6 +34,9 @@ export interface OperationPresenter<Plan, Result> {
 /**
  * Shows an operation's plan, prompts for confirmation if required, runs the operation and prints the result.
  * Handles `--dry-run`, `--json` and `--yes` for all commands that change a cluster.
+ *
+ * The cluster can change while a user reviews a plan, at the prompt or in the console (`--confirmed`). The
+ * operation is refused if it has gained an impact since then.
  * @returns the exit code
  */
 export async function runOperationInCli<
@@ -47,20 +50,27 @@ export async function runOperationInCli<
   operation: Operation<Request, Plan, Result, On>,
   request: Request,
   presenter: OperationPresenter<Plan, Result>,
+  confirm = confirmAction,
 ): Promise<number> {
   const { name: cluster } = ctx.topology;
   const { plan, question } = await operation.propose(ctx, request, options.dryRun === true);
   if (options.dryRun === true) {
     const renderPlan = (colors: Colors) =>
       presenter.plan?.(plan, colors) || question?.text || "nothing to do";
-    if (options.json === true)
-      printJson(io, { schema: 1, cluster, ...plan, question, output: renderPlan(NO_COLORS) });
-    else io.out(renderPlan(io.colors));
+    if (options.json === true) {
+      const preview = await operation.preview?.(ctx, request, plan);
+      printJson(io, { schema: 1, cluster, ...plan, question, preview, output: renderPlan(NO_COLORS) });
+    } else io.out(renderPlan(io.colors));
     return 0;
   }
   const planText = options.json === true ? "" : (presenter.plan?.(plan, io.colors) ?? "");
   if (planText !== "") io.log(planText);
-  if (question !== null && !(await confirmAction(io, options.yes === true, question, cluster))) return 1;
+  const listImpacts = async () =>
+    (await operation.preview?.(ctx, request, plan))?.impacts.map(({ text }) => text) ?? [];
+  const willPrompt = question !== null && options.yes !== true && io.interactive;
+  const confirmed = willPrompt ? await listImpacts() : options.confirmed?.split("\n");
+  if (question !== null && !(await confirm(io, options.yes === true, question, cluster))) return 1;
+  if (confirmed !== undefined) assertImpactsConfirmed("the operation", await listImpacts(), confirmed);
   const signal = presenter.createSignal?.(plan) ?? presenter.signal ?? new AbortController().signal;
   const result = await operation.run(ctx, request, plan, signal);
   if (options.json === true) printJson(io, { schema: 1, cluster, ...(operation.toJson?.(result) ?? result) });

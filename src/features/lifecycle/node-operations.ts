@@ -17,10 +17,11 @@ import { loadContextForRunningNodes, requireNode, withLease, type Context } from
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { planPreserveOtherNodesData, planNodeStart } from "./plan-up.ts";
 import { assertDataFilesExist, planSaveBeforeStop } from "./plan-down.ts";
+import { isActingMaster, listStartupImpacts, listStopImpacts } from "./lifecycle-impacts.ts";
 import { assertServerCanLoadData } from "./data-compatibility.ts";
 import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-run.ts";
 import { runSteps } from "../../engine/step-runner.ts";
-import type { Step } from "../../engine/steps.ts";
+import { describeVisibleSteps, type Step } from "../../engine/steps.ts";
 import type { Operation } from "../../engine/operation.ts";
 import type { DesiredNodeState } from "../../runtimes/runtime.ts";
 import type { NodeId } from "../../config/topology.ts";
@@ -56,6 +57,10 @@ export const startOperation: Operation<NodeRequest, object, { node: NodeId; stat
     const text = `Start ${node} as master, regardless of which master the Sentinels report? The other nodes will resync from it, and a copy of their current data is kept. Two masters may accept writes until the Sentinels resolve the conflict.`;
     return { plan: {}, question: force ? { text, answer: "yes" } : null };
   },
+  preview: async ({ topology }, { node, force }) => {
+    const steps = planNodeStart(requireNode(topology, node), null, force);
+    return { steps: describeVisibleSteps(steps), impacts: listStartupImpacts(steps, force ? node : null) };
+  },
   run: async (ctx, { node, force }) => {
     await startNode(ctx, node, force);
     return { node, state: "started" };
@@ -76,6 +81,14 @@ export const stopNodeOperation: Operation<
         ? `${node} is the master: ${describeMasterStopImpact(ctx.topology, snapshot, node)}. Stop it?`
         : `${node} has the master role, although no majority of the Sentinels reports it as master. Clients may be writing to it. Stop it?`;
     return { plan: { isMaster }, question: isMaster ? { text, answer: "yes" } : null };
+  },
+  preview: async (ctx, { node, force }) => {
+    const snapshot = await observeCluster(await loadContextForRunningNodes(ctx));
+    const steps = describeVisibleSteps(await planNodeStop(ctx, snapshot, node, force));
+    return {
+      steps: [...steps, `keep ${node} stopped until it is started manually`],
+      impacts: listStopImpacts(ctx.topology, snapshot, node),
+    };
   },
   run: async (ctx, { node, force }, { isMaster }) => {
     await stopNode(ctx, node, force, isMaster);
@@ -100,14 +113,6 @@ export async function stopNode(ctx: Context, id: NodeId, force: boolean, mayBeMa
     const steps = await planNodeStop(ctx, snapshot, id, force);
     await runSteps(ctx, `stop ${id}`, lease, steps);
   });
-}
-
-/**
- * Returns true if the Sentinels or the node itself report it as master. Right after a promotion, or while
- * Sentinels restart, no majority reports it.
- */
-function isActingMaster({ master, nodes }: Snapshot, id: NodeId): boolean {
-  return master?.node === id || nodes.some(({ node, role }) => node === id && role === "master");
 }
 
 /** Thrown when a node that was a replica when its restart was planned has since become the master. */

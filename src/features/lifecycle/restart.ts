@@ -10,6 +10,7 @@ import { loadContextForRunningNodes, requireNode, type Context } from "../../eng
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { bringClusterDown } from "./down.ts";
 import { getEvictionWarning, getLongDataLoadWarning } from "./restart-warnings.ts";
+import { previewRestart } from "./lifecycle-impacts.ts";
 import { assertNodeCanRestart, restartNode } from "./node-operations.ts";
 import { switchOverBeforeRestart, performRollingRestart } from "./rolling-restart.ts";
 import { planRollingRestart, type RestartPlan } from "./plan-restart.ts";
@@ -50,6 +51,14 @@ const ALL_AT_ONCE_HINT =
 export const restartOperation: Operation<RestartRequest, RestartPlan, RestartResult> = {
   propose: (ctx, request) =>
     request.node === null ? proposeClusterRestart(ctx, request) : proposeNodeRestart(ctx, request.node),
+  preview: async (ctx, _, plan) => {
+    const snapshot = await observeCluster(await loadContextForRunningNodes(ctx));
+    const master = snapshot.master?.node ?? null;
+    return previewRestart(ctx.topology, snapshot, plan, {
+      eviction: await getEvictionWarning(ctx),
+      slowStart: master === null ? null : await getLongDataLoadWarning(ctx, snapshot, master),
+    });
+  },
   run: async (ctx, { node, waitMs }, plan, signal) => {
     const startedAt = ctx.clock.monotonic();
     const restarted =

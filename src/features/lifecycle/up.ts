@@ -25,11 +25,12 @@ import {
   getAccessMigrationSteps,
   type AccessMigrationOptions,
 } from "../security/access-migration/access-migration.ts";
+import { listEvictionImpacts, listStartupImpacts } from "./lifecycle-impacts.ts";
 import { planUp } from "./plan-up.ts";
 import { assertServerCanLoadData } from "./data-compatibility.ts";
 import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-run.ts";
 import { runSteps } from "../../engine/step-runner.ts";
-import type { Step } from "../../engine/steps.ts";
+import { describeVisibleSteps, type Step } from "../../engine/steps.ts";
 import {
   createImpactConfirmationPrompt,
   type ConfirmationPrompt,
@@ -218,6 +219,14 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
     plan: { steps: isShown ? await getUpSteps(ctx, request) : [] },
     question: createUpPrompt(request.force, await getEvictionWarning(ctx)),
   }),
+  preview: async (ctx, request, plan) => {
+    const steps = plan.steps.length > 0 ? plan.steps : await getUpSteps(ctx, request);
+    const eviction = listEvictionImpacts(await getEvictionWarning(ctx));
+    return {
+      steps: describeVisibleSteps(steps),
+      impacts: [...listStartupImpacts(steps, request.force), ...eviction],
+    };
+  },
   run: async (ctx, request) => {
     const startedAt = ctx.clock.monotonic();
     const steps = await bringClusterUp(ctx, request);

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { isTimeWindowActive } from "../../../base/time-window.ts";
+import { formatDuration } from "../../../base/units.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import {
   assertOperationAllowed,
@@ -22,8 +23,8 @@ import {
   type FailoverPauseRequest,
 } from "./plan-pause.ts";
 import { runSteps } from "../../../engine/step-runner.ts";
-import type { Step } from "../../../engine/steps.ts";
-import type { Operation } from "../../../engine/operation.ts";
+import { describeVisibleSteps, type Step } from "../../../engine/steps.ts";
+import { createDisruptiveImpact, type Operation } from "../../../engine/operation.ts";
 import { FAILOVER_PAUSE_RECORD, type FailoverPauseRecord } from "../../../state/state-records.ts";
 
 export interface FailoverPausePlan {
@@ -53,6 +54,10 @@ export const pauseFailoverOperation: Operation<FailoverPauseRequest, { steps: St
       plan: { steps: isShown ? (await preparePause(ctx, await observeCluster(ctx), request)).steps : [] },
       question: null,
     }),
+    preview: async (_, { durationMs }, { steps }) => {
+      const text = `automatic failover and restarts are disabled for ${formatDuration(durationMs)}; if the master fails, writes fail until the pause ends`;
+      return { steps: describeVisibleSteps(steps), impacts: [createDisruptiveImpact("failover", text)] };
+    },
     run: async (ctx, request) => {
       const { record, downSentinels, manualOverrides } = await pauseFailover(ctx, request);
       const { by, reason, since, until, previousDownAfterMs } = record;
@@ -87,6 +92,7 @@ export const resumeFailoverOperation: Operation<
     },
     question: null,
   }),
+  preview: async (_ctx, _request, { steps }) => ({ steps: describeVisibleSteps(steps), impacts: [] }),
   run: async (ctx, { expired }) => {
     const unrestored = await (expired ? resumeExpired(ctx) : resumeFailover(ctx));
     return { paused: unrestored !== null, problems: unrestored ?? [] };

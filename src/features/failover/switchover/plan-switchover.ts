@@ -36,7 +36,7 @@ export function planSwitchover(
   const from = getReportedMasterIdOrAddress(snapshot);
   const to = requested ?? selectSwitchoverTarget(createSnapshotWithTopology(topology, snapshot));
   if (from === null || to === null) return null;
-  const pauseMs = Math.min(MAX_WRITE_PAUSE_MS, Math.floor(topology.sentinel.downAfterMs / 2));
+  const pauseMs = getWritePauseMs(topology);
   const nodes = topology.redis.nodes.map((node) => node.id);
   return {
     from,
@@ -53,6 +53,11 @@ export function planSwitchover(
       { do: "set-periods" },
     ],
   };
+}
+
+/** Returns the longest time for which a switchover pauses writes, in ms. */
+export function getWritePauseMs({ sentinel }: Topology): number {
+  return Math.min(MAX_WRITE_PAUSE_MS, Math.floor(sentinel.downAfterMs / 2));
 }
 
 /**

@@ -5,7 +5,7 @@ import {
   getSwitchoverReadyTimeoutMs,
   getSwitchoverCooldownMs,
 } from "../../../cluster/switchover-preconditions.ts";
-import { findNode, type NodeId } from "../../../config/topology.ts";
+import { findNode, type NodeId, type Topology } from "../../../config/topology.ts";
 import {
   withLease,
   trustExternalMasterOsUser,
@@ -13,14 +13,15 @@ import {
   type Context,
 } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
-import type { Operation } from "../../../engine/operation.ts";
+import { createDisruptiveImpact, type Impact, type Operation } from "../../../engine/operation.ts";
 import { assertOperationAllowed, withoutOwnOperation } from "../../../engine/preconditions.ts";
 import type { SwitchoverStepKind, StepExecutors } from "../../../engine/step-executors.ts";
 import { runSteps } from "../../../engine/step-runner.ts";
+import { describeVisibleSteps } from "../../../engine/steps.ts";
 import type { Lease } from "../../../state/cluster-store.ts";
 import { concludeSwitchover, restoreSwitchoverSettings } from "./conclude-switchover.ts";
 import { moveMaster } from "./move-master.ts";
-import { planSwitchover, type SwitchoverPlan } from "./plan-switchover.ts";
+import { getWritePauseMs, planSwitchover, type SwitchoverPlan } from "./plan-switchover.ts";
 import {
   SWITCHOVER_RECORD,
   type MasterMoveMeasurements,
@@ -87,6 +88,21 @@ export async function prepareSwitchover(
   return plan;
 }
 
+/** Lists the impacts of a switchover. They name both nodes, so that a confirmation is valid only for this pair. */
+export function listSwitchoverImpacts(topology: Topology, from: string, to: string): Impact[] {
+  const pauseSeconds = getWritePauseMs(topology) / 1000;
+  return [
+    createDisruptiveImpact(
+      "writes",
+      `the master ${from} pauses writes for up to ${pauseSeconds} s, until ${to} has replaced it`,
+    ),
+    createDisruptiveImpact(
+      "connections",
+      `the clients of ${from} and ${to} are disconnected and must reconnect`,
+    ),
+  ];
+}
+
 export const switchoverOperation: Operation<
   Pick<SwitchoverRequest, "to" | "reason">,
   SwitchoverPlan,
@@ -99,6 +115,10 @@ export const switchoverOperation: Operation<
     const text = `Switch over the master of ${ctx.topology.name} from ${plan.from} to ${plan.to}?`;
     return { plan, question: { text, answer: "yes" } };
   },
+  preview: async ({ topology }, _, { from, to, steps }) => ({
+    steps: describeVisibleSteps(steps),
+    impacts: listSwitchoverImpacts(topology, from, to),
+  }),
   run: (ctx, { reason }, { from, to, epoch }, signal) =>
     switchover(ctx, { to, reason, expect: { master: from, epoch } }, signal),
 };
