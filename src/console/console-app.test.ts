@@ -6,7 +6,9 @@ import { createConsoleApp } from "./console-app.ts";
 import { EventFeed, type ConsolePageModelProvider } from "./cluster-watcher.ts";
 import { CONSOLE_LIMITS } from "./console-limits.ts";
 import { statusResponseSchema } from "./openapi.ts";
-import type { ConsoleJobCliArgs } from "./jobs.ts";
+import { VedetteError } from "../base/errors.ts";
+import { listSwitchoverImpacts } from "../features/failover/switchover/switchover.ts";
+import type { ConsoleJobCliArgs, ConsoleJobPreview } from "./jobs.ts";
 import { MAX_SESSIONS } from "./console-auth.ts";
 
 const { topology, snapshot } = buildDefaultCluster();
@@ -15,10 +17,13 @@ const ORIGIN = "http://localhost:6500";
 let now: number;
 let sleepsMs: number[];
 let password: string;
-let startedJobs: { job: ConsoleJobCliArgs; by: string; isConfirmed: boolean }[];
+let startedJobs: { job: ConsoleJobCliArgs; by: string; preview: ConsoleJobPreview }[];
+/** The state that the fake job runner previews. */
+let cluster: { master: string; bestReplica: string; refusal: VedetteError | null };
 
 beforeEach(() => {
   [now, sleepsMs, password, startedJobs] = [FIXTURE_NOW, [], "secret-1", []];
+  cluster = { master: "redis-master", bestReplica: "redis-slave-1", refusal: null };
 });
 
 const clock: Clock = {
@@ -51,12 +56,14 @@ function createApp(
     password: () => password,
     linkToken: () => `link-${password}`,
     jobRunner: {
-      preview: async () => ({
-        output: "would move it",
-        question: { text: "Move it?", answer: "name" } as const,
-      }),
-      start: (job: ConsoleJobCliArgs, by: string, isConfirmed: boolean) => {
-        startedJobs.push({ job, by, isConfirmed });
+      preview: async ({ args }: ConsoleJobCliArgs) => {
+        if (cluster.refusal !== null) throw cluster.refusal;
+        const to = args[1] === "--to" ? args[2]! : cluster.bestReplica;
+        const impacts = listSwitchoverImpacts(topology, cluster.master, to);
+        return { steps: ["move it"], impacts, to, question: { text: "Move it?", answer: "name" } as const };
+      },
+      start: (job: ConsoleJobCliArgs, by: string, preview: ConsoleJobPreview) => {
+        startedJobs.push({ job, by, preview });
         return "1-switchover";
       },
       find: () => null,
@@ -175,28 +182,61 @@ it("does not redirect to another site after login", async () => {
   }
 });
 
-it("starts a job only after its preview was shown and the cluster name was confirmed", async () => {
-  const app = createApp();
+/** Logs in and previews a switchover without a target. Returns a function that confirms this preview. */
+async function previewSwitchover(app: App) {
   const headers = { cookie: await logIn(app) };
   const token = getFormField(
     await (await app.request(`${ORIGIN}/job/switchover`, { headers })).text(),
     "token",
   );
-  const form = { token, to: "redis-slave-1", reason: "new disk" };
-  const shown = getFormField(await (await post(app, "/job/switchover", form, headers)).text(), "shown");
-  expect(shown).not.toBe("");
-  await post(app, "/job/switchover", { ...form, shown, sure: "another" }, headers);
-  await post(app, "/job/switchover", { ...form, shown: "something else", sure: topology.name }, headers);
+  const form = { token, reason: "new disk", sure: topology.name };
+  const page = await (await post(app, "/job/switchover", form, headers)).text();
+  // Browsers submit line breaks as CRLF.
+  const shown = {
+    to: getFormField(page, "to"),
+    confirmed: getFormField(page, "confirmed").replaceAll("\n", "\r\n"),
+  };
+  return (overrides = {}) => post(app, "/job/switchover", { ...form, ...shown, ...overrides }, headers);
+}
+
+it("starts a job only after its preview was shown and the cluster name was confirmed", async () => {
+  const confirm = await previewSwitchover(createApp());
+  await confirm({ sure: "another" });
+  await confirm({ confirmed: "something else" });
   expect(startedJobs).toEqual([]);
-  const response = await post(app, "/job/switchover", { ...form, shown, sure: topology.name }, headers);
+  const response = await confirm();
   expect([response.status, response.headers.get("location")]).toEqual([303, "/jobs/1-switchover"]);
-  expect(startedJobs).toEqual([
-    {
-      job: expect.objectContaining({ args: ["switchover", "--to", "redis-slave-1", "--reason=new disk"] }),
-      by: "Anna",
-      isConfirmed: true,
-    },
+  expect(startedJobs).toMatchObject([{ by: "Anna", preview: { to: "redis-slave-1" } }]);
+});
+
+it("promotes the confirmed replica although another has become the best candidate", async () => {
+  const confirm = await previewSwitchover(createApp());
+  cluster.bestReplica = "redis-slave-2";
+  await confirm();
+  expect(startedJobs.map(({ job }) => job.args)).toEqual([
+    ["switchover", "--to", "redis-slave-1", "--reason=new disk"],
   ]);
+});
+
+it("refuses a confirmed switchover with the reason if the master has changed or the replica is unfit", async () => {
+  const confirm = await previewSwitchover(createApp());
+  cluster.master = "redis-slave-3";
+  expect(await (await confirm()).text()).toContain("new effect since the preview: the master redis-slave-3");
+  cluster.refusal = new VedetteError("redis-slave-1 is down", { next: "run `vedette start redis-slave-1`" });
+  expect(await (await confirm()).text()).toMatch(
+    /redis-slave-1 is down\.[^]*What to do:[^]*href="\/job\/start\?node=redis-slave-1"/,
+  );
+  expect(startedJobs).toEqual([]);
+});
+
+it.each([
+  ["/job/explode", "This action does not exist; select one"],
+  ["/job/stop?node=redis-9", "Node redis-9 does not exist; select a node"],
+  ["/jobs/1-stop", "This job does not exist or is no longer kept; select"],
+])("says what to do for %s, which does not exist", async (path, advice) => {
+  const app = createApp();
+  const response = await app.request(`${ORIGIN}${path}`, { headers: { cookie: await logIn(app) } });
+  expect([response.status, await response.text()]).toEqual([404, expect.stringContaining(advice)]);
 });
 
 it("rejects a job request that is cross-site, lacks the form token or has no valid session", async () => {

@@ -4,7 +4,14 @@ import { existsSync } from "node:fs";
 import { promisify } from "node:util";
 import * as z from "zod";
 import type { ConsoleDependencies } from "./console-app.ts";
-import type { ConsoleJobRunner, ConsoleJobCliArgs, ConsoleJobPreview } from "./jobs.ts";
+import { parseJobLog } from "./job-output.ts";
+import {
+  getJobDefinition,
+  type ConsoleJobRunner,
+  type ConsoleJobCliArgs,
+  type ConsoleJobPreview,
+} from "./jobs.ts";
+import { IMPACT_AREAS } from "../engine/operation.ts";
 import { VedetteError } from "../base/errors.ts";
 import { getConsolePassword } from "../runtimes/host/aux-service-secrets.ts";
 import { ConsoleJobFileStore } from "../runtimes/host/job-files.ts";
@@ -68,30 +75,52 @@ function readConsoleCertificate({ name, security: { tls } }: Topology): { cert: 
 }
 
 const dryRunOutputSchema = z.object({
-  output: z.string(),
+  preview: z.object({
+    steps: z.array(z.string()),
+    impacts: z.array(
+      z.object({
+        area: z.enum(IMPACT_AREAS),
+        severity: z.enum(["disruptive", "destructive"]),
+        text: z.string(),
+      }),
+    ),
+  }),
   question: z.object({ text: z.string(), answer: z.enum(["yes", "name", "name-interactive"]) }).nullable(),
+  to: z.string().optional(),
 });
 
 /** Plans and runs the console's jobs by spawning the `vedette` CLI. */
 export class CliJobRunner extends ConsoleJobFileStore implements ConsoleJobRunner {
-  async preview({ args }: ConsoleJobCliArgs): Promise<ConsoleJobPreview> {
+  async preview({ name, args }: ConsoleJobCliArgs): Promise<ConsoleJobPreview> {
+    const { staticSteps } = getJobDefinition(name);
+    if (staticSteps !== undefined) return { steps: [...staticSteps], impacts: [], question: null };
     const { topology } = this;
     const command = buildCliArgs(topology, [...args, "--dry-run", "--json"]);
     try {
       const { stdout } = await promisify(execFile)(process.execPath, command, { cwd: topology.baseDir });
-      return dryRunOutputSchema.parse(JSON.parse(stdout));
+      const { preview, question, to } = dryRunOutputSchema.parse(JSON.parse(stdout));
+      return { ...preview, question, ...(to !== undefined && { to }) };
     } catch (cause) {
       const stderr = (cause as { stderr?: unknown }).stderr;
-      if (typeof stderr !== "string" || !stderr.includes("vedette: ")) throw cause;
+      const failure = typeof stderr === "string" ? parseJobLog(stderr).failure : null;
+      if (failure === null) throw cause;
       // Do not attach the original error as the cause: its message contains the entire command line.
-      throw new VedetteError(stderr.slice(stderr.indexOf("vedette: ") + "vedette: ".length).trim());
+      throw new VedetteError(failure.message, { next: failure.next });
     }
   }
 
-  start({ args, reason }: ConsoleJobCliArgs, by: string, isConfirmed: boolean): string {
-    const command = buildCliArgs(this.topology, [...args, ...(isConfirmed ? ["--yes"] : [])]);
+  start({ name, args, reason }: ConsoleJobCliArgs, by: string, preview: ConsoleJobPreview): string {
+    const confirmed = preview.impacts.map(({ text }) => text).join("\n");
+    const command = buildCliArgs(this.topology, [
+      ...args,
+      "--json",
+      "--progress",
+      ...(getJobDefinition(name).staticSteps === undefined ? ["--confirmed", confirmed] : []),
+      // Without `--yes`, the command fails if it turns out to need a confirmation.
+      ...(preview.question === null ? [] : ["--yes"]),
+    ]);
     const hasReasonOption = args.some((word) => word.startsWith("--reason="));
     const env = { VEDETTE_FOR: by, ...(!hasReasonOption && reason !== "" && { VEDETTE_REASON: reason }) };
-    return this.spawn({ argv: args, by, reason }, command, env);
+    return this.spawn({ argv: args, by, reason, steps: preview.steps }, command, env);
   }
 }

@@ -1,32 +1,53 @@
-import type { ConsoleJobStatus } from "../runtimes/host/job-files.ts";
 import { html } from "hono/html";
-import { listAllNodes, type Topology } from "../config/topology.ts";
+import { formatDateAndMinute } from "../base/time-format.ts";
+import { listAllNodes, type NodeId, type Topology } from "../config/topology.ts";
+import { IMPACT_AREAS, type Impact } from "../engine/operation.ts";
+import { isActingMaster } from "../features/lifecycle/lifecycle-impacts.ts";
+import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, type Html } from "../html/html.ts";
+import type { ConsoleJobStatus } from "../runtimes/host/job-files.ts";
+import type { ConsolePageModel } from "./cluster-watcher.ts";
+import { listJobResultFacts, parseJobLog, type JobFailure } from "./job-output.ts";
 import {
   getJobDefinition,
   getJobFormUrl,
+  getJobSeverity,
+  isJobName,
   JOB_DEFINITIONS,
+  type ConsoleJobPreview,
   type JobFormValues,
   type JobName,
-  type ConsoleJobPreview,
+  type JobSeverity,
 } from "./jobs.ts";
-import {
-  LIVE_UPDATE_SCRIPT_TAG,
-  renderHtmlDocument,
-  renderStaticConsolePage,
-  type Html,
-} from "../html/html.ts";
-import { formatDateAndMinute } from "../base/time-format.ts";
 
-/**
- * The menu of jobs that can be started from the cluster pages. It is a native popover, so it needs no script.
- */
-export const JOB_MENU_HTML: Html = html`<button popovertarget="job-menu">Jobs</button>
-  <nav class="job-menu" id="job-menu" popover aria-label="Jobs">
-    ${Object.entries(JOB_DEFINITIONS).map(
-      ([name, { title, description }]) =>
-        html`<a href="/job/${name}"><b>${title}</b> <small>${description}</small></a>`,
+const SEVERITY_SUMMARIES: Record<JobSeverity, string> = {
+  harmless: "Clients are not affected.",
+  disruptive: "Clients can notice this action, or it reduces redundancy.",
+  destructive: "Writes fail or data can be lost.",
+};
+
+/** The label of each area, and what to say if it has no impact. Areas without such a text are then omitted. */
+const AREA_TEXTS: Record<Impact["area"], { label: string; unaffected?: string }> = {
+  writes: { label: "Writes", unaffected: "Not interrupted." },
+  connections: { label: "Connections", unaffected: "Not dropped." },
+  data: { label: "Data", unaffected: "No data is lost." },
+  failover: { label: "Failover" },
+  configuration: { label: "Configuration" },
+};
+
+const JOB_STATE_LABELS: Record<ConsoleJobStatus["state"], string> = {
+  running: "In progress",
+  done: "Done",
+  failed: "Failed",
+  interrupted: "Interrupted",
+};
+
+/** The menu of the actions that start a job. It is a native popover, so it needs no script. */
+export const JOB_MENU_HTML: Html = html`<button class="button" popovertarget="job-menu">Actions</button>
+  <nav class="job-menu" id="job-menu" popover aria-label="Actions">
+    ${Object.entries(JOB_DEFINITIONS).map(([name, { title, description, severity }]) =>
+      renderActionLink(`/job/${name}`, title, description, severity),
     )}
-    <a href="/jobs"><b>Job history</b> <small>Show recent jobs and their results.</small></a>
+    ${renderActionLink("/jobs", "Job history", "Show recent jobs and their results.", null)}
   </nav>`;
 
 /**
@@ -38,6 +59,48 @@ export function renderJobLink(action: string): Html | null {
   return link === null ? null : html`<a class="do" href="${link}">Preview</a>`;
 }
 
+/**
+ * Renders links to the actions that apply to a data node or a Sentinel in its current state. All sessions share
+ * one rendering of a live page, so the stylesheet replaces the links with a sentence in a read-only session.
+ */
+export function renderNodeActions(nodeId: NodeId, { snapshot }: Pick<ConsolePageModel, "snapshot">): Html {
+  const dataNode = snapshot.nodes.find(({ node }) => node === nodeId);
+  const sentinel = snapshot.sentinels.find(({ node }) => node === nodeId);
+  const isStopped = dataNode?.state === "down" || sentinel?.up === false;
+  const isMaster = isActingMaster(snapshot, nodeId);
+  const actions: Parameters<typeof renderActionLink>[] = [];
+  const forNode = (name: JobName) => `/job/${name}?node=${nodeId}`;
+  if (isStopped && (dataNode ?? sentinel)?.pid === null)
+    actions.push([forNode("start"), "Start", "Start this node and keep it running.", "harmless"]);
+  else {
+    if (isMaster)
+      actions.push(["/job/switchover", "Switch over", "Move the master role to a replica.", "disruptive"]);
+    else if (dataNode?.link === "up" && dataNode.priority !== 0)
+      actions.push([
+        `/job/switchover?to=${nodeId}`,
+        "Promote",
+        "Make this replica the master.",
+        "disruptive",
+      ]);
+    const restart = isMaster
+      ? "Switch over if possible, then restart this node."
+      : "Stop and start this node.";
+    actions.push(
+      [forNode("restart"), "Restart", restart, "disruptive"],
+      [
+        forNode("stop"),
+        "Stop",
+        "Stop this node and keep it stopped.",
+        isMaster ? "destructive" : "disruptive",
+      ],
+    );
+  }
+  return html`<ul class="node-actions">
+      ${actions.map((action) => html`<li>${renderActionLink(...action)}</li>`)}
+    </ul>
+    <p class="read-only-note">This session is read-only; log in with the password to run actions.</p>`;
+}
+
 /** The state of a job form: the job type, the values entered so far and the CSRF token. */
 export interface JobFormState {
   name: JobName;
@@ -47,50 +110,48 @@ export interface JobFormState {
 }
 
 /** Renders the form for a job's parameters, with any validation errors. */
-export function renderJobForm(
-  topology: Topology,
-  form: JobFormState,
-  problems: readonly string[] = [],
-): Html {
-  const { title, description, fields } = getJobDefinition(form.name);
-  const fieldRenderers = {
-    to: renderTargetField,
-    node: renderNodeField,
-    for: renderDurationField,
-    reason: renderReasonField,
-  };
-  return renderStaticConsolePage(
-    `${title}: ${topology.name}`,
-    html`<p>${description}</p>
-      ${renderErrors(problems)}
-      <form method="post" action="/job/${form.name}">
-        <input type="hidden" name="token" value="${form.token}" />
-        ${fields.map((field) => fieldRenderers[field](topology, form))}
-        <button>Preview</button>
-      </form>`,
+export function renderJobForm(topology: Topology, form: JobFormState, problems: readonly string[]): Html {
+  const { title, description } = getJobDefinition(form.name);
+  return renderActionPage(
+    title,
+    html`<p class="job-description">${description}</p>
+      ${problems.map(renderProblem)} ${renderInputForm(topology, form, "Preview")}`,
+  );
+}
+
+/** Renders the reason why an action is not allowed now, followed by its form. */
+export function renderJobRefusal(topology: Topology, form: JobFormState, failure: JobFailure): Html {
+  return renderActionPage(
+    getJobDefinition(form.name).title,
+    html`${renderFailure("This action is not possible now", failure)}
+    ${renderInputForm(topology, form, "Preview again")}`,
   );
 }
 
 /**
- * Renders a job's preview: its steps, their impact and the confirmation button.
- * @param previewId identifies the previewed plan; the form submits it with the confirmation
+ * Renders a job's preview: its severity, its effect on clients, its steps and the confirmation button.
+ * @param problem the reason why the previous confirmation was rejected
  */
 export function renderJobPreview(
   topology: Topology,
   { name, input, token }: JobFormState,
-  { output, question }: ConsoleJobPreview,
-  previewId: string,
-  problems: readonly string[] = [],
+  { steps, impacts, question }: ConsoleJobPreview,
+  problem: string | null = null,
 ): Html {
-  return renderStaticConsolePage(
-    `${getJobDefinition(name).title}: ${topology.name}`,
-    html`${renderErrors(problems)}
-      <pre tabindex="0">${output.trim()}</pre>
-      <form method="post" action="/job/${name}">
-        <input type="hidden" name="token" value="${token}" />
-        <input type="hidden" name="shown" value="${previewId}" />
-        ${Object.entries(input).map(([field, value]) => html`<input type="hidden" name="${field}" value="${value}" />`)}
-        ${question === null ? null : html`<p class="question">${question.text}</p>`}
+  const severity = getJobSeverity(impacts);
+  const title = formatJobTitle(name, input);
+  const fields = { ...input, token, confirmed: impacts.map(({ text }) => text).join("\n") };
+  return renderActionPage(
+    title,
+    html`${problem === null ? null : renderProblem(problem)}
+      <p class="job-summary ${severity}">${renderSeverity(severity)} ${SEVERITY_SUMMARIES[severity]}</p>
+      <section class="card">
+        <h2>Expected effect</h2>
+        <dl class="job-facts">${IMPACT_AREAS.map((area) => renderImpactArea(area, impacts))}</dl>
+      </section>
+      ${steps.length === 0 ? html`<p>There is nothing to do.</p>` : renderSteps("Steps", steps)}
+      <form class="job-form" method="post" action="/job/${name}">
+        ${Object.entries(fields).map(([field, value]) => html`<input type="hidden" name="${field}" value="${value}" />`)}
         ${
           question !== null && question.answer !== "yes"
             ? html`<label
@@ -99,45 +160,75 @@ export function renderJobPreview(
               /></label>`
             : html`<input type="hidden" name="sure" value="${topology.name}" />`
         }
-        <button>Run</button>
+        <div class="job-buttons">
+          <button class="button ${severity === "destructive" ? "danger" : "primary"}">
+            Confirm: ${title}
+          </button>
+          <a class="button" href="/">Cancel</a>
+        </div>
       </form>`,
   );
 }
 
-const JOB_STATE_LABELS = {
-  running: ["plain", "In progress"],
-  done: ["good", "Done"],
-  failed: ["bad", "Failed"],
-  interrupted: ["bad", "Interrupted"],
-} as const;
-
 /** Renders the part of a job's page that is updated while the job runs. */
-export function renderJobProgress({ state, argv, by, reason, at, output }: ConsoleJobStatus): Html {
-  const [tone, title] = JOB_STATE_LABELS[state];
-  return html`<h1 class="${tone}">${title}<small>${formatJobCommand(argv)}</small></h1>
-    <p>${formatDateAndMinute(at)}, started by ${by}${formatReasonSuffix(reason)}</p>
-    <pre tabindex="0">${output.replaceAll(/^ {2}/gm, "").trim() || "No output yet."}</pre>
+export function renderJobProgress(job: ConsoleJobStatus): Html {
+  const { state, by, reason, at, steps } = job;
+  const { name, input, title } = parseJobCommand(job);
+  const { progress, failure } = parseJobLog(job.log);
+  const facts = name === null ? [] : listJobResultFacts(name, job.result);
+  const retryUrl = `/job/${name}${input.node === undefined ? "" : `?node=${input.node}`}`;
+  return html`<h1>${title} ${renderState(state)}</h1>
+    <p class="job-description">
+      Started by ${by} at ${formatDateAndMinute(at)}${reason === "" ? "" : `: ${reason}`}
+    </p>
+    ${failure === null ? null : renderFailure("The job did not complete", failure)}
     ${
       state === "interrupted"
-        ? html`<p>
-            The job's process was killed. Run <code>vedette status</code> to check the cluster. The next
-            command cleans up after the interrupted job.
-          </p>`
+        ? renderFailure("The job did not complete", {
+            message: "the job's process was killed",
+            next: "run `vedette status` to check the cluster; the next command cleans up after the job",
+          })
         : null
-    }`;
+    }
+    ${
+      facts.length === 0
+        ? null
+        : html`<section class="card">
+            <h2>Result</h2>
+            <dl class="job-facts">
+              ${facts.map(
+                ([label, value]) =>
+                  html`<dt>${label}</dt>
+                    <dd>${value}</dd>`,
+              )}
+            </dl>
+          </section>`
+    }
+    ${
+      progress.length === 0
+        ? null
+        : html`<section class="card">
+            <h2>Progress</h2>
+            <ul class="job-progress">
+              ${progress.map((line) => html`<li>${renderCommands(line)}</li>`)}
+            </ul>
+          </section>`
+    }
+    ${steps.length === 0 ? null : renderSteps("Confirmed plan", steps)}
+    <div class="job-buttons">
+      ${state === "failed" && name !== null ? html`<a class="button" href="${retryUrl}">Preview again</a>` : null}
+      <a class="button" href="/jobs">Job history</a>
+    </div>`;
 }
 
-/** Renders the page that shows a job's state and output, with live updates. */
+/** Renders the page that shows a job's state and result, with live updates. */
 export function renderJobPage(job: ConsoleJobStatus): Html {
   return renderHtmlDocument(
-    formatJobCommand(job.argv),
-    html`<body>
-      <main id="now" class="plain-page" data-from="/live/job/${job.id}">${renderJobProgress(job)}</main>
-      <nav class="plain-page" aria-label="Other pages">
-        <a href="/">Back to the cluster</a> · <a href="/jobs">Job history</a>
-      </nav>
-      <p id="lost" hidden>Connection lost. This page no longer updates, but the job is not affected.</p>
-    </body>`,
+    parseJobCommand(job).title,
+    html`<main id="now" class="job-page" data-from="/live/job/${job.id}">${renderJobProgress(job)}</main>
+      <p id="lost" role="status" hidden>
+        Connection lost. This page no longer updates, but the job is not affected.
+      </p>`,
     html`${LIVE_UPDATE_SCRIPT_TAG}<noscript
         >${job.state === "running" ? html`<meta http-equiv="refresh" content="2" />` : null}</noscript
       >`,
@@ -145,33 +236,162 @@ export function renderJobPage(job: ConsoleJobStatus): Html {
 }
 
 /** Renders the page that lists jobs and their states. */
-export function renderJobList({ name }: Topology, jobs: readonly ConsoleJobStatus[]): Html {
-  const renderItem = ({ id, argv, by, reason, at, state }: ConsoleJobStatus) =>
+export function renderJobList(jobs: readonly ConsoleJobStatus[]): Html {
+  const renderItem = (job: ConsoleJobStatus) =>
     html`<li>
-      <a href="/jobs/${id}">${formatJobCommand(argv)}</a>: ${JOB_STATE_LABELS[state][1].toLowerCase()}<br />
-      <span class="code">${formatDateAndMinute(at)}, started by ${by}${formatReasonSuffix(reason)}</span>
+      <a href="/jobs/${job.id}">${parseJobCommand(job).title}</a> ${renderState(job.state)}
+      <small
+        >${formatDateAndMinute(job.at)}, started by
+        ${job.by}${job.reason === "" ? "" : `: ${job.reason}`}</small
+      >
     </li>`;
-  return renderStaticConsolePage(
-    `Jobs: ${name}`,
+  return renderActionPage(
+    "Job history",
     html`${
         jobs.length === 0
-          ? html`<p>No jobs yet.</p>`
-          : html`<ul>
+          ? html`<p>No jobs have run yet. Start one from the Actions menu.</p>`
+          : html`<ul class="card job-list">
               ${jobs.map(renderItem)}
             </ul>`
       }
-      <form method="post" action="/logout"><button>Log out</button></form>`,
+      <form method="post" action="/logout"><button class="button">Log out</button></form>`,
   );
 }
 
-/** Formats a job's command line as a user would type it. Omits `--reason`, which is shown separately. */
-const formatJobCommand = (args: readonly string[]) =>
-  `vedette ${args.filter((arg) => !arg.startsWith("--reason=")).join(" ")}`;
+/** Renders the response to a job request without a valid session or CSRF token. */
+export function renderExpiredSession(loginUrl: string): Html {
+  const message = html`<p>
+    Nothing was changed, because your session has expired or is read-only;
+    <a href="${loginUrl}">log in</a> and submit the job again.
+  </p>`;
+  return renderActionPage("Job not started", message);
+}
 
-const formatReasonSuffix = (reason: string) => (reason === "" ? "" : `: ${reason}`);
+/** Renders the page for an action name that does not exist. */
+export function renderUnknownAction(): Html {
+  const message = html`<p>This action does not exist; select one from the Actions menu.</p>`;
+  return renderActionPage("Action not found", message);
+}
 
-function renderErrors(problems: readonly string[]): Html | null {
-  return problems.length === 0 ? null : html`<p class="refused" role="alert">${problems.join("\n")}</p>`;
+/** Renders the page for a job ID that does not exist. */
+export function renderUnknownJob(): Html {
+  const message = html`<p>
+    This job does not exist or is no longer kept; select a recent one from the
+    <a href="/jobs">job history</a>.
+  </p>`;
+  return renderActionPage("Job not found", message);
+}
+
+function renderActionPage(title: string, content: Html): Html {
+  return renderHtmlDocument(
+    title,
+    html`<main class="job-page">
+      <h1>${title}</h1>
+      ${content}
+    </main>`,
+  );
+}
+
+/** Returns a title that names the action and its node, such as `Stop redis-slave-1`. */
+function formatJobTitle(name: JobName, { node = "", to = "" }: JobFormValues): string {
+  const { title, fields } = getJobDefinition(name);
+  if (name === "switchover" && to !== "") return `Switch over to ${to}`;
+  if (!fields.includes("node")) return title;
+  return `${capitalize(name)} ${node === "" ? "all nodes" : node}`;
+}
+
+/** Recovers a job's action and node from its command line. `name` is null if this version has no such action. */
+function parseJobCommand({ argv }: ConsoleJobStatus): {
+  name: JobName | null;
+  input: JobFormValues;
+  title: string;
+} {
+  const [name = "", first, second] = argv;
+  if (!isJobName(name)) return { name: null, input: {}, title: `vedette ${name}` };
+  const input: JobFormValues = {};
+  if (first === "--to" && second !== undefined) input.to = second;
+  else if (first !== undefined && !first.startsWith("--")) input.node = first;
+  return { name, input, title: formatJobTitle(name, input) };
+}
+
+const capitalize = (text: string) => `${text.charAt(0).toUpperCase()}${text.slice(1)}`;
+
+/** Renders a clause from a command as a sentence. A leading node name keeps its case. */
+function renderSentence(clause: string): Html {
+  return renderCommands(`${clause.replace(/^[a-z]+(?= )/, capitalize)}${/[.?]$/.test(clause) ? "" : "."}`);
+}
+
+/** Renders the parts of a text between backticks as code. */
+function renderCommands(text: string): Html {
+  return html`${text.split("`").map((part, index) => (index % 2 === 0 ? part : html`<code>${part}</code>`))}`;
+}
+
+function renderActionLink(
+  url: string,
+  title: string,
+  description: string,
+  severity: JobSeverity | null,
+): Html {
+  return html`<a class="action-link ${severity}" href="${url}">
+    <b>${title}</b> ${severity === null ? null : renderSeverity(severity)} <small>${description}</small>
+  </a>`;
+}
+
+function renderSeverity(severity: JobSeverity): Html {
+  return html`<span class="job-severity ${severity}">${severity}</span>`;
+}
+
+function renderState(state: ConsoleJobStatus["state"]): Html {
+  return html`<span class="job-state ${state}">${JOB_STATE_LABELS[state]}</span>`;
+}
+
+function renderImpactArea(area: Impact["area"], impacts: readonly Impact[]): Html | null {
+  const { label, unaffected } = AREA_TEXTS[area];
+  const values = impacts
+    .filter((impact) => impact.area === area)
+    .map(({ severity, text }) => html`<dd class="job-impact ${severity}">${renderSentence(text)}</dd>`);
+  if (values.length === 0 && unaffected === undefined) return null;
+  return html`<dt>${label}</dt>
+    ${values.length > 0 ? values : html`<dd class="job-impact harmless">${unaffected}</dd>`}`;
+}
+
+function renderSteps(heading: string, steps: readonly string[]): Html {
+  return html`<section class="card">
+    <h2>${heading}</h2>
+    <ol class="job-steps">
+      ${steps.map((step) => html`<li>${renderSentence(step)}</li>`)}
+    </ol>
+  </section>`;
+}
+
+function renderProblem(problem: string): Html {
+  return html`<p class="job-failure" role="alert">${problem}</p>`;
+}
+
+function renderFailure(heading: string, { message, next }: JobFailure): Html {
+  const suggestedCommand = /`(vedette [^`]+)`/.exec(next ?? "")?.[1] ?? "";
+  return html`<div class="job-failure" role="alert">
+    <h2>${heading}</h2>
+    <p class="job-failure-message">${renderSentence(message)}</p>
+    ${next === null ? null : html`<p><b>What to do:</b> ${renderSentence(next)} ${renderJobLink(suggestedCommand)}</p>`}
+  </div>`;
+}
+
+function renderInputForm(topology: Topology, form: JobFormState, submitLabel: string): Html {
+  const fieldRenderers = {
+    to: renderTargetField,
+    node: renderNodeField,
+    for: renderDurationField,
+    reason: renderReasonField,
+  };
+  return html`<form class="card job-form" method="post" action="/job/${form.name}">
+    <input type="hidden" name="token" value="${form.token}" />
+    ${getJobDefinition(form.name).fields.map((field) => fieldRenderers[field](topology, form))}
+    <div class="job-buttons">
+      <button class="button primary">${submitLabel}</button>
+      <small>Nothing changes until you confirm the plan.</small>
+    </div>
+  </form>`;
 }
 
 function renderSelect(

@@ -1,25 +1,27 @@
-import { createHash } from "node:crypto";
-import type { Context as Request, Hono } from "hono";
-import { html } from "hono/html";
+import type { Hono } from "hono";
 import { describeError, VedetteError } from "../base/errors.ts";
 import type { Context } from "../engine/context.ts";
+import { findUnconfirmedImpact } from "../engine/operation.ts";
 import { getOperatorSession, getLoginUrl, type SessionStore } from "./console-auth.ts";
 import {
   JOB_FIELDS,
   isJobName,
-  getJobDefinition,
+  listUnknownNodeProblems,
   parseJobFormToCliArgs,
   type ConsoleJobRunner,
   type JobFormValues,
   type ConsoleJobPreview,
 } from "./jobs.ts";
-import { renderStaticConsolePage } from "../html/html.ts";
 import {
   renderJobForm,
   renderJobList,
   renderJobPage,
   renderJobProgress,
   renderJobPreview,
+  renderJobRefusal,
+  renderExpiredSession,
+  renderUnknownAction,
+  renderUnknownJob,
 } from "./job-pages.ts";
 import type { SseStreamServer } from "./console-limits.ts";
 
@@ -31,7 +33,7 @@ const JOB_POLL_INTERVAL_MS = 300;
  * forms. Read-only sessions can see only the results.
  *
  * The routes do not change the cluster themselves. Each job runs as a separate `vedette` command, which
- * requires the same confirmations as in a terminal.
+ * requires the same confirmations as in a terminal and refuses a plan that has gained an impact.
  */
 export function registerJobRoutes(
   app: Hono,
@@ -43,46 +45,45 @@ export function registerJobRoutes(
   const { topology } = ctx;
   app.get("/job/:name", (request) => {
     const name = request.req.param("name");
-    if (!isJobName(name)) return request.notFound();
+    if (!isJobName(name)) return request.html(renderUnknownAction(), 404);
     const session = getOperatorSession(request, sessions);
     const { pathname, search } = new URL(request.req.url);
     if (session === null) return request.redirect(getLoginUrl(pathname + search));
     const formState = { name, input: readJobInput(request.req.query()), token: session.csrfToken };
-    return request.html(renderJobForm(topology, formState));
+    const problems = listUnknownNodeProblems(topology, formState.input);
+    return request.html(renderJobForm(topology, formState, problems), problems.length === 0 ? 200 : 404);
   });
   app.post("/job/:name", async (request) => {
     const name = request.req.param("name");
-    if (!isJobName(name)) return request.notFound();
+    if (!isJobName(name)) return request.html(renderUnknownAction(), 404);
     const form = await request.req.parseBody();
     const session = getOperatorSession(request, sessions);
     if (session === null || !sessions.isCsrfToken(session, form["token"]))
-      return respondForbidden(request, name);
+      return request.html(renderExpiredSession(getLoginUrl(`/job/${name}`)), 403);
     const formState = { name, input: readJobInput(form), token: session.csrfToken };
     const job = parseJobFormToCliArgs(topology, name, formState.input);
     if (Array.isArray(job)) return request.html(renderJobForm(topology, formState, job), 400);
     let preview: ConsoleJobPreview;
     try {
-      const { staticPreview } = getJobDefinition(name);
-      preview =
-        staticPreview === undefined
-          ? await jobRunner.preview(job)
-          : { output: staticPreview, question: null };
+      preview = await jobRunner.preview(job);
     } catch (error) {
       if (!(error instanceof VedetteError)) throw error;
-      return request.html(renderJobForm(topology, formState, [describeError(error)]), 409);
+      const failure = { message: describeError(error), next: error.next };
+      return request.html(renderJobRefusal(topology, formState, failure), 409);
     }
-    const fingerprint = hashJobPreview(preview);
-    const isConfirmation = form["shown"] !== undefined;
-    const problems = isConfirmation ? validateConfirmation(form, fingerprint, topology.name) : [];
-    if (!isConfirmation || problems.length > 0)
-      return request.html(renderJobPreview(topology, formState, preview, fingerprint, problems));
-    const id = jobRunner.start(job, session.name, preview.question !== null);
+    // The confirmation names the previewed replica, because the best candidate changes constantly under write
+    // load.
+    if (preview.to !== undefined) formState.input.to = preview.to;
+    if (form["confirmed"] === undefined) return request.html(renderJobPreview(topology, formState, preview));
+    const problem = findConfirmationProblem(form, preview, topology.name);
+    if (problem !== null) return request.html(renderJobPreview(topology, formState, preview, problem), 409);
+    const id = jobRunner.start(job, session.name, preview);
     return request.redirect(`/jobs/${id}`, 303);
   });
-  app.get("/jobs", (request) => request.html(renderJobList(topology, jobRunner.listRecent())));
+  app.get("/jobs", (request) => request.html(renderJobList(jobRunner.listRecent())));
   app.get("/jobs/:id", (request) => {
     const job = jobRunner.find(request.req.param("id"));
-    return job === null ? request.notFound() : request.html(renderJobPage(job));
+    return job === null ? request.html(renderUnknownJob(), 404) : request.html(renderJobPage(job));
   });
   app.get("/live/job/:id", (request) =>
     streams.serve(request, (disconnected) =>
@@ -113,41 +114,24 @@ async function* streamJobProgress(
 }
 
 /**
- * Responds with 403 to a job request from a read-only session, from an expired session, or without a valid
- * CSRF token.
+ * Returns the reason to reject a job's confirmation, or null: the plan has gained an impact since the preview,
+ * or the typed cluster name is wrong.
  */
-function respondForbidden(request: Request, name: string): Response | Promise<Response> {
-  const login = getLoginUrl(`/job/${name}`);
-  const message = html`<p>
-    Nothing was changed. Running a job requires a valid login: <a href="${login}">log in</a> and submit the
-    job again.
-  </p>`;
-  return request.html(renderStaticConsolePage("Job not started", message), 403);
-}
-
-/**
- * Returns a hash that identifies a job preview. Numbers are ignored, because they change between the preview
- * and the confirmation.
- */
-function hashJobPreview({ output, question }: ConsoleJobPreview): string {
-  const text = `${output}\n${question?.text ?? ""}`.replaceAll(/(?<![\w-])\d[\d.,]*/g, "0");
-  return createHash("sha256").update(text).digest("base64url");
-}
-
-/**
- * Returns the reasons to reject a job's confirmation: the preview has changed, or the typed cluster name is
- * wrong.
- */
-function validateConfirmation(
-  { shown, sure }: Record<string, unknown>,
-  fingerprint: string,
+function findConfirmationProblem(
+  { confirmed, sure }: Record<string, unknown>,
+  { impacts }: ConsoleJobPreview,
   cluster: string,
-): string[] {
-  if (shown !== fingerprint)
-    return ["The cluster has changed since the preview. Review the updated plan and confirm again."];
+): string | null {
+  const confirmedImpacts = typeof confirmed === "string" ? confirmed.split(/\r?\n/) : [];
+  const unconfirmed = findUnconfirmedImpact(
+    impacts.map(({ text }) => text),
+    confirmedImpacts,
+  );
+  if (unconfirmed !== undefined)
+    return `Nothing was changed, because the plan has a new effect since the preview: ${unconfirmed}. Review the updated plan and confirm again.`;
   return sure === cluster
-    ? []
-    : [`The name that you typed does not match the cluster name (${cluster}). Nothing was changed.`];
+    ? null
+    : `The name that you typed does not match the cluster name (${cluster}). Nothing was changed.`;
 }
 
 function readJobInput(form: Record<string, unknown>): JobFormValues {

@@ -20,9 +20,11 @@ it("builds the command line from the form fields", () => {
 
 it("reports invalid fields and rejects values that are not node names", () => {
   expect(toCommandLine("stop", {})).toEqual(["Select a node."]);
-  expect(toCommandLine("restart", { node: "--all-at-once" })).toEqual(["Node --all-at-once does not exist."]);
+  expect(toCommandLine("restart", { node: "--all-at-once" })).toEqual([
+    "Node --all-at-once does not exist; select a node from the list.",
+  ]);
   expect(toCommandLine("switchover", { to: "redis-sentinel-1" })).toEqual([
-    "Data node redis-sentinel-1 does not exist.",
+    "Data node redis-sentinel-1 does not exist; select a node from the list.",
   ]);
   expect(toCommandLine("pause", { for: "soon" })).toEqual([expect.stringContaining("with a unit")]);
 });

@@ -1,22 +1,27 @@
 import { findNode, type Topology } from "../config/topology.ts";
 import { parseDuration } from "../base/units.ts";
 import type { ConsoleJobStatus } from "../runtimes/host/job-files.ts";
-import type { ConfirmationPrompt } from "../engine/operation.ts";
+import type { ConfirmationPrompt, Impact, OperationPreview } from "../engine/operation.ts";
 
 /** The names of the fields that a job form can contain. */
 export const JOB_FIELDS = ["to", "node", "for", "reason"] as const;
 type JobField = (typeof JOB_FIELDS)[number];
 
+/** How much an action affects clients: not at all, or as much as its most severe impact. */
+export type JobSeverity = "harmless" | Impact["severity"];
+
 interface JobDefinition {
   title: string;
   description: string;
+  /** The severity shown in menus. The preview replaces it with the severity of the actual plan. */
+  severity: JobSeverity;
   fields: readonly JobField[];
   /**
    * True if the job's reason is passed to the command as `--reason`. The history records the reason either way.
    */
   takesReason?: true;
-  /** A fixed preview text, for a command that has no `--dry-run`. */
-  staticPreview?: string;
+  /** The steps of a harmless command that has no `--dry-run`. */
+  staticSteps?: readonly string[];
 }
 
 /**
@@ -27,45 +32,56 @@ export const JOB_DEFINITIONS = {
   switchover: {
     title: "Switchover",
     description: "Promote a replica to master without losing writes.",
+    severity: "disruptive",
     fields: ["to", "reason"],
     takesReason: true,
   },
   pause: {
     title: "Pause failover",
     description: "Suspend automatic failover for maintenance. The pause expires automatically.",
+    severity: "disruptive",
     fields: ["for", "reason"],
     takesReason: true,
   },
   resume: {
     title: "Resume failover",
     description: "End the pause and enable automatic failover again.",
+    severity: "harmless",
     fields: ["reason"],
   },
   restart: {
     title: "Restart",
     description: "Restart one node, or all nodes one at a time while clients keep working.",
+    severity: "disruptive",
     fields: ["node", "reason"],
   },
   up: {
     title: "Start and apply configuration",
     description: "Start any stopped processes and apply the current vedette.yaml to all nodes.",
+    severity: "disruptive",
     fields: ["reason"],
   },
   backup: {
     title: "Back up",
     description: "Create a full backup and verify that it can be loaded.",
+    severity: "harmless",
     fields: ["reason"],
-    staticPreview:
-      "back up all data from the most up-to-date replica, then verify the backup by loading it; clients are not interrupted",
+    staticSteps: [
+      "save an RDB snapshot on the replica with the least lag, or on the master if no replica is connected",
+      "copy the snapshot to the backup store",
+      "verify the backup by loading it into a temporary server",
+    ],
   },
   start: {
     title: "Start a node",
     description: "Start a node. The supervisor then keeps it running.",
+    severity: "harmless",
     fields: ["node", "reason"],
   },
   stop: {
     title: "Stop a node",
     description: "Stop a node. The supervisor does not restart it until you start it again.",
+    severity: "destructive",
     fields: ["node", "reason"],
   },
 } as const satisfies Record<string, JobDefinition>;
@@ -84,6 +100,7 @@ export function isJobName(name: string): name is JobName {
 export type JobFormValues = Partial<Record<JobField, string>>;
 
 export interface ConsoleJobCliArgs {
+  name: JobName;
   /** The command-line arguments after `vedette`. */
   args: string[];
   /** The user's reason for the job, or an empty string. It may also appear in the arguments as `--reason`. */
@@ -101,15 +118,10 @@ export function parseJobFormToCliArgs(
 ): ConsoleJobCliArgs | string[] {
   const { fields, takesReason } = getJobDefinition(name);
   const [node, to, duration] = [input.node ?? "", input.to ?? "", input.for ?? ""];
-  const isNode = (id: string) => findNode(topology, id) !== null;
   const reason = sanitizeInputLine(input.reason ?? "", 200);
   const problems = [
-    ...(fields.includes("node") && (node === "" ? name !== "restart" : !isNode(node))
-      ? [node === "" ? "Select a node." : `Node ${node} does not exist.`]
-      : []),
-    ...(to !== "" && !topology.redis.nodes.some(({ id }) => id === to)
-      ? [`Data node ${to} does not exist.`]
-      : []),
+    ...listUnknownNodeProblems(topology, input),
+    ...(fields.includes("node") && node === "" && name !== "restart" ? ["Select a node."] : []),
     ...(fields.includes("for") && parseDuration(duration) === null
       ? ["Enter a duration with a unit, such as 30m or 2h."]
       : []),
@@ -122,7 +134,16 @@ export function parseJobFormToCliArgs(
     ...(fields.includes("for") ? ["--for", duration] : []),
     ...(takesReason === true && reason !== "" ? [`--reason=${reason}`] : []),
   ];
-  return { args, reason };
+  return { name, args, reason };
+}
+
+/** Returns an error message for each field that names a node that does not exist. */
+export function listUnknownNodeProblems(topology: Topology, { node = "", to = "" }: JobFormValues): string[] {
+  const advice = "does not exist; select a node from the list.";
+  return [
+    ...(node !== "" && findNode(topology, node) === null ? [`Node ${node} ${advice}`] : []),
+    ...(to !== "" && !topology.redis.nodes.some(({ id }) => id === to) ? [`Data node ${to} ${advice}`] : []),
+  ];
 }
 
 /**
@@ -148,11 +169,17 @@ export function getJobFormUrl(action: string): string | null {
 }
 
 /** A preview of what a job would do if it ran now. */
-export interface ConsoleJobPreview {
-  /** The preview text, as printed in a terminal. */
-  output: string;
+export interface ConsoleJobPreview extends OperationPreview {
+  /** The replica that a switchover would promote. */
+  to?: string;
   /** The confirmation prompt. Null if the job causes no loss and needs no confirmation. */
   question: ConfirmationPrompt | null;
+}
+
+/** Returns the severity of a plan with these impacts. */
+export function getJobSeverity(impacts: readonly Impact[]): JobSeverity {
+  if (impacts.length === 0) return "harmless";
+  return impacts.some(({ severity }) => severity === "destructive") ? "destructive" : "disruptive";
 }
 
 /** Runs console jobs as separate processes, which keep running if the console exits. */
@@ -164,10 +191,9 @@ export interface ConsoleJobRunner {
   preview(job: ConsoleJobCliArgs): Promise<ConsoleJobPreview>;
   /**
    * Starts a job's command and returns the job ID.
-   * @param isConfirmed true if the user confirmed the command's prompt; if false, the command fails when it
-   *   turns out to need a confirmation
+   * @param preview the plan that the user confirmed; the command refuses to run if it has any other impact
    */
-  start(job: ConsoleJobCliArgs, userName: string, isConfirmed: boolean): string;
+  start(job: ConsoleJobCliArgs, userName: string, preview: ConsoleJobPreview): string;
   find(id: string): ConsoleJobStatus | null;
   /** Returns the recent jobs, newest first. */
   listRecent(): ConsoleJobStatus[];

@@ -314,7 +314,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
     await page.getByText("This page no longer updates").waitFor();
     expect(
       await pollUntil(async () => jobRunner.listRecent()[0]?.state === "done", POLL_OPTIONS),
-      jobRunner.listRecent()[0]?.output,
+      jobRunner.listRecent()[0]?.log,
     ).toBe(true);
     expect((await getCluster().waitForConvergence()).master?.node).not.toBe(oldMaster);
     // The supervisor restarts the console, and the page reconnects.

@@ -10,16 +10,18 @@ import { getProcessIdentity, isProcessAlive } from "../../state/process-identity
 /** The status of a console job, running or finished. */
 export interface ConsoleJobStatus extends Omit<z.infer<typeof jobFileSchema>, "process"> {
   id: string;
-  /** `cut` means that the job was interrupted: its command was killed or the host went down. */
+  /** `interrupted` means that the job's command was killed or the host went down. */
   state: "running" | "done" | "failed" | "interrupted";
-  /** The end of the command's output. */
-  output: string;
+  /** The end of the command's stderr: its progress and any error. */
+  log: string;
+  /** The command's stdout. */
+  result: string;
 }
 
 /** The number of jobs whose results are kept. */
 const MAX_KEPT_JOBS = 50;
-/** The maximum number of output characters to return for a job. */
-const MAX_OUTPUT_CHARS = 20_000;
+/** The maximum number of log characters to return for a job. */
+const MAX_LOG_CHARS = 20_000;
 
 /** Runs a command and atomically writes its exit code to the file `$0`. */
 const RUN_JOB_SCRIPT = 'end=$0; "$@"; echo $? >"$end.new" && mv -f "$end.new" "$end"';
@@ -29,15 +31,17 @@ const jobFileSchema = z.object({
   argv: z.array(z.string()),
   by: z.string(),
   reason: z.string(),
+  /** The steps of the plan that the user confirmed. */
+  steps: z.array(z.string()).default([]),
   /** When the job was submitted (Unix ms). */
   at: z.number(),
   process: z.object({ pid: z.number(), start: z.string(), boot: z.string() }),
 });
 
 /**
- * Stores console jobs as files: `ID.json` is the request, `ID.log` the output, and `ID.end` the exit code. A
- * job's command runs detached, so it survives a console restart. Jobs are local processes and are therefore
- * not kept in the cluster store.
+ * Stores console jobs as files: `ID.json` is the request, `ID.out` stdout, `ID.log` stderr, and `ID.end` the
+ * exit code. A job's command runs detached, so it survives a console restart. Jobs are local processes and are
+ * therefore not kept in the cluster store.
  */
 export class ConsoleJobFileStore {
   private readonly dir: string;
@@ -48,7 +52,7 @@ export class ConsoleJobFileStore {
 
   /** Runs Node.js with `args` as a detached job and returns the job ID. */
   protected spawn(
-    job: Pick<ConsoleJobStatus, "argv" | "by" | "reason">,
+    job: Pick<ConsoleJobStatus, "argv" | "by" | "reason" | "steps">,
     args: string[],
     env: NodeJS.ProcessEnv,
   ): string {
@@ -57,12 +61,14 @@ export class ConsoleJobFileStore {
     const at = Date.now();
     const id = `${at}-${job.argv[0]}`;
     const file = join(this.dir, id);
+    const out = openSync(`${file}.out`, "wx", 0o600);
     const log = openSync(`${file}.log`, "wx", 0o600);
     const child = spawnDetached("sh", ["-c", RUN_JOB_SCRIPT, `${file}.end`, process.execPath, ...args], {
       cwd: this.topology.baseDir,
-      stdio: ["ignore", log, log],
+      stdio: ["ignore", out, log],
       env: { ...process.env, ...env },
     });
+    closeSync(out);
     closeSync(log);
     child.on("error", () => {}); // if `sh` is missing, the job is reported as interrupted
     child.unref();
@@ -81,7 +87,8 @@ export class ConsoleJobFileStore {
     const exitCode = readText(`${file}.end`)?.trim() ?? null;
     const state =
       exitCode === null ? (isRunning ? "running" : "interrupted") : exitCode === "0" ? "done" : "failed";
-    return { id, ...job, state, output: (readText(`${file}.log`) ?? "").slice(-MAX_OUTPUT_CHARS) };
+    const log = (readText(`${file}.log`) ?? "").slice(-MAX_LOG_CHARS);
+    return { id, ...job, state, log, result: readText(`${file}.out`) ?? "" };
   }
 
   listRecent(): ConsoleJobStatus[] {
@@ -96,7 +103,7 @@ export class ConsoleJobFileStore {
 
   private pruneOldJobs(): void {
     for (const id of this.listIds().slice(MAX_KEPT_JOBS - 1))
-      for (const extension of ["json", "log", "end"])
+      for (const extension of ["json", "out", "log", "end"])
         rmSync(join(this.dir, `${id}.${extension}`), { force: true });
   }
 }
