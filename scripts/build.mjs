@@ -142,6 +142,13 @@ function bundleCommonJsLibrary(settings) {
   return bundle({ ...output, ...COMMONJS_OPTIONS }, settings);
 }
 
+/** Builds the console's stylesheet and scripts, which `src/console/browser-assets.ts` serves. */
+function bundleBrowserAssets(settings) {
+  const entryPoints = ["style.css", "live.ts", "charts.ts"].map((file) => `src/console/browser/${file}`);
+  const output = { entryPoints, entryNames: "browser-[name]", minify: true };
+  return bundle({ ...output, platform: "browser", target: "es2023" }, settings);
+}
+
 /**
  * Returns the source of a program's entry point. It uses `require`, because `import` would make Node.js scan the whole
  * bundle for named exports first.
@@ -230,7 +237,7 @@ async function main() {
   await mkdir(dist, { recursive: true });
   await rm(stampFile, { force: true });
   const bundles = await Promise.all(
-    [bundleLibrary, bundleCommonJsLibrary, bundlePrograms].map((createBundle) =>
+    [bundleLibrary, bundleCommonJsLibrary, bundlePrograms, bundleBrowserAssets].map((createBundle) =>
       createBundle({ dev, version }),
     ),
   );

@@ -1,5 +1,6 @@
 import { Hono, type Context as Request } from "hono";
 import { bodyLimit } from "hono/body-limit";
+import { contextStorage } from "hono/context-storage";
 import { csrf } from "hono/csrf";
 import { HTTPException } from "hono/http-exception";
 import { html, raw } from "hono/html";
@@ -14,7 +15,7 @@ import {
 } from "../config/settings/console-settings.ts";
 import { isLoopback } from "../config/names-and-addresses.ts";
 import { registerApiRoutes, INVALID_MONTH_MESSAGE } from "./api-routes.ts";
-import { LIVE_UPDATE_SCRIPT, BASE_CSS, BASE_CSS_CSP_HASH } from "../html/assets.ts";
+import { BASE_CSS_CSP_HASH } from "../html/assets.ts";
 import { renderFindingHelpPage, renderMemoryPage } from "./static-pages.ts";
 import { registerAuthRoutes, installAuthMiddleware, isPublicPath, SessionStore } from "./console-auth.ts";
 import { renderStaticConsolePage, type Html } from "../html/html.ts";
@@ -22,7 +23,8 @@ import { limitConcurrency, CONSOLE_LIMITS, SseStreamServer } from "./console-lim
 import { renderMonthlyAvailabilityReport } from "../features/history/monthly-report-page.ts";
 import { registerJobRoutes } from "./job-routes.ts";
 import { renderConsolePage, getPageRenderer, LIVE_PAGES } from "./dashboard-pages.ts";
-import { CONSOLE_PAGE_CSS } from "./page-style.ts";
+import { registerAssetRoutes } from "./browser-assets.ts";
+import { renderMasthead } from "./masthead.ts";
 import type { ConsolePageModelProvider } from "./cluster-watcher.ts";
 import type { CliRunner } from "./background-data.ts";
 import type { ConsoleJobRunner } from "./jobs.ts";
@@ -92,6 +94,12 @@ export function createConsoleApp(
       strictTransportSecurity: false,
     }),
   );
+  app.use(contextStorage(), (request, next) => {
+    const canRunJobs = sessions.find(request)?.role !== "viewer";
+    const masthead = renderMasthead(topology.name, request.req.path, canRunJobs);
+    request.set("frame", { cluster: topology.name, masthead });
+    return next();
+  });
   app.use(csrf(), bodyLimit({ maxSize: MAX_FORM_BYTES }));
   installAuthMiddleware(app, needsLogin, sessions);
   limitReads(app);
@@ -116,13 +124,7 @@ export function createConsoleApp(
     if (month === null) return respondWithError(request, 400, "Invalid month", INVALID_MONTH_MESSAGE.trim());
     return request.html(await renderMonthlyAvailabilityReport(month));
   });
-  app.get("/style.css", (request) =>
-    request.body(BASE_CSS + CONSOLE_PAGE_CSS, 200, { "content-type": "text/css" }),
-  );
-  app.get("/live.js", (request) =>
-    request.body(LIVE_UPDATE_SCRIPT, 200, { "content-type": "text/javascript" }),
-  );
-  app.get("/favicon.ico", (request) => request.body(null, 204)); // browsers request it and would log a 404
+  registerAssetRoutes(app);
   app.get("/live/:page", (request) =>
     streams.serve(request, async function* (signal) {
       const render = getPageRenderer(request.req.param("page"));

@@ -13,10 +13,13 @@ import { sanitizeInputLine } from "./jobs.ts";
  * login routes with their assets.
  */
 const PUBLIC_PATH_PATTERN =
-  /^\/(?:liveness|readiness|login|style\.css|live\.js|favicon\.ico|(?:primary|replica|share)\/[^/]+)$/;
+  /^\/(?:liveness|readiness|login|style\.css|(?:live|charts)\.js|favicon\.ico|(?:primary|replica|share)\/[^/]+)$/;
 
 /** Key prefixes are application data, so the share link does not grant access to them. */
 const KEY_NAME_PATHS = new Set(["/memory", "/api/memory"]);
+
+const WRONG_PASSWORD_MESSAGE = "Incorrect password.";
+const SESSION_EXPIRED_MESSAGE = "Your session has expired; log in again, or open a new read-only link.";
 
 /** Returns true if the path is served without a session in every configuration. */
 export function isPublicPath(path: string): boolean {
@@ -53,29 +56,26 @@ export function registerAuthRoutes(
   sessions: SessionStore,
 ): void {
   const throttle = new LoginThrottle(clock);
-  const respondWithLoginPage = (
-    request: Request,
-    returnPath: string,
-    name: string,
-    isWrongPassword: boolean,
-  ) =>
+  const respondWithLoginPage = (request: Request, returnPath: string, name: string, problem: string | null) =>
     request.html(
-      renderLoginPage(topology.name, returnPath, name, isWrongPassword),
-      isWrongPassword ? 401 : 200,
+      renderLoginPage(topology.name, returnPath, name, problem),
+      problem === WRONG_PASSWORD_MESSAGE ? 401 : 200,
     );
   app.get("/login", (request) => {
     const returnPath = sanitizeReturnPath(request.req.query("to"));
     const session = sessions.find(request);
-    return session?.role === "operator"
-      ? request.redirect(returnPath)
-      : respondWithLoginPage(request, returnPath, "", false);
+    if (session?.role === "operator") return request.redirect(returnPath);
+    // An open page reports the expiry itself, because the browser deletes the cookie at the same time.
+    const hadSession = sessions.hasCookie(request) || request.req.query("expired") !== undefined;
+    const problem = session === null && hadSession ? SESSION_EXPIRED_MESSAGE : null;
+    return respondWithLoginPage(request, returnPath, "", problem);
   });
   app.post("/login", async (request) => {
     const form = await request.req.parseBody();
     const [returnPath, name] = [sanitizeReturnPath(form["to"]), sanitizeUserName(form["name"])];
     if (!sessions.isPassword(form["password"])) {
       await throttle.delayFailure(request.req.raw.signal);
-      return respondWithLoginPage(request, returnPath, name, true);
+      return respondWithLoginPage(request, returnPath, name, WRONG_PASSWORD_MESSAGE);
     }
     throttle.reset();
     sessions.start(request, "operator", name || "unknown user");
@@ -132,11 +132,11 @@ function sanitizeUserName(input: unknown): string {
   return typeof input === "string" ? sanitizeInputLine(input, 60) : "";
 }
 
-function renderLoginPage(cluster: string, returnPath: string, name: string, isWrongPassword: boolean) {
+function renderLoginPage(cluster: string, returnPath: string, name: string, problem: string | null) {
   return renderStaticConsolePage(
     `Log in to ${cluster}`,
     html`<form method="post" action="/login">
-      ${isWrongPassword ? html`<p class="refused" role="alert">Incorrect password.</p>` : null}
+      ${problem === null ? null : html`<p class="refused" role="alert">${problem}</p>`}
       <label
         >Your name (recorded in the history)
         <input
@@ -157,7 +157,7 @@ function renderLoginPage(cluster: string, returnPath: string, name: string, isWr
           ${name === "" ? "" : "autofocus"}
       /></label>
       <input type="hidden" name="to" value="${returnPath}" />
-      <button>Log in</button>
+      <button class="button primary">Log in</button>
       <p>The cluster's owner can get the password by running <code>vedette console</code>.</p>
     </form>`,
   );
@@ -288,6 +288,11 @@ export class SessionStore {
   end(request: Request): void {
     this.sessions.delete(this.readSessionId(request));
     deleteCookie(request, this.cookieName);
+  }
+
+  /** Returns true if the request has a session cookie, even if its session has ended. */
+  hasCookie(request: Request): boolean {
+    return this.readSessionId(request) !== "";
   }
 
   isPassword(candidate: unknown): boolean {

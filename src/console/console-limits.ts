@@ -1,5 +1,5 @@
 import type { Context as Request, MiddlewareHandler } from "hono";
-import { streamSSE, type SSEMessage } from "hono/streaming";
+import { streamSSE, type SSEMessage, type SSEStreamingApi } from "hono/streaming";
 
 /** The console's limits. They keep it within its 64 MB heap. */
 export const CONSOLE_LIMITS = {
@@ -31,6 +31,9 @@ function respondAtLimit(request: Request, max: number, resourceName: string): Re
   return request.text(message, 503, { "retry-after": "1" });
 }
 
+/** Pages use the heartbeats on their streams to detect a frozen console (see `browser/live.ts`). */
+const HEARTBEAT_INTERVAL_MS = 1_000;
+
 /** Serves a limited number of server-sent event streams. */
 export class SseStreamServer {
   private openCount = 0;
@@ -51,6 +54,7 @@ export class SseStreamServer {
     return streamSSE(request, async (stream) => {
       const disconnected = new AbortController();
       stream.onAbort(() => disconnected.abort());
+      if (request.req.path.startsWith("/live/")) void this.sendHeartbeats(request, stream);
       try {
         for await (const message of produce(disconnected.signal)) {
           if (!this.isAuthorized(request)) break;
@@ -62,5 +66,15 @@ export class SseStreamServer {
         this.openCount--;
       }
     });
+  }
+
+  /** Sends heartbeats until the stream ends, and ends it when its session does. */
+  private async sendHeartbeats(request: Request, stream: SSEStreamingApi): Promise<void> {
+    for (;;) {
+      await stream.sleep(HEARTBEAT_INTERVAL_MS);
+      if (stream.closed || stream.aborted) return;
+      if (!this.isAuthorized(request)) return stream.abort();
+      await stream.writeSSE({ event: "heartbeat", data: "" });
+    }
   }
 }

@@ -13,7 +13,13 @@ import { findLastRestoreDrillTime } from "../features/diagnostics/doctor/last-ve
 import { formatWriteAvailability } from "../cluster/availability.ts";
 import { findLongestGap, formatSpanDuration } from "../features/history/write-gaps.ts";
 import { roundUpToNiceNumber } from "../html/chart-axis.ts";
-import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, type Html, renderTile } from "../html/html.ts";
+import {
+  LIVE_UPDATE_SCRIPT_TAG,
+  STALE_NOTICE,
+  renderHtmlDocument,
+  type Html,
+  renderTile,
+} from "../html/html.ts";
 import { getLoadedValue } from "./background-data.ts";
 import { renderClusterDiagram } from "./cluster-diagram.ts";
 import type { ConsolePageModel } from "./cluster-watcher.ts";
@@ -60,14 +66,8 @@ export const getPageRenderer = (name: string): PageRenderer => LIVE_PAGES.get(na
 export function renderConsolePage(title: string, name: string, content: Html, canRunJobs = true): Html {
   return renderHtmlDocument(
     title,
-    html`<body class="console ${name} ${canRunJobs ? "" : "viewer"}">
-      ${name === "wall" ? null : renderNavBar(title, name, canRunJobs)}
-      <main id="now" data-from="/live/${name}">${content}</main>
-      <p id="lost" hidden>
-        Connection lost. This page shows the last known state. Run <code>vedette status</code> to check the
-        cluster, or <code>vedette console</code> to reopen the console.
-      </p>
-    </body>`,
+    html`<main id="now" data-from="/live/${name}">${content}</main>
+      ${STALE_NOTICE}`,
     LIVE_PAGES.has(name) ? LIVE_UPDATE_SCRIPT_TAG : null,
   );
 }

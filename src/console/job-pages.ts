@@ -131,13 +131,13 @@ export function renderJobProgress({ state, argv, by, reason, at, output }: Conso
 export function renderJobPage(job: ConsoleJobStatus): Html {
   return renderHtmlDocument(
     formatJobCommand(job.argv),
-    html`<body>
-      <main id="now" class="plain-page" data-from="/live/job/${job.id}">${renderJobProgress(job)}</main>
+    html`<main id="now" class="plain-page" data-from="/live/job/${job.id}">${renderJobProgress(job)}</main>
       <nav class="plain-page" aria-label="Other pages">
         <a href="/">Back to the cluster</a> · <a href="/jobs">Job history</a>
       </nav>
-      <p id="lost" hidden>Connection lost. This page no longer updates, but the job is not affected.</p>
-    </body>`,
+      <p id="lost" role="status" hidden>
+        Connection lost. This page no longer updates, but the job is not affected.
+      </p>`,
     html`${LIVE_UPDATE_SCRIPT_TAG}<noscript
         >${job.state === "running" ? html`<meta http-equiv="refresh" content="2" />` : null}</noscript
       >`,

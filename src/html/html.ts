@@ -1,3 +1,4 @@
+import { tryGetContext } from "hono/context-storage";
 import { html, raw } from "hono/html";
 import { BASE_CSS } from "./assets.ts";
 
@@ -97,41 +98,62 @@ export async function renderStandalonePage(title: string, body: Html, footer: st
   return String(await page);
 }
 
+/** The parts of the console's layout that depend on the request. */
+interface ConsoleFrame {
+  cluster: string;
+  /** The bar with the navigation, or null on a page without one. */
+  masthead: Html | null;
+}
+
+declare module "hono" {
+  interface ContextVariableMap {
+    /** Set by the console's middleware, so that every page has the same frame. */
+    frame?: ConsoleFrame;
+  }
+}
+
 /**
- * Renders the HTML document of a console page.
- * @param body the content, including the `<body>` element
+ * Renders the HTML document of a console page, in the frame of the current request.
+ * @param body the content below the navigation, including the `<main>` element
  * @param head additional `<head>` content for this page
  */
 export function renderHtmlDocument(title: string, body: Html, head: Html | null = null): Html {
+  const frame = tryGetContext()?.get("frame");
   return html`<!doctype html>
     <html lang="en">
       <head>
         <meta charset="utf-8" />
         <meta name="viewport" content="width=device-width" />
-        <title>${title}</title>
+        <title>${[title, frame?.cluster, "Vedette"].filter(Boolean).join(" · ")}</title>
         <link rel="stylesheet" href="/style.css" />
         ${head}
       </head>
-      ${body}
+      <body>
+        ${frame?.masthead} ${body}
+      </body>
     </html>`;
 }
 
 /**
- * The script tag that enables live updates on a page: `live.js` replaces the content of the `#now` element.
+ * The script that keeps the `#now` element current, and shows the `#lost` element while the console does not
+ * respond.
  */
 export const LIVE_UPDATE_SCRIPT_TAG: Html = html`<script src="/live.js" defer></script>`;
 
-/** Renders a console page for a form or a message, without live updates. */
+/** The notice that a page shows while the console does not respond. */
+export const STALE_NOTICE: Html = html`<p id="lost" role="status" hidden>
+  This page is stale: the console is not responding. Run <code>vedette status</code> to check the cluster.
+</p>`;
+
+/** Renders a console page for a form or a message, whose content does not change. */
 export function renderStaticConsolePage(title: string, content: Html, head: Html | null = null): Html {
   return renderHtmlDocument(
     title,
-    html`<body>
-      <main class="plain-page">
-        <h1 class="plain">${title}</h1>
+    html`<main class="plain-page">
+        <h1>${title}</h1>
         ${content}
-        <p><a href="/">Back to the cluster</a></p>
       </main>
-    </body>`,
-    head,
+      ${STALE_NOTICE}`,
+    html`${LIVE_UPDATE_SCRIPT_TAG}${head}`,
   );
 }

@@ -1,0 +1,38 @@
+import { html, raw } from "hono/html";
+import { VERSION } from "../base/version.ts";
+import type { Html } from "../html/html.ts";
+import { JOB_MENU_HTML } from "./job-pages.ts";
+
+const SECTIONS = {
+  "/": "Overview",
+  "/nodes": "Nodes",
+  "/metrics": "Metrics",
+  "/events": "Events",
+  "/backups": "Backups",
+  "/alerts": "Alerts",
+};
+
+/** Renders the product name, the version and the cluster name. */
+export function renderBrand(cluster: string): Html {
+  return html`<p class="brand"><b>Vedette</b> <small>${VERSION}</small> <span>${cluster}</span></p>`;
+}
+
+/**
+ * Renders the bar at the top of every page.
+ * @param path the path of the current page
+ * @param canRunJobs false for a read-only session
+ */
+export function renderMasthead(cluster: string, path: string, canRunJobs: boolean): Html {
+  const currentSection = `/${path.split("/")[1]}`;
+  const links = Object.entries(SECTIONS).map(
+    ([href, label]) =>
+      html`<a href="${href}" ${href === currentSection ? raw('aria-current="page"') : ""}>${label}</a>`,
+  );
+  return html`<header class="masthead">
+    ${renderBrand(cluster)}
+    <nav class="tabs" aria-label="Pages">${links}</nav>
+    <div class="tools">
+      <a href="/report">Report</a><a href="/wall">Wall</a>${canRunJobs ? JOB_MENU_HTML : null}
+    </div>
+  </header>`;
+}
