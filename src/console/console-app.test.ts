@@ -239,6 +239,15 @@ it.each([
   expect([response.status, await response.text()]).toEqual([404, expect.stringContaining(advice)]);
 });
 
+it("with authentication on, sends a job confirmation from an expired session to the login page", async () => {
+  const app = createApp("127.0.0.1", "acl");
+  const confirm = await previewSwitchover(app);
+  now += 12 * 3_600_000;
+  const login = (await confirm()).headers.get("location");
+  expect(await (await app.request(`${ORIGIN}${login}`)).text()).toContain("Your session has expired; log in");
+  expect(startedJobs).toEqual([]);
+});
+
 it("rejects a job request that is cross-site, lacks the form token or has no valid session", async () => {
   const app = createApp();
   const cookie = await logIn(app);

@@ -37,6 +37,9 @@ export function installAuthMiddleware(app: Hono, isLoginRequired: boolean, sessi
     if (isPublicPath(path)) return next();
     const session = KEY_NAME_PATHS.has(path) ? getOperatorSession(request, sessions) : sessions.find(request);
     if (session !== null) return next();
+    // A job form is submitted by a browser whose session has ended since the form was shown.
+    if (method === "POST" && path.startsWith("/job/"))
+      return request.redirect(`${getLoginUrl(path)}&expired`, 303);
     if (method !== "GET" || /^\/(?:api|live)\/|^\/openapi/.test(path))
       return request.text("authentication required; log in at /login\n", 401);
     const { pathname, search } = new URL(request.req.url);

@@ -1,4 +1,3 @@
-import prettyMs from "pretty-ms";
 import * as z from "zod";
 import { tryOrNull } from "../base/errors.ts";
 import { formatDateAndMinute } from "../base/time-format.ts";
@@ -45,7 +44,7 @@ const RESULT_FACTS: Record<JobName, z.ZodType<JobFact[]>> = {
     ({ from, promoted, pausedMs, lost }) => [
       ["New master", promoted],
       ["Previous master", from],
-      ["Writes paused for", prettyMs(Math.round(pausedMs))],
+      ["Writes paused for", `${Math.round(pausedMs)} ms`],
       ["Acknowledged writes lost", lost === 0 ? "None" : "Unknown: the switchover could not verify it"],
     ],
   ),
@@ -68,7 +67,7 @@ const RESULT_FACTS: Record<JobName, z.ZodType<JobFact[]>> = {
     ({ restarted, master, seconds }) => [
       ["Restarted", restarted.join(", ")],
       ["Master", master ?? "None"],
-      ["Duration", prettyMs(Math.round(seconds * 1000))],
+      ["Duration", `${seconds.toFixed(1)} s`],
     ],
   ),
   up: defineFacts(

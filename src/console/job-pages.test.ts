@@ -35,10 +35,15 @@ it.each([
     .replica("redis-slave-1")
     .down("redis-slave-2")
     .sentinels(3);
-  const links = String(await renderNodeActions(node, cluster)).matchAll(
+  const links = String(await renderNodeActions(node, { view: cluster, canRunJobs: true })).matchAll(
     /action-link (\w+)" href="\/job\/([^"]+)"/g,
   );
   expect([...links].map(([, severity, path]) => `${path} ${severity}`)).toEqual(expected);
+});
+
+it("offers no node actions in a read-only session", async () => {
+  const actions = renderNodeActions("redis-master", { view: buildDefaultCluster(), canRunJobs: false });
+  expect(String(await actions)).toMatch(/^<p>This session is read-only[^<]*<\/p>$/);
 });
 
 it("labels a preview with its most severe impact, and uses the danger button only if that is destructive", async () => {
@@ -84,7 +89,7 @@ it("shows a job's result as facts, and an unverified write loss as unknown", asy
     return toText(renderJobProgress({ ...JOB, result }));
   };
   expect(await render(0)).toMatch(
-    /Switch over to redis-slave-1 Done .*paused for 42ms Acknowledged writes lost None/,
+    /Switch over to redis-slave-1 Done .*paused for 42 ms Acknowledged writes lost None/,
   );
   expect(await render(null)).toContain("Acknowledged writes lost Unknown");
 });

@@ -3,7 +3,7 @@ import { formatDateAndMinute } from "../base/time-format.ts";
 import { listAllNodes, type NodeId, type Topology } from "../config/topology.ts";
 import { IMPACT_AREAS, type Impact } from "../engine/operation.ts";
 import { isActingMaster } from "../features/lifecycle/lifecycle-impacts.ts";
-import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, type Html } from "../html/html.ts";
+import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, STALE_NOTICE, type Html } from "../html/html.ts";
 import type { ConsoleJobStatus } from "../runtimes/host/job-files.ts";
 import type { ConsolePageModel } from "./cluster-watcher.ts";
 import { listJobResultFacts, parseJobLog, type JobFailure } from "./job-output.ts";
@@ -54,16 +54,20 @@ export const JOB_MENU_HTML: Html = html`<button class="button" popovertarget="jo
  * Renders a link to the job that runs a finding's suggested command. Returns null if the console cannot run
  * that command.
  */
-export function renderJobLink(action: string): Html | null {
+export function renderJobLink(action: string, label = "Preview"): Html | null {
   const link = getJobFormUrl(action);
-  return link === null ? null : html`<a class="do" href="${link}">Preview</a>`;
+  return link === null ? null : html`<a class="do" href="${link}">${label}</a>`;
 }
 
 /**
- * Renders links to the actions that apply to a data node or a Sentinel in its current state. All sessions share
- * one rendering of a live page, so the stylesheet replaces the links with a sentence in a read-only session.
+ * Renders links to the actions that apply to a data node or a Sentinel in its current state, or one sentence in
+ * a read-only session.
  */
-export function renderNodeActions(nodeId: NodeId, { snapshot }: Pick<ConsolePageModel, "snapshot">): Html {
+export function renderNodeActions(
+  nodeId: NodeId,
+  { view: { snapshot }, canRunJobs }: { view: Pick<ConsolePageModel, "snapshot">; canRunJobs: boolean },
+): Html {
+  if (!canRunJobs) return html`<p>This session is read-only; log in with the password to run actions.</p>`;
   const dataNode = snapshot.nodes.find(({ node }) => node === nodeId);
   const sentinel = snapshot.sentinels.find(({ node }) => node === nodeId);
   const isStopped = dataNode?.state === "down" || sentinel?.up === false;
@@ -96,9 +100,8 @@ export function renderNodeActions(nodeId: NodeId, { snapshot }: Pick<ConsolePage
     );
   }
   return html`<ul class="node-actions">
-      ${actions.map((action) => html`<li>${renderActionLink(...action)}</li>`)}
-    </ul>
-    <p class="read-only-note">This session is read-only; log in with the password to run actions.</p>`;
+    ${actions.map((action) => html`<li>${renderActionLink(...action)}</li>`)}
+  </ul>`;
 }
 
 /** The state of a job form: the job type, the values entered so far and the CSRF token. */
@@ -286,9 +289,11 @@ function renderActionPage(title: string, content: Html): Html {
   return renderHtmlDocument(
     title,
     html`<main class="job-page">
-      <h1>${title}</h1>
-      ${content}
-    </main>`,
+        <h1>${title}</h1>
+        ${content}
+      </main>
+      ${STALE_NOTICE}`,
+    LIVE_UPDATE_SCRIPT_TAG,
   );
 }
 
@@ -373,7 +378,7 @@ function renderFailure(heading: string, { message, next }: JobFailure): Html {
   return html`<div class="job-failure" role="alert">
     <h2>${heading}</h2>
     <p class="job-failure-message">${renderSentence(message)}</p>
-    ${next === null ? null : html`<p><b>What to do:</b> ${renderSentence(next)} ${renderJobLink(suggestedCommand)}</p>`}
+    ${next === null ? null : html`<p><b>What to do:</b> ${renderSentence(next)} ${renderJobLink(suggestedCommand, "Preview this command")}</p>`}
   </div>`;
 }
 

@@ -96,10 +96,8 @@ export function listSwitchoverImpacts(topology: Topology, from: string, to: stri
       "writes",
       `the master ${from} pauses writes for up to ${pauseSeconds} s, until ${to} has replaced it`,
     ),
-    createDisruptiveImpact(
-      "connections",
-      `the clients of ${from} and ${to} are disconnected and must reconnect`,
-    ),
+    // Sentinel sends CLIENT KILL to every node that it reconfigures (sentinelSendSlaveOf).
+    createDisruptiveImpact("connections", "the switchover disconnects the clients of all data nodes"),
   ];
 }
 
