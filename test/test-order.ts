@@ -22,6 +22,7 @@ export const TEST_START_ORDER = [
   "test/integration/proxy.test.ts",
   "test/integration/console.test.ts",
   "test/integration/secured-cluster.test.ts",
+  "test/integration/console-actions.test.ts",
   "test/integration/monitoring.test.ts",
   "test/docker/addresses.test.ts",
   "test/integration/self-test-commands.test.ts",

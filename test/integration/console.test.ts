@@ -1,20 +1,13 @@
 import { request } from "node:http";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { deriveShareLinkToken, CliJobRunner } from "../../src/console/console-dependencies.ts";
 import { pollUntil } from "../../src/base/clock.ts";
-import { getConsolePassword, resetConsolePassword } from "../../src/runtimes/host/aux-service-secrets.ts";
-import { getProcessIdentity } from "../../src/state/process-identity.ts";
-import { JOB_DEFINITIONS } from "../../src/console/jobs.ts";
-import { CONSOLE_ID } from "../../src/config/settings/console-settings.ts";
-import { expectAccessible, shouldSkipBrowserTests, openBrowser } from "../support/browser.ts";
+import { getConsolePassword } from "../../src/runtimes/host/aux-service-secrets.ts";
+import { shouldSkipBrowserTests, openBrowser } from "../support/browser.ts";
 import { withBackgroundLoad } from "../support/background-load.ts";
 import { runVedetteSync, runVedetteInProcess } from "../support/cli.ts";
 import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
-import { TrackingWriter } from "../support/tracking-writer.ts";
-import { itExtended } from "../support/extended-tests.ts";
-import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
 
 // These tests read pages without a login. secured-cluster.test.ts and test/attack/ cover the console with authentication.
 const getCluster = useSharedCluster(async () =>
@@ -25,9 +18,6 @@ const getCluster = useSharedCluster(async () =>
 
 const POLL_OPTIONS = { timeoutMs: 20_000, intervalMs: 50 };
 
-const inspectConsole = async () =>
-  (await inspectAuxServices(getCluster().runtime.auxServices)).find(({ node }) => node === CONSOLE_ID) ??
-  null;
 const getConsoleUrl = () => `http://127.0.0.1:${getCluster().topology.console?.port}`;
 const fetchStatusCode = async (path: string) => (await fetch(`${getConsoleUrl()}${path}`)).status;
 
@@ -199,169 +189,11 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
     await getCluster().waitForConvergence();
   });
 
-  const readHeading = () => page.locator("h1").innerText();
   const waitForHeading = (text: string | RegExp) => page.locator("h1", { hasText: text }).waitFor();
 
-  async function logIn(): Promise<void> {
-    await page.getByLabel("Your name").fill("Anna");
-    await page.getByLabel("Password").fill(getConsolePassword(getCluster().topology.stateDir));
-    await page.getByRole("button", { name: "Log in" }).click();
-  }
-
-  /** Submits a job using only the keyboard, from the cluster page to the job's progress page. */
-  async function submitJob(title: string, reason: string, node?: string): Promise<void> {
-    await page.goto(getConsoleUrl());
-    await page.getByRole("button", { name: "Jobs" }).press("Enter");
-    await page.getByRole("link", { name: new RegExp(`^${title}`) }).press("Enter");
-    await page.waitForURL(/\/(?:job\/|login)/);
-    if ((await readHeading()).startsWith("Log in")) await logIn();
-    if (node !== undefined) await page.getByLabel("Node").selectOption(node);
-    await page.getByLabel("Reason").fill(reason);
-    await page.getByLabel("Reason").press("Enter");
-    await page.getByRole("button", { name: "Run" }).press("Enter");
-    await page.waitForURL("**/jobs/*");
-  }
-
-  it("shows the write outage that a client sees, and pauses and resumes failover with buttons", async () => {
-    const writer = new TrackingWriter(getCluster()).start();
-    try {
-      await writer.waitForWrite();
-      await submitJob("Pause failover", "a new disk");
-      await waitForHeading("Done");
-      await expectAccessible(page);
-      const oldMaster = await getCluster().getMaster();
-      await page.goto(getConsoleUrl());
-      await waitForHeading("Writes OK");
-      await expectAccessible(page);
-      await getCluster().runtime.control.injectFault(oldMaster, "kill");
-      await waitForHeading(/NO WRITES for \d+s/i);
-      const before = writer.acknowledged.length;
-      await waitForHeading(/NO WRITES for (?:[2-9]|\d\d)s/i);
-      expect(writer.acknowledged.length).toBe(before);
-      expect(await page.locator("h1").innerText()).toContain(`the master ${oldMaster} is down`);
-
-      page = await browserContext.newPage();
-      await submitJob("Resume failover", "disk replaced");
-      await writer.waitForWrite();
-      await page.goto(getConsoleUrl());
-      await waitForHeading("Writes OK");
-    } finally {
-      await writer.stop();
-    }
-    const { out } = await runVedetteInProcess(getCluster().dir, "history");
-    expect(out).toMatch(/pause .*a new disk.* for Anna/);
-    expect(out).toMatch(/resume.*disk replaced; by vedette resume for Anna/);
-  });
-
-  itExtended(
-    "runs backup, stop, up, start and restart jobs, and records the reason and the user in the history",
-    async () => {
-      // The six nodes restart one at a time, which is slow on a busy host.
-      const waitForJobDone = () => page.locator("h1", { hasText: "Done" }).waitFor({ timeout: 90_000 });
-      const waitForNodeState = (node: string, up: boolean) =>
-        getCluster().waitFor(
-          `${node} is ${up ? "up" : "down"}`,
-          ({ nodes, sentinels }) =>
-            [...nodes.filter(({ state }) => state === "up"), ...sentinels.filter((each) => each.up)].some(
-              (each) => each.node === node,
-            ) === up,
-        );
-      const listPids = async () =>
-        (await getCluster().runtime.nodes.inspect()).map(({ node, pid }) => `${node} ${pid}`);
-      const replica = (await getCluster().observe()).nodes.find(({ role }) => role === "replica")?.node ?? "";
-
-      await submitJob("Back up", "before the change");
-      await waitForJobDone();
-      expect(runVedetteSync(getCluster().dir, "backup", "list").out).toMatch(/  verified/);
-      await submitJob("Stop a node", "a new disk", replica);
-      await waitForJobDone();
-      await waitForNodeState(replica, false);
-      await submitJob("Start and apply configuration", "disk replaced");
-      await waitForJobDone();
-      await waitForNodeState(replica, true);
-      runVedetteSync(getCluster().dir, "stop", "redis-sentinel-1");
-      await waitForNodeState("redis-sentinel-1", false);
-      await submitJob("Start a node", "needed", "redis-sentinel-1");
-      await waitForJobDone();
-      await waitForNodeState("redis-sentinel-1", true);
-      const before = await listPids();
-      await submitJob("Restart", "a new kernel");
-      await waitForJobDone();
-      expect((await listPids()).filter((each) => before.includes(each))).toEqual([]);
-
-      const { out } = runVedetteSync(getCluster().dir, "history");
-      for (const pattern of [
-        /backup .*before the change/,
-        /a new disk/,
-        /disk replaced/,
-        /needed/,
-        /a new kernel/,
-      ])
-        expect(out).toMatch(new RegExp(`${pattern.source}.*for Anna`));
-    },
-  );
-
-  it("completes a switchover even if the console is killed during it", async () => {
-    const [oldMaster, jobRunner] = [await getCluster().getMaster(), new CliJobRunner(getCluster().topology)];
-    await submitJob("Switchover", "practice");
-    expect(jobRunner.listRecent()[0]).toMatchObject({ state: "running", by: "Anna", reason: "practice" });
-    const consolePid = (await inspectConsole())?.pid ?? 0;
-    // Wait until the switchover has started. If the console died earlier, the supervisor would be busy
-    // restarting it and the job would be refused.
-    const hasStarted = async () => (await getCluster().runtime.store.getOperation())?.kind === "move-master";
-    expect(await pollUntil(hasStarted, { timeoutMs: 20_000, intervalMs: 10 })).toBe(true);
-    process.kill(consolePid, "SIGKILL");
-    await page.getByText("This page no longer updates").waitFor();
-    expect(
-      await pollUntil(async () => jobRunner.listRecent()[0]?.state === "done", POLL_OPTIONS),
-      jobRunner.listRecent()[0]?.log,
-    ).toBe(true);
-    expect((await getCluster().waitForConvergence()).master?.node).not.toBe(oldMaster);
-    // The supervisor restarts the console, and the page reconnects.
-    await waitForHeading("Done");
-    expect((await inspectConsole())?.pid).not.toBe(consolePid);
-    await page.goto(`${getConsoleUrl()}/jobs`);
-    await expectAccessible(page);
-  });
-
-  it("refuses jobs without a login, with a wrong password, and after the session is invalidated", async () => {
+  it("shows the wall view without links", async () => {
     await page.goto(`${getConsoleUrl()}/wall`);
     await waitForHeading("Writes OK");
     expect(await page.getByRole("link").count()).toBe(0);
-    await page.goto(getConsoleUrl());
-    await page.getByRole("button", { name: "Jobs" }).click();
-    await page.getByRole("link", { name: "Stop a node" }).click();
-    await waitForHeading("Log in");
-    await expectAccessible(page);
-    await page.getByLabel("Your name").fill("Eve");
-    await page.getByLabel("Password").fill("guess");
-    await page.getByRole("button", { name: "Log in" }).click();
-    await page.getByRole("alert").waitFor();
-    await logIn();
-    await page.getByLabel("Node").selectOption("redis-sentinel-1");
-    await expectAccessible(page);
-    resetConsolePassword(getCluster().topology.stateDir);
-    await page.getByRole("button", { name: "Preview" }).click();
-    await waitForHeading("Job not started");
-    expect((await getCluster().observe()).sentinels.every(({ up }) => up)).toBe(true);
-  });
-
-  it("shows no buttons and refuses jobs for a read-only link", async () => {
-    const server = getProcessIdentity((await inspectConsole())?.pid ?? 0)!;
-    await page.goto(
-      `${getConsoleUrl()}/share/${deriveShareLinkToken(getConsolePassword(getCluster().topology.stateDir), server)}`,
-    );
-    await waitForHeading("Writes OK");
-    await page.goto(getConsoleUrl());
-    await waitForHeading("Writes OK");
-    expect(await page.getByRole("button").count()).toBe(0);
-    expect(await page.locator("a[href*='/job']:visible").count()).toBe(0);
-    for (const name of Object.keys(JOB_DEFINITIONS)) {
-      const response = await page.request.post(`${getConsoleUrl()}/job/${name}`, {
-        headers: { origin: getConsoleUrl() },
-        form: { node: "redis-sentinel-1", sure: getCluster().topology.name, shown: "" },
-      });
-      expect(response.status(), name).toBe(403);
-    }
   });
 });
