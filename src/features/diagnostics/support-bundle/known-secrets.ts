@@ -119,6 +119,7 @@ function listSecretLocations(topology: Topology, awsFile: string): SecretLocatio
     ...toLocation("private key from security.certificates", security.tls?.providedFiles?.key, "pem"),
     ...toLocation("Grafana password from the configured file", monitoring?.grafana?.passwordFile),
     ...toLocation("SMTP password", monitoring?.alertmanager?.email?.passwordFile),
+    ...toLocation("console password", getStatePath("console/password")),
     ...toLocation("Alertmanager password", getStatePath("alertmanager/password")),
     ...toLocation("Alertmanager webhook", monitoring?.alertmanager?.webhookFile),
     ...toLocation("Slack webhook", monitoring?.alertmanager?.slack?.urlFile),
