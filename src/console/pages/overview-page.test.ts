@@ -4,23 +4,23 @@ import {
   createClusterBuilder,
   FIXTURE_NOW,
   buildDefaultCluster,
-} from "../../test/support/cluster-builder.ts";
-import { FINDING_CODES } from "../cluster/finding.ts";
-import { evaluateFindings } from "../cluster/evaluate-findings.ts";
-import type { ReconstructedFailover } from "../features/history/failover-history.ts";
+} from "../../../test/support/cluster-builder.ts";
+import { FINDING_CODES } from "../../cluster/finding.ts";
+import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
+import type { ReconstructedFailover } from "../../features/history/failover-history.ts";
 import {
   buildMonthlyAvailabilityReport,
   formatMonth,
   parseMonthSpan,
-} from "../features/history/monthly-report.ts";
-import { GRAPH_TITLES, createMetricGraph } from "../features/monitoring/metric-graphs.ts";
-import type { HistoryEvent } from "../state/history-file.ts";
-import type { SupplementalConsoleData } from "./background-data.ts";
-import { describeFailoverForecast } from "../cluster/failover-candidates.ts";
-import { renderFindingHelpPage } from "./static-pages.ts";
-import { renderMonthlyAvailabilityReport } from "../features/history/monthly-report-page.ts";
-import { renderConsolePage, getPageRenderer } from "./dashboard-pages.ts";
-import type { ConsolePageModel } from "./cluster-watcher.ts";
+} from "../../features/history/monthly-report.ts";
+import { GRAPH_TITLES, createMetricGraph } from "../../features/monitoring/metric-graphs.ts";
+import type { HistoryEvent } from "../../state/history-file.ts";
+import type { SupplementalConsoleData } from "../background-data.ts";
+import { describeFailoverForecast } from "../../cluster/failover-candidates.ts";
+import { renderFindingHelpPage } from "../static-pages.ts";
+import { renderMonthlyAvailabilityReport } from "../../features/history/monthly-report-page.ts";
+import { renderConsolePage, getPageRenderer } from "../dashboard-pages.ts";
+import type { ConsolePageModel } from "../cluster-watcher.ts";
 
 const NO_BACKGROUND_DATA: SupplementalConsoleData = {
   failovers: null,
