@@ -1,9 +1,6 @@
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { describeError } from "../base/errors.ts";
-import {
-  parseRecoveryPointSummary,
-  type RecoveryPointSummary,
-} from "../features/backup/catalog/backup-coverage.ts";
+import { describeError, VedetteError } from "../base/errors.ts";
+import { parseBackupList, type BackupList } from "../features/backup/catalog/backup-coverage.ts";
 import type { Context } from "../engine/context.ts";
 import {
   ClientRejectionTracker,
@@ -18,6 +15,10 @@ import {
   InMemoryMetrics,
   type MetricGraph,
 } from "../features/monitoring/metric-graphs.ts";
+import { fetchClusterAlerts, type ActiveAlert } from "../features/monitoring/prometheus-api.ts";
+import { HOUR_MS } from "../base/units.ts";
+import type { ClusterNode, NodeId } from "../config/topology.ts";
+import { readNodeActivity, type NodeActivity } from "./node-activity.ts";
 import type { HistoryEvent } from "../state/history-file.ts";
 import type { Clock } from "../base/clock.ts";
 
@@ -26,20 +27,20 @@ export interface SupplementalConsoleData {
   /** The failovers of the last 31 days. */
   failovers: LoadResult<ReconstructedFailover[]>;
   clients: LoadResult<ClientErrorDiagnostics>;
-  backups: LoadResult<RecoveryPointSummary>;
-  /**
-   * Returns the latest metrics. They are loaded only on demand, because they cost more than all other data
-   * together.
-   */
-  getMetrics: () => LoadResult<RecentMetrics>;
-  /** The number of completed loads. When it changes, the data may have changed. */
-  loadCount: number;
+  backups: LoadResult<BackupList>;
+  // The remaining data is loaded only while a page asks for it.
+  /** @param rangeMs one of a few fixed values, because each has its own cache; the default is an hour */
+  getMetrics: (rangeMs?: number) => LoadResult<RecentMetrics>;
+  getAlerts: () => LoadResult<ActiveAlert[]>;
+  getNodeActivity: (node: ClusterNode) => LoadResult<NodeActivity>;
+  /** Changes when a load has completed or may be due, so that pages are rendered again. */
+  revision: string;
 }
 
-/** The metric graphs and slow commands of the last hour. */
+/** The metric graphs of a time range, and the slow commands of the last hour. */
 export interface RecentMetrics {
   graphs: MetricGraph[];
-  /** The reason why the Prometheus query failed. Null if it succeeded or Prometheus is not configured. */
+  /** Why the Prometheus query failed and what to do. Null if it succeeded or Prometheus is not configured. */
   prometheusError: string | null;
   slowCommands: SlowCommandSummary[];
 }
@@ -51,24 +52,28 @@ export interface RecentMetrics {
 export type CliRunner = (...args: string[]) => Promise<string>;
 
 const MINUTE_MS = 60_000;
+/** The shortest reload interval. */
+const ON_DEMAND_INTERVAL_MS = 5_000;
+/** Alerts and logs that are overdue by this long were loaded for an earlier visit and are not shown. */
+const MAX_OVERDUE_MS = 30_000;
 const MONTH_MS = 31 * 24 * 60 * MINUTE_MS;
 
 /**
- * Loads failovers, client problems, backups and metrics for the console pages. Each is refreshed at its own
- * interval, and only while a page is open.
+ * Loads the supplemental data for the console pages. Each part is refreshed at its own interval, and only
+ * while a page is open.
  */
 export class SupplementalConsoleDataLoader {
   private readonly failovers: BackgroundCache<ReconstructedFailover[]>;
   private readonly clients: BackgroundCache<ClientErrorDiagnostics>;
-  private readonly backups: BackgroundCache<RecoveryPointSummary>;
-  private readonly metrics: BackgroundCache<RecentMetrics>;
+  private readonly backups: BackgroundCache<BackupList>;
+  private readonly onDemand: Pick<SupplementalConsoleData, "getMetrics" | "getAlerts" | "getNodeActivity">;
+  private readonly clock: Clock;
   private readonly abortController = new AbortController();
   private loadCount = 0;
-  private readonly getLatestMetrics = () => this.metrics.getLatest();
   private observed: { snapshot: Snapshot; history: readonly HistoryEvent[] } | null = null;
 
   constructor(ctx: Context, runCli: CliRunner, getSnapshot: () => Promise<Snapshot>) {
-    const { clock } = ctx;
+    const clock = (this.clock = ctx.clock);
     const createCache = <T>(intervalMs: number, read: () => Promise<T>) =>
       new BackgroundCache(clock, intervalMs, read, () => void this.loadCount++);
     const refusals = new ClientRejectionTracker(ctx);
@@ -81,15 +86,35 @@ export class SupplementalConsoleDataLoader {
     const { prometheus } = ctx.topology.monitoring ?? { prometheus: null };
     const lastHour = prometheus === null ? new InMemoryMetrics(ctx, getSnapshot) : null;
     void lastHour?.run(this.abortController.signal);
-    this.metrics = createCache(30_000, async () => ({
+    this.backups = createCache(10 * MINUTE_MS, async () =>
+      parseBackupList(await runCli("backup", "list", "--skip-hidden", "--json"), clock.now()),
+    );
+    const loadMetrics = async (rangeMs: number): Promise<RecentMetrics> => ({
       ...(lastHour === null
-        ? await loadPrometheusGraphs(ctx)
+        ? await loadPrometheusGraphs(ctx, rangeMs)
         : { graphs: lastHour.getGraphs(), prometheusError: null }),
       slowCommands: await summarizeSlowCommands(ctx),
-    }));
-    this.backups = createCache(10 * MINUTE_MS, async () =>
-      parseRecoveryPointSummary(await runCli("backup", "list", "--skip-hidden", "--json"), clock.now()),
-    );
+    });
+    const metrics = new Map<number, BackgroundCache<RecentMetrics>>();
+    const activity = new Map<NodeId, BackgroundCache<NodeActivity>>();
+    const alerts = createCache(ON_DEMAND_INTERVAL_MS, () => fetchClusterAlerts(ctx));
+    const getCache = <K, T>(
+      caches: Map<K, BackgroundCache<T>>,
+      key: K,
+      intervalMs: number,
+      read: () => Promise<T>,
+    ) => {
+      const cache = caches.get(key) ?? createCache(intervalMs, read);
+      caches.set(key, cache);
+      return cache;
+    };
+    this.onDemand = {
+      getMetrics: (rangeMs = HOUR_MS) =>
+        getCache(metrics, rangeMs, 15_000, () => loadMetrics(rangeMs)).getLatest(),
+      getAlerts: () => alerts.getRecent(),
+      getNodeActivity: (node) =>
+        getCache(activity, node.id, ON_DEMAND_INTERVAL_MS, () => readNodeActivity(ctx, node)).getRecent(),
+    };
   }
 
   close(): void {
@@ -105,28 +130,35 @@ export class SupplementalConsoleDataLoader {
       // connected replicas changes.
       failovers: this.failovers.getLatest(`${history.length} ${linkedReplicaCount}`),
       clients: this.clients.getLatest(),
-      getMetrics: this.getLatestMetrics,
       backups: this.backups.getLatest(history.findLast(isBackupEvent)?.time),
-      loadCount: this.loadCount,
+      ...this.onDemand,
+      revision: `${this.loadCount} ${Math.floor(this.clock.monotonic() / ON_DEMAND_INTERVAL_MS)}`,
     };
   }
 }
 
 async function loadPrometheusGraphs(
   ctx: Context,
+  rangeMs: number,
 ): Promise<Pick<RecentMetrics, "graphs" | "prometheusError">> {
   try {
-    return { graphs: await fetchPrometheusGraphs(ctx), prometheusError: null };
+    return { graphs: await fetchPrometheusGraphs(ctx, rangeMs), prometheusError: null };
   } catch (error) {
-    return { graphs: [], prometheusError: describeError(error) };
+    return { graphs: [], prometheusError: describeLoadError(error) };
   }
+}
+
+/** Describes an error, followed by the suggested next step if it has one. */
+function describeLoadError(error: unknown): string {
+  const next = error instanceof VedetteError ? error.next : null;
+  return next === null ? describeError(error) : `${describeError(error)}; ${next}`;
 }
 
 /**
  * The result of the latest background load: a value, an error message, or null before the first load
  * completes.
  */
-type LoadResult<T> = { value: T } | { error: string } | null;
+export type LoadResult<T> = { value: T } | { error: string } | null;
 
 /** Returns the value of a background load, or null if the load failed or has not completed yet. */
 export function getLoadedValue<T>(latest: LoadResult<T>): T | null {
@@ -161,13 +193,19 @@ class BackgroundCache<T> {
     return this.last;
   }
 
+  /** Like `getLatest`, but returns null instead of a result that is long overdue. */
+  getRecent(): LoadResult<T> {
+    const latest = this.getLatest();
+    return this.clock.monotonic() > this.reloadAt + MAX_OVERDUE_MS ? null : latest;
+  }
+
   private async reload(key: unknown): Promise<void> {
     this.isReading = true;
     this.key = key;
     try {
       this.last = { value: await this.read() };
     } catch (error) {
-      this.last = { error: describeError(error) };
+      this.last = { error: describeLoadError(error) };
     }
     this.reloadAt = this.clock.monotonic() + this.intervalMs;
     this.isReading = false;

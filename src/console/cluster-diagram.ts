@@ -1,11 +1,13 @@
 import prettyBytes from "pretty-bytes";
 import { html } from "hono/html";
+import { findServingMaster } from "../cluster/availability.ts";
 import { predictNextMaster } from "../cluster/failover-candidates.ts";
 import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
 import { formatNodeOrAddress } from "../cluster/cluster-view.ts";
 import { usesBridgeNetwork, type NodeId, type Topology } from "../config/topology.ts";
 import { describeUnresponsiveNode, type UnresponsiveNode } from "./cluster-poller.ts";
 import type { Html } from "../html/html.ts";
+import { getNodeUrl } from "./pages/components.ts";
 
 /** The maximum number of boxes in one row. With more, the node names would be too small to read. */
 const MAX_BOXES_PER_ROW = 5;
@@ -17,6 +19,8 @@ interface NodeBox {
   statusText: string;
   /** The node's host. Null unless the cluster spans several hosts. */
   hostLabel: string | null;
+  /** The URL of the node's page, or null for a box without a link. */
+  href: string | null;
 }
 
 /**
@@ -24,14 +28,18 @@ interface NodeBox {
  * reports.
  *
  * The stylesheet draws the links: as a row below the master if there is enough space, otherwise as a tree.
+ * @param hasLinks false for a display without a pointer or keyboard
  */
 export function renderClusterDiagram(
   topology: Topology,
   snapshot: Snapshot,
   unresponsive: readonly UnresponsiveNode[],
+  hasLinks: boolean,
 ): Html {
+  const getHref = (id: NodeId) => (hasLinks ? getNodeUrl(id) : null);
   const { nodes, sentinels, master, quorum } = snapshot;
-  const masterNode = nodes.find(({ node }) => node === master?.node) ?? null;
+  const servingMaster = findServingMaster(snapshot);
+  const masterNode = nodes.find(({ node }) => node === servingMaster) ?? null;
   const others = nodes.filter((each) => each !== masterNode);
   const hasManyNodes = Math.max(others.length, sentinels.length) > MAX_BOXES_PER_ROW;
   const hosts = new Set([...nodes, ...sentinels].map(({ host }) => host));
@@ -43,6 +51,7 @@ export function renderClusterDiagram(
     tone: getNodeTone(status),
     statusText: describeNodeState(status, status === masterNode, failoverCandidate),
     hostLabel: getHostLabel(status),
+    href: getHref(status.node),
   });
   const masterBox: NodeBox =
     masterNode === null
@@ -52,6 +61,7 @@ export function renderClusterDiagram(
           statusText:
             master === null ? "none reported by the Sentinels" : "master, not a node of this cluster",
           hostLabel: master === null ? null : getHostLabel(master),
+          href: null,
         }
       : toNodeBox(masterNode);
   return html`<div class="${hasManyNodes ? "cluster many" : "cluster"}">
@@ -75,7 +85,7 @@ export function renderClusterDiagram(
             sentinel.master === null ? "no node" : formatNodeOrAddress(topology, sentinel.master);
           const statusText = sentinel.up ? `reports ${reportedMaster} as master` : "unreachable";
           return html`<li>
-            ${renderNodeBox({ node: sentinel.node, tone: sentinel.up ? "sentinel" : "bad", statusText, hostLabel: getHostLabel(sentinel) }, unresponsive)}
+            ${renderNodeBox({ node: sentinel.node, tone: sentinel.up ? "sentinel" : "bad", statusText, hostLabel: getHostLabel(sentinel), href: getHref(sentinel.node) }, unresponsive)}
           </li>`;
         })}
       </ul>
@@ -108,13 +118,15 @@ function formatLag(status: RedisStatus): string {
 }
 
 function renderNodeBox(
-  { node, tone, statusText, hostLabel }: NodeBox,
+  { node, tone, statusText, hostLabel, href }: NodeBox,
   unresponsive: readonly UnresponsiveNode[],
 ): Html {
   const pendingReply = unresponsive.find((each) => each.node === node);
-  return html`<div class="box ${pendingReply === undefined ? tone : "poor"}">
-    <b>${node}</b>
+  const classes = `box ${pendingReply === undefined ? tone : "poor"}`;
+  const content = html`<b>${node}</b>
     <span>${pendingReply === undefined ? statusText : describeUnresponsiveNode(pendingReply)}</span>
-    ${hostLabel === null ? null : html`<span>${hostLabel}</span>`}
-  </div>`;
+    ${hostLabel === null ? null : html`<span>${hostLabel}</span>`}`;
+  return href === null
+    ? html`<div class="${classes}">${content}</div>`
+    : html`<a class="${classes}" href="${href}" data-key="${node}">${content}</a>`;
 }

@@ -5,15 +5,14 @@ import { listConvergenceIssues } from "../cluster/convergence.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import { QUERY_TIMEOUT_MS, type Context } from "../engine/context.ts";
 import { observeCluster } from "../engine/observe-cluster.ts";
-import { probeWriteAvailability } from "../engine/probe-availability.ts";
-import { type WriteAvailability } from "../cluster/availability.ts";
+import { probeAvailability, probeWriteAvailability } from "../engine/probe-availability.ts";
+import type { Availability, WriteAvailability } from "../cluster/availability.ts";
 import { listAllNodes, type ClusterNode, type NodeId } from "../config/topology.ts";
 
-/** One observation of the cluster: its snapshot, its findings and the result of a write probe. */
-export interface ClusterObservation {
+/** One observation of the cluster: its snapshot, its findings and the three availability answers. */
+export interface ClusterObservation extends Availability {
   snapshot: Snapshot;
   findings: Finding[];
-  writes: WriteAvailability;
   /** The median latency of recent write probes, in ms. Null if the latest probe measured no latency. */
   writeLatencyMs: number | null;
 }
@@ -35,8 +34,7 @@ export const describeUnresponsiveNode = ({ ms }: UnresponsiveNode): string =>
  * A node counts as unresponsive after this long without a reply. Even on a busy host, most replies are
  * faster.
  */
-const UNRESPONSIVE_AFTER_MS = 350;
-const REPLY_READ_GRACE_MS = 10;
+export const UNRESPONSIVE_AFTER_MS = 350;
 /**
  * How long an observation is reused while the cluster's fingerprint is unchanged. Only its metrics can be
  * stale during that time.
@@ -68,13 +66,11 @@ export class ClusterPoller {
    */
   async poll(): Promise<ClusterObservation> {
     const { ctx, last } = this;
+    // An unstable cluster is observed in any case, and a fingerprint would only wait for its hung nodes.
+    if (last !== null && !last.isStable) return this.observeFully("");
     const at = ctx.clock.monotonic();
     const fingerprint = await this.getFingerprint();
-    if (
-      last?.isStable === true &&
-      last.fingerprint === fingerprint &&
-      at - last.at < OBSERVATION_MAX_AGE_MS
-    ) {
+    if (last?.fingerprint === fingerprint && at - last.at < OBSERVATION_MAX_AGE_MS) {
       const { ok } = this.recordLatency(await probeWriteAvailability(ctx, last.observation.snapshot));
       if (ok === true) return last.observation;
     }
@@ -93,11 +89,12 @@ export class ClusterPoller {
     const { ctx } = this;
     const at = ctx.clock.monotonic();
     const snapshot = await observeCluster(ctx);
-    const writes = this.recordLatency(await probeWriteAvailability(ctx, snapshot));
+    const availability = await probeAvailability(ctx, snapshot);
+    const writes = this.recordLatency(availability.writes);
     const observation = {
       snapshot,
       findings: evaluateFindings(ctx.topology, snapshot),
-      writes,
+      ...availability,
       writeLatencyMs: this.getMedianLatency(writes),
     };
     const isStable =
@@ -115,18 +112,10 @@ export class ClusterPoller {
     await Promise.all(targets.map((node) => this.query(node, ["PING"])));
   }
 
-  /**
-   * Waits `UNRESPONSIVE_AFTER_MS`, then returns the nodes that were up and have had a query pending for at
-   * least that long.
-   */
-  async findUnresponsiveNodes(): Promise<UnresponsiveNode[]> {
-    const { clock } = this.ctx;
-    await clock.sleep(UNRESPONSIVE_AFTER_MS);
-    // If this process was the busy one, the replies have already arrived and only need to be read.
-    if (this.pendingQueries.size > 0) await clock.sleep(REPLY_READ_GRACE_MS);
-    if (this.pendingQueries.size === 0) return [];
+  /** Returns the nodes that were up and have had a query pending for at least `UNRESPONSIVE_AFTER_MS`. */
+  listUnresponsiveNodes(): UnresponsiveNode[] {
     const up = this.getLastUpNodes();
-    const now = clock.monotonic();
+    const now = this.ctx.clock.monotonic();
     return [...this.pendingQueries]
       .map(([node, { since }]) => ({ node, ms: now - since }))
       .filter(({ node, ms }) => up.has(node) && ms >= UNRESPONSIVE_AFTER_MS);

@@ -1,5 +1,6 @@
-import type { Topology } from "../config/topology.ts";
+import type { Availability } from "../cluster/availability.ts";
 import type { Context } from "../engine/context.ts";
+import { probeWriteAvailability } from "../engine/probe-availability.ts";
 import { formatEventJson } from "../features/history/cluster-event.ts";
 import { ClusterEventStream } from "../features/history/event-stream.ts";
 import {
@@ -19,10 +20,11 @@ import {
 } from "./background-data.ts";
 import {
   ClusterPoller,
-  describeUnresponsiveNode,
+  UNRESPONSIVE_AFTER_MS,
   type UnresponsiveNode,
   type ClusterObservation,
 } from "./cluster-poller.ts";
+import { WriteWatcher } from "./write-watcher.ts";
 
 /** All data from which the console pages are rendered, at one point in time. */
 export interface ConsolePageModel extends ClusterObservation, SupplementalConsoleData {
@@ -31,15 +33,34 @@ export interface ConsolePageModel extends ClusterObservation, SupplementalConsol
   unresponsive: readonly UnresponsiveNode[];
 }
 
-/** The minimum interval between two polls of the cluster. */
+/** The minimum interval between two polls of the cluster. It is halved while writes are not known to work. */
 const POLL_INTERVAL_MS = 1_000;
-/**
- * The interval between liveness checks of the nodes, short enough for a page to show a hung node within a
- * second.
- */
-const HEARTBEAT_INTERVAL_MS = 500;
+/** The interval between pings and write probes, short enough for a page to show a hung node within a second. */
+const PROBE_INTERVAL_MS = 500;
+/** How often an open page is checked for changes. The check does no I/O. */
+const FOLLOW_INTERVAL_MS = 250;
+/** A page request waits this long for a poll if the last view is older than that. */
+const PAGE_WAIT_MS = 1_500;
+/** After this long without a completed poll, all answers are unknown. */
+const VIEW_MAX_AGE_MS = 5_000;
+const REPLY_READ_GRACE_MS = 10;
 const NO_UNRESPONSIVE_NODES: readonly UnresponsiveNode[] = [];
 const KEY_SAMPLE_MAX_AGE_MS = 60_000;
+
+const UNKNOWN = { ok: null, reason: "the console cannot observe the cluster; run `vedette status`" };
+const UNKNOWN_AVAILABILITY: Availability = {
+  writes: { ...UNKNOWN, node: null, cause: null, since: null, latencyMs: null },
+  discovery: UNKNOWN,
+  failover: UNKNOWN,
+};
+
+interface Poll {
+  /** When the poll started (monotonic ms). */
+  at: number;
+  hasFreshMetrics: boolean;
+  isRunning: boolean;
+  view: Promise<ConsolePageModel>;
+}
 
 /**
  * Provides the cluster's state to the console. All clients share one observation, and the cluster is polled
@@ -48,11 +69,15 @@ const KEY_SAMPLE_MAX_AGE_MS = 60_000;
 export class ConsolePageModelProvider {
   private readonly pool = new ConnectionPool();
   private readonly poller: ClusterPoller;
-  private readonly renderCache = new WeakMap<ConsolePageModel, Map<unknown, unknown>>();
+  /** A paused write blocks its connection, so the write probes do not share theirs with the observations. */
+  private readonly writePool = new ConnectionPool();
+  private readonly writeWatcher: WriteWatcher;
   private historyCache: { fingerprint: string; events: HistoryEvent[] } = { fingerprint: "", events: [] };
-  private lastPoll: { at: number; hasFreshMetrics: boolean; view: Promise<ConsolePageModel> } | null = null;
-  private view: ConsolePageModel | null = null;
-  private pendingView: Promise<ConsolePageModel> | null = null;
+  private lastPoll: Poll | null = null;
+  /** The newest completed poll: its view, and when it started and ended (monotonic ms). */
+  private latest: { view: ConsolePageModel; startedAt: number; endedAt: number } | null = null;
+  private liveView: ConsolePageModel | null = null;
+  private probes = { at: -Infinity, done: Promise.resolve() };
   private keySample: { at: number; prefixes: Promise<KeyPrefixReport> } | null = null;
   private readonly backgroundData: SupplementalConsoleDataLoader;
   private readonly feed = new EventFeed(async (signal, publish) => {
@@ -67,6 +92,9 @@ export class ConsolePageModelProvider {
   ) {
     const pooled = { ...ctx, pool: this.pool };
     this.poller = new ClusterPoller(pooled);
+    this.writeWatcher = new WriteWatcher(ctx.clock, (snapshot) =>
+      probeWriteAvailability({ ...ctx, pool: this.writePool }, snapshot),
+    );
     this.backgroundData = new SupplementalConsoleDataLoader(pooled, runCli, () =>
       this.poller.getRecentSnapshot(),
     );
@@ -78,18 +106,24 @@ export class ConsolePageModelProvider {
    * @param needsFreshMetrics requires the metrics in the view to be at most one second old as well
    */
   getView(needsFreshMetrics = false): Promise<ConsolePageModel> {
-    const now = this.ctx.clock.monotonic();
-    const isReusable =
-      this.lastPoll !== null &&
-      now - this.lastPoll.at < POLL_INTERVAL_MS &&
-      (this.lastPoll.hasFreshMetrics || !needsFreshMetrics);
-    if (this.lastPoll === null || !isReusable)
-      this.lastPoll = {
-        at: now,
-        hasFreshMetrics: needsFreshMetrics,
-        view: this.buildView(needsFreshMetrics),
-      };
-    return this.lastPoll.view;
+    const [at, last] = [this.ctx.clock.monotonic(), this.lastPoll];
+    const intervalMs = this.latest?.view.writes.ok === true ? POLL_INTERVAL_MS : POLL_INTERVAL_MS / 2;
+    const isCurrent = last !== null && (last.isRunning || at - last.at < intervalMs);
+    if (isCurrent && (last.hasFreshMetrics || !needsFreshMetrics)) return last.view;
+    const view = this.buildView(at, needsFreshMetrics).finally(() => (poll.isRunning = false));
+    const poll: Poll = (this.lastPoll = { at, hasFreshMetrics: needsFreshMetrics, isRunning: true, view });
+    return view;
+  }
+
+  /**
+   * Returns the view for a page. Unlike `getView`, it does not wait for hung nodes: it marks them, and reports
+   * the answers that they leave open as unknown.
+   */
+  async getLiveView(): Promise<ConsolePageModel> {
+    const { clock } = this.ctx;
+    const isRecent = this.latest !== null && clock.monotonic() - this.latest.endedAt < PAGE_WAIT_MS;
+    await Promise.race([this.refresh(), clock.sleep(isRecent ? UNRESPONSIVE_AFTER_MS : PAGE_WAIT_MS)]);
+    return this.buildLiveView();
   }
 
   /**
@@ -120,24 +154,17 @@ export class ConsolePageModelProvider {
   }
 
   /**
-   * Yields the current view and then one view per heartbeat, until `signal` aborts. All callers share the
-   * same heartbeat.
+   * Yields the live view several times per second, until `signal` aborts. The same object is yielded as long
+   * as nothing has changed.
    */
   async *follow(signal: AbortSignal): AsyncGenerator<ConsolePageModel> {
-    yield await this.getView();
-    while (!signal.aborted)
-      yield await (this.pendingView ??= this.waitForNextView().finally(() => (this.pendingView = null)));
-  }
-
-  /** Renders a page for a view. The result is cached, so all clients of the same page share one rendering. */
-  async renderCached(
-    render: (topology: Topology, view: ConsolePageModel) => unknown,
-    view: ConsolePageModel,
-  ): Promise<string> {
-    const renderedPages = this.renderCache.get(view) ?? new Map<unknown, unknown>();
-    this.renderCache.set(view, renderedPages);
-    if (!renderedPages.has(render)) renderedPages.set(render, render(this.ctx.topology, view));
-    return String(await renderedPages.get(render));
+    yield await this.getLiveView();
+    while (!signal.aborted) {
+      // If polls keep failing, the view expires and its answers become unknown.
+      this.refresh().catch(() => {});
+      await this.ctx.clock.sleep(FOLLOW_INTERVAL_MS);
+      yield await this.buildLiveView();
+    }
   }
 
   /** Yields the cluster's new events as JSON until `signal` aborts. All callers share one subscription per Sentinel. */
@@ -148,24 +175,36 @@ export class ConsolePageModelProvider {
   close(): void {
     this.backgroundData.close();
     this.pool.close();
+    this.writePool.close();
   }
 
-  /**
-   * Waits one heartbeat and returns the next view. If nodes stop replying, returns the previous view with
-   * those nodes marked instead of waiting for the observation.
-   */
-  private async waitForNextView(): Promise<ConsolePageModel> {
-    await this.ctx.clock.sleep(HEARTBEAT_INTERVAL_MS);
-    const previousPoll = this.lastPoll;
-    const next = this.getView();
-    const answered = this.lastPoll === previousPoll ? this.poller.pingNodes() : next;
-    const unresponsive = await Promise.race([
-      answered.then(() => NO_UNRESPONSIVE_NODES),
-      this.poller.findUnresponsiveNodes(),
-    ]);
-    return unresponsive.length === 0 || this.view === null
-      ? next
-      : withUnresponsiveNodes(this.view, unresponsive);
+  /** Starts the poll, the pings and the write probe if they are due, and waits for them. */
+  private async refresh(): Promise<void> {
+    const at = this.ctx.clock.monotonic();
+    const polled = this.getView();
+    if (this.latest !== null && at - this.probes.at >= PROBE_INTERVAL_MS) {
+      const probes = [this.poller.pingNodes(), this.writeWatcher.probe(this.latest.view)];
+      this.probes = { at, done: Promise.all(probes).then(() => {}) };
+    }
+    await Promise.all([polled, this.probes.done]);
+  }
+
+  /** Combines the last completed poll with what the pings and write probes have found since. */
+  private async buildLiveView(): Promise<ConsolePageModel> {
+    if (this.latest === null) return this.getView();
+    const { clock } = this.ctx;
+    // If this process was the busy one, the replies have already arrived and only need to be read.
+    if (this.poller.listUnresponsiveNodes().length > 0 || this.writeWatcher.isOverdue())
+      await clock.sleep(REPLY_READ_GRACE_MS);
+    const { view, endedAt } = this.latest;
+    const unresponsive = this.poller.listUnresponsiveNodes();
+    const next = {
+      ...view,
+      unresponsive: unresponsive.length === 0 ? NO_UNRESPONSIVE_NODES : unresponsive,
+      writes: this.writeWatcher.getAnswer(view.writes, endedAt),
+      ...(clock.monotonic() - endedAt > VIEW_MAX_AGE_MS && UNKNOWN_AVAILABILITY),
+    };
+    return (this.liveView = reuseIfEqual(this.liveView, next));
   }
 
   /**
@@ -179,41 +218,32 @@ export class ConsolePageModelProvider {
     return this.historyCache.events;
   }
 
-  private async buildView(needsFreshMetrics: boolean): Promise<ConsolePageModel> {
-    const [observation, history] = await Promise.all([
-      needsFreshMetrics ? this.poller.observeFully() : this.poller.poll(),
-      this.loadHistory(),
-    ]);
-    const view = {
+  private async buildView(startedAt: number, needsFreshMetrics: boolean): Promise<ConsolePageModel> {
+    const history = await this.loadHistory();
+    // An operation can change what the fingerprint does not cover, such as a failover pause.
+    const hasNewEvents = this.latest !== null && history !== this.latest.view.history;
+    const observation = await (needsFreshMetrics || hasNewEvents
+      ? this.poller.observeFully()
+      : this.poller.poll());
+    const view = reuseIfEqual(this.latest?.view ?? null, {
       ...observation,
       history,
       unresponsive: NO_UNRESPONSIVE_NODES,
       ...this.backgroundData.getLatest(observation.snapshot, history),
-    };
-    const { view: previous } = this;
-    const isNew =
-      previous === null ||
-      Object.entries(view).some(([name, value]) => previous[name as keyof ConsolePageModel] !== value);
-    return isNew ? (this.view = view) : previous;
+    });
+    if (this.latest === null || startedAt >= this.latest.startedAt)
+      this.latest = { view, startedAt, endedAt: this.ctx.clock.monotonic() };
+    return view;
   }
 }
 
-/**
- * Returns a copy of the view with the unresponsive nodes. If the master is one of them, write availability
- * becomes unknown.
- */
-function withUnresponsiveNodes(
-  view: ConsolePageModel,
-  unresponsive: readonly UnresponsiveNode[],
-): ConsolePageModel {
-  const master = unresponsive.find(({ node }) => node === view.snapshot.master?.node);
-  if (master === undefined) return { ...view, unresponsive };
-  const reason = `the master ${master.node} ${describeUnresponsiveNode(master)}`;
-  return {
-    ...view,
-    unresponsive,
-    writes: { ok: null, reason, since: null, latencyMs: null, node: null, cause: null },
-  };
+/** Returns `previous` if its fields are identical to those of `next`, so that its pages are not rendered again. */
+function reuseIfEqual(previous: ConsolePageModel | null, next: ConsolePageModel): ConsolePageModel {
+  if (previous === null) return next;
+  const isEqual = Object.entries(next).every(
+    ([name, value]) => previous[name as keyof ConsolePageModel] === value,
+  );
+  return isEqual ? previous : next;
 }
 
 /** A subscriber that is this many events behind is disconnected. */

@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from "vitest";
 import { FIXTURE_NOW, buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import { buildPageModel } from "../../test/support/console-fixtures.ts";
 import type { Clock } from "../base/clock.ts";
-import { evaluateFindings } from "../cluster/evaluate-findings.ts";
 import { createConsoleApp } from "./console-app.ts";
 import { EventFeed, type ConsolePageModelProvider } from "./cluster-watcher.ts";
 import { CONSOLE_LIMITS } from "./console-limits.ts";
@@ -32,19 +32,7 @@ function createApp(
   auth: "off" | "acl" = "off",
   overrides: Partial<ConsolePageModelProvider> = {},
 ) {
-  const view = {
-    snapshot,
-    findings: evaluateFindings(topology, snapshot),
-    writes: { ok: true, reason: null, since: null, latencyMs: 1, node: null, cause: null },
-    history: [],
-    failovers: null,
-    clients: null,
-    backups: null,
-    getMetrics: () => null,
-    loadCount: 0,
-    unresponsive: [],
-    writeLatencyMs: 1,
-  };
+  const view = buildPageModel({ topology, snapshot });
   const deps = {
     settings: { bind, port: 6500 },
     tls: null,
@@ -67,7 +55,7 @@ function createApp(
   const watcher = {
     getView: async () => view,
     follow: async function* () {},
-    renderCached: async () => "",
+    getLiveView: async () => view,
     events: async function* () {},
     getKeyPrefixes: async () => ({ node: "redis-slave-1", sampled: 0, prefixes: [] }),
     getMonthReport: async () => null,
@@ -128,9 +116,7 @@ it("explains the error for an unknown page, an expired link and a cross-site req
     const response = await app.request(`${ORIGIN}${path}`, { headers, ...init });
     return `${response.status} ${(await response.text()).replaceAll(/<[^>]+>|\s+/g, " ").replaceAll(/ +/g, " ")}`;
   };
-  expect(await fetchText("/nowhere")).toMatch(
-    /^404 .*Page not found.*link is incorrect.*Back to the cluster/,
-  );
+  expect(await fetchText("/nowhere")).toMatch(/^404 .*Overview Nodes.*Page not found.*link is incorrect/);
   expect(await fetchText("/finding/NONE")).toMatch(/^404 .*Page not found/);
   expect(await fetchText("/report?month=13")).toMatch(/^400 .*Invalid month .*\?month=2026-12/);
   expect(await fetchText("/share/old")).toMatch(/^403 .*This link has expired.*vedette console/);
@@ -242,6 +228,7 @@ it("with authentication on, serves only health checks and the login page anonymo
   const served: string[] = [];
   for (const path of paths) if (![302, 401].includes(await getStatus(app, path))) served.push(path);
   expect(served.toSorted()).toEqual([
+    "/charts.js",
     "/favicon.ico",
     "/live.js",
     "/liveness",
@@ -279,6 +266,17 @@ it("rejects a cookie after logout and keeps other sessions", async () => {
   expect([await getStatus(app, "/job/stop", cookie), await getStatus(app, "/job/stop", other)]).toEqual([
     302, 200,
   ]);
+});
+
+it("explains on the login page that a session has expired", async () => {
+  const app = createApp("0.0.0.0");
+  const cookie = await logIn(app);
+  now += 12 * 3_600_000;
+  const read = async (path: string, headers = {}) =>
+    (await app.request(`${ORIGIN}${path}`, { headers })).text();
+  expect(await getStatus(app, "/nodes", cookie)).toBe(302);
+  expect(await read("/login", { cookie })).toContain("Your session has expired; log in again");
+  expect(await read("/login")).not.toContain("has expired");
 });
 
 it("rejects the cookies and form tokens of a previous console process", async () => {

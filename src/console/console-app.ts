@@ -3,7 +3,7 @@ import { bodyLimit } from "hono/body-limit";
 import { contextStorage } from "hono/context-storage";
 import { csrf } from "hono/csrf";
 import { HTTPException } from "hono/http-exception";
-import { html, raw } from "hono/html";
+import { html } from "hono/html";
 import { secureHeaders } from "hono/secure-headers";
 import type { ContentfulStatusCode } from "hono/utils/http-status";
 import { describeError } from "../base/errors.ts";
@@ -18,11 +18,11 @@ import { registerApiRoutes, INVALID_MONTH_MESSAGE } from "./api-routes.ts";
 import { BASE_CSS_CSP_HASH } from "../html/assets.ts";
 import { renderFindingHelpPage, renderMemoryPage } from "./static-pages.ts";
 import { registerAuthRoutes, installAuthMiddleware, isPublicPath, SessionStore } from "./console-auth.ts";
-import { renderStaticConsolePage, type Html } from "../html/html.ts";
+import { renderStaticConsolePage } from "../html/html.ts";
 import { limitConcurrency, CONSOLE_LIMITS, SseStreamServer } from "./console-limits.ts";
 import { renderMonthlyAvailabilityReport } from "../features/history/monthly-report-page.ts";
 import { registerJobRoutes } from "./job-routes.ts";
-import { renderConsolePage, getPageRenderer, LIVE_PAGES } from "./dashboard-pages.ts";
+import { registerPageRoutes } from "./page-routes.ts";
 import { registerAssetRoutes } from "./browser-assets.ts";
 import { renderMasthead } from "./masthead.ts";
 import type { ConsolePageModelProvider } from "./cluster-watcher.ts";
@@ -69,6 +69,7 @@ export function createConsoleApp(
   );
   const needsLogin = isLoginRequired(deps.settings, topology.security);
   const isAuthorized = (request: Request) => !needsLogin || sessions.find(request) !== null;
+  const canRunJobs = (request: Request) => sessions.find(request)?.role !== "viewer";
   const streams = new SseStreamServer(isAuthorized);
   const app = new Hono();
   // Prevent DNS rebinding: another site could point its host name at the loopback address and read the
@@ -95,8 +96,7 @@ export function createConsoleApp(
     }),
   );
   app.use(contextStorage(), (request, next) => {
-    const canRunJobs = sessions.find(request)?.role !== "viewer";
-    const masthead = renderMasthead(topology.name, request.req.path, canRunJobs);
+    const masthead = renderMasthead(topology.name, request.req.path, canRunJobs(request));
     request.set("frame", { cluster: topology.name, masthead });
     return next();
   });
@@ -104,17 +104,8 @@ export function createConsoleApp(
   installAuthMiddleware(app, needsLogin, sessions);
   limitReads(app);
   registerAuthRoutes(app, ctx, sessions);
-  const respondWithPage = (request: Request, name: string, content: Html) => {
-    const session = sessions.find(request);
-    return request.html(renderConsolePage(topology.name, name, content, session?.role !== "viewer"));
-  };
-  for (const [name, render] of LIVE_PAGES)
-    app.get(name === "all" ? "/" : `/${name}`, async (request) =>
-      respondWithPage(request, name, raw(await watcher.renderCached(render, await watcher.getView()))),
-    );
-  app.get("/memory", async (request) =>
-    respondWithPage(request, "memory", renderMemoryPage(await watcher.getKeyPrefixes())),
-  );
+  registerPageRoutes(app, topology, watcher, streams, canRunJobs);
+  app.get("/memory", async (request) => request.html(renderMemoryPage(await watcher.getKeyPrefixes())));
   app.get("/finding/:code", (request) => {
     const page = renderFindingHelpPage(request.req.param("code"));
     return page === null ? request.notFound() : request.html(page);
@@ -125,17 +116,6 @@ export function createConsoleApp(
     return request.html(await renderMonthlyAvailabilityReport(month));
   });
   registerAssetRoutes(app);
-  app.get("/live/:page", (request) =>
-    streams.serve(request, async function* (signal) {
-      const render = getPageRenderer(request.req.param("page"));
-      let last = "";
-      for await (const view of watcher.follow(signal)) {
-        const data = await watcher.renderCached(render, view);
-        if (data !== last) yield { data };
-        last = data;
-      }
-    }),
-  );
   registerJobRoutes(app, ctx, deps.jobRunner, sessions, streams);
   registerApiRoutes(app, topology, watcher, streams);
   app.notFound((request) =>
@@ -143,7 +123,7 @@ export function createConsoleApp(
       request,
       404,
       "Page not found",
-      "the link is incorrect or outdated; see /openapi.json for the API endpoints",
+      "the link is incorrect or outdated; use the navigation, or see /openapi.json for the API endpoints",
     ),
   );
   app.onError((error, request) =>
@@ -166,7 +146,7 @@ function limitReads(app: Hono): void {
   app.on("GET", ["/report", "/api/report"], limitConcurrency(CONSOLE_LIMITS.reports, "reports"));
 }
 
-/** Responds with an error: an HTML page with a link back for browsers, or plain text for other clients. */
+/** Responds with an error: an HTML page for browsers, or plain text for other clients. */
 function respondWithError(
   request: Request,
   code: ContentfulStatusCode,

@@ -26,15 +26,16 @@ export function renderMemoryPage({ node, sampled, prefixes }: KeyPrefixReport): 
       ...cells.map(createNumberCell),
     );
   });
-  return html`<section class="card">
-    <h1 class="title">Memory usage by key prefix</h1>
-    ${prefixes.length === 0 ? html`<p>There are no keys.</p>` : null} ${renderHtmlTable(rows)}
-    <p class="soft">
-      Keys are grouped by the prefix up to the first colon, based on a sample of ${sampled} keys from ${node}.
-      Rare prefixes are not listed separately. <code>vedette metrics --prefixes</code> shows the same data.
-    </p>
-    <p><a href="/metrics">Back to the metrics</a></p>
-  </section>`;
+  return renderStaticConsolePage(
+    "Memory usage by key prefix",
+    html` ${prefixes.length === 0 ? html`<p>There are no keys.</p>` : null} ${renderHtmlTable(rows)}
+      <p class="soft">
+        Keys are grouped by the prefix up to the first colon, based on a sample of ${sampled} keys from
+        ${node}. Rare prefixes are not listed separately. <code>vedette metrics --prefixes</code> shows the
+        same data.
+      </p>
+      <p><a href="/metrics">Back to the metrics</a></p>`,
+  );
 }
 
 /** Renders the help page that explains a finding and its remediation. Returns null for an unknown code. */

@@ -51,7 +51,7 @@ function subscribe(...paths: string[]) {
 it("runs with the cluster, streams a failover, and serves health checks as HTTP status codes", async () => {
   await getCluster().waitForConvergence();
   const oldMaster = await getCluster().getMaster();
-  expect(await (await fetch(getConsoleUrl())).text()).toMatch(/Writes OK<small>master /);
+  expect(await (await fetch(getConsoleUrl())).text()).toMatch(/data-writes="ok".*class="reason">master /s);
   expect((await runVedetteInProcess(getCluster().dir, "status")).out).toContain(`console ${getConsoleUrl()}`);
   expect(await fetchStatusCode(`/primary/${oldMaster}`)).toBe(200);
   expect(await fetchStatusCode(`/replica/${oldMaster}`)).toBe(503);
@@ -83,7 +83,7 @@ it("reports an unresponsive master immediately, and a write outage if it stays u
   await received.end();
   expect(reportedOutage).toBe(true);
   expect(received.text.split("NO WRITES")[0]).toMatch(
-    /Writes unknown<small>the master \S+ has not responded for/,
+    /Writes unknown<.*?class="reason">the master \S+ has not responded for/s,
   );
 });
 
@@ -116,7 +116,8 @@ it("shows the history, client errors, backup status and node metrics", async () 
   );
   const timelinePatterns = [/Clients could not write for/, /rejoined as a replica/, /last verified backup/];
   expect(await waitForPage("/", ...timelinePatterns)).toBe(true);
-  expect(await waitForPage("/metrics", /class="line0" d="M/)).toBe(true);
+  expect(await waitForPage("/metrics", /Command latency<\/figcaption>\s*<metric-chart/)).toBe(true);
+  expect(await waitForPage("/nodes/redis-sentinel-1", /\+switch-master/)).toBe(true);
   await getCluster().call(
     await getCluster().getMaster(),
     "MSET",
@@ -135,6 +136,20 @@ it("shows the history, client errors, backup status and node metrics", async () 
     expect(await waitForPage(path, /^\{"schema":1,/), path).toBe(true);
   expect(await waitForPage("/api/history", /"failovers": \[\s*\{/)).toBe(true);
   expect(await waitForPage("/api/report", /"availability":0\.\d/)).toBe(true);
+});
+
+it("shows a node's slow log and log without application data or secrets", async () => {
+  await getCluster().waitForConvergence();
+  const master = await getCluster().getMaster();
+  const password = getConsolePassword(getCluster().topology.stateDir);
+  const script =
+    "redis.log(redis.LOG_WARNING, 'leaked ' .. ARGV[1]); redis.log(redis.LOG_WARNING, ARGV[2]) for i = 1, 5e6 do end";
+  await getCluster().call(master, "EVAL", script, "0", password, "argv[1]: customer-record");
+  const readPage = async () => (await fetch(`${getConsoleUrl()}/nodes/${master}`)).text();
+  expect(await pollUntil(async () => /<td>EVAL<.*leaked /s.test(await readPage()), POLL_OPTIONS)).toBe(true);
+  const text = await readPage();
+  expect(text).not.toContain(password);
+  expect(text).not.toContain("customer-record");
 });
 
 it("records an outage when the master is running but does not accept writes", async () => {
@@ -222,6 +237,37 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
     await page.waitForURL("**/jobs/*");
   }
 
+  it("marks the wall view as stale while the console is frozen, and recovers by itself", async () => {
+    await page.goto(`${getConsoleUrl()}/wall`);
+    const writesOk = page.locator("#banner[data-writes=ok]");
+    await writesOk.waitFor();
+    const pid = (await inspectConsole())!.pid!;
+    process.kill(pid, "SIGSTOP");
+    try {
+      await page.getByText("the console is not responding").waitFor();
+      expect(await page.locator("#banner").getAttribute("data-writes")).toBe("unknown");
+      expect(await readHeading()).not.toContain("OK");
+    } finally {
+      process.kill(pid, "SIGCONT");
+    }
+    await writesOk.waitFor();
+    expect(await page.locator("#lost").isVisible()).toBe(false);
+  });
+
+  itExtended("reports that only failover is unavailable while two Sentinels are frozen", async () => {
+    const frozen = getCluster().listSentinelIds().slice(1);
+    await page.goto(getConsoleUrl());
+    for (const id of frozen) await getCluster().runtime.control.injectFault(id, "hang");
+    try {
+      await page
+        .locator("#banner[data-state=degraded][data-writes=ok][data-discovery=ok][data-failover=failing]")
+        .waitFor();
+      await waitForHeading("Writes OK, failover unavailable");
+    } finally {
+      for (const id of frozen) await getCluster().runtime.control.injectFault(id, "continue");
+    }
+  });
+
   it("shows the write outage that a client sees, and pauses and resumes failover with buttons", async () => {
     const writer = new TrackingWriter(getCluster()).start();
     try {
@@ -238,7 +284,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
       const before = writer.acknowledged.length;
       await waitForHeading(/NO WRITES for (?:[2-9]|\d\d)s/i);
       expect(writer.acknowledged.length).toBe(before);
-      expect(await page.locator("h1").innerText()).toContain(`the master ${oldMaster} is down`);
+      expect(await page.locator("#banner").innerText()).toContain(`the master ${oldMaster} is down`);
 
       page = await browserContext.newPage();
       await submitJob("Resume failover", "disk replaced");

@@ -7,7 +7,20 @@ import { createAnonymousLogin, probeAccess, findLeakedLogins } from "./access-pr
 import { reserveTestPorts, type LiveCluster } from "./live-cluster.ts";
 import { ATTACKER_PRIVILEGES, type AttackerPrivilege } from "./threat-model.ts";
 
-const PAGES = ["/", "/wall", "/metrics", "/day", "/month", "/memory", "/report", "/jobs", "/live/all"];
+const PAGES = [
+  "/",
+  "/wall",
+  "/nodes",
+  "/nodes/redis-master",
+  "/metrics",
+  "/events",
+  "/backups",
+  "/alerts",
+  "/memory",
+  "/report",
+  "/jobs",
+  "/live/all",
+];
 const API_ENDPOINTS = ["status", "history", "report", "memory", "clients", "backups", "metrics", "events"];
 const DATA_PATHS = [...PAGES, ...API_ENDPOINTS.map((name) => `/api/${name}`)];
 

@@ -18,7 +18,7 @@ function setStale(isStale: boolean): void {
   const banner = document.querySelector<HTMLElement>("#banner");
   if (!isStale || banner === null) return;
   for (const name of ["state", "writes", "discovery", "failover"]) banner.dataset[name] = "unknown";
-  banner.querySelector(".headline")?.replaceChildren("Status unknown: this page is stale");
+  banner.querySelector(".headline")?.replaceChildren("Status unknown");
 }
 
 /** Marks the page as stale and reconnects, unless this function is called again within `delayMs`. */

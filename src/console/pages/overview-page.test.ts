@@ -1,107 +1,24 @@
-import { raw } from "hono/html";
 import { expect, it } from "vitest";
 import {
   createClusterBuilder,
   FIXTURE_NOW,
   buildDefaultCluster,
 } from "../../../test/support/cluster-builder.ts";
+import { fetchPage, FAILOVER, LOADED_DATA } from "../../../test/support/console-fixtures.ts";
+import { describeFailoverForecast } from "../../cluster/failover-candidates.ts";
 import { FINDING_CODES } from "../../cluster/finding.ts";
-import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
-import type { ReconstructedFailover } from "../../features/history/failover-history.ts";
+import { renderMonthlyAvailabilityReport } from "../../features/history/monthly-report-page.ts";
 import {
   buildMonthlyAvailabilityReport,
   formatMonth,
   parseMonthSpan,
 } from "../../features/history/monthly-report.ts";
-import { GRAPH_TITLES, createMetricGraph } from "../../features/monitoring/metric-graphs.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
-import type { SupplementalConsoleData } from "../background-data.ts";
-import { describeFailoverForecast } from "../../cluster/failover-candidates.ts";
-import { renderFindingHelpPage } from "../static-pages.ts";
-import { renderMonthlyAvailabilityReport } from "../../features/history/monthly-report-page.ts";
-import { renderConsolePage, getPageRenderer } from "../dashboard-pages.ts";
 import type { ConsolePageModel } from "../cluster-watcher.ts";
-
-const NO_BACKGROUND_DATA: SupplementalConsoleData = {
-  failovers: null,
-  clients: null,
-  backups: null,
-  getMetrics: () => null,
-  loadCount: 0,
-};
-const WRITES_OK = { ok: true, reason: null, since: null, latencyMs: 0.4, node: null, cause: null };
-
-const FAILOVER: ReconstructedFailover = {
-  kind: "failover",
-  time: FIXTURE_NOW - 30 * 60_000,
-  timeOrigin: "fault",
-  from: "redis-slave-1",
-  to: "redis-master",
-  epoch: 1,
-  initiator: "supervisor",
-  cause: "master process died",
-  leader: null,
-  attempts: null,
-  durationsMs: {
-    detected: null,
-    agreed: null,
-    requested: null,
-    elected: null,
-    promoted: 250,
-    switched: null,
-    firstWrite: null,
-    reconfigured: null,
-    rejoined: null,
-  },
-  writeGapMs: null,
-  promotion: { rule: "only-one", reason: "the only eligible replica", behindBytes: null, candidates: null },
-  sources: ["supervisor"],
-};
-
-function createView(
-  fixture = buildDefaultCluster(),
-  overrides: Partial<ConsolePageModel> = {},
-): ConsolePageModel {
-  const { topology, snapshot } = fixture;
-  return {
-    snapshot,
-    findings: evaluateFindings(topology, snapshot),
-    writes: WRITES_OK,
-    writeLatencyMs: 0.4,
-    history: [],
-    unresponsive: [],
-    ...NO_BACKGROUND_DATA,
-    ...overrides,
-  };
-}
+import { renderFindingHelpPage } from "../static-pages.ts";
 
 const renderOverview = async (fixture = buildDefaultCluster(), overrides: Partial<ConsolePageModel> = {}) =>
-  String(await getPageRenderer("all")(fixture.topology, createView(fixture, overrides)));
-
-it("shows in the headline whether clients can write and since when the master has its role", async () => {
-  const failoverEvent = {
-    time: FIXTURE_NOW - 60_000,
-    kind: "failover",
-    from: "redis-slave-1",
-    to: "redis-master",
-    by: "x",
-  } as const;
-  const clock = new Date(failoverEvent.time).toTimeString().slice(0, 5);
-  expect(await renderOverview(buildDefaultCluster(), { history: [failoverEvent] })).toMatch(
-    new RegExp(`class="good">\\s*Writes OK<small>master redis-master since ${clock}`),
-  );
-  const writes = {
-    ok: false,
-    reason: "the master redis-master is down",
-    since: FIXTURE_NOW - 14_000,
-    latencyMs: null,
-    node: null,
-    cause: null,
-  };
-  expect(await renderOverview(buildDefaultCluster(), { writes })).toMatch(
-    /class="bad">\s*NO WRITES for 14s<small>the master redis-master is down/,
-  );
-});
+  (await fetchPage("/", overrides, fixture)).html;
 
 it("shows write outages, the reason for the replica choice, and user actions in the timeline", async () => {
   const createEvent = (minutesAgo: number, fields: Partial<HistoryEvent>): HistoryEvent => ({
@@ -156,7 +73,7 @@ it("suggests vedette up when the entire cluster is down", async () => {
     cause: null,
   };
   expect(await renderOverview(stopped, { writes })).toMatch(
-    /NO WRITES<small>the cluster should be running, but all processes are down.*<code>vedette up<\/code>/s,
+    /NO WRITES<.*class="reason">the cluster should be running, but all processes are down.*<code>vedette up<\/code>/s,
   );
 });
 
@@ -176,15 +93,9 @@ it("shows rejected commands and clients that write to a replica", async () => {
 });
 
 it("shows the backup status, or the error if backups cannot be listed", async () => {
-  const backupSummary = {
-    count: 2,
-    newestVerified: FIXTURE_NOW - 3_600_000,
-    oldestVerified: FIXTURE_NOW - 9e8,
-    recoveryWindow: null,
-    unreadable: 0,
-  };
+  const backupSummary = LOADED_DATA.backups.value;
   const text = await renderOverview(buildDefaultCluster(), { backups: { value: backupSummary } });
-  expect(text).toMatch(/>1 hour ago<.*last verified backup/s);
+  expect(text).toMatch(/>2 hours ago<.*last verified backup/s);
   expect(text).toMatch(/>never<.*last successful restore drill/s);
   const none = await renderOverview(buildDefaultCluster(), {
     backups: { value: { ...backupSummary, newestVerified: null, oldestVerified: null } },
@@ -193,7 +104,7 @@ it("shows the backup status, or the error if backups cannot be listed", async ()
   const failed = await renderOverview(buildDefaultCluster(), {
     backups: { error: "listing objects: no such host" },
   });
-  expect(failed).toContain("Could not list the backups: listing objects: no such host.");
+  expect(failed).toContain("Could not load the list of backups: listing objects: no such host.");
   expect(await renderOverview()).toContain("Loading the list of backups");
 });
 
@@ -205,38 +116,6 @@ it("counts lost-write records that cannot be read and shows the command to inspe
   });
   expect(text).toMatch(/tile bad">\s*<b[^>]*>once<.*writes lost in a failover/s);
   expect(text).toContain("cannot be read. Run <code>vedette lost-writes 20260101-000000-redis-master</code>");
-});
-
-it("renders the metric graphs and forecasts when memory will be full", async () => {
-  const { topology } = buildDefaultCluster();
-  const createLine = (name: string, valueAt: (minute: number) => number) => ({
-    name,
-    points: Array.from({ length: 61 }, (_, i): [number, number] => [
-      FIXTURE_NOW - (60 - i) * 60_000,
-      valueAt(i),
-    ]),
-  });
-  const graphs = GRAPH_TITLES.map((title) =>
-    createMetricGraph(
-      title,
-      title === "Memory usage (% of maxmemory)" ? [createLine("redis-slave-2", (i) => 0.4 + i / 1_000)] : [],
-    ),
-  );
-  const lineWithGap = createLine("redis-master", (i) => (i === 30 ? NaN : i));
-  graphs[0]?.series.push(lineWithGap);
-  const slow = [{ node: "redis-master", command: "KEYS", count: 3, totalMs: 90, longestMs: 50 }];
-  const rendered = getPageRenderer("metrics")(topology, {
-    ...createView(),
-    getMetrics: () => ({
-      value: { graphs, prometheusError: "querying Prometheus: connection refused", slowCommands: slow },
-    }),
-  });
-  const text = String(await rendered);
-  expect(text.match(/<figure>/g)).toHaveLength(GRAPH_TITLES.length);
-  expect(text).toMatch(/class="line0" d="M[^"M]+M[^"M]+"/); // the path has a gap
-  expect(text).toMatch(/redis-slave-2 will reach maxmemory in\s+9 hours/);
-  expect(text).toContain("querying Prometheus: connection refused");
-  expect(text).toMatch(/KEYS<.*3 times/s);
 });
 
 it("renders a self-contained monthly report and states when a month has no data", async () => {
@@ -282,11 +161,6 @@ it("escapes HTML in finding messages", async () => {
   const text = await renderOverview(buildDefaultCluster(), { findings: [finding] });
   expect(text).toContain("&lt;script&gt;");
   expect(text).not.toContain("<script>");
-  // The Content Security Policy blocks inline styles and event handlers, so diagrams that used them would be
-  // unstyled.
-  expect(String(await renderConsolePage("t", "all", raw(await renderOverview())))).not.toMatch(
-    / style=| on[a-z]+=/,
-  );
 });
 
 it("shows hosts only when the cluster spans several hosts", async () => {

@@ -1,6 +1,14 @@
 import { substituteDashboardVariables } from "../../render/monitoring/dashboards/dashboard-catalog.ts";
 import { OVERVIEW_DASHBOARD } from "../../render/monitoring/dashboards/overview-dashboard.ts";
-import type { PanelDefinition } from "../../render/monitoring/dashboards/dashboard-model.ts";
+import {
+  createPanelQuery,
+  createTimeSeriesPanel,
+  type PanelDefinition,
+} from "../../render/monitoring/dashboards/dashboard-model.ts";
+import {
+  buildRateExpr,
+  REDIS_PROMQL_SELECTOR,
+} from "../../render/monitoring/dashboards/dashboard-queries.ts";
 import { formatPromDuration, getPromqlRangeWindowMs } from "../../render/monitoring/rule-timing.ts";
 import type { Context } from "../../engine/context.ts";
 import { requirePrometheus } from "./prometheus-api.ts";
@@ -26,7 +34,23 @@ export interface MetricGraph extends Pick<PanelDefinition, "title" | "descriptio
   series: GraphSeries[];
 }
 
-const PANELS = OVERVIEW_DASHBOARD.rows.flatMap(({ panels }) => panels);
+const sumRatesByNode = (metric: string) =>
+  `sum by (instance) (${buildRateExpr(metric, REDIS_PROMQL_SELECTOR)})`;
+
+/** Grafana shows the latency by command on its node dashboard. This panel compares the nodes instead. */
+const LATENCY_PANEL = createTimeSeriesPanel({
+  title: "Command latency",
+  description: "The average time that Redis takes to run a command, without network and queueing time.",
+  unit: "s",
+  queries: [
+    createPanelQuery(
+      `${sumRatesByNode("redis_commands_duration_seconds_total")} / (${sumRatesByNode("redis_commands_total")} > 0)`,
+      "{{instance}}",
+    ),
+  ],
+});
+
+const PANELS = [...OVERVIEW_DASHBOARD.rows.flatMap(({ panels }) => panels), LATENCY_PANEL];
 
 function requirePanel(title: string): PanelDefinition {
   const panel = PANELS.find((each) => each.title === title);
@@ -43,18 +67,21 @@ export function createMetricGraph(title: string, seriesList: GraphSeries[]): Met
   return { title, description, unit, series: seriesList, ...(max !== undefined && { max }) };
 }
 
-const STEP_MS = 30_000;
+const STEPS_PER_GRAPH = 120;
 
 /**
- * Fetches the graphs of the last hour from Prometheus, using the dashboard's queries. Throws if Prometheus is
- * unreachable.
+ * Fetches the graphs of the last `rangeMs` from Prometheus, using the dashboard's queries. Throws if Prometheus
+ * is unreachable.
  */
-export async function fetchPrometheusGraphs(ctx: Context): Promise<MetricGraph[]> {
+export async function fetchPrometheusGraphs(ctx: Context, rangeMs: number): Promise<MetricGraph[]> {
   const api = await requirePrometheus(ctx);
   const { name: cluster, monitoring } = ctx.topology;
-  const interval = formatPromDuration(monitoring === null ? 60_000 : getPromqlRangeWindowMs(monitoring, 60));
+  const stepMs = rangeMs / STEPS_PER_GRAPH;
+  // A rate window shorter than the step would skip the samples between two points.
+  const windowMs = Math.max(stepMs, monitoring === null ? 60_000 : getPromqlRangeWindowMs(monitoring, 60));
+  const interval = formatPromDuration(windowMs);
   const to = ctx.clock.now();
-  const span = { fromMs: to - HOUR_MS, toMs: to, stepMs: STEP_MS };
+  const span = { fromMs: to - rangeMs, toMs: to, stepMs };
   return Promise.all(
     GRAPH_TITLES.map(async (title) => {
       const seriesList = requirePanel(title).queries.map(async ({ expr, legend = "" }) => {
@@ -113,8 +140,10 @@ type ValueExtractor = (
  * separately, from the history.
  */
 const EXTRACTORS_BY_TITLE: Record<string, ValueExtractor> = {
-  "Connected clients": ({ status }) => ({ "": status.clients }),
   "Client commands per node": ({ rates }) => ({ "": rates?.commands ?? null }),
+  "Command latency": ({ rates }) => ({ "": rates && rates.commandMicros / 1e6 / rates.commands }),
+  "Hit rate": ({ rates }) => ({ "": rates && rates.hits / (rates.hits + rates.misses) }),
+  "Connected clients": ({ status }) => ({ "": status.clients }),
   Memory: ({ status }) => ({ "": status.memoryBytes }),
   "Memory usage (% of maxmemory)": ({ status: { memoryBytes, maxMemoryBytes } }) =>
     maxMemoryBytes ? { "": (memoryBytes ?? NaN) / maxMemoryBytes } : {},

@@ -5,8 +5,8 @@ import { QUERY_TIMEOUT_MS, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { parseInfo } from "../../redis/info.ts";
 
-/** The per-second rates of a node's counters. */
-export type NodeCounterRates = Record<keyof typeof COUNTER_FIELDS, number>;
+/** The per-second rates of a node's counters. `commandMicros` counts the time spent running commands, in µs. */
+export type NodeCounterRates = Record<keyof typeof COUNTER_FIELDS | "commandMicros", number>;
 
 export interface CounterRateMeasurement {
   snapshot: Snapshot;
@@ -51,15 +51,24 @@ export async function measureCounterRates(ctx: Context): Promise<CounterRateMeas
 }
 
 /**
- * Fetches a node's counters from `INFO stats`. Returns null if the node is down or loading, which the
- * snapshot reports.
+ * Fetches a node's counters from `INFO`. Returns null if the node is down or loading, which the snapshot
+ * reports.
  */
 export async function fetchNodeCounters(ctx: Context, node: RedisNode): Promise<NodeCounters | null> {
-  const response = await queryNodeBatch(node, [["INFO", "stats"]], { ...ctx, timeoutMs: QUERY_TIMEOUT_MS });
+  const response = await queryNodeBatch(
+    node,
+    [
+      ["INFO", "stats"],
+      ["INFO", "commandstats"],
+    ],
+    { ...ctx, timeoutMs: QUERY_TIMEOUT_MS },
+  );
   if ("error" in response) return null;
   const stats = parseInfo(String(response.replies[0])).get("stats");
   const entries = Object.entries(COUNTER_FIELDS).map(([name, key]) => [name, Number(stats?.get(key) ?? 0)]);
-  return Object.fromEntries(entries) as NodeCounters;
+  const durations = [...String(response.replies[1]).matchAll(/,usec=(\d+)/g)];
+  const commandMicros = durations.reduce((sum, [, micros]) => sum + Number(micros), 0);
+  return { ...Object.fromEntries(entries), commandMicros } as NodeCounters;
 }
 
 /**
@@ -71,7 +80,7 @@ export function computeNodeCounterRates(
   after: NodeCounters,
   seconds: number,
 ): NodeCounterRates {
-  const names = Object.keys(COUNTER_FIELDS) as (keyof NodeCounterRates)[];
+  const names = Object.keys(after) as (keyof NodeCounterRates)[];
   const computeRate = (name: keyof NodeCounterRates) =>
     (after[name] >= before[name] ? after[name] - before[name] : after[name]) / seconds;
   return Object.fromEntries(names.map((name) => [name, computeRate(name)])) as NodeCounterRates;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { FIXTURE_NOW, buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import type { HistoryEvent } from "../../../state/history-file.ts";
-import { parseRecoveryPointSummary, findNewestLocalBackup } from "./backup-coverage.ts";
+import { parseBackupList, findNewestLocalBackup } from "./backup-coverage.ts";
 import { findLastRestoreDrillTime } from "../../diagnostics/doctor/last-verified.ts";
 import { createManifestFixture } from "../../../../test/support/backup-manifest.ts";
 
@@ -21,7 +21,14 @@ it("uses only verified backups and ignores future timestamps", () => {
       { time: formatHoursAgo(2), verified: true },
       { time: formatHoursAgo(3), verified: false },
       { time: formatHoursAgo(30), verified: true },
-    ],
+    ].map((backup, index) => ({
+      id: `dump-${index}`,
+      bytes: 9,
+      keys: 1,
+      problems: [],
+      encrypted: false,
+      ...backup,
+    })),
     archive: {
       bytes: 9,
       spans: [
@@ -31,14 +38,15 @@ it("uses only verified backups and ignores future timestamps", () => {
     },
     unreadable: [{ id: "dump-1", why: "the manifest is corrupted" }],
   };
-  expect(parseRecoveryPointSummary(JSON.stringify(listed), FIXTURE_NOW)).toEqual({
+  expect(parseBackupList(JSON.stringify(listed), FIXTURE_NOW)).toEqual({
+    backups: [0, 1, 2, 3, 4].map((index) => expect.objectContaining({ id: `dump-${index}` })),
     count: 5,
     newestVerified: FIXTURE_NOW - 2 * HOUR_MS,
     oldestVerified: FIXTURE_NOW - 30 * HOUR_MS,
     recoveryWindow: { from: FIXTURE_NOW - 10 * HOUR_MS, until: FIXTURE_NOW },
     unreadable: 1,
   });
-  expect(() => parseRecoveryPointSummary("{}", FIXTURE_NOW)).toThrow();
+  expect(() => parseBackupList("{}", FIXTURE_NOW)).toThrow();
 });
 
 it("returns the time of the last restore drill that passed", () => {

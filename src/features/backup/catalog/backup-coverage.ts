@@ -7,8 +7,10 @@ import { readRegularFile } from "../store/regular-file.ts";
 import { MAX_MANIFEST_BYTES } from "../store/backup-store.ts";
 import { fallbackOnErrorCode } from "../../../base/errors.ts";
 
-/** A summary of the available recovery points. Times are Unix time in ms. */
-export interface RecoveryPointSummary {
+/** The backups and a summary of the recovery points that they provide. Times are Unix time in ms. */
+export interface BackupList {
+  /** Newest first. */
+  backups: z.infer<typeof backupListSchema>["backups"];
   count: number;
   /** The times of the newest and oldest verified backups; null if there are none. */
   newestVerified: number | null;
@@ -21,23 +23,34 @@ export interface RecoveryPointSummary {
 const timestampSchema = z.string().transform((text) => Date.parse(text));
 /** The fields of `vedette backup list --json` that are needed here. */
 const backupListSchema = z.object({
-  backups: z.array(z.object({ time: timestampSchema, verified: z.boolean().nullable() })),
+  backups: z.array(
+    z.object({
+      id: z.string(),
+      time: timestampSchema,
+      bytes: z.number(),
+      keys: z.number(),
+      verified: z.boolean().nullable(),
+      problems: z.array(z.string()),
+      encrypted: z.boolean(),
+    }),
+  ),
   archive: z.object({ spans: z.array(z.object({ from: timestampSchema, until: timestampSchema })) }),
   unreadable: z.array(z.unknown()),
 });
 
 /**
- * Summarizes the available recovery points, ignoring timestamps in the future.
+ * Parses the list of backups and summarizes the recovery points. The summary ignores timestamps in the future.
  *
  * @param listOutput the output of `vedette backup list --json`
  */
-export function parseRecoveryPointSummary(listOutput: string, now: number): RecoveryPointSummary {
+export function parseBackupList(listOutput: string, now: number): BackupList {
   const { backups, archive, unreadable } = backupListSchema.parse(JSON.parse(listOutput));
   const verifiedBackups = backups.filter(
     ({ time, verified }) => verified === true && !isFutureTimestamp(time, now),
   );
   const times = verifiedBackups.map(({ time }) => time).toSorted((a, b) => a - b);
   return {
+    backups: backups.toSorted((a, b) => b.time - a.time),
     count: backups.length,
     newestVerified: times.at(-1) ?? null,
     oldestVerified: times[0] ?? null,

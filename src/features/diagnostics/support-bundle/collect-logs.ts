@@ -56,7 +56,7 @@ interface LogTail {
  * Reads the last `maxBytes` of a rotated log, starting at a line boundary. `files` must be ordered oldest
  * first.
  */
-async function readLogTail(files: readonly string[], maxBytes: number): Promise<LogTail> {
+export async function readLogTail(files: readonly string[], maxBytes: number): Promise<LogTail> {
   const chunks: Buffer[] = [];
   let remainingBytes = maxBytes;
   let isTruncated = false;

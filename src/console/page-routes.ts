@@ -1,0 +1,113 @@
+import type { Context as Request, Hono } from "hono";
+import { html, raw } from "hono/html";
+import type { Topology } from "../config/topology.ts";
+import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, STALE_NOTICE, type Html } from "../html/html.ts";
+import type { ConsolePageModel, ConsolePageModelProvider } from "./cluster-watcher.ts";
+import { CONSOLE_LIMITS, type SseStreamServer } from "./console-limits.ts";
+import { renderAlertsPage } from "./pages/alerts-page.ts";
+import { renderBackupsPage } from "./pages/backups-page.ts";
+import { renderBanner } from "./pages/banner.ts";
+import { PageInputError, type PageInput } from "./pages/components.ts";
+import { renderEventsPage } from "./pages/events-page.ts";
+import { renderMetricsPage } from "./pages/metrics-page.ts";
+import { renderNodeListPage, renderNodePage } from "./pages/node-pages.ts";
+import { renderOverviewPage, renderWallPage } from "./pages/overview-page.ts";
+
+/** A page with live updates. */
+interface LivePage {
+  title: string;
+  /** @throws {PageInputError} if a parameter is invalid */
+  render: (input: PageInput) => Html;
+  /** True if the banner is the page's heading. */
+  hasLargeBanner?: true;
+  /** True for the wall view, which fills the screen and has no navigation. */
+  isWall?: true;
+  /** The URL of a script that only this page needs. */
+  script?: string;
+}
+
+const LIVE_PAGES: Record<string, LivePage> = {
+  "/": { title: "Overview", render: renderOverviewPage, hasLargeBanner: true },
+  "/nodes": { title: "Nodes", render: renderNodeListPage },
+  "/nodes/:id": { title: "Node", render: renderNodePage },
+  "/metrics": { title: "Metrics", render: renderMetricsPage, script: "/charts.js" },
+  "/events": { title: "Events", render: renderEventsPage },
+  "/backups": { title: "Backups", render: renderBackupsPage },
+  "/alerts": { title: "Alerts", render: renderAlertsPage },
+  "/wall": { title: "Wall", render: renderWallPage, hasLargeBanner: true, isWall: true },
+};
+
+/** Returns the path of the stream that updates the page at `path`. */
+const getStreamPath = (path: string) => (path === "/" ? "/live/all" : `/live${path}`);
+
+/**
+ * Registers each live page and its stream, which sends the page's content whenever it changes. Without
+ * JavaScript, a page does not update and has no charts.
+ */
+export function registerPageRoutes(
+  app: Hono,
+  topology: Topology,
+  watcher: Pick<ConsolePageModelProvider, "getLiveView" | "follow">,
+  streams: SseStreamServer,
+  canRunJobs: (request: Request) => boolean,
+): void {
+  const cache = new WeakMap<ConsolePageModel, Map<string, Promise<PageContent>>>();
+  /** Renders each page once per view, however many clients show it. */
+  const renderCached = (page: LivePage, request: Request, view: ConsolePageModel) => {
+    const params = { ...request.req.query(), ...request.req.param() };
+    const input = { topology, view, params, canRunJobs: canRunJobs(request) };
+    const key = JSON.stringify([page.title, params, input.canRunJobs]);
+    const contents = cache.get(view) ?? new Map<string, Promise<PageContent>>();
+    const content = contents.get(key) ?? renderContent(page, input);
+    if (contents.size < CONSOLE_LIMITS.streams) cache.set(view, contents.set(key, content));
+    return content;
+  };
+  for (const [path, page] of Object.entries(LIVE_PAGES)) {
+    app.get(path, async (request) => {
+      const { text, status } = await renderCached(page, request, await watcher.getLiveView());
+      if (page.isWall) request.set("frame", { cluster: topology.name, masthead: null });
+      return request.html(renderDocument(page, request, text), status);
+    });
+    app.get(getStreamPath(path), (request) =>
+      streams.serve(request, async function* (signal) {
+        let last = "";
+        for await (const view of watcher.follow(signal)) {
+          const { text } = await renderCached(page, request, view);
+          if (text !== last) yield { data: text };
+          last = text;
+        }
+      }),
+    );
+  }
+}
+
+interface PageContent {
+  text: string;
+  status: 200 | PageInputError["status"];
+}
+
+/** Renders the part of a page that changes: the banner, and the content or the reason why there is none. */
+async function renderContent(page: LivePage, input: PageInput): Promise<PageContent> {
+  const withBanner = async (content: Html, isLarge: boolean) =>
+    String(await html`${renderBanner(input.view, isLarge)} ${content}`);
+  try {
+    return { text: await withBanner(page.render(input), page.hasLargeBanner === true), status: 200 };
+  } catch (error) {
+    if (!(error instanceof PageInputError)) throw error;
+    const content = html`<div class="heading"><h1>${error.title}</h1></div>
+      <p class="refused">${error.advice}</p>`;
+    return { text: await withBanner(content, false), status: error.status };
+  }
+}
+
+function renderDocument({ title, isWall, script }: LivePage, request: Request, content: string): Html {
+  const { pathname, search } = new URL(request.req.url);
+  return renderHtmlDocument(
+    request.req.param("id") ?? title,
+    html`<main id="now" class="${isWall ? "wall" : ""}" data-from="${getStreamPath(pathname)}${search}">
+        ${raw(content)}
+      </main>
+      ${STALE_NOTICE}`,
+    html`${LIVE_UPDATE_SCRIPT_TAG}${script === undefined ? null : html`<script src="${script}" defer></script>`}`,
+  );
+}

@@ -1,0 +1,55 @@
+import { html } from "hono/html";
+import type { ActiveAlert } from "../../features/monitoring/prometheus-api.ts";
+import type { Html } from "../../html/html.ts";
+import {
+  formatRoughDuration,
+  highlightCommands,
+  linkNodes,
+  renderBadge,
+  renderCard,
+  renderLoaded,
+  type BadgeTone,
+  type PageInput,
+} from "./components.ts";
+
+const SEVERITY_TONES: Partial<Record<string, BadgeTone>> = { critical: "bad", warning: "warn" };
+
+/** Renders the firing and pending alerts of the cluster's Prometheus. */
+export function renderAlertsPage(input: PageInput): Html {
+  const renderList = (alerts: readonly ActiveAlert[]) =>
+    html`<ul class="rows">
+      ${alerts.map((alert) => renderAlert(input, alert))}
+    </ul>`;
+  const renderAlerts = (alerts: readonly ActiveAlert[]) => {
+    const firing = alerts.filter(({ state }) => state === "firing");
+    const pending = alerts.filter(({ state }) => state === "pending");
+    return html`${renderCard("firing", "Firing", firing.length === 0 ? html`<p>No alerts are firing.</p>` : renderList(firing))}
+    ${pending.length === 0 ? null : renderCard("pending", "Pending: these fire if their condition persists", renderList(pending))}`;
+  };
+  return html`<div class="heading"><h1>Alerts</h1></div>
+    ${renderLoaded("the alerts", input.view.getAlerts(), renderAlerts)}`;
+}
+
+function renderAlert(
+  { topology, view }: PageInput,
+  { name, labels, annotations, activeAt }: ActiveAlert,
+): Html {
+  const { severity = "unknown" } = labels;
+  const { summary = "", description = "", runbook_url: runbook } = annotations;
+  return html`<li data-key="${name} ${JSON.stringify(labels)}">
+    <div class="heading">
+      ${renderBadge(SEVERITY_TONES[severity] ?? "neutral", severity)} <b>${name}</b>
+      <span class="soft">for ${formatRoughDuration(view.snapshot.observedAt - activeAt)}</span>
+      ${runbook === undefined ? null : renderRunbook(runbook)}
+    </div>
+    <p>${linkNodes(topology, summary)}</p>
+    <p class="soft">${highlightCommands(description)}</p>
+  </li>`;
+}
+
+/** Links only to web addresses. The value may also be a path, or come from a foreign server on Prometheus's port. */
+function renderRunbook(url: string): Html {
+  return /^https?:\/\//.test(url)
+    ? html`<a class="end" href="${url}" rel="noreferrer">Runbook</a>`
+    : html`<span class="end">Runbook: <code>${url}</code></span>`;
+}

@@ -1,0 +1,136 @@
+import { html } from "hono/html";
+import prettyBytes from "pretty-bytes";
+import { pluralize } from "../../base/units.ts";
+import { describeLostWrites } from "../../cluster/checks/lost-writes-checks.ts";
+import { STATUS_FINDINGS } from "../../cluster/finding.ts";
+import type { BackupList } from "../../features/backup/catalog/backup-coverage.ts";
+import { findLastRestoreDrillTime } from "../../features/diagnostics/doctor/last-verified.ts";
+import { createNumberCell, renderHeaderRow, renderTableRow, renderTile, type Html } from "../../html/html.ts";
+import { getLoadedValue } from "../background-data.ts";
+import type { ConsolePageModel } from "../cluster-watcher.ts";
+import {
+  formatRoughDuration,
+  formatTimestamp,
+  renderBadge,
+  renderCard,
+  renderDataTable,
+  renderFacts,
+  renderLoaded,
+  type PageInput,
+} from "./components.ts";
+import { listHistoryEntries, renderEventList } from "./events-page.ts";
+import { renderProblemsCard } from "./findings.ts";
+
+const MAX_BACKUP_ROWS = 100;
+const MAX_ACTIVITY_ROWS = 10;
+
+/** Renders the recovery window, the list of backups, and recent backups and restores including failed ones. */
+export function renderBackupsPage(input: PageInput): Html {
+  const { topology, view, canRunJobs } = input;
+  const findings = view.findings.filter(({ code }) => STATUS_FINDINGS[code].group === "backups");
+  const activity = listHistoryEntries(input).filter(
+    (entry) => "event" in entry && /^(?:backup|restore)/.test(entry.event.kind),
+  );
+  const list = getLoadedValue(view.backups);
+  return html`<div class="heading">
+      <h1>Backups</h1>
+      ${canRunJobs ? html`<a class="button end" href="/job/backup">Back up now</a>` : null}
+    </div>
+    ${renderProblemsCard(input, findings)}
+    ${renderCard(
+      "recovery",
+      "Recovery window",
+      renderLoaded("the list of backups", view.backups, (value) => renderRecoveryWindow(input, value)),
+    )}
+    ${list === null || list.count === 0 ? null : renderCard("backups", pluralize(list.count, "backup"), renderBackupTable(list))}
+    ${activity.length === 0 ? null : renderCard("activity", "Recent activity", renderEventList(topology, activity, MAX_ACTIVITY_ROWS))}`;
+}
+
+function renderRecoveryWindow({ topology: { backup }, view }: PageInput, list: BackupList): Html {
+  const { newestVerified, oldestVerified, recoveryWindow } = list;
+  const describeTime = (time: number | null) =>
+    time === null ? "none" : `${formatTimestamp(time)} (${formatAge(view, time)})`;
+  const missingWindow = backup.pointInTime
+    ? "no recovery point yet"
+    : html`off; set <code>backup.pointInTime</code> in vedette.yaml to restore to any second`;
+  return html`${renderFacts([
+    ["Newest verified backup", describeTime(newestVerified)],
+    ["Oldest verified backup", describeTime(oldestVerified)],
+    [
+      "Point-in-time recovery",
+      recoveryWindow === null
+        ? missingWindow
+        : `${formatTimestamp(recoveryWindow.from)} to ${formatTimestamp(recoveryWindow.until)}`,
+    ],
+    ["Schedule", backup.schedule === null ? "none" : html`<code>${backup.schedule}</code>`],
+  ])}
+  ${renderBackupNotes(list)}`;
+}
+
+function renderBackupTable({ backups }: BackupList): Html {
+  const header = renderHeaderRow(
+    "ID",
+    "Created",
+    createNumberCell("Size"),
+    createNumberCell("Keys"),
+    "Encrypted",
+    "Verification",
+  );
+  const rows = backups
+    .slice(0, MAX_BACKUP_ROWS)
+    .map(({ id, time, bytes, keys, encrypted, verified, problems }) =>
+      renderTableRow(
+        html`<code>${id}</code>`,
+        formatTimestamp(time),
+        createNumberCell(prettyBytes(bytes)),
+        createNumberCell(keys),
+        encrypted ? "yes" : "no",
+        verified === null
+          ? renderBadge("neutral", "not verified")
+          : html`${verified ? renderBadge("good", "verified") : renderBadge("bad", "failed")}
+            ${problems.join("; ")}`,
+      ),
+    );
+  return html`${renderDataTable("Backups", header, rows)}
+    <p class="soft">
+      ${backups.length > rows.length ? html`<code>vedette backup list</code> also shows the older backups.` : null}
+      To restore a backup, run <code>vedette restore ID</code>.
+    </p>`;
+}
+
+function renderBackupNotes({ newestVerified, unreadable }: BackupList): Html {
+  return html`${newestVerified === null ? html`<p class="note">There is no verified backup, and replicas do not protect against accidental deletion. Run <code>vedette backup</code> to create and verify a backup, and set <code>backup.schedule</code> in vedette.yaml for nightly backups.</p>` : null}
+  ${unreadable > 0 ? html`<p class="note">${pluralize(unreadable, "backup")} cannot be read. Run <code>vedette backup list</code> for details.</p>` : null}`;
+}
+
+const formatAge = ({ snapshot }: ConsolePageModel, time: number) =>
+  `${formatRoughDuration(snapshot.observedAt - time)} ago`;
+
+/** Renders the overview's card on backups, the last restore drill, and writes that a failover has lost. */
+export function renderDataSafetyCard(view: ConsolePageModel): Html {
+  const { lostWrites = [], unreadableLostWrites = [] } = view.snapshot;
+  const lostWriteRecordCount = lostWrites.length + unreadableLostWrites.length;
+  const restoreVerifiedAt = findLastRestoreDrillTime(view.history);
+  const newestVerified = getLoadedValue(view.backups)?.newestVerified;
+  const backupText =
+    newestVerified === undefined
+      ? "unknown"
+      : newestVerified === null
+        ? "none"
+        : formatAge(view, newestVerified);
+  return html`<section class="card" id="data-safety">
+    <div class="heading">
+      <h2>Data safety</h2>
+      <a href="/backups">All backups</a>
+    </div>
+    <div class="tiles">
+      ${renderTile(backupText, "last verified backup", newestVerified === null ? " bad" : "")}
+      ${renderTile(restoreVerifiedAt === null ? "never" : formatAge(view, restoreVerifiedAt), "last successful restore drill")}
+      ${renderTile(["none", "once"][lostWriteRecordCount] ?? `${lostWriteRecordCount} times`, "writes lost in a failover and not yet replayed", lostWriteRecordCount > 0 ? " bad" : "")}
+    </div>
+    ${renderLoaded("the list of backups", view.backups, renderBackupNotes)}
+    ${restoreVerifiedAt === null ? html`<p class="soft">No restore drill has passed yet. Run <code>vedette drill restore --sandbox</code> to test a restore on a copy of the cluster.</p>` : null}
+    ${lostWrites.map((lost) => html`<p class="note">${describeLostWrites(lost)}: <code>vedette lost-writes ${lost.id}</code></p>`)}
+    ${unreadableLostWrites.map(({ id, node }) => html`<p class="note">The record of writes lost on ${node} cannot be read. Run <code>vedette lost-writes ${id}</code> for details.</p>`)}
+  </section>`;
+}

@@ -1,0 +1,85 @@
+import { html } from "hono/html";
+import { formatTimeWithDay } from "../../base/time-format.ts";
+import { pluralize } from "../../base/units.ts";
+import { formatWriteAvailability, type AvailabilityAnswer } from "../../cluster/availability.ts";
+import type { Html } from "../../html/html.ts";
+import type { ConsolePageModel } from "../cluster-watcher.ts";
+import { groupFindings } from "./findings.ts";
+
+interface StatusSummary {
+  state: "healthy" | "degraded" | "down" | "unknown";
+  headline: string;
+  /** The cause of the state, or the master if the cluster is healthy. */
+  reason: string | null;
+}
+
+const ANSWER_LABELS = { writes: "Writes", discovery: "Discovery", failover: "Failover" } as const;
+
+const toAnswerState = ({ ok }: AvailabilityAnswer) => (ok === null ? "unknown" : ok ? "ok" : "failing");
+
+/**
+ * Renders the cluster's state in one sentence, with the three availability answers. The `data-` attributes
+ * are a stable interface for scripts.
+ * @param isLarge makes the sentence the page's heading
+ */
+export function renderBanner(view: ConsolePageModel, isLarge: boolean): Html {
+  const { state, headline, reason } = summarizeStatus(view);
+  const answers = (["writes", "discovery", "failover"] as const).map((name) => {
+    const answerState = toAnswerState(view[name]);
+    const text = { ok: "OK", unknown: "Unknown", failing: name === "writes" ? "Failing" : "Unavailable" }[
+      answerState
+    ];
+    return html`<li title="${view[name].reason ?? ""}">
+      ${ANSWER_LABELS[name]} <b class="${answerState}">${text}</b>
+    </li>`;
+  });
+  return html`<section
+    id="banner"
+    class="banner ${isLarge ? "large" : ""}"
+    aria-label="Cluster status"
+    data-state="${state}"
+    data-writes="${toAnswerState(view.writes)}"
+    data-discovery="${toAnswerState(view.discovery)}"
+    data-failover="${toAnswerState(view.failover)}"
+  >
+    <div>
+      ${
+        isLarge
+          ? html`<h1 class="headline">${headline}</h1>
+              <p class="reason">${reason}</p>`
+          : html`<p><span class="headline">${headline}</span><span class="reason">: ${reason}</span></p>`
+      }
+    </div>
+    <ul class="answers">
+      ${answers}
+    </ul>
+  </section>`;
+}
+
+function summarizeStatus(view: ConsolePageModel): StatusSummary {
+  const { snapshot, writes, findings } = view;
+  const writesText = formatWriteAvailability(writes, snapshot.observedAt).replace(/^w/, "W");
+  if (writes.ok !== true) {
+    const stopped = findings.find(({ code }) => code === "NOT_STARTED" || code === "ALL_DOWN");
+    const state = writes.ok === null ? "unknown" : "down";
+    return { state, headline: writesText, reason: stopped?.message ?? writes.reason };
+  }
+  const impaired = (["discovery", "failover"] as const).filter((name) => view[name].ok !== true);
+  if (impaired.length > 0) {
+    const clauses = impaired.map((name) => `${name} ${view[name].ok === null ? "unknown" : "unavailable"}`);
+    const reason = impaired.map((name) => view[name].reason).join("; ");
+    return { state: "degraded", headline: [writesText, ...clauses].join(", "), reason };
+  }
+  const problems = groupFindings(findings.filter(({ severity }) => severity !== "info"));
+  if (problems[0] === undefined)
+    return { state: "healthy", headline: writesText, reason: describeMaster(view) };
+  const headline = `${writesText}, ${pluralize(problems.length, "problem")} to fix`;
+  return { state: "degraded", headline, reason: problems[0].main.message };
+}
+
+function describeMaster({ snapshot, writes: { node }, history }: ConsolePageModel): string {
+  const since = history.findLast(
+    ({ kind, to }) => (kind === "failover" || kind === "switchover") && to === node,
+  )?.time;
+  return `master ${node}${since === undefined ? "" : ` since ${formatTimeWithDay(since, snapshot.observedAt)}`}`;
+}

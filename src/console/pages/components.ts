@@ -1,0 +1,153 @@
+// The input of a live page, and the elements that several pages share.
+import { html, raw } from "hono/html";
+import prettyMs from "pretty-ms";
+import { formatDayMonth } from "../../base/time-format.ts";
+import { DAY_MS, HOUR_MS } from "../../base/units.ts";
+import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
+import type { Html } from "../../html/html.ts";
+import type { LoadResult } from "../background-data.ts";
+import type { ConsolePageModel } from "../cluster-watcher.ts";
+
+export interface PageInput {
+  topology: Topology;
+  view: ConsolePageModel;
+  /** The path and query parameters. They are untrusted. */
+  params: Record<string, string>;
+  /** False for a read-only session. */
+  canRunJobs: boolean;
+}
+
+/** An invalid path or query parameter. The page shows `advice` instead of its content. */
+export class PageInputError extends Error {
+  constructor(
+    readonly status: 400 | 404,
+    readonly title: string,
+    readonly advice: Html,
+  ) {
+    super(title);
+  }
+}
+
+export interface TimeRange {
+  /** The value of the `range` parameter. */
+  name: string;
+  label: string;
+  ms: number;
+}
+
+export const TIME_RANGES: readonly TimeRange[] = [
+  { name: "15m", label: "Last 15 minutes", ms: HOUR_MS / 4 },
+  { name: "1h", label: "Last hour", ms: HOUR_MS },
+  { name: "6h", label: "Last 6 hours", ms: 6 * HOUR_MS },
+  { name: "24h", label: "Last 24 hours", ms: DAY_MS },
+  { name: "7d", label: "Last 7 days", ms: 7 * DAY_MS },
+  { name: "31d", label: "Last 31 days", ms: 31 * DAY_MS },
+];
+
+/**
+ * Returns the time range that the `range` parameter selects.
+ * @throws {PageInputError} if it is not one of `TIME_RANGES`
+ */
+export function parseTimeRange({ range }: PageInput["params"], defaultName: string): TimeRange {
+  const found = TIME_RANGES.find(({ name }) => name === (range || defaultName));
+  if (found !== undefined) return found;
+  const links = TIME_RANGES.map(
+    ({ name }, index) => html`${index === 0 ? "" : ", "}<a href="?range=${name}">${name}</a>`,
+  );
+  throw new PageInputError(
+    400,
+    "Invalid time range",
+    html`"${range}" is not a time range; choose one of ${links}.`,
+  );
+}
+
+/** Renders the links that select a page's time range. */
+export function renderRangeLinks(current: TimeRange): Html {
+  const links = TIME_RANGES.map(
+    ({ name, label }) =>
+      html`<a
+        href="?range=${name}"
+        title="${label}"
+        ${name === current.name ? raw('aria-current="true"') : ""}
+        >${name}</a
+      >`,
+  );
+  return html`<nav class="ranges end" aria-label="Time range">${links}</nav>`;
+}
+
+/** Returns the URL of a node's page. */
+export const getNodeUrl = (id: NodeId): string => `/nodes/${encodeURIComponent(id)}`;
+
+/** Renders text in which each name of a data node or Sentinel links to its page. */
+export function linkNodes(topology: Topology, text: string): Html {
+  const ids = new Set(listAllNodes(topology).map(({ id }) => id));
+  const words = text.split(/([\w-]+(?:\.[\w-]+)*)/);
+  return html`${words.map((word) => (ids.has(word) ? html`<a href="${getNodeUrl(word)}">${word}</a>` : word))}`;
+}
+
+/** Matches text in backticks, or a `vedette` command within a sentence. */
+const COMMAND_PATTERN =
+  /(`[^`]+`|vedette (?:backup (?:archive|release)|certs renew|sentinel reset|drill [a-z]+|[a-z]+(?:-[a-z]+)*)(?: --[\w-]+| [a-z]+-[\w-]+)*)/;
+
+/** Renders the commands in a sentence as code, which one click selects. */
+export function highlightCommands(text: string): Html {
+  return html`${text
+    .split(COMMAND_PATTERN)
+    .map((part, index) => (index % 2 === 0 ? part : html`<code>${part.replaceAll("`", "")}</code>`))}`;
+}
+
+export type BadgeTone = "good" | "warn" | "bad" | "accent" | "neutral";
+
+export const renderBadge = (tone: BadgeTone, text: string): Html =>
+  html`<span class="badge ${tone}">${text}</span>`;
+
+/** Renders a card. Its `id` keeps it in place when a live update adds or removes another card. */
+export function renderCard(id: string, title: string, content: Html): Html {
+  return html`<section class="card" id="${id}">
+    <h2>${title}</h2>
+    ${content}
+  </section>`;
+}
+
+/** Renders labeled values, and omits those that are null. */
+export function renderFacts(facts: readonly (readonly [label: string, value: string | Html | null])[]): Html {
+  const items = facts.map(([label, value]) =>
+    value === null
+      ? null
+      : html`<dt data-key="${label}">${label}</dt>
+          <dd data-key="${label}">${value}</dd>`,
+  );
+  return html`<dl class="facts">${items}</dl>`;
+}
+
+/** Renders a table that scrolls horizontally if it is too wide. `label` names it for screen readers. */
+export function renderDataTable(label: string, header: Html, rows: readonly Html[]): Html {
+  return html`<div class="scroll" role="region" aria-label="${label}" tabindex="0">
+    <table class="data-table">
+      <thead>
+        ${header}
+      </thead>
+      <tbody>
+        ${rows}
+      </tbody>
+    </table>
+  </div>`;
+}
+
+/**
+ * Renders data that is loaded in the background, or one sentence while it is loading or if the load failed.
+ * @param subject names the data, such as "the alerts"
+ */
+export function renderLoaded<T>(subject: string, latest: LoadResult<T>, render: (value: T) => Html): Html {
+  if (latest === null) return html`<p class="soft">Loading ${subject}.</p>`;
+  if ("value" in latest) return render(latest.value);
+  return html`<p class="note">Could not load ${subject}: ${highlightCommands(latest.error)}.</p>`;
+}
+
+/** Formats a Unix time in ms as local time, such as `21 Dec 14:03:07`. */
+export const formatTimestamp = (time: number): string =>
+  `${formatDayMonth(time)} ${new Date(time).toTimeString().slice(0, 8)}`;
+
+/** Formats a duration in its largest unit, such as `3 hours`. */
+export const formatRoughDuration = (ms: number): string =>
+  prettyMs(Math.max(1_000, ms), { compact: true, verbose: true });

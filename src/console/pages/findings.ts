@@ -1,0 +1,111 @@
+import { html } from "hono/html";
+import type { Finding, FindingCode, Severity } from "../../cluster/finding.ts";
+import { describeMissingConfigFile, mentionsConfigFile } from "../../config/config-file-note.ts";
+import type { Html } from "../../html/html.ts";
+import { renderJobLink } from "../job-pages.ts";
+import {
+  highlightCommands,
+  linkNodes,
+  renderBadge,
+  renderCard,
+  type BadgeTone,
+  type PageInput,
+} from "./components.ts";
+
+/** Findings with one cause. `main` is the one that describes the incident best. */
+export interface FindingGroup {
+  main: Finding;
+  related: Finding[];
+}
+
+/** For each finding, the findings that have the same cause when they occur together with it. */
+const RELATED_CODES: Partial<Record<FindingCode, readonly FindingCode[]>> = {
+  NO_QUORUM: ["NO_QUORUM", "NO_MASTER", "SENTINEL_DOWN", "SENTINEL_MISSES_PEER", "SENTINELS_UNRESPONSIVE"],
+  MASTER_DOWN: ["FAILOVER_IN_PROGRESS", "REPLICA_LINK_DOWN", "SENTINEL_SEES_DOWN", "SENTINELS_DISAGREE"],
+  TOO_FEW_REPLICAS: ["NODE_DOWN", "NODE_UNREACHABLE", "NODE_LOADING", "REPLICA_LINK_DOWN", "REPLICA_SYNCING"],
+  FAILOVER_IN_PROGRESS: ["REPLICA_LINK_DOWN", "REPLICA_WRONG_MASTER", "SENTINELS_DISAGREE"],
+};
+
+/** Findings that say why a node is not up, which also explains the other findings about that node. */
+const NODE_FAILURE_CODES: readonly FindingCode[] = [
+  "NODE_DOWN",
+  "NODE_UNREACHABLE",
+  "NODE_CRASH_LOOP",
+  "NODE_WAITING",
+  "NODE_LOADING",
+];
+
+/**
+ * Groups the findings that have one cause. No finding is dropped.
+ * @param findings most severe first, as `evaluateFindings` returns them
+ */
+export function groupFindings(findings: readonly Finding[]): FindingGroup[] {
+  const groups: FindingGroup[] = [];
+  for (const finding of findings) {
+    const group = groups.find(({ main }) => hasSameCause(main, finding));
+    if (group === undefined) groups.push({ main: finding, related: [] });
+    else group.related.push(finding);
+  }
+  return groups;
+}
+
+function hasSameCause(main: Finding, other: Finding): boolean {
+  if (RELATED_CODES[main.code]?.includes(other.code) === true) return true;
+  if (main.code === other.code) return main.action === other.action;
+  const isSameNode = main.node !== null && main.node === other.node;
+  return isSameNode && [main, other].some(({ code }) => NODE_FAILURE_CODES.includes(code));
+}
+
+const SEVERITY_TONES: Record<Severity, BadgeTone> = { error: "bad", warning: "warn", info: "neutral" };
+
+/** Renders a card with the findings that need action, or returns null if there are none. */
+export function renderProblemsCard(input: PageInput, findings: readonly Finding[]): Html | null {
+  const problems = findings.filter(({ severity }) => severity !== "info");
+  return problems.length === 0
+    ? null
+    : renderCard("problems", "Action required", renderFindings(input, problems));
+}
+
+/** Renders a card with the informational findings, or returns null if there are none. */
+export function renderAdviceCard(input: PageInput, findings: readonly Finding[]): Html | null {
+  const infos = findings.filter(({ severity }) => severity === "info");
+  return infos.length === 0
+    ? null
+    : renderCard("advice", "Informational findings", renderFindings(input, infos));
+}
+
+function renderFindings(input: PageInput, findings: readonly Finding[]): Html {
+  const note = findings.some(({ action }) => mentionsConfigFile(action))
+    ? describeMissingConfigFile(input.topology.file)
+    : null;
+  const items = groupFindings(findings).map(({ main, related }) => {
+    const relatedList = html`<div class="related">
+      <h3>Same cause</h3>
+      <ul class="rows">
+        ${related.map((finding) => renderFinding(input, finding, main.action, null))}
+      </ul>
+    </div>`;
+    return renderFinding(input, main, null, related.length === 0 ? null : relatedList);
+  });
+  return html`<ul class="rows">
+      ${items}
+    </ul>
+    ${note === null ? null : html`<p class="soft">Note: ${highlightCommands(note)}</p>`}`;
+}
+
+/** @param shownAction the action of the group, which is not repeated */
+function renderFinding(
+  { topology, canRunJobs }: PageInput,
+  { code, severity, node, message, action }: Finding,
+  shownAction: string | null,
+  related: Html | null,
+): Html {
+  const remedy = html`<p class="finding-meta">
+    <span>${highlightCommands(action)}</span> ${canRunJobs ? renderJobLink(action) : null}
+  </p>`;
+  return html`<li data-key="${code} ${node}">
+    ${renderBadge(SEVERITY_TONES[severity], severity)} ${linkNodes(topology, message)}
+    <a class="code" href="/finding/${code}">${code}</a>
+    ${action === shownAction ? null : remedy} ${related}
+  </li>`;
+}

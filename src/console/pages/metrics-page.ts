@@ -1,0 +1,174 @@
+import { html } from "hono/html";
+import prettyMs from "pretty-ms";
+import { HOUR_MS } from "../../base/units.ts";
+import { estimateMsUntilMemoryFull } from "../../cluster/memory-trend.ts";
+import type { Topology } from "../../config/topology.ts";
+import { renderRoleChart } from "../../features/history/role-chart.ts";
+import type { GraphSeries, MetricGraph } from "../../features/monitoring/metric-graphs.ts";
+import { createWallClockAxis, PHONE_CHART_SIZE } from "../../html/chart-axis.ts";
+import { createNumberCell, renderHeaderRow, renderTableRow, type Html } from "../../html/html.ts";
+import type { RecentMetrics } from "../background-data.ts";
+import { formatMetricValue, LINE_DASHES, type ChartData } from "../browser/chart-data.ts";
+import { getRolesAndOutages } from "../timeline.ts";
+import {
+  formatRoughDuration,
+  highlightCommands,
+  linkNodes,
+  parseTimeRange,
+  renderCard,
+  renderDataTable,
+  renderLoaded,
+  renderRangeLinks,
+  type PageInput,
+} from "./components.ts";
+
+const MAX_SLOW_COMMAND_ROWS = 10;
+/** A chart with more lines than this omits the lines that are always 0. */
+const HIDE_ZERO_LINES_ABOVE = 4;
+
+/** Renders the charts of a time range, the roles of the nodes, a memory forecast and slow commands. */
+export function renderMetricsPage(input: PageInput): Html {
+  const { topology, view, params } = input;
+  const range = parseTimeRange(params, "1h");
+  const isBeyondSamples = (topology.monitoring?.prometheus ?? null) === null && range.ms > HOUR_MS;
+  const rangeMs = isBeyondSamples ? HOUR_MS : range.ms;
+  const renderMetrics = (metrics: RecentMetrics) =>
+    html`${metrics.prometheusError === null ? null : html`<p class="note">The charts need Prometheus: ${highlightCommands(metrics.prometheusError)}.</p>`}
+      ${renderCharts(topology, metrics.graphs, rangeMs)} ${renderRolesCard(input, rangeMs)}
+      <div class="columns" id="summaries">
+        ${renderMemoryCard(metrics)} ${renderSlowCommandsCard(topology, metrics)}
+      </div>`;
+  return html`<div class="heading">
+      <h1>Metrics</h1>
+      <span class="soft">Drag across a chart to zoom.</span>
+      ${renderRangeLinks(range)}
+    </div>
+    ${isBeyondSamples ? html`<p class="note">Without Prometheus, the console keeps only the last hour; to see more, enable <code>monitoring</code> in vedette.yaml and run <code>vedette up</code>, or on Kubernetes use your own Grafana.</p>` : null}
+    ${renderLoaded("the metrics", view.getMetrics(rangeMs), renderMetrics)}`;
+}
+
+function renderCharts({ redis }: Topology, graphs: readonly MetricGraph[], rangeMs: number): Html {
+  // All charts share their times, and end at the latest sample so that they do not shift between samples.
+  const sampleTimes = new Set(
+    graphs.flatMap(({ series }) => series.flatMap(({ points }) => points.map(([ms]) => ms))),
+  );
+  const fromMs = Math.max(...sampleTimes) - rangeMs;
+  const times = [...sampleTimes.add(fromMs)].filter((ms) => ms >= fromMs).toSorted((a, b) => a - b);
+  const nodes = redis.nodes.map(({ id }) => id);
+  return html`<div class="columns" id="charts">
+    ${graphs.map((graph) => renderChart(graph, toChartData(graph, nodes, times)))}
+  </div>`;
+}
+
+/**
+ * Aligns the series of a graph to `times` (Unix ms).
+ * @param nodes the node IDs, in the same order for all charts, so that a node has the same line style in each
+ */
+function toChartData(
+  { series, unit, max }: MetricGraph,
+  nodes: readonly string[],
+  times: readonly number[],
+): ChartData {
+  const hasPositiveValue = ({ points }: GraphSeries) => points.some(([, value]) => value > 0);
+  const lines =
+    series.length > HIDE_ZERO_LINES_ABOVE && series.some(hasPositiveValue)
+      ? series.filter(hasPositiveValue)
+      : series;
+  return {
+    unit,
+    max: max ?? null,
+    times: times.map((ms) => Math.round(ms / 1_000)),
+    series: lines.map(({ name, points }, index) => {
+      const valueByTime = new Map(points);
+      const values = times.map((ms) => valueByTime.get(ms) ?? NaN);
+      return {
+        name,
+        style: (nodes.includes(name) ? nodes.indexOf(name) : index) % LINE_DASHES.length,
+        values: values.map((value) => (Number.isFinite(value) ? Number(value.toPrecision(4)) : null)),
+      };
+    }),
+  };
+}
+
+/** Renders the element that `browser/charts.ts` draws, and a legend with the latest values. */
+function renderChart({ title, description }: MetricGraph, chart: ChartData): Html {
+  const hasValues = chart.series.some(({ values }) => values.some((value) => value !== null));
+  const legend = chart.series.map(
+    ({ name, style, values }) =>
+      html`<li>
+        <svg viewBox="0 0 18 8" aria-hidden="true">
+          <path
+            d="M0 4H18"
+            stroke="var(--series-${style})"
+            stroke-width="3"
+            stroke-dasharray="${LINE_DASHES[style]?.join(" ") || "none"}"
+          />
+        </svg>
+        ${name} <b>${formatMetricValue(values.at(-1), chart.unit)}</b>
+      </li>`,
+  );
+  return html`<figure class="card" data-key="${title}">
+    <figcaption title="${description}">${title}</figcaption>
+    ${
+      hasValues
+        ? html`<metric-chart data-chart="${JSON.stringify(chart)}"></metric-chart>
+            <ul class="legend">
+              ${legend}
+            </ul>`
+        : html`<p class="soft">No data in this time range.</p>`
+    }
+  </figure>`;
+}
+
+/** The role chart ends at a multiple of this, so that it is not resent with every observation. */
+const ROLE_CHART_STEP_MS = 10_000;
+
+function renderRolesCard({ view }: PageInput, rangeMs: number): Html {
+  const to = Math.floor(view.snapshot.observedAt / ROLE_CHART_STEP_MS) * ROLE_CHART_STEP_MS;
+  const from = to - rangeMs;
+  const series = [...getRolesAndOutages(view, from).roles].map(([node, periods]) => ({ node, periods }));
+  return renderCard(
+    "roles",
+    "Node roles",
+    html`<div class="scroll roomy">${renderRoleChart(series, createWallClockAxis(from, to), [])}</div>
+      <div class="phone">
+        ${renderRoleChart(series, createWallClockAxis(from, to, PHONE_CHART_SIZE), [])}
+      </div>`,
+  );
+}
+
+function renderMemoryCard({ graphs }: RecentMetrics): Html {
+  const usage = graphs.find(({ title }) => title === "Memory usage (% of maxmemory)")?.series ?? [];
+  const forecasts = usage.flatMap(({ name, points }) => {
+    const ms = estimateMsUntilMemoryFull(points);
+    if (ms === null) return [];
+    return html`<p class="note">
+      At the current rate, ${name} will reach maxmemory in ${formatRoughDuration(ms)}. It will then evict keys
+      or reject writes, depending on <code>maxmemory-policy</code>.
+    </p>`;
+  });
+  return renderCard(
+    "memory",
+    "Memory",
+    html`${forecasts.length === 0 && usage.length > 0 ? html`<p>No node is on course to reach maxmemory.</p>` : forecasts}
+      <p><a href="/memory">Show memory usage by key prefix</a> (samples a few thousand keys).</p>`,
+  );
+}
+
+function renderSlowCommandsCard(topology: Topology, { slowCommands }: RecentMetrics): Html {
+  const header = renderHeaderRow("Command", "Node", ...["Count", "Total", "Longest"].map(createNumberCell));
+  const rows = slowCommands
+    .slice(0, MAX_SLOW_COMMAND_ROWS)
+    .map(({ node, command, count, totalMs, longestMs }) =>
+      renderTableRow(
+        command,
+        linkNodes(topology, node),
+        ...[count, prettyMs(totalMs), prettyMs(longestMs)].map(createNumberCell),
+      ),
+    );
+  return renderCard(
+    "slow-commands",
+    "Slow commands in the last hour",
+    rows.length === 0 ? html`<p>None.</p>` : renderDataTable("Slow commands", header, rows),
+  );
+}

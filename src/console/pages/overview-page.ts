@@ -1,0 +1,88 @@
+import { html } from "hono/html";
+import { describeFailoverForecast } from "../../cluster/failover-candidates.ts";
+import { findLongestGap, formatSpanDuration } from "../../features/history/write-gaps.ts";
+import { roundUpToNiceNumber } from "../../html/chart-axis.ts";
+import { renderTile, type Html } from "../../html/html.ts";
+import { getLoadedValue } from "../background-data.ts";
+import { renderClusterDiagram } from "../cluster-diagram.ts";
+import type { ConsolePageModel } from "../cluster-watcher.ts";
+import { renderBrand } from "../masthead.ts";
+import { getRolesAndOutages, renderTimeline } from "../timeline.ts";
+import { renderDataSafetyCard } from "./backups-page.ts";
+import { parseTimeRange, renderCard, renderRangeLinks, type PageInput } from "./components.ts";
+import { renderAdviceCard, renderProblemsCard } from "./findings.ts";
+
+const MAX_TIMELINE_ROWS = 5;
+
+/** Renders the overview: what needs action, the topology, the recent history, clients and data safety. */
+export function renderOverviewPage(input: PageInput): Html {
+  const { topology, view, params } = input;
+  const range = parseTimeRange(params, "1h");
+  return html`${renderProblemsCard(input, view.findings)}
+    ${renderCard("topology", "Topology", renderPicture(input, true))}
+    <section class="card" id="timeline">
+      <div class="heading">
+        <h2>${range.label}</h2>
+        <a href="/events?range=${range.name}">All events</a>
+        ${renderRangeLinks(range)}
+      </div>
+      ${renderTimeline(topology, view, view.snapshot.observedAt - range.ms, MAX_TIMELINE_ROWS)}
+    </section>
+    ${renderClientsCard(view)} ${renderDataSafetyCard(view)} ${renderAdviceCard(input, view.findings)}`;
+}
+
+/** Renders the page for a wall display, which is readable from a distance. */
+export function renderWallPage(input: PageInput): Html {
+  return html`${renderPicture(input, false)} ${renderBrand(input.topology.name)}`;
+}
+
+/** Renders the cluster diagram and the forecast of what happens if the master fails. */
+function renderPicture({ topology, view: { snapshot, unresponsive } }: PageInput, hasLinks: boolean): Html {
+  return html`<div class="picture">
+    <p class="outlook">${describeFailoverForecast(topology, snapshot)}</p>
+    ${renderClusterDiagram(topology, snapshot, unresponsive, hasLinks)}
+  </div>`;
+}
+
+/** The maximum number of clients that are listed for writing to a replica. */
+const MAX_LISTED_CLIENTS = 5;
+
+/**
+ * Renders the card on client service: write latency, today's longest write outage, rejected
+ * commands and connections.
+ */
+function renderClientsCard(view: ConsolePageModel): Html {
+  const { snapshot, writeLatencyMs } = view;
+  const midnight = new Date(snapshot.observedAt).setHours(0, 0, 0, 0);
+  const gap = findLongestGap(getRolesAndOutages(view, midnight).gaps);
+  const { rejections = [], misdirected = [] } = getLoadedValue(view.clients) ?? {};
+  const count = rejections.reduce((sum, each) => sum + each.count, 0);
+  const [topRejection] = rejections;
+  const connected = snapshot.nodes.reduce((sum, { clients }) => sum + (clients ?? 0), 0);
+  return html`<section class="card" id="clients">
+    <h2>Clients</h2>
+    <div class="tiles">
+      ${renderTile(formatWriteLatency(writeLatencyMs), "write latency")}
+      ${renderTile(gap === null ? "none" : formatSpanDuration(gap), "longest write outage today")}
+      ${renderTile(`${count}`, topRejection === undefined ? "commands rejected in the last hour" : `commands rejected in the last hour, mostly ${topRejection.reason} on ${topRejection.node}`, count > 0 ? " bad" : "")}
+      ${renderTile(`${connected}`, "connections to data nodes, including those from Sentinels and replicas")}
+    </div>
+    ${misdirected.slice(0, MAX_LISTED_CLIENTS).map(
+      ({ node, client, command }) =>
+        html`<p class="note">
+          ${client} sends writes (${command}) to the replica ${node}, which rejects them. The client must
+          discover the master through Sentinel and reconnect on READONLY errors. See
+          <code>vedette connect-info</code>.
+        </p>`,
+    )}
+    ${misdirected.length > MAX_LISTED_CLIENTS ? html`<p class="soft">Other clients that write to a replica: ${misdirected.length - MAX_LISTED_CLIENTS}.</p>` : null}
+  </section>`;
+}
+
+/**
+ * Formats write latency as a round upper bound. A more precise value would change every second and add no
+ * information.
+ */
+function formatWriteLatency(ms: number | null): string {
+  return ms === null ? "none" : `under ${roundUpToNiceNumber(Math.max(5, ms))} ms`;
+}

@@ -1,0 +1,229 @@
+import { describe, expect, it } from "vitest";
+import { createClusterBuilder, buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import {
+  buildGraphs,
+  fetchPage,
+  FAILOVER,
+  LOADED_DATA,
+  WRITES_FAILING,
+  WRITES_OK,
+} from "../../../test/support/console-fixtures.ts";
+import { VERSION } from "../../base/version.ts";
+import { type Finding } from "../../cluster/finding.ts";
+import { createMetricGraph } from "../../features/monitoring/metric-graphs.ts";
+import type { ConsolePageModel } from "../cluster-watcher.ts";
+import { groupFindings } from "./findings.ts";
+
+const buildWithoutQuorum = () =>
+  createClusterBuilder()
+    .master("redis-master")
+    .replica("redis-slave-1")
+    .sentinel("redis-sentinel-1", { quorumOk: false })
+    .sentinelDown("redis-sentinel-2", { pid: 2 })
+    .sentinelDown("redis-sentinel-3", { pid: 3 });
+
+describe("banner", () => {
+  async function readBanner(overrides: Partial<ConsolePageModel>, fixture = buildDefaultCluster()) {
+    const { html } = await fetchPage("/wall", overrides, fixture);
+    const states = ["state", "writes", "discovery", "failover"].map(
+      (name) => new RegExp(`data-${name}="(\\w+)"`).exec(html)?.[1],
+    );
+    const [, headline, reason] = /class="headline">(.*?)<.*?class="reason">(.*?)</s.exec(html) ?? [];
+    return [states.join(" "), headline, reason];
+  }
+
+  it("names the master and its promotion time when the cluster is healthy", async () => {
+    const clock = new Date(FAILOVER.time).toTimeString().slice(0, 5);
+    expect(await readBanner(LOADED_DATA)).toEqual([
+      "healthy ok ok ok",
+      "Writes OK",
+      `master redis-master since ${clock}`,
+    ]);
+  });
+
+  it("is degraded, not down, when two Sentinels are frozen", async () => {
+    expect(await readBanner({}, buildWithoutQuorum())).toEqual([
+      "degraded ok ok failing",
+      "Writes OK, failover unavailable",
+      expect.stringContaining("1 of 3 Sentinels"),
+    ]);
+  });
+
+  it("is degraded when all answers are yes but a replica is down", async () => {
+    const cluster = createClusterBuilder()
+      .master("redis-master")
+      .replica("redis-slave-1")
+      .down("redis-slave-2")
+      .sentinels(3);
+    expect(await readBanner({}, cluster)).toEqual([
+      "degraded ok ok ok",
+      "Writes OK, 1 problem to fix",
+      expect.stringContaining("redis-slave-2"),
+    ]);
+  });
+
+  it("is down with the duration and the cause when writes fail", async () => {
+    expect(await readBanner({ writes: WRITES_FAILING })).toEqual([
+      "down failing ok ok",
+      "NO WRITES for 14s",
+      WRITES_FAILING.reason,
+    ]);
+  });
+
+  it("is never healthy when an answer is unknown", async () => {
+    const unknown = { ok: null, reason: "no reply" };
+    expect(await readBanner({ writes: { ...WRITES_OK, ...unknown } })).toEqual([
+      "unknown unknown ok ok",
+      "Writes unknown",
+      "no reply",
+    ]);
+    expect(await readBanner({ discovery: unknown })).toEqual([
+      "degraded ok unknown ok",
+      "Writes OK, discovery unknown",
+      "no reply",
+    ]);
+  });
+});
+
+it.each([
+  "/",
+  "/nodes",
+  "/nodes/redis-master",
+  "/metrics",
+  "/events",
+  "/backups",
+  "/alerts",
+  "/memory",
+  "/login",
+])(
+  "shows the product, version, cluster and navigation on %s, without inline styles or scripts",
+  async (path) => {
+    const { status, html, text } = await fetchPage(path);
+    expect(status).toBe(200);
+    expect(text).toContain(`Vedette ${VERSION} ${buildDefaultCluster().topology.name}`);
+    expect(text).toMatch(/Overview ?Nodes ?Metrics ?Events ?Backups ?Alerts/);
+    // The Content Security Policy would block them.
+    expect(html).not.toMatch(/ style=| on[a-z]+=|<script>/);
+  },
+);
+
+it.each([
+  ["/nodes/%3Cb%3E", 404, 'no node named "&lt;b&gt;"; choose one from the list of nodes'],
+  ["/events?node=redis-9", 404, 'no node named "redis-9"; show all events'],
+  ["/?range=week", 400, '"week" is not a time range; choose one of 15m, 1h'],
+  ["/metrics?range=-1h", 400, '"-1h" is not a time range'],
+  ["/events?range=constructor", 400, '"constructor" is not a time range'],
+  ["/metrics?range=7d", 200, "keeps only the last hour; to see more, enable monitoring"],
+  ["/events?kind=flush", 200, "No events match; choose a longer time range"],
+])("answers %s with advice inside the layout", async (path, status, advice) => {
+  const page = await fetchPage(path);
+  expect(page.status).toBe(status);
+  expect(page.text).toContain(advice);
+  expect(page.html).toMatch(/class="masthead".*id="banner"/s);
+});
+
+it("says what to do when Prometheus is missing, and does not claim that no alert is firing", async () => {
+  const error = "Prometheus is not running; run `vedette up`";
+  const overrides = {
+    getAlerts: () => ({ error }),
+    getMetrics: () => ({ value: { graphs: [], slowCommands: [], prometheusError: error } }),
+  };
+  for (const path of ["/alerts", "/metrics"]) {
+    const { text } = await fetchPage(path, overrides);
+    expect(text).toContain("Prometheus is not running; run vedette up.");
+    expect(text).not.toContain("No alerts");
+  }
+});
+
+it("links the nodes in the topology, findings and events to their pages", async () => {
+  const overview = (await fetchPage("/", {}, buildWithoutQuorum())).html;
+  expect(overview).toMatch(/class="copies">\s*<a class="box good" href="\/nodes\/redis-master"/);
+  expect(overview).toMatch(/<a class="box good" href="\/nodes\/redis-slave-1"/);
+  expect(overview).toContain('<a href="/nodes/redis-sentinel-2">redis-sentinel-2</a>');
+  expect((await fetchPage("/events")).html).toContain('<a href="/nodes/redis-slave-1">redis-slave-1</a>');
+});
+
+it("groups findings with one cause and keeps unrelated ones apart", () => {
+  const create = (code: Finding["code"], node: string | null, action = `${code} ${node}`): Finding => ({
+    code,
+    node,
+    action,
+    severity: "error",
+    message: "",
+  });
+  const groups = groupFindings([
+    create("NO_QUORUM", null),
+    create("MASTER_DOWN", "redis-1"),
+    create("NODE_UNREACHABLE", "redis-1"),
+    create("NODE_DOWN", "redis-2"),
+    create("NODE_DOWN", "redis-3"),
+    create("REPLICA_LINK_DOWN", "redis-4"),
+    create("SENTINEL_DOWN", "sentinel-2"),
+    create("SENTINEL_DOWN", "sentinel-3"),
+    create("AUX_SERVICE_DOWN", "exporter-1", "vedette up"),
+    create("AUX_SERVICE_DOWN", "exporter-2", "vedette up"),
+  ]);
+  expect(groups.map(({ main, related }) => [main.code, ...related.map(({ node }) => node)])).toEqual([
+    ["NO_QUORUM", "sentinel-2", "sentinel-3"],
+    ["MASTER_DOWN", "redis-1", "redis-4"],
+    ["NODE_DOWN"],
+    ["NODE_DOWN"],
+    ["AUX_SERVICE_DOWN", "exporter-2"],
+  ]);
+});
+
+it("shows a node's details, slow log and escaped log lines", async () => {
+  const { text } = await fetchPage("/nodes/redis-slave-1");
+  expect(text).toMatch(/Address 127\.0\.0\.1:\d+ Version Redis \d.*Role replica Master redis-master/);
+  expect(text).toContain("KEYS 10.0.0.5:4000 1 50.0 ms");
+  expect(text).toContain("# &lt;b&gt;Connection with replica lost.");
+  const sentinel = await fetchPage("/nodes/redis-sentinel-1");
+  expect(sentinel.text).toContain("Reported master redis-master");
+  expect(sentinel.text).not.toContain("Slow log");
+});
+
+it.each([
+  ["", ["node-up", "node-down", "failover", "config", "backup"]],
+  ["range=1h", ["node-up", "node-down", "failover", "config"]],
+  ["kind=failover", ["failover"]],
+  ["node=redis-master", ["failover"]],
+  ["kind=node-up&node=redis-slave-1", ["node-up"]],
+])("filters the events by ?%s", async (query, kinds) => {
+  const { html } = await fetchPage(`/events?${query}`);
+  expect([...html.matchAll(/class="badge \w+">([\w-]+)/g)].map(([, kind]) => kind)).toEqual(kinds);
+});
+
+it("lists the backups with the recovery window and failed verifications", async () => {
+  const { text } = await fetchPage("/backups");
+  expect(text).toMatch(/Point-in-time recovery \d+ Jan [\d:]+ to \d+ Jan/);
+  expect(text).toMatch(/dump-2 .* failed 3 keys are missing dump-1 .* verified/);
+});
+
+it("links a runbook only if it is a web address", async () => {
+  expect((await fetchPage("/alerts")).html).toContain('href="https://runbooks.example/RedisDown.md"');
+  const value = LOADED_DATA.getAlerts().value.map((alert) => ({
+    ...alert,
+    annotations: { runbook_url: "javascript:x" },
+  }));
+  const { html } = await fetchPage("/alerts", { getAlerts: () => ({ value }) });
+  expect(html).toContain("<code>javascript:x</code>");
+  expect(html).not.toContain('href="javascript');
+});
+
+it("renders the chart data with its gaps, and forecasts when memory will be full", async () => {
+  const minutes = buildGraphs()[0]!.series[0]!.points;
+  const graphs = [
+    createMetricGraph("Hit rate", [
+      { name: "redis-master", points: minutes.map(([ms, i]) => [ms, i === 30 ? NaN : i]) },
+    ]),
+    createMetricGraph("Memory usage (% of maxmemory)", [
+      { name: "redis-slave-2", points: minutes.map(([ms, i]) => [ms, 0.4 + i / 1_000]) },
+    ]),
+  ];
+  const { html, text } = await fetchPage("/metrics", {
+    getMetrics: () => ({ value: { ...LOADED_DATA.getMetrics().value, graphs } }),
+  });
+  expect(html).toContain(",29,null,31,");
+  expect(text).toContain("redis-slave-2 will reach maxmemory in 9 hours");
+  expect(text).toContain("KEYS redis-master 3 90ms 50ms");
+});

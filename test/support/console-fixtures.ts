@@ -1,0 +1,237 @@
+import { once } from "node:events";
+import type { Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { serve } from "@hono/node-server";
+import { systemClock } from "../../src/base/clock.ts";
+import { HOUR_MS } from "../../src/base/units.ts";
+import {
+  evaluateDiscovery,
+  evaluateFailover,
+  type WriteAvailability,
+} from "../../src/cluster/availability.ts";
+import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
+import type { Snapshot } from "../../src/cluster/snapshot.ts";
+import type { Topology } from "../../src/config/topology.ts";
+import type { ConsolePageModel } from "../../src/console/cluster-watcher.ts";
+import { createConsoleApp } from "../../src/console/console-app.ts";
+import type { ReconstructedFailover } from "../../src/features/history/failover-history.ts";
+import { createMetricGraph, GRAPH_TITLES } from "../../src/features/monitoring/metric-graphs.ts";
+import { buildDefaultCluster, FIXTURE_NOW } from "./cluster-builder.ts";
+
+export const WRITES_OK: WriteAvailability = {
+  ok: true,
+  reason: null,
+  since: null,
+  latencyMs: 0.4,
+  node: "redis-master",
+  cause: null,
+};
+
+export const WRITES_FAILING: WriteAvailability = {
+  ok: false,
+  reason: "the master redis-master is down",
+  since: FIXTURE_NOW - 14_000,
+  latencyMs: null,
+  node: "redis-master",
+  cause: "down",
+};
+
+export const FAILOVER: ReconstructedFailover = {
+  kind: "failover",
+  time: FIXTURE_NOW - 30 * 60_000,
+  timeOrigin: "fault",
+  from: "redis-slave-1",
+  to: "redis-master",
+  epoch: 1,
+  initiator: "supervisor",
+  cause: "master process died",
+  leader: null,
+  attempts: null,
+  durationsMs: {
+    detected: null,
+    agreed: null,
+    requested: null,
+    elected: null,
+    promoted: 250,
+    switched: null,
+    firstWrite: null,
+    reconfigured: null,
+    rejoined: null,
+  },
+  writeGapMs: null,
+  promotion: { rule: "only-one", reason: "the only eligible replica", behindBytes: null, candidates: null },
+  sources: ["supervisor"],
+};
+
+/** Builds the page model of a fixture cluster that accepts writes, before any background data has loaded. */
+export function buildPageModel(
+  { topology, snapshot }: { topology: Topology; snapshot: Snapshot } = buildDefaultCluster(),
+  overrides: Partial<ConsolePageModel> = {},
+): ConsolePageModel {
+  return {
+    snapshot,
+    findings: evaluateFindings(topology, snapshot),
+    writes: WRITES_OK,
+    discovery: evaluateDiscovery(topology, snapshot),
+    failover: evaluateFailover(topology, snapshot),
+    writeLatencyMs: 0.4,
+    history: [],
+    unresponsive: [],
+    failovers: null,
+    clients: null,
+    backups: null,
+    getMetrics: () => null,
+    getAlerts: () => null,
+    getNodeActivity: () => null,
+    revision: "",
+    ...overrides,
+  };
+}
+
+/** Builds graphs of the hour before `toMs` in which the master's value equals the minute. */
+export function buildGraphs(toMs = FIXTURE_NOW) {
+  const points = Array.from({ length: 61 }, (_, minute): [number, number] => [
+    toMs - (60 - minute) * 60_000,
+    minute,
+  ]);
+  return GRAPH_TITLES.map((title) => createMetricGraph(title, [{ name: "redis-master", points }]));
+}
+
+const BACKUP = { bytes: 48_000_000, keys: 20_000, encrypted: false };
+
+/** Background data with which every page has content. */
+export const LOADED_DATA = {
+  history: [
+    { time: FIXTURE_NOW - 2 * HOUR_MS, kind: "backup", cause: "dump-1", by: "vedette backup" },
+    { time: FIXTURE_NOW - 40 * 60_000, kind: "config", cause: "maxmemory 1gb", by: "vedette up" },
+    { time: FAILOVER.time, kind: "node-down", node: "redis-slave-1", cause: "killed", by: "supervisor" },
+    {
+      time: FAILOVER.time + 250,
+      kind: "failover",
+      from: "redis-slave-1",
+      to: "redis-master",
+      by: "supervisor",
+    },
+    { time: FAILOVER.time + 9_000, kind: "node-up", node: "redis-slave-1", by: "supervisor" },
+  ],
+  failovers: { value: [FAILOVER] },
+  backups: {
+    value: {
+      backups: [
+        {
+          ...BACKUP,
+          id: "dump-2",
+          time: FIXTURE_NOW - HOUR_MS,
+          verified: false,
+          problems: ["3 keys are missing"],
+        },
+        { ...BACKUP, id: "dump-1", time: FIXTURE_NOW - 2 * HOUR_MS, verified: true, problems: [] },
+      ],
+      count: 2,
+      newestVerified: FIXTURE_NOW - 2 * HOUR_MS,
+      oldestVerified: FIXTURE_NOW - 2 * HOUR_MS,
+      recoveryWindow: { from: FIXTURE_NOW - 2 * HOUR_MS, until: FIXTURE_NOW },
+      unreadable: 0,
+    },
+  },
+  getMetrics: () => ({
+    value: {
+      graphs: buildGraphs(),
+      prometheusError: null,
+      slowCommands: [{ node: "redis-master", command: "KEYS", count: 3, totalMs: 90, longestMs: 50 }],
+    },
+  }),
+  getAlerts: () => ({
+    value: [
+      {
+        name: "RedisDown",
+        state: "firing",
+        labels: { severity: "critical" },
+        annotations: {
+          summary: "redis-slave-2 is down",
+          description: "Run `vedette status`.",
+          runbook_url: "https://runbooks.example/RedisDown.md",
+        },
+        activeAt: FIXTURE_NOW - 180_000,
+      },
+    ],
+  }),
+  getNodeActivity: () => ({
+    value: {
+      slowLog: [
+        {
+          id: 1,
+          time: FIXTURE_NOW,
+          durationMicros: 50_000,
+          command: "keys",
+          arguments: 2,
+          argumentBytes: [4, 1],
+          client: "10.0.0.5:4000",
+          clientName: null,
+        },
+      ],
+      logLines: ["7:M 02 Jan 2026 03:00:00.000 # <b>Connection with replica lost."],
+    },
+  }),
+} satisfies Partial<ConsolePageModel>;
+
+const FOLLOW_INTERVAL_MS = 50;
+
+/** Creates a console without a cluster. Its pages show `state.view`, and follow it when a test replaces it. */
+export function createFixtureConsole(topology: Topology, view: ConsolePageModel) {
+  const state = { view, password: "secret" };
+  const reject = () => Promise.reject(new Error("the fixture console has no cluster"));
+  const app = createConsoleApp(
+    { topology, clock: systemClock },
+    {
+      settings: { bind: "127.0.0.1", port: 0 },
+      tls: null,
+      password: () => state.password,
+      linkToken: () => "link",
+      jobRunner: { preview: reject, start: () => "", find: () => null, listRecent: () => [] },
+      runCli: reject,
+    },
+    {
+      getView: async () => state.view,
+      getLiveView: async () => state.view,
+      async *follow(signal) {
+        for (; !signal.aborted; await systemClock.sleep(FOLLOW_INTERVAL_MS)) yield state.view;
+      },
+      async *events() {},
+      getKeyPrefixes: async () => ({ node: "redis-slave-1", sampled: 0, prefixes: [] }),
+      getMonthReport: reject,
+    },
+  );
+  return { app, state };
+}
+
+/** Serves a fixture console on a free port. */
+export async function serveFixtureConsole(topology: Topology, view: ConsolePageModel) {
+  const { app, state } = createFixtureConsole(topology, view);
+  const server = serve({
+    fetch: app.fetch,
+    hostname: "127.0.0.1",
+    port: 0,
+    overrideGlobalObjects: false,
+  }) as Server;
+  await once(server, "listening");
+  const close = () => server.close().closeAllConnections();
+  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, state, server, close };
+}
+
+/** Requests a page from a fixture console without Prometheus. `text` is the page without its markup. */
+export async function fetchPage(
+  path: string,
+  overrides: Partial<ConsolePageModel> = LOADED_DATA,
+  fixture = buildDefaultCluster(),
+) {
+  const topology = {
+    ...fixture.topology,
+    monitoring: null,
+    security: { ...fixture.topology.security, auth: "off" as const },
+  };
+  const response = await createFixtureConsole(topology, buildPageModel(fixture, overrides)).app.request(path);
+  const html = await response.text();
+  const text = html.replaceAll(/<\/?(?:a|code)\b[^>]*>/g, "").replaceAll(/(?:<[^>]+>|\s)+/g, " ");
+  return { status: response.status, html, text };
+}
