@@ -6,6 +6,7 @@ import { parseArgs } from "node:util";
 import { benchSupervisorRestart } from "./supervisor-restart.ts";
 import { benchBackup } from "./backup.ts";
 import { benchClients } from "./clients.ts";
+import { benchConsole } from "./console.ts";
 import { benchDurability } from "./durability.ts";
 import { benchClientGuides } from "./client-guides.ts";
 import { benchFailover } from "./failover.ts";
@@ -41,6 +42,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   "stale-master": benchStaleMasterWrites,
   "lost-writes": benchLostWrites,
   monitoring: benchMonitoring,
+  console: benchConsole,
   backup: benchBackup,
   tls: benchTls,
   kubernetes: benchKubernetes,

@@ -20,6 +20,7 @@ export type MeasurementUnit =
   | "ms"
   | "total"
   | "requests/s"
+  | "KB"
   | "MB"
   | "MB/s"
   | "% of a core"
