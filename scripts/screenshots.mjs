@@ -15,7 +15,8 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 const cli = join(root, "dist/vedette.js");
 const imagesDir = join(root, "docs/images");
 
-const VIEWPORT = { width: 1280, height: 668 };
+const VIEWPORT = { width: 1280, height: 900 };
+const MARGIN_PX = 14;
 const CONFIG = `name: shop
 naming: numbered
 profile: store
@@ -56,13 +57,14 @@ async function captureConsole() {
   try {
     const page = await browser.newPage({ viewport: VIEWPORT });
     await page.goto("http://127.0.0.1:6500");
-    await page.waitForTimeout(3_000); // the first live updates
-    // The history names the backup directory, which must stay below the captured area.
-    for (const element of await page.getByText(dir).all()) {
-      const box = await element.boundingBox();
-      if (box !== null && box.y < VIEWPORT.height) throw new Error(`the screenshot would show ${dir}`);
-    }
-    await page.screenshot({ path: join(imagesDir, "console.png") });
+    await page.locator("#banner[data-state=healthy]").waitFor();
+    const topology = await page.locator("#topology").boundingBox();
+    const height = Math.ceil(topology.y + topology.height) + MARGIN_PX;
+    // Capture nothing below the topology, because the history names the temporary backup directory.
+    await page.screenshot({
+      path: join(imagesDir, "console.png"),
+      clip: { x: 0, y: 0, width: VIEWPORT.width, height },
+    });
   } finally {
     await browser.close();
   }
