@@ -80,7 +80,7 @@ class MetricChart extends HTMLElement {
     };
     return {
       ...this.getSize(),
-      padding: [8, 12, 0, 0],
+      padding: [8, 18, 0, 0],
       legend: { show: false },
       // Charts with the same key share their cursor and zoom.
       cursor: { y: false, sync: { key: "metrics" } },

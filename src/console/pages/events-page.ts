@@ -148,7 +148,7 @@ function renderFailover(topology: Topology, failover: ReconstructedFailover): Ht
       html`<li><b>+${prettyMs(Math.max(0, ms))}</b><span>${linkNodes(topology, text)}</span></li>`,
   );
   return html`<details>
-    <summary><span>Timeline</span> · ${failover.cause.split(";")[0]}</summary>
+    <summary><span>Timeline:</span> ${failover.cause.split(";")[0]}</summary>
     <ol class="failover-steps">
       ${steps}
     </ol>
