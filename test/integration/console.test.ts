@@ -3,11 +3,14 @@ import type { Browser, BrowserContext, Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { getConsolePassword } from "../../src/runtimes/host/aux-service-secrets.ts";
+import { CONSOLE_ID } from "../../src/config/settings/console-settings.ts";
 import { shouldSkipBrowserTests, openBrowser } from "../support/browser.ts";
 import { withBackgroundLoad } from "../support/background-load.ts";
 import { runVedetteSync, runVedetteInProcess } from "../support/cli.ts";
 import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
+import { itExtended } from "../support/extended-tests.ts";
+import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
 
 // These tests read pages without a login. secured-cluster.test.ts and test/attack/ cover the console with authentication.
 const getCluster = useSharedCluster(async () =>
@@ -18,6 +21,9 @@ const getCluster = useSharedCluster(async () =>
 
 const POLL_OPTIONS = { timeoutMs: 20_000, intervalMs: 50 };
 
+const inspectConsole = async () =>
+  (await inspectAuxServices(getCluster().runtime.auxServices)).find(({ node }) => node === CONSOLE_ID) ??
+  null;
 const getConsoleUrl = () => `http://127.0.0.1:${getCluster().topology.console?.port}`;
 const fetchStatusCode = async (path: string) => (await fetch(`${getConsoleUrl()}${path}`)).status;
 
@@ -41,7 +47,7 @@ function subscribe(...paths: string[]) {
 it("runs with the cluster, streams a failover, and serves health checks as HTTP status codes", async () => {
   await getCluster().waitForConvergence();
   const oldMaster = await getCluster().getMaster();
-  expect(await (await fetch(getConsoleUrl())).text()).toMatch(/Writes OK<small>master /);
+  expect(await (await fetch(getConsoleUrl())).text()).toMatch(/data-writes="ok".*class="reason">master /s);
   expect((await runVedetteInProcess(getCluster().dir, "status")).out).toContain(`console ${getConsoleUrl()}`);
   expect(await fetchStatusCode(`/primary/${oldMaster}`)).toBe(200);
   expect(await fetchStatusCode(`/replica/${oldMaster}`)).toBe(503);
@@ -73,7 +79,7 @@ it("reports an unresponsive master immediately, and a write outage if it stays u
   await received.end();
   expect(reportedOutage).toBe(true);
   expect(received.text.split("NO WRITES")[0]).toMatch(
-    /Writes unknown<small>the master \S+ has not responded for/,
+    /Writes unknown<.*?class="reason">the master \S+ has not responded for/s,
   );
 });
 
@@ -106,7 +112,8 @@ it("shows the history, client errors, backup status and node metrics", async () 
   );
   const timelinePatterns = [/Clients could not write for/, /rejoined as a replica/, /last verified backup/];
   expect(await waitForPage("/", ...timelinePatterns)).toBe(true);
-  expect(await waitForPage("/metrics", /class="line0" d="M/)).toBe(true);
+  expect(await waitForPage("/metrics", /Command latency<\/figcaption>\s*<metric-chart/)).toBe(true);
+  expect(await waitForPage("/nodes/redis-sentinel-1", /\+switch-master/)).toBe(true);
   await getCluster().call(
     await getCluster().getMaster(),
     "MSET",
@@ -125,6 +132,20 @@ it("shows the history, client errors, backup status and node metrics", async () 
     expect(await waitForPage(path, /^\{"schema":1,/), path).toBe(true);
   expect(await waitForPage("/api/history", /"failovers": \[\s*\{/)).toBe(true);
   expect(await waitForPage("/api/report", /"availability":0\.\d/)).toBe(true);
+});
+
+it("shows a node's slow log and log without application data or secrets", async () => {
+  await getCluster().waitForConvergence();
+  const master = await getCluster().getMaster();
+  const password = getConsolePassword(getCluster().topology.stateDir);
+  const script =
+    "redis.log(redis.LOG_WARNING, 'leaked ' .. ARGV[1]); redis.log(redis.LOG_WARNING, ARGV[2]) for i = 1, 5e6 do end";
+  await getCluster().call(master, "EVAL", script, "0", password, "argv[1]: customer-record");
+  const readPage = async () => (await fetch(`${getConsoleUrl()}/nodes/${master}`)).text();
+  expect(await pollUntil(async () => /<td>EVAL<.*leaked /s.test(await readPage()), POLL_OPTIONS)).toBe(true);
+  const text = await readPage();
+  expect(text).not.toContain(password);
+  expect(text).not.toContain("customer-record");
 });
 
 it("records an outage when the master is running but does not accept writes", async () => {
@@ -189,11 +210,38 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
     await getCluster().waitForConvergence();
   });
 
+  const readHeading = () => page.locator("h1").innerText();
   const waitForHeading = (text: string | RegExp) => page.locator("h1", { hasText: text }).waitFor();
 
-  it("shows the wall view without links", async () => {
+  it("marks the wall view as stale while the console is frozen, and recovers by itself", async () => {
     await page.goto(`${getConsoleUrl()}/wall`);
-    await waitForHeading("Writes OK");
+    const writesOk = page.locator("#banner[data-writes=ok]");
+    await writesOk.waitFor();
     expect(await page.getByRole("link").count()).toBe(0);
+    const pid = (await inspectConsole())!.pid!;
+    process.kill(pid, "SIGSTOP");
+    try {
+      await page.getByText("the console is not responding").waitFor();
+      expect(await page.locator("#banner").getAttribute("data-writes")).toBe("unknown");
+      expect(await readHeading()).not.toContain("OK");
+    } finally {
+      process.kill(pid, "SIGCONT");
+    }
+    await writesOk.waitFor();
+    expect(await page.locator("#lost").isVisible()).toBe(false);
+  });
+
+  itExtended("reports that only failover is unavailable while two Sentinels are frozen", async () => {
+    const frozen = getCluster().listSentinelIds().slice(1);
+    await page.goto(getConsoleUrl());
+    for (const id of frozen) await getCluster().runtime.control.injectFault(id, "hang");
+    try {
+      await page
+        .locator("#banner[data-state=degraded][data-writes=ok][data-discovery=ok][data-failover=failing]")
+        .waitFor();
+      await waitForHeading("Writes OK, failover unavailable");
+    } finally {
+      for (const id of frozen) await getCluster().runtime.control.injectFault(id, "continue");
+    }
   });
 });
