@@ -168,7 +168,7 @@ describe.skipIf(shouldSkipBrowserTests())("console actions", () => {
       const before = writer.acknowledged.length;
       await waitForHeading(/NO WRITES for (?:[2-9]|\d\d)s/i);
       expect(writer.acknowledged.length).toBe(before);
-      expect(await page.locator("main").innerText()).toContain(`the master ${oldMaster} is down`);
+      expect(await page.locator("#banner").innerText()).toContain(`the master ${oldMaster} is down`);
 
       page = await browserContext.newPage();
       await runJob("Resume failover", "disk replaced", "harmless", /No longer paused/);

@@ -8,6 +8,7 @@ import { createNumberCell, renderHeaderRow, renderTableRow, type Html } from "..
 import { parseLogLine } from "../../runtimes/logs/log-lines.ts";
 import { getLoadedValue } from "../background-data.ts";
 import type { ConsolePageModel } from "../cluster-watcher.ts";
+import { renderNodeActions } from "../job-pages.ts";
 import type { NodeActivity } from "../node-activity.ts";
 import {
   formatRoughDuration,
@@ -78,7 +79,7 @@ export function renderNodeListPage({ topology, view }: PageInput): Html {
 
 /** Renders the page of the data node or Sentinel that the `id` parameter names. */
 export function renderNodePage(input: PageInput): Html {
-  const { topology, view, canRunJobs } = input;
+  const { topology, view } = input;
   const { id = "" } = input.params;
   const node = findNode(topology, id);
   const status = [...view.snapshot.nodes, ...view.snapshot.sentinels].find((each) => each.node === id);
@@ -103,23 +104,13 @@ export function renderNodePage(input: PageInput): Html {
       ${renderServerCard(status)}
       ${"state" in status ? renderDataNodeCards(input, status) : renderSentinelCard(topology, status)}
     </div>
-    ${canRunJobs ? renderCard("actions", "Actions", renderActionLinks(status)) : null}
+    ${renderCard("actions", "Actions", renderNodeActions(id, input))}
     ${node.kind === "redis" && loaded !== null ? renderCard("slow-log", "Slow log", renderSlowLog(id, loaded)) : null}
     ${renderCard(
       "log",
       "Recent log lines",
       renderLoaded("the log", activity, (value) => renderLog(id, value)),
     )}`;
-}
-
-function renderActionLinks(status: NodeStatus): Html {
-  const id = encodeURIComponent(status.node);
-  if (status.pid === null && status.runId === null)
-    return html`<a class="button" href="/job/start?node=${id}">Start</a>`;
-  const isReplica = "role" in status && status.role === "replica";
-  return html`${isReplica ? html`<a class="button" href="/job/switchover?to=${id}">Promote</a>` : null}
-    <a class="button" href="/job/restart?node=${id}">Restart</a>
-    <a class="button danger" href="/job/stop?node=${id}">Stop</a>`;
 }
 
 function renderServerCard(status: NodeStatus): Html {
