@@ -15,10 +15,13 @@ import { isSameSecret } from "../base/secret-comparison.ts";
  * login routes with their assets.
  */
 const PUBLIC_PATH_PATTERN =
-  /^\/(?:liveness|readiness|login|style\.css|live\.js|favicon\.ico|(?:primary|replica|share)\/[^/]+)$/;
+  /^\/(?:liveness|readiness|login|style\.css|(?:live|charts)\.js|favicon\.ico|(?:primary|replica|share)\/[^/]+)$/;
 
 /** Key prefixes are application data, so the share link does not grant access to them. */
 const KEY_NAME_PATHS = new Set(["/memory", "/api/memory"]);
+
+const WRONG_PASSWORD_MESSAGE = "Incorrect password.";
+const SESSION_EXPIRED_MESSAGE = "Your session has expired; log in again, or open a new read-only link.";
 
 /** Returns true if the path is served without a session in every configuration. */
 export function isPublicPath(path: string): boolean {
@@ -36,6 +39,9 @@ export function installAuthMiddleware(app: Hono, isLoginRequired: boolean, sessi
     if (isPublicPath(path)) return next();
     const session = KEY_NAME_PATHS.has(path) ? getOperatorSession(request, sessions) : sessions.find(request);
     if (session !== null) return next();
+    // A job form is submitted by a browser whose session has ended since the form was shown.
+    if (method === "POST" && path.startsWith("/job/"))
+      return request.redirect(`${getLoginUrl(path)}&expired`, 303);
     if (method !== "GET" || /^\/(?:api|live)\/|^\/openapi/.test(path))
       return request.text("authentication required; log in at /login\n", 401);
     const { pathname, search } = new URL(request.req.url);
@@ -56,22 +62,19 @@ export function registerAuthRoutes(
 ): void {
   const throttle = new LoginThrottle(clock);
   const loginLog = new LoginLog({ clock, report });
-  const respondWithLoginPage = (
-    request: Request,
-    returnPath: string,
-    name: string,
-    isWrongPassword: boolean,
-  ) =>
+  const respondWithLoginPage = (request: Request, returnPath: string, name: string, problem: string | null) =>
     request.html(
-      renderLoginPage(topology.name, returnPath, name, isWrongPassword),
-      isWrongPassword ? 401 : 200,
+      renderLoginPage(topology.name, returnPath, name, problem),
+      problem === WRONG_PASSWORD_MESSAGE ? 401 : 200,
     );
   app.get("/login", (request) => {
     const returnPath = sanitizeReturnPath(request.req.query("to"));
     const session = sessions.find(request);
-    return session?.role === "operator"
-      ? request.redirect(returnPath)
-      : respondWithLoginPage(request, returnPath, "", false);
+    if (session?.role === "operator") return request.redirect(returnPath);
+    // An open page reports the expiry itself, because the browser deletes the cookie at the same time.
+    const hadSession = sessions.hasCookie(request) || request.req.query("expired") !== undefined;
+    const problem = session === null && hadSession ? SESSION_EXPIRED_MESSAGE : null;
+    return respondWithLoginPage(request, returnPath, "", problem);
   });
   app.post("/login", async (request) => {
     const form = await request.req.parseBody();
@@ -79,7 +82,7 @@ export function registerAuthRoutes(
     if (!sessions.isPassword(form["password"])) {
       loginLog.logFailure(request, "wrong password");
       await throttle.delayFailure(request.req.raw.signal);
-      return respondWithLoginPage(request, returnPath, name, true);
+      return respondWithLoginPage(request, returnPath, name, WRONG_PASSWORD_MESSAGE);
     }
     throttle.reset();
     sessions.start(request, "operator", name || "unknown user");
@@ -140,11 +143,11 @@ function sanitizeUserName(input: unknown): string {
   return typeof input === "string" ? sanitizeInputLine(input, 60) : "";
 }
 
-function renderLoginPage(cluster: string, returnPath: string, name: string, isWrongPassword: boolean) {
+function renderLoginPage(cluster: string, returnPath: string, name: string, problem: string | null) {
   return renderStaticConsolePage(
     `Log in to ${cluster}`,
     html`<form method="post" action="/login">
-      ${isWrongPassword ? html`<p class="refused" role="alert">Incorrect password.</p>` : null}
+      ${problem === null ? null : html`<p class="refused" role="alert">${problem}</p>`}
       <label
         >Your name (recorded in the history)
         <input
@@ -165,7 +168,7 @@ function renderLoginPage(cluster: string, returnPath: string, name: string, isWr
           ${name === "" ? "" : "autofocus"}
       /></label>
       <input type="hidden" name="to" value="${returnPath}" />
-      <button>Log in</button>
+      <button class="button primary">Log in</button>
       <p>The cluster's owner can get the password by running <code>vedette console</code>.</p>
     </form>`,
   );
@@ -296,6 +299,11 @@ export class SessionStore {
   end(request: Request): void {
     this.sessions.delete(this.readSessionId(request));
     deleteCookie(request, this.cookieName);
+  }
+
+  /** Returns true if the request has a session cookie, even if its session has ended. */
+  hasCookie(request: Request): boolean {
+    return this.readSessionId(request) !== "";
   }
 
   isPassword(candidate: unknown): boolean {
