@@ -417,7 +417,7 @@ it("logs logins, started jobs and errors without passwords, tokens or query stri
   const form = await (await app.request(`${ORIGIN}/job/switchover`, { headers: { cookie } })).text();
   const token = getFormField(form, "token");
   const preview = await (await post(app, "/job/switchover", { token }, { cookie })).text();
-  const confirmation = { token, shown: getFormField(preview, "shown"), sure: topology.name };
+  const confirmation = { token, confirmed: getFormField(preview, "confirmed"), sure: topology.name };
   await post(app, "/job/switchover", confirmation, { cookie });
   expect(logEntries).toMatchObject([
     { event: "login-failed", level: "warn" },
