@@ -69,7 +69,7 @@ it("keeps outages but discards available time that was recorded while the clock 
   ]);
 });
 
-it("counts a switchover's pause once, whether or not the probe saw it", () => {
+it("counts a switchover's whole pause once, whether or not the probe saw a part of it", () => {
   const switchover: HistoryEvent = {
     time: 51_000,
     kind: "switchover",
@@ -83,7 +83,9 @@ it("counts a switchover's pause once, whether or not the probe saw it", () => {
     { fromMs: 50_000, toMs: 50_200, reason: "switchover from a to b" },
   ]);
   const probed = [writes(0, 50.1), writes(50.1, 50.3, "read-only"), switchover, writes(50.3, 100)];
-  expect(listWriteGaps(getPeriods(probed))).toMatchObject([{ fromMs: 50_100, toMs: 50_300 }]);
+  expect(listWriteGaps(getPeriods(probed))).toMatchObject([
+    { fromMs: 50_000, toMs: 50_300, reason: "switchover from a to b; then read-only" },
+  ]);
 });
 
 it("reports the first start and a shutdown as stopped until the first write, but not a failed shutdown", () => {

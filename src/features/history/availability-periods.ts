@@ -48,7 +48,7 @@ export function getAvailabilityPeriods(
     const failing = periods.filter((each) => !each.ok).map((each) => createPeriod(each, "failing"));
     const shortGaps = check === "writes" ? findShortWriteGaps(history, ok, failing) : [];
     // Periods overlap after the clock was set back. A failure then takes precedence.
-    const overlays = [...restores, ...ok, ...shortGaps, ...failing, ...shutdowns];
+    const overlays = [...restores, ...ok, ...failing, ...shortGaps, ...shutdowns];
     return overlayPeriods(createPeriod(span, "unknown"), overlays, isSameAnswer);
   };
   return {
@@ -101,8 +101,8 @@ function isSameAnswer(one: AvailabilityPeriod, other: AvailabilityPeriod): boole
 }
 
 /**
- * Returns the write gaps of the switchovers and fast failovers that fell between two successful probes. The
- * probe's own measurement is used for all others.
+ * Returns the write gaps that the probe is too slow to measure: the pause of each switchover, of which it sees
+ * only a part, and each fast failover that fell between two successful probes.
  */
 function findShortWriteGaps(
   history: readonly HistoryEvent[],
@@ -121,7 +121,8 @@ function findShortWriteGaps(
       reason: `${kind} from ${from ?? "?"} to ${to}`,
     };
     const overlaps = (other: TimeSpan) => other.fromMs <= gap.toMs && other.toMs >= gap.fromMs;
-    return ok.some(overlaps) && !failing.some(overlaps) ? [createPeriod(gap, "failing")] : [];
+    const isMeasured = paused === undefined && failing.some(overlaps);
+    return ok.some(overlaps) && !isMeasured ? [createPeriod(gap, "failing")] : [];
   });
 }
 
