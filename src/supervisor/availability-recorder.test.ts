@@ -92,6 +92,16 @@ it("limits the events of a flapping probe without counting a failure as availabl
   expect(periods.at(-1)).toMatchObject({ ok: false, reason: "maxmemory (intermittently)" });
 });
 
+it("records an outage at once even if unknown answers have used up the rate limit", () => {
+  const { feed, listEvents } = createRecorder();
+  for (let at = 0; at < 240; at += 2) {
+    feed(at, at + 1);
+    feed(at + 1, at + 2, { writes: { ...HEALTHY.writes, ok: null, reason: "too many open files" } });
+  }
+  feed(240, 270, failWrites("down"));
+  expect(listEvents().at(-1)).toBe("writes-stopped 240");
+});
+
 it("adds only a checkpoint every six hours while the cluster is healthy", () => {
   const { events, feed, listEvents } = createRecorder();
   feed(0, 7 * 3_600, {}, []);

@@ -125,8 +125,8 @@ class AnswerTracker {
       this.pending = { answer, since: at };
     const failureDelayMs = before.ok === false ? CAUSE_CHANGE_DELAY_MS : CHECKS[this.check].delayMs;
     if (answer.ok === false && at - this.pending.since < failureDelayMs) return [];
-    // The end of a healthy period is always recorded, so the limit never makes a failure count as available.
-    if (before.ok !== true) {
+    // The end of a healthy period and the start of a failure are always recorded, so the limit hides no failure.
+    if (before.ok === false || answer.ok === true) {
       if (this.tokens < 1) return [];
       this.tokens -= 1;
     }
