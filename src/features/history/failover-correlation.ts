@@ -113,10 +113,17 @@ function addHistoryEvent(groups: CorrelatedFailoverRecords[], event: HistoryEven
   const epoch = event.epoch ?? null;
   const group =
     groups.find((each) => each.to === to && matchesEpochOrTime(each, { epoch, at })) ??
+    groups.find((each) => isAddress(each.to) && epoch !== null && each.epoch === epoch) ??
     addGroup(groups, null, to);
   group.events.push(event);
+  group.to = to;
   group.epoch ??= epoch;
-  group.from ??= event.from ?? null;
+  if (group.from === null || isAddress(group.from)) group.from = event.from ?? group.from;
   group.startedAt = Math.min(group.startedAt, at);
   if (group.sentinelLogs.length === 0) group.announcedAt = Math.min(group.announcedAt, event.time);
+}
+
+/** Returns true for `HOST:PORT`, which is all that the logs tell about a node that was since moved or removed. */
+function isAddress(name: NodeId | null): boolean {
+  return name?.includes(":") === true;
 }

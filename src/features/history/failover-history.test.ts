@@ -115,6 +115,19 @@ const createFailoverEvent = (time: string, overrides: Partial<HistoryEvent> = {}
   ...overrides,
 });
 
+it("matches Sentinel logs from before a port change to the switchover with the same epoch", () => {
+  const sentinels = parseLog(
+    "redis-sentinel-1",
+    `12:33:33.770 +new-epoch 1
+     12:33:34.372 +switch-master ${MASTER_PREFIX} 7000 127.0.0.1 7001`,
+  );
+  const switchover = createFailoverEvent("12:33:34.400", { kind: "switchover" });
+  expect(reconstruct([switchover], { sentinels, nodes: [] })).toMatchObject([
+    { kind: "switchover", from: "redis-master", to: "redis-slave-1" },
+  ]);
+  expect(reconstruct([{ ...switchover, epoch: 2 }], { sentinels, nodes: [] })).toHaveLength(2);
+});
+
 describe("failover recorded only in Sentinel and node logs", () => {
   it("reports all milestones, measured from when the replicas lost the master", () => {
     expect(expectSingle(reconstruct([], crashLogs))).toMatchObject({
