@@ -1,7 +1,7 @@
 import {
   chmodSync,
   closeSync,
-  existsSync,
+  lstatSync,
   openSync,
   renameSync,
   rmSync,
@@ -9,21 +9,30 @@ import {
   truncateSync,
 } from "node:fs";
 import { copyFile, statfs } from "node:fs/promises";
-import { dirname } from "node:path";
+import { dirname, resolve } from "node:path";
+import { tryOrNull } from "../base/errors.ts";
 import { tryReadLink } from "../base/file-reads.ts";
 import { createPrivateDir } from "./state-files.ts";
 
 /**
- * Creates the log directory unless it exists. If it links to a `logs.dir` that is gone, a private directory replaces
- * the link until the next `vedette up`, because Redis does not start without its log.
+ * Creates the log directory unless it exists. If it links to a `logs.dir` that is gone, or that another user has
+ * recreated, a private directory replaces the link until the next `vedette up`. Redis does not start without its log.
  */
 export function ensureLogDir(dir: string): void {
-  if (!existsSync(dir) && tryReadLink(dir) !== null) rmSync(dir, { force: true });
+  const target = tryReadLink(dir);
+  if (target !== null) {
+    const stats = tryOrNull(() => lstatSync(resolve(dirname(dir), target)));
+    if (stats?.isDirectory() !== true || stats.uid !== process.geteuid?.()) rmSync(dir, { force: true });
+  }
   createPrivateDir(dir);
 }
 
-/** Opens a log for appending (`a`) or overwriting (`w`), and returns the descriptor. Creates it if necessary. */
+/**
+ * Opens a log for appending (`a`) or overwriting (`w`), and returns the descriptor. Creates the log and its directory
+ * if necessary.
+ */
 export function openLogFile(path: string, flags: "a" | "w"): number {
+  ensureLogDir(dirname(path));
   shareLogFile(path);
   return openSync(path, flags, 0o600);
 }

@@ -7,6 +7,9 @@ export type StatePaths = ReturnType<typeof getStatePaths>;
 
 export const STDIN_FILE = "vedette.stdin";
 
+/** The file in `logs.dir` that holds the path of the cluster's state directory. */
+export const LOG_OWNER_FILE = ".vedette-owner";
+
 /** Returns the log directory within the state directory `root`. */
 export const getLogDir = (root: string): string => join(root, "log");
 

@@ -2,7 +2,7 @@ import { spawn, type ChildProcess, type SpawnOptions } from "node:child_process"
 import { closeSync, constants, openSync, readdirSync } from "node:fs";
 import { tryReadText } from "../../base/file-reads.ts";
 import { findOnPath } from "./binaries.ts";
-import { ensureLogDir, openLogFile } from "../../state/log-files.ts";
+import { openLogFile } from "../../state/log-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { createPrivateDir } from "../../state/state-files.ts";
 
@@ -43,7 +43,6 @@ export function spawnLogged(
   args: readonly string[],
   { log, paths, stdin, ...options }: LoggedSpawnOptions,
 ): ChildProcess {
-  ensureLogDir(paths.logs);
   createPrivateDir(paths.run);
   const input = openSync(paths.stdin, constants.O_RDONLY | constants.O_CREAT, 0o600);
   let output: number | undefined;

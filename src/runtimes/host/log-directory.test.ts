@@ -1,6 +1,8 @@
+import { execFileSync } from "node:child_process";
 import {
   chmodSync,
   chownSync,
+  closeSync,
   cpSync,
   existsSync,
   lstatSync,
@@ -21,9 +23,12 @@ import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import type { LogSettings } from "../../config/settings/log-settings.ts";
 import { listLogNames } from "../../features/history/cluster-logs.ts";
-import { ensureLogDir } from "../../state/log-files.ts";
+import { tryAcquireLock } from "../../state/file-locks.ts";
+import { ensureLogDir, openLogFile } from "../../state/log-files.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
+import { mountSmallTmpfs } from "../local/temporary-cluster.ts";
 import { applyLogDirSettings, deleteLogs, listLogDirResources } from "./log-directory.ts";
+import { createSupervisorFileAccessors } from "./supervisor-files.ts";
 
 const { topology } = parseTestTopology("");
 const IS_ROOT = process.geteuid?.() === 0;
@@ -62,12 +67,56 @@ it("moves the logs to the directory, to another one and back, and keeps their pa
 });
 
 it.skipIf(!existsSync("/dev/shm"))("keeps the content and modification time on another file system", () => {
-  const other = mkdtempSync("/dev/shm/vedette-log-dir-");
-  onTestFinished(() => rmSync(other, { recursive: true }));
+  const parent = mkdtempSync("/dev/shm/vedette-log-dir-");
+  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const other = join(parent, "logs");
   utimesSync(paths.log("redis-master"), 1_000, 1_000);
   apply({ dir: other });
   expect(readFileSync(join(other, "redis-master.log"), "utf8")).toBe("new\n");
   expect(statSync(join(other, "redis-master.log")).mtimeMs).toBe(1_000_000);
+});
+
+it("moves each line once if the first attempt ran out of disk space", ({ skip }) => {
+  const disk = join(base, "disk");
+  skip(!mountSmallTmpfs(disk, 1), "cannot mount a file system");
+  try {
+    const content = "line\n".repeat(100_000);
+    writeFileSync(paths.log("redis-master"), content);
+    writeFileSync(join(disk, "filler"), Buffer.alloc(800_000));
+    expect(() => apply({ dir: join(disk, "logs") })).toThrow("setting up the log directory");
+    rmSync(join(disk, "filler"));
+    apply({ dir: join(disk, "logs") });
+    expect(statSync(paths.log("redis-master")).size).toBe(content.length);
+  } finally {
+    execFileSync("umount", [disk]);
+  }
+});
+
+it("finishes moving the logs back after a crash between removing the link and renaming the directory", () => {
+  renameSync(paths.logs, `${paths.logs}.new`);
+  ensureLogDir(paths.logs);
+  writeFileSync(paths.log("redis-master"), "later\n");
+  apply({ dir: null });
+  expect(readFileSync(paths.log("redis-master"), "utf8")).toBe("new\nlater\n");
+  expect(readdirSync(paths.root)).toEqual(["log"]);
+});
+
+it("refuses to move the logs if that would delete another file", () => {
+  const archive = `${paths.log("redis-master")}.2.gz`;
+  writeFileSync(archive, "");
+  expect(() => apply({ dir })).toThrow("contains redis-master.log.2.gz");
+  expect([existsSync(archive), existsSync(dir)]).toEqual([true, false]);
+});
+
+it("refuses a path that leads into the state directory through a symbolic link", () => {
+  symlinkSync(paths.root, join(base, "alias"));
+  expect(() => apply({ dir: join(base, "alias", "logs") })).toThrow("it is inside the state directory");
+});
+
+it("accepts a parent that the user's own group can write to, unless that group reads the logs", () => {
+  chmodSync(base, 0o775);
+  apply({ dir });
+  expect(() => apply({ dir, group: process.getegid?.() ?? 0 })).toThrow(`${base} is writable by group`);
 });
 
 it("applies a changed mode to the directory and to existing logs", () => {
@@ -85,9 +134,19 @@ it.each<[string, () => void, Partial<LogSettings>?]>([
   ["not a member", () => void vi.spyOn(process, "geteuid").mockReturnValue(54_321), { group: 54_322 }],
   ["it is a symbolic link", () => symlinkSync(base, dir)],
   ["it is not a directory", () => writeFileSync(dir, "")],
-  ["it is world-writable", () => (mkdirSync(dir), chmodSync(dir, 0o777))],
+  ["other users can write to it", () => (mkdirSync(dir), chmodSync(dir, 0o757))],
+  ["other users can write to it", () => (mkdirSync(dir), chmodSync(dir, 0o770))],
   [" is world-writable", () => chmodSync(base, 0o777)],
-  ["it contains other files", () => (mkdirSync(dir), writeFileSync(join(dir, "syslog"), ""))],
+  [" is world-writable", () => chmodSync(base, 0o1777)],
+  [
+    "supervisor.log is not a regular file of the cluster's user",
+    () => {
+      mkdirSync(dir, 0o700);
+      writeFileSync(join(dir, ".vedette-owner"), "");
+      symlinkSync(paths.marker, join(dir, "supervisor.log"));
+    },
+  ],
+  ["it contains other files", () => (mkdirSync(dir, 0o700), writeFileSync(join(dir, "syslog"), ""))],
   ["it holds the logs of the cluster in", () => apply({ dir }, getPaths("other"))],
 ])("changes nothing and refuses with: %s", (message, prepare, settings) => {
   prepare();
@@ -102,6 +161,12 @@ it.skipIf(!IS_ROOT)("refuses a directory that belongs to another user, and one i
   chownSync(dir, 54_321, 0);
   for (const each of [dir, join(dir, "inner")])
     expect(() => apply({ dir: each })).toThrow("belongs to another user (uid 54321)");
+});
+
+it.skipIf(!IS_ROOT)("refuses a parent that another group can write to", () => {
+  chownSync(base, 0, 54_322);
+  chmodSync(base, 0o775);
+  expect(() => apply({ dir })).toThrow(`${base} is writable by group 54322`);
 });
 
 it("lets a moved cluster keep its directory, and leaves the original's logs alone in a copy", () => {
@@ -136,4 +201,24 @@ it("logs to the state directory if the configured directory is gone, until the s
   writeFileSync(paths.log("supervisor"), "");
   apply({ dir });
   expect(listLogs(dir)).toEqual(["supervisor.log"]);
+});
+
+it("opens the log of a scheduled job although the configured directory is gone", () => {
+  apply({ dir });
+  rmSync(dir, { recursive: true });
+  closeSync(openLogFile(paths.log("backup"), "w"));
+  expect(listLogs(paths.logs)).toEqual(["backup.log"]);
+});
+
+it.skipIf(!IS_ROOT)("makes the supervisor abandon a directory that another user has recreated", () => {
+  const secret = join(base, "secret");
+  writeFileSync(secret, "", { mode: 0o600 });
+  apply({ dir });
+  rmSync(dir, { recursive: true });
+  mkdirSync(dir, 0o755);
+  chownSync(dir, 54_321, 0);
+  symlinkSync(secret, join(dir, "supervisor.log"));
+  const { token } = tryAcquireLock(paths.lockDir("supervisor"), "supervisor", 0);
+  createSupervisorFileAccessors(topology, { paths, processMonitor: null }, token).rotateLogs();
+  expect([getMode(secret), lstatSync(paths.logs).isDirectory()]).toEqual(["600", true]);
 });

@@ -14,23 +14,21 @@ import {
   rmSync,
   statSync,
   symlinkSync,
+  truncateSync,
   utimesSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { describeError, getErrorCode, tryOrNull, UsageError, VedetteError } from "../../base/errors.ts";
-import { tryReadLink, tryReadText } from "../../base/file-reads.ts";
+import { tryReadDir, tryReadLink, tryReadText } from "../../base/file-reads.ts";
 import { getLogFileMode, type LogSettings } from "../../config/settings/log-settings.ts";
 import { createPrivateDir, replaceFileIfChanged } from "../../state/state-files.ts";
-import { resolveRealPath } from "../../state/state-marker.ts";
-import { getLogDir, type StatePaths } from "../../state/state-paths.ts";
+import { isInsideDir, resolveRealPath } from "../../state/state-marker.ts";
+import { getLogDir, LOG_OWNER_FILE, type StatePaths } from "../../state/state-paths.ts";
 import type { OwnedResource } from "../runtime.ts";
 
 // Implements `logs.dir` by making the state directory's `log` a symbolic link to it. Redis cannot change `logfile`
 // at runtime, but it opens that path for every line (`serverLogRaw`), so the link redirects a running node. All
 // writers and readers keep using `StatePaths.log`.
-
-/** The file in `logs.dir` that holds the path of the cluster's state directory. */
-const OWNER_FILE = ".vedette-owner";
 
 /** Matches the name of every log that Vedette writes, with its rotated files. No other file is moved or deleted. */
 const LOG_FILE_NAME = new RegExp(
@@ -40,6 +38,8 @@ const LOG_FILE_NAME = new RegExp(
 
 const SETGID = 0o2000;
 const STICKY = 0o1000;
+/** Ubuntu lets the group `syslog` write to this directory. Its only member is the system's log daemon. */
+const SYSTEM_LOG_DIR = "/var/log";
 
 /**
  * Checks `logs.dir` and `logs.group` against this host. Changes nothing.
@@ -47,16 +47,27 @@ const STICKY = 0o1000;
  */
 export function assertLogDirUsable({ dir, group }: LogSettings, paths: StatePaths): void {
   if (dir === null) return;
-  if (group !== null) requireGroupId(group);
-  const problem = findParentProblem(dir) ?? findDirProblem(dir, paths);
-  if (problem === null) return;
-  throw new UsageError(`using ${dir} as logs.dir: ${problem}`, {
-    next: `set logs.dir to a new or empty directory that belongs to the cluster's user (uid ${process.geteuid?.()}); \`sudo install -d -o USER DIR\` creates one`,
-  });
+  const readerGid = group === null ? null : requireGroupId(group);
+  const problem = findParentProblem(dir, readerGid) ?? findDirProblem(dir, paths);
+  if (problem !== null)
+    throw new UsageError(`using ${dir} as logs.dir: ${problem}`, {
+      next: `set logs.dir to a new or empty directory that only the cluster's user (uid ${process.geteuid?.()}) can change or replace; \`sudo install -d -o USER /var/log/vedette/NAME\` creates one`,
+    });
+  // The link replaces the log directory in the state directory, and only logs are moved out of it.
+  const names = tryReadLink(paths.logs) === null ? tryReadDir(paths.logs) : [];
+  const otherFile = names.find((name) => !LOG_FILE_NAME.test(name));
+  if (otherFile !== undefined)
+    throw new UsageError(
+      `moving the logs to ${dir}: ${paths.logs} contains ${otherFile}, which is not one of Vedette's logs`,
+      { next: "move or delete that file" },
+    );
 }
 
-/** Checks that no other user can replace `dir`. Redis would follow a symbolic link and append to its target. */
-function findParentProblem(dir: string): string | null {
+/**
+ * Checks that no other user can replace `dir`. Redis would follow a symbolic link and append to its target.
+ * @param readerGid the ID of `logs.group`, whose members may only read the logs
+ */
+function findParentProblem(dir: string, readerGid: number | null): string | null {
   const parents = [...listParents(dir), ...listParents(resolveRealPath(dir))];
   for (const parent of parents.filter((each) => existsSync(each))) {
     const stats = statSync(parent);
@@ -65,8 +76,13 @@ function findParentProblem(dir: string): string | null {
     );
     if (!stats.isDirectory()) return `${parent} is not a directory`;
     if (foreignUid !== undefined) return `${parent} belongs to another user (uid ${foreignUid})`;
-    if ((stats.mode & constants.S_IWOTH) !== 0 && (stats.mode & STICKY) === 0)
-      return `${parent} is world-writable`;
+    // The sticky bit does not stop another user from recreating `dir` after it was deleted.
+    if ((stats.mode & STICKY) !== 0 && parent !== dirname(dir)) continue;
+    if ((stats.mode & constants.S_IWOTH) !== 0) return `${parent} is world-writable`;
+    // With umask 002, the user's own group can write to all of the user's directories.
+    const isOwnGroup = stats.gid === process.getegid?.() && stats.gid !== readerGid;
+    if ((stats.mode & constants.S_IWGRP) !== 0 && !isOwnGroup && parent !== SYSTEM_LOG_DIR)
+      return `${parent} is writable by group ${stats.gid}`;
   }
   return null;
 }
@@ -77,17 +93,30 @@ function listParents(path: string): string[] {
 }
 
 function findDirProblem(dir: string, paths: StatePaths): string | null {
+  if (isInsideDir(dir, paths.root)) return "it is inside the state directory";
   const stats = tryOrNull(() => lstatSync(dir));
   if (stats === null) return findWriteProblem(listParents(dir).find((each) => existsSync(each)) ?? "/");
   if (stats.isSymbolicLink()) return "it is a symbolic link";
   if (!stats.isDirectory()) return "it is not a directory";
   if (stats.uid !== process.geteuid?.()) return `it belongs to another user (uid ${stats.uid})`;
-  if ((stats.mode & constants.S_IWOTH) !== 0) return "it is world-writable";
+  if ((stats.mode & (constants.S_IWGRP | constants.S_IWOTH)) !== 0)
+    return "other users can write to it (`chmod go-w` prevents that)";
+  const plantedFile = findPlantedFile(dir);
+  if (plantedFile !== undefined) return `${plantedFile} is not a regular file of the cluster's user`;
   const otherCluster = findOtherCluster(dir, paths);
   if (otherCluster !== null) return `it holds the logs of the cluster in ${otherCluster}`;
   // Vedette changes the directory's permissions, which must not affect a directory such as /var/log.
   const isUnused = () => readdirSync(dir).every((name) => name === "lost+found");
   return findWriteProblem(dir) ?? (hasOwnerFile(dir) || isUnused() ? null : "it contains other files");
+}
+
+/** Finds a link or file that another user may have left under one of Vedette's names while `dir` was writable. */
+function findPlantedFile(dir: string): string | undefined {
+  const names = tryReadDir(dir).filter((name) => name === LOG_OWNER_FILE || LOG_FILE_NAME.test(name));
+  return names.find((name) => {
+    const stats = tryOrNull(() => lstatSync(join(dir, name))); // null if rotation has just renamed it
+    return stats !== null && (!stats.isFile() || stats.uid !== process.geteuid?.());
+  });
 }
 
 function findWriteProblem(dir: string): string | null {
@@ -99,11 +128,11 @@ function findWriteProblem(dir: string): string | null {
   }
 }
 
-const hasOwnerFile = (dir: string) => existsSync(join(dir, OWNER_FILE));
+const hasOwnerFile = (dir: string) => existsSync(join(dir, LOG_OWNER_FILE));
 
 /** Returns the state directory of another cluster that still links to `dir`, or null. */
 function findOtherCluster(dir: string, paths: StatePaths): string | null {
-  const root = tryReadText(join(dir, OWNER_FILE))?.trimEnd() ?? null;
+  const root = tryReadText(join(dir, LOG_OWNER_FILE))?.trimEnd() ?? null;
   if (root === null || resolveRealPath(root) === resolveRealPath(paths.root)) return null;
   return resolveRealPath(getLogDir(root)) === resolveRealPath(dir) ? root : null;
 }
@@ -147,7 +176,8 @@ export function applyLogDirSettings(settings: LogSettings, paths: StatePaths): v
   assertLogDirUsable(settings, paths);
   try {
     if (dir !== null) claimDir(dir, settings, paths);
-    if (tryReadLink(paths.logs) !== dir) switchLogDir(dir, paths);
+    const wasInterrupted = dir === null && existsSync(getStagingDir(paths));
+    if (tryReadLink(paths.logs) !== dir || wasInterrupted) switchLogDir(dir, paths);
     if (dir !== null) setPermissions(dir, settings);
   } catch (cause) {
     if (cause instanceof UsageError) throw cause;
@@ -165,12 +195,15 @@ function claimDir(dir: string, settings: LogSettings, paths: StatePaths): void {
     assertLogDirUsable(settings, paths); // in a directory such as /tmp, another user may have been faster
     for (const parent of created) chmodSync(parent, 0o755); // the group must be able to reach the directory
   }
-  replaceFileIfChanged(join(dir, OWNER_FILE), `${resolveRealPath(paths.root)}\n`);
+  replaceFileIfChanged(join(dir, LOG_OWNER_FILE), `${resolveRealPath(paths.root)}\n`);
 }
+
+/** Returns the directory that collects the logs on their way back into the state directory. */
+const getStagingDir = (paths: StatePaths) => `${paths.logs}.new`;
 
 /** Moves the logs to `dir`, or back into the state directory if it is null. */
 function switchLogDir(dir: string | null, paths: StatePaths): void {
-  const [staging, retired] = [`${paths.logs}.new`, `${paths.logs}.old`];
+  const [staging, retired] = [getStagingDir(paths), `${paths.logs}.old`];
   const isLink = tryReadLink(paths.logs) !== null;
   // In a copied state directory, the link still points to the original cluster's logs.
   const previous = isLink ? getOwnLinkedDir(paths) : paths.logs;
@@ -194,9 +227,20 @@ function moveLogs(from: string, to: string): void {
     // The target exists, or it is on another file system. The time zone of a Redis log is inferred from its
     // modification time, so keep that.
     const { atime, mtime } = statSync(source);
-    appendFileSync(target, readFileSync(source), { mode: 0o600 });
+    appendAllOrNothing(target, readFileSync(source));
     utimesSync(target, atime, mtime);
     rmSync(source);
+  }
+}
+
+/** Appends to a file. Undoes a partial write to a full disk, whose lines the next attempt would repeat. */
+function appendAllOrNothing(file: string, content: Buffer): void {
+  const size = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+  try {
+    appendFileSync(file, content, { mode: 0o600 });
+  } catch (error) {
+    if (existsSync(file)) truncateSync(file, size);
+    throw error;
   }
 }
 

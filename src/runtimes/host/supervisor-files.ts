@@ -3,7 +3,7 @@ import { listAllNodes, type NodeId, type Topology } from "../../config/topology.
 import type { ReplicationPositions } from "../node-records.ts";
 import { getLockHolder } from "../../state/file-locks.ts";
 import { replaceJsonWithoutFsync, replaceJson } from "../../state/state-files.ts";
-import { rotateLog, shareLogFile } from "../../state/log-files.ts";
+import { ensureLogDir, rotateLog, shareLogFile } from "../../state/log-files.ts";
 import {
   readRecordedPositions,
   clearRestartState,
@@ -55,6 +55,7 @@ export function createSupervisorFileAccessors(
       });
     },
     rotateLogs: () => {
+      if (holdsLock()) ensureLogDir(paths.logs);
       const { maxBytes, keep } = topology.logs;
       for (const name of [...listAllNodes(topology).map(({ id }) => id), "supervisor"]) {
         const log = paths.log(name);
