@@ -1,6 +1,6 @@
 import { constants, fstatSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { STDIN_FILE } from "../../state/state-paths.ts";
+import { LOG_OWNER_FILE, STDIN_FILE } from "../../state/state-paths.ts";
 import { isStateDirMarker, resolveRealPath, type StateDirMarker } from "../../state/state-marker.ts";
 import { tryReadLink, tryParseJson, withOpenFile } from "../../base/file-reads.ts";
 import { tryOrNull } from "../../base/errors.ts";
@@ -18,23 +18,32 @@ const MAX_MARKER_BYTES = 1024 * 1024;
 
 /** Returns the cluster whose state directory contains `path`, or null. */
 export function findClusterByPath(path: string): OtherCluster | null {
-  const marker = readUntrustedMarker(join(path, "cluster.json"));
-  if (isStateDirMarker(marker)) return { root: path, marker };
-  return path === dirname(path) ? null : findClusterByPath(dirname(path));
+  return readClusterAt(path) ?? (path === dirname(path) ? null : findClusterByPath(dirname(path)));
+}
+
+function readClusterAt(root: string): OtherCluster | null {
+  const marker = tryParseJson(readUntrustedFile(join(root, "cluster.json")));
+  return isStateDirMarker(marker) ? { root, marker } : null;
+}
+
+/** Returns the cluster whose state directory or `logs.dir` contains a file, or null. */
+function findClusterByFile(file: string): OtherCluster | null {
+  const logOwner = readUntrustedFile(join(dirname(file), LOG_OWNER_FILE));
+  return logOwner === null ? findClusterByPath(dirname(file)) : readClusterAt(logOwner.trimEnd());
 }
 
 /**
- * Reads a marker's JSON, accepting only a small regular file.
+ * Reads a marker's text, accepting only a small regular file.
  *
  * The path comes from another process's open file, so another user may control it. A FIFO or an endless file
  * would block the supervisor forever.
  */
-function readUntrustedMarker(file: string): unknown {
+function readUntrustedFile(file: string): string | null {
   const read = (fd: number) => {
     const stats = fstatSync(fd);
     return stats.isFile() && stats.size <= MAX_MARKER_BYTES ? readFileSync(fd, "utf8") : null;
   };
-  return tryParseJson(tryOrNull(() => withOpenFile(file, read, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)));
+  return tryOrNull(() => withOpenFile(file, read, O_RDONLY | O_NOFOLLOW | O_NONBLOCK));
 }
 
 /**
@@ -58,7 +67,7 @@ export function formatOwningClusterSuffix(cluster: OtherCluster | null): string 
  */
 export function findClusterByPid(pid: number): OtherCluster | null {
   const file = getIdentifyingFile(pid);
-  return file === null ? null : findClusterByPath(dirname(file));
+  return file === null ? null : findClusterByFile(file);
 }
 
 /**
@@ -78,6 +87,6 @@ export function isProcessOfOriginalCluster(pid: number, root: string): boolean {
   const [file, realRoot] = [getIdentifyingFile(pid), resolveRealPath(root)];
   // Fast path that reads no marker, because every observation runs this check for every process.
   if (file === null || dirname(dirname(file)) === realRoot) return false;
-  const cluster = findClusterByPath(dirname(file));
+  const cluster = findClusterByFile(file);
   return cluster !== null && cluster.root !== realRoot;
 }
