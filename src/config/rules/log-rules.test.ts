@@ -33,6 +33,12 @@ it("keeps a drill's sandbox out of the log directory", () => {
   expect(parseTestTopology(sandbox).topology.logs.dir).toBeNull();
 });
 
+it("does not let a drill's sandbox serve metrics to other hosts", () => {
+  const text = "security: on\nmonitoring: { metricsBind: 0.0.0.0 }";
+  const sandbox = renderSandboxConfig(text, parseTestTopology(text).topology, 21_000, true);
+  expect(parseTestTopology(sandbox).topology.monitoring).toMatchObject({ metricsBind: null });
+});
+
 it("makes the systemd unit wait for the mount of the log directory", () => {
   const { topology } = parseTestTopology("logs: { dir: /mnt/logs }");
   const unit = renderSystemdUnit(topology, { node: "/node", vedette: "/vedette", path: [], user: "redis" });

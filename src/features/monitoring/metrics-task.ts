@@ -13,7 +13,7 @@ import { captureCliOutput } from "../../engine/cli-subprocess.ts";
 import { HTTP_SERVER_OPTIONS, serveWithLimits, type HttpHandler } from "../../engine/http-limits.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import { findHostAddressInSubnet } from "../../runtimes/host-addresses.ts";
-import { ensureMetricsTokenFile } from "../../runtimes/host/aux-service-secrets.ts";
+import { ensureMetricsToken, getMetricsTokenFile } from "../../runtimes/host/aux-service-secrets.ts";
 import { describePortHolder } from "../../runtimes/host/port-probes.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
 import { getBackupOrigin } from "../../state/state-marker.ts";
@@ -76,7 +76,7 @@ export async function startPrometheusMetricsPublisher(
   const listenOptions = getListenOptions(topology, monitoring.supervisorPort, listenOnAllInterfaces);
   const server = new MetricsServer(
     // A supervisor in its own container has neither the token nor access to the host's loopback ports.
-    listenOnAllInterfaces ? listenOptions : withRemoteScrapes(listenOptions, topology),
+    listenOnAllInterfaces ? listenOptions : withRemoteScrapes(listenOptions, topology, report),
     () => metrics.registry.metrics(),
     report,
     describePortHolder,
@@ -164,15 +164,28 @@ function getListenOptions(
 }
 
 /** Adds the address in `monitoring.metricsBind`, if it is set. */
-function withRemoteScrapes(options: MetricsServerOptions, topology: Topology): MetricsServerOptions {
+function withRemoteScrapes(
+  options: MetricsServerOptions,
+  topology: Topology,
+  report: Reporter,
+): MetricsServerOptions {
   const bind = topology.monitoring?.metricsBind ?? null;
   if (bind === null) return options;
+  try {
+    ensureMetricsToken(topology.stateDir);
+  } catch (error) {
+    // The cluster needs its supervisor even if the disk is full or the file is unreadable.
+    report(`other hosts cannot scrape metrics, because the token is unavailable: ${describeError(error)}`, {
+      level: "error",
+      err: error,
+    });
+  }
   // A wildcard covers the other addresses, and cannot share its port with them.
   const hosts = () => (isWildcardAddress(bind) ? [bind] : [...options.hosts(), bind]);
   return {
     ...options,
     hosts,
-    remote: getRemoteScrapeOptions(topology, ensureMetricsTokenFile(topology.stateDir)),
+    remote: getRemoteScrapeOptions(topology, getMetricsTokenFile(topology.stateDir)),
   };
 }
 

@@ -1,12 +1,13 @@
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { reserveTestPorts } from "../../../test/support/live-cluster.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import type { Reporter } from "../../base/reporter.ts";
 import { listHostAddresses } from "../../runtimes/host-addresses.ts";
 import { startPrometheusMetricsPublisher } from "./metrics-task.ts";
 
@@ -34,6 +35,7 @@ it.skipIf(HOST_ADDRESS === undefined).each(["0.0.0.0", "its own address"])(
     );
     onTestFinished(() => {
       exporter.close();
+      rmSync(stateDir, { recursive: true });
       for (const task of publisher?.tasks ?? []) task.close?.();
     });
     const tokenFile = join(stateDir, "metrics", "token");
@@ -61,3 +63,26 @@ it.skipIf(HOST_ADDRESS === undefined).each(["0.0.0.0", "its own address"])(
     expect([await getStatus("/metrics", token), await getStatus("/metrics", "")]).toEqual([401, 401]);
   },
 );
+
+it("reports a token file that cannot be created, and still serves this host", async () => {
+  const port = await reserveTestPorts(1);
+  const stateDir = mkdtempSync(join(tmpdir(), "vedette-scrape-"));
+  onTestFinished(() => rmSync(stateDir, { recursive: true }));
+  writeFileSync(join(stateDir, "metrics"), "");
+  const { topology } = parseTestTopology(
+    `security: { auth: acl }\nmonitoring: { metricsBind: 0.0.0.0, supervisor: { port: ${port} } }`,
+  );
+  const report = vi.fn<Reporter>();
+  const publisher = await startPrometheusMetricsPublisher(
+    { ...topology, stateDir },
+    createMemoryStore(),
+    false,
+    report,
+  );
+  onTestFinished(() => publisher?.tasks[0]?.close?.());
+  await expect.poll(async () => (await fetch(`http://127.0.0.1:${port}/metrics`)).status).toBe(200);
+  expect(report).toHaveBeenCalledWith(
+    expect.stringContaining("other hosts cannot scrape metrics"),
+    expect.objectContaining({ level: "error" }),
+  );
+});

@@ -75,11 +75,14 @@ function getConsolePasswordFile(stateDir: string): string {
   return join(stateDir, "console", "password");
 }
 
-/** Returns the path of the bearer token for remote scrapes. The token is generated once and stored. */
-export function ensureMetricsTokenFile(stateDir: string): string {
-  const file = join(stateDir, "metrics", "token");
-  readOrGeneratePassword(file);
-  return file;
+/** Returns the path of the bearer token for remote scrapes. */
+export function getMetricsTokenFile(stateDir: string): string {
+  return join(stateDir, "metrics", "token");
+}
+
+/** Generates and stores the bearer token for remote scrapes, unless it exists. */
+export function ensureMetricsToken(stateDir: string): void {
+  readOrGeneratePassword(getMetricsTokenFile(stateDir));
 }
 
 function readOrGeneratePassword(file: string): string {
