@@ -8,6 +8,7 @@ import { parseTopology } from "../../config/load-topology.ts";
 import { touchLock } from "../../state/file-locks.ts";
 import { getProcessIdentity } from "../../state/process-identity.ts";
 import { NO_SECRETS } from "../credentials.ts";
+import { createKubernetesRuntime } from "../kubernetes/kubernetes-runtime.ts";
 import { createSupervisorControl, openControlHostState, type ControlHostState } from "./control-plane.ts";
 import { startSupervisorHeartbeat } from "./supervisor-process.ts";
 
@@ -70,4 +71,16 @@ it("does not kill a supervisor that sends its next heartbeat after a clock jump"
   expect(await getSupervisor().getStatus()).toMatchObject({ running: false });
   expect(await getSupervisor().killIfHung()).toBeNull();
   expect(await getSupervisor().getStatus()).toMatchObject({ running: true, pid: holder.pid });
+});
+
+it("leaves a hung supervisor on Kubernetes to the liveness probe", async () => {
+  const { supervisor } = createKubernetesRuntime(
+    { ...host.topology, runtime: "kubernetes" },
+    NO_SECRETS,
+    "data",
+  );
+  vi.advanceTimersByTime(31_000);
+  expect(await supervisor.getStatus()).toMatchObject({ running: false, pid: holder.pid });
+  expect(await supervisor.killIfHung()).toBeNull();
+  expect(isHolderAlive()).toBe(true);
 });

@@ -201,6 +201,9 @@ function createPodSupervisorControl(cluster: PodCluster): SupervisorControl {
       return { pid: (await supervisor.getStatus()).pid ?? 0, alreadyRunning: true };
     },
 
+    /** Leaves a hung supervisor to the liveness probe. It is PID 1, which a command in its container cannot kill. */
+    killIfHung: async () => null,
+
     /**
      * Restarts the supervisor within its process, so that it reloads everything as a new process would. It
      * cannot exit, because this command runs in the same container and would exit with it.
