@@ -47,6 +47,17 @@ it("logs each event since its start once, with its fields, whichever process rec
   ]);
 });
 
+it("logs failing writes as an error, unless `up` is still starting the master", () => {
+  const { logger, entries } = setUpLogger();
+  const outage: HistoryEvent = { time: 1_500, kind: "writes-stopped", periods: [], by: "supervisor" };
+  logger.observe({ ...buildDefaultCluster().snapshot, operation: null, observedAt: 2_000 });
+  logger.logNow(outage);
+  logger.logNow({ ...outage, periods: [{ check: "writes", ok: true, fromMs: 1_000, toMs: 1_500 }] });
+  logger.logNow({ ...outage, time: 2_000 });
+  expect(entries.map(({ level }) => level)).toEqual(["info", "error", "error"]);
+  expect(entries[1]).not.toHaveProperty("periods");
+});
+
 it.each<[Partial<HistoryEvent>, string]>([
   [{ kind: "node-down", cause: "killed by SIGKILL" }, "warn"],
   [{ kind: "node-down", cause: "stopped on request" }, "info"],

@@ -1,4 +1,5 @@
 import type { LogLevel } from "../base/reporter.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ObservingContext } from "../engine/context.ts";
 import type { SupervisorTask } from "../engine/supervisor-task.ts";
 import type { HistoryReader } from "../state/cluster-store.ts";
@@ -32,9 +33,15 @@ export class HistoryLogger implements SupervisorTask {
   private reader: HistoryReader | null = null;
   /** Identifies the recent events that `logNow` has logged. */
   private loggedKeys: string[] = [];
+  /** The time of the first observation without an operation, such as the `up` that started the supervisor (Unix ms). */
+  private startupEndedAt: number | null = null;
 
   constructor(private readonly ctx: ObservingContext) {
     this.startedAt = ctx.clock.now();
+  }
+
+  observe({ operation, observedAt }: Snapshot): void {
+    if (operation === null) this.startupEndedAt ??= observedAt;
   }
 
   /** Logs an event without waiting for the next run, and even if the history cannot be written. */
@@ -57,13 +64,16 @@ export class HistoryLogger implements SupervisorTask {
   }
 
   private logEvent(event: HistoryEvent): void {
-    const { time, kind, cause, candidates: _, ...fields } = event;
+    const { time, kind, cause, candidates: _, periods, ...fields } = event;
+    // `up` starts the supervisor before the master. An event without periods ends no time of successful writes.
+    const isStartup =
+      kind === "writes-stopped" && periods?.length === 0 && time < (this.startupEndedAt ?? Infinity);
     const line = [kind, event.node, event.from && `${event.from} -> ${event.to}`, cause];
     this.ctx.report(line.filter(Boolean).join(" "), {
       event: kind,
       ...fields,
       eventTime: new Date(time).toISOString(),
-      level: getEventLevel(event),
+      level: isStartup ? "info" : getEventLevel(event),
     });
   }
 }
