@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import type { Hono } from "hono";
-import { BASE_CSS } from "../html/assets.ts";
+import { readBaseCss } from "../html/html.ts";
 import { resolvePackageFile } from "../runtimes/host/package-files.ts";
 
 /** The content types of the files that scripts/build.mjs bundles from `browser/`. */
@@ -28,6 +28,6 @@ export function registerAssetRoutes(app: Hono): void {
 
 function readAsset(name: string) {
   const bundled = readFileSync(resolvePackageFile(`dist/browser-${name}`), "utf8");
-  const text = name === "style.css" ? BASE_CSS + bundled : bundled;
+  const text = name === "style.css" ? readBaseCss() + bundled : bundled;
   return { text, gzipped: new Uint8Array(gzipSync(text)) };
 }

@@ -15,12 +15,11 @@ import {
 } from "../config/settings/console-settings.ts";
 import { isLoopback } from "../config/names-and-addresses.ts";
 import { registerApiRoutes, INVALID_MONTH_MESSAGE } from "./api-routes.ts";
-import { BASE_CSS_CSP_HASH } from "../html/assets.ts";
 import { renderFindingHelpPage, renderMemoryPage } from "./static-pages.ts";
 import { registerAuthRoutes, installAuthMiddleware, isPublicPath, SessionStore } from "./console-auth.ts";
 import { renderStaticConsolePage } from "../html/html.ts";
 import { limitConcurrency, CONSOLE_LIMITS, SseStreamServer } from "./console-limits.ts";
-import { renderMonthlyAvailabilityReport } from "../features/history/monthly-report-page.ts";
+import { renderConsoleReportPage } from "../features/history/monthly-report-page.ts";
 import { registerJobRoutes } from "./job-routes.ts";
 import { registerPageRoutes } from "./page-routes.ts";
 import { registerAssetRoutes } from "./browser-assets.ts";
@@ -86,7 +85,6 @@ export function createConsoleApp(
     secureHeaders({
       contentSecurityPolicy: {
         defaultSrc: ["'self'"],
-        styleSrc: ["'self'", BASE_CSS_CSP_HASH],
         formAction: ["'self'"],
         baseUri: ["'none'"],
         frameAncestors: ["'none'"],
@@ -115,7 +113,7 @@ export function createConsoleApp(
   app.get("/report", async (request) => {
     const month = await watcher.getMonthReport(request.req.query("month"));
     if (month === null) return respondWithError(request, 400, "Invalid month", INVALID_MONTH_MESSAGE.trim());
-    return request.html(await renderMonthlyAvailabilityReport(month));
+    return request.html(renderConsoleReportPage(month));
   });
   registerAssetRoutes(app);
   registerJobRoutes(app, ctx, deps.jobRunner, sessions, streams);

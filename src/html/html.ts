@@ -1,6 +1,7 @@
+import { readFileSync } from "node:fs";
 import { tryGetContext } from "hono/context-storage";
 import { html, raw } from "hono/html";
-import { BASE_CSS } from "./assets.ts";
+import { resolvePackageFile } from "../runtimes/host/package-files.ts";
 
 /** An HTML fragment that is safe to insert into a page. Only `html` templates create one. */
 export type Html = ReturnType<typeof html>;
@@ -74,6 +75,11 @@ export function renderEventTable(rows: readonly Html[]): Html {
   </div>`;
 }
 
+/** Returns the stylesheet that the console and the standalone reports share. */
+export function readBaseCss(): string {
+  return readFileSync(resolvePackageFile("assets/base.css"), "utf8");
+}
+
 /**
  * Renders a self-contained HTML document to save, print or send. It has no scripts and loads no external
  * fonts or images.
@@ -86,7 +92,7 @@ export async function renderStandalonePage(title: string, body: Html, footer: st
         <meta name="viewport" content="width=device-width, initial-scale=1" />
         <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'" />
         <title>${title}</title>
-        ${raw(`<style>${BASE_CSS}</style>`)}
+        ${raw(`<style>${readBaseCss()}</style>`)}
       </head>
       <body>
         <main>

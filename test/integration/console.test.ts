@@ -125,7 +125,7 @@ it("shows the history, client errors, backup status and node metrics", async () 
     "c",
   );
   expect(await waitForPage("/memory", /cart:\*/)).toBe(true);
-  expect(await waitForPage("/report", /\d % available/, /<style>/)).toBe(true);
+  expect(await waitForPage("/report", /\d % available/, /class="masthead"/)).toBe(true);
   expect(await fetchStatusCode("/report?month=2026-13")).toBe(400);
   expect(await fetchStatusCode("/api/clusters")).toBe(404);
   for (const path of ["/api/clients", "/api/backups", "/api/metrics", "/api/memory"])
