@@ -93,9 +93,17 @@ const ioredisStartupPlugin = {
   },
 };
 
-// esbuild escapes non-ASCII characters in code, but not in the comments of packages. One such character makes V8 store
-// the whole source with two bytes per character, which costs the supervisor 5 MB.
-const NON_ASCII = /[\u0080-\uffff]/g;
+/**
+ * Escapes the non-ASCII characters that esbuild leaves in tagged templates, regular expressions and comments. One such
+ * character makes V8 store the whole source with two bytes per character, which costs the supervisor 5 MB. Only
+ * `String.raw` can tell the difference.
+ */
+function escapeNonAscii(source) {
+  return source.replace(
+    /[\u0080-\uffff]/g,
+    (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+}
 
 /** Runs esbuild with the shared options. Returns the output files, without writing them, and the paths of their sources. */
 async function bundle(options, { dev, version }) {
@@ -118,7 +126,7 @@ async function bundle(options, { dev, version }) {
   });
   const files = result.outputFiles.map(({ path, text }) => ({
     path,
-    text: path.endsWith(".js") ? text.replace(NON_ASCII, "?") : text,
+    text: path.endsWith(".js") ? escapeNonAscii(text) : text,
   }));
   const inputs = Object.values(result.metafile.outputs)
     .flatMap((output) => Object.entries(output.inputs))

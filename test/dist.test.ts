@@ -57,3 +57,11 @@ it("writes nothing to the installation directory when a command runs", () => {
   expect(runNode(vedette, "--version")).toMatch(/^\d+\.\d+\.\d+/);
   expect(readdirSync(dist)).toEqual(before);
 });
+
+it("escapes the non-ASCII text of `html` templates instead of replacing it", () => {
+  const [script = ""] = findDistFiles(/^programs-\w+\.cjs$/);
+  const text = readFileSync(script, "utf8");
+  // The monthly report has an arrow between the old and the new master.
+  expect(/<small>\$\{\s*failover\w*\.from[^}]*\} (\S+) /.exec(text)?.[1]).toBe("\\u2192");
+  expect(Buffer.byteLength(text)).toBe(text.length);
+});
