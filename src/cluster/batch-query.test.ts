@@ -4,6 +4,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { systemClock } from "../base/clock.ts";
 import { IdleTimeout } from "../base/idle-timeout.ts";
 import { NO_CREDENTIALS } from "../redis/access.ts";
+import { ConnectionPool } from "../redis/connection-pool.ts";
 import { queryNodeBatch } from "./batch-query.ts";
 
 it("resets an unpooled connection after the query, to avoid TIME_WAIT", async () => {
@@ -46,4 +47,22 @@ it.each([
   });
 
   expect(reply).toMatchObject({ error: { kind: "timeout" } });
+});
+
+it("reports the full timeout of a frozen node, and not the shortened one of later queries", async () => {
+  const server = createServer((socket) => socket.on("error", () => {}).resume()).listen(0, "127.0.0.1");
+  const pool = new ConnectionPool();
+  onTestFinished(() => {
+    pool.close();
+    server.close();
+  });
+  await once(server, "listening");
+  const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
+  const node = { id: "node", ...address, connectAddress: address };
+  const options = { access: NO_CREDENTIALS, timeoutMs: 500, clock: systemClock, pool };
+
+  for (const reason of ["timed out after 500 ms", "timed out repeatedly"])
+    expect(await queryNodeBatch(node, [["INFO"], ["ROLE"]], options)).toMatchObject({
+      error: { kind: "timeout", message: `querying 127.0.0.1:${address.port}: ${reason}` },
+    });
 });

@@ -47,13 +47,19 @@ export async function queryNodeBatch(
   const { host, port } = getConnectTarget(node);
   const { clock, pool, idleTimeout } = options;
   const startedAt = clock.monotonic();
-  const deadline = startedAt + (pool?.getTimeoutMs(host, port, options.timeoutMs) ?? options.timeoutMs);
+  const timeoutMs = pool?.getTimeoutMs(host, port, options.timeoutMs) ?? options.timeoutMs;
+  const deadline = startedAt + timeoutMs;
   const getRemainingMs = () => Math.max(1, Math.round(deadline - clock.monotonic()));
   try {
     return await sendBatch(node, commands, options, getRemainingMs);
   } catch (error) {
-    if (idleTimeout?.signal.aborted === true) {
-      const reason = `timed out after ${Math.round(clock.monotonic() - startedAt)} ms`;
+    const isIdle = idleTimeout?.signal.aborted === true;
+    if (isIdle || (error instanceof RedisError && error.kind === "timeout")) {
+      // The error has only the time that was left after connecting. The pool shortens the timeout of a node that
+      // has already timed out, so that figure would not say how long the node has been silent either.
+      const waitedMs = isIdle ? Math.round(clock.monotonic() - startedAt) : timeoutMs;
+      const reason =
+        timeoutMs < options.timeoutMs ? "timed out repeatedly" : `timed out after ${waitedMs} ms`;
       return { error: new RedisError("timeout", `querying ${host}:${port}`, reason) };
     }
     if (error instanceof RedisError) return { error };

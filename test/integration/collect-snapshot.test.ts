@@ -226,7 +226,7 @@ describe("snapshot of a master, a replica and three Sentinels", () => {
       expect(performance.now() - started).toBeLessThan(QUERY_TIMEOUT_MS + SLACK_MS);
       expect(getNodeStatus(snapshot, "redis-slave-1")).toMatchObject({ state: "unreachable", role: null });
       expect(getNodeStatus(snapshot, "redis-slave-1").reason).toMatch(
-        new RegExp(`INFO.* 127\\.0\\.0\\.1:${PORTS["redis-slave-1"]}: timed out after \\d+ ms`),
+        new RegExp(`querying 127\\.0\\.0\\.1:${PORTS["redis-slave-1"]}: timed out after \\d+ ms`),
       );
       expect(getNodeStatus(snapshot, "redis-master")).toMatchObject({ state: "up", role: "master" });
       expect(snapshot.quorum).toEqual({ ok: true, needed: 2, reachable: 2 });
