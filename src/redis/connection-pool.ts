@@ -37,6 +37,12 @@ export class ConnectionPool {
       connection.close();
       throw new RedisError("closed", key, "the connection pool was closed");
     }
+    // Another caller connected at the same time. Replacing its connection would leave that one open forever.
+    const concurrent = this.connections.get(key);
+    if (concurrent !== undefined) {
+      connection.close();
+      return { connection: concurrent, reused: true };
+    }
     // Exempt this connection from `maxmemory-clients` eviction. Before Redis 7, the command does not exist
     // and is not needed.
     connection.call("CLIENT", "NO-EVICT", "ON").catch(() => {});
