@@ -38,7 +38,7 @@ export function renderMonthlyAvailabilityReport(month: MonthlyAvailabilityReport
 
 /** Renders the monthly availability report as a page of the console. */
 export function renderConsoleReportPage(month: MonthlyAvailabilityReport): Html {
-  const content = html`<main class="report">
+  const content = html`<main>
     ${renderReport(month)}
     <footer>${FOOTER}</footer>
   </main>`;

@@ -44,7 +44,7 @@ it("starts at the first history entry, and shows unmonitored time as unknown", (
   expect(describeTimeline([], "redis-master")).toEqual([]);
 });
 
-it("shows all nodes as down while the cluster is stopped, and their roles before that", () => {
+it("shows all nodes as stopped while the cluster is stopped on request, and their roles before that", () => {
   const history = [
     createEvent(20, { kind: "node-down", node: "redis-slave-1" }),
     createMonitoredEvent(60, 10),
@@ -56,8 +56,12 @@ it("shows all nodes as down while the cluster is stopped, and their roles before
     supervisor: { running: false, pid: null, startedAt: null },
     nodes: snapshot.nodes.map((node) => ({ ...node, state: "down" as const })),
   };
-  expect(describeTimeline(history, "redis-master", stopped)).toEqual(["master 60-10", "down 10-0"]);
-  expect(describeTimeline(history, "redis-slave-1", stopped)).toEqual(["replica 60-20", "down 20-0"]);
+  expect(describeTimeline(history, "redis-master", stopped)).toEqual(["master 60-10", "stopped 10-0"]);
+  expect(describeTimeline(history, "redis-slave-1", stopped)).toEqual([
+    "replica 60-20",
+    "down 20-10",
+    "stopped 10-0",
+  ]);
 });
 
 it("shows the nodes as down during a restore, but not before it", () => {

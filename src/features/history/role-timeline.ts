@@ -5,8 +5,11 @@ import { findRestorePeriods, getAvailabilityPeriods, listRecordedPeriods } from 
 import { isMasterChange } from "./failover-correlation.ts";
 import { overlayPeriods, type TimeSpan } from "./time-periods.ts";
 
-/** A node's state in a timeline. It is `unknown` while the supervisor could not monitor the cluster. */
-export type TimelineRole = "master" | "replica" | "down" | "unresponsive" | "unknown";
+/**
+ * A node's state in a timeline. It is `stopped` while the cluster was stopped on request, and `unknown` while the
+ * supervisor could not monitor the cluster.
+ */
+export type TimelineRole = "master" | "replica" | "down" | "unresponsive" | "stopped" | "unknown";
 
 /** A time range during which a state, such as a node's role, did not change. */
 export interface StatePeriod<State = TimelineRole> extends TimeSpan {
@@ -29,10 +32,8 @@ export function buildRoleTimelines(
   const { span, writes } = getAvailabilityPeriods(snapshot, history, { fromMs: since, toMs: now });
   const recorded = listRecordedPeriods(history, snapshot.availabilityHeartbeat ?? null);
   const unknown = writes.filter(({ state }) => state === "unknown");
-  const stopped = [
-    ...writes.filter(({ state }) => state === "stopped"),
-    ...findRestorePeriods(history, now, recorded),
-  ];
+  const stopped = writes.filter(({ state }) => state === "stopped");
+  const restores = findRestorePeriods(history, now, recorded);
   const masters = listMasterPeriods(snapshot, events);
   const unresponsive = recorded.filter(({ check }) => check === "responsive");
   // The record ends at the last heartbeat. A state that lasted until then still holds.
@@ -46,7 +47,8 @@ export function buildRoleTimelines(
         ...withState(unresponsive.filter(isOwn), "unresponsive"),
         ...withState(listDownPeriods(snapshot, status, events), "down"),
         ...withState(unknown, "unknown"),
-        ...withState(stopped, "down"),
+        ...withState(stopped, "stopped"),
+        ...withState(restores, "down"),
       ];
       const base: StatePeriod = { fromMs: span.fromMs, toMs: now, state: "replica" };
       return [status.node, overlayPeriods(base, overlays, (one, other) => one.state === other.state)];
