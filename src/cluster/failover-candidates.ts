@@ -1,4 +1,4 @@
-import prettyBytes from "pretty-bytes";
+import { formatBytes } from "../base/units.ts";
 import { findNodeByAddress, type NodeId, type RedisNode, type Topology } from "../config/topology.ts";
 import {
   findRedisNodeConfig,
@@ -9,8 +9,7 @@ import {
   type SnapshotWithTopology,
   createSnapshotWithTopology,
 } from "./cluster-view.ts";
-import { describeFailoverPause } from "./failover-pause.ts";
-import { findServingMaster } from "./availability.ts";
+import { evaluateFailover, findServingMaster } from "./availability.ts";
 import { findFailoverBlocker } from "./failover-readiness.ts";
 import { isFlaggedUnreachable } from "./sentinel-entries.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
@@ -220,22 +219,22 @@ function getOffset({ offset }: RedisStatus): number {
  * it lags.
  */
 export function describeFailoverForecast(topology: Topology, snapshot: Snapshot): string {
-  const { pause, observedAt, supervisor, nodes } = snapshot;
+  const { supervisor, nodes } = snapshot;
   const node = findServingMaster(snapshot);
-  if (node === null) return "No node of this cluster is the master.";
+  if (node === null) return "No node of this cluster is known to be the master.";
   const state = nodes.find((each) => each.node === node)?.state;
   const isDown = state === "down" || state === "unreachable";
   const condition = isDown
     ? `${node} ${state === "down" ? "is down" : "is not responding"}`
     : `If ${node} fails now`;
   const conjunction = isDown ? " and" : ",";
-  if (pause !== null)
-    return `${condition}${conjunction} no replica will be promoted: ${describeFailoverPause(pause, observedAt)}.`;
-  const blocker = findFailoverBlocker(topology, snapshot, node);
-  if (blocker !== null) return `${condition}${conjunction} no replica can be promoted: ${blocker}.`;
+  const { ok, reason } = evaluateFailover(topology, snapshot);
+  if (ok === null)
+    return `${condition}${conjunction} it is unknown whether a replica can be promoted: ${reason}.`;
+  if (!ok) return `${condition}${conjunction} no replica can be promoted: ${reason}.`;
   const successor = predictNextMaster(topology, snapshot);
   const lag = nodes.find((each) => each.node === successor)?.lagBytes ?? null;
-  const lagText = lag === null ? "" : ` (replication lag: ${prettyBytes(lag)})`;
+  const lagText = lag === null ? "" : ` (replication lag: ${formatBytes(lag)})`;
   // A process that is still running may only be busy, so its failover has to wait for the down-after period.
   const isFast = supervisor.running && topology.failover.onCrash && state !== "unreachable";
   const delayText = isFast ? "immediately" : `after ${topology.sentinel.downAfterMs / 1000} s`;

@@ -5,7 +5,7 @@ import type { Context } from "../engine/context.ts";
 import {
   ClientRejectionTracker,
   summarizeSlowCommands,
-  type ClientErrorDiagnostics,
+  type RecentClientErrors,
   type SlowCommandSummary,
 } from "../features/diagnostics/doctor/collect/client-activity.ts";
 import type { ReconstructedFailover } from "../features/history/failover-history.ts";
@@ -26,7 +26,7 @@ import type { Clock } from "../base/clock.ts";
 export interface SupplementalConsoleData {
   /** The failovers of the last 31 days. */
   failovers: LoadResult<ReconstructedFailover[]>;
-  clients: LoadResult<ClientErrorDiagnostics>;
+  clients: LoadResult<RecentClientErrors>;
   backups: LoadResult<BackupList>;
   // The remaining data is loaded only while a page asks for it.
   /** @param rangeMs one of a few fixed values, because each has its own cache; the default is an hour */
@@ -64,7 +64,7 @@ const MONTH_MS = 31 * 24 * 60 * MINUTE_MS;
  */
 export class SupplementalConsoleDataLoader {
   private readonly failovers: BackgroundCache<ReconstructedFailover[]>;
-  private readonly clients: BackgroundCache<ClientErrorDiagnostics>;
+  private readonly clients: BackgroundCache<RecentClientErrors>;
   private readonly backups: BackgroundCache<BackupList>;
   private readonly onDemand: Pick<SupplementalConsoleData, "getMetrics" | "getAlerts" | "getNodeActivity">;
   private readonly clock: Clock;

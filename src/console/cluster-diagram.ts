@@ -1,11 +1,12 @@
-import prettyBytes from "pretty-bytes";
 import { html } from "hono/html";
+import { formatBytes } from "../base/units.ts";
 import { findServingMaster } from "../cluster/availability.ts";
 import { predictNextMaster } from "../cluster/failover-candidates.ts";
-import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
+import type { RedisStatus } from "../cluster/snapshot.ts";
 import { formatNodeOrAddress } from "../cluster/cluster-view.ts";
 import { usesBridgeNetwork, type NodeId, type Topology } from "../config/topology.ts";
 import { describeUnresponsiveNode, type UnresponsiveNode } from "./cluster-poller.ts";
+import type { ConsolePageModel } from "./cluster-watcher.ts";
 import type { Html } from "../html/html.ts";
 import { getNodeUrl } from "./pages/components.ts";
 
@@ -32,13 +33,13 @@ interface NodeBox {
  */
 export function renderClusterDiagram(
   topology: Topology,
-  snapshot: Snapshot,
-  unresponsive: readonly UnresponsiveNode[],
+  { snapshot, writes, unresponsive }: ConsolePageModel,
   hasLinks: boolean,
 ): Html {
   const getHref = (id: NodeId) => (hasLinks ? getNodeUrl(id) : null);
   const { nodes, sentinels, master, quorum } = snapshot;
-  const servingMaster = findServingMaster(snapshot);
+  // The write answer has no node while it is unknown, but the last snapshot may still show the master.
+  const servingMaster = writes.node ?? findServingMaster(snapshot);
   const masterNode = nodes.find(({ node }) => node === servingMaster) ?? null;
   const others = nodes.filter((each) => each !== masterNode);
   const hasManyNodes = Math.max(others.length, sentinels.length) > MAX_BOXES_PER_ROW;
@@ -63,7 +64,11 @@ export function renderClusterDiagram(
           hostLabel: master === null ? null : getHostLabel(master),
           href: null,
         }
-      : toNodeBox(masterNode);
+      : {
+          ...toNodeBox(masterNode),
+          ...(writes.ok === false &&
+            masterNode.state === "up" && { tone: "bad", statusText: "master, writes fail" }),
+        };
   return html`<div class="${hasManyNodes ? "cluster many" : "cluster"}">
     <div class="copies">
       ${renderNodeBox(masterBox, unresponsive)}
@@ -114,7 +119,7 @@ const isLinked = ({ state, link }: RedisStatus): boolean => state === "up" && li
 
 function formatLag(status: RedisStatus): string {
   if (!isLinked(status)) return "not in sync";
-  return status.lagBytes === null ? "replicating" : `${prettyBytes(status.lagBytes)} behind`;
+  return status.lagBytes === null ? "replicating" : `${formatBytes(status.lagBytes)} behind`;
 }
 
 function renderNodeBox(

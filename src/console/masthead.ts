@@ -24,15 +24,14 @@ export function renderBrand(cluster: string): Html {
  */
 export function renderMasthead(cluster: string, path: string, canRunJobs: boolean): Html {
   const currentSection = `/${path.split("/")[1]}`;
-  const links = Object.entries(SECTIONS).map(
-    ([href, label]) =>
-      html`<a href="${href}" ${href === currentSection ? raw('aria-current="page"') : ""}>${label}</a>`,
-  );
+  const renderLink = (href: string, label: string) =>
+    html`<a href="${href}" ${href === currentSection ? raw('aria-current="page"') : ""}>${label}</a>`;
+  const links = Object.entries(SECTIONS).map(([href, label]) => renderLink(href, label));
   return html`<header class="masthead">
     ${renderBrand(cluster)}
     <nav class="tabs" aria-label="Pages">${links}</nav>
     <div class="tools">
-      <a href="/report">Report</a><a href="/wall">Wall</a>${canRunJobs ? JOB_MENU_HTML : null}
+      ${renderLink("/report", "Report")}<a href="/wall">Wall</a>${canRunJobs ? JOB_MENU_HTML : null}
     </div>
   </header>`;
 }

@@ -1,9 +1,10 @@
 import { html } from "hono/html";
-import prettyBytes from "pretty-bytes";
+import { formatBytes } from "../base/units.ts";
 import { getFindingCatalogEntry } from "../features/diagnostics/finding-catalog/finding-catalog.ts";
 import type { KeyPrefixReport } from "../features/monitoring/key-sample.ts";
 import {
   createNumberCell,
+  renderHeaderRow,
   renderStaticConsolePage,
   renderTableRow,
   renderHtmlTable,
@@ -16,19 +17,16 @@ import {
 export function renderMemoryPage({ node, sampled, prefixes }: KeyPrefixReport): Html {
   const totalBytes = prefixes.reduce((sum, { bytes }) => sum + bytes, 0);
   const rows = prefixes.map(({ prefix, keys, bytes }) => {
-    const cells = [
-      `${Math.round((bytes / totalBytes) * 100)} %`,
-      `about ${prettyBytes(bytes)}`,
-      `${keys} keys`,
-    ];
+    const cells = [`${Math.round((bytes / totalBytes) * 100)} %`, `about ${formatBytes(bytes)}`, keys];
     return renderTableRow(
       prefix === null ? "others" : html`<code>${prefix}*</code>`,
       ...cells.map(createNumberCell),
     );
   });
+  const header = renderHeaderRow("Prefix", ...["Share", "Memory", "Keys"].map(createNumberCell));
   return renderStaticConsolePage(
     "Memory usage by key prefix",
-    html` ${prefixes.length === 0 ? html`<p>There are no keys.</p>` : null} ${renderHtmlTable(rows)}
+    html` ${prefixes.length === 0 ? html`<p>There are no keys.</p>` : renderHtmlTable(header, rows)}
       <p class="soft">
         Keys are grouped by the prefix up to the first colon, based on a sample of ${sampled} keys from
         ${node}. Rare prefixes are not listed separately. <code>vedette metrics --prefixes</code> shows the

@@ -1,21 +1,8 @@
 import { html } from "hono/html";
-import prettyMs from "pretty-ms";
-import { isMasterChange } from "../features/history/failover-correlation.ts";
-import {
-  describeFailoverDetails,
-  buildFailoverTimeline,
-  type ReconstructedFailover,
-} from "../features/history/failover-history.ts";
 import { getAvailabilityPeriods } from "../features/history/availability-periods.ts";
 import { describeWriteGaps, listWriteGaps, sumAvailability } from "../features/history/write-gaps.ts";
-import {
-  mergeHistoryEntries,
-  formatHistoryRow,
-  filterNotableEvents,
-  type HistoryEntry,
-} from "../features/history/history-entries.ts";
+import { formatHistoryRow, type HistoryEntry } from "../features/history/history-entries.ts";
 import { buildRoleTimelines } from "../features/history/role-timeline.ts";
-import type { Topology } from "../config/topology.ts";
 import { createWallClockAxis, PHONE_CHART_SIZE } from "../html/chart-axis.ts";
 import { getLoadedValue } from "./background-data.ts";
 import {
@@ -23,9 +10,12 @@ import {
   renderRoleChart,
   type RoleChartSeries,
 } from "../features/history/role-chart.ts";
-import { renderEventTable, renderTableRow, createStyledCell, type Html } from "../html/html.ts";
+import type { Html } from "../html/html.ts";
 import { formatHourMinute, formatDayMonth } from "../base/time-format.ts";
+import type { HistoryEvent } from "../state/history-file.ts";
 import type { ConsolePageModel } from "./cluster-watcher.ts";
+import { formatRoughDuration, type PageInput, type TimeRange } from "./pages/components.ts";
+import { listHistoryEntries, renderEventList } from "./pages/events-page.ts";
 
 /** The horizontal resolution of the timeline chart: the number of time steps across its width. */
 const TIME_STEP_COUNT = 360;
@@ -35,19 +25,14 @@ const TIME_STEP_COUNT = 360;
  */
 const CLOCK_SKEW_TOLERANCE_MS = 60_000;
 
-/**
- * Renders the cluster's timeline: each node's role, write outages and history entries.
- * @param since the start of the timeline (Unix time in ms)
- * @param maxRows the maximum number of history entries to list, newest first
- */
-export function renderTimeline(
-  topology: Topology,
-  view: ConsolePageModel,
-  since: number,
-  maxRows: number,
-): Html {
+const MAX_EVENT_ROWS = 5;
+
+/** Renders the cluster's timeline: each node's role, write outages and the newest events. */
+export function renderTimeline(input: PageInput, range: TimeRange): Html {
+  const { topology, view } = input;
   const { snapshot, history } = view;
   const now = snapshot.observedAt;
+  const since = now - range.ms;
   // Round the range up to an imperceptibly small step. Otherwise the chart would shift every second and be
   // resent to every open page.
   const step = (now - since) / TIME_STEP_COUNT;
@@ -59,9 +44,8 @@ export function renderTimeline(
   );
   if (historyStart > now) return html`${clockWarning}`;
   const failovers = getLoadedValue(view.failovers) ?? [];
-  const { roles, gaps, unknownMs } = getRolesAndOutages(view, since);
-  const notableEvents = filterNotableEvents(topology, history).filter((event) => !isMasterChange(event));
-  const entries = mergeHistoryEntries(failovers, notableEvents, since).filter(({ time }) => time <= now);
+  const { roles, gaps, totals } = getRolesAndOutages(view, since);
+  const entries = listHistoryEntries(input).filter(({ time }) => time >= since && time <= now);
   const seriesList: RoleChartSeries[] = [
     ...(gaps.length === 0 ? [] : [createWriteOutageSeries(gaps)]),
     ...[...roles].map(([node, stretches]) => ({
@@ -74,7 +58,8 @@ export function renderTimeline(
   return html`${clockWarning}
     <p>
       ${historyStart > since ? `The history starts on ${formatDayMonth(historyStart)} ${formatHourMinute(historyStart)}. ` : ""}${describeWriteGaps(gaps)}
-      ${unknownMs === 0 ? "" : `Writes were not monitored for ${prettyMs(unknownMs, { compact: true })}.`}
+      ${totals.stoppedMs === 0 ? "" : `The cluster was stopped on request for ${formatRoughDuration(totals.stoppedMs)}.`}
+      ${totals.unknownMs === 0 ? "" : `The state is unknown for ${formatRoughDuration(totals.unknownMs)}, in which the supervisor did not monitor writes.`}
     </p>
     <div class="scroll roomy">
       ${renderRoleChart(seriesList, createWallClockAxis(from, to), failoverTimes)}
@@ -82,7 +67,7 @@ export function renderTimeline(
     <div class="phone">
       ${renderRoleChart(seriesList, createWallClockAxis(from, to, PHONE_CHART_SIZE), failoverTimes)}
     </div>
-    ${renderHistoryTable(entries.toReversed(), maxRows, now)}`;
+    ${entries.length === 0 ? html`<p class="soft">No events in this period.</p>` : renderEventList(topology, entries, MAX_EVENT_ROWS, `/events?range=${range.name}`)}`;
 }
 
 /**
@@ -98,54 +83,32 @@ function renderClockWarning(count: number): Html | null {
   </p>`;
 }
 
-/** Returns each node's roles, the write outages and the unmonitored time (ms) since the given time (Unix ms). */
+/** Returns each node's roles, the write outages and the total time in each state since the given time (Unix ms). */
 export function getRolesAndOutages({ snapshot, history }: ConsolePageModel, since: number) {
   const periods = getAvailabilityPeriods(snapshot, history, { fromMs: since, toMs: snapshot.observedAt });
   return {
     roles: buildRoleTimelines(snapshot, history, since),
     gaps: listWriteGaps(periods),
-    unknownMs: sumAvailability(periods).unknownMs,
+    totals: sumAvailability(periods),
   };
 }
 
-/**
- * Returns the chart marker for a user action. Failovers and node or supervisor events get none, because the
- * node rows already show them.
- */
+const ACTION_KINDS = new Set<HistoryEvent["kind"]>([
+  "operation",
+  "config",
+  "backup",
+  "restore",
+  "flush",
+  "drill",
+  "pause",
+  "resume",
+]);
+
+/** Returns the chart marker for an action. The other rows already show failures and failovers. */
 function toActionMarkers(entry: HistoryEntry): RoleChartSeries["periods"] {
   const { time } = entry;
-  if (
-    "failover" in entry ||
-    entry.event.periods !== undefined ||
-    ["node-down", "node-up", "supervisor"].includes(entry.event.kind)
-  )
-    return [];
+  if ("failover" in entry || !ACTION_KINDS.has(entry.event.kind)) return [];
   const { kind, nodes, details } = formatHistoryRow(entry);
   const tooltip = [kind, nodes, details].filter((part) => part !== "").join(" ");
   return [{ fromMs: time, toMs: time, state: "event", tooltip }];
-}
-
-function renderHistoryTable(entries: readonly HistoryEntry[], maxRows: number, now: number): Html {
-  if (entries.length === 0) return html`<p class="soft">No events in this period.</p>`;
-  const isToday = (time: number) => new Date(time).toDateString() === new Date(now).toDateString();
-  const rows = entries.slice(0, maxRows).map((entry) => {
-    const { time } = entry;
-    const { kind, nodes, details } = formatHistoryRow(entry);
-    return renderTableRow(
-      createStyledCell("when", `${isToday(time) ? "" : `${formatDayMonth(time)} `}${formatHourMinute(time)}`),
-      createStyledCell("who", html`${kind}<small>${nodes}</small>`),
-      "failover" in entry ? renderFailoverDetails(entry.failover) : details,
-    );
-  });
-  const omittedCount = entries.length - rows.length;
-  return html`${renderEventTable(rows)}
-  ${omittedCount > 0 ? html`<p class="soft">${omittedCount} more: <code>vedette history</code></p>` : null}`;
-}
-
-/** Renders the details of a failover: its cause, why the replica was chosen, and the time of each phase. */
-function renderFailoverDetails(failover: ReconstructedFailover): Html {
-  const steps = buildFailoverTimeline(failover).map(({ ms, text }) => `${prettyMs(Math.max(0, ms))} ${text}`);
-  return html`${describeFailoverDetails(failover).map(([label, text], index) =>
-      index === 0 ? text : html`<small>${label}: ${text}</small>`,
-    )}<small>${steps.join(" → ")}</small>`;
 }

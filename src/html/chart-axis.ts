@@ -44,6 +44,7 @@ const RELATIVE_TICK_STEPS_MS = [
 ];
 const CLOCK_TICK_STEPS_MS = [
   MINUTE,
+  5 * MINUTE,
   10 * MINUTE,
   20 * MINUTE,
   HOUR,

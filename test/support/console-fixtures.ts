@@ -3,6 +3,11 @@ import type { Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { serve } from "@hono/node-server";
 import { systemClock } from "../../src/base/clock.ts";
+import {
+  buildMonthlyAvailabilityReport,
+  formatMonth,
+  parseMonthSpan,
+} from "../../src/features/history/monthly-report.ts";
 import { HOUR_MS } from "../../src/base/units.ts";
 import {
   evaluateDiscovery,
@@ -199,7 +204,12 @@ export function createFixtureConsole(topology: Topology, view: ConsolePageModel)
       },
       async *events() {},
       getKeyPrefixes: async () => ({ node: "redis-slave-1", sampled: 0, prefixes: [] }),
-      getMonthReport: reject,
+      getMonthReport: async (month = formatMonth(FIXTURE_NOW)) => {
+        const span = parseMonthSpan(month);
+        return (
+          span && buildMonthlyAvailabilityReport(state.view.snapshot, state.view.history, [FAILOVER], span)
+        );
+      },
     },
   );
   return { app, state };

@@ -20,8 +20,8 @@ const roundToThreeDigits = (value: number) => Number(value.toPrecision(3));
 /** Formats a value according to its Grafana unit. */
 export function formatMetricValue(value: number | null | undefined, unit: string): string {
   if (value == null) return "–";
-  if (unit === "bytes") return prettyBytes(roundToThreeDigits(value));
-  if (unit === "Bps") return `${prettyBytes(roundToThreeDigits(value))}/s`;
+  if (unit === "bytes") return prettyBytes(Math.round(value), { binary: true });
+  if (unit === "Bps") return `${formatMetricValue(value, "bytes")}/s`;
   if (unit === "percentunit") return `${roundToThreeDigits(value * 100)} %`;
   if (unit === "s")
     return value < 0.001 ? `${roundToThreeDigits(value * 1e6)} µs` : `${roundToThreeDigits(value * 1e3)} ms`;

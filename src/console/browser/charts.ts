@@ -10,6 +10,8 @@ const formatTooltipTime = uPlot.fmtDate("{D} {MMM} {HH}:{mm}:{ss}");
 const formatDayTick = uPlot.fmtDate("{D} {MMM}");
 const formatMinuteTick = uPlot.fmtDate("{HH}:{mm}");
 const formatSecondTick = uPlot.fmtDate("{HH}:{mm}:{ss}");
+/** Powers of two, so that the ticks are round numbers of KiB or MiB. */
+const BYTE_TICK_STEPS = Array.from({ length: 50 }, (_, exponent) => 2 ** exponent);
 const darkMode = matchMedia("(prefers-color-scheme: dark)");
 
 class MetricChart extends HTMLElement {
@@ -94,7 +96,8 @@ class MetricChart extends HTMLElement {
         },
         {
           ...axis,
-          size: 62,
+          size: 68,
+          ...(["bytes", "Bps"].includes(chart.unit) && { incrs: BYTE_TICK_STEPS }),
           values: (_plot, values) => values.map((each) => formatMetricValue(each, chart.unit)),
         },
       ],

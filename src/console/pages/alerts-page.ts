@@ -21,10 +21,13 @@ export function renderAlertsPage(input: PageInput): Html {
       ${alerts.map((alert) => renderAlert(input, alert))}
     </ul>`;
   const renderAlerts = (alerts: readonly ActiveAlert[]) => {
-    const firing = alerts.filter(({ state }) => state === "firing");
+    const allFiring = alerts.filter(({ state }) => state === "firing");
+    const firing = allFiring.filter(({ labels }) => labels["severity"] !== "info");
+    const infos = allFiring.filter(({ labels }) => labels["severity"] === "info");
     const pending = alerts.filter(({ state }) => state === "pending");
-    return html`${renderCard("firing", "Firing", firing.length === 0 ? html`<p>No alerts are firing.</p>` : renderList(firing))}
-    ${pending.length === 0 ? null : renderCard("pending", "Pending: these fire if their condition persists", renderList(pending))}`;
+    return html`${renderCard("firing", "Firing", firing.length === 0 ? html`<p>No ${infos.length === 0 ? "" : "critical or warning "}alerts are firing.</p>` : renderList(firing))}
+    ${pending.length === 0 ? null : renderCard("pending", "Pending: these fire if their condition persists", renderList(pending))}
+    ${infos.length === 0 ? null : renderCard("informational", "Informational: these send no notification", renderList(infos))}`;
   };
   return html`<div class="heading"><h1>Alerts</h1></div>
     ${renderLoaded("the alerts", input.view.getAlerts(), renderAlerts)}`;

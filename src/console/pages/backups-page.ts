@@ -1,6 +1,5 @@
 import { html } from "hono/html";
-import prettyBytes from "pretty-bytes";
-import { pluralize } from "../../base/units.ts";
+import { formatBytes, pluralize } from "../../base/units.ts";
 import { describeLostWrites } from "../../cluster/checks/lost-writes-checks.ts";
 import { STATUS_FINDINGS } from "../../cluster/finding.ts";
 import type { BackupList } from "../../features/backup/catalog/backup-coverage.ts";
@@ -43,7 +42,7 @@ export function renderBackupsPage(input: PageInput): Html {
       renderLoaded("the list of backups", view.backups, (value) => renderRecoveryWindow(input, value)),
     )}
     ${list === null || list.count === 0 ? null : renderCard("backups", pluralize(list.count, "backup"), renderBackupTable(list))}
-    ${activity.length === 0 ? null : renderCard("activity", "Recent activity", renderEventList(topology, activity, MAX_ACTIVITY_ROWS))}`;
+    ${activity.length === 0 ? null : renderCard("activity", "Recent activity", renderEventList(topology, activity, MAX_ACTIVITY_ROWS, "/events?range=31d"))}`;
 }
 
 function renderRecoveryWindow({ topology: { backup }, view }: PageInput, list: BackupList): Html {
@@ -82,7 +81,7 @@ function renderBackupTable({ backups }: BackupList): Html {
       renderTableRow(
         html`<code>${id}</code>`,
         formatTimestamp(time),
-        createNumberCell(prettyBytes(bytes)),
+        createNumberCell(formatBytes(bytes)),
         createNumberCell(keys),
         encrypted ? "yes" : "no",
         verified === null

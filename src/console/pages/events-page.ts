@@ -1,5 +1,6 @@
 import { html } from "hono/html";
 import prettyMs from "pretty-ms";
+import { pluralize } from "../../base/units.ts";
 import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import { isMasterChange } from "../../features/history/failover-correlation.ts";
 import {
@@ -14,6 +15,7 @@ import {
   type HistoryEntry,
 } from "../../features/history/history-entries.ts";
 import type { Html } from "../../html/html.ts";
+import type { HistoryEvent } from "../../state/history-file.ts";
 import { getLoadedValue } from "../background-data.ts";
 import {
   formatTimestamp,
@@ -30,20 +32,38 @@ import {
 
 const MAX_EVENT_ROWS = 200;
 
-const KIND_TONES: Partial<Record<string, BadgeTone>> = {
-  failover: "warn",
-  pause: "warn",
-  switchover: "accent",
-  "node-down": "bad",
-  "crash-loop": "bad",
-  "lost-writes": "bad",
-  "node-up": "good",
+const KIND_BADGES: Record<HistoryEvent["kind"], [tone: BadgeTone, label: string]> = {
+  supervisor: ["neutral", "Supervisor"],
+  "node-down": ["bad", "Node down"],
+  "node-up": ["good", "Node up"],
+  "node-unresponsive": ["bad", "Node unresponsive"],
+  "node-responsive": ["good", "Node responsive"],
+  "crash-loop": ["bad", "Crash loop"],
+  failover: ["warn", "Failover"],
+  switchover: ["accent", "Switchover"],
+  "lost-writes": ["bad", "Lost writes"],
+  "writes-stopped": ["bad", "Writes failing"],
+  "writes-resumed": ["good", "Writes resumed"],
+  "discovery-lost": ["bad", "Discovery lost"],
+  "discovery-restored": ["good", "Discovery restored"],
+  "protection-lost": ["warn", "Failover unavailable"],
+  "protection-restored": ["good", "Failover available"],
+  availability: ["neutral", "Availability"],
+  drill: ["neutral", "Drill"],
+  backup: ["neutral", "Backup"],
+  "backup-failed": ["bad", "Backup failed"],
+  "restore-started": ["warn", "Restore started"],
+  restore: ["neutral", "Restore"],
+  config: ["neutral", "Configuration"],
+  flush: ["warn", "Flush"],
+  pause: ["warn", "Failover paused"],
+  resume: ["good", "Failover resumed"],
+  operation: ["neutral", "Operation"],
 };
 
-/** Returns the color of an event kind. Most kinds end in a word that says whether something broke or recovered. */
-function getKindTone(kind: string): BadgeTone {
-  if (/-(?:failed|lost|stopped|unresponsive)$/.test(kind)) return "bad";
-  return KIND_TONES[kind] ?? (/-(?:responsive|restored|resumed)$/.test(kind) ? "good" : "neutral");
+/** The kind can be any text: it comes from the URL, or from a history that another version wrote. */
+function getKindBadge(kind: string): [tone: BadgeTone, label: string] {
+  return Object.entries(KIND_BADGES).find(([name]) => name === kind)?.[1] ?? ["neutral", kind];
 }
 
 /** Renders the history, filtered by the `kind`, `node` and `range` parameters. */
@@ -68,11 +88,13 @@ export function renderEventsPage(input: PageInput): Html {
       (kind === "" || getKind(entry) === kind) &&
       (node === "" || involvesNode(entry, node)),
   );
-  const toOption = (value: string) => [value, value] as const;
+  const kindOptions = [...kinds]
+    .map((each) => [each, getKindBadge(each)[1]] as const)
+    .toSorted(([, a], [, b]) => a.localeCompare(b));
   return html`<div class="heading"><h1>Events</h1></div>
     <form class="filters" id="filters" action="/events">
-      ${renderSelect("Kind", "kind", kind, [["", "All kinds"], ...[...kinds].toSorted().map(toOption)])}
-      ${renderSelect("Node", "node", node, [["", "All nodes"], ...nodes.map(toOption)])}
+      ${renderSelect("Kind", "kind", kind, [["", "All kinds"], ...kindOptions])}
+      ${renderSelect("Node", "node", node, [["", "All nodes"], ...nodes.map((id) => [id, id] as const)])}
       ${renderSelect(
         "Time range",
         "range",
@@ -83,7 +105,7 @@ export function renderEventsPage(input: PageInput): Html {
     </form>
     <section class="card" id="events" aria-label="Event list">
       ${renderLoaded("the failovers", view.failovers, () => html``)}
-      ${entries.length === 0 ? html`<p class="soft">No events match; choose a longer time range or remove a filter.</p>` : renderEventList(topology, entries, MAX_EVENT_ROWS)}
+      ${entries.length === 0 ? html`<p class="soft">No events match; choose a longer time range or remove a filter.</p>` : renderEventList(topology, entries, MAX_EVENT_ROWS, null)}
     </section>`;
 }
 
@@ -122,24 +144,36 @@ function renderSelect(
   >`;
 }
 
-/** Renders the first `maxRows` entries. A failover opens as a step-by-step timeline. */
-export function renderEventList(topology: Topology, entries: readonly HistoryEntry[], maxRows: number): Html {
+/**
+ * Renders the first `maxRows` entries. A failover opens as a step-by-step timeline.
+ * @param moreUrl the page that lists the other entries, or null if only the CLI does
+ */
+export function renderEventList(
+  topology: Topology,
+  entries: readonly HistoryEntry[],
+  maxRows: number,
+  moreUrl: string | null,
+): Html {
   const items = entries.slice(0, maxRows).map((entry) => {
     const { kind, nodes, details, epoch } = formatHistoryRow(entry);
     // A failover's start time can change when more log lines become available.
     const key = "failover" in entry && epoch !== "" ? `epoch ${epoch}` : `${entry.time} ${kind} ${nodes}`;
     return html`<li class="event" data-key="${key}">
       <time>${formatTimestamp(entry.time)}</time>
-      <span>${renderBadge(getKindTone(kind), kind)}</span>
+      <span>${renderBadge(...getKindBadge(kind))}</span>
       <span>${linkNodes(topology, nodes)}</span>
       ${"failover" in entry ? renderFailover(topology, entry.failover) : html`<span>${linkNodes(topology, details)}</span>`}
     </li>`;
   });
   const omittedCount = entries.length - items.length;
+  const more =
+    moreUrl === null
+      ? html`Run <code>vedette history --lines all</code> to see ${omittedCount} more.`
+      : html`<a href="${moreUrl}">${pluralize(omittedCount, "more event")}</a>`;
   return html`<ul class="rows" data-key="events">
       ${items}
     </ul>
-    ${omittedCount > 0 ? html`<p class="soft">Run <code>vedette history --lines all</code> to see ${omittedCount} more.</p>` : null}`;
+    ${omittedCount > 0 ? html`<p class="soft">${more}</p>` : null}`;
 }
 
 function renderFailover(topology: Topology, failover: ReconstructedFailover): Html {

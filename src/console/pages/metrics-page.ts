@@ -23,6 +23,8 @@ import {
 } from "./components.ts";
 
 const MAX_SLOW_COMMAND_ROWS = 10;
+/** A node that uses this share of maxmemory needs no forecast. */
+const FULL_MEMORY_SHARE = 0.99;
 /** A chart with more lines than this omits the lines that are always 0. */
 const HIDE_ZERO_LINES_ABOVE = 4;
 
@@ -140,6 +142,9 @@ function renderRolesCard({ view }: PageInput, rangeMs: number): Html {
 function renderMemoryCard({ graphs }: RecentMetrics): Html {
   const usage = graphs.find(({ title }) => title === "Memory usage (% of maxmemory)")?.series ?? [];
   const forecasts = usage.flatMap(({ name, points }) => {
+    const share = points.at(-1)?.[1] ?? NaN;
+    if (share >= FULL_MEMORY_SHARE)
+      return html`<p class="note">${name} uses ${formatMetricValue(share, "percentunit")} of maxmemory.</p>`;
     const ms = estimateMsUntilMemoryFull(points);
     if (ms === null) return [];
     return html`<p class="note">

@@ -4,7 +4,7 @@ import {
   FIXTURE_NOW,
   buildDefaultCluster,
 } from "../../../test/support/cluster-builder.ts";
-import { fetchPage, FAILOVER, LOADED_DATA } from "../../../test/support/console-fixtures.ts";
+import { fetchPage, FAILOVER, LOADED_DATA, WRITES_FAILING } from "../../../test/support/console-fixtures.ts";
 import { describeFailoverForecast } from "../../cluster/failover-candidates.ts";
 import { FINDING_CODES } from "../../cluster/finding.ts";
 import { renderMonthlyAvailabilityReport } from "../../features/history/monthly-report-page.ts";
@@ -47,9 +47,25 @@ it("shows write outages, the reason for the replica choice, and user actions in 
   expect(text).toContain("The history starts on");
   expect(text).toMatch(/could not write for 250ms: the master redis-slave-1 is down/);
   expect(text).toMatch(/<title>redis-slave-1: down, \d\d:\d\d to \d\d:\d\d/);
-  expect(text).toContain("selection: the only eligible replica");
-  expect(text).toContain("0ms redis-slave-1 failed → 250ms redis-master was promoted to master");
+  expect(text).toMatch(/>selection<.*>the only eligible replica/s);
+  expect(text).toMatch(/\+250ms<.*>redis-master<\/a> was promoted to master/);
   expect(text).toContain("maxmemory 1gb; by vedette up");
+});
+
+it("links to the events that the timeline omits", async () => {
+  const history = [1, 2, 3, 4, 5, 6, 7].map(
+    (minutes) => ({ time: FIXTURE_NOW - minutes * 60_000, kind: "config", by: "x" }) as const,
+  );
+  expect(await renderOverview(buildDefaultCluster(), { history })).toContain(
+    '<a href="/events?range=1h">2 more events</a>',
+  );
+});
+
+it("does not draw a running master as healthy while its writes fail", async () => {
+  const writes = { ...WRITES_FAILING, node: "redis-master" };
+  expect(await renderOverview(buildDefaultCluster(), { writes })).toMatch(
+    /class="box bad" href="\/nodes\/redis-master".*master, writes fail/s,
+  );
 });
 
 it("warns when the clock was set back and hides history entries from the future", async () => {
@@ -90,15 +106,18 @@ it("shows rejected commands and clients that write to a replica", async () => {
   const text = await renderOverview(buildDefaultCluster(), {
     clients: {
       value: {
+        since: FIXTURE_NOW,
         rejections: [{ node: "redis-slave-1", reason: "READONLY", count: 42 }],
         misdirected: [{ node: "redis-slave-1", client: "10.0.0.5:4000 (worker)", command: "SET" }],
       },
     },
   });
   expect(text).toMatch(/>under 5 ms</);
-  expect(text).toMatch(/tile bad">\s*<b[^>]*>42<.*mostly READONLY on redis-slave-1/s);
+  expect(text).toMatch(
+    /tile bad">\s*<b[^>]*>42<.*rejected since \d\d:\d\d, mostly READONLY on redis-slave-1/s,
+  );
   expect(text).toMatch(/10\.0\.0\.5:4000 \(worker\) sends writes \(SET\) to the replica redis-slave-1/);
-  expect(await renderOverview()).toMatch(/<b class="">0<.*commands rejected in the last hour/s);
+  expect(await renderOverview()).toMatch(/>unknown<\/b><span>commands rejected</);
 });
 
 it("shows the backup status, or the error if backups cannot be listed", async () => {
@@ -155,7 +174,7 @@ it("names the next failover candidate, or the reason why there is none", () => {
   );
   const alone = createClusterBuilder().master("redis-master").sentinels(3);
   expect(describeFailoverForecast(alone.topology, alone.snapshot)).toContain(
-    "no replica can be promoted: no running replica",
+    "no replica can be promoted: the cluster has no replicas",
   );
 });
 

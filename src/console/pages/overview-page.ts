@@ -1,4 +1,5 @@
 import { html } from "hono/html";
+import { formatTimeWithDay } from "../../base/time-format.ts";
 import { describeFailoverForecast } from "../../cluster/failover-candidates.ts";
 import { findLongestGap, formatSpanDuration } from "../../features/history/write-gaps.ts";
 import { roundUpToNiceNumber } from "../../html/chart-axis.ts";
@@ -12,11 +13,9 @@ import { renderDataSafetyCard } from "./backups-page.ts";
 import { parseTimeRange, renderCard, renderRangeLinks, type PageInput } from "./components.ts";
 import { renderAdviceCard, renderProblemsCard } from "./findings.ts";
 
-const MAX_TIMELINE_ROWS = 5;
-
 /** Renders the overview: what needs action, the topology, the recent history, clients and data safety. */
 export function renderOverviewPage(input: PageInput): Html {
-  const { topology, view, params } = input;
+  const { view, params } = input;
   const range = parseTimeRange(params, "1h");
   return html`${renderProblemsCard(input, view.findings)}
     ${renderCard("topology", "Topology", renderPicture(input, true))}
@@ -26,7 +25,7 @@ export function renderOverviewPage(input: PageInput): Html {
         <a href="/events?range=${range.name}">All events</a>
         ${renderRangeLinks(range)}
       </div>
-      ${renderTimeline(topology, view, view.snapshot.observedAt - range.ms, MAX_TIMELINE_ROWS)}
+      ${renderTimeline(input, range)}
     </section>
     ${renderClientsCard(view)} ${renderDataSafetyCard(view)} ${renderAdviceCard(input, view.findings)}`;
 }
@@ -37,10 +36,10 @@ export function renderWallPage(input: PageInput): Html {
 }
 
 /** Renders the cluster diagram and the forecast of what happens if the master fails. */
-function renderPicture({ topology, view: { snapshot, unresponsive } }: PageInput, hasLinks: boolean): Html {
+function renderPicture({ topology, view }: PageInput, hasLinks: boolean): Html {
   return html`<div class="picture">
-    <p class="outlook">${describeFailoverForecast(topology, snapshot)}</p>
-    ${renderClusterDiagram(topology, snapshot, unresponsive, hasLinks)}
+    <p class="outlook">${describeFailoverForecast(topology, view.snapshot)}</p>
+    ${renderClusterDiagram(topology, view, hasLinks)}
   </div>`;
 }
 
@@ -55,16 +54,18 @@ function renderClientsCard(view: ConsolePageModel): Html {
   const { snapshot, writeLatencyMs } = view;
   const midnight = new Date(snapshot.observedAt).setHours(0, 0, 0, 0);
   const gap = findLongestGap(getRolesAndOutages(view, midnight).gaps);
-  const { rejections = [], misdirected = [] } = getLoadedValue(view.clients) ?? {};
+  const { rejections = [], misdirected = [], since } = getLoadedValue(view.clients) ?? {};
   const count = rejections.reduce((sum, each) => sum + each.count, 0);
   const [topRejection] = rejections;
+  const period = since === undefined ? "" : ` since ${formatTimeWithDay(since, snapshot.observedAt)}`;
+  const mostly = topRejection === undefined ? "" : `, mostly ${topRejection.reason} on ${topRejection.node}`;
   const connected = snapshot.nodes.reduce((sum, { clients }) => sum + (clients ?? 0), 0);
   return html`<section class="card" id="clients">
     <h2>Clients</h2>
     <div class="tiles">
       ${renderTile(formatWriteLatency(writeLatencyMs), "write latency")}
       ${renderTile(gap === null ? "none" : formatSpanDuration(gap), "longest write outage today")}
-      ${renderTile(`${count}`, topRejection === undefined ? "commands rejected in the last hour" : `commands rejected in the last hour, mostly ${topRejection.reason} on ${topRejection.node}`, count > 0 ? " bad" : "")}
+      ${renderTile(since === undefined ? "unknown" : `${count}`, `commands rejected${period}${mostly}`, count > 0 ? " bad" : "")}
       ${renderTile(`${connected}`, "connections to data nodes, including those from Sentinels and replicas")}
     </div>
     ${misdirected.slice(0, MAX_LISTED_CLIENTS).map(
@@ -84,5 +85,5 @@ function renderClientsCard(view: ConsolePageModel): Html {
  * information.
  */
 function formatWriteLatency(ms: number | null): string {
-  return ms === null ? "none" : `under ${roundUpToNiceNumber(Math.max(5, ms))} ms`;
+  return ms === null ? "unknown" : `under ${roundUpToNiceNumber(Math.max(5, ms))} ms`;
 }

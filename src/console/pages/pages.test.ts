@@ -1,5 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { createClusterBuilder, buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import {
+  createClusterBuilder,
+  buildDefaultCluster,
+  FIXTURE_NOW,
+} from "../../../test/support/cluster-builder.ts";
 import {
   buildGraphs,
   fetchPage,
@@ -11,6 +15,7 @@ import {
 import { VERSION } from "../../base/version.ts";
 import { type Finding } from "../../cluster/finding.ts";
 import { createMetricGraph } from "../../features/monitoring/metric-graphs.ts";
+import { formatMetricValue } from "../browser/chart-data.ts";
 import type { ConsolePageModel } from "../cluster-watcher.ts";
 import { groupFindings } from "./findings.ts";
 
@@ -94,6 +99,7 @@ it.each([
   "/backups",
   "/alerts",
   "/memory",
+  "/report",
   "/login",
 ])(
   "shows the product, version, cluster and navigation on %s, without inline styles or scripts",
@@ -183,20 +189,43 @@ it("shows a node's details, slow log and escaped log lines", async () => {
 });
 
 it.each([
-  ["", ["node-up", "node-down", "failover", "config", "backup"]],
-  ["range=1h", ["node-up", "node-down", "failover", "config"]],
-  ["kind=failover", ["failover"]],
-  ["node=redis-master", ["failover"]],
-  ["kind=node-up&node=redis-slave-1", ["node-up"]],
+  ["", ["Node up", "Node down", "Failover", "Configuration", "Backup"]],
+  ["range=1h", ["Node up", "Node down", "Failover", "Configuration"]],
+  ["kind=failover", ["Failover"]],
+  ["node=redis-master", ["Failover"]],
+  ["kind=node-up&node=redis-slave-1", ["Node up"]],
 ])("filters the events by ?%s", async (query, kinds) => {
   const { html } = await fetchPage(`/events?${query}`);
-  expect([...html.matchAll(/class="badge \w+">([\w-]+)/g)].map(([, kind]) => kind)).toEqual(kinds);
+  expect([...html.matchAll(/class="badge \w+">([\w ]+)/g)].map(([, kind]) => kind)).toEqual(kinds);
+});
+
+it("labels availability events and failed backups, and hides availability checkpoints", async () => {
+  const history = (["protection-lost", "availability", "backup-failed"] as const).map((kind) => ({
+    time: FIXTURE_NOW - 1_000,
+    kind,
+    by: "supervisor",
+    ...(kind === "backup-failed" ? { cause: "the disk is full" } : { periods: [] }),
+  }));
+  const { text } = await fetchPage("/events", { history });
+  expect(text).toContain("All kinds Backup failed Failover unavailable Node");
+  expect((await fetchPage("/backups", { history })).text).toContain("Backup failed the disk is full");
+});
+
+it("shows sizes in charts in binary units, as the CLI does", () => {
+  expect(formatMetricValue(64 * 2 ** 20, "bytes")).toBe("64 MiB");
+  expect(formatMetricValue(2_048, "Bps")).toBe("2 KiB/s");
 });
 
 it("lists the backups with the recovery window and failed verifications", async () => {
   const { text } = await fetchPage("/backups");
   expect(text).toMatch(/Point-in-time recovery \d+ Jan [\d:]+ to \d+ Jan/);
   expect(text).toMatch(/dump-2 .* failed 3 keys are missing dump-1 .* verified/);
+});
+
+it("lists informational alerts apart from those that need action", async () => {
+  const value = LOADED_DATA.getAlerts().value.map((alert) => ({ ...alert, labels: { severity: "info" } }));
+  const { text } = await fetchPage("/alerts", { getAlerts: () => ({ value }) });
+  expect(text).toMatch(/No critical or warning alerts are firing.*Informational: .* info /);
 });
 
 it("links a runbook only if it is a web address", async () => {
@@ -218,6 +247,7 @@ it("renders the chart data with its gaps, and forecasts when memory will be full
     ]),
     createMetricGraph("Memory usage (% of maxmemory)", [
       { name: "redis-slave-2", points: minutes.map(([ms, i]) => [ms, 0.4 + i / 1_000]) },
+      { name: "redis-slave-1", points: minutes.map(([ms]) => [ms, 1]) },
     ]),
   ];
   const { html, text } = await fetchPage("/metrics", {
@@ -225,5 +255,6 @@ it("renders the chart data with its gaps, and forecasts when memory will be full
   });
   expect(html).toContain(",29,null,31,");
   expect(text).toContain("redis-slave-2 will reach maxmemory in 9 hours");
+  expect(text).toContain("redis-slave-1 uses 100 % of maxmemory");
   expect(text).toContain("KEYS redis-master 3 90ms 50ms");
 });

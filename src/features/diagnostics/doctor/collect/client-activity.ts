@@ -67,14 +67,21 @@ export function parseRejectionCounters(info: string): Record<string, number> {
   return { ...counters, errorstat_NOPERM: Math.max(0, (counters["errorstat_NOPERM"] ?? 0) - denied) };
 }
 
+export interface RecentClientErrors extends ClientErrorDiagnostics {
+  /** When the count started (Unix ms). This is an hour ago only if the nodes were polled throughout. */
+  since: number;
+}
+
 /** Tracks rejected commands and connections by polling the error counters of each node. */
 export class ClientRejectionTracker {
   private recentRejections: (ClientRejectionCount & { at: number })[] = [];
+  /** The polls of the last hour, preceded by the one from which the first of them counted. */
+  private polls: { at: number; time: number }[] = [];
   private readonly previousCounters = new Map<NodeId, Record<string, number>>();
 
   constructor(private readonly ctx: Context) {}
 
-  async poll({ nodes, master }: Pick<Snapshot, "nodes" | "master">): Promise<ClientErrorDiagnostics> {
+  async poll({ nodes, master }: Pick<Snapshot, "nodes" | "master">): Promise<RecentClientErrors> {
     const runningNodes = this.ctx.topology.redis.nodes.filter(({ id }) =>
       nodes.some(({ node, state }) => node === id && state === "up"),
     );
@@ -86,7 +93,12 @@ export class ClientRejectionTracker {
       ...this.recentRejections.filter((each) => each.at > at - HOUR_MS),
       ...statuses.flatMap(({ rejections }) => rejections.map((each) => ({ ...each, at }))),
     ];
+    const current = { at, time: this.ctx.clock.now() };
+    this.polls = [...this.polls, current].filter(
+      (_, index, all) => (all[index + 1]?.at ?? at) > at - HOUR_MS,
+    );
     return {
+      since: (this.polls[0] ?? current).time,
       rejections: sumRejections(this.recentRejections),
       misdirected: statuses.flatMap(({ misdirected }) => misdirected),
     };
