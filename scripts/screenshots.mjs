@@ -1,5 +1,5 @@
-// Recreates the images in docs/images/ from a real, temporary cluster: a terminal recording of a failover and a
-// screenshot of the console. The cluster uses the default ports, so stop any other cluster first.
+// Recreates the images in docs/images/ from a real, temporary cluster: a terminal recording of a failover and
+// screenshots of the console. The cluster uses the default ports, so stop any other cluster first.
 //
 // Usage: node scripts/screenshots.mjs
 // Requires chromium, vhs (https://github.com/charmbracelet/vhs), ttyd and ffmpeg on PATH. The last three are in
@@ -52,19 +52,26 @@ function recordFailover() {
   execFileSync("ffmpeg", ["-v", "error", "-y", "-i", "failover.gif", "-vf", filter, output], { cwd: dir });
 }
 
+/** Saves the page from its top to the end of an element. */
+async function captureDownTo(page, selector, file) {
+  const { y, height } = await page.locator(selector).boundingBox();
+  const clip = { x: 0, y: 0, width: VIEWPORT.width, height: Math.ceil(y + height) + MARGIN_PX };
+  await page.screenshot({ path: join(imagesDir, file), clip });
+}
+
 async function captureConsole() {
   const browser = await chromium.launch({ executablePath: chromiumPath });
   try {
     const page = await browser.newPage({ viewport: VIEWPORT });
     await page.goto("http://127.0.0.1:6500");
     await page.locator("#banner[data-state=healthy]").waitFor();
-    const topology = await page.locator("#topology").boundingBox();
-    const height = Math.ceil(topology.y + topology.height) + MARGIN_PX;
     // Capture nothing below the topology, because the history names the temporary backup directory.
-    await page.screenshot({
-      path: join(imagesDir, "console.png"),
-      clip: { x: 0, y: 0, width: VIEWPORT.width, height },
-    });
+    await captureDownTo(page, "#topology", "console.png");
+    await page.goto("http://127.0.0.1:6500/events?kind=failover");
+    await page.getByText("Timeline:").click();
+    await captureDownTo(page, "#events", "console-failover.png");
+    await page.goto("http://127.0.0.1:6500/nodes/redis-1");
+    await captureDownTo(page, "#actions", "console-node.png");
   } finally {
     await browser.close();
   }

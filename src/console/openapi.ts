@@ -162,7 +162,7 @@ const JSON_ENDPOINT_SUMMARIES = {
   "/api/history": "Failovers and other events of the last month, in the format of `vedette history --json`",
   "/api/report": "The monthly report, in the format of `vedette report --json`",
   "/api/clients":
-    "Commands that nodes rejected in the last hour (`rejections`), and clients that write to a replica (`misdirected`)",
+    "Commands that nodes rejected recently (`rejections`, counted from the Unix time in ms `since`), and clients that write to a replica (`misdirected`)",
   "/api/backups": "The available recovery points; times are Unix time in ms",
   "/api/metrics":
     "Metrics for the last hour: `graphs` (series of points, each a Unix time in ms and a value) and `slowCommands`",
