@@ -410,7 +410,7 @@ describe("configuration commands", () => {
     expect((await runVedetteInProcess(dir, "render", "--dry-run")).code).toBe(0);
     expect(existsSync(join(dir, "config"))).toBe(false);
     expect((await runVedetteInProcess(dir, "render")).out).toMatch(
-      /^(new +config\/(redis|sentinel)-[\w-]+\.conf\n){7}(new +config\/[\w/-]+\.(yml|json)\n){7}$/,
+      /^(new +config\/(redis|sentinel)-[\w-]+\.conf\n){7}(new +config\/[\w/-]+\.(yml|json)\n){8}$/,
     );
     expect((await runVedetteInProcess(dir, "render")).out).toMatch(/^(unchanged .*\n){14}$/);
     const rows = parseJson((await runVedetteInProcess(dir, "config", "show", "--json")).out).config;

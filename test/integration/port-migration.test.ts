@@ -258,7 +258,7 @@ it("enables and disables ACL and TLS online, and directs legacy clients to ports
     /^refused/,
   );
   expect([await queryProxy(NO_CREDENTIALS), await queryProxy(application)]).toEqual(["1", "1"]);
-  expect(await runOk("status")).toContain("is still enabled, so clients can connect with TLS");
+  expect(await runOk("status")).toContain("but clients can still connect with TLS");
   await runOk("up", "--commit");
   expect([await queryProxy(NO_CREDENTIALS), await queryProxy(application)]).toEqual([
     "1",
