@@ -128,7 +128,7 @@ export class SupplementalConsoleDataLoader {
     return {
       // Loading failovers reads the logs of all nodes, so reload only when the history grows or the number of
       // connected replicas changes.
-      failovers: this.failovers.getLatest(`${history.length} ${linkedReplicaCount}`),
+      failovers: this.failovers.getLatest(`${history.length} ${history.at(-1)?.time} ${linkedReplicaCount}`),
       clients: this.clients.getLatest(),
       backups: this.backups.getLatest(history.findLast(isBackupEvent)?.time),
       ...this.onDemand,

@@ -46,6 +46,8 @@ const VIEW_MAX_AGE_MS = 5_000;
 const REPLY_READ_GRACE_MS = 10;
 const NO_UNRESPONSIVE_NODES: readonly UnresponsiveNode[] = [];
 const KEY_SAMPLE_MAX_AGE_MS = 60_000;
+/** A full history has ten times as many events, and does not fit in the console's heap. */
+const MAX_HISTORY_EVENTS = 10_000;
 
 const UNKNOWN = { ok: null, reason: "the console cannot observe the cluster; run `vedette status`" };
 const UNKNOWN_AVAILABILITY: Availability = {
@@ -208,13 +210,13 @@ export class ConsolePageModelProvider {
   }
 
   /**
-   * Returns the cluster's history. It can be long, so it is read again only when its last entry has changed.
+   * Returns the newest events of the cluster's history. They are read again only when the last one has changed.
    */
   private async loadHistory(): Promise<HistoryEvent[]> {
     const { store } = this.ctx.runtime;
     const fingerprint = JSON.stringify(await store.followHistory().tail(1));
     if (this.historyCache.fingerprint !== fingerprint)
-      this.historyCache = { fingerprint, events: await store.readHistory() };
+      this.historyCache = { fingerprint, events: await store.followHistory().tail(MAX_HISTORY_EVENTS) };
     return this.historyCache.events;
   }
 

@@ -113,13 +113,16 @@ async function addOutageStart(
   return { ...writes, since: recorded === null ? null : Math.min(recorded, writes.since ?? recorded) };
 }
 
+/** How far back to search for the exit of a master. The console cannot hold a full history in memory. */
+const RECENT_EVENT_COUNT = 1_000;
+
 async function readOutageStart(
   { runtime: { store } }: ObservingContext,
   { supervisor }: Snapshot,
   writes: WriteAvailability,
 ): Promise<number | null> {
   if (writes.cause === "down") {
-    const last = (await store.readHistory()).findLast(
+    const last = (await store.followHistory().tail(RECENT_EVENT_COUNT)).findLast(
       ({ kind, node }) => node === writes.node && (kind === "node-down" || kind === "node-up"),
     );
     if (last?.kind === "node-down") return last.time;

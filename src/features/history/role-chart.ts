@@ -75,14 +75,19 @@ export function renderRoleChart(
 }
 
 function renderSeriesRow({ node, periods }: RoleChartSeries, axis: TimeAxis, y: number): Html {
-  const bars = periods
+  const visible = periods
     .filter(({ toMs, fromMs }) => toMs >= axis.fromMs && fromMs <= axis.toMs)
-    .map(({ fromMs, toMs, state, tooltip = STATE_LABELS[state] }) => {
-      const from = timeToX(axis, fromMs);
-      const width = Math.max(
-        state === "gap" || state === "event" ? 3 : 1,
-        roundToTenth(timeToX(axis, toMs) - from),
-      );
+    .map((period) => {
+      const from = timeToX(axis, period.fromMs);
+      const minWidth = period.state === "gap" || period.state === "event" ? 3 : 1;
+      return { ...period, from, width: Math.max(minWidth, roundToTenth(timeToX(axis, period.toMs) - from)) };
+    });
+  // A flapping node has thousands of periods. Of the bars that would cover each other, draw only the last.
+  const distinct = new Map(
+    visible.map((bar) => [`${bar.state} ${Math.round(bar.from)} ${Math.round(bar.width)}`, bar]),
+  );
+  const bars = [...distinct.values()].map(
+    ({ fromMs, toMs, from, width, state, tooltip = STATE_LABELS[state] }) => {
       const when =
         fromMs === toMs ? axis.formatTime(fromMs) : `${axis.formatTime(fromMs)} to ${axis.formatTime(toMs)}`;
       return html`<rect
@@ -94,7 +99,8 @@ function renderSeriesRow({ node, periods }: RoleChartSeries, axis: TimeAxis, y: 
         rx="2"
         ><title>${node}: ${tooltip}, ${when}</title></rect
       >`;
-    });
+    },
+  );
   return html`<text class="label" x="0" y="${y + 17}"
       ><title>${node}</title>${truncateMiddle(node, Math.floor(axis.left / LABEL_CHAR_WIDTH))}</text
     >${bars}`;
