@@ -1,9 +1,9 @@
-import { beforeEach, expect, it } from "vitest";
+import { beforeEach, expect, it, vi } from "vitest";
 import { FIXTURE_NOW, buildDefaultCluster } from "../../test/support/cluster-builder.ts";
 import { buildPageModel } from "../../test/support/console-fixtures.ts";
 import type { Clock } from "../base/clock.ts";
 import { createConsoleApp } from "./console-app.ts";
-import { EventFeed, type ConsolePageModelProvider } from "./cluster-watcher.ts";
+import { EventFeed, type ConsolePageModel, type ConsolePageModelProvider } from "./cluster-watcher.ts";
 import { CONSOLE_LIMITS } from "./console-limits.ts";
 import { statusResponseSchema } from "./openapi.ts";
 import { VedetteError } from "../base/errors.ts";
@@ -19,11 +19,13 @@ let now: number;
 let sleepsMs: number[];
 let password: string;
 let startedJobs: { job: ConsoleJobCliArgs; by: string; preview: ConsoleJobPreview }[];
+let jobState: "running" | "done";
 /** The state that the fake job runner previews. */
 let cluster: { master: string; bestReplica: string; refusal: VedetteError | null };
 
 beforeEach(() => {
   [now, sleepsMs, password, startedJobs] = [FIXTURE_NOW, [], "secret-1", []];
+  jobState = "running";
   cluster = { master: "redis-master", bestReplica: "redis-slave-1", refusal: null };
 });
 
@@ -58,7 +60,18 @@ function createApp(
         return "1-switchover";
       },
       find: () => null,
-      listRecent: () => [],
+      listRecent: () =>
+        startedJobs.map(({ job: { args, reason }, by }) => ({
+          id: "1-switchover",
+          state: jobState,
+          argv: args,
+          by,
+          reason,
+          at: now,
+          steps: [],
+          log: "",
+          result: "",
+        })),
     },
     runCli: async () => "",
   };
@@ -200,6 +213,20 @@ it("starts a job only after its preview was shown and the cluster name was confi
   const response = await confirm();
   expect([response.status, response.headers.get("location")]).toEqual([303, "/jobs/1-switchover"]);
   expect(startedJobs).toMatchObject([{ by: "Anna", preview: { to: "redis-slave-1" } }]);
+});
+
+it("starts a job once if its confirmation is submitted again while it runs", async () => {
+  const confirm = await previewSwitchover(createApp());
+  const responses = await Promise.all([confirm(), confirm()]);
+  cluster.refusal = new VedetteError("a switchover is in progress");
+  responses.push(await confirm());
+  expect(responses.map(({ headers }) => headers.get("location"))).toEqual(
+    Array(3).fill("/jobs/1-switchover"),
+  );
+  expect(startedJobs).toHaveLength(1);
+  [jobState, cluster.refusal] = ["done", null];
+  await confirm();
+  expect(startedJobs).toHaveLength(2);
 });
 
 it("promotes the confirmed replica although another has become the best candidate", async () => {
@@ -373,6 +400,14 @@ it("sends nothing more on an open stream after logout", async () => {
   await post(app, "/logout", {}, { cookie });
   source.publish("after");
   expect((await reader.read()).done).toBe(true);
+});
+
+it("renders a page once for requests that differ only in parameters that it does not use", async () => {
+  const getMetrics = vi.fn<ConsolePageModel["getMetrics"]>(() => null);
+  const view = buildPageModel({ topology, snapshot }, { getMetrics });
+  const app = createApp("127.0.0.1", "off", { getLiveView: async () => view });
+  for (const query of ["", "x=1", "x=2", "kind=a", "range=15m"]) await getStatus(app, `/metrics?${query}`);
+  expect(getMetrics).toHaveBeenCalledTimes(2);
 });
 
 it("refuses streams over the limit until a client disconnects", async () => {

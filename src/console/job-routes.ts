@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { Hono } from "hono";
 import { describeError, VedetteError } from "../base/errors.ts";
 import type { Context } from "../engine/context.ts";
@@ -63,12 +64,17 @@ export function registerJobRoutes(
     const formState = { name, input: readJobInput(form), token: session.csrfToken };
     const job = parseJobFormToCliArgs(topology, name, formState.input);
     if (Array.isArray(job)) return request.html(renderJobForm(topology, formState, job), 400);
-    let preview: ConsoleJobPreview;
-    try {
-      preview = await jobRunner.preview(job);
-    } catch (error) {
-      if (!(error instanceof VedetteError)) throw error;
-      const failure = { message: describeError(error), next: error.next };
+    const preview = await jobRunner.preview(job).catch((error: unknown) => {
+      if (error instanceof VedetteError) return error;
+      throw error;
+    });
+    // A double click submits the confirmation twice. The first job may have started during the preview.
+    const duplicate = jobRunner
+      .listRecent()
+      .find(({ state, argv }) => state === "running" && isDeepStrictEqual(argv, job.args));
+    if (duplicate !== undefined) return request.redirect(`/jobs/${duplicate.id}`, 303);
+    if (preview instanceof VedetteError) {
+      const failure = { message: describeError(preview), next: preview.next };
       return request.html(renderJobRefusal(topology, formState, failure), 409);
     }
     // The confirmation names the previewed replica, because the best candidate changes constantly under write

@@ -18,6 +18,8 @@ interface LivePage {
   title: string;
   /** @throws {PageInputError} if a parameter is invalid */
   render: (input: PageInput) => Html;
+  /** The query parameters that the page uses. Others are dropped, so that they cannot bypass the cache. */
+  query?: readonly string[];
   /** True if the banner is the page's heading. */
   hasLargeBanner?: true;
   /** True for the wall view, which fills the screen and has no navigation. */
@@ -27,11 +29,11 @@ interface LivePage {
 }
 
 const LIVE_PAGES: Record<string, LivePage> = {
-  "/": { title: "Overview", render: renderOverviewPage, hasLargeBanner: true },
+  "/": { title: "Overview", render: renderOverviewPage, query: ["range"], hasLargeBanner: true },
   "/nodes": { title: "Nodes", render: renderNodeListPage },
   "/nodes/:id": { title: "Node", render: renderNodePage },
-  "/metrics": { title: "Metrics", render: renderMetricsPage, script: "/charts.js" },
-  "/events": { title: "Events", render: renderEventsPage },
+  "/metrics": { title: "Metrics", render: renderMetricsPage, query: ["range"], script: "/charts.js" },
+  "/events": { title: "Events", render: renderEventsPage, query: ["kind", "node", "range"] },
   "/backups": { title: "Backups", render: renderBackupsPage },
   "/alerts": { title: "Alerts", render: renderAlertsPage },
   "/wall": { title: "Wall", render: renderWallPage, hasLargeBanner: true, isWall: true },
@@ -54,7 +56,8 @@ export function registerPageRoutes(
   const cache = new WeakMap<ConsolePageModel, Map<string, Promise<PageContent>>>();
   /** Renders each page once per view, however many clients show it. */
   const renderCached = (page: LivePage, request: Request, view: ConsolePageModel) => {
-    const params = { ...request.req.query(), ...request.req.param() };
+    const query = Object.entries(request.req.query()).filter(([name]) => page.query?.includes(name));
+    const params = { ...Object.fromEntries(query), ...request.req.param() };
     const input = { topology, view, params, canRunJobs: canRunJobs(request) };
     const key = JSON.stringify([page.title, params, input.canRunJobs]);
     const contents = cache.get(view) ?? new Map<string, Promise<PageContent>>();
