@@ -54,7 +54,8 @@ export class SseStreamServer {
     return streamSSE(request, async (stream) => {
       const disconnected = new AbortController();
       stream.onAbort(() => disconnected.abort());
-      if (request.req.path.startsWith("/live/")) void this.sendHeartbeats(request, stream);
+      if (request.req.path.startsWith("/live/"))
+        this.sendHeartbeats(request, stream).catch(() => stream.abort());
       try {
         for await (const message of produce(disconnected.signal)) {
           if (!this.isAuthorized(request)) break;
