@@ -214,6 +214,17 @@ describe.skipIf(shouldSkipBrowserTests())("console pages without a cluster", () 
     expect(await page.locator("#lost").isVisible()).toBe(false);
   });
 
+  itExtended("marks a page that was opened in a background tab as stale until it is shown", async () => {
+    const { page } = await openConsole();
+    await page.addInitScript(
+      `Object.defineProperty(document, "hidden", { value: true, configurable: true })`,
+    );
+    await page.goto("/nodes");
+    expect(await page.locator("#banner").getAttribute("data-writes")).toBe("unknown");
+    await page.evaluate(`delete document.hidden; document.dispatchEvent(new Event("visibilitychange"))`);
+    await page.locator("#banner[data-writes=ok]").waitFor();
+  });
+
   itExtended("marks a page without live content as stale", async () => {
     const { page, close } = await openConsole();
     await page.goto("/login");

@@ -34,7 +34,11 @@ function connect(): void {
   connection.abort();
   clearTimeout(silenceTimer);
   // Browsers allow six connections per host, so streams of background tabs would block the visible one.
-  if (document.hidden) return;
+  if (document.hidden) {
+    // A background tab receives no updates, so it is stale until its stream has reopened.
+    if (streamUrl !== null) setStale(true);
+    return;
+  }
   connection = new AbortController();
   expectResponseWithin(STALE_AFTER_MS);
   if (content !== null && streamUrl !== null) followStream(content, streamUrl, connection.signal);
@@ -82,9 +86,5 @@ async function pollLiveness(signal: AbortSignal): Promise<void> {
   }
 }
 
-document.addEventListener("visibilitychange", () => {
-  // A background tab receives no updates, so it is stale until its stream has reopened.
-  if (document.hidden && streamUrl !== null) setStale(true);
-  connect();
-});
+document.addEventListener("visibilitychange", connect);
 connect();
