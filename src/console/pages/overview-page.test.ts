@@ -98,7 +98,14 @@ it("shows rejected commands and clients that write to a replica", async () => {
   expect(text).toMatch(/>under 5 ms</);
   expect(text).toMatch(/tile bad">\s*<b[^>]*>42<.*mostly READONLY on redis-slave-1/s);
   expect(text).toMatch(/10\.0\.0\.5:4000 \(worker\) sends writes \(SET\) to the replica redis-slave-1/);
-  expect(await renderOverview()).toMatch(/<b class="">0<.*commands rejected in the last hour/s);
+});
+
+it.each([
+  { clients: { value: { rejections: [], misdirected: [] } }, shown: "0" },
+  { clients: { error: "timeout" }, shown: "unknown" },
+  { clients: null, shown: "unknown" },
+])("shows $shown rejected commands if their load result is $clients", async ({ clients, shown }) => {
+  expect((await fetchPage("/", { clients })).text).toContain(` ${shown} commands rejected in the last hour`);
 });
 
 it("shows the backup status, or the error if backups cannot be listed", async () => {

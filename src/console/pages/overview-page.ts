@@ -55,7 +55,8 @@ function renderClientsCard(view: ConsolePageModel): Html {
   const { snapshot, writeLatencyMs } = view;
   const midnight = new Date(snapshot.observedAt).setHours(0, 0, 0, 0);
   const gap = findLongestGap(getRolesAndOutages(view, midnight).gaps);
-  const { rejections = [], misdirected = [] } = getLoadedValue(view.clients) ?? {};
+  const clients = getLoadedValue(view.clients);
+  const { rejections = [], misdirected = [] } = clients ?? {};
   const count = rejections.reduce((sum, each) => sum + each.count, 0);
   const [topRejection] = rejections;
   const connected = snapshot.nodes.reduce((sum, { clients }) => sum + (clients ?? 0), 0);
@@ -64,7 +65,7 @@ function renderClientsCard(view: ConsolePageModel): Html {
     <div class="tiles">
       ${renderTile(formatWriteLatency(writeLatencyMs), "write latency")}
       ${renderTile(gap === null ? "none" : formatSpanDuration(gap), "longest write outage today")}
-      ${renderTile(`${count}`, topRejection === undefined ? "commands rejected in the last hour" : `commands rejected in the last hour, mostly ${topRejection.reason} on ${topRejection.node}`, count > 0 ? " bad" : "")}
+      ${renderTile(clients === null ? "unknown" : `${count}`, topRejection === undefined ? "commands rejected in the last hour" : `commands rejected in the last hour, mostly ${topRejection.reason} on ${topRejection.node}`, count > 0 ? " bad" : "")}
       ${renderTile(`${connected}`, "connections to data nodes, including those from Sentinels and replicas")}
     </div>
     ${misdirected.slice(0, MAX_LISTED_CLIENTS).map(
