@@ -17,7 +17,8 @@ import {
   allocateTestSubnet,
   dockerSkipReason,
 } from "../support/docker-setup.ts";
-import { LiveCluster, LONG_DOWN_AFTER_YAML } from "../support/live-cluster.ts";
+import { logIn, withConsole } from "../support/console-attacks.ts";
+import { LiveCluster, LONG_DOWN_AFTER_YAML, reserveTestPorts } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
@@ -204,6 +205,19 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
     const ps = (await runVedetteInProcess(cluster.dir, "ps")).out;
     expect(ps.match(/running/g)).toHaveLength(7);
     expect(ps).toMatch(/redis-master .* \d+\.?\d* MiB/); // the server's memory, not that of Docker's init process
+  });
+
+  itExtended("shows a container's log in the console, and runs a job from there", async () => {
+    await withConsole(cluster, await reserveTestPorts(1), async ({ url }) => {
+      const headers = { cookie: await logIn(cluster, url), origin: url };
+      const getPage = async (path: string) => (await fetch(new URL(path, url), { headers })).text();
+      const options = { timeout: 60_000, interval: 500 };
+      await expect.poll(() => getPage("/nodes/redis-sentinel-1"), options).toContain("+monitor master");
+      const token = /name="token" value="([^"]+)"/.exec(await getPage("/job/resume"))?.[1] ?? "";
+      const body = new URLSearchParams({ token, confirmed: "", sure: cluster.topology.name });
+      const job = await fetch(`${url}/job/resume`, { method: "POST", body, headers });
+      await expect.poll(() => getPage(job.url), options).toContain("Was not paused");
+    });
   });
 
   const runSuccessfully = async (...args: string[]) => {

@@ -207,6 +207,8 @@ describe("cluster on Kubernetes", () => {
       );
     try {
       expect(await pollUntil(isConsoleReachable, { timeoutMs: 60_000, intervalMs: 500 })).toBe(true);
+      for (const asset of ["style.css", "live.js", "charts.js"])
+        expect((await fetch(`http://127.0.0.1:${port}/${asset}`)).status, asset).toBe(200);
     } finally {
       consoleProcess.kill("SIGTERM");
     }

@@ -20,6 +20,8 @@ const PAGES = [
   "/report",
   "/jobs",
   "/live/all",
+  "/live/nodes/redis-master",
+  "/live/metrics",
 ];
 const API_ENDPOINTS = ["status", "history", "report", "memory", "clients", "backups", "metrics", "events"];
 const DATA_PATHS = [...PAGES, ...API_ENDPOINTS.map((name) => `/api/${name}`)];
@@ -58,7 +60,7 @@ export async function replayConsoleCredentials(cluster: LiveCluster): Promise<At
 }
 
 /** Runs `vedette console` for the duration of `use`, then kills it as a crash would. */
-async function withConsole<T>(
+export async function withConsole<T>(
   cluster: LiveCluster,
   port: number,
   use: (running: RunningConsole) => Promise<T>,
@@ -79,7 +81,8 @@ async function withConsole<T>(
 
 const getCookie = (response: Response) => response.headers.get("set-cookie")?.split(";")[0] ?? "";
 
-async function logIn({ topology }: LiveCluster, url: string): Promise<string> {
+/** Logs in with the console password and returns the session cookie. */
+export async function logIn({ topology }: LiveCluster, url: string): Promise<string> {
   const body = new URLSearchParams({ name: "Anna", password: getConsolePassword(topology.stateDir) });
   const headers = { origin: url };
   return getCookie(await fetch(`${url}/login`, { method: "POST", body, headers, redirect: "manual" }));
