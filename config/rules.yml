@@ -98,7 +98,7 @@ groups:
           severity: critical
         annotations:
           summary: "failover of {{ $labels.cluster }} is unavailable: the Sentinels have lost quorum"
-          description: Too few Sentinels can reach each other. The master keeps serving clients, but if it fails, the Sentinels cannot promote a replica. Run `vedette up` to start the missing Sentinels.
+          description: Too few Sentinels can reach each other. The master keeps serving clients, but if it fails, the Sentinels cannot promote a replica. Run `vedette status` to see which Sentinels to start or restart.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelQuorumLost.md
       - alert: RedisSentinelsDisagree
         expr: count by (cluster) (count by (cluster, master_address) (redis_sentinel_master_status{job="redis-sentinel"})) > 1
@@ -144,7 +144,7 @@ groups:
           node: "{{ $labels.instance }}"
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding"
-          description: One fewer Sentinel is available for the failover quorum. Run `vedette start NODE` before a second Sentinel fails.
+          description: One fewer Sentinel is available for the failover quorum. Run `vedette start NODE`, or `vedette restart NODE` if it is frozen, before a second Sentinel fails.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelDown.md
       - alert: RedisExporterDown
         expr: up{job=~"redis|redis-sentinel"} == 0 unless on (cluster, instance) redis:node_up == 0

@@ -95,7 +95,7 @@ spec:
             severity: "critical"
           annotations:
             summary: "failover of {{`{{`}} $labels.cluster }} is unavailable: the Sentinels have lost quorum"
-            description: "Too few Sentinels can reach each other. The master keeps serving clients, but if it fails, the Sentinels cannot promote a replica. Run `vedette up` to start the missing Sentinels."
+            description: "Too few Sentinels can reach each other. The master keeps serving clients, but if it fails, the Sentinels cannot promote a replica. Run `vedette status` to see which Sentinels to start or restart."
             runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisSentinelQuorumLost.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisSentinelQuorumLost{{ end }}"
         {{- end }}
         {{- if (not (has "RedisSentinelsDisagree" $v.disabledAlerts)) }}
@@ -150,7 +150,7 @@ spec:
             node: "{{`{{`}} $labels.instance }}"
           annotations:
             summary: "{{`{{`}} $labels.instance }} of {{`{{`}} $labels.cluster }} is not responding"
-            description: "One fewer Sentinel is available for the failover quorum. Run `vedette start NODE` before a second Sentinel fails."
+            description: "One fewer Sentinel is available for the failover quorum. Run `vedette start NODE`, or `vedette restart NODE` if it is frozen, before a second Sentinel fails."
             runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisSentinelDown.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisSentinelDown{{ end }}"
         {{- end }}
         {{- if (not (has "RedisExporterDown" $v.disabledAlerts)) }}

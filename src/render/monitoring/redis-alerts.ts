@@ -46,7 +46,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       `  unless on (cluster) ${CKQUORUM_STATUS} == 1)`,
     summary: "failover of {{ $labels.cluster }} is unavailable: the Sentinels have lost quorum",
     description:
-      "Too few Sentinels can reach each other. The master keeps serving clients, but if it fails, the Sentinels cannot promote a replica. Run `vedette up` to start the missing Sentinels.",
+      "Too few Sentinels can reach each other. The master keeps serving clients, but if it fails, the Sentinels cannot promote a replica. Run `vedette status` to see which Sentinels to start or restart.",
   },
   RedisSentinelsDisagree: {
     expr: () =>
@@ -77,7 +77,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       `redis:node_up{job="redis-sentinel"} == 0\nunless on (cluster, instance) ${STOPPED_NODES_EXPR}`,
     summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding",
     description:
-      "One fewer Sentinel is available for the failover quorum. Run `vedette start NODE` before a second Sentinel fails.",
+      "One fewer Sentinel is available for the failover quorum. Run `vedette start NODE`, or `vedette restart NODE` if it is frozen, before a second Sentinel fails.",
     nodeLabel: "instance",
   },
   RedisExporterDown: {
