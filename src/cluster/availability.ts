@@ -1,5 +1,6 @@
 import prettyMs from "pretty-ms";
 import { isHiddenNode, type NodeId, type Topology } from "../config/topology.ts";
+import type { RedisError } from "../redis/redis-error.ts";
 import {
   describeMissingMaster,
   formatList,
@@ -10,7 +11,7 @@ import {
 import { isExternalMaster } from "./external-master.ts";
 import { describeFailoverPause } from "./failover-pause.ts";
 import { findFailoverBlocker } from "./failover-readiness.ts";
-import { isAtMaxClients } from "./failure-cause.ts";
+import { classifyQueryFailure, isAtMaxClients } from "./failure-cause.ts";
 import type { Address, RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
 
 /** The answer to one availability question. */
@@ -194,21 +195,32 @@ export type WriteProbePlan =
  * Selects the target of the write probe. It is never an address outside the topology, other than an adopted
  * server, or an address at which a different process may listen, because the probe sends a password.
  */
-export function planWriteProbe(snapshot: Snapshot): WriteProbePlan {
-  const unusable = describeUnusableSnapshot(snapshot);
-  if (unusable !== null) return { answer: createUnknownWrites(null, unusable) };
+export function selectWriteTarget(snapshot: Snapshot): WriteProbePlan {
+  if (snapshot.addressMismatch) return { answer: createUnknownWrites(null, snapshot.addressMismatch) };
   const unmanaged = findUnmanagedMaster(snapshot);
   if (unmanaged !== null && isExternalMaster(snapshot, unmanaged)) return { externalMaster: unmanaged };
   if (unmanaged !== null) return { answer: createUnknownWrites(null, describeUnmanagedMaster(unmanaged)) };
   const id = findServingMaster(snapshot);
   const master = snapshot.nodes.find(({ node }) => node === id);
   if (master === undefined) return { answer: evaluateWritesWithoutMaster(snapshot) };
+  return master.foreignListener === null
+    ? { master }
+    : { answer: createUnknownWrites(master.node, describeInconclusive(master)) };
+}
+
+/** Like `selectWriteTarget`, but answers from the master's state where possible, so the snapshot must be current. */
+export function planWriteProbe(snapshot: Snapshot): WriteProbePlan {
+  const unusable = describeUnusableSnapshot(snapshot);
+  if (unusable !== null) return { answer: createUnknownWrites(null, unusable) };
+  const target = selectWriteTarget(snapshot);
+  if (!("master" in target)) return target;
+  const { master } = target;
   const { node, state, role } = master;
   if (isInconclusive(master)) return { answer: createUnknownWrites(node, describeInconclusive(master)) };
   if (state === "down" || state === "waiting") return { answer: createFailedWrites(node, "down") };
   if (state === "loading") return { answer: createFailedWrites(node, "loading") };
   // A probe would count as a misdirected write in the replica's error statistics.
-  return role === "replica" ? { answer: createFailedWrites(node, "read-only") } : { master };
+  return role === "replica" ? { answer: createFailedWrites(node, "read-only") } : target;
 }
 
 function evaluateWritesWithoutMaster(snapshot: Snapshot): WriteAvailability {
@@ -224,7 +236,7 @@ function describeUnmanagedMaster({ host, port }: Address): string {
 }
 
 /** Why an existing master does not accept writes. */
-export type MasterFailureCause = Exclude<WriteFailureCause, "no-master">;
+type MasterFailureCause = Exclude<WriteFailureCause, "no-master">;
 
 /** Completes the clause "the master NODE ...". */
 const WRITE_FAILURE_DESCRIPTIONS: Record<MasterFailureCause, string> = {
@@ -237,6 +249,41 @@ const WRITE_FAILURE_DESCRIPTIONS: Record<MasterFailureCause, string> = {
   loading: "does not accept writes: it is still loading its data set",
   busy: "does not accept writes: it is busy running a script",
 };
+
+/** The error codes with which Redis rejects every write (server.c, processCommand). */
+const CAUSE_BY_ERROR_CODE = new Map<string | null, MasterFailureCause>([
+  ["NOREPLICAS", "min-replicas"],
+  ["MISCONF", "persistence"],
+  ["OOM", "maxmemory"],
+  ["READONLY", "read-only"],
+  ["LOADING", "loading"],
+  ["BUSY", "busy"],
+]);
+
+/** Converts the error of a write probe to an answer. It is unknown unless the application's writes must fail too. */
+export function explainWriteError(snapshot: Snapshot, node: string, error: RedisError): WriteAvailability {
+  const status = snapshot.nodes.find((each) => each.node === node);
+  const cause = CAUSE_BY_ERROR_CODE.get(error.reply);
+  if (cause === "min-replicas" && status?.fenced === true) {
+    const reason = `the master ${node} is fenced until the Sentinels have confirmed it`;
+    return { ...createFailedWrites(node, cause), reason };
+  }
+  if (cause !== undefined) return createFailedWrites(node, cause);
+  const failure = classifyQueryFailure(error);
+  if (failure === "inconclusive" || isAtMaxClients({ reason: error.message }))
+    return createUnknownWrites(node, `the write probe could not run on ${node} (${error.message})`);
+  if (failure === "rejected") return createFailedWrites(node, "down");
+  // If no server replies, this process may be the one that has lost its network.
+  const unusable = describeUnusableSnapshot(snapshot);
+  if (unusable !== null) return createUnknownWrites(node, unusable);
+  const isDown = status?.state === "down" || status?.state === "waiting";
+  return createFailedWrites(node, isDown ? "down" : "unresponsive");
+}
+
+/** Creates the answer for a master that has accepted the write probe. */
+export function createAcceptedWrites(node: string, latencyMs: number): WriteAvailability {
+  return { ok: true, reason: null, node, cause: null, since: null, latencyMs };
+}
 
 /** Creates the answer for a master that does not accept writes. The start of the outage is left unknown. */
 export function createFailedWrites(node: string, cause: MasterFailureCause): WriteAvailability {

@@ -5,6 +5,7 @@ import {
   FIXTURE_NOW,
 } from "../../test/support/cluster-builder.ts";
 import { FakeRedis } from "../../test/support/fake-redis.ts";
+import { explainWriteError } from "../cluster/availability.ts";
 import { classifyQueryFailure } from "../cluster/failure-cause.ts";
 import type { RedisStatus } from "../cluster/snapshot.ts";
 import { mapNodes } from "../config/topology.ts";
@@ -61,6 +62,17 @@ it.each(["NOPERM denied", "NOAUTH required", "ERR max number of clients reached"
     });
   },
 );
+
+it.each([
+  ["closed", "connection closed", { ok: false, cause: "down" }],
+  ["closed", "ERR max number of clients reached", { ok: null }],
+  ["refused", "connection refused", { ok: false, cause: "down" }],
+  ["timeout", "timed out", { ok: false, cause: "unresponsive" }],
+] as const)("explains a probe that ends as %s (%s)", (kind, reason, answer) => {
+  const { snapshot } = createClusterBuilder().master("redis-master").sentinels(3);
+  const error = new RedisError(kind, "SETRANGE", reason);
+  expect(explainWriteError(snapshot, "redis-master", error)).toMatchObject(answer);
+});
 
 it("names the fence as the reason if a fenced master rejects the probe", async () => {
   const { ctx, snapshot } = await startMaster(new Error("NOREPLICAS rejected"), { fenced: true });

@@ -1,18 +1,17 @@
 import { randomUUID } from "node:crypto";
 import {
+  createAcceptedWrites,
   createFailedWrites,
-  createUnknownWrites,
   evaluateAvailability,
+  explainWriteError,
   planWriteProbe,
   type Availability,
   type WriteAvailability,
-  type MasterFailureCause,
+  type WriteProbePlan,
 } from "../cluster/availability.ts";
 import { queryNodeBatch, type BatchCommand } from "../cluster/batch-query.ts";
-import { classifyQueryFailure } from "../cluster/failure-cause.ts";
-import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
-import type { ServerEndpoint } from "../config/topology.ts";
-import type { RedisError } from "../redis/redis-error.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import type { ServerEndpoint, Topology } from "../config/topology.ts";
 import { WRITE_OUTAGE_RECORD } from "../state/state-records.ts";
 import {
   createObserveOptions,
@@ -26,76 +25,52 @@ export async function probeAvailability(ctx: ObservingContext, snapshot: Snapsho
   return evaluateAvailability(ctx.topology, snapshot, await probeWriteAvailability(ctx, snapshot));
 }
 
-/**
- * Tests whether the master accepts writes. Only the master knows every reason for rejecting one, so it is
- * probed directly.
- *
- * The probe is a `SETRANGE` with an empty value on a key that does not exist. Redis rejects it exactly when
- * it would reject a write. Otherwise it changes nothing, is not replicated, and counts as neither a keyspace
- * hit nor a miss (setrangeCommand).
- */
+/** Tests whether the master accepts writes. Only the master knows every reason for rejecting one. */
 export async function probeWriteAvailability(
   ctx: ObservingContext,
   snapshot: Snapshot,
 ): Promise<WriteAvailability> {
+  return addOutageStart(ctx, snapshot, await runProbe(ctx, snapshot));
+}
+
+/**
+ * Returns the command of the write probe: a `SETRANGE` with an empty value on a key that does not exist.
+ *
+ * Redis rejects it exactly when it would reject a write. Otherwise it changes nothing, is not replicated, and
+ * counts as neither a keyspace hit nor a miss (setrangeCommand).
+ */
+export function createWriteProbeCommand(): BatchCommand {
+  return ["SETRANGE", `vedette:writes:${randomUUID()}`, 0, ""];
+}
+
+/** The server that receives the write probe. `id` is the node, or `HOST:PORT` for an external master. */
+export type WriteProbeServer = ServerEndpoint & { id: string };
+
+/** Returns the endpoint of a write probe's target. */
+export function getWriteProbeServer(
+  topology: Topology,
+  target: Exclude<WriteProbePlan, { answer: unknown }>,
+): WriteProbeServer {
+  if ("master" in target) return requireNode(topology, target.master.node);
+  const { host, port } = target.externalMaster;
+  return { id: `${host}:${port}`, host, port, connectAddress: { host, port } };
+}
+
+/** Sends the probe unless the snapshot gives the answer. If it fails, `since` is the time at which it was sent. */
+async function runProbe(ctx: ObservingContext, snapshot: Snapshot): Promise<WriteAvailability> {
+  const { topology, clock, idleTimeoutMs } = ctx;
   const plan = planWriteProbe(snapshot);
-  if ("master" in plan) return addOutageStart(ctx, snapshot, await probeNode(ctx, snapshot, plan.master));
-  if ("answer" in plan) return addOutageStart(ctx, snapshot, plan.answer);
-  const { host, port } = plan.externalMaster;
-  const server = { id: `${host}:${port}`, host, port, connectAddress: { host, port } };
-  return addOutageStart(ctx, snapshot, await sendProbe(await trustExternalMasterOsUser(ctx), server));
-}
-
-async function probeNode(
-  ctx: ObservingContext,
-  { observedAt }: Snapshot,
-  { node, queryFailure, fenced }: RedisStatus,
-): Promise<WriteAvailability> {
+  if ("answer" in plan) return plan.answer;
+  const server = getWriteProbeServer(topology, plan);
   // Waiting for the same node a second time would double the duration of the command.
-  if (queryFailure === "timeout" && ctx.idleTimeoutMs !== undefined)
-    return { ...createFailedWrites(node, "unresponsive"), since: observedAt - ctx.idleTimeoutMs };
-  const writes = await sendProbe(ctx, requireNode(ctx.topology, node));
-  return fenced && writes.cause === "min-replicas"
-    ? { ...writes, reason: `the master ${node} is fenced until the Sentinels have confirmed it` }
-    : writes;
-}
-
-/** Sends the probe. If it fails, `since` is the time at which it was sent. */
-async function sendProbe(
-  ctx: ObservingContext,
-  server: ServerEndpoint & { id: string },
-): Promise<WriteAvailability> {
-  const { clock } = ctx;
-  const { id: node } = server;
+  if ("master" in plan && plan.master.queryFailure === "timeout" && idleTimeoutMs !== undefined)
+    return { ...createFailedWrites(server.id, "unresponsive"), since: snapshot.observedAt - idleTimeoutMs };
+  const options = createObserveOptions("master" in plan ? ctx : await trustExternalMasterOsUser(ctx));
   const [sentAt, startedAt] = [clock.now(), clock.monotonic()];
-  const command: BatchCommand = ["SETRANGE", `vedette:writes:${randomUUID()}`, 0, ""];
-  const response = await queryNodeBatch(server, [command], createObserveOptions(ctx));
-  const latencyMs = clock.monotonic() - startedAt;
-  if ("replies" in response) return { ok: true, reason: null, node, cause: null, since: null, latencyMs };
-  const cause = getWriteFailureCause(response.error);
-  return cause === null
-    ? createUnknownWrites(node, `the write probe could not run on ${node} (${response.error.message})`)
-    : { ...createFailedWrites(node, cause), since: sentAt };
-}
-
-/** The error codes with which Redis rejects every write (server.c, processCommand). */
-const CAUSE_BY_ERROR_CODE = new Map<string | null, MasterFailureCause>(
-  Object.entries({
-    NOREPLICAS: "min-replicas",
-    MISCONF: "persistence",
-    OOM: "maxmemory",
-    READONLY: "read-only",
-    LOADING: "loading",
-    BUSY: "busy",
-  } as const),
-);
-
-/** Returns null if the error does not show that the application's writes fail too. */
-function getWriteFailureCause(error: RedisError): MasterFailureCause | null {
-  const cause = CAUSE_BY_ERROR_CODE.get(error.reply);
-  if (cause !== undefined) return cause;
-  if (classifyQueryFailure(error) === "inconclusive") return null;
-  return error.kind === "refused" ? "down" : "unresponsive";
+  const response = await queryNodeBatch(server, [createWriteProbeCommand()], options);
+  if ("replies" in response) return createAcceptedWrites(server.id, clock.monotonic() - startedAt);
+  const writes = explainWriteError(snapshot, server.id, response.error);
+  return writes.ok === false ? { ...writes, since: sentAt } : writes;
 }
 
 /**

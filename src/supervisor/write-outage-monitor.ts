@@ -1,5 +1,6 @@
 import { describeError } from "../base/errors.ts";
 import {
+  createUnknownWrites,
   evaluateDiscovery,
   evaluateFailover,
   type Availability,
@@ -12,7 +13,7 @@ import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-tas
 import { WakeableSleep } from "../engine/wakeable-sleep.ts";
 import { AVAILABILITY_HEARTBEAT_RECORD, WRITE_OUTAGE_RECORD } from "../state/state-records.ts";
 import { AvailabilityRecorder, type AvailabilityEvent } from "./availability-recorder.ts";
-import { createUnknownResult, MasterWriteProbe } from "./master-write-probe.ts";
+import { MasterWriteProbe } from "./master-write-probe.ts";
 
 const PROBE_INTERVAL_MS = 500;
 /** The probe interval while an outage is likely to end at any moment, in ms. */
@@ -93,7 +94,7 @@ export class WriteOutageMonitor implements SupervisorTask {
       const [startedAt, startTime] = [clock.monotonic(), clock.now()];
       const writes = await this.probe
         .probe(snapshot)
-        .catch((error: unknown) => createUnknownResult(describeError(error)));
+        .catch((error: unknown) => createUnknownWrites(null, describeError(error)));
       if (signal.aborted) return;
       // A write has failed since it was sent, but has succeeded only when the reply arrives.
       const at = writes.ok === false ? startTime : clock.now();
