@@ -264,10 +264,7 @@ const CAUSE_BY_ERROR_CODE = new Map<string | null, MasterFailureCause>([
 export function explainWriteError(snapshot: Snapshot, node: string, error: RedisError): WriteAvailability {
   const status = snapshot.nodes.find((each) => each.node === node);
   const cause = CAUSE_BY_ERROR_CODE.get(error.reply);
-  if (cause === "min-replicas" && status?.fenced === true) {
-    const reason = `the master ${node} is fenced until the Sentinels have confirmed it`;
-    return { ...createFailedWrites(node, cause), reason };
-  }
+  if (cause === "min-replicas" && status?.fenced === true) return createFencedWrites(node);
   if (cause !== undefined) return createFailedWrites(node, cause);
   const failure = classifyQueryFailure(error);
   if (failure === "inconclusive" || isAtMaxClients({ reason: error.message }))
@@ -289,6 +286,12 @@ export function createAcceptedWrites(node: string, latencyMs: number): WriteAvai
 export function createFailedWrites(node: string, cause: MasterFailureCause): WriteAvailability {
   const reason = `the master ${node} ${WRITE_FAILURE_DESCRIPTIONS[cause]}`;
   return { ok: false, reason, node, cause, since: null, latencyMs: null };
+}
+
+/** Creates the answer for a master that safe start has fenced. */
+export function createFencedWrites(node: string): WriteAvailability {
+  const reason = `the master ${node} is fenced until the Sentinels have confirmed it`;
+  return { ...createFailedWrites(node, "min-replicas"), reason };
 }
 
 /** Creates the answer for a master of which Vedette cannot tell whether it accepts writes. */

@@ -2,6 +2,7 @@ import { MAX_TIMER_MS } from "../base/clock.ts";
 import { findMajorityMaster } from "../cluster/assemble-snapshot.ts";
 import {
   createAcceptedWrites,
+  createFencedWrites,
   explainWriteError,
   selectWriteTarget,
   type WriteAvailability,
@@ -72,7 +73,7 @@ export class MasterWriteProbe {
         ? snapshot.master === null
         : getWriteProbeServer(this.ctx.topology, target).id === master.id;
     if (!isCurrent) return null;
-    const result = await this.attempt(master.id, snapshot, () => this.write(master.connection));
+    const result = await this.attempt(master.id, snapshot, () => this.write(master.id, master.connection));
     const hasTimedOut = result.cause === "unresponsive";
     return result.ok === true || hasTimedOut ? result : null;
   }
@@ -87,8 +88,8 @@ export class MasterWriteProbe {
     if (server.id !== this.master?.id) this.disconnect();
     return this.attempt(server.id, snapshot, async () => {
       const connection = this.master?.connection ?? (await this.connect(server, snapshot));
-      await assertNotFenced(connection);
-      await this.write(connection, SEARCH_TIMEOUT_MS);
+      if (await isFenced(connection)) return createFencedWrites(server.id);
+      return this.write(server.id, connection, SEARCH_TIMEOUT_MS);
     });
   }
 
@@ -129,7 +130,12 @@ export class MasterWriteProbe {
     master?.connection.abort();
   }
 
-  private async write(connection: RedisConnection, timeoutMs = WRITE_TIMEOUT_MS): Promise<void> {
+  private async write(
+    id: string,
+    connection: RedisConnection,
+    timeoutMs = WRITE_TIMEOUT_MS,
+  ): Promise<WriteAvailability> {
+    const startedAt = this.ctx.clock.monotonic();
     const reply = connection.callWithTimeout(MAX_TIMER_MS, ...this.command);
     let timer: NodeJS.Timeout | undefined;
     // After this process has stalled, timers run before sockets are read. `setImmediate` lets a reply that has
@@ -139,18 +145,16 @@ export class MasterWriteProbe {
       timer = setTimeout(() => setImmediate(fail), timeoutMs);
     });
     await Promise.race([reply, timeout]).finally(() => clearTimeout(timer));
+    return createAcceptedWrites(id, this.ctx.clock.monotonic() - startedAt);
   }
 
   private async attempt(
     id: string,
     snapshot: Snapshot,
-    write: () => Promise<void>,
+    write: () => Promise<WriteAvailability>,
   ): Promise<WriteAvailability> {
-    const { clock } = this.ctx;
-    const startedAt = clock.monotonic();
     try {
-      await write();
-      return createAcceptedWrites(id, clock.monotonic() - startedAt);
+      return await write();
     } catch (error) {
       if (!(error instanceof RedisError)) throw error;
       if (error.reply === null || error.kind === "auth") this.disconnect();
@@ -160,11 +164,10 @@ export class MasterWriteProbe {
 }
 
 /**
- * Throws the error that a write would get while safe start fences the node. Every start passes through that
- * state, and a real write would appear in the node's statistics as a rejected command.
+ * Returns true while safe start fences the node. Every start passes through that state, and a real write would
+ * appear in the node's statistics as a rejected command.
  */
-async function assertNotFenced(connection: RedisConnection): Promise<void> {
+async function isFenced(connection: RedisConnection): Promise<boolean> {
   const [reply] = await connection.callPipelined([["CONFIG", "GET", "min-replicas-to-write"]]);
-  if (Array.isArray(reply) && Number(reply[1]) >= START_FENCE_MIN_REPLICAS)
-    throw new RedisError("reply", "SETRANGE", "NOREPLICAS the node is fenced");
+  return Array.isArray(reply) && Number(reply[1]) >= START_FENCE_MIN_REPLICAS;
 }
