@@ -24,7 +24,7 @@ export interface AvailabilityHeartbeat {
   periods: RecordedPeriod[];
 }
 
-/** The longest interval between two heartbeats, in ms. */
-export const HEARTBEAT_INTERVAL_MS = 5_000;
+/** The interval between heartbeats, in ms. If the supervisor is killed, the time since the last one is unknown. */
+export const HEARTBEAT_INTERVAL_MS = 1_000;
 /** A longer interval between two write probes (ms) means that the supervisor was suspended or the clock jumped. */
 export const MAX_PROBE_GAP_MS = 3_000;

@@ -185,7 +185,7 @@ export const WRITE_OUTAGE_RECORD: StateRecord<{ since: number }> = {
 };
 
 /**
- * The supervisor's heartbeat, which continues the history. It is written every few seconds, so it is outside
+ * The supervisor's heartbeat, which continues the history. It is written every second, so it is outside
  * the folders that are copied to a ConfigMap on Kubernetes.
  */
 export const AVAILABILITY_HEARTBEAT_RECORD: StateRecord<AvailabilityHeartbeat> = {

@@ -53,14 +53,14 @@ it("keeps probing while the main loop is stuck, and publishes its stale answers 
   expect(await store.read(WRITE_OUTAGE_RECORD)).toEqual({ since: 15_000 });
 });
 
-it("writes only a heartbeat every five seconds while healthy, and a last one when it stops", async () => {
+it("writes only a heartbeat every second while healthy, and a last one when it stops", async () => {
   const { monitor, store, write } = await startMonitor(() => OK);
   await vi.advanceTimersByTimeAsync(100);
   write.mockClear();
-  await vi.advanceTimersByTimeAsync(9_000);
+  await vi.advanceTimersByTimeAsync(1_500);
   expect(write.mock.calls.map(([record]) => record)).toEqual([AVAILABILITY_HEARTBEAT_RECORD]);
   monitor.close();
-  expect(await store.read(AVAILABILITY_HEARTBEAT_RECORD)).toMatchObject({ at: 9_000 });
+  expect(await store.read(AVAILABILITY_HEARTBEAT_RECORD)).toMatchObject({ at: 1_500 });
 });
 
 it("moves the periods of the previous supervisor to the history", async () => {

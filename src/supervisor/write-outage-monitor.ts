@@ -20,7 +20,6 @@ const PROBE_INTERVAL_MS = 500;
 const FAST_PROBE_INTERVAL_MS = 50;
 /** How long a fast failover may take, in ms. Meanwhile the monitor does not block the event loop with disk writes. */
 const FAST_FAILOVER_MS = 1_000;
-const OUTAGE_HEARTBEAT_INTERVAL_MS = 1_000;
 /** The age (ms) at which an observation no longer answers whether discovery and failover work. */
 const MAX_SNAPSHOT_AGE_MS = 10_000;
 
@@ -129,12 +128,11 @@ export class WriteOutageMonitor implements SupervisorTask {
     this.unsavedEvents.push(...this.recorder.record(at, availability, snapshot.nodes));
   }
 
-  private async saveIfDue(at: number, { ok, node }: WriteAvailability): Promise<void> {
+  private async saveIfDue(at: number, { node }: WriteAvailability): Promise<void> {
     const { store } = this.ctx.runtime;
     const { saved, failingSince, unsavedEvents } = this;
-    const intervalMs = ok === false ? OUTAGE_HEARTBEAT_INTERVAL_MS : HEARTBEAT_INTERVAL_MS;
     const hasChanged = saved === null || unsavedEvents.length > 0;
-    const isDue = hasChanged || saved.node !== node || at - saved.at >= intervalMs;
+    const isDue = hasChanged || saved.node !== node || at - saved.at >= HEARTBEAT_INTERVAL_MS;
     if (!isDue || !this.holdsLock()) return;
     await this.saveHeartbeat();
     for (const event of unsavedEvents.slice()) {

@@ -30,7 +30,7 @@ export type RecordingStatus = Pick<Snapshot, "observedAt" | "supervisor" | "avai
  * supervisor's record. Time that the supervisor did not record is `unknown`.
  *
  * The returned `span` is the part of `range` (Unix ms) from the start of the history until now. While a
- * supervisor is probing, it ends at the last heartbeat, a few seconds earlier.
+ * supervisor is probing, it ends at the last heartbeat, about a second earlier.
  */
 export function getAvailabilityPeriods(
   status: RecordingStatus,
