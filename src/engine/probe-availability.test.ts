@@ -21,7 +21,7 @@ async function startMaster(reply: number | Error, status: Partial<RedisStatus> =
   const server = await FakeRedis.start(onCommand);
   onTestFinished(() => server.stop());
   const { topology, snapshot } = createClusterBuilder().master("redis-master", status).sentinels(3);
-  const store = { read: async () => ({ since: FIXTURE_NOW - 700 }), readHistory: async () => [] };
+  const store = { read: async () => ({ since: FIXTURE_NOW - 700 }) };
   const atServer = mapNodes(topology, (node) => ({ ...node, connectAddress: server.address }));
   return { ctx: createContext(atServer, { store } as unknown as Runtime, NO_SECRETS), snapshot, onCommand };
 }

@@ -78,27 +78,12 @@ async function runProbe(ctx: ObservingContext, snapshot: Snapshot): Promise<Writ
  * an outage only after its own timeout, so an earlier `since` from this observation takes precedence.
  */
 async function addOutageStart(
-  ctx: ObservingContext,
-  snapshot: Snapshot,
-  writes: WriteAvailability,
-): Promise<WriteAvailability> {
-  if (writes.ok !== false) return writes;
-  // An unreadable record must not hide the outage itself.
-  const recorded = await readOutageStart(ctx, snapshot, writes).catch(() => null);
-  return { ...writes, since: recorded === null ? null : Math.min(recorded, writes.since ?? recorded) };
-}
-
-async function readOutageStart(
   { runtime: { store } }: ObservingContext,
   { supervisor }: Snapshot,
   writes: WriteAvailability,
-): Promise<number | null> {
-  if (writes.cause === "down") {
-    const last = (await store.readHistory()).findLast(
-      ({ kind, node }) => node === writes.node && (kind === "node-down" || kind === "node-up"),
-    );
-    if (last?.kind === "node-down") return last.time;
-  }
-  // Without a supervisor, the record may be stale.
-  return supervisor.running ? ((await store.read(WRITE_OUTAGE_RECORD))?.since ?? null) : null;
+): Promise<WriteAvailability> {
+  if (writes.ok !== false) return writes;
+  // Without a supervisor, the record may be stale. An unreadable record must not hide the outage itself.
+  const record = supervisor.running ? await store.read(WRITE_OUTAGE_RECORD).catch(() => null) : null;
+  return { ...writes, since: record === null ? null : Math.min(record.since, writes.since ?? Infinity) };
 }

@@ -178,7 +178,7 @@ export const EXTERNAL_MASTER_LOGIN_RECORD: StateRecord<z.infer<typeof externalMa
   schema: externalMasterLoginSchema,
 };
 
-/** Exists during a write outage, and holds the time at which it began (Unix ms). */
+/** Exists during a write outage whose start the supervisor observed, and holds that time (Unix ms). */
 export const WRITE_OUTAGE_RECORD: StateRecord<{ since: number }> = {
   name: "run/outage",
   schema: z.object({ since: z.number() }),

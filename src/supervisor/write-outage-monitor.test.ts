@@ -53,6 +53,16 @@ it("keeps probing while the main loop is stuck, and publishes its stale answers 
   expect(await store.read(WRITE_OUTAGE_RECORD)).toEqual({ since: 15_000 });
 });
 
+it.each([
+  ["before the supervisor started", () => FULL],
+  ["while writes were unknown", (now: number) => (now < 2_000 ? { ...OK, ok: now < 1_000 || null } : FULL)],
+])("gives no start for an outage that may have begun %s", async (_, getResult) => {
+  const { store, published } = await startMonitor(getResult);
+  await vi.advanceTimersByTimeAsync(5_000);
+  expect(published.at(-1)?.writes).toMatchObject({ ok: false, since: null });
+  expect(await store.read(WRITE_OUTAGE_RECORD)).toBeNull();
+});
+
 it("writes only a heartbeat every second while healthy, and a last one when it stops", async () => {
   const { monitor, store, write } = await startMonitor(() => OK);
   await vi.advanceTimersByTimeAsync(100);

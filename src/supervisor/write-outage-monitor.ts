@@ -6,7 +6,7 @@ import {
   type Availability,
   type WriteAvailability,
 } from "../cluster/availability.ts";
-import { HEARTBEAT_INTERVAL_MS } from "../cluster/recorded-availability.ts";
+import { HEARTBEAT_INTERVAL_MS, MAX_PROBE_GAP_MS } from "../cluster/recorded-availability.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ObservingContext } from "../engine/context.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-task.ts";
@@ -44,6 +44,8 @@ export class WriteOutageMonitor implements SupervisorTask {
   /** The time of the last probe and the start of the current outage (Unix ms). */
   private probedAt: number | null = null;
   private failingSince: number | null = null;
+  /** False if the outage may be older than `failingSince`, because no accepted write immediately preceded it. */
+  private hasSeenOutageStart = false;
   private saved: { at: number; node: string | null } | null = null;
 
   /**
@@ -117,10 +119,13 @@ export class WriteOutageMonitor implements SupervisorTask {
   ): void {
     const { topology, clock } = this.ctx;
     const isStale = clock.monotonic() - receivedAt > MAX_SNAPSHOT_AGE_MS;
+    const hasProbeGap = this.probedAt === null || at - this.probedAt > MAX_PROBE_GAP_MS;
+    this.hasSeenOutageStart =
+      writes.ok === false ? this.hasSeenOutageStart && !hasProbeGap : writes.ok === true;
     this.probedAt = at;
     this.failingSince = writes.ok === false ? (this.failingSince ?? at) : null;
     const availability = {
-      writes: { ...writes, since: this.failingSince },
+      writes: { ...writes, since: this.getOutageStart() },
       discovery: isStale ? STALE_ANSWER : evaluateDiscovery(topology, snapshot),
       failover: isStale ? STALE_ANSWER : evaluateFailover(topology, snapshot),
     };
@@ -128,9 +133,13 @@ export class WriteOutageMonitor implements SupervisorTask {
     this.unsavedEvents.push(...this.recorder.record(at, availability, snapshot.nodes));
   }
 
+  private getOutageStart(): number | null {
+    return this.hasSeenOutageStart ? this.failingSince : null;
+  }
+
   private async saveIfDue(at: number, { node }: WriteAvailability): Promise<void> {
     const { store } = this.ctx.runtime;
-    const { saved, failingSince, unsavedEvents } = this;
+    const { saved, unsavedEvents } = this;
     const hasChanged = saved === null || unsavedEvents.length > 0;
     const isDue = hasChanged || saved.node !== node || at - saved.at >= HEARTBEAT_INTERVAL_MS;
     if (!isDue || !this.holdsLock()) return;
@@ -141,8 +150,8 @@ export class WriteOutageMonitor implements SupervisorTask {
     }
     // On Kubernetes this is an API request, so it shares the rate limit of the events.
     if (hasChanged) {
-      const outage = failingSince === null ? null : { since: failingSince };
-      await store.write(WRITE_OUTAGE_RECORD, outage, { synced: false });
+      const since = this.getOutageStart();
+      await store.write(WRITE_OUTAGE_RECORD, since === null ? null : { since }, { synced: false });
     }
     this.saved = { at, node };
     this.errors.reset();
