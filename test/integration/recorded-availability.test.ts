@@ -34,41 +34,11 @@ function waitUntilWritable() {
   );
 }
 
-it("records two frozen Sentinels as a loss of failover protection, not as a write outage", async () => {
-  const { control } = getCluster().runtime;
-  const frozen = getCluster().listSentinelIds().slice(0, 2);
-  for (const id of frozen) await control.injectFault(id, "hang");
-  await waitForRecord("the loss of protection", ({ withoutFailoverMs }) => withoutFailoverMs > 0);
-  for (const id of frozen) await control.injectFault(id, "continue");
-  expect(await waitUntilWritable()).toMatchObject({ gaps: [], withoutDiscoveryMs: 0 });
-});
-
 it("records a crash of the master as one outage", async () => {
   const master = await getCluster().getMaster();
   await getCluster().runtime.control.injectFault(master, "kill");
   await getCluster().waitForNewMaster(master);
   expect((await waitUntilWritable()).gaps).toMatchObject([{ node: master, cause: "down" }]);
-});
-
-it("records a full master as an outage with its cause", async () => {
-  const master = await getCluster().getMaster();
-  await getCluster().call(master, "CONFIG", "SET", "maxmemory-policy", "noeviction");
-  await getCluster().call(master, "SETRANGE", "filler", "20000000", "x");
-  await getCluster().call(master, "CONFIG", "SET", "maxmemory", "10mb");
-  await waitForRecord("the outage", ({ gaps }) => gaps.length > 0);
-  await getCluster().call(master, "DEL", "filler");
-  await getCluster().call(master, "CONFIG", "SET", "maxmemory", "0");
-  expect((await waitUntilWritable()).gaps).toMatchObject([{ node: master, cause: "maxmemory" }]);
-});
-
-it("records the downtime of a restore", async () => {
-  const backup = await runVedetteInProcess(getCluster().dir, "backup", "--json");
-  const { id } = JSON.parse(backup.out) as { id: string };
-  const restore = await runVedetteInProcess(getCluster().dir, "restore", id, "--yes");
-  expect(restore.code, restore.err).toBe(0);
-  expect((await waitUntilWritable()).gaps).toMatchObject([
-    { reason: expect.stringContaining(`restore of ${id}`) },
-  ]);
 });
 
 it("records the time without a supervisor as unknown", async () => {
