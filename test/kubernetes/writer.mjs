@@ -61,7 +61,7 @@ async function open(address) {
 
 /** Subscribes to `+switch-master` and closes connections to the old master, as Jedis does, instead of waiting for a timeout. */
 async function subscribe(sentinel) {
-  const resubscribe = () => setTimeout(() => subscribe(sentinel), 1_000);
+  const resubscribe = () => setTimeout(() => void subscribe(sentinel), 1_000);
   const { socket } = (await open(sentinel).catch(() => null)) ?? {};
   if (socket === undefined) return resubscribe();
   socket.once("close", resubscribe).on("data", (data) => {
