@@ -26,12 +26,13 @@ const redis = new Redis({
 });
 redis.on("error", () => {}); // The failed writes are the record.
 // ioredis stops reconnecting if `+switch-master` arrives while it is asking a Sentinel for the master.
-redis.on("end", () => redis.connect().catch(() => {}));
+redis.on("end", () => void redis.connect().catch(() => {}));
 
-setInterval(async () => {
+async function write() {
   const fromMs = Date.now();
   const ok = (await redis.set("independent-client", fromMs).catch(() => null)) === "OK";
   console.log(JSON.stringify({ fromMs, toMs: Date.now(), ok }));
-}, WRITE_INTERVAL_MS);
+}
 
+setInterval(() => void write(), WRITE_INTERVAL_MS);
 process.stdin.on("close", () => process.exit()).resume();
