@@ -46,7 +46,7 @@ it.each([
   ["starts 2.2 s early", 7_800, 20_000, ["invented outage"]],
   ["ends 2.2 s late", 10_000, 22_200, ["invented outage"]],
   ["has the right duration at the wrong time", 15_000, 25_000, ["missed outage", "invented outage"]],
-])("judges a reported outage that %s", (_, fromMs, toMs, kinds) => {
+])("evaluates a reported outage that %s", (_, fromMs, toMs, kinds) => {
   expect(listKinds(OUTAGE, report("failing", fromMs, toMs))).toEqual(kinds);
 });
 
@@ -68,7 +68,7 @@ it.each([
   [7_800, ["wrong start"]],
   [11_900, []],
   [12_200, ["wrong start"]],
-])("judges the claim that an outage from 10000 ms started at %i ms", (sinceMs, kinds) => {
+])("evaluates the claim that an outage from 10000 ms started at %i ms", (sinceMs, kinds) => {
   expect(listKinds(OUTAGE, [{ ...span(15_000, 15_010), state: "failing", sinceMs }])).toEqual(kinds);
 });
 

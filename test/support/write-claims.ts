@@ -74,13 +74,13 @@ export function findDisagreements(
 ): Disagreement[] {
   const isBlind = (claim: WriteClaim) =>
     claim.state === "unknown" && blindSpans.some((span) => isNear(claim, span));
-  const judged = claims.filter((claim) => !isBlind(claim));
+  const evaluated = claims.filter((claim) => !isBlind(claim));
   const outages = interruptions.flatMap(({ failing }) => failing ?? []);
-  const wrongClaims = judged.flatMap((claim): Disagreement[] => {
+  const wrongClaims = evaluated.flatMap((claim): Disagreement[] => {
     const kind =
       claim.state === "failing"
-        ? judgeFailingClaim(claim, interruptions)
-        : judgeOtherClaim(claim, interruptions, judged);
+        ? evaluateFailingClaim(claim, interruptions)
+        : evaluateOtherClaim(claim, interruptions, evaluated);
     return kind === null ? [] : [{ kind, fromMs: claim.fromMs, toMs: claim.toMs }];
   });
   const unanswered = outages.filter(
@@ -90,7 +90,7 @@ export function findDisagreements(
   return [...wrongClaims, ...unanswered.map((outage) => ({ kind: "no answer" as const, ...outage }))];
 }
 
-function judgeFailingClaim(
+function evaluateFailingClaim(
   claim: WriteClaim,
   interruptions: readonly Interruption[],
 ): Disagreement["kind"] | null {
@@ -104,7 +104,7 @@ function judgeFailingClaim(
   return nearby.some(isStartOf) ? null : "wrong start";
 }
 
-function judgeOtherClaim(
+function evaluateOtherClaim(
   claim: WriteClaim,
   interruptions: readonly Interruption[],
   claims: readonly WriteClaim[],
