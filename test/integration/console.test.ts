@@ -110,8 +110,8 @@ it("shows the history, client errors, backup status and node metrics", async () 
     async () => expect(await waitForPage("/", /READONLY on/, /writes \(SET\) to/)).toBe(true),
     50,
   );
-  const timelinePatterns = [/Clients could not write for/, /rejoined as a replica/, /last verified backup/];
-  expect(await waitForPage("/", ...timelinePatterns)).toBe(true);
+  expect(await waitForPage("/", /Clients could not write for/, /last verified backup/)).toBe(true);
+  expect(await waitForPage("/events", /rejoined as a replica/)).toBe(true);
   expect(await waitForPage("/metrics", /Command latency<\/figcaption>\s*<metric-chart/)).toBe(true);
   expect(await waitForPage("/nodes/redis-sentinel-1", /\+switch-master/)).toBe(true);
   await getCluster().call(
