@@ -178,14 +178,14 @@ export const EXTERNAL_MASTER_LOGIN_RECORD: StateRecord<z.infer<typeof externalMa
   schema: externalMasterLoginSchema,
 };
 
-/** Exists during a write outage, and holds the time at which it began (Unix ms). */
+/** Exists during a write outage whose start the supervisor observed, and holds that time (Unix ms). */
 export const WRITE_OUTAGE_RECORD: StateRecord<{ since: number }> = {
   name: "run/outage",
   schema: z.object({ since: z.number() }),
 };
 
 /**
- * The supervisor's heartbeat, which continues the history. It is written every few seconds, so it is outside
+ * The supervisor's heartbeat, which continues the history. It is written every second, so it is outside
  * the folders that are copied to a ConfigMap on Kubernetes.
  */
 export const AVAILABILITY_HEARTBEAT_RECORD: StateRecord<AvailabilityHeartbeat> = {
