@@ -25,7 +25,8 @@ const TIME_STEP_COUNT = 360;
  */
 const CLOCK_SKEW_TOLERANCE_MS = 60_000;
 
-const MAX_EVENT_ROWS = 5;
+/** Enough rows to show a failover together with the routine events that follow it. */
+const MAX_EVENT_ROWS = 8;
 
 /** Renders the cluster's timeline: each node's role, write outages and the newest events. */
 export function renderTimeline(input: PageInput, range: TimeRange): Html {
