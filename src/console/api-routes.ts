@@ -12,6 +12,11 @@ import { getLoadedValue } from "./background-data.ts";
 import type { SseStreamServer } from "./console-limits.ts";
 import type { ConsolePageModelProvider } from "./cluster-watcher.ts";
 
+/** Returns true for the path of a health check that depends on the cluster's state. */
+export function isClusterProbePath(path: string): boolean {
+  return /^\/(?:readiness$|primary\/|replica\/)/.test(path);
+}
+
 const NOT_LOADED_MESSAGE = "the data is still loading; try again\n";
 // The probes need no login, so the message does not list the nodes.
 const UNKNOWN_NODE_MESSAGE =

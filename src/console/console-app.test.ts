@@ -340,6 +340,7 @@ it("shows the cause of a failed health check only to a logged-in user", async ()
     (await app.request(`${ORIGIN}/readiness`, { headers: { cookie } })).text();
   expect(await read("")).not.toContain("/srv/shop");
   expect(await read(await logIn(app))).toContain("/srv/shop");
+  expect((await app.request(`${ORIGIN}/readiness`)).status).toBe(503);
 });
 
 it("rejects a cookie after logout and keeps other sessions", async () => {

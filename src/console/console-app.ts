@@ -14,7 +14,7 @@ import {
   type ConsoleSettings,
 } from "../config/settings/console-settings.ts";
 import { isLoopback } from "../config/names-and-addresses.ts";
-import { registerApiRoutes, INVALID_MONTH_MESSAGE } from "./api-routes.ts";
+import { isClusterProbePath, registerApiRoutes, INVALID_MONTH_MESSAGE } from "./api-routes.ts";
 import { renderFindingHelpPage, renderMemoryPage } from "./static-pages.ts";
 import { registerAuthRoutes, installAuthMiddleware, isPublicPath, SessionStore } from "./console-auth.ts";
 import { renderStaticConsolePage } from "../html/html.ts";
@@ -131,7 +131,7 @@ export function createConsoleApp(
       ? respondWithError(request, error.status, "Request rejected", REQUEST_REJECTED_MESSAGE)
       : respondWithError(
           request,
-          500,
+          isClusterProbePath(request.req.path) ? 503 : 500,
           "Internal error",
           isAuthorized(request) ? describeError(error) : "log in to see the cause",
         ),
