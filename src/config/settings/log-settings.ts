@@ -25,9 +25,13 @@ function groupSchema() {
 
 /** YAML 1.2 reads an unquoted `0640` as the decimal number 640, so the digits are accepted as a number too. */
 function modeSchema() {
-  return z.literal(
-    ["0600", "0640", "0644", 600, 640, 644],
-    zodRequirementError("be 0600, 0640 or 0644, because only the cluster's user may write to the logs"),
+  const message = zodRequirementError(
+    "be 0600, 0640 or 0644, because only the cluster's user may write to the logs",
+  );
+  // Helm rejects a schema with both "0600" and 600 in one enum, because it considers them duplicates.
+  return z.union(
+    [z.literal(["0600", "0640", "0644"], message), z.literal([600, 640, 644], message)],
+    message,
   );
 }
 
