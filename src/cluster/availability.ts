@@ -251,14 +251,16 @@ const WRITE_FAILURE_DESCRIPTIONS: Record<MasterFailureCause, string> = {
 };
 
 /** The error codes with which Redis rejects every write (server.c, processCommand). */
-const CAUSE_BY_ERROR_CODE = new Map<string | null, MasterFailureCause>([
-  ["NOREPLICAS", "min-replicas"],
-  ["MISCONF", "persistence"],
-  ["OOM", "maxmemory"],
-  ["READONLY", "read-only"],
-  ["LOADING", "loading"],
-  ["BUSY", "busy"],
-]);
+const CAUSE_BY_ERROR_CODE = new Map<string | null, MasterFailureCause>(
+  Object.entries({
+    NOREPLICAS: "min-replicas",
+    MISCONF: "persistence",
+    OOM: "maxmemory",
+    READONLY: "read-only",
+    LOADING: "loading",
+    BUSY: "busy",
+  } as const),
+);
 
 /** Converts the error of a write probe to an answer. It is unknown unless the application's writes must fail too. */
 export function explainWriteError(snapshot: Snapshot, node: string, error: RedisError): WriteAvailability {
