@@ -53,7 +53,7 @@ it("shows write outages, the reason for the replica choice, and user actions in 
 });
 
 it("links to the events that the timeline omits", async () => {
-  const history = [1, 2, 3, 4, 5, 6, 7].map(
+  const history = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10].map(
     (minutes) => ({ time: FIXTURE_NOW - minutes * 60_000, kind: "config", by: "x" }) as const,
   );
   expect(await renderOverview(buildDefaultCluster(), { history })).toContain(
