@@ -47,6 +47,25 @@ it("records a write outage at once, and a new cause only if it lasts", () => {
   ]);
 });
 
+it("records the end of an outage that was followed by unknown time", () => {
+  const { feed, listEvents } = createRecorder();
+  feed(0, 10, failWrites("maxmemory"));
+  feed(10, 11, { writes: { ...HEALTHY.writes, ok: null } });
+  feed(11, 20);
+  expect(listEvents()).toEqual(["writes-stopped 0", "availability 10", "writes-resumed 11"]);
+});
+
+it("records the end of an outage that the previous supervisor saw", () => {
+  const recorder = new AvailabilityRecorder();
+  recorder.continueAfter([
+    { check: "failover", ok: false, fromMs: 0, toMs: 1 },
+    { check: "failover", ok: true, fromMs: 1, toMs: 2 },
+    { check: "writes", ok: false, fromMs: 0, toMs: 2 },
+  ]);
+  expect(recorder.record(5_000, HEALTHY, nodes)).toMatchObject([{ kind: "writes-resumed", periods: [] }]);
+  expect(recorder.record(5_500, HEALTHY, nodes)).toEqual([]);
+});
+
 it("records a lasting loss of failover protection from its start, and not as a write outage", () => {
   const { feed, listEvents } = createRecorder();
   feed(0, 10);

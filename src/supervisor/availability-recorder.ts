@@ -60,6 +60,12 @@ export class AvailabilityRecorder {
     return [...events, this.createCheckpoint(at, "checkpoint")];
   }
 
+  /** Takes the previous supervisor's last periods, oldest first, so that a failure among them gets its end event. */
+  continueAfter(periods: readonly RecordedPeriod[]): void {
+    for (const { check, ok } of periods)
+      if (check !== "responsive") this.getTracker(check, null).isFailureOpen = !ok;
+  }
+
   /** Returns the periods that have not ended, up to the last answer that confirmed each. */
   listOpenPeriods(): RecordedPeriod[] {
     return [...this.trackers.values()].flatMap((tracker) => tracker.listOpenPeriod());
@@ -99,6 +105,8 @@ interface AnswerSince {
 
 /** Debounces and rate-limits the answers to one check. A delayed change is recorded with its original time. */
 class AnswerTracker {
+  /** True if the history has the start of a failure, but not its end. */
+  isFailureOpen = false;
   private current: AnswerSince = { answer: NOT_PROBED, since: 0 };
   /** A different answer that is not recorded yet. */
   private pending: AnswerSince | null = null;
@@ -162,9 +170,19 @@ class AnswerTracker {
     const node = this.node ?? answer.node ?? null;
     const event = { time, ...(node !== null && { node }), periods };
     [this.current, this.pending, this.isIntermittent] = [next, null, false];
+    const wasFailureOpen = this.isFailureOpen;
+    if (answer.ok !== null) this.isFailureOpen = !answer.ok;
     if (answer.ok === false) return [{ ...event, kind: CHECKS[check].failed, cause: answer.reason ?? "" }];
     if (answer.ok === true && current.answer.ok === false)
       return [{ ...event, kind: CHECKS[check].recovered, cause: `after ${prettyMs(time - current.since)}` }];
+    if (answer.ok === true && wasFailureOpen && check !== "responsive")
+      return [
+        {
+          ...event,
+          kind: CHECKS[check].recovered,
+          cause: "at this time or earlier; the supervisor did not observe the recovery",
+        },
+      ];
     if (periods.length === 0) return [];
     const cause = `${check} unknown${answer.reason === null ? "" : `: ${answer.reason}`}`;
     return [{ ...event, kind: "availability", cause }];

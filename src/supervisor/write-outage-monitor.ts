@@ -75,6 +75,7 @@ export class WriteOutageMonitor implements SupervisorTask {
     if (this.isStarted) return;
     this.isStarted = true;
     const { periods = [] } = availabilityHeartbeat ?? {};
+    this.recorder.continueAfter(periods);
     const cause = "the previous supervisor stopped probing";
     if (periods.length > 0)
       this.unsavedEvents.push({ time: this.ctx.clock.now(), kind: "availability", cause, periods });
