@@ -190,6 +190,10 @@ describe.skipIf(shouldSkip)("one page for each fault (promtool)", () => {
     expectWriteFailureSummary(fault, "r1 has reached maxmemory (256MiB)");
   });
 
+  it("pages for full memory while the master rejects writes, even if the probe's own write fits", () => {
+    expectPages(["RedisWritesFailing"], [{ errorReply: "OOM" }, 6]);
+  });
+
   it("does not page for a failover that interrupts writes for two scrapes", () => {
     const failover = {
       [selectOnSupervisor("vedette_last_master_change_timestamp_seconds", ', kind="failover"')]: 15,

@@ -17,7 +17,9 @@ groups:
       - record: cluster:redis_write_failure:info
         expr: |-
           group by (cluster, namespace, node, cause) (vedette_write_failure{job="vedette"}
-          or ((label_replace((label_replace(irate(redis_errors_total{job="redis", err="OOM"}[1m]) > 0 or (redis_memory_used_bytes{job="redis"} - redis_mem_not_counted_for_eviction_bytes > (redis_memory_max_bytes > 0) and on (cluster, instance) redis_instance_info{maxmemory_policy="noeviction"}), "cause", "maxmemory", "", "")
+          or label_replace((label_replace(irate(redis_errors_total{job="redis", err="OOM"}[1m]) > 0, "cause", "maxmemory", "", ""))
+          and on (cluster, instance) redis:is_master == 1, "node", "$1", "instance", "(.+)")
+          or ((label_replace((label_replace(redis_memory_used_bytes{job="redis"} - redis_mem_not_counted_for_eviction_bytes > (redis_memory_max_bytes > 0) and on (cluster, instance) redis_instance_info{maxmemory_policy="noeviction"}, "cause", "maxmemory", "", "")
           or label_replace(irate(redis_errors_total{job="redis", err="NOREPLICAS"}[1m]) > 0, "cause", "min-replicas", "", "")
           or label_replace(irate(redis_errors_total{job="redis", err="MISCONF"}[1m]) > 0 or redis_aof_last_write_status{job="redis"} == 0, "cause", "persistence", "", ""))
           and on (cluster, instance) redis:is_master == 1, "node", "$1", "instance", "(.+)")

@@ -18,6 +18,8 @@ const addCause = (expr: string, cause: string) => `label_replace(${expr}, "cause
 /**
  * Returns the PromQL of `WRITE_FAILURE_SERIES`. The supervisor's write probe is authoritative. While it has no
  * result, for example because the supervisor is down, the exporters' metrics are used.
+ *
+ * `OOM` replies always count. Memory use fluctuates around `maxmemory`, so some probes succeed during that outage.
  */
 export function buildWriteFailureExpr(window: PromqlRangeWindows["window"]): string {
   // `irate` uses only the last two samples, so a short burst of errors does not look like a lasting outage.
@@ -28,14 +30,16 @@ export function buildWriteFailureExpr(window: PromqlRangeWindows["window"]): str
     'redis_memory_used_bytes{job="redis"} - redis_mem_not_counted_for_eviction_bytes > (redis_memory_max_bytes > 0)' +
     ' and on (cluster, instance) redis_instance_info{maxmemory_policy="noeviction"}';
   const rejections = [
-    addCause(`${isReplying("OOM")} or (${isFull})`, "maxmemory"),
+    addCause(isFull, "maxmemory"),
     addCause(isReplying("NOREPLICAS"), "min-replicas"),
     addCause(`${isReplying("MISCONF")} or redis_aof_last_write_status{job="redis"} == 0`, "persistence"),
   ].join("\nor ");
-  const fromMaster = `label_replace((${rejections})\nand on (cluster, instance) redis:is_master == 1, "node", "$1", "instance", "(.+)")`;
+  const selectMaster = (expr: string) =>
+    `label_replace((${expr})\nand on (cluster, instance) redis:is_master == 1, "node", "$1", "instance", "(.+)")`;
   return (
     'group by (cluster, namespace, node, cause) (vedette_write_failure{job="vedette"}\n' +
-    `or ((${fromMaster}\nor ${addCause(NO_MASTER_EXPR, "no-master")})\n` +
+    `or ${selectMaster(addCause(isReplying("OOM"), "maxmemory"))}\n` +
+    `or ((${selectMaster(rejections)}\nor ${addCause(NO_MASTER_EXPR, "no-master")})\n` +
     'unless on (cluster) vedette_available{job="vedette", check="writes"}))'
   );
 }
