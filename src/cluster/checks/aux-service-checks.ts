@@ -22,7 +22,7 @@ export function checkAuxServices({ topology, snapshot }: SnapshotWithTopology): 
       .filter(({ kind }) => kind === "proxy")
       .flatMap((service) => checkStoppedProxy(snapshot, service)),
     ...snapshot.auxServices.map((service) => checkServiceAddress(topology, service)),
-    checkSupervisorMetrics(snapshot.supervisor),
+    checkSupervisorMetrics(topology, snapshot.supervisor),
     ...expected
       .filter((service) => service.portConflict === null)
       .map((service) => createDownFinding(snapshot, service)),
@@ -41,8 +41,18 @@ export function checkAuxServices({ topology, snapshot }: SnapshotWithTopology): 
  * Reports that the supervisor cannot serve its metrics. Prometheus might then scrape another cluster's
  * supervisor on that port and attribute its metrics to this cluster.
  */
-function checkSupervisorMetrics({ running, metricsError: reason }: SupervisorStatus): Finding | null {
+function checkSupervisorMetrics(
+  topology: Topology,
+  { running, metricsError: reason }: SupervisorStatus,
+): Finding | null {
   if (!running || reason == null) return null;
+  const bind = topology.monitoring?.metricsBind ?? null;
+  // The supervisor listens on loopback separately, so the local Prometheus is not affected.
+  if (bind !== null && reason.includes(` on ${bind}:`) && reason.includes("EADDRNOTAVAIL"))
+    return createFinding("AUX_SERVICE_DOWN", "warning", null, {
+      message: `other hosts cannot scrape metrics: monitoring.metricsBind is ${bind}, which is not an address of this host`,
+      action: "set monitoring.metricsBind to an address of this host or to 0.0.0.0, then run vedette up",
+    });
   return createFinding("AUX_SERVICE_PORT_CONFLICT", "warning", null, {
     message: `Prometheus cannot scrape the supervisor: ${reason}`,
     action: "set monitoring.supervisor.port to a free port, then run vedette up",

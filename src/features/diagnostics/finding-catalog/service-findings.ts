@@ -47,7 +47,7 @@ export const SERVICE_FINDINGS = {
   AUX_SERVICE_DOWN: {
     severities: ["warning"],
     meaning:
-      "An exporter, Prometheus, Alertmanager, Grafana or the console is not running, has recently been in a crash loop, or still listens on its previous address. Redis is not affected, but a failure may go unnoticed.",
+      "An exporter, Prometheus, Alertmanager, Grafana or the console is not running, has recently been in a crash loop, or still listens on its previous address; or `monitoring.metricsBind` is not an address of this host. Redis is not affected, but a failure may go unnoticed.",
     action: "Fix the error in the message or in `vedette logs NODE`, then run `vedette up`.",
   },
   AUX_SERVICE_PORT_CONFLICT: {
