@@ -42,12 +42,18 @@ export function renderAlerts(alerts: readonly ActiveAlert[], now: number, colors
 }
 
 function renderAlertLines(alert: ActiveAlert, now: number, colors: Colors): string[] {
-  const { name, state, annotations, activeAt } = alert;
+  const { name, state, labels, annotations, activeAt } = alert;
   const duration = formatAge(now - activeAt);
   // Most pending alerts never fire: every cluster start and every master change leaves the cluster briefly
   // without a master.
-  if (state === "pending")
-    return [colors.dim(`pending   ${name}  will fire if the condition persists (pending for ${duration})`)];
+  if (state === "pending") {
+    // The supervisor's metrics name the node in `node`, and the exporters' metrics in `instance`.
+    const node = labels["node"] ?? labels["instance"];
+    const subject = node === undefined ? name : `${name} on ${node}`;
+    return [
+      colors.dim(`pending   ${subject}  will fire if the condition persists (pending for ${duration})`),
+    ];
+  }
   return [
     `${formatSeverity(alert, colors)}  ${colors.bold(name)}  ${annotations["summary"] ?? ""} (for ${duration})`,
     ...wrapText(annotations["description"] ?? "", TERMINAL_WIDTH - INDENT.length).map(

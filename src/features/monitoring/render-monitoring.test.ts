@@ -29,7 +29,7 @@ function createAlert(
   return {
     name,
     state,
-    labels: { severity: rule.severity, cluster: topology.name },
+    labels: { severity: rule.severity, cluster: topology.name, ...(node !== "" && { instance: node }) },
     annotations: {
       summary,
       description: rule.description,
