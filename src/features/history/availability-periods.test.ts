@@ -88,7 +88,7 @@ it("counts a switchover's whole pause once, whether or not the probe saw a part 
   ]);
 });
 
-it("reports the first start and a shutdown as stopped until the first write, but not a failed shutdown", () => {
+it("omits the first start, and reports a shutdown as stopped until the first write, but not a failed shutdown", () => {
   const history = [
     writes(1, 2, "starting"),
     operation("up", 0, 3),
@@ -99,13 +99,7 @@ it("reports the first start and a shutdown as stopped until the first write, but
     writes(42, 60),
     operation("down", 60, 61, "could not stop redis-master"),
   ];
-  expect(describeWrites(history)).toEqual([
-    "stopped 1-2",
-    "ok 2-20",
-    "stopped 20-42",
-    "ok 42-60",
-    "unknown 60-100",
-  ]);
+  expect(describeWrites(history)).toEqual(["ok 2-20", "stopped 20-42", "ok 42-60", "unknown 60-100"]);
 });
 
 it("counts a restore as one outage, although the supervisor was stopped for most of it", () => {

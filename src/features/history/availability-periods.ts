@@ -29,8 +29,9 @@ export type RecordingStatus = Pick<Snapshot, "observedAt" | "supervisor" | "avai
  * Returns when the cluster accepted writes, could be discovered and could fail over, according to the
  * supervisor's record. Time that the supervisor did not record is `unknown`.
  *
- * The returned `span` is the part of `range` (Unix ms) from the start of the history until now. While a
- * supervisor is probing, it ends at the last heartbeat, about a second earlier.
+ * The returned `span` is the part of `range` (Unix ms) from the start of the history, or from the first
+ * accepted write of a new cluster, until now. While a supervisor is probing, it ends at the last heartbeat, about
+ * a second earlier.
  */
 export function getAvailabilityPeriods(
   status: RecordingStatus,
@@ -39,7 +40,9 @@ export function getAvailabilityPeriods(
 ): AvailabilityPeriods {
   const recorded = listRecordedPeriods(history, status.availabilityHeartbeat ?? null);
   const toMs = Math.min(range.toMs, getRecordEnd(status));
-  const span = { fromMs: Math.min(toMs, Math.max(range.fromMs, findHistoryStart(history, recorded))), toMs };
+  const startedAt = findFirstStartup(history, toMs, recorded)?.toMs ?? -Infinity;
+  const fromMs = Math.max(range.fromMs, findHistoryStart(history, recorded), startedAt);
+  const span = { fromMs: Math.min(toMs, fromMs), toMs };
   const shutdowns = findShutdownPeriods(history, toMs, recorded).map((each) => createPeriod(each, "stopped"));
   const restores = findRestorePeriods(history, toMs, recorded);
   const listPeriods = (check: keyof Availability) => {
@@ -126,23 +129,34 @@ function findShortWriteGaps(
   });
 }
 
-/**
- * Returns the periods in which the cluster was stopped on request: from `vedette down` until it accepts writes
- * again. The first `vedette up` counts too.
- */
+/** Returns the period from the first `vedette up` until the new cluster accepted writes, or null if the history begins later. */
+export function findFirstStartup(
+  history: readonly HistoryEvent[],
+  now: number,
+  recorded: readonly RecordedPeriod[] = listRecordedPeriods(history, null),
+): TimeSpan | null {
+  const up = history.find((event) => isOperation(event, "up"));
+  if (up === undefined) return null;
+  const fromMs = getOperationStart(up);
+  if (fromMs > findHistoryStart(history, recorded)) return null;
+  return { fromMs, toMs: findRestartTime(fromMs, [up], recorded, now) };
+}
+
+/** Returns the periods in which the cluster was stopped on request: from `vedette down` until it accepts writes again. */
 export function findShutdownPeriods(
   history: readonly HistoryEvent[],
   now: number,
   recorded: readonly RecordedPeriod[] = listRecordedPeriods(history, null),
 ): TimeSpan[] {
-  const historyStart = findHistoryStart(history, recorded);
   return history.flatMap((event, index) => {
-    const fromMs = event.time - (event.durationsMs?.["total"] ?? 0);
-    if (isOperation(event, "up") && fromMs <= historyStart)
-      return [{ fromMs, toMs: findRestartTime(fromMs, [event], recorded, now) }];
     if (!isOperation(event, "down") || event.cause?.startsWith("down: done") !== true) return [];
-    return [{ fromMs, toMs: findRestartTime(event.time, history.slice(index), recorded, now) }];
+    const toMs = findRestartTime(event.time, history.slice(index), recorded, now);
+    return [{ fromMs: getOperationStart(event), toMs }];
   });
+}
+
+function getOperationStart({ time, durationsMs }: HistoryEvent): number {
+  return time - (durationsMs?.["total"] ?? 0);
 }
 
 /** Returns the periods in which a restore had stopped the nodes. It stops the supervisor too, so it records them itself. */

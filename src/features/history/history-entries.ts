@@ -2,7 +2,7 @@ import type { ReconstructedFailover } from "./failover-history.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import { listAuxServices } from "../../config/aux-services.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
-import { findShutdownPeriods, type AvailabilityPeriods } from "./availability-periods.ts";
+import { findFirstStartup, findShutdownPeriods, type AvailabilityPeriods } from "./availability-periods.ts";
 import { toAvailabilityJson } from "./write-gaps.ts";
 
 /**
@@ -71,8 +71,8 @@ export function toHistoryEventJson(event: HistoryEvent): { by: string } & Record
 export function filterNotableEvents(topology: Topology, events: readonly HistoryEvent[]): HistoryEvent[] {
   const auxServiceIds = new Set<NodeId>(listAuxServices(topology).map(({ id }) => id));
   const downNodes = new Set<NodeId>();
-  const shutdowns = findShutdownPeriods(events, Infinity);
-  const isStopped = (time: number) => shutdowns.some(({ fromMs, toMs }) => time >= fromMs && time <= toMs);
+  const stopped = [findFirstStartup(events, Infinity) ?? [], findShutdownPeriods(events, Infinity)].flat();
+  const isStopped = (time: number) => stopped.some(({ fromMs, toMs }) => time >= fromMs && time <= toMs);
   return events.filter(({ kind, node, time, periods }) => {
     if (periods !== undefined) return kind !== "availability" && !isStopped(time);
     if (node === undefined || (kind !== "node-down" && kind !== "node-up")) return true;
