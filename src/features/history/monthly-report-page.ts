@@ -123,8 +123,8 @@ function renderSummaryTiles({
   return html`<div class="tiles">
     ${renderTile(longestGap === null ? "none" : formatSpanDuration(longestGap), "longest time without writes")}
     ${renderTile(`${unplanned}`, `failovers; planned switchovers: ${failovers.length - unplanned}${lostWrites === 0 ? "" : `; incidents with lost writes: ${lostWrites}`}`)}
-    ${renderTile(drills.length === 0 ? "none" : `${passed} of ${drills.length}`, drills.length === 0 ? "drills were run" : "drills passed", passed < drills.length ? " bad" : "")}
-    ${renderTile(backups.created === 0 ? "no" : `${backups.verified} of ${backups.created}`, `${backups.created === 0 ? "backups were created" : "backups verified"}${failedBackups}`, backups.verified < backups.created || backups.created === 0 || backups.failed > 0 ? " bad" : "")}
+    ${renderTile(drills.length === 0 ? "0" : `${passed} of ${drills.length}`, drills.length === 0 ? "drills run" : "drills passed", passed < drills.length ? " bad" : "")}
+    ${renderTile(backups.created === 0 ? "0" : `${backups.verified} of ${backups.created}`, `${backups.created === 0 ? "backups created" : "backups verified"}${failedBackups}`, backups.verified < backups.created || backups.created === 0 || backups.failed > 0 ? " bad" : "")}
   </div>`;
 }
 

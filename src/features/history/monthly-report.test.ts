@@ -10,6 +10,7 @@ import {
   toMonthlyAvailabilityReportJson,
 } from "./monthly-report.ts";
 import { renderMonthlyAvailabilityReport } from "./monthly-report-page.ts";
+import { renderMonthSummary } from "./report-command.ts";
 
 const { snapshot } = buildDefaultCluster();
 const month = parseMonthSpan(formatMonth(FIXTURE_NOW)) ?? { fromMs: 0, toMs: 0 };
@@ -68,6 +69,13 @@ it("excludes unknown time, shutdowns and other months from the percentage, and c
   // A month before the start of the history has no availability.
   const before = { fromMs: month.fromMs - 900 * HOUR, toMs: month.fromMs - 200 * HOUR };
   expect(buildMonthlyAvailabilityReport(currentSnapshot, history, [], before).availability).toBeNull();
+});
+
+it("shows no ratios for a month without drills and backups", async () => {
+  const history = [createPeriodEvent("writes", month.fromMs, month.fromMs + HOUR)];
+  const report = buildMonthlyAvailabilityReport(snapshot, history, [], month);
+  expect(renderMonthSummary(report)).toMatch(/drills +none\nbackups +none;/);
+  expect(await renderMonthlyAvailabilityReport(report)).toMatch(/>0<.*drills run.*>0<.*backups created/s);
 });
 
 it("rounds availability down, so that an outage never shows as 100 %", () => {

@@ -37,7 +37,7 @@ export async function runReportCommand({ io, args, options }: Invocation): Promi
 }
 
 /** Renders the monthly report as text. */
-function renderMonthSummary(month: MonthlyAvailabilityReport): string {
+export function renderMonthSummary(month: MonthlyAvailabilityReport): string {
   const { cluster, gaps, failovers, drills, backups, lostWrites } = month;
   const coveredSpan = month.periods.span;
   if (coveredSpan.fromMs === coveredSpan.toMs) return `no data is available for ${cluster} in ${month.month}`;
@@ -50,7 +50,7 @@ function renderMonthSummary(month: MonthlyAvailabilityReport): string {
     `writes       ${describeWriteGaps(gaps)}`,
     `failovers    ${unplanned} unplanned, ${failovers.length - unplanned} planned (switchovers)`,
     `lost writes  ${lostWrites === 0 ? "none" : `in ${lostWrites} incident(s); run \`vedette lost-writes\``}`,
-    `drills       ${drills.filter(({ ok }) => ok).length} of ${drills.length} passed`,
-    `backups      ${backups.verified} of ${backups.created} verified; failed scheduled attempts: ${backups.failed}`,
+    `drills       ${drills.length === 0 ? "none" : `${drills.filter(({ ok }) => ok).length} of ${drills.length} passed`}`,
+    `backups      ${backups.created === 0 ? "none" : `${backups.verified} of ${backups.created} verified`}; failed scheduled attempts: ${backups.failed}`,
   ].join("\n");
 }
