@@ -186,7 +186,7 @@ describe("logs", () => {
 
   it("lists the valid names when given an unknown node", async () => {
     const { code, err } = await runInline("logs", "redis-slave-9");
-    expect(code).toBe(1);
+    expect(code).toBe(2);
     expect(err).toContain("redis-slave-3, redis-sentinel-1, redis-sentinel-2, redis-sentinel-3, supervisor");
   });
 

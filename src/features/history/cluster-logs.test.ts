@@ -1,5 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { inferTimeZoneShiftMs } from "./cluster-logs.ts";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { UsageError } from "../../base/errors.ts";
+import { inferTimeZoneShiftMs, selectLogs } from "./cluster-logs.ts";
 
 const HOUR_MS = 3_600_000;
 const LAST_LINE_AT = new Date(2026, 10, 23, 12).getTime();
@@ -18,4 +20,8 @@ describe("log time zone inference", () => {
 
   it("applies no shift if no line has a timestamp", () =>
     expect(inferTimeZoneShiftMs(null, LAST_LINE_AT)).toBe(0));
+});
+
+it("rejects an unknown log name as a usage error", () => {
+  expect(() => selectLogs(buildDefaultCluster().topology, ["redis-slave-9"])).toThrow(UsageError);
 });

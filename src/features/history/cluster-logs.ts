@@ -1,5 +1,5 @@
 import { readFile, stat } from "node:fs/promises";
-import { VedetteError, getErrorCode } from "../../base/errors.ts";
+import { UsageError, VedetteError, getErrorCode } from "../../base/errors.ts";
 import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import { listAuxServices } from "../../config/aux-services.ts";
 import type { Context } from "../../engine/context.ts";
@@ -22,13 +22,13 @@ export function listLogNames(topology: Topology): NodeId[] {
 
 /**
  * Returns the requested log names, or all of them if none was requested.
- * @throws {VedetteError} for an unknown name; the error lists the valid names
+ * @throws {UsageError} for an unknown name; the error lists the valid names
  */
 export function selectLogs(topology: Topology, requested: readonly NodeId[]): NodeId[] {
   const names = listLogNames(topology);
   const unknown = requested.find((name) => !names.includes(name));
   if (unknown !== undefined) {
-    throw new VedetteError(`reading the log of ${unknown}: cluster ${topology.name} has no such node`, {
+    throw new UsageError(`reading the log of ${unknown}: cluster ${topology.name} has no such node`, {
       next: `choose one of: ${names.join(", ")}`,
     });
   }
