@@ -67,6 +67,12 @@ describe("auxiliary services", () => {
     expect(() => load(text)).toThrow(problem);
   });
 
+  it("reports a webhook without a scheme once", () => {
+    const loadWebhook = () => load("monitoring: { alertmanager: { webhook: '127.0.0.1:25900' } }");
+    expect(loadWebhook).toThrow("must be an http://");
+    expect(loadWebhook).not.toThrow(/must be an http:.*must be an http:/s);
+  });
+
   it("configures the Slack and email receivers and references their secrets by file path", () => {
     const text = `monitoring: { alertmanager: { slack: { channel: '#r', urlFile: url }, email: { to: a@b, from: c@d, smarthost: 'm:25', passwordFile: pw } } }`;
     const settings = load(text).monitoring?.alertmanager;

@@ -57,8 +57,10 @@ const smarthostSchema = () =>
   );
 const httpUrlSchema = () => {
   const description = "an http:// or https:// URL";
-  return stringSchema(description, /^https?:\/\/\S+$/).refine(
-    (url) => URL.canParse(url),
+  const pattern = /^https?:\/\/\S+$/;
+  return stringSchema(description, pattern).refine(
+    // A value that does not match the pattern already has this error.
+    (url) => !pattern.test(url) || URL.canParse(url),
     zodRequirementError(`be ${description}`),
   );
 };
