@@ -85,9 +85,9 @@ export function linkNodes(topology: Topology, text: string): Html {
   return html`${words.map((word) => (ids.has(word) ? html`<a href="${getNodeUrl(word)}">${word}</a>` : word))}`;
 }
 
-/** Matches text in backticks, or a `vedette` command within a sentence. */
+/** Matches text in backticks, or a `vedette` command within a sentence. A Redis command after `--` ends with its clause. */
 const COMMAND_PATTERN =
-  /(`[^`]+`|vedette (?:backup (?:archive|release)|certs renew|sentinel reset|drill [a-z]+|[a-z]+(?:-[a-z]+)*)(?: --[\w-]+| [a-z]+-[\w-]+)*)/;
+  /(`[^`]+`|vedette connect [\w-]+ -- [A-Z][^,;)]*|vedette (?:backup (?:archive|release)|certs renew|sentinel reset|drill [a-z]+|[a-z]+(?:-[a-z]+)*)(?: --[\w-]+| [a-z]+-[\w-]+)*)/;
 
 /** Renders the commands in a sentence as code, which one click selects. */
 export function highlightCommands(text: string): Html {
