@@ -343,6 +343,14 @@ it("shows the cause of a failed health check only to a logged-in user", async ()
   expect((await app.request(`${ORIGIN}/readiness`)).status).toBe(503);
 });
 
+it("offers to log out in the navigation only if the request has a session", async () => {
+  const app = createApp();
+  const getPage = async (cookie: string) =>
+    (await app.request(`${ORIGIN}/nodes`, { headers: { cookie } })).text();
+  expect(await getPage(await logIn(app))).toContain('action="/logout"');
+  expect(await getPage("")).not.toContain('action="/logout"');
+});
+
 it("rejects a cookie after logout and keeps other sessions", async () => {
   const app = createApp();
   const [cookie, other] = [await logIn(app), await logIn(app)];

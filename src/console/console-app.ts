@@ -96,7 +96,8 @@ export function createConsoleApp(
     }),
   );
   app.use(contextStorage(), (request, next) => {
-    const masthead = renderMasthead(topology.name, request.req.path, canRunJobs(request));
+    const isLoggedIn = sessions.find(request)?.role === "operator";
+    const masthead = renderMasthead(topology.name, request.req.path, canRunJobs(request), isLoggedIn);
     request.set("frame", { cluster: topology.name, masthead });
     return next();
   });

@@ -250,14 +250,11 @@ export function renderJobList(jobs: readonly ConsoleJobStatus[]): Html {
     </li>`;
   return renderActionPage(
     "Job history",
-    html`${
-        jobs.length === 0
-          ? html`<p>No jobs have run yet. Start one from the Actions menu.</p>`
-          : html`<ul class="card job-list">
-              ${jobs.map(renderItem)}
-            </ul>`
-      }
-      <form method="post" action="/logout"><button class="button">Log out</button></form>`,
+    jobs.length === 0
+      ? html`<p>No jobs have run yet. Start one from the Actions menu.</p>`
+      : html`<ul class="card job-list">
+          ${jobs.map(renderItem)}
+        </ul>`,
   );
 }
 

@@ -21,8 +21,14 @@ export function renderBrand(cluster: string): Html {
  * Renders the bar at the top of every page.
  * @param path the path of the current page
  * @param canRunJobs false for a read-only session
+ * @param isLoggedIn true if the user logged in with the password
  */
-export function renderMasthead(cluster: string, path: string, canRunJobs: boolean): Html {
+export function renderMasthead(
+  cluster: string,
+  path: string,
+  canRunJobs: boolean,
+  isLoggedIn: boolean,
+): Html {
   const currentSection = `/${path.split("/")[1]}`;
   const renderLink = (href: string, label: string) =>
     html`<a href="${href}" ${href === currentSection ? raw('aria-current="page"') : ""}>${label}</a>`;
@@ -32,6 +38,7 @@ export function renderMasthead(cluster: string, path: string, canRunJobs: boolea
     <nav class="tabs" aria-label="Pages">${links}</nav>
     <div class="tools">
       ${renderLink("/report", "Report")}<a href="/wall">Wall</a>${canRunJobs ? JOB_MENU_HTML : null}
+      ${isLoggedIn ? html`<form method="post" action="/logout"><button>Log out</button></form>` : null}
     </div>
   </header>`;
 }

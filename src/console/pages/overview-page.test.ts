@@ -114,7 +114,7 @@ it("shows rejected commands and clients that write to a replica", async () => {
   });
   expect(text).toMatch(/>under 5 ms</);
   expect(text).toMatch(
-    /tile bad">\s*<b[^>]*>42<.*rejected since \d\d:\d\d, mostly READONLY on redis-slave-1/s,
+    /tile bad">\s*<b[^>]*>42<.*rejected since \d\d:\d\d, mostly READONLY on redis-slave-1; includes Vedette.+s write probes/s,
   );
   expect(text).toMatch(/10\.0\.0\.5:4000 \(worker\) sends writes \(SET\) to the replica redis-slave-1/);
 });

@@ -59,13 +59,15 @@ function renderClientsCard(view: ConsolePageModel): Html {
   const [topRejection] = rejections;
   const period = since === undefined ? "" : ` since ${formatTimeWithDay(since, snapshot.observedAt)}`;
   const mostly = topRejection === undefined ? "" : `, mostly ${topRejection.reason} on ${topRejection.node}`;
+  // Redis counts errors by code or by command, but not by client, so the probes cannot be subtracted.
+  const probes = count === 0 ? "" : "; includes Vedette's write probes";
   const connected = snapshot.nodes.reduce((sum, { clients }) => sum + (clients ?? 0), 0);
   return html`<section class="card" id="clients">
     <h2>Clients</h2>
     <div class="tiles">
       ${renderTile(formatWriteLatency(writeLatencyMs), "write latency")}
       ${renderTile(gap === null ? "none" : formatSpanDuration(gap), "longest write outage today")}
-      ${renderTile(since === undefined ? "unknown" : `${count}`, `commands rejected${period}${mostly}`, count > 0 ? " bad" : "")}
+      ${renderTile(since === undefined ? "unknown" : `${count}`, `commands rejected${period}${mostly}${probes}`, count > 0 ? " bad" : "")}
       ${renderTile(`${connected}`, "connections to data nodes, including those from Sentinels and replicas")}
     </div>
     ${misdirected.slice(0, MAX_LISTED_CLIENTS).map(
