@@ -10,7 +10,7 @@ import { setMaxListeners } from "node:events";
 export class IdleTimeout {
   private readonly controller = new AbortController();
   /** Aborts once the event loop has been idle for `idleMs` since the last restart. */
-  readonly signal = this.controller.signal;
+  readonly signal: AbortSignal = this.controller.signal;
   private idleAtStartMs = getIdleMs();
 
   constructor(private readonly idleMs: number) {
