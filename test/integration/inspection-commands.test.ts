@@ -412,7 +412,7 @@ describe("configuration commands", () => {
     expect((await runVedetteInProcess(dir, "render")).out).toMatch(
       /^(new +config\/(redis|sentinel)-[\w-]+\.conf\n){7}(new +config\/[\w/-]+\.(yml|json)\n){8}$/,
     );
-    expect((await runVedetteInProcess(dir, "render")).out).toMatch(/^(unchanged .*\n){14}$/);
+    expect((await runVedetteInProcess(dir, "render")).out).toMatch(/^(unchanged .*\n){15}$/);
     const rows = parseJson((await runVedetteInProcess(dir, "config", "show", "--json")).out).config;
     expect(rows).toContainEqual({ key: "sentinel.quorum", value: "2", origin: "derived: a majority of 3" });
   });

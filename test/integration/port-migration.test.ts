@@ -258,7 +258,7 @@ it("enables and disables ACL and TLS online, and directs legacy clients to ports
     /^refused/,
   );
   expect([await queryProxy(NO_CREDENTIALS), await queryProxy(application)]).toEqual(["1", "1"]);
-  expect(await runOk("status")).toContain("but clients can still connect with TLS");
+  expect(await runOk("status")).toMatch(/clients\s+can\s+still\s+connect\s+with\s+TLS/);
   await runOk("up", "--commit");
   expect([await queryProxy(NO_CREDENTIALS), await queryProxy(application)]).toEqual([
     "1",

@@ -88,7 +88,7 @@ export function checkLegacyAccess(view: SnapshotWithTopology): Finding | null {
   const usageText =
     first === undefined
       ? `no client ${minutes === 0 ? "connects this way" : `has connected this way for ${minutes} min`}`
-      : `${first}${more} still ${others.length === 0 ? "connects" : "connect"} this way`;
+      : `still connecting this way: ${first}${more}`;
   return createFinding("LEGACY_ACCESS_OPEN", "info", null, {
     message: `the access settings have changed, but clients can still connect ${describeLegacyAccess(endpoints)} until you commit the change; ${usageText}`,
     action:
