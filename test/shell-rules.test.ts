@@ -40,7 +40,7 @@ function writeTestFile(name: string, text: string): string {
 function runShell(code: string, env: Record<string, string> = {}): string {
   const script = `set -u
     node_dir=$1 secret_file=$1/secret
-    for part in common process redis-cli sentinels node-data pod-isolation; do . "assets/lib/$part.sh"; done
+    for part in common process redis-cli sentinels node-data isolation-fence; do . "assets/lib/$part.sh"; done
     ${code}`;
   const { stdout, stderr } = spawnSync("sh", ["-c", script, "sh", dir], {
     encoding: "utf8",
@@ -163,7 +163,7 @@ done
 
     // A pod that was isolated, and has no replicas yet, follows the same rule as a starting node.
     writeTestFile("cut-off", "");
-    const isolationCheck = 'log_to_pod() { :; }; check_isolation role:master; [ -e "$node_dir/commands" ]';
+    const isolationCheck = 'log_to_server() { :; }; check_isolation role:master; [ -e "$node_dir/commands" ]';
     expect(isTrueInShell(isolationCheck, env)).toBe(shell);
   });
 

@@ -31,7 +31,7 @@ export const TEST_START_ORDER = [
   "test/integration/restore.test.ts",
   "test/integration/findings.test.ts",
   "test/integration/inspection-commands.test.ts",
-  "test/integration/pod-script.test.ts",
+  "test/integration/node-runner.test.ts",
   "test/docker/monitoring.test.ts",
   "test/integration/switchover.test.ts",
   "test/integration/generated-password.test.ts",

@@ -90,7 +90,7 @@ query_self() { query_server "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }
 send_to_self() { printf '%s\n' "$@" | query_self; }
 
 # lift_fence [COMMAND...]: restores the configured min-replicas settings, and then sends the additional commands.
-# shellcheck disable=SC2120 # pod.sh passes no commands
+# shellcheck disable=SC2120 # node-runner.sh passes no commands
 lift_fence() {
   send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@" >/dev/null
 }

@@ -68,7 +68,7 @@ read_field() {
 #   master_down         yes if a Sentinel reports o_down, or a quorum reports s_down
 #   has_replicas        yes if a Sentinel knows a replica, which shows that a master has run before
 #   sentinel_hangs      yes from a timeout until all Sentinels reply again
-# shellcheck disable=SC2034 # pod.sh reads only some of the results
+# shellcheck disable=SC2034 # node-runner.sh reads only some of the results
 poll_sentinels() {
   reply_count=0 epoch=-1 candidates='' latest_epoch_count=0 failover_pending=no failover_finishing=no sdown_count=0 master_down=no has_replicas=no sentinel_ids=''
   scan_listeners

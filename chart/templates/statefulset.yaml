@@ -104,7 +104,7 @@ spec:
           image: "{{ $v.image }}"
           command:
             - "sh"
-            - "/vedette/assets/pod.sh"
+            - "/vedette/assets/node-runner.sh"
             - "/data/vedette"
             - "serve"
           ports:
@@ -124,7 +124,7 @@ spec:
             exec:
               command:
                 - "sh"
-                - "/vedette/assets/pod.sh"
+                - "/vedette/assets/node-runner.sh"
                 - "/data/vedette"
                 - "started"
             periodSeconds: 60
@@ -388,7 +388,7 @@ spec:
           image: "{{ $v.image }}"
           command:
             - "sh"
-            - "/vedette/assets/pod.sh"
+            - "/vedette/assets/node-runner.sh"
             - "/data/vedette"
             - "serve"
           ports:
@@ -412,7 +412,7 @@ spec:
             exec:
               command:
                 - "sh"
-                - "/vedette/assets/pod.sh"
+                - "/vedette/assets/node-runner.sh"
                 - "/data/vedette"
                 - "started"
             periodSeconds: 60
@@ -423,7 +423,7 @@ spec:
               exec:
                 command:
                   - "sh"
-                  - "/vedette/assets/pod.sh"
+                  - "/vedette/assets/node-runner.sh"
                   - "/data/vedette"
                   - "switchover"
           resources: {{ toJson $v.resources }}

@@ -293,7 +293,7 @@ query_self() { query_server "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }
 send_to_self() { printf '%s\n' "$@" | query_self; }
 
 # lift_fence [COMMAND...]: restores the configured min-replicas settings, and then sends the additional commands.
-# shellcheck disable=SC2120 # pod.sh passes no commands
+# shellcheck disable=SC2120 # node-runner.sh passes no commands
 lift_fence() {
   send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@" >/dev/null
 }
@@ -369,7 +369,7 @@ read_field() {
 #   master_down         yes if a Sentinel reports o_down, or a quorum reports s_down
 #   has_replicas        yes if a Sentinel knows a replica, which shows that a master has run before
 #   sentinel_hangs      yes from a timeout until all Sentinels reply again
-# shellcheck disable=SC2034 # pod.sh reads only some of the results
+# shellcheck disable=SC2034 # node-runner.sh reads only some of the results
 poll_sentinels() {
   reply_count=0 epoch=-1 candidates='' latest_epoch_count=0 failover_pending=no failover_finishing=no sdown_count=0 master_down=no has_replicas=no sentinel_ids=''
   scan_listeners

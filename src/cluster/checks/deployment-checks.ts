@@ -120,7 +120,7 @@ function checkDataNodePlacement({
     if (remaining - 1 < needed)
       return "if that host fails, too few replicas remain, and the master rejects all writes";
     // A master that can reach most of its replicas does not consider itself isolated (`check_isolation` in
-    // assets/pod.sh).
+    // assets/node-runner.sh).
     return (colocatedCount - 1) * 2 > nodes.length - 1
       ? "if that host is isolated by a network partition, a master on it keeps accepting writes that the failover then discards"
       : null;

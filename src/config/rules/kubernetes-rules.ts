@@ -79,7 +79,7 @@ export function checkKubernetesFeatureSupport(
 }
 
 /**
- * How long a master on Kubernetes takes to detect that it is partitioned, in ms (`check_isolation` in `assets/lib/pod-isolation.sh`).
+ * How long a master on Kubernetes takes to detect that it is partitioned, in ms (`check_isolation` in `assets/lib/isolation-fence.sh`).
  */
 const PARTITION_DETECTION_MS = 5_000;
 

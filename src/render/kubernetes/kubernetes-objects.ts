@@ -36,7 +36,7 @@ export interface VedetteBundle {
   parts: readonly string[];
   /** An ID that changes whenever the bundle's content changes. */
   id: string;
-  /** The contents of the scripts that run in the server pods: `assets/node-start.sh` and `pod.sh`. */
+  /** The contents of the scripts that run in the server pods: `assets/node-start.sh` and `node-runner.sh`. */
   scripts: readonly string[];
 }
 

@@ -109,7 +109,7 @@ function renderServerContainer(topology: Topology, kind: ClusterNode["kind"]): C
 }
 
 function buildPodScriptCommand(subcommand: string) {
-  return { command: ["sh", `${POD_BUNDLE_DIR}/assets/pod.sh`, POD_NODE, subcommand] };
+  return { command: ["sh", `${POD_BUNDLE_DIR}/assets/node-runner.sh`, POD_NODE, subcommand] };
 }
 
 /** Returns the resource requests and limits for the container of a data node or Sentinel. */

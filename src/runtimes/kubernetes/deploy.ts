@@ -348,6 +348,6 @@ async function packVedetteBundle(isInImage: boolean): Promise<VedetteBundle> {
   return {
     parts,
     id: createHash("sha256").update(bytes).digest("hex").slice(0, 16),
-    scripts: ["node-start.sh", "pod.sh"].map((name) => readStandaloneScript(name)),
+    scripts: ["node-start.sh", "node-runner.sh"].map((name) => readStandaloneScript(name)),
   };
 }

@@ -71,10 +71,10 @@ const FAULT_SIGNALS: Partial<Record<ProcessFault, string>> = { kill: "KILL", han
 /** The signal that makes the supervisor restart within its process. */
 export const SUPERVISOR_RESTART_SIGNAL = "SIGUSR2";
 
-const POD_SCRIPT = `sh ${POD_BUNDLE_DIR}/assets/pod.sh ${POD_NODE}`;
+const NODE_RUNNER = `sh ${POD_BUNDLE_DIR}/assets/node-runner.sh ${POD_NODE}`;
 
 /** Stops the server in a pod and keeps it stopped. */
-const STOP_SCRIPT = `${POD_SCRIPT} stop "$1" "$2"`;
+const STOP_SCRIPT = `${NODE_RUNNER} stop "$1" "$2"`;
 
 /** How long to wait, in ms, for a node's process to appear after a start request. */
 const START_TIMEOUT_MS = 5_000;
@@ -308,7 +308,7 @@ function createRestartHolds({ topology, clock, pods, nodes }: PodCluster): Resta
           next: "try again; run `kubectl get nodes` to check whether the pod's Kubernetes node is ready",
         });
       });
-      const holdAttempt = Promise.race([runInPod(pods, id, `${POD_SCRIPT} hold ${line}`, action), timeout]);
+      const holdAttempt = Promise.race([runInPod(pods, id, `${NODE_RUNNER} hold ${line}`, action), timeout]);
       await ignoreErrorIfStopped(nodes, id, holdAttempt).finally(() => timerAbort.abort());
     },
 

@@ -70,7 +70,7 @@ export function createPodDataFileManager(pods: ClusterPods): NodeDataFileManager
 }
 
 /** Prints the PID if the node's process is running, and nothing otherwise. */
-const PRINT_PID_SCRIPT = `sh ${POD_BUNDLE_DIR}/assets/pod.sh ${POD_NODE} pid`;
+const PRINT_PID_SCRIPT = `sh ${POD_BUNDLE_DIR}/assets/node-runner.sh ${POD_NODE} pid`;
 
 /**
  * Writes exactly `$2` bytes of input to a file. The length is needed because EOF cannot be signaled; see

@@ -50,7 +50,7 @@ check_isolation() {
   : >"$isolated_file"
   send_to_self 'CONFIG SET min-replicas-max-lag 10' "CONFIG SET min-replicas-to-write $FENCE" >/dev/null
   preserve_isolated_aof
-  log_to_pod "rejecting writes because this master is isolated: only $acked_count of $peer_count replicas and $reply_count of $SENTINEL_COUNT Sentinels are reachable"
+  log_to_server "rejecting writes because this master is isolated: only $acked_count of $peer_count replicas and $reply_count of $SENTINEL_COUNT Sentinels are reachable"
 }
 
 # preserve_isolated_aof: hard-links the AOF files into `preserved_dir`. After the partition, the node may resync from the
@@ -59,7 +59,7 @@ preserve_isolated_aof() {
   [ -d "$DATA_DIR/$AOF_DIR" ] || return 0
   rm -rf "$preserved_dir"
   link_aof_files "$preserved_dir" '' ||
-    log_to_pod 'cannot preserve the AOF files: if another node is promoted, the unreplicated writes of this node will be lost'
+    log_to_server 'cannot preserve the AOF files: if another node is promoted, the unreplicated writes of this node will be lost'
 }
 
 # publish_preserved_aof: moves the preserved AOF files to `held/lost-writes`, where `vedette lost-writes` reads them.
@@ -79,7 +79,7 @@ publish_preserved_aof() {
 # end_isolation: lifts the fence and removes the isolation marker.
 end_isolation() {
   lift_fence && rm -f "$isolated_file"
-  log_to_pod 'no longer isolated; restored the min-replicas settings'
+  log_to_server 'no longer isolated; restored the min-replicas settings'
 }
 
 # poll_sentinels_within SECONDS: runs poll_sentinels with a timeout of SECONDS. The queries run in parallel, because each

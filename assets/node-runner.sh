@@ -1,9 +1,9 @@
 #!/bin/sh
 # Runs the server in a Kubernetes pod, and implements the pod's probes and its preStop hook.
 #
-#   sh pod.sh NODE_DIR serve|started|ready|switchover|pid
-#   sh pod.sh NODE_DIR stop TERM|KILL SECONDS
-#   sh pod.sh NODE_DIR hold "UNTIL REASON"
+#   sh node-runner.sh NODE_DIR serve|started|ready|switchover|pid
+#   sh node-runner.sh NODE_DIR stop TERM|KILL SECONDS
+#   sh node-runner.sh NODE_DIR hold "UNTIL REASON"
 #
 # serve      The container's main process. If the server exits by itself, the container exits too, and Kubernetes
 #            restarts it and reports the cause.
@@ -33,14 +33,14 @@ secret_file=$node_dir/secret
 . "${0%/*}/lib/process.sh"
 . "${0%/*}/lib/redis-cli.sh"
 . "${0%/*}/lib/sentinels.sh"
-. "${0%/*}/lib/pod-server.sh"
-. "${0%/*}/lib/pod-isolation.sh"
-. "${0%/*}/lib/pod-switchover.sh"
+. "${0%/*}/lib/run-server.sh"
+. "${0%/*}/lib/isolation-fence.sh"
+. "${0%/*}/lib/shutdown-switchover.sh"
 
 query_timeout=3
 
-# log_to_pod TEXT...: writes a log line to the server's stdout, which is the pod's log.
-log_to_pod() { log_message "$@" >"/proc/$(cut -d' ' -f1 "$PID_FILE")/fd/1"; }
+# log_to_server TEXT...: writes a log line to the server's stdout, which is the pod's log.
+log_to_server() { log_message "$@" >"/proc/$(cut -d' ' -f1 "$PID_FILE")/fd/1"; }
 
 case $2 in
   hold) set_restart_hold "$3" ;;

@@ -12,7 +12,7 @@ import { watchSentinels } from "../support/watch-sentinels.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
 
 /**
- * Tests `assets/pod.sh`, the script that Kubernetes runs in each pod, against local processes. Nodes start
+ * Tests `assets/node-runner.sh`, the script that Kubernetes runs in each pod, against local processes. Nodes start
  * from the same files in both runtimes.
  */
 
@@ -41,12 +41,18 @@ async function hangNodes(...nodes: NodeId[]): Promise<() => Promise<void>> {
   return resume;
 }
 
-/** Runs a `pod.sh` subcommand for a node. Rejects if the script fails. */
+/** Runs a `node-runner.sh` subcommand for a node. Rejects if the script fails. */
 const runPodScript = (
   node: NodeId,
   subcommand: "started" | "ready" | "switchover" | "hold",
   ...args: string[]
-) => promisify(execFile)("sh", ["assets/pod.sh", cluster.runtime.paths.redis(node), subcommand, ...args]);
+) =>
+  promisify(execFile)("sh", [
+    "assets/node-runner.sh",
+    cluster.runtime.paths.redis(node),
+    subcommand,
+    ...args,
+  ]);
 
 it("switches over before the master shuts down, without losing acknowledged writes", async () => {
   const from = await cluster.getMaster();
@@ -90,7 +96,7 @@ async function runShutdownSwitchover(
   await Promise.all(others.map((node) => cluster.call(node, "CONFIG", "RESETSTAT")));
   const events: string[] = [];
   const stop = await watchSentinels(cluster.ctx, ({ event }) => events.push(event.channel));
-  const script = ["assets/pod.sh", cluster.runtime.paths.redis(from), "switchover"];
+  const script = ["assets/node-runner.sh", cluster.runtime.paths.redis(from), "switchover"];
   await promisify(execFile)("sh", script, { env: { ...process.env, ...env } });
   await cluster.waitForConvergence();
   stop();
@@ -186,7 +192,7 @@ it("reports a replica as ready only when it is in sync with its master", async (
   // Point the replica at an unreachable master.
   await cluster.call(replica, "REPLICAOF", "127.0.0.1", "1");
   await runPodScript(replica, "started");
-  await expect(runPodScript(replica, "ready")).rejects.toThrow("pod.sh");
+  await expect(runPodScript(replica, "ready")).rejects.toThrow("node-runner.sh");
 });
 
 it("keeps running when the node is stopped intentionally, and exits when the node crashes", async () => {
@@ -196,14 +202,14 @@ it("keeps running when the node is stopped intentionally, and exits when the nod
   await cluster.runtime.control.stop(node, "graceful", 20_000);
   writeFileSync(`${dir}/cut-off`, ""); // left over by a server that exited while isolated
   const log = openSync(`${dir}/pod.log`, "w");
-  const pod = spawn("sh", ["assets/pod.sh", dir, "serve"], { stdio: ["ignore", log, log] });
+  const pod = spawn("sh", ["assets/node-runner.sh", dir, "serve"], { stdio: ["ignore", log, log] });
   const exited = once(pod, "exit");
   const isReady = () => existsSync(`${dir}/ready`);
   const waitUntilReady = () => pollUntil(async () => isReady(), { timeoutMs: 30_000, intervalMs: 100 });
   expect(await waitUntilReady()).toBe(true);
   // that would lift the new server's fence
   expect(readFileSync(`${dir}/pod.log`, "utf8")).not.toContain("no longer isolated");
-  const { stdout } = await promisify(execFile)("sh", ["assets/pod.sh", dir, "stop", "TERM", "20"]);
+  const { stdout } = await promisify(execFile)("sh", ["assets/node-runner.sh", dir, "stop", "TERM", "20"]);
   expect(stdout).toBe("exited\n");
   await runPodScript(node, "started"); // must pass, or Kubernetes would kill the pod
   expect(await pollUntil(async () => !isReady(), { timeoutMs: 30_000, intervalMs: 100 })).toBe(true);
@@ -223,7 +229,7 @@ it.each(["vedette stop", "Kubernetes"])(
     const node = cluster.listDataNodeIds().find((each) => each !== master) ?? "";
     const dir = cluster.runtime.paths.redis(node);
     await cluster.runtime.control.stop(node, "graceful", 20_000);
-    const pod = spawn("sh", ["assets/pod.sh", dir, "serve"], { stdio: "ignore" });
+    const pod = spawn("sh", ["assets/node-runner.sh", dir, "serve"], { stdio: "ignore" });
     const exited = once(pod, "exit");
     await cluster.waitForConvergence();
     await cluster.call(
@@ -239,7 +245,13 @@ it.each(["vedette stop", "Kubernetes"])(
     );
     await cluster.call(node, "CONFIG", "SET", "appendonly", "yes");
     if (initiator === "vedette stop") {
-      const { stdout } = await promisify(execFile)("sh", ["assets/pod.sh", dir, "stop", "TERM", "20"]);
+      const { stdout } = await promisify(execFile)("sh", [
+        "assets/node-runner.sh",
+        dir,
+        "stop",
+        "TERM",
+        "20",
+      ]);
       expect(stdout).toBe("exited\n");
     }
     pod.kill("SIGTERM");

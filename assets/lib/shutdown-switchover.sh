@@ -206,14 +206,14 @@ switch_over() {
   if [ -n "$propagate" ]; then echo "SENTINEL FAILOVER $MASTER_NAME" >&4 && read -r reply <&5; fi
   case $reply in
     OK | *INPROG*) ;;
-    *) request_failover || { log_to_pod 'shutting down without a switchover: no Sentinel started a failover'; return; } ;;
+    *) request_failover || { log_to_server 'shutting down without a switchover: no Sentinel started a failover'; return; } ;;
   esac
   if [ "$reply" = OK ] && await_promotion && await_master_role; then
     successor=$candidate
   elif await_successor; then
     propagate=''
   else
-    log_to_pod 'shutting down without a switchover: the Sentinels did not promote another node in time'
+    log_to_server 'shutting down without a switchover: the Sentinels did not promote another node in time'
     return
   fi
   # If all replicas caught up, AOF files preserved from now on contain no lost writes. Record the files that existed
@@ -221,7 +221,7 @@ switch_over() {
   [ "$lagging_count" -gt 0 ] || printf '%s\n' "$prior_lost_writes" >"$node_dir/handed-over"
   [ -z "$propagate" ] || propagate_decision
   demote_self "$successor"
-  log_to_pod "switchover completed; the new master is $successor"
+  log_to_server "switchover completed; the new master is $successor"
 }
 
 # set_restart_hold "UNTIL REASON": writes HOLD_FILE, which keeps this node from starting as master until UNTIL (Unix
