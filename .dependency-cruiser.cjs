@@ -66,7 +66,7 @@ module.exports = {
           "/drills/sandbox\\.ts$",
         ],
       },
-      to: { path: "^src/runtimes/(docker|kubernetes|local|watch)/" },
+      to: { path: "^src/runtimes/(docker|kubernetes|linux-hosts|local|watch)/" },
     },
     {
       name: "operation-imports-the-control-host",

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Runs the server in a Kubernetes pod, and implements the pod's probes and its preStop hook.
+# Runs the server in a Kubernetes pod or a systemd unit. Also implements the pod's probes, and the switchover before the
+# pod or the unit stops.
 #
 #   sh node-runner.sh NODE_DIR serve|started|ready|switchover|pid
 #   sh node-runner.sh NODE_DIR stop TERM|KILL SECONDS
@@ -39,8 +40,8 @@ secret_file=$node_dir/secret
 
 query_timeout=3
 
-# log_to_server TEXT...: writes a log line to the server's stdout, which is the pod's log.
-log_to_server() { log_message "$@" >"/proc/$(cut -d' ' -f1 "$PID_FILE")/fd/1"; }
+# log_to_server TEXT...: writes a log line to the server's stdout, which is the pod's log or the node's log file.
+log_to_server() { log_message "$@" >>"/proc/$(cut -d' ' -f1 "$PID_FILE")/fd/1"; }
 
 case $2 in
   hold) set_restart_hold "$3" ;;

@@ -22,6 +22,7 @@ const programs = {
   vedette: "src/bin/vedette.ts",
   "kubectl-vedette": "src/bin/kubectl-vedette.ts",
   supervisor: "src/bin/supervisor.ts",
+  agent: "src/bin/agent.ts",
   console: "src/bin/console.ts",
   pod: "src/bin/pod.ts",
   "role-labeler": "src/bin/role-labeler.ts",

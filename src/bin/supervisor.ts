@@ -112,8 +112,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
       log,
       (reason) => environment.noteUnserved(reason),
     );
-    const tasks = [
-      ...(publisher?.tasks ?? []),
+    const createLeadTasks = () => [
       ...createGuardTasks(ctx, pool),
       new WriteOutageMonitor(
         ctx,
@@ -123,7 +122,17 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
       ...(runtime.control === null ? [] : createMaintenanceTasks({ ...ctx, runtime }, runtime)),
       ...(isKubernetesRuntime(runtime) ? [createRoleLabelTask(runtime.pods)] : []),
     ];
-    const activeSupervisor = new Supervisor(ctx, environment, tasks, publisher?.metrics ?? null);
+    const tasks = [
+      ...(publisher?.tasks ?? []),
+      ...(runtime.control === null ? [] : [createAuxServiceLogTask(topology, runtime.paths, log)]),
+    ];
+    const activeSupervisor = new Supervisor(
+      ctx,
+      environment,
+      tasks,
+      createLeadTasks,
+      publisher?.metrics ?? null,
+    );
     supervisor = activeSupervisor;
     if (runtime.nodes.watch !== null)
       void watchRuntimeEvents(runtime.nodes.watch, signal, () => activeSupervisor.onProcessChanged(), log);
@@ -168,7 +177,6 @@ function createMaintenanceTasks(ctx: Context, runtime: SupervisableRuntime): Sup
     new PeriodicAofArchiver(topology, runtime, report),
     new CertificateRenewalTask(topology, runtime, report),
     new LostWritesExtractionTask(ctx, runtime),
-    createAuxServiceLogTask(topology, runtime.paths, report),
   ];
 }
 

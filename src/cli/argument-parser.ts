@@ -30,7 +30,12 @@ export function buildArgumentParser(
     .description("Deploy, operate and test highly available Redis with Sentinel.")
     .version(VERSION, "-V, --version", "print the version")
     .option("-f, --file <file>", "configuration file (default: ./vedette.yaml, or the built-in defaults)")
-    .option("--runtime <name>", "runtime for the nodes: local (processes), docker or kubernetes")
+    .option("--runtime <name>", "runtime for the nodes: local (processes), docker, kubernetes or hosts")
+    .option(
+      "--exclude-host <name>",
+      "continue without this unreachable host, if a majority remains (repeatable)",
+      (name: string, names: string[] = []) => [...names, name],
+    )
     .option("-y, --yes", "skip confirmation prompts for destructive actions")
     .option("--debug", "show stack traces")
     .helpOption("-h, --help", "show help")

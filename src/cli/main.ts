@@ -4,7 +4,7 @@ import { getErrorCode, describeError, UsageError, VedetteError } from "../base/e
 import { describeMissingConfigFile, mentionsConfigFile } from "../config/config-file-note.ts";
 import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
 import { sanitizeOutput } from "../terminal/colors.ts";
-import { KubectlExecutionRequired, type Invocation, type CommandHandler } from "../terminal/command.ts";
+import { RemoteExecutionRequired, type Invocation, type CommandHandler } from "../terminal/command.ts";
 import { type Io, isStartedByMake } from "../terminal/io.ts";
 import type { CliOptions } from "../terminal/options.ts";
 import { buildArgumentParser, splitArguments, toUsageError } from "./argument-parser.ts";
@@ -82,7 +82,7 @@ async function runLocallyOrRemotely(
   try {
     return await run(invocation);
   } catch (error) {
-    if (!(error instanceof KubectlExecutionRequired)) throw error;
+    if (!(error instanceof RemoteExecutionRequired)) throw error;
     const { runKubernetesCommand } = await import("../features/kubernetes/remote-command.ts");
     return runKubernetesCommand({ ...invocation, topology: error.topology }, argv);
   }

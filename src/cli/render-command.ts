@@ -30,6 +30,7 @@ const RENDERERS: Record<RuntimeKind, (topology: Topology, invocation: Invocation
   local: writeLocalFiles,
   docker: writeComposeFiles,
   kubernetes: printManifest,
+  hosts: writeLocalFiles,
 };
 
 async function writeLocalFiles(topology: Topology, invocation: Invocation): Promise<void> {

@@ -15,8 +15,14 @@ export function assembleSnapshot(
 ): Snapshot {
   const { nodes, sentinels, observedAt } = observed;
   const master = findMajorityMaster(topology, sentinels);
+  const unreachableHosts = new Map(
+    processes.flatMap(({ state, hostName, reason }) =>
+      state === "unknown" && hostName !== undefined ? [[hostName, reason ?? "unknown reason"]] : [],
+    ),
+  );
   return {
     ...facts,
+    ...(unreachableHosts.size > 0 && { unreachableHosts }),
     cluster: topology.name,
     observedAt,
     master,

@@ -161,7 +161,7 @@ function deriveNodeState(process: NodeProcess, error: RedisError): NodeState {
   if (error.kind === "auth" || error.kind === "reply" || error.kind === "tls") return "unreachable";
   if (error.kind === "loading") return "loading";
   if (process.state === "waiting") return "waiting";
-  if (process.state === "running") return "unreachable";
+  if (process.state === "running" || process.state === "unknown") return "unreachable";
   return error.kind === "timeout" ? "unreachable" : "down";
 }
 

@@ -24,7 +24,8 @@ export type NodeState = "up" | "waiting" | "loading" | "unreachable" | "down";
 /** A node's process as the runtime reports it, without querying Redis. */
 export interface NodeProcess {
   node: NodeId;
-  state: "running" | "waiting" | "stopped";
+  /** `unknown` if the node's host does not respond. The process may then be running although `pid` is null. */
+  state: "running" | "waiting" | "stopped" | "unknown";
   pid: number | null;
   /** When the process started (wall clock ms), or null if unknown. */
   startedAt: number | null;
@@ -279,6 +280,8 @@ export interface SupervisorStatus {
   hungSince?: number;
   /** Why Prometheus cannot scrape the supervisor's metrics. Null or absent if it can. */
   metricsError?: string | null;
+  /** The host of this supervisor, if each host has one. */
+  hostName?: string;
 }
 
 /**
@@ -305,6 +308,8 @@ export interface RunningOperationStatus {
   name: string;
   kind: OperationKind;
   pid: number;
+  /** The host of the process `pid`, if commands can run on several hosts. */
+  hostName?: string;
   since: number;
   token: number;
   /** True while the operation is only waiting, so the supervisor may make repairs. */
@@ -340,6 +345,8 @@ export interface Snapshot extends Omit<ProcessAndStoredState, "processes"> {
   sentinels: SentinelStatus[];
   /** The host of each node. Present only if the cluster spans several hosts and they are known. */
   hostByNode?: ReadonlyMap<NodeId, string>;
+  /** The hosts whose agent does not respond, each with the reason. Absent if there are none. */
+  unreachableHosts?: ReadonlyMap<string, string>;
 }
 
 /**

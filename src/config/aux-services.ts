@@ -49,7 +49,12 @@ export interface ContainerAuxService extends AuxService {
 export const MONITORING_HOST = "127.0.0.1";
 
 /** Whether the runtime can run the console as an auxiliary service. */
-const HAS_CONSOLE_SERVICE: Record<RuntimeKind, boolean> = { local: true, docker: false, kubernetes: false };
+const HAS_CONSOLE_SERVICE: Record<RuntimeKind, boolean> = {
+  local: true,
+  docker: false,
+  kubernetes: false,
+  hosts: false,
+};
 
 /**
  * Returns the configured auxiliary services in start order. The proxy comes first because clients are waiting

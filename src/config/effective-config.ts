@@ -62,6 +62,9 @@ function listSettingRows({
   resources,
   docker,
   kubernetes,
+  hosts,
+  sshConfig,
+  agentPort,
   redis,
   sentinel,
   ...topology
@@ -71,6 +74,7 @@ function listSettingRows({
     local: {},
     docker: { images, resources, docker },
     kubernetes: { images, resources, docker, kubernetes },
+    hosts: { hosts, sshConfig, agentPort },
   };
   return [
     ...ROOT_SECTION.toRows({ ...topology, ...runtimeSections[topology.runtime] }, ""),

@@ -48,6 +48,14 @@ import { ConfigValueResolver } from "./value-resolver.ts";
 import { enableAnnounceIfNeeded, checkNodeNames, enableSentinelHostnames } from "./settings/peer-settings.ts";
 import type { ConfigProblem } from "./config-problems.ts";
 import { checkTopologyRules } from "./validation-rules.ts";
+import {
+  AGENT_PORT_OFFSET,
+  applyHostsDefaults,
+  getHostNodeId,
+  LOCAL_HOST_FILE,
+  type ClusterHost,
+} from "./settings/host-settings.ts";
+import { tryOrNull } from "../base/errors.ts";
 import type { RawConfig } from "./config-schema.ts";
 import { resolveSecretPaths } from "./settings/security-settings.ts";
 import { ROOT_SECTION, RUNTIME_KINDS, type ClusterSettings } from "./settings/cluster-settings.ts";
@@ -92,21 +100,22 @@ interface RuntimeConventions {
   listSentinelIds: typeof listSentinelIds;
 }
 
-const HOST_CONVENTIONS: RuntimeConventions = {
+const DEFAULT_CONVENTIONS: RuntimeConventions = {
   resolveSecurity: (security, stateDir) => resolveSecretPaths(security, stateDir),
   listRedisIds: listRedisNodeIds,
   listSentinelIds,
 };
 
 const CONVENTIONS: Record<RuntimeKind, RuntimeConventions> = {
-  local: HOST_CONVENTIONS,
-  docker: HOST_CONVENTIONS,
+  local: DEFAULT_CONVENTIONS,
+  docker: DEFAULT_CONVENTIONS,
   kubernetes: {
     applyDefaults: applyKubernetesDefaults,
     resolveSecurity: toPodSecuritySettings,
     listRedisIds: (replicas) => listPodNodeIds("redis", replicas + 1),
     listSentinelIds: (count) => listPodNodeIds("sentinel", count),
   },
+  hosts: { ...DEFAULT_CONVENTIONS, applyDefaults: applyHostsDefaults },
 };
 
 class TopologyResolver {
@@ -116,6 +125,8 @@ class TopologyResolver {
   readonly #settings: ClusterSettings;
   readonly #redis: RedisSettings;
   readonly #sentinel: SentinelSettings;
+  /** Empty unless the runtime is `hosts`. */
+  readonly #hosts: ClusterHost[];
   /** The absolute path of the cluster's state directory. */
   readonly #stateDir: string;
 
@@ -129,8 +140,11 @@ class TopologyResolver {
     this.#sources = sources;
     this.#file = file;
     this.#values = new ConfigValueResolver(sources.baseDir, sources.problems);
-    const selected = runtime ?? RUNTIME_KINDS.find((kind) => kind === raw.runtime);
-    if (selected !== undefined) CONVENTIONS[selected].applyDefaults?.(raw.security != null, this.#values);
+    const implied = raw.hosts == null ? undefined : "hosts";
+    if (implied !== undefined)
+      this.#values.addPresets({ runtime: implied }, { from: "derived", reason: "hosts is set" });
+    const selected = runtime ?? RUNTIME_KINDS.find((kind) => kind === raw.runtime) ?? implied;
+    if (selected !== undefined) CONVENTIONS[selected].applyDefaults?.(raw.security, this.#values);
     this.#settings = ROOT_SECTION.read(raw, "", this.#values);
     if (runtime !== undefined && runtime !== this.#settings.runtime) {
       this.#settings.runtime = runtime;
@@ -138,6 +152,12 @@ class TopologyResolver {
       this.#values.origins.set("runtime", { from: "derived", reason });
     }
     this.#stateDir = path.join(this.#settings.stateDir, this.#settings.name);
+    this.#hosts = selected === "hosts" ? this.#settings.hosts : [];
+    if (this.#hosts.length > 0) {
+      const replicas = Math.max(0, this.#listHostsOf("redis").length - 1);
+      const counts = { "redis.replicas": replicas, "sentinel.count": this.#hosts.length };
+      this.#values.addPresets(counts, { from: "derived", reason: "one per host" });
+    }
     this.#redis = REDIS_SECTION.read(raw.redis, "redis", this.#values);
     if (this.#settings.failover.detection === "fast")
       this.#values.addPresets(getFastFailoverTiming(this.#redis.replicas), {
@@ -153,6 +173,10 @@ class TopologyResolver {
     const topology: Topology = {
       name: settings.name,
       runtime: settings.runtime,
+      hosts: this.#hosts,
+      localHost: this.#readLocalHostName(),
+      sshConfig: settings.sshConfig,
+      agentPort: settings.agentPort ?? this.#redis.port + AGENT_PORT_OFFSET,
       binaries: settings.binaries,
       images: withDefaultRedisImage(settings.images, settings.docker.engine, this.#values),
       resources: settings.resources,
@@ -181,13 +205,31 @@ class TopologyResolver {
     return { topology, origins: this.#values.origins, advice: [] };
   }
 
+  #readLocalHostName(): string | null {
+    if (this.#hosts.length === 0) return null;
+    return tryOrNull(() => this.#sources.read(path.join(this.#sources.baseDir, LOCAL_HOST_FILE)).trim());
+  }
+
+  /** Returns the hosts that run a node of this kind, in the order of the nodes. */
+  #listHostsOf(kind: "redis" | "sentinel"): ClusterHost[] {
+    return this.#hosts.filter(({ witness }) => kind === "sentinel" || !witness);
+  }
+
+  /** Names the nodes after their hosts, so that adding or removing a host renames no node. Null without hosts. */
+  #listHostNodeIds(kind: "redis" | "sentinel"): string[] | null {
+    const ids = this.#listHostsOf(kind).map(({ name }) => getHostNodeId(kind, name));
+    return ids.length === 0 ? null : ids;
+  }
+
   #resolveRedisNodes(): [RedisNode, ...RedisNode[]] {
     const { replicas, nodes: overrides } = this.#redis;
     const common = [
       ...listBuiltInRedisLayers(this.#settings, replicas, this.#sources.problems),
       readDirectiveLayer("redis", "redis.config", this.#redis.config, this.#sources),
     ];
-    const ids = CONVENTIONS[this.#settings.runtime].listRedisIds(replicas, this.#settings.naming);
+    const ids =
+      this.#listHostNodeIds("redis") ??
+      CONVENTIONS[this.#settings.runtime].listRedisIds(replicas, this.#settings.naming);
     checkNodeNames("redis", ids, overrides ?? {}, this.#sources.problems);
     const nodes = ids.map((id, index): RedisNode => {
       const key = `redis.nodes.${id}`;
@@ -224,7 +266,8 @@ class TopologyResolver {
       createBuiltInDirectiveLayer(SENTINEL_DEFAULTS, { from: "default" }),
       readDirectiveLayer("sentinel", "sentinel.config", config, this.#sources),
     ];
-    const ids = CONVENTIONS[this.#settings.runtime].listSentinelIds(count);
+    const ids =
+      this.#listHostNodeIds("sentinel") ?? CONVENTIONS[this.#settings.runtime].listSentinelIds(count);
     checkNodeNames("sentinel", ids, overrides ?? {}, this.#sources.problems);
     const nodes = ids.map((id, index): SentinelNode => {
       const key = `sentinel.nodes.${id}`;
@@ -260,6 +303,8 @@ class TopologyResolver {
         return usesBridgeNetwork(this.#settings) ? getNodeSubnetAddress(docker.subnet, kind, index) : null;
       case "kubernetes":
         return getKubernetesServiceHost(name, id, this.env);
+      case "hosts":
+        return this.#listHostsOf(kind)[index]?.address ?? null;
     }
   }
 
@@ -269,8 +314,9 @@ class TopologyResolver {
     const definePortKey = `${kind}.port`;
     const firstPort = (kind === "redis" ? this.#redis : this.#sentinel).port;
     const { hasAddressPerNode } = RUNTIME_TRAITS[this.#settings.runtime];
-    const defaultPort = hasAddressPerNode ? firstPort : firstPort + index;
-    const bind = this.#resolveBind(key, node.bind);
+    const clusterHost = this.#listHostsOf(kind)[index];
+    const defaultPort = hasAddressPerNode || clusterHost !== undefined ? firstPort : firstPort + index;
+    const bind = clusterHost?.bind ?? this.#resolveBind(key, node.bind);
     const announce = node.announce ?? this.#settings.announce;
     const bridged = usesBridgeNetwork(this.#settings);
     const announceOrigin =
@@ -289,6 +335,7 @@ class TopologyResolver {
     const firstBind = parseBindEntry(bind[0] ?? "");
     const host = normalizeHost(announce ?? this.#getAssignedHost(id, kind, index) ?? firstBind);
     return {
+      ...(clusterHost && { hostName: clusterHost.name }),
       bind,
       host,
       port,

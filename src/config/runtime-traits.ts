@@ -54,4 +54,12 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     runsCommandsInCluster: true,
     fencesIsolatedMaster: true,
   },
+  hosts: {
+    usesImages: false,
+    usesDockerNetwork: false,
+    hasAddressPerNode: false,
+    spansHosts: true,
+    runsCommandsInCluster: true,
+    fencesIsolatedMaster: true,
+  },
 };

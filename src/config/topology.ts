@@ -28,6 +28,8 @@ export interface Directive {
 
 interface NodeBase {
   id: NodeId;
+  /** The name of the entry in `hosts` that runs the node. Absent with other runtimes. */
+  hostName?: string;
   /** Addresses the process listens on. */
   bind: string[];
   /**
@@ -74,11 +76,11 @@ export interface SentinelNode extends NodeBase {
 
 export type ClusterNode = RedisNode | SentinelNode;
 
-/** How nodes run: as local processes, Docker containers or Kubernetes pods. */
+/** How nodes run: as local processes, Docker containers, Kubernetes pods, or systemd units on several hosts. */
 export type RuntimeKind = ClusterSettings["runtime"];
 
 /** The settings that are resolved into the nodes, and so are not copied to the topology. */
-type AbsorbedSettingKey = "naming" | "profile" | "size" | "bind" | "announce";
+type AbsorbedSettingKey = "naming" | "profile" | "size" | "bind" | "announce" | "agentPort";
 
 /**
  * A cluster's resolved configuration: the top-level `ClusterSettings` and the values derived from them. A
@@ -91,6 +93,10 @@ export interface Topology extends Omit<ClusterSettings, AbsorbedSettingKey> {
   baseDir: string;
   /** The absolute path of the cluster's state directory, by default `.vedette/<name>`. */
   stateDir: string;
+  /** The name of the entry in `hosts` on which this process runs. Null on a workstation and with other runtimes. */
+  localHost: string | null;
+  /** The port of every host's agent. Only the `hosts` runtime has agents. */
+  agentPort: number;
   redis: {
     /** The data nodes. The first is the initial master; after that, Sentinel assigns the roles. */
     nodes: [RedisNode, ...RedisNode[]];
@@ -161,6 +167,14 @@ export function mapNodes(topology: Topology, transform: <T extends ClusterNode>(
 /** Returns the data node or Sentinel with this ID, or null if there is none. */
 export function findNode(topology: Topology, id: NodeId): ClusterNode | null {
   return listAllNodes(topology).find((node) => node.id === id) ?? null;
+}
+
+/**
+ * Returns whether the supervisor in this process is responsible for a node's process. On plain hosts, each
+ * supervisor handles only the processes of its own host.
+ */
+export function isOnLocalHost({ localHost }: Topology, { hostName }: { hostName?: string }): boolean {
+  return localHost === null || hostName === localHost;
 }
 
 /** Returns whether a node is configured to be hidden from Sentinel clients (`replica-announced no`). */

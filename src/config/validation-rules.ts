@@ -26,6 +26,7 @@ const RUNTIME_RULES: Record<RuntimeKind, ValidationRule[]> = {
     kubernetes.checkKubernetesFeatureSupport,
     kubernetes.checkKubernetesDownAfter,
   ],
+  hosts: [],
 };
 
 const RULES: ValidationRule[] = [

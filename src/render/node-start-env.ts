@@ -71,6 +71,14 @@ export function buildContainerStartEnv(topology: Topology, node: ClusterNode): R
   });
 }
 
+/** Returns the additional environment of a node that `assets/node-runner.sh` runs and its platform restarts. */
+export function buildNodeRunnerEnv({ failover }: Topology): Record<string, string> {
+  return {
+    RESTART_GRACE: CONTAINER_RESTART_DELAY_SECONDS,
+    FAILOVER_PROPAGATE: failover.propagate ? "on" : "off",
+  };
+}
+
 /** Returns the name of a binary in the engine's image, such as `valkey-cli` for `redis-cli`. */
 export function getEngineBinaryName(engine: ServerEngine, binary: string): string {
   return binary.replace(/^redis-/, `${engine}-`);

@@ -31,6 +31,14 @@ export interface LockRecord extends ProcessIdentity {
   released: boolean;
   /** True while the holder only waits for the cluster and changes nothing. */
   waiting?: boolean;
+  /** The process on whose behalf a host's agent holds the lock. */
+  remoteHolder?: RemoteLockHolder;
+}
+
+/** A process that may run on another host. */
+export interface RemoteLockHolder {
+  hostName: string;
+  pid: number;
 }
 
 export interface FileLock {
@@ -54,6 +62,7 @@ export function tryAcquireLock(
   name: string,
   now: number,
   kind?: OperationKind,
+  remoteHolder?: RemoteLockHolder,
 ): FileLock | LockRecord {
   createPrivateDir(dir);
   for (;;) {
@@ -64,6 +73,7 @@ export function tryAcquireLock(
       token,
       name,
       ...(kind && { kind }),
+      ...(remoteHolder && { remoteHolder }),
       ...getOwnProcessIdentity(),
       since: now,
       released: false,

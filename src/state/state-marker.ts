@@ -175,6 +175,7 @@ function getDataLocation({ name, redis, stateDir }: Topology, recordedRuntime: s
   const dataDirs = redis.nodes.map(({ dataDir }) => dataDir);
   switch (RUNTIME_KINDS.find((kind) => kind === recordedRuntime)) {
     case "local":
+    case "hosts":
       return {
         description: dataDirs.join(", "),
         isInStateDir: dataDirs.every((dir) => isInsideDir(dir, stateDir)),

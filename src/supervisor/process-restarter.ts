@@ -3,7 +3,7 @@ import { canSentinelsReplaceMaster } from "../cluster/failover-readiness.ts";
 import type { NodeProcess, Snapshot } from "../cluster/snapshot.ts";
 import { describeError } from "../base/errors.ts";
 import type { Context } from "../engine/context.ts";
-import type { NodeId } from "../config/topology.ts";
+import { isOnLocalHost, type NodeId } from "../config/topology.ts";
 import { decideRestart } from "./restart-policy.ts";
 
 /** A set of processes that can be inspected and started: the nodes or the auxiliary services. */
@@ -88,6 +88,7 @@ export class ProcessRestarter {
     canAct: boolean,
   ): Promise<void> {
     for (const process of processes) {
+      if (process.state === "unknown" || !isOnLocalHost(this.ctx.topology, process)) continue;
       await this.reportExit(process);
       const watched = this.updateWatched(process);
       this.checkRecovery(process, watched, snapshot);

@@ -11,7 +11,8 @@ import { concludeAbandonedSwitchover } from "../features/failover/switchover/con
 import { shortenInfoPeriod } from "../engine/actions/sentinel-periods.ts";
 import { readAuxServiceExitReason, readNodeExitReason } from "../engine/log-reasons.ts";
 import type { ReplicationPositions } from "../runtimes/node-records.ts";
-import { findNodeByAddress, type NodeId } from "../config/topology.ts";
+import { isLeadSupervisor } from "../cluster/lead-supervisor.ts";
+import { findNodeByAddress, isOnLocalHost, type NodeId } from "../config/topology.ts";
 import {
   needsFreshestReplica,
   findFreshestReplicas,
@@ -94,6 +95,8 @@ export class Supervisor {
   private readonly lostWrites: LostWritesRecorder;
   private readonly historyLogger: HistoryLogger;
   private readonly taskRunner: SupervisorTaskRunner;
+  /** Null while another host's supervisor leads. */
+  private leadTaskRunner: SupervisorTaskRunner | null = null;
   private snapshot: Snapshot | null = null;
   private pendingRepairs: PendingSafeStartConfigRevert[] = [];
   private positions: ReplicationPositions | null;
@@ -103,11 +106,16 @@ export class Supervisor {
   private lastPids = "";
   private lastHousekeepingAt = -Infinity;
 
+  /**
+   * @param tasks the tasks that every supervisor runs
+   * @param createLeadTasks creates the tasks that run only while this supervisor leads; see `isLeadSupervisor`
+   */
   constructor(
     private readonly ctx: ObservingContext,
     private readonly environment: SupervisorHostCallbacks,
     tasks: readonly SupervisorTask[],
-    metrics: SupervisorTaskMetrics | null,
+    private readonly createLeadTasks: () => SupervisorTask[],
+    private readonly metrics: SupervisorTaskMetrics | null,
   ) {
     this.positions = environment.readPositions();
     this.lastPassAt = ctx.clock.monotonic();
@@ -156,6 +164,7 @@ export class Supervisor {
     }
     this.failoverListener.close();
     this.taskRunner.stop();
+    this.leadTaskRunner?.stop();
     if (this.environment.holdsLock()) this.recordEvent({ kind: "supervisor", cause: "stopped" });
   }
 
@@ -253,10 +262,12 @@ export class Supervisor {
     this.lastObservedAt = startedAt;
     const snapshot = await observeCluster(this.ctx);
     this.failoverListener.onSnapshot(snapshot);
+    const isLead = isLeadSupervisor(this.ctx.topology, snapshot);
     await this.detectMasterChange(snapshot);
     const before = this.snapshot;
     this.snapshot = snapshot;
     this.taskRunner.onSnapshot(snapshot);
+    this.runLeadTasks(snapshot, isLead);
     this.masterWatcher.onSnapshot(snapshot, processes);
     this.observeIntervalMs =
       listConvergenceIssues(this.ctx.topology, snapshot).length === 0
@@ -264,6 +275,7 @@ export class Supervisor {
         : OBSERVE_INTERVAL_MS;
     await this.recordPositions(snapshot);
     const due = await this.findDueRepairs(snapshot, startedAt, tilted);
+    if (!isLead) return;
     // An operation may set its own priorities and periods, and reverts them itself.
     if (!tilted && snapshot.operation === null) await this.timing.reconcile(snapshot);
     if (!tilted && getActiveOperation(snapshot.operation) === null && snapshot.pause === null) {
@@ -276,10 +288,21 @@ export class Supervisor {
     if (outcome !== null) this.recordEvent({ kind: "config", cause: outcome });
   }
 
+  private runLeadTasks(snapshot: Snapshot, isLead: boolean): void {
+    if (isLead) {
+      this.leadTaskRunner ??= new SupervisorTaskRunner(this.ctx, this.createLeadTasks(), this.metrics);
+      this.leadTaskRunner.onSnapshot(snapshot);
+    } else {
+      this.leadTaskRunner?.stop();
+      this.leadTaskRunner = null;
+    }
+  }
+
   private async detectMasterChange(snapshot: Snapshot): Promise<void> {
     const last = this.snapshot?.master?.node ?? this.positions?.master ?? null;
     const change = await this.masterChanges.detect(last, snapshot);
-    if (change === null) return;
+    // On plain hosts, every supervisor sees the change. The one on the new master's host records it.
+    if (change === null || !this.isLocalNode(change.to)) return;
     const { epoch } = snapshot;
     const candidates = this.masterWatcher.getCandidates(change.from, change.to, this.snapshot) ?? undefined;
     this.recordEvent({
@@ -347,15 +370,19 @@ export class Supervisor {
   }
 
   private createFailoverCallbacks(): FailoverListenerEvents {
+    const { topology } = this.ctx;
     return {
       getLastSnapshot: () => this.snapshot,
       isRequestingFailover: () => this.masterWatcher.isRequestingFailover,
+      shouldPropagate: ({ selectedReplica: { host, port } }) =>
+        isOnLocalHost(topology, findNodeByAddress(topology, host, port) ?? {}),
       onMasterAnnounced: () => this.requestObservation(),
       onPropagating: (to, epoch) => this.masterChanges.markRecorded(to, epoch),
       onPropagated: (result) => this.recordPropagatedFailover(result),
       onMasterReplaced: (node, epoch) => this.lostWrites.onMasterReplaced(node, epoch),
       onDemoted: (node, { master, epoch }) => {
         this.lostWrites.onDemoted(node);
+        if (!this.isLocalNode(master)) return;
         const cause = `was still acting as master; reconfigured as a replica of ${master}`;
         this.recordEvent({ kind: "config", node, epoch, cause });
       },
@@ -366,6 +393,10 @@ export class Supervisor {
     const cause = `the Sentinels promoted a new master (leader: ${leader}), and the supervisor propagated the change immediately`;
     this.recordEvent({ kind: "failover", from, to, epoch, durationsMs, cause });
     this.requestObservation();
+  }
+
+  private isLocalNode(id: NodeId): boolean {
+    return isOnLocalHost(this.ctx.topology, requireNode(this.ctx.topology, id));
   }
 
   private createRestarterCallbacks() {

@@ -62,11 +62,11 @@ export const DRY_RUN_OPTION = ["--dry-run", "show the steps without changing any
 export const CONSOLE_JOB_FLAGS = ["--confirmed <impacts>", "--progress"] as const;
 
 /**
- * Thrown when a command opens a Kubernetes cluster from outside, where its nodes are unreachable. The CLI
- * catches it and runs the command through kubectl.
+ * Thrown when a command opens a cluster from a workstation, which has neither its state nor its passwords. The
+ * CLI catches it and runs the command through kubectl or SSH.
  */
-export class KubectlExecutionRequired extends Error {
+export class RemoteExecutionRequired extends Error {
   constructor(readonly topology: Topology) {
-    super(`cluster ${topology.name} runs on Kubernetes`);
+    super(`cluster ${topology.name} does not run on this host`);
   }
 }

@@ -2,6 +2,7 @@ import { loadContextForRunningNodes, createContext, type Context } from "../engi
 import { VedetteError } from "../base/errors.ts";
 import type { Secrets } from "../runtimes/credentials.ts";
 import { ensureSecrets, readSecrets, readAvailableSecrets } from "../runtimes/host/cluster-secrets.ts";
+import { ensureSharedSecrets } from "../runtimes/linux-hosts/hosts-runtime.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateDirUsable } from "../state/state-marker.ts";
 import { PARTIAL_ACCESS_MIGRATION_MESSAGE } from "../config/drift-advice.ts";
@@ -11,7 +12,7 @@ import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 import type { Io } from "./io.ts";
 import { loadTopologyWithRuntime, openRuntime, parseRuntimeKind } from "./open-runtime.ts";
 import type { CliOptions } from "./options.ts";
-import { KubectlExecutionRequired } from "./command.ts";
+import { RemoteExecutionRequired } from "./command.ts";
 import type { SupervisableRuntime } from "../runtimes/runtime.ts";
 
 /**
@@ -102,14 +103,21 @@ export async function openContextForStart(
 ): Promise<ManagedClusterContext> {
   const topology = resolveTopology(options, warn);
   assertStateDirUsable(topology, getStatePaths(topology));
-  await ensureSecrets(topology, Date.now(), (line) => io.log(line));
+  const ensure = () => ensureSecrets(topology, Date.now(), (line) => io.log(line));
+  await (topology.localHost === null
+    ? ensure()
+    : ensureSharedSecrets(topology, options.excludeHost ?? [], ensure));
   return createCliContext(io, options, topology);
 }
 
 function resolveTopology(options: CliOptions, warn: (line: string) => void): Topology {
   const { topology } = loadTopologyWithRuntime(options.file ?? null, options.runtime, warn);
-  if (RUNTIME_TRAITS[topology.runtime].runsCommandsInCluster && !isInSupervisorPod())
-    throw new KubectlExecutionRequired(topology);
+  if (
+    RUNTIME_TRAITS[topology.runtime].runsCommandsInCluster &&
+    !isInSupervisorPod() &&
+    topology.localHost === null
+  )
+    throw new RemoteExecutionRequired(topology);
   return topology;
 }
 
@@ -128,6 +136,6 @@ export function createCliContext(
   const secrets = knownSecrets ?? readSecrets(topology);
   const isQuiet = options.json === true && options.progress !== true;
   const report = isQuiet ? () => {} : (line: string) => io.log(`  ${line}`);
-  const runtime = openRuntime(topology, secrets, report);
+  const runtime = openRuntime(topology, secrets, report, options.excludeHost);
   return { ...createContext(topology, runtime, secrets, report), runtime };
 }

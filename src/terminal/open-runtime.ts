@@ -2,6 +2,7 @@ import type { SupervisableRuntime } from "../runtimes/runtime.ts";
 import { createDockerRuntime } from "../runtimes/docker/docker-runtime.ts";
 import { createKubernetesRuntime } from "../runtimes/kubernetes/kubernetes-runtime.ts";
 import { createLocalRuntime } from "../runtimes/local/local-runtime.ts";
+import { createHostsRuntime } from "../runtimes/linux-hosts/hosts-runtime.ts";
 import { UsageError } from "../base/errors.ts";
 import type { Secrets } from "../runtimes/credentials.ts";
 import { getStatePaths } from "../state/state-paths.ts";
@@ -13,12 +14,14 @@ import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 import { RUNTIME_KINDS } from "../config/settings/cluster-settings.ts";
 
 /**
- * Creates the runtime (local, Docker or Kubernetes) for a topology, including access to its state directory.
+ * Creates the runtime for a topology, including access to its state directory.
+ * @param excludedHosts the names of hosts that operations may ignore (`--exclude-host`)
  */
 export function openRuntime(
   topology: Topology,
   secrets: Secrets,
   report: (line: string) => void,
+  excludedHosts: readonly string[] = [],
 ): SupervisableRuntime {
   switch (topology.runtime) {
     case "docker":
@@ -27,6 +30,8 @@ export function openRuntime(
       return createKubernetesRuntime(topology, secrets, process.env[POD_NAMESPACE_ENV] ?? "");
     case "local":
       return createLocalRuntime(topology, secrets);
+    case "hosts":
+      return createHostsRuntime(topology, secrets, excludedHosts);
   }
 }
 

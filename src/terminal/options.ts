@@ -11,6 +11,8 @@ export interface CliOptions {
   json?: boolean | string;
   yes?: boolean;
   runtime?: string;
+  /** The names of the hosts that an operation may ignore. */
+  excludeHost?: string[];
   dryRun?: boolean;
   /** The impacts that the user confirmed in the console, one per line. */
   confirmed?: string;

@@ -19,7 +19,7 @@ const DEFAULT_SETTINGS: Pick<LogSettings, "format" | "level"> = { format: "text"
  * @param topology null if the configuration has not been loaded; the default format and level then apply
  */
 export function createProcessLogger(
-  component: "supervisor" | "console" | "role-labeler",
+  component: "supervisor" | "console" | "role-labeler" | "agent",
   topology: Pick<Topology, "name" | "logs"> | null,
   write: LogWriter = writeToStdout,
 ): Reporter {

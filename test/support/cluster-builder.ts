@@ -183,6 +183,10 @@ class ClusterBuilder {
       throw new Error("a cluster must have at least one data node and one Sentinel");
     return {
       name: "mymaster",
+      hosts: [],
+      localHost: null,
+      sshConfig: null,
+      agentPort: 16_379,
       binaries: null,
       runtime: "local",
       production: false,

@@ -148,6 +148,7 @@ function buildAofRepairCommand(topology: Topology, node: RedisNode, dataDir: str
     `cp -a ${shellQuoteIfNeeded(dir)} ${shellQuoteIfNeeded(`${dir}.damaged`)} && ${binary} --fix ${shellQuoteIfNeeded(manifest)}`;
   switch (topology.runtime) {
     case "local":
+    case "hosts":
       return buildCommand("redis-check-aof");
     case "docker": {
       const container = getContainerName(topology.name, node.id);

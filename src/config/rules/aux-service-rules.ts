@@ -113,7 +113,12 @@ export function checkAlertmanagerHasReceiver(
 }
 
 /** Whether the runtime can run Alertmanager and Grafana. If it cannot, its own rules reject these keys. */
-const HAS_MONITORING_ADD_ONS: Record<RuntimeKind, boolean> = { local: true, docker: true, kubernetes: false };
+const HAS_MONITORING_ADD_ONS: Record<RuntimeKind, boolean> = {
+  local: true,
+  docker: true,
+  kubernetes: false,
+  hosts: true,
+};
 
 /** Reports an error if the file enables Alertmanager or Grafana while Prometheus is off. */
 export function checkAddOnsRequirePrometheus(

@@ -13,6 +13,7 @@ import {
   defineDurationKey,
   defineFileKey,
   defineOnOffKey,
+  defineOptionalKey,
   defineBooleanKey,
   keyWithDefault,
   defineSizeKey,
@@ -26,9 +27,10 @@ import { WORKLOAD_PROFILES, NODE_SIZES } from "./tuning-profiles.ts";
 import { PROXY_SECTION } from "./proxy-settings.ts";
 import { defineSection, type ResolvedConfigValues } from "./config-sections.ts";
 import { SECURITY_SECTION } from "./security-keys.ts";
-import { hostSchema, zodRequirementError, enumSchema, stringSchema } from "../value-schemas.ts";
+import { AGENT_PORT_OFFSET, HOSTS_KEY } from "./host-settings.ts";
+import { hostSchema, portSchema, zodRequirementError, enumSchema, stringSchema } from "../value-schemas.ts";
 
-export const RUNTIME_KINDS = ["local", "docker", "kubernetes"] as const;
+export const RUNTIME_KINDS = ["local", "docker", "kubernetes", "hosts"] as const;
 
 const clusterNameSchema = () =>
   stringSchema(
@@ -59,7 +61,17 @@ const KEYS = {
   runtime: defineEnumKey(
     RUNTIME_KINDS,
     "local",
-    "Where the nodes run: as processes on this host (local), in containers on this host (docker), or as pods (kubernetes)",
+    "Where the nodes run: as processes on this host (local), in containers on this host (docker), as pods (kubernetes), or on Linux hosts with systemd (hosts)",
+  ),
+  hosts: HOSTS_KEY,
+  sshConfig: defineFileKey(
+    "The SSH configuration file for reaching the hosts; default: that of the user",
+    "~/.ssh/config",
+  ),
+  agentPort: defineOptionalKey(
+    portSchema,
+    `redis.port + ${AGENT_PORT_OFFSET}`,
+    "The port on which each host's agent accepts requests from the other hosts",
   ),
   binaries: defineFileKey(
     "The directory that contains redis-server and redis-cli; default: found on PATH",

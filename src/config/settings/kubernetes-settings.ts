@@ -200,7 +200,7 @@ const SENTINEL_PERIODS_MS = {
  * monitoring is off because Kubernetes clusters usually have their own. Also disables the console and
  * shortens the Sentinel periods.
  */
-export function applyKubernetesDefaults(hasSecurity: boolean, values: ConfigValueResolver): void {
+export function applyKubernetesDefaults(security: unknown, values: ConfigValueResolver): void {
   const monitoringDefaults = {
     monitoring: "off",
     "monitoring.prometheus": "off",
@@ -210,7 +210,7 @@ export function applyKubernetesDefaults(hasSecurity: boolean, values: ConfigValu
     ...monitoringDefaults,
     ...SENTINEL_PERIODS_MS,
     console: "off",
-    ...(!hasSecurity && { "security.auth": "acl" }),
+    ...(security == null && { "security.auth": "acl" }),
   };
   values.addPresets(presets, { from: "derived", reason: "runtime kubernetes" });
 }

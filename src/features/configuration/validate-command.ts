@@ -121,6 +121,7 @@ async function openValidationSandbox(topology: Topology): Promise<ConfigValidati
     case "docker":
       return createDockerValidationSandbox(new DockerEngine(resolveDockerSocket(process.env)), topology);
     case "local":
+    case "hosts":
     case "kubernetes":
       return createLocalValidationSandbox(topology, requireRedisBinaries(getEnvWithBinariesPath(topology)));
   }

@@ -207,6 +207,7 @@ const HOST_NETWORK_REASON = "processes that share the host's network cannot be d
 const NO_DISCONNECT_REASONS: Record<RuntimeKind, string> = {
   local: HOST_NETWORK_REASON,
   docker: HOST_NETWORK_REASON,
+  hosts: "Vedette does not disconnect hosts from the network",
   kubernetes: "Vedette does not disconnect pods from the network",
 };
 

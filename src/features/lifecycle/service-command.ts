@@ -111,6 +111,7 @@ function listRequiredBinaries(topology: Topology, clusterOwner: number | undefin
     case "docker":
       return [requireBinary("docker", process.env)];
     case "local":
+    case "hosts":
     case "kubernetes": {
       // The owner's binaries are not trusted for root, which only needs their paths. The unit checks them
       // when it runs as the owner.

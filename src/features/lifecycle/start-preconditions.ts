@@ -92,6 +92,7 @@ export function assertDataFormatSupported(
     .find((each) => each !== null);
   const reinstallActions: Record<RuntimeKind, string> = {
     local: "reinstall",
+    hosts: "reinstall",
     docker: "set images.redis back to",
     kubernetes: "set images.redis back to",
   };

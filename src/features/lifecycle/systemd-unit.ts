@@ -43,6 +43,7 @@ const ENGINE_UNITS: Record<RuntimeKind, string | null> = {
   local: null,
   docker: "docker.service",
   kubernetes: null,
+  hosts: null,
 };
 
 /**

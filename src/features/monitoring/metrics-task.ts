@@ -151,6 +151,7 @@ function getListenOptions(
     case "kubernetes":
       return { hosts: () => [ALL_INTERFACES], port, subnet: `${ALL_INTERFACES}/0` };
     case "local":
+    case "hosts":
     case "docker": {
       if (!usesBridgeNetwork(topology)) return { hosts: () => [MONITORING_HOST], port, subnet: null };
       const { subnet } = topology.docker;

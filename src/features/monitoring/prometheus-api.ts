@@ -168,6 +168,7 @@ export async function requireMonitoringServiceUrl(
     const advice: Record<RuntimeKind, string> = {
       local: enableAdvice,
       docker: enableAdvice,
+      hosts: enableAdvice,
       kubernetes: `use your own ${name}, because Vedette does not deploy one on Kubernetes; \`monitoring: on\` creates the objects that your monitoring stack needs`,
     };
     throw new VedetteError(`${action}: ${name} is not enabled`, { next: advice[topology.runtime] });

@@ -78,6 +78,7 @@ async function resolveUpgradeTarget(ctx: Context, { to }: CliOptions): Promise<s
       case "docker":
         return resolveUpgradeImage(topology, to);
       case "local":
+      case "hosts":
       case "kubernetes":
         return nullIfOnPath(resolveBinaryDirectory(to));
     }

@@ -43,6 +43,7 @@ import {
   isLockAcquired,
   type FileLock,
   type LockRecord,
+  type RemoteLockHolder,
 } from "../../state/file-locks.ts";
 import { createPrivateDir, readText, replaceJson } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
@@ -55,18 +56,20 @@ import { getSupervisorLock } from "./supervisor-process.ts";
 const RECORD_LOCK_TIMEOUT_MS = 5_000;
 
 /** How long a command waits for the lease while another command holds it, in ms. */
-const LEASE_TIMEOUT_MS = 3_000;
+export const LEASE_TIMEOUT_MS = 3_000;
 /**
  * How long a command waits for a supervisor repair to finish, in ms. After a killed `up`, a repair may start
  * several nodes in turn, and each container takes seconds on a busy host.
  */
-const REPAIR_WAIT_TIMEOUT_MS = 60_000;
+export const REPAIR_WAIT_TIMEOUT_MS = 60_000;
 /** Delay before a wait for the lease is reported, in ms. Users do not notice a shorter wait. */
-const WAIT_NOTICE_DELAY_MS = 1_000;
+export const WAIT_NOTICE_DELAY_MS = 1_000;
 
-interface LeaseRequest {
+/** Describes the operation that needs the lease. */
+export interface LeaseRequest {
   name: string;
   kind: OperationKind;
+  remoteHolder?: RemoteLockHolder;
 }
 
 /**
@@ -90,7 +93,7 @@ export class FileClusterStore implements ClusterStore {
     const startedAt = clock.monotonic();
     let reported = false;
     for (;;) {
-      const lock = (kind === "repair" ? tryLockRepair : tryLockOperation)(paths, operation, clock.now());
+      const lock = tryLockLease(paths, operation, clock.now());
       if (isLockAcquired(lock)) return createLease(topology, paths, name, clock, lock);
       const holderDescription = describeBackgroundHolder(lock, operation, paths);
       const waited = clock.monotonic() - startedAt;
@@ -112,8 +115,8 @@ export class FileClusterStore implements ClusterStore {
       ? (getLockHolder(this.paths.lockDir("repair")) ?? operationLock)
       : operationLock;
     if (lock === null) return null;
-    const { name, kind = "change", pid, since, token, waiting = false } = lock;
-    return { name, kind, pid, since, token, isWaiting: waiting };
+    const { name, kind = "change", pid, since, token, waiting = false, remoteHolder } = lock;
+    return { name, kind, pid, since, token, isWaiting: waiting, ...remoteHolder };
   }
 
   async acquireLock(work: ExclusiveTask): Promise<Lock> {
@@ -231,12 +234,23 @@ export function readStateRecord<T>(root: string, { name, schema, critical }: Sta
 
 const getRecordFile = (root: string, name: string) => join(root, `${name}.json`);
 
+/** Tries to acquire the lock behind the operation lease. Returns the holder's record if the lease is taken. */
+export function tryLockLease(paths: StatePaths, request: LeaseRequest, now: number): FileLock | LockRecord {
+  return (request.kind === "repair" ? tryLockRepair : tryLockOperation)(paths, request, now);
+}
+
 /**
  * Tries to acquire the operation lock. Fails while the supervisor is still running a repair that it started
  * alongside a waiting operation.
  */
 function tryLockOperation(paths: StatePaths, operation: LeaseRequest, now: number): FileLock | LockRecord {
-  const lock = tryAcquireLock(paths.lockDir("operation"), operation.name, now, operation.kind);
+  const lock = tryAcquireLock(
+    paths.lockDir("operation"),
+    operation.name,
+    now,
+    operation.kind,
+    operation.remoteHolder,
+  );
   const repair = getLockHolder(paths.lockDir("repair"));
   if (!isLockAcquired(lock) || repair === null) return lock;
   lock.release();
@@ -253,7 +267,7 @@ function tryLockOperation(paths: StatePaths, operation: LeaseRequest, now: numbe
 function tryLockRepair(paths: StatePaths, repair: LeaseRequest, now: number): FileLock | LockRecord {
   const waiting = getLockHolder(paths.lockDir("operation"));
   if (waiting?.waiting !== true) return tryLockOperation(paths, repair, now);
-  const lock = tryAcquireLock(paths.lockDir("repair"), repair.name, now, repair.kind);
+  const lock = tryAcquireLock(paths.lockDir("repair"), repair.name, now, repair.kind, repair.remoteHolder);
   if (!isLockAcquired(lock)) return lock;
   const current = getLockHolder(paths.lockDir("operation"));
   if (current?.token === waiting.token && current.waiting === true) return lock;

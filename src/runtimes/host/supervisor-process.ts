@@ -111,11 +111,13 @@ export async function killHungSupervisorProcess(
 /**
  * Starts the supervisor unless an up-to-date one is running. Replaces a supervisor that is hung or has outdated
  * settings.
+ * @param spawn starts the process, and returns an object whose `text` describes its exit once it has exited
  */
 export async function startSupervisorProcess(
   topology: Topology,
   secrets: Secrets,
   paths: StatePaths,
+  spawn: () => { text: string | null } = () => spawnSupervisor(topology, paths),
 ): Promise<{ pid: number; alreadyRunning: boolean }> {
   await killHungSupervisorProcess(paths);
   const lock = getSupervisorLock(paths);
@@ -126,7 +128,7 @@ export async function startSupervisorProcess(
   const copied = getLockHolder(paths.lockDir("supervisor"));
   if (copied !== null && isProcessOfOriginalCluster(copied.pid, paths.root))
     releaseLock(paths.lockDir("supervisor"), copied);
-  const exit = spawnSupervisor(topology, paths);
+  const exit = spawn();
   const pid = await pollUntil(async () => getSupervisorLock(paths)?.pid ?? (exit.text === null ? null : -1), {
     timeoutMs: START_TIMEOUT_MS,
     intervalMs: 20,
@@ -175,19 +177,19 @@ export async function killSupervisorProcess(paths: StatePaths): Promise<void> {
   );
 }
 
+/** Returns the Node.js arguments that run a cluster's supervisor. */
+export function buildSupervisorArgs({ file, runtime }: Topology): string[] {
+  const fileArgs = file === null ? [] : ["-f", file];
+  return [...NODE_FLAGS, resolvePackageFile(SUPERVISOR_BUNDLE), ...fileArgs, "--runtime", runtime];
+}
+
 function spawnSupervisor(topology: Topology, paths: StatePaths): { text: string | null } {
-  const file = topology.file === null ? [] : ["-f", topology.file];
-  const args = [...file, "--runtime", topology.runtime];
-  const child = spawnLogged(
-    process.execPath,
-    [...NODE_FLAGS, resolvePackageFile(SUPERVISOR_BUNDLE), ...args],
-    {
-      cwd: topology.baseDir,
-      log: paths.log("supervisor"),
-      paths,
-      env: getSupervisorEnv(topology),
-    },
-  );
+  const child = spawnLogged(process.execPath, buildSupervisorArgs(topology), {
+    cwd: topology.baseDir,
+    log: paths.log("supervisor"),
+    paths,
+    env: getSupervisorEnv(topology),
+  });
   const exit: { text: string | null } = { text: null };
   child.once("error", (error) => (exit.text = error.message));
   child.once("exit", (code, signal) => (exit.text = describeProcessExit(code, signal)));

@@ -68,7 +68,7 @@ import { getSupervisorLockName } from "../host/supervisor-process.ts";
 import { clearRestartState, readRestartState, readDesiredState } from "../host/supervisor-records.ts";
 import { findAuxServiceBinary, type FoundAuxServiceBinary } from "./aux-service-binaries.ts";
 import { releasePidFile, findLiveProcess, getLocalProcessStatus, signalProcess } from "./pid-files.ts";
-import { formatLogTail, spawnStartScript } from "./start-files.ts";
+import { formatLogTail, type ProcessLauncher } from "./start-files.ts";
 
 /**
  * Creates the host that runs a cluster's auxiliary services as local processes.
@@ -78,11 +78,11 @@ export function createLocalAuxServices(
   topology: Topology,
   paths: StatePaths,
   secrets: Secrets,
-  onExit: (id: NodeId, exitReason: string) => void,
+  launcher: ProcessLauncher,
 ): AuxServiceHost | null {
   return listAuxServices(topology).length === 0
     ? null
-    : new LocalAuxServices(topology, paths, secrets, onExit);
+    : new LocalAuxServices(topology, paths, secrets, launcher);
 }
 
 /** Alertmanager's web configuration file, next to its main configuration. */
@@ -98,7 +98,7 @@ class LocalAuxServices implements AuxServiceHost {
     private readonly topology: Topology,
     private readonly paths: StatePaths,
     private readonly secrets: Secrets,
-    private readonly onExit: (id: NodeId, exitReason: string) => void,
+    private readonly launcher: ProcessLauncher,
   ) {
     this.ports = new AuxServicePortChecker(topology, paths.root);
   }
@@ -173,11 +173,12 @@ class LocalAuxServices implements AuxServiceHost {
     saveAuxServiceFingerprint(this.paths, id, await this.computeFingerprint(auxService));
     const command = [binary.path, ...binary.args, ...this.buildArgs(auxService)];
     const script = [resolvePackageFile("assets/aux-service-start.sh"), this.paths.pid(id), ...command];
-    const pid = await spawnStartScript(
-      { id, script, dir: this.getServiceDir(auxService), env: this.buildEnv(auxService) },
-      this.paths,
-      (exitReason) => this.onExit(id, exitReason),
-    );
+    const pid = await this.launcher.launch({
+      id,
+      script,
+      dir: this.getServiceDir(auxService),
+      env: this.buildEnv(auxService),
+    });
     if (pid !== null) return { pid, alreadyRunning: false };
     throw new VedetteError(`starting ${id}: the process exited immediately${formatLogTail(id, this.paths)}`, {
       next: `run \`vedette logs ${id}\` to see its log`,

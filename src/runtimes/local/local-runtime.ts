@@ -70,6 +70,7 @@ import {
   writeStartScriptPassword,
   formatLogTail,
   spawnStartScript,
+  type ProcessLauncher,
 } from "./start-files.ts";
 import {
   preserveRunningBinary,
@@ -85,12 +86,23 @@ import { deleteLogs, listLogDirResources } from "../host/log-directory.ts";
  */
 const BOOTSTRAP_PERIOD_MS = 30_000;
 
-/** Creates a runtime that runs nodes as local processes, which outlive the process that started them. */
-export function createLocalRuntime(topology: Topology, secrets: Secrets, clock?: Clock): SupervisableRuntime {
+/**
+ * Creates a runtime that runs nodes as local processes, which outlive the process that started them.
+ * @param serviceManager starts the processes instead of this process
+ */
+export function createLocalRuntime(
+  topology: Topology,
+  secrets: Secrets,
+  clock?: Clock,
+  serviceManager?: ProcessLauncher,
+): SupervisableRuntime {
   const host = openControlHostState(topology, secrets, clock);
   const { paths } = host;
   const exitReasons = new Map<NodeId, string>();
-  const onExit = (id: NodeId, exitReason: string) => void exitReasons.set(id, exitReason);
+  const launcher: ProcessLauncher = serviceManager ?? {
+    launch: (spec) => spawnStartScript(spec, paths, (reason) => void exitReasons.set(spec.id, reason)),
+    cancelRestarts: async () => {},
+  };
   const nodes = createNodeObserver(host);
   const processMonitor = createProcessMonitor(host, exitReasons);
   const data = new LocalNodeDataFileManager(topology, paths);
@@ -106,8 +118,8 @@ export function createLocalRuntime(topology: Topology, secrets: Secrets, clock?:
     nodes,
     processMonitor,
     conflicts: createConflictFinder(host),
-    auxServices: createLocalAuxServices(topology, paths, secrets, onExit),
-    control: createNodeControl(host, { config, effectiveConfig, processMonitor, onExit }),
+    auxServices: createLocalAuxServices(topology, paths, secrets, launcher),
+    control: createNodeControl(host, { config, effectiveConfig, processMonitor, launcher }),
     holds: createRestartHolds(host),
     nodeRecords: {
       read: async () => readLocalClusterOnDiskState(topology, paths, readRecordedNodeAddresses(paths)),
@@ -272,13 +284,12 @@ interface NodeControlDependencies {
   config: NodeConfigManager;
   effectiveConfig: EffectiveConfigReader;
   processMonitor: NodeProcessMonitor;
-  /** Called when a process that was started here exits. */
-  onExit: (id: NodeId, exitReason: string) => void;
+  launcher: ProcessLauncher;
 }
 
 function createNodeControl(
   { topology, paths, clock }: ControlHostState,
-  { config, effectiveConfig, processMonitor, onExit }: NodeControlDependencies,
+  { config, effectiveConfig, processMonitor, launcher }: NodeControlDependencies,
 ): NodeControl {
   return {
     async start(id: NodeId, options: { force?: boolean } = {}): Promise<StartResult> {
@@ -294,9 +305,7 @@ function createNodeControl(
       rmSync(paths.wait(id), { force: true });
       clearRestartState(id, paths);
       const dir = paths.nodeDir(node);
-      const pid = await spawnStartScript({ id, script: [paths.startScript, dir], dir }, paths, (exitReason) =>
-        onExit(id, exitReason),
-      );
+      const pid = await launcher.launch({ id, script: [paths.startScript, dir], dir });
       return { pid, alreadyRunning: false };
     },
 
@@ -310,6 +319,7 @@ function createNodeControl(
       const node = findNode(topology, id); // null if the node was removed from the topology
       const startedAt = clock.monotonic();
       const getElapsedMs = () => Math.round(clock.monotonic() - startedAt);
+      await launcher.cancelRestarts(id);
       const target = findLiveProcess(id, paths);
       if (target === null) return { node: id, outcome: "already-stopped", durationMs: 0 };
       const wasServing = !existsSync(paths.wait(id));

@@ -4,7 +4,13 @@ import { pollUntil } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
 import type { TlsFiles } from "../../config/settings/security-settings.ts";
 import type { ClusterNode, NodeId, Topology } from "../../config/topology.ts";
-import { buildNodeStartEnv, buildTlsEnv, renderShellVariables } from "../../render/node-start-env.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
+import {
+  buildNodeRunnerEnv,
+  buildNodeStartEnv,
+  buildTlsEnv,
+  renderShellVariables,
+} from "../../render/node-start-env.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
 import { replaceFile, createPrivateDir, readText } from "../../state/state-files.ts";
 import { readStateDirMarker } from "../../state/state-marker.ts";
@@ -97,7 +103,7 @@ export function renderStartEnv(
   };
   return renderShellVariables({
     ...facts,
-    SINGLE_HOST: "yes",
+    ...(RUNTIME_TRAITS[topology.runtime].spansHosts ? buildNodeRunnerEnv(topology) : { SINGLE_HOST: "yes" }),
     ...(tls !== null && buildTlsEnv(tls)),
     ...externalMasterVars,
   });
@@ -108,8 +114,19 @@ const PID_FILE_TIMEOUT_MS = 10_000;
 
 const TAIL_LINES = 6;
 
+/** Starts the processes of a host, either directly or through a service manager. */
+export interface ProcessLauncher {
+  /**
+   * Runs a start script, and returns its PID once it has written the PID file. Returns null if it has already
+   * exited by then.
+   */
+  launch(spec: StartScriptSpec): Promise<number | null>;
+  /** Keeps the service manager from restarting a process, until the next `launch`. Call it before stopping one. */
+  cancelRestarts(id: NodeId): Promise<void>;
+}
+
 /** Describes the start script to run for the process `id`. */
-interface StartScriptSpec {
+export interface StartScriptSpec {
   id: NodeId;
   /** The script's path and arguments. */
   script: readonly string[];

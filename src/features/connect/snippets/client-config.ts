@@ -124,6 +124,7 @@ function getClientCredentials(topology: Topology): ClientCredentials | null {
       return { username, variable: PASSWORD_VARIABLE, source: `the Secret ${secret}`, command };
     }
     case "local":
+    case "hosts":
     case "docker":
       return {
         username,

@@ -267,6 +267,7 @@ const REQUIRES_CONTAINER_LIMITS: Record<RuntimeKind, boolean> = {
   local: false,
   docker: true,
   kubernetes: false,
+  hosts: false,
 };
 
 function checkResourceLimits({ topology, diagnostics }: ChecklistInputs): ChecklistResult {
@@ -314,6 +315,7 @@ function checkLogCollection({ topology }: ChecklistInputs): ChecklistResult {
     local: logFiles,
     docker: "the containers' logs",
     kubernetes: logFiles,
+    hosts: logFiles,
   };
   return {
     result: "unverified",

@@ -75,6 +75,7 @@ export async function collectRenderedConfigFiles(topology: Topology): Promise<Su
 async function renderForRuntime(topology: Topology): Promise<RenderedFile[]> {
   switch (topology.runtime) {
     case "local":
+    case "hosts":
       return renderLocalRuntimeConfigFiles(topology);
     case "kubernetes": {
       const view = toInContainerTopology(topology);

@@ -13,7 +13,7 @@ import {
 import { forceSentinelToPollReplicas } from "../../../engine/actions/promotion/refresh-replica-info.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import type { Lease } from "../../../state/cluster-store.ts";
-import type { NodeId } from "../../../config/topology.ts";
+import { isOnLocalHost, type NodeId } from "../../../config/topology.ts";
 import {
   decideFastFailover,
   type FastFailoverDecision,
@@ -98,6 +98,7 @@ export class MasterProcessExitWatcher {
   findExitedMaster(processes: readonly NodeProcess[]): NodeProcess | null {
     const process = processes.find((each) => each.node === this.knownMaster?.master);
     if (process === undefined || this.handledPid === this.knownMaster?.pid) return null;
+    if (process.state === "unknown" || !isOnLocalHost(this.ctx.topology, process)) return null;
     const replaced = this.ctx.runtime.autoRestarts && process.pid !== this.knownMaster?.pid;
     return process.state === "stopped" || replaced ? process : null;
   }

@@ -172,7 +172,12 @@ function explainCertificateBypass(
 }
 
 /** Whether a running node can move to another port. Docker publishes a container's ports when it creates it. */
-const CAN_CHANGE_PORTS_LIVE: Record<RuntimeKind, boolean> = { local: true, docker: false, kubernetes: true };
+const CAN_CHANGE_PORTS_LIVE: Record<RuntimeKind, boolean> = {
+  local: true,
+  docker: false,
+  kubernetes: true,
+  hosts: false,
+};
 
 /**
  * Returns a conflict if TLS is switched on or off and some node has no vacated port to forward. A port serves

@@ -1,0 +1,27 @@
+import { findNode, getMajority, type Topology } from "../config/topology.ts";
+import type { Snapshot } from "./snapshot.ts";
+
+/**
+ * Returns whether the supervisor in this process does the work that concerns the whole cluster, such as repairs,
+ * the availability record and scheduled jobs. Always true if the cluster has only one supervisor.
+ */
+export function isLeadSupervisor(topology: Topology, snapshot: Snapshot): boolean {
+  return topology.localHost === null || selectLeadHost(topology, snapshot) === topology.localHost;
+}
+
+/**
+ * Returns the host whose supervisor leads, or null if the observer cannot reach a majority of the hosts.
+ *
+ * The lead follows the master, so it needs no election of its own. The first reachable host stands in while there
+ * is no master, or the master's host is lost. An unreachable host counts as lost only once the Sentinels agree
+ * (`o_down`): in a partial partition, its supervisor still leads.
+ */
+export function selectLeadHost(topology: Topology, snapshot: Snapshot): string | null {
+  const { master, sentinels, unreachableHosts } = snapshot;
+  const reachable = topology.hosts.map(({ name }) => name).filter((name) => !unreachableHosts?.has(name));
+  if (reachable.length < getMajority(topology.hosts.length)) return null;
+  const masterHost = findNode(topology, master?.node ?? "")?.hostName;
+  const isMasterDown = sentinels.some(({ flags }) => flags.includes("o_down"));
+  if (masterHost !== undefined && (reachable.includes(masterHost) || !isMasterDown)) return masterHost;
+  return reachable[0] ?? null;
+}

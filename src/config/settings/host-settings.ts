@@ -1,0 +1,120 @@
+import * as z from "zod";
+import { defineConfigKey, type ConfigKey } from "../config-keys.ts";
+import { isIpAddress, isValidHost, normalizeHost, splitBindEntries } from "../names-and-addresses.ts";
+import type { ConfigValueResolver } from "../value-resolver.ts";
+import * as shapes from "../value-schemas.ts";
+
+/** A Linux host that runs one Sentinel and, unless it is a witness, one data node. */
+export interface ClusterHost {
+  /** Identifies the host in commands and in the names of its nodes. */
+  name: string;
+  /** The destination for `ssh`: `[USER@]HOST` or `ssh://[USER@]HOST[:PORT]`. */
+  ssh: string;
+  /**
+   * The address that the other hosts and the clients use. If the file sets none, this is the SSH host name
+   * until `vedette up` has detected the address; the copy of the file on the hosts always sets it.
+   */
+  address: string;
+  /** The addresses that the host's processes listen on. */
+  bind: string[];
+  /** The failure domain, such as an availability zone or a rack. */
+  zone: string | null;
+  witness: boolean;
+}
+
+/** The directory on each host that contains one configuration directory per cluster. */
+export const HOSTS_CONFIG_DIR = "/etc/vedette";
+
+/** The file next to a host's `vedette.yaml` that contains the name of that host. Workstations do not have it. */
+export const LOCAL_HOST_FILE = "this-host";
+
+/** The default of `agentPort` is this much higher than `redis.port`, so that clusters on the same hosts differ. */
+export const AGENT_PORT_OFFSET = 10_000;
+
+const HOST_NAME_PATTERN = /^[a-z0-9](?:[a-z0-9-]{0,38}[a-z0-9])?$/;
+const SSH_DESTINATION_PATTERN =
+  /^(?:ssh:\/\/(?:\w[\w.-]*@)?(\[[\da-f:]+\]|\w[\w.-]*)(?::\d{1,5})?|(?:\w[\w.-]*@)?(\w[\w.:-]*))$/i;
+
+/** Returns the host part of an SSH destination, or null if the destination is malformed. */
+export function parseSshHost(destination: string): string | null {
+  const [, uriHost, plainHost] = SSH_DESTINATION_PATTERN.exec(destination) ?? [];
+  const host = normalizeHost(uriHost ?? plainHost ?? "");
+  return isValidHost(host) ? host : null;
+}
+
+function hostsSchema() {
+  const destination = shapes.stringSchema(
+    "an SSH destination, such as admin@redis-a.example.com or ssh://10.0.0.5:2222",
+    (text) => parseSshHost(text) !== null,
+  );
+  const mapping = z.strictObject(
+    {
+      ssh: destination.describe("The destination for ssh, which may be an alias from the SSH configuration"),
+      name: shapes
+        .stringSchema("at most 40 lowercase letters, digits and dashes", HOST_NAME_PATTERN)
+        .describe("The host's name in commands and node names; default: the first label of the SSH host name")
+        .optional(),
+      address: shapes
+        .hostSchema()
+        .describe("The address that other hosts and clients use; default: the address that accepts SSH")
+        .optional(),
+      bind: shapes.bindAddressesSchema().describe("The addresses to listen on; default: address").optional(),
+      zone: shapes
+        .stringSchema("a name such as eu-west-1a", /^[\w.-]{1,63}$/)
+        .describe("The host's failure domain, such as an availability zone or a rack")
+        .optional(),
+      witness: shapes.booleanSchema().describe("Run only a Sentinel on this host; default: false").optional(),
+    },
+    shapes.YAML_MAPPING_REQUIRED_ERROR,
+  );
+  const message = shapes.zodRequirementError(
+    "be a list of SSH destinations, or of mappings with the key ssh",
+  );
+  return z.array(z.union([destination, mapping], message), message).min(1, message);
+}
+
+type HostEntry = z.infer<ReturnType<typeof hostsSchema>>[number];
+
+function resolveHost(entry: HostEntry): ClusterHost {
+  const fields = typeof entry === "string" ? { ssh: entry } : entry;
+  const sshHost = parseSshHost(fields.ssh) ?? "";
+  const address = normalizeHost(fields.address ?? sshHost);
+  const label = isIpAddress(sshHost) ? sshHost : (sshHost.split(".")[0] ?? "");
+  return {
+    name: fields.name ?? label.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-"),
+    ssh: fields.ssh,
+    address,
+    bind: [fields.bind ?? address].flat().flatMap(splitBindEntries),
+    zone: fields.zone ?? null,
+    witness: fields.witness ?? false,
+  };
+}
+
+/** The `hosts` key. It resolves to an empty list if the file does not set it. */
+export const HOSTS_KEY: ConfigKey<ClusterHost[]> = defineConfigKey(
+  hostsSchema,
+  "The Linux hosts that run the cluster, each with one Sentinel and one data node; selects runtime: hosts",
+  (raw, path, values) => values.resolve<HostEntry[]>(path, raw, []).map(resolveHost),
+  (hosts) => hosts.map(({ name }) => name).join(" "),
+);
+
+/** Returns the ID of a host's data node or Sentinel: `db1` → `redis-db1`, and `redis-a` → `redis-sentinel-a`. */
+export function getHostNodeId(kind: "redis" | "sentinel", hostName: string): string {
+  const suffix = hostName.replace(/^redis-/, "");
+  return kind === "redis" ? `redis-${suffix}` : `redis-sentinel-${suffix}`;
+}
+
+/** Returns the name of the systemd unit that runs one of a cluster's processes, such as `vedette-redis@shop.service`. */
+export function getHostUnitName(cluster: string, component: string): string {
+  return `vedette-${component}@${cluster}.service`;
+}
+
+/** Registers the defaults that differ on plain hosts. The nodes are reachable over the network, so security is on. */
+export function applyHostsDefaults(security: unknown, values: ConfigValueResolver): void {
+  const presets = {
+    stateDir: "/var/lib/vedette",
+    "backup.dir": "/var/backups/vedette",
+    ...(security !== "off" && { "security.auth": "acl", "security.tls": "on" }),
+  };
+  values.addPresets(presets, { from: "derived", reason: "runtime hosts" });
+}

@@ -1,0 +1,220 @@
+import { randomUUID } from "node:crypto";
+import { createReadStream, createWriteStream, existsSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { VedetteError } from "../../base/errors.ts";
+import type { NodeProcess } from "../../cluster/snapshot.ts";
+import { findNode, isOnLocalHost, type NodeId, type Topology } from "../../config/topology.ts";
+import { listLogFiles } from "../../state/log-files.ts";
+import { createPrivateDir, removeTree } from "../../state/state-files.ts";
+import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
+import type { Secrets } from "../credentials.ts";
+import { getSupervisorEnv } from "../host/child-environment.ts";
+import { getTrustedServerUids, readSecrets } from "../host/cluster-secrets.ts";
+import { requireNode } from "../host/control-plane.ts";
+import { buildSupervisorArgs, startSupervisorProcess } from "../host/supervisor-process.ts";
+import { createLocalRuntime } from "../local/local-runtime.ts";
+import { findLiveProcess } from "../local/pid-files.ts";
+import { readLocalDataSetIds } from "../local/local-records.ts";
+import type { RestartHolds } from "../node-host.ts";
+import type { Runtime } from "../runtime.ts";
+import type { AgentApi, RemoteLogFile } from "./agent-api.ts";
+import type { AgentLocks } from "./agent-locks.ts";
+import type { StateReplica } from "./state-replica.ts";
+import { UnitLauncher } from "./unit-launcher.ts";
+
+const SUPERVISOR_ID = "supervisor";
+
+/** Creates the methods of this host's agent. Most belong to the local runtime, with systemd running the processes. */
+export function createAgentService(topology: Topology, locks: AgentLocks, replica: StateReplica): AgentApi {
+  const paths = getStatePaths(topology);
+  const launcher = new UnitLauncher(topology, paths);
+  const secrets = createCurrentSecrets(topology);
+  const local = createLocalRuntime(topology, secrets, undefined, launcher);
+  const { auxServices, conflicts, processMonitor, store } = local;
+  if (conflicts === null || processMonitor === null)
+    throw new Error("the local runtime lacks a required part");
+  const isOwnNode = ({ node }: { node: NodeId }) => isOnLocalHost(topology, requireNode(topology, node));
+  // The supervisor must not restart a process that an administrator has stopped through systemd.
+  const withUnitState = <T extends NodeProcess>(process: T): T => ({
+    ...process,
+    hostName: topology.localHost,
+    ...(launcher.isUnitStopped(process.node) && {
+      shouldRun: false,
+      reason: process.pid === null ? "its systemd unit was stopped" : process.reason,
+    }),
+  });
+  return {
+    nodes: { inspect: async () => (await local.nodes.inspect()).filter(isOwnNode).map(withUnitState) },
+    control: local.control,
+    holds: createHostRestartHolds(topology, paths, local.holds),
+    processMonitor,
+    conflicts,
+    nodeRecords: {
+      read: async () => {
+        const { redis, sentinels, positions } = await local.nodeRecords.read();
+        return { redis: redis.filter(isOwnNode), sentinels: sentinels.filter(isOwnNode), positions };
+      },
+      readDataIds: async () =>
+        Object.fromEntries(
+          Object.entries(readLocalDataSetIds(topology)).filter(([node]) => isOwnNode({ node })),
+        ),
+    },
+    config: local.config,
+    effectiveConfig: local.effectiveConfig,
+    data: pickMethods(local.data, [
+      "getDiskUsage",
+      "setAside",
+      "linkAside",
+      "restoreAside",
+      "deleteAside",
+      "list",
+      "read",
+      "pinFile",
+      "pinAofFiles",
+      "unpinFiles",
+      "readConfig",
+      "install",
+    ]),
+    auxServices: {
+      inspect: async () => ((await auxServices?.inspect()) ?? []).map(withUnitState),
+      getPendingChanges: async () => auxServices?.getPendingChanges() ?? [],
+      prepare: async () => auxServices?.prepare(),
+      start: async (id) => requireAuxServices(local).start(id),
+      reload: async (id) => auxServices?.reload(id),
+      // A unit runs one proxy at a time.
+      drainProxy: async () => {},
+      holdProxy: async () => {},
+      setAside: async (id, part) => requireAuxServices(local).setAside(id, part),
+    },
+    supervisor: createUnitSupervisorControl(topology, secrets, local, launcher),
+    binaries: { getSource: (id) => local.binaries.getSource(id) },
+    stateDirectory: { bind: () => local.stateDirectory.bind() },
+    logs: createLogAccess(paths),
+    uploads: createUploadArea(join(paths.root, "uploads")),
+    blobs: {
+      exists: (name) => store.getBlob(name).exists(),
+      read: async (name) => Readable.from(store.getBlob(name).read()),
+      delete: (name) => store.getBlob(name).delete(),
+    },
+    locks: pickMethods(locks, ["acquire", "setWaiting", "isRepairRunning", "release"]),
+    replica: pickMethods(replica, [
+      "publish",
+      "synchronize",
+      "receive",
+      "getSummary",
+      "getEntries",
+      "readHistory",
+    ]),
+  };
+}
+
+/** Returns secrets that are read at every use, because other hosts create and rotate them while the agent runs. */
+function createCurrentSecrets(topology: Topology): Secrets {
+  return {
+    get passwords() {
+      return readSecrets(topology).passwords;
+    },
+    get alternatePasswords() {
+      return readSecrets(topology).alternatePasswords;
+    },
+    get tls() {
+      return readSecrets(topology).tls;
+    },
+    owners: getTrustedServerUids(topology),
+  };
+}
+
+function createHostRestartHolds(topology: Topology, paths: StatePaths, holds: RestartHolds): RestartHolds {
+  return {
+    ...holds,
+
+    /** Refuses if the node has begun its own switchover. Mirrors `set_restart_hold` in assets/lib/shutdown-switchover.sh. */
+    async set(id, untilMs, reason) {
+      await holds.set(id, untilMs, reason);
+      const node = findNode(topology, id);
+      const isLeaving = node !== null && existsSync(join(paths.nodeDir(node), "leaving"));
+      if (!isLeaving || findLiveProcess(id, paths) === null) return;
+      await holds.release(id);
+      throw new VedetteError(
+        `setting a restart hold on ${id}: its unit is stopping and has already started its own switchover`,
+      );
+    },
+  };
+}
+
+function createUnitSupervisorControl(
+  topology: Topology,
+  secrets: Secrets,
+  { supervisor }: Runtime,
+  launcher: UnitLauncher,
+): AgentApi["supervisor"] {
+  const writeLaunchFile = () => {
+    const command = [process.execPath, ...buildSupervisorArgs(topology)];
+    launcher.writeLaunchFile(SUPERVISOR_ID, command, topology.baseDir, getSupervisorEnv(topology));
+    return { text: null };
+  };
+  return {
+    ...supervisor,
+
+    start: async () => {
+      writeLaunchFile(); // first, because systemd restarts an outdated supervisor as soon as it is stopped
+      return startSupervisorProcess(topology, secrets, getStatePaths(topology), writeLaunchFile);
+    },
+
+    stop: async (timeoutMs) => {
+      await launcher.deleteLaunchFile(SUPERVISOR_ID);
+      await supervisor.stop(timeoutMs);
+    },
+
+    kill: async () => {
+      await launcher.deleteLaunchFile(SUPERVISOR_ID);
+      await supervisor.kill();
+    },
+  };
+}
+
+function createLogAccess(paths: StatePaths): AgentApi["logs"] {
+  const list = async (id: NodeId): Promise<RemoteLogFile[]> =>
+    listLogFiles(paths.log(id)).flatMap((path) => {
+      const stats = statSync(path, { throwIfNoEntry: false });
+      if (stats === undefined) return [];
+      // The file system reuses the inode of a deleted file.
+      const identity = `${stats.ino}-${Math.round(stats.birthtimeMs)}`;
+      return { path, identity, bytes: stats.size, modifiedAtMs: stats.mtimeMs };
+    });
+  return {
+    list,
+    read: async (id, identity, start) => {
+      const file = (await list(id)).find((each) => each.identity === identity);
+      return file === undefined ? Readable.from([]) : createReadStream(file.path, { start });
+    },
+  };
+}
+
+function createUploadArea(dir: string): AgentApi["uploads"] {
+  return {
+    create: async (content) => {
+      createPrivateDir(dir);
+      const file = join(dir, randomUUID());
+      await pipeline(content, createWriteStream(file, { mode: 0o600 }));
+      return file;
+    },
+    deleteAll: () => removeTree(dir),
+  };
+}
+
+function requireAuxServices({ auxServices }: Runtime) {
+  if (auxServices === null) throw new VedetteError("this host runs no auxiliary services");
+  return auxServices;
+}
+
+/** Copies the named methods of an instance to a plain object, which is what the agent's server exposes. */
+function pickMethods<T extends object, Name extends keyof T>(
+  instance: T,
+  names: readonly Name[],
+): Pick<T, Name> {
+  const entries = names.map((name) => [name, (instance[name] as () => unknown).bind(instance)]);
+  return Object.fromEntries(entries) as Pick<T, Name>;
+}

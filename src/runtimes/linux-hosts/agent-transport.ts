@@ -1,0 +1,217 @@
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { Agent, createServer, request, type Server } from "node:https";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { json } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
+import type { ConnectionOptions } from "node:tls";
+import { describeError, getErrorCode, UsageError, VedetteError } from "../../base/errors.ts";
+import { formatHostPort } from "../../config/names-and-addresses.ts";
+import type { Topology } from "../../config/topology.ts";
+import { readText } from "../../state/state-files.ts";
+import type { AgentApi } from "./agent-api.ts";
+
+// Calls between hosts: `POST /PART/METHOD` over HTTPS, with the arguments and the result as JSON. A last argument or
+// a result that is a stream is sent as the body. Both sides authenticate with the cluster's pre-shared key, which
+// does not expire and does not depend on `security.tls`.
+
+/** The file next to a host's `vedette.yaml` that contains the pre-shared key: 32 bytes in hexadecimal. */
+export const AGENT_KEY_FILE = "agent.key";
+
+/** Node.js selects a pre-shared key's cipher reliably only with TLS 1.2. This one has forward secrecy. */
+const TLS_OPTIONS = { ciphers: "ECDHE-PSK-CHACHA20-POLY1305", maxVersion: "TLSv1.2" } as const;
+
+/** How often the server shows that it is still working on a call, in ms. Callers time out only on silence. */
+const KEEPALIVE_INTERVAL_MS = 250;
+
+/** Carries the other arguments, as URI-encoded JSON, if the body is a stream. */
+const ARGS_HEADER = "vedette-args";
+const STREAM_TYPE = "application/octet-stream";
+
+/** Limits what unauthenticated clients can occupy. */
+const MAX_CONNECTIONS = 1024;
+const HANDSHAKE_TIMEOUT_MS = 5_000;
+
+/** The address and key of an agent. */
+export interface AgentEndpoint {
+  hostName: string;
+  host: string;
+  port: number;
+  key: Buffer;
+}
+
+/** A host's agent did not reply. The call may or may not have taken effect. */
+export class HostUnreachableError extends VedetteError {
+  constructor(
+    readonly hostName: string,
+    readonly reason: string,
+    cause?: unknown,
+  ) {
+    super(`host ${hostName} is unreachable: ${reason}`, {
+      cause,
+      next: `check the host, its network and \`systemctl status 'vedette-agent@*'\` on it`,
+    });
+  }
+}
+
+interface CallReply {
+  result?: unknown;
+  error?: { message: string; next: string | null; code: string | null; isUsageError: boolean };
+}
+
+/**
+ * Reads the cluster's pre-shared key on this host.
+ * @throws {UsageError} if the file is missing or malformed
+ */
+export function readAgentKey({ baseDir }: Topology): Buffer {
+  const file = join(baseDir, AGENT_KEY_FILE);
+  const text = readText(file)?.trim() ?? "";
+  if (/^[\da-f]{64}$/.test(text)) return Buffer.from(text, "hex");
+  throw new UsageError(`reading ${file}: the file is missing or does not contain a key`, {
+    next: "run `vedette up` from a workstation to install it again",
+  });
+}
+
+/** Creates a server that exposes the methods of the objects in `parts`, which must be plain objects. */
+export function createAgentServer(parts: object, key: Buffer): Server {
+  const options = {
+    ...TLS_OPTIONS,
+    pskCallback: () => key,
+    handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
+    requestTimeout: 0,
+  };
+  const server = createServer(options, (call, response) => {
+    handleCall(parts, call, response).catch(() => response.destroy());
+  });
+  server.maxConnections = MAX_CONNECTIONS;
+  server.keepAliveTimeout = 60_000;
+  return server;
+}
+
+async function handleCall(parts: object, call: IncomingMessage, response: ServerResponse): Promise<void> {
+  const keepalive = setInterval(() => response.writeProcessing(), KEEPALIVE_INTERVAL_MS);
+  const reply = await invokeMethod(parts, call).then(
+    (result): CallReply => ({ result }),
+    (error: unknown): CallReply => ({
+      error: {
+        message: describeError(error),
+        next: error instanceof VedetteError ? error.next : null,
+        code: getErrorCode(error),
+        isUsageError: error instanceof UsageError,
+      },
+    }),
+  );
+  clearInterval(keepalive);
+  if (!(reply.result instanceof Readable)) return void response.end(JSON.stringify(reply));
+  await pipeline(reply.result, response.setHeader("content-type", STREAM_TYPE));
+}
+
+async function invokeMethod(parts: object, call: IncomingMessage): Promise<unknown> {
+  const header = call.headers[ARGS_HEADER];
+  const args = (
+    typeof header === "string" ? [...JSON.parse(decodeURIComponent(header)), call] : await json(call)
+  ) as unknown[];
+  const [, part = "", name = ""] = (call.url ?? "").split("/");
+  const method = getOwnProperty(getOwnProperty(parts, part), name);
+  if (typeof method !== "function")
+    throw new VedetteError(`the agent does not support ${part}.${name}`, {
+      next: "run `vedette up` from a workstation, so that all hosts have the same version of Vedette",
+    });
+  return (method as (...values: unknown[]) => unknown)(...args);
+}
+
+function getOwnProperty(object: unknown, name: string): unknown {
+  return Object.getOwnPropertyDescriptor(object ?? {}, name)?.value;
+}
+
+/** Sends calls to one agent, and reuses its connections. */
+export class AgentConnection {
+  private readonly pool: Agent;
+
+  constructor(private readonly endpoint: AgentEndpoint) {
+    const tls: ConnectionOptions = {
+      ...TLS_OPTIONS,
+      pskCallback: () => ({ psk: endpoint.key, identity: "vedette" }),
+      checkServerIdentity: () => undefined, // there is no certificate: the key authenticates the server
+    };
+    // Close idle connections before the server does, so that no call is sent on a closing one.
+    this.pool = new Agent({ ...tls, keepAlive: true, timeout: 30_000 });
+  }
+
+  /**
+   * Returns an object whose `part.method(...args)` calls that method of the agent. A call rejects with the method's
+   * error, or with a `HostUnreachableError`.
+   *
+   * @param silenceTimeoutMs how long the agent may be silent; a call may take any time while the agent responds
+   */
+  createProxy(silenceTimeoutMs: number): AgentApi {
+    const createPart = (part: string) =>
+      new Proxy(
+        {},
+        {
+          get:
+            (_, method) =>
+            (...args: unknown[]) =>
+              this.call(`/${part}/${String(method)}`, args, silenceTimeoutMs),
+        },
+      );
+    return new Proxy({}, { get: (_, part) => createPart(String(part)) }) as AgentApi;
+  }
+
+  private async call(path: string, args: unknown[], silenceTimeoutMs: number): Promise<unknown> {
+    const { hostName, host, port } = this.endpoint;
+    let reply: CallReply;
+    try {
+      const response = await this.send(path, args, silenceTimeoutMs).catch((error: unknown) => {
+        if (!(error instanceof StaleConnectionError)) throw error;
+        this.pool.destroy(); // the other idle connections are as old
+        return this.send(path, args, silenceTimeoutMs);
+      });
+      if (response.headers["content-type"] === STREAM_TYPE) return response;
+      reply = (await json(response)) as CallReply;
+    } catch (error) {
+      const reason = `no reply from its agent at ${formatHostPort({ host, port })} (${getErrorCode(error) ?? describeError(error)})`;
+      throw new HostUnreachableError(hostName, reason);
+    }
+    if (reply.error === undefined) return reply.result;
+    const { message, next, code, isUsageError } = reply.error;
+    const error = new (isUsageError ? UsageError : VedetteError)(`${message} (on host ${hostName})`, {
+      next,
+    });
+    throw code === null ? error : Object.assign(error, { code });
+  }
+
+  private send(path: string, args: unknown[], silenceTimeoutMs: number): Promise<IncomingMessage> {
+    const { host, port } = this.endpoint;
+    const upload = args.at(-1) instanceof Readable ? (args.at(-1) as Readable) : null;
+    // JSON would turn an omitted last argument into null.
+    const text = JSON.stringify(
+      args.slice(0, args.findLastIndex((arg) => arg !== undefined && arg !== upload) + 1),
+    );
+    const headers = upload === null ? {} : { [ARGS_HEADER]: encodeURIComponent(text) };
+    return new Promise((resolve, reject) => {
+      const call = request({
+        agent: this.pool,
+        host,
+        port,
+        path,
+        headers,
+        method: "POST",
+        timeout: silenceTimeoutMs,
+      });
+      let hasReplied = false;
+      call.once("information", () => (hasReplied = true)).once("response", resolve);
+      call.on("timeout", () => call.destroy(new Error(`timeout after ${silenceTimeoutMs / 1000} s`)));
+      call.on("error", (error) => {
+        const isStale =
+          call.reusedSocket && !hasReplied && upload === null && getErrorCode(error) === "ECONNRESET";
+        reject(isStale ? new StaleConnectionError("connection reset") : error);
+      });
+      if (upload === null) call.end(text);
+      else pipeline(upload, call).catch(reject);
+    });
+  }
+}
+
+/** An idle connection was reset on its first use, because the agent or its host has restarted since. */
+class StaleConnectionError extends Error {}

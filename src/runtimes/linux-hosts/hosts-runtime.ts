@@ -1,0 +1,319 @@
+import { randomUUID } from "node:crypto";
+import * as z from "zod";
+import { describeError } from "../../base/errors.ts";
+import type { NodeProcess } from "../../cluster/snapshot.ts";
+import { findNode, listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
+import type { StateRecord } from "../../state/cluster-store.ts";
+import { listLogFiles } from "../../state/log-files.ts";
+import type { AuxServiceHost } from "../aux-service-host.ts";
+import { NO_SECRETS, type Secrets } from "../credentials.ts";
+import {
+  createCertificateManager,
+  createEffectiveConfigReader,
+  createPasswordRotator,
+  createStateDirectoryBinding,
+  openControlHostState,
+  type ControlHostState,
+} from "../host/control-plane.ts";
+import { readStateRecord } from "../host/file-store.ts";
+import { createLocalBinaryProvider } from "../local/local-binaries.ts";
+import { LocalNodeDataFileManager } from "../local/local-data.ts";
+import type { NodeControl, NodeObserver, NodeRecordReader } from "../node-host.ts";
+import { createEmptyRedisOnDiskState, createEmptySentinelOnDiskState } from "../node-records.ts";
+import type { StateDirectoryBinding, SupervisableRuntime, SupervisorControl } from "../runtime.ts";
+import { HostUnreachableError } from "./agent-transport.ts";
+import { HostGroup, listHostValues, type HostAgent } from "./host-group.ts";
+import { createHostsDataFileManager } from "./hosts-data.ts";
+import { HostsClusterStore } from "./hosts-store.ts";
+import { RemoteLogMirrors } from "./remote-logs.ts";
+
+/** The cluster's identity. Each host has a state marker with an ID of its own, so backups use this one. */
+const CLUSTER_ID_RECORD: StateRecord<{ id: string }> = {
+  name: "cluster-id",
+  schema: z.object({ id: z.string() }),
+};
+
+/** This host's state and the agents of all hosts, which the parts of the runtime share. */
+interface HostsCluster extends ControlHostState {
+  store: HostsClusterStore;
+  group: HostGroup;
+  /** Returns the agent of the host that runs a node or an auxiliary service. */
+  getHost: (id: NodeId) => HostAgent;
+}
+
+/**
+ * Creates the runtime of a command or supervisor that runs on one of the cluster's hosts. It sends each call to the
+ * agent of the host concerned, including this one. systemd restarts a node that exits.
+ *
+ * @param excludedHosts the hosts that operations may ignore; their processes are reported as unknown
+ */
+export function createHostsRuntime(
+  topology: Topology,
+  secrets: Secrets,
+  excludedHosts: readonly string[] = [],
+): SupervisableRuntime {
+  const cluster = openHostsCluster(topology, secrets, excludedHosts);
+  const { paths, store, group, getHost } = cluster;
+  const nodes = createNodeObserver(cluster);
+  const data = createHostsDataFileManager(
+    getHost,
+    group.local,
+    new LocalNodeDataFileManager(topology, paths),
+  );
+  const passwords = createPasswordRotator(cluster);
+  const certificates = createCertificateManager(cluster);
+  const mirrors = new RemoteLogMirrors();
+  const publishAfter = (change: Promise<void>) => change.then(() => store.publishSecrets());
+  return {
+    isLocal: false,
+    autoRestarts: true,
+    paths,
+    store,
+    stateDirectory: createHostsStateDirectory(cluster, nodes),
+    supervisor: createSupervisorControl(cluster),
+    nodes,
+    processMonitor: {
+      getProgress: async (id) =>
+        getHost(id)
+          .callQuickly((api) => api.processMonitor.getProgress(id))
+          .catch(() => null),
+      getUsage: async (id) =>
+        getHost(id)
+          .callQuickly((api) => api.processMonitor.getUsage(id))
+          .catch(() => null),
+      getExitReason: () => null,
+    },
+    conflicts: {
+      describePortOwner: async (id) => getHost(id).api.conflicts.describePortOwner(id),
+      findStartBlockers: async (ids) =>
+        (await Promise.all(ids.map((id) => getHost(id).api.conflicts.findStartBlockers([id])))).flat(),
+    },
+    auxServices: createAuxServiceHost(cluster),
+    control: createNodeControl(cluster),
+    holds: {
+      set: async (id, untilMs, reason) => getHost(id).api.holds.set(id, untilMs, reason),
+      isHeld: async (id) => getHost(id).callQuickly((api) => api.holds.isHeld(id)),
+      // A hold expires by itself.
+      release: async (id) =>
+        getHost(id)
+          .callQuickly((api) => api.holds.release(id))
+          .catch(() => {}),
+    },
+    nodeRecords: createNodeRecordReader(cluster),
+    data,
+    logs: {
+      async listFiles(id) {
+        const host = group.members.find(({ name }) => name === findHostName(topology, id));
+        if (host === undefined) return [];
+        return host === group.local ? listLogFiles(paths.log(id)) : mirrors.listFiles(host, id);
+      },
+    },
+    config: {
+      getPendingChanges: async (id) => getHost(id).api.config.getPendingChanges(id),
+      prepare: async (id, initialMaster) => getHost(id).api.config.prepare(id, initialMaster),
+      updateStartCredentials: async (id) => getHost(id).api.config.updateStartCredentials(id),
+      markApplied: async (id, changes) => getHost(id).api.config.markApplied(id, changes),
+      resetRole: async (id, initialMaster) => getHost(id).api.config.resetRole(id, initialMaster),
+    },
+    effectiveConfig: {
+      ...createEffectiveConfigReader(cluster, nodes, data),
+      startsFromAof: async (id) => getHost(id).api.effectiveConfig.startsFromAof(id),
+      persistsOnShutdown: async (id) => getHost(id).api.effectiveConfig.persistsOnShutdown(id),
+    },
+    passwords: {
+      generateNext: (users, given) => publishAfter(passwords.generateNext(users, given)),
+      activateNext: (users) => publishAfter(passwords.activateNext(users)),
+      deletePrevious: (users) => publishAfter(passwords.deletePrevious(users)),
+    },
+    certificates: { ...certificates, renew: () => publishAfter(certificates.renew()) },
+    binaries: createLocalBinaryProvider(cluster, async (id) => getHost(id).api.binaries.getSource(id)),
+    accessMigration: null,
+    resources: null,
+    diagnostics: null,
+  };
+}
+
+/**
+ * Runs `generate`, which creates missing passwords and certificates on this host, and sends the result to the other
+ * hosts. The lease first fetches the existing ones, so that a new or wiped host does not replace them.
+ */
+export async function ensureSharedSecrets(
+  topology: Topology,
+  excludedHosts: readonly string[],
+  generate: () => Promise<void>,
+): Promise<void> {
+  const { store } = openHostsCluster(topology, NO_SECRETS, excludedHosts);
+  const lease = await store.acquireLease("checking the passwords and certificates", "change");
+  try {
+    await generate();
+    await store.publishSecrets();
+  } finally {
+    await lease.release();
+  }
+}
+
+function openHostsCluster(
+  topology: Topology,
+  secrets: Secrets,
+  excludedHosts: readonly string[],
+): HostsCluster {
+  const host = openControlHostState(topology, secrets);
+  const group = new HostGroup(topology, excludedHosts);
+  const store = new HostsClusterStore(topology, host.paths, host.clock, group);
+  return { ...host, group, store, getHost: (id) => group.get(findHostName(topology, id)) };
+}
+
+/** Returns the host of a process. A name without a host, such as `supervisor`, refers to this host's process. */
+function findHostName(topology: Topology, id: NodeId): string {
+  return findNode(topology, id)?.hostName ?? topology.localHost ?? "";
+}
+
+function createNodeObserver({ topology, group }: HostsCluster): NodeObserver {
+  return {
+    async inspect(): Promise<NodeProcess[]> {
+      const results = await group.observe((api) => api.nodes.inspect());
+      const known = listHostValues(results).flat();
+      const describeFailure = (hostName: string) => {
+        const result = results.find((each) => each.hostName === hostName);
+        if (result === undefined) return "it was excluded with --exclude-host";
+        if (!("error" in result)) return "its copy of vedette.yaml differs from this host's";
+        return result.error instanceof HostUnreachableError
+          ? result.error.reason
+          : describeError(result.error);
+      };
+      return listAllNodes(topology).map(
+        ({ id, hostName = "" }) =>
+          known.find(({ node }) => node === id) ?? {
+            node: id,
+            hostName,
+            state: "unknown",
+            reason: describeFailure(hostName),
+            pid: null,
+            startedAt: null,
+            shouldRun: true,
+            isInBackoff: false,
+          },
+      );
+    },
+
+    watch: null,
+  };
+}
+
+function createHostsStateDirectory(cluster: HostsCluster, nodes: NodeObserver): StateDirectoryBinding {
+  const { paths, store, group, topology } = cluster;
+  return {
+    ...createStateDirectoryBinding(cluster, nodes, null),
+    wasStarted: () => readStateRecord(paths.root, CLUSTER_ID_RECORD) !== null,
+
+    async bind(): Promise<void> {
+      await group.callAll((api) => api.stateDirectory.bind());
+      if ((await store.read(CLUSTER_ID_RECORD)) === null)
+        await store.write(CLUSTER_ID_RECORD, { id: randomUUID() });
+    },
+
+    async getOrigin() {
+      const record = await store.read(CLUSTER_ID_RECORD);
+      const host = topology.hosts.map(({ name }) => name).join(", ");
+      return record && { id: record.id, host, directory: topology.baseDir, hasOwnHistory: true };
+    },
+  };
+}
+
+function createNodeControl({ group, getHost }: HostsCluster): NodeControl {
+  return {
+    start: async (id, options) => getHost(id).api.control.start(id, options),
+    injectFault: async (id, fault) => getHost(id).api.control.injectFault(id, fault),
+    listOrphanedNodes: async () => (await group.callAll((api) => api.control.listOrphanedNodes())).flat(),
+    stop: async (id, mode, timeoutMs) => getHost(id).api.control.stop(id, mode, timeoutMs),
+  };
+}
+
+function createNodeRecordReader({ topology, group }: HostsCluster): NodeRecordReader {
+  return {
+    /** The nodes of an excluded host get empty records. Rejects if another host is unreachable. */
+    async read() {
+      const records = await group.callAll((api) => api.nodeRecords.read());
+      const [redis, sentinels] = [
+        records.flatMap((each) => each.redis),
+        records.flatMap((each) => each.sentinels),
+      ];
+      return {
+        redis: topology.redis.nodes.map(
+          ({ id }) => redis.find(({ node }) => node === id) ?? createEmptyRedisOnDiskState(id),
+        ),
+        sentinels: topology.sentinel.nodes.map(
+          ({ id }) => sentinels.find(({ node }) => node === id) ?? createEmptySentinelOnDiskState(id),
+        ),
+        positions:
+          records
+            .flatMap(({ positions }) => positions ?? [])
+            .toSorted((a, b) => a.epoch - b.epoch || a.at - b.at)
+            .at(-1) ?? null,
+      };
+    },
+
+    readDataIds: async () =>
+      Object.fromEntries(
+        listHostValues(await group.observe((api) => api.nodeRecords.readDataIds())).flatMap(Object.entries),
+      ),
+  };
+}
+
+function createSupervisorControl({ topology, group }: HostsCluster): SupervisorControl {
+  const localIndex = group.members.indexOf(group.local);
+  return {
+    /** Returns the status of a reachable host's supervisor that is not running, or else of this host's. */
+    async getStatus() {
+      const statuses = (await group.observe((api) => api.supervisor.getStatus())).flatMap((result) =>
+        "value" in result ? [{ ...result.value, hostName: result.hostName }] : [],
+      );
+      return (
+        statuses.find(({ running }) => !running) ??
+        statuses.find(({ hostName }) => hostName === group.local.name) ??
+        statuses[0] ?? { running: false, pid: null, startedAt: null }
+      );
+    },
+
+    async start() {
+      const results = await group.callAll((api) => api.supervisor.start());
+      return {
+        pid: results[localIndex]?.pid ?? 0,
+        alreadyRunning: results.every(({ alreadyRunning }) => alreadyRunning),
+      };
+    },
+
+    stop: async (timeoutMs) => void (await group.callAll((api) => api.supervisor.stop(timeoutMs))),
+    kill: async () => void (await group.callAll((api) => api.supervisor.kill())),
+
+    killIfHung: async () =>
+      listHostValues(await group.observe((api) => api.supervisor.killIfHung())).find((pid) => pid !== null) ??
+      null,
+
+    async setDesiredState(desired) {
+      const entries = Object.entries(desired);
+      const updateHost = async (host: HostAgent) => {
+        const own = entries.filter(([id]) => findHostName(topology, id) === host.name);
+        if (own.length > 0) await host.api.supervisor.setDesiredState(Object.fromEntries(own));
+      };
+      await Promise.all(group.members.map(updateHost));
+    },
+
+    // Every host's supervisor ends an expired pause, and systemd keeps the supervisors running.
+    startPauseTimer: async () => {},
+  };
+}
+
+function createAuxServiceHost({ group, getHost }: HostsCluster): AuxServiceHost {
+  return {
+    inspect: async () => listHostValues(await group.observe((api) => api.auxServices.inspect())).flat(),
+    getPendingChanges: async () => (await group.callAll((api) => api.auxServices.getPendingChanges())).flat(),
+    prepare: async () => void (await group.callAll((api) => api.auxServices.prepare())),
+    start: async (id) => getHost(id).api.auxServices.start(id),
+    reload: async (id) => getHost(id).api.auxServices.reload(id),
+    setAside: async (id, part) => getHost(id).api.auxServices.setAside(id, part),
+    getRenewalAction: () => "restart",
+    drainProxy: async () => {},
+    holdProxy: async () => {},
+  };
+}

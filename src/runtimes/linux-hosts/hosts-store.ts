@@ -1,0 +1,161 @@
+import { readdirSync, existsSync } from "node:fs";
+import { join } from "node:path";
+import type { Clock } from "../../base/clock.ts";
+import { VedetteError } from "../../base/errors.ts";
+import type { OperationKind } from "../../cluster/snapshot.ts";
+import type { Topology } from "../../config/topology.ts";
+import type {
+  ExclusiveTask,
+  Lease,
+  LeaseWaitOptions,
+  Lock,
+  StateRecord,
+  StoredBlob,
+} from "../../state/cluster-store.ts";
+import type { LockRecord } from "../../state/file-locks.ts";
+import type { HistoryEvent } from "../../state/history-file.ts";
+import { readText } from "../../state/state-files.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import {
+  FileClusterStore,
+  LEASE_TIMEOUT_MS,
+  REPAIR_WAIT_TIMEOUT_MS,
+  WAIT_NOTICE_DELAY_MS,
+} from "../host/file-store.ts";
+import { LOCK_TTL_MS } from "./agent-locks.ts";
+import type { HostGroup } from "./host-group.ts";
+import { HostsLock, type HostsLockTarget } from "./hosts-lock.ts";
+
+/** The directories in the state directory whose files all hosts need. */
+const SECRET_DIRS = ["secrets", "tls"];
+
+/** How long a command waits for another one, in ms. If that one was killed, its lock expires within this time. */
+const COMMAND_WAIT_MS = LOCK_TTL_MS + LEASE_TIMEOUT_MS;
+
+/**
+ * The cluster store on plain hosts. It reads this host's copy of the state, and writes through this host's agent,
+ * which replicates it (see `StateReplica`). `update` is atomic only among the processes of one host.
+ */
+export class HostsClusterStore extends FileClusterStore {
+  /** @param onLockLost must stop this process's work; every operation can be interrupted at any point */
+  constructor(
+    topology: Topology,
+    paths: StatePaths,
+    clock: Clock,
+    private readonly group: HostGroup,
+    private readonly onLockLost: (error: VedetteError) => void = exitWithError,
+  ) {
+    super(topology, paths, clock);
+  }
+
+  /** A repair needs only a majority of the hosts, because it usually follows the loss of one. */
+  override async acquireLease(
+    name: string,
+    kind: OperationKind,
+    wait: LeaseWaitOptions = {},
+  ): Promise<Lease> {
+    if (kind === "repair") return this.acquire({ name, kind }, "majority", () => LEASE_TIMEOUT_MS, wait);
+    const getTimeoutMs = (holder: LockRecord) =>
+      holder.kind === "repair" ? REPAIR_WAIT_TIMEOUT_MS : COMMAND_WAIT_MS;
+    const lease = await this.acquire({ name, kind }, "all", getTimeoutMs, wait);
+    try {
+      await this.group.local.api.replica.synchronize();
+    } catch (error) {
+      await lease.release();
+      throw error;
+    }
+    return lease;
+  }
+
+  override async acquireLock(task: ExclusiveTask): Promise<Lock> {
+    return this.acquire({ name: `the ${task} task`, task }, "majority", () => 0, {});
+  }
+
+  override async write<T>(
+    { name }: StateRecord<T>,
+    value: T | null,
+    { synced } = { synced: true },
+  ): Promise<void> {
+    const content = value === null ? null : `${JSON.stringify(value, null, 2)}\n`;
+    await this.group.local.api.replica.publish({ [`${name}.json`]: content }, { synced });
+  }
+
+  /** Sends this host's passwords and certificates to the others. Call it while holding the lease. */
+  async publishSecrets(): Promise<void> {
+    const { root } = this.paths;
+    const names = SECRET_DIRS.filter((dir) => existsSync(join(root, dir))).flatMap((dir) =>
+      readdirSync(join(root, dir)).map((name) => `${dir}/${name}`),
+    );
+    const files = Object.fromEntries(names.map((name) => [name, readText(join(root, name))]));
+    await this.group.local.api.replica.publish(files, { synced: true, replacedDirs: SECRET_DIRS });
+  }
+
+  /** A blob is too large to replicate. It stays on the host that wrote it, and the others read it from there. */
+  override getBlob(name: string): StoredBlob {
+    const local = super.getBlob(name);
+    const { group } = this;
+    const findPeer = async () => {
+      const results = await group.observe((api) => api.blobs.exists(name), group.peers);
+      return results.find((result) => "value" in result && result.value)?.hostName ?? null;
+    };
+    return {
+      exists: async () => (await local.exists()) || (await findPeer()) !== null,
+      async *read() {
+        const peer = (await local.exists()) ? null : await findPeer();
+        yield* peer === null ? local.read() : await group.get(peer).api.blobs.read(name);
+      },
+      write: async (chunks, options) => {
+        await local.write(chunks, options);
+        await group.observe((api) => api.blobs.delete(name), group.peers);
+      },
+      delete: async () => {
+        await local.delete();
+        await group.observe((api) => api.blobs.delete(name), group.peers);
+      },
+    };
+  }
+
+  /** Sorts the events, because those of other hosts are appended when they arrive. */
+  override async readHistory(): Promise<HistoryEvent[]> {
+    return (await super.readHistory()).toSorted((a, b) => a.time - b.time);
+  }
+
+  private async acquire(
+    target: HostsLockTarget,
+    needs: "all" | "majority",
+    getTimeoutMs: (holder: LockRecord) => number,
+    { onWait, signal }: LeaseWaitOptions,
+  ): Promise<Lease> {
+    const { clock } = this;
+    const startedAt = clock.monotonic();
+    for (let isReported = false; ;) {
+      const lock = new HostsLock(this.group, target, clock, this.onLockLost);
+      const holder = await lock.tryAcquire(needs);
+      if (holder === null) return lock;
+      const waitedMs = clock.monotonic() - startedAt;
+      if (waitedMs >= getTimeoutMs(holder))
+        throw new VedetteError(
+          `starting ${target.name}: ${describeHolder(holder)} is in progress on cluster ${this.topology.name}`,
+          { next: "wait for it to finish, or stop it; only one can run at a time" },
+        );
+      if (waitedMs >= WAIT_NOTICE_DELAY_MS && !isReported) {
+        isReported = true;
+        onWait?.(describeHolder(holder));
+      }
+      await clock.sleep(100, signal);
+      signal?.throwIfAborted();
+    }
+  }
+}
+
+function describeHolder({ name, remoteHolder }: LockRecord): string {
+  return remoteHolder === undefined
+    ? `\`${name}\``
+    : `\`${name}\` (pid ${remoteHolder.pid} on host ${remoteHolder.hostName})`;
+}
+
+/** Exits immediately, because another process may get the lock. systemd restarts a supervisor. */
+function exitWithError({ message, next }: VedetteError): never {
+  process.stderr.write(`vedette: ${message}\n  ${next}\n`);
+  process.exit(1);
+}
