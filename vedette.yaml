@@ -20,7 +20,18 @@ naming: roles
 #   local       processes on this host
 #   docker      Docker containers on this host
 #   kubernetes  pods in a Kubernetes cluster
+#   hosts       systemd units on the Linux hosts listed in `hosts`
 runtime: local
+# The Debian or Ubuntu hosts for the hosts runtime. Each runs one Sentinel and, unless it is a witness, one data
+# node. See docs/guides/hosts.md.
+# hosts:
+#   - admin@redis-a.example.com
+#   - { ssh: admin@redis-b.example.com, name: b, address: 10.0.2.5, bind: 0.0.0.0, zone: eu-west-1b }
+#   - { ssh: admin@redis-c.example.com, witness: true }
+# The SSH configuration file for reaching the hosts. By default, ssh reads ~/.ssh/config.
+# sshConfig: ssh_config
+# The port on which each host's agent accepts requests from the other hosts. The default is redis.port + 10000.
+# agentPort: 16379
 # The directory that contains redis-server and redis-cli, for the local runtime. By default, they are looked
 # up on PATH. `vedette upgrade --to` sets this key.
 # binaries: /opt/redis-8/bin

@@ -34,7 +34,7 @@ export function buildArgumentParser(
     .option(
       "--exclude-host <name>",
       "continue without this unreachable host, if a majority remains (repeatable)",
-      (name: string, names: string[] = []) => [...names, name],
+      (name: string, names: string[] | undefined) => [...(names ?? []), name],
     )
     .option("-y, --yes", "skip confirmation prompts for destructive actions")
     .option("--debug", "show stack traces")

@@ -23,6 +23,8 @@ export interface AuxService {
   id: NodeId;
   kind: AuxServiceKind;
   port: number;
+  /** The name of the entry in `hosts` that runs the service. Absent with other runtimes. */
+  hostName?: string;
   /** The node that an exporter scrapes; null for all other services. */
   target: ClusterNode | null;
 }
