@@ -95,7 +95,8 @@ export interface NodeControl {
   listOrphanedNodes(): Promise<NodeId[]>;
   /**
    * Injects a fault into a node's process, or removes it. Rejects if there is no managed process, or for a
-   * network fault if the node has no network of its own.
+   * network fault if the node has no network of its own. After `kill` or `stop`, the node stays down until the
+   * caller or the supervisor starts it, unless `autoRestarts` is `always`.
    */
   injectFault(node: NodeId, fault: ProcessFault): Promise<void>;
 }

@@ -252,7 +252,7 @@ export class FaultInjector {
   private async hasOldMasterExited(): Promise<boolean> {
     const { clock, runtime } = this.ctx;
     const hasExited = async () =>
-      (await runtime.nodes.inspect()).find(({ node }) => node === this.master.id)?.pid === null;
+      (await runtime.nodes.inspect()).find(({ node }) => node === this.master.id)?.state === "stopped";
     const probeState = async () => {
       if (await hasExited()) return "ended";
       const reply = queryNode(this.ctx, this.master, "PING");

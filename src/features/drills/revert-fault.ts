@@ -23,7 +23,9 @@ const EXIT_TIMEOUT_MS = 60_000;
 export async function restartAfterExit(ctx: Context, node: ClusterNode): Promise<void> {
   if (ctx.runtime.autoRestarts === "always") return;
   const hasExited = async () =>
-    (await ctx.runtime.nodes.inspect()).some((status) => status.node === node.id && status.pid === null);
+    (await ctx.runtime.nodes.inspect()).some(
+      (status) => status.node === node.id && status.state === "stopped",
+    );
   const progress = async () => (await ctx.runtime.processMonitor?.getProgress(node.id))?.done;
   const options = { timeoutMs: EXIT_TIMEOUT_MS, intervalMs: 20, clock: ctx.clock, progress };
   if ((await pollUntil(hasExited, options)) === null) {

@@ -363,6 +363,7 @@ function createNodeControl(
         );
       if (target === null)
         throw new VedetteError(`sending ${FAULT_SIGNALS[fault]} to ${id}: the node is not running`);
+      if (fault === "kill" || fault === "stop") await launcher.cancelRestarts(id);
       signalProcess(target.pid, FAULT_SIGNALS[fault]);
     },
   };
