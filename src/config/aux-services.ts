@@ -1,9 +1,17 @@
 import { UsageError } from "../base/errors.ts";
 import { CONSOLE_ID, getConsoleUrl } from "./settings/console-settings.ts";
+import { getHostProcessId } from "./settings/host-settings.ts";
 import type { MonitoringSettings } from "./settings/monitoring-settings.ts";
 import { getLocalConnectHost } from "./names-and-addresses.ts";
-import { PROXY_ID, getProxyHost, listProxyPorts } from "./settings/proxy-settings.ts";
-import { findNode, type ClusterNode, type NodeId, type Topology, type RuntimeKind } from "./topology.ts";
+import { PROXY_ID, getProxyClientHost, getProxyHost, listProxyPorts } from "./settings/proxy-settings.ts";
+import {
+  findNode,
+  isOnLocalHost,
+  type ClusterNode,
+  type NodeId,
+  type Topology,
+  type RuntimeKind,
+} from "./topology.ts";
 
 export const AUX_SERVICE_KINDS = [
   "proxy",
@@ -71,20 +79,35 @@ export function listAuxServices(topology: Topology): AuxService[] {
   return [...listProxyServices(topology), ...consoleServices, ...listMonitoringServices(topology)];
 }
 
+/** Returns the auxiliary services that run on this host. With one host, these are all of them. */
+export function listLocalAuxServices(topology: Topology): AuxService[] {
+  return listAuxServices(topology).filter((service) => isOnLocalHost(topology, service));
+}
+
 /** Returns the auxiliary services that get a container with `runtime: docker`. */
 export function listContainerAuxServices(topology: Topology): ContainerAuxService[] {
   return [...listProxyServices(topology), ...listMonitoringServices(topology)];
 }
 
-function listProxyServices({ proxy }: Topology): ContainerAuxService[] {
-  return proxy === null ? [] : [{ id: PROXY_ID, kind: "proxy", port: proxy.writePort, target: null }];
+/** Returns the proxy, or on plain hosts the proxy of each host. Empty if the proxy is off. */
+export function listProxyServices(topology: Topology): ContainerAuxService[] {
+  const { proxy } = topology;
+  if (proxy === null) return [];
+  return placeOnEachHost(topology, { id: PROXY_ID, kind: "proxy", port: proxy.writePort, target: null });
+}
+
+/** Returns one instance of a service for each entry in `hosts`, or the service itself with other runtimes. */
+function placeOnEachHost<Of extends AuxService>({ hosts }: Topology, service: Of): Of[] {
+  if (hosts.length === 0) return [service];
+  return hosts.map(({ name }) => ({ ...service, id: getHostProcessId(service.id, name), hostName: name }));
 }
 
 /**
  * Returns the exporters, followed by Alertmanager, Prometheus and Grafana if they are enabled. Empty when
  * monitoring is off.
  */
-export function listMonitoringServices({ monitoring, redis, sentinel }: Topology): MonitoringService[] {
+export function listMonitoringServices(topology: Topology): MonitoringService[] {
+  const { monitoring, redis, sentinel } = topology;
   if (monitoring === null) return [];
   const { prometheus, alertmanager, grafana, exporterPort } = monitoring;
   const nodes: ClusterNode[] = [...redis.nodes, ...sentinel.nodes];
@@ -92,12 +115,16 @@ export function listMonitoringServices({ monitoring, redis, sentinel }: Topology
     kind: MonitoringService["kind"],
     settings: { port: number } | null,
   ): MonitoringService[] =>
-    settings === null ? [] : [{ id: `redis-${kind}`, kind, port: settings.port, target: null }];
+    settings === null
+      ? []
+      : placeOnEachHost(topology, { id: `redis-${kind}`, kind, port: settings.port, target: null });
   return [
     ...nodes.map((node, i): MonitoringService => ({
       id: getExporterId(node.id),
       kind: "exporter",
-      port: exporterPort + i,
+      // All hosts use the same two ports, so that adding or removing a host changes no port.
+      port: exporterPort + (node.hostName === undefined ? i : Number(node.kind === "sentinel")),
+      ...(node.hostName !== undefined && { hostName: node.hostName }),
       target: node,
     })),
     ...listIfEnabled("alertmanager", alertmanager),
@@ -120,6 +147,11 @@ export function requireMonitoring({ monitoring }: Topology): MonitoringSettings 
 /** Returns the ID of a node's exporter: `redis-slave-1` → `redis-exporter-slave-1`. */
 export function getExporterId(node: NodeId): NodeId {
   return node.replace(/^redis-/, "redis-exporter-");
+}
+
+/** Returns the auxiliary service with this ID, or null if there is none. */
+export function findAuxService(topology: Topology, id: NodeId): AuxService | null {
+  return listAuxServices(topology).find((service) => service.id === id) ?? null;
 }
 
 /**
@@ -154,28 +186,26 @@ function requireServiceIn<Of extends AuxService>(
 
 /** Returns whether the ID belongs to one of the cluster's nodes or auxiliary services. */
 export function hasNodeOrAuxService(topology: Topology, id: NodeId): boolean {
-  return findNode(topology, id) !== null || listAuxServices(topology).some((entry) => entry.id === id);
+  return findNode(topology, id) !== null || findAuxService(topology, id) !== null;
 }
 
-/** Returns the address of every port on which an auxiliary service listens, as reached from this host. */
+/** Returns the address of every port on which an auxiliary service listens, as reached from its host. */
 export function listAuxServiceAddresses(
   topology: Topology,
-  { kind, port }: AuxService,
+  { kind, port, hostName }: AuxService,
 ): { host: string; port: number }[] {
   if (kind === "console" && topology.console !== null)
     return [{ host: getLocalConnectHost(topology.console.bind), port }];
   if (kind !== "proxy") return [{ host: MONITORING_HOST, port }];
-  return listProxyPorts(topology).map((entry) => ({ host: getProxyHost(entry), port: entry.port }));
+  return listProxyPorts(topology, hostName).map((entry) => ({ host: getProxyHost(entry), port: entry.port }));
 }
 
-/** Returns the URL at which an auxiliary service is reached from this host. */
-export function getAuxServiceUrl(
-  { proxy, console: consoleSettings, security }: Topology,
-  service: AuxService,
-): string {
+/** Returns the URL at which an auxiliary service is reached from its host. */
+export function getAuxServiceUrl(topology: Topology, service: AuxService): string {
+  const { proxy, console: consoleSettings, security } = topology;
   if (service.kind === "console" && consoleSettings !== null) return getConsoleUrl(consoleSettings);
   if (service.kind !== "proxy" || proxy === null) return getMonitoringUrl(service);
-  const host = getProxyHost(proxy);
+  const host = getProxyClientHost(topology, service.hostName);
   return `redis${security.tls === null ? "" : "s"}://${host.includes(":") ? `[${host}]` : host}:${service.port}`;
 }
 

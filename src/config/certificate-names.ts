@@ -9,9 +9,13 @@ const LOOPBACK_NAMES = ["localhost", "127.0.0.1", "::1"];
 
 /**
  * Returns the host names and addresses that clients may use for the proxy, which its certificate must cover.
+ * On plain hosts, all proxies share one certificate.
  */
 export function listProxyCertificateNames(topology: Topology, { bind }: ProxySettings): string[] {
-  const bound = bind.map(parseBindEntry).filter((address) => !isWildcardAddress(address));
+  const hostAddresses = topology.hosts.flatMap((host) => [host.address, ...host.bind]);
+  const bound = [...bind, ...hostAddresses]
+    .map(parseBindEntry)
+    .filter((address) => !isWildcardAddress(address));
   const containerNames = listContainerHostNames(topology, PROXY_ID);
   return [...new Set([...bound, PROXY_ID, ...containerNames, ...LOOPBACK_NAMES])];
 }

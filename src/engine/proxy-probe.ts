@@ -1,6 +1,6 @@
 import { queryInfo, withConnection } from "../redis/connection.ts";
 import { getReplicationInfo, getServerInfo } from "../redis/info.ts";
-import { getProxyHost } from "../config/settings/proxy-settings.ts";
+import { getProxyHost, listProxyBindAddresses } from "../config/settings/proxy-settings.ts";
 import type { Context } from "./context.ts";
 
 const PROXY_QUERY_TIMEOUT_MS = 1_000;
@@ -9,10 +9,9 @@ const PROXY_QUERY_TIMEOUT_MS = 1_000;
  * Returns the proxy address at which a client on this host reaches the master without Sentinel, or null if
  * the cluster has no proxy.
  */
-export function getProxyWriteAddress({
-  topology: { proxy },
-}: Context): { host: string; port: number } | null {
-  return proxy === null ? null : { host: getProxyHost(proxy), port: proxy.writePort };
+export function getProxyWriteAddress({ topology }: Context): { host: string; port: number } | null {
+  if (topology.proxy === null) return null;
+  return { host: getProxyHost({ bind: listProxyBindAddresses(topology) }), port: topology.proxy.writePort };
 }
 
 /** Returns true if the proxy's write port routes to a node that reports the master role. */

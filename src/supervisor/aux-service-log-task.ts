@@ -1,5 +1,5 @@
 import { describeError, VedetteError } from "../base/errors.ts";
-import { listAuxServices } from "../config/aux-services.ts";
+import { listLocalAuxServices } from "../config/aux-services.ts";
 import type { Topology } from "../config/topology.ts";
 import type { SupervisorTask } from "../engine/supervisor-task.ts";
 import type { Reporter } from "../base/reporter.ts";
@@ -14,7 +14,7 @@ export function createAuxServiceLogTask(
   getFreeBytes?: (path: string) => Promise<number>,
 ): SupervisorTask {
   const { maxBytes, keep } = topology.logs;
-  const services = listAuxServices(topology).map(({ id }) => id);
+  const services = listLocalAuxServices(topology).map(({ id }) => id);
   const name = "aux-service-logs";
   const rotate = async (node: string) => {
     if ((await rotateOpenLog(paths.log(node), maxBytes, keep, getFreeBytes)) !== "discarded") return;

@@ -8,14 +8,17 @@ import type { ValidationRuleContext, ValidationRule } from "./validation-rule.ts
 import { parseBindEntry, isLoopback } from "../names-and-addresses.ts";
 
 /** A port on which an auxiliary service or the supervisor listens, with the key that configures it. */
-
-interface Listener {
+export interface AuxListener {
   service: string;
   port: number;
   key: string;
 }
 
-function listListeners(topology: Topology): Listener[] {
+/**
+ * Returns the ports of the auxiliary services and of the supervisor.
+ * @param hostName selects one entry in `hosts`; undefined with other runtimes
+ */
+export function listAuxListeners(topology: Topology, hostName?: string): AuxListener[] {
   const { monitoring, console: consoleSettings } = topology;
   const proxyAndConsole = [
     ...listProxyPorts(topology).map(({ key, port }) => ({ service: PROXY_ID, port, key })),
@@ -24,11 +27,13 @@ function listListeners(topology: Topology): Listener[] {
       : [{ service: CONSOLE_ID, port: consoleSettings.port, key: "console.port" }]),
   ];
   if (monitoring === null) return proxyAndConsole;
-  const monitoringListeners = listMonitoringServices(topology).map(({ id, kind, port }) => ({
-    service: id,
-    port,
-    key: kind === "exporter" ? "monitoring.exporters.port" : `monitoring.${kind}.port`,
-  }));
+  const monitoringListeners = listMonitoringServices(topology)
+    .filter((service) => service.hostName === hostName)
+    .map(({ id, kind, port }) => ({
+      service: id,
+      port,
+      key: kind === "exporter" ? "monitoring.exporters.port" : `monitoring.${kind}.port`,
+    }));
   return [
     ...proxyAndConsole,
     ...monitoringListeners,
@@ -49,8 +54,10 @@ export function checkAuxServicePorts(
   { problems, oncePerKey }: ValidationRuleContext,
 ): void {
   if (["monitoring", "proxy", "console"].some((key) => problems.hasError(key))) return;
+  // All hosts use the same ports, and only a witness uses fewer.
+  const hostName = topology.redis.nodes[0].hostName;
   const usedPorts = new Map(listAllNodes(topology).map(({ id, port }) => [port, id]));
-  for (const { service, port, key } of listListeners(topology)) {
+  for (const { service, port, key } of listAuxListeners(topology, hostName)) {
     const other = usedPorts.get(port);
     usedPorts.set(port, service);
     if (port > 65_535) {

@@ -100,8 +100,12 @@ export const HOSTS_KEY: ConfigKey<ClusterHost[]> = defineConfigKey(
 
 /** Returns the ID of a host's data node or Sentinel: `db1` → `redis-db1`, and `redis-a` → `redis-sentinel-a`. */
 export function getHostNodeId(kind: "redis" | "sentinel", hostName: string): string {
-  const suffix = hostName.replace(/^redis-/, "");
-  return kind === "redis" ? `redis-${suffix}` : `redis-sentinel-${suffix}`;
+  return getHostProcessId(kind === "redis" ? "redis" : "redis-sentinel", hostName);
+}
+
+/** Returns the ID of one host's instance of a process: `redis-proxy` on `db1` → `redis-proxy-db1`. */
+export function getHostProcessId(prefix: string, hostName: string): string {
+  return `${prefix}-${hostName.replace(/^redis-/, "")}`;
 }
 
 /** Returns the name of the systemd unit that runs one of a cluster's processes, such as `vedette-redis@shop.service`. */
@@ -114,6 +118,10 @@ export function applyHostsDefaults(security: unknown, values: ConfigValueResolve
   const presets = {
     stateDir: "/var/lib/vedette",
     "backup.dir": "/var/backups/vedette",
+    "proxy.bind": [],
+    // Most sites have a Prometheus already, and one outside the cluster also reports the loss of all hosts.
+    "monitoring.prometheus": "off",
+    "monitoring.grafana": "off",
     ...(security !== "off" && { "security.auth": "acl", "security.tls": "on" }),
   };
   values.addPresets(presets, { from: "derived", reason: "runtime hosts" });

@@ -3,14 +3,16 @@ import {
   defineDurationKey,
   definePortKey,
   definePortOrOffKey,
+  type ConfigKeyValuePair,
 } from "../config-keys.ts";
-import { getLocalConnectHost } from "../names-and-addresses.ts";
+import { getLocalConnectHost, isLoopback, parseBindEntry } from "../names-and-addresses.ts";
 import {
   defineSection,
   withOnRowInConfigShow,
   onOffConfigSection,
   type ResolvedConfigValues,
 } from "./config-sections.ts";
+import type { ClusterHost } from "./host-settings.ts";
 
 const LOOPBACK = "127.0.0.1";
 
@@ -20,7 +22,16 @@ const LOOPBACK = "127.0.0.1";
 export const PROXY_CLIENT_NAME = "vedette-proxy";
 
 const KEYS = {
-  bind: defineAddressListKey(LOOPBACK, "The addresses that the proxy listens on"),
+  /** Empty by default on plain hosts, where each proxy uses its host's addresses. See `listProxyBindAddresses`. */
+  bind: {
+    ...defineAddressListKey(
+      LOOPBACK,
+      "The addresses that the proxy listens on (with hosts: each host's own)",
+    ),
+    toRows: (addresses: string[], path: string): ConfigKeyValuePair[] => [
+      [path, addresses.join(" ") || "each host's own"],
+    ],
+  },
   writePort: definePortKey(6400, "The port that forwards to the current master"),
   /** The port that forwards to replicas; null if it is off. */
   readPort: definePortOrOffKey(6401, "The port that forwards to replicas that are connected to the master"),
@@ -46,9 +57,11 @@ export const PROXY_SECTION = withOnRowInConfigShow(
 /** The part of a `Topology` that holds the proxy settings. */
 interface WithProxySettings {
   proxy: ProxySettings | null;
+  hosts: readonly ClusterHost[];
+  localHost: string | null;
 }
 
-/** The process name of the proxy. */
+/** The process name of the proxy. On plain hosts, it is the prefix of their names, and names their shared certificate. */
 export const PROXY_ID = "redis-proxy";
 
 /** Returns the host at which a local client reaches the proxy. */
@@ -56,12 +69,42 @@ export function getProxyHost({ bind }: Pick<ProxySettings, "bind">): string {
   return getLocalConnectHost(bind[0] ?? LOOPBACK);
 }
 
-/** Returns the proxy's listening ports, each with its bind addresses and the key that configures it. */
-export function listProxyPorts({
-  proxy,
-}: WithProxySettings): { key: string; port: number; bind: string[] }[] {
+/**
+ * Returns the addresses that a proxy listens on.
+ * @param hostName selects the proxy on plain hosts; default: this host's
+ */
+export function listProxyBindAddresses(
+  { proxy, hosts, localHost }: WithProxySettings,
+  hostName = localHost,
+): string[] {
   if (proxy === null) return [];
-  const { bind, writePort, readPort, statsPort } = proxy;
+  return proxy.bind.length > 0 ? proxy.bind : (hosts.find(({ name }) => name === hostName)?.bind ?? []);
+}
+
+/**
+ * Returns the host at which clients reach a proxy. On plain hosts, this is the host's announced address, unless
+ * the proxy listens only on loopback.
+ * @param hostName selects the proxy on plain hosts; default: this host's
+ */
+export function getProxyClientHost(topology: WithProxySettings, hostName = topology.localHost): string {
+  const bind = listProxyBindAddresses(topology, hostName);
+  const address = topology.hosts.find(({ name }) => name === hostName)?.address;
+  return address === undefined || bind.every((entry) => isLoopback(parseBindEntry(entry)))
+    ? getProxyHost({ bind })
+    : address;
+}
+
+/**
+ * Returns a proxy's listening ports, each with its bind addresses and the key that configures it.
+ * @param hostName selects the proxy on plain hosts; default: this host's
+ */
+export function listProxyPorts(
+  topology: WithProxySettings,
+  hostName = topology.localHost,
+): { key: string; port: number; bind: string[] }[] {
+  if (topology.proxy === null) return [];
+  const { writePort, readPort, statsPort } = topology.proxy;
+  const bind = listProxyBindAddresses(topology, hostName);
   return [
     { key: "proxy.writePort", port: writePort, bind },
     ...(readPort === null ? [] : [{ key: "proxy.readPort", port: readPort, bind }]),

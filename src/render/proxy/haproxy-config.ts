@@ -8,7 +8,11 @@ import {
   type ClusterNode,
   type Topology,
 } from "../../config/topology.ts";
-import { getProxyCheckTimeoutMs, type ProxySettings } from "../../config/settings/proxy-settings.ts";
+import {
+  getProxyCheckTimeoutMs,
+  listProxyBindAddresses,
+  type ProxySettings,
+} from "../../config/settings/proxy-settings.ts";
 import {
   buildHaproxyRoleProbeCheck,
   toProxiedTopology,
@@ -191,17 +195,18 @@ function listIdleClientRules({ security, dualModeProxyTls }: Topology): string[]
 
 function renderFrontends(topology: Topology, proxy: ProxySettings, layout: ProxyAddressesAndPaths): string[] {
   const { writePort, readPort, statsPort } = proxy;
+  const bind = listProxyBindAddresses(topology);
   const listBindLines = (hosts: readonly string[], port: number, tls: string) =>
     (layout.bind ?? hosts).map((host) => `bind ${formatBindAddress(host, port)}${tls}`);
   const renderClientFrontend = (name: string, port: number, routes: string[]): string[] => {
     const [head, tls] = [`frontend ${name}`, formatBindTlsOptions(topology, layout, true)];
     const rules = [...listConnectionLimitRules(proxy), ...listIdleClientRules(topology)];
     if (tls === "" || !topology.dualModeProxyTls)
-      return [renderSection(head, [...listBindLines(proxy.bind, port, tls), ...rules, ...routes])];
+      return [renderSection(head, [...listBindLines(bind, port, tls), ...rules, ...routes])];
     // A listener is either TLS or plaintext. To accept both, route a client that starts with a TLS handshake
     // (0x16) back to this frontend through a TLS Unix socket.
     const socket = `unix@${layout.admissionSocket}.${name}`;
-    const bindLines = [...listBindLines(proxy.bind, port, ""), `bind ${socket} mode 600${tls}`];
+    const bindLines = [...listBindLines(bind, port, ""), `bind ${socket} mode 600${tls}`];
     const tlsRoute = `use_backend ${name}-tls if !{ ssl_fc } { req.payload(0,1) -m bin 16 }`;
     return [
       renderSection(head, [...bindLines, ...rules, tlsRoute, ...routes]),

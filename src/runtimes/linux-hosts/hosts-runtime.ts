@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import * as z from "zod";
 import { describeError } from "../../base/errors.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
+import { findAuxService } from "../../config/aux-services.ts";
 import { findNode, listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import type { StateRecord } from "../../state/cluster-store.ts";
 import { listLogFiles } from "../../state/log-files.ts";
@@ -165,7 +166,7 @@ function openHostsCluster(
 
 /** Returns the host of a process. A name without a host, such as `supervisor`, refers to this host's process. */
 function findHostName(topology: Topology, id: NodeId): string {
-  return findNode(topology, id)?.hostName ?? topology.localHost ?? "";
+  return (findNode(topology, id) ?? findAuxService(topology, id))?.hostName ?? topology.localHost ?? "";
 }
 
 function createNodeObserver({ topology, group }: HostsCluster): NodeObserver {

@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { VedetteError } from "../../base/errors.ts";
 import type { AuxServiceStatus } from "../../cluster/snapshot.ts";
 import {
-  listAuxServices,
+  listLocalAuxServices,
   MONITORING_HOST,
   isMonitoringService,
   requireMonitoring,
@@ -80,7 +80,7 @@ export function createLocalAuxServices(
   secrets: Secrets,
   launcher: ProcessLauncher,
 ): AuxServiceHost | null {
-  return listAuxServices(topology).length === 0
+  return listLocalAuxServices(topology).length === 0
     ? null
     : new LocalAuxServices(topology, paths, secrets, launcher);
 }
@@ -105,7 +105,7 @@ class LocalAuxServices implements AuxServiceHost {
 
   async inspect(): Promise<AuxServiceStatus[]> {
     const [desired, restartState] = [readDesiredState(this.paths), readRestartState(this.paths)];
-    const statuses = listAuxServices(this.topology).map((auxService) => {
+    const statuses = listLocalAuxServices(this.topology).map((auxService) => {
       const process = getLocalProcessStatus(auxService, this.paths, desired, restartState);
       const binary = process.pid === null ? this.findServiceBinary(auxService) : null;
       const missing = binary !== null && "missing" in binary ? binary.missing : null;
@@ -115,7 +115,7 @@ class LocalAuxServices implements AuxServiceHost {
   }
 
   async getPendingChanges(): Promise<PendingAuxServiceChange[]> {
-    const running = listAuxServices(this.topology).filter(
+    const running = listLocalAuxServices(this.topology).filter(
       ({ id }) => findLiveProcess(id, this.paths) !== null,
     );
     const changes = running.map(async (each) =>
@@ -133,7 +133,7 @@ class LocalAuxServices implements AuxServiceHost {
   }
 
   async prepare(): Promise<void> {
-    for (const auxService of listAuxServices(this.topology)) {
+    for (const auxService of listLocalAuxServices(this.topology)) {
       if ("missing" in this.findServiceBinary(auxService)) continue;
       createPrivateDir(this.getServiceDir(auxService));
       for (const { path, content } of await this.renderFiles(auxService))
@@ -146,7 +146,7 @@ class LocalAuxServices implements AuxServiceHost {
   }
 
   async start(id: NodeId): Promise<{ pid: number; alreadyRunning: boolean }> {
-    if (id !== PROXY_ID) return this.startUnlessRunning(id);
+    if (requireAuxService(this.topology, id).kind !== "proxy") return this.startUnlessRunning(id);
     // HAProxy shares its ports (`SO_REUSEPORT`). If a command and the supervisor started it concurrently, two
     // instances would run, and the one missing from the PID file would route clients with its initial
     // configuration forever.
