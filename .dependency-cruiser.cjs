@@ -27,6 +27,7 @@ const FEATURES = [
   "connect",
   "diagnostics",
   "drills",
+  "file-transfer",
   "kubernetes",
 ];
 const PROGRAMS = ["supervisor", "console", "cli", "client", "bin"];

@@ -1,10 +1,12 @@
 import { UsageError, VedetteError } from "../../base/errors.ts";
-import { ROLE_LABELER_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
+import { POD_SECRET_UPLOADS_DIR, POD_UPLOADS_DIR } from "../../render/kubernetes/pod-paths.ts";
+import { ROLE_LABELER_COMPONENT, SUPERVISOR_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
 import { Kubectl, HOST_UNREACHABLE_HINT } from "../../runtimes/kubernetes/kubectl.ts";
-import { buildPodExecArgs } from "../../runtimes/kubernetes/supervisor-pod.ts";
+import { buildPodExecArgs, getSupervisorPodName } from "../../runtimes/kubernetes/supervisor-pod.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { Invocation } from "../../terminal/command.ts";
+import type { TransferTarget } from "../file-transfer/file-transfer.ts";
 
 /** A command for a Kubernetes cluster that was started outside the cluster, with the cluster's topology. */
 export interface OutOfClusterInvocation extends Invocation {
@@ -62,6 +64,24 @@ export async function runInSupervisorPod(
     container: ROLE_LABELER_COMPONENT,
   };
   return (await execInPod(roleLabelerPod)) ?? 1;
+}
+
+/** Returns the supervisor's pod as the target of file transfers. The supervisor deletes leftover files. */
+export function createPodTransferTarget(invocation: OutOfClusterInvocation): TransferTarget {
+  const kubectl = new Kubectl(invocation.topology.kubernetes);
+  const pod = getSupervisorPodName(invocation.topology);
+  const execArgs = ["exec", "--stdin", pod, "--container", SUPERVISOR_COMPONENT, "--"];
+  return {
+    name: "the supervisor's pod",
+    filesDir: POD_UPLOADS_DIR,
+    secretsDir: POD_SECRET_UPLOADS_DIR,
+    run: (activity, command, input) => kubectl.run(activity, [...execArgs, ...command], input),
+    runToStream: (activity, command, output) =>
+      kubectl.runToStream(activity, [...execArgs, ...command], output),
+    runVedette: (argv, wrapper, rewriteLine) => runInSupervisorPod(invocation, argv, wrapper, rewriteLine),
+    formatDownloadCommand: (remotePath, name) =>
+      ["kubectl", ...kubectl.globalArgs, "cp", `${pod}:${remotePath}`, name].join(" "),
+  };
 }
 
 /** The read-only commands that do not need the supervisor's state. */

@@ -1,15 +1,13 @@
-import { POD_STATE_DIR } from "../../render/kubernetes/pod-paths.ts";
-import { SUPERVISOR_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
 import { Kubectl } from "../../runtimes/kubernetes/kubectl.ts";
 import { buildPodExecArgs, getSupervisorPodName } from "../../runtimes/kubernetes/supervisor-pod.ts";
 import { createStopAbortSignal } from "../../terminal/io.ts";
 import { openInBrowser } from "../../terminal/open-in-browser.ts";
 import {
-  runInSupervisorPod,
+  createPodTransferTarget,
   createUnsupportedOnKubernetesError,
   type OutOfClusterInvocation,
 } from "./pod-exec.ts";
-import { runInPodWithFiles } from "./file-transfer.ts";
+import { runWithExternalPassword, runWithFileTransfers } from "../file-transfer/file-transfer.ts";
 import {
   runKubernetesCleanCommand,
   runKubernetesDownCommand,
@@ -42,7 +40,7 @@ export async function runKubernetesCommand(
     case "console":
       return serveConsoleViaPortForward(invocation);
     case "adopt":
-      return adoptInPod(invocation, podArgs);
+      return runWithExternalPassword(podArgs, createPodTransferTarget(invocation));
     case "upgrade":
       return runKubernetesUpgradeCommand(invocation);
     default:
@@ -51,7 +49,7 @@ export async function runKubernetesCommand(
           "restore --into",
           "download the backup, then pass the file to `vedette restore` for the other cluster",
         );
-      return runInPodWithFiles(invocation, podArgs);
+      return runWithFileTransfers(invocation, podArgs, createPodTransferTarget(invocation));
   }
 }
 
@@ -125,42 +123,6 @@ const EXIT_ON_STDIN_CLOSE = [
   "sh",
   "-c",
   'exec 3<&0; "$@" & page=$!; { cat <&3 >/dev/null; kill "$page"; } & wait "$page"',
-  "vedette",
-];
-
-/**
- * Runs `adopt` in the supervisor's pod. Passes the external master's password through a file that the command
- * deletes, because other users can read arguments and `kubectl exec` does not forward environment variables.
- */
-async function adoptInPod(invocation: OutOfClusterInvocation, argv: readonly string[]): Promise<number> {
-  const password = process.env["REDISCLI_AUTH"] ?? "";
-  if (password === "") return runInSupervisorPod(invocation, argv);
-  const { topology } = invocation;
-  const writePasswordArgs = [
-    "exec",
-    "--stdin",
-    getSupervisorPodName(topology),
-    "--container",
-    SUPERVISOR_COMPONENT,
-    "--",
-    "sh",
-    "-c",
-    SAVE_PASSWORD_SCRIPT,
-  ];
-  await new Kubectl(topology.kubernetes).run(
-    "sending the external master's password to the supervisor's pod",
-    writePasswordArgs,
-    password,
-  );
-  return runInSupervisorPod(invocation, argv, LOAD_PASSWORD_WRAPPER);
-}
-
-const PASSWORD_FILE = `${POD_STATE_DIR}/adopt-login`;
-const SAVE_PASSWORD_SCRIPT = `umask 077 && cat >${PASSWORD_FILE}`;
-const LOAD_PASSWORD_WRAPPER = [
-  "sh",
-  "-c",
-  `REDISCLI_AUTH=$(cat ${PASSWORD_FILE}) && export REDISCLI_AUTH && rm ${PASSWORD_FILE} && exec "$@"`,
   "vedette",
 ];
 

@@ -3,16 +3,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
 import type { CliOptions } from "../../terminal/options.ts";
-import { rewriteArgsForPod, planPodFileTransfers } from "./file-transfer.ts";
+import { rewriteFileArguments, planFileTransfers } from "./file-transfer.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "vedette-files-"));
 const [dump, key] = [join(dir, "dump.rdb.age"), join(dir, "key")];
 for (const file of [dump, key]) writeFileSync(file, "");
 afterAll(() => rmSync(dir, { recursive: true }));
 
+const POD = { name: "the pod", filesDir: "/state/uploads", secretsDir: "/tmp/uploads" };
+
 function rewriteForPod(line: string, options: CliOptions, ...args: string[]): string {
   const argv = line.split(" ");
-  return rewriteArgsForPod(argv, planPodFileTransfers(argv, { args, options }, "v")).join(" ");
+  return rewriteFileArguments(argv, planFileTransfers(argv, { args, options }, POD, "v")).join(" ");
 }
 
 it("maps local input and output files to pod paths with the same names", () => {
