@@ -69,7 +69,7 @@ export interface PodWriteReport {
 }
 
 /**
- * Runs the client `test/kubernetes/writer.mjs` in a client pod and records its acknowledged writes. Each
+ * Runs the client `test/support/sentinel-writer.mjs` in a client pod and records its acknowledged writes. Each
  * writer uses a unique key, so that a write from an earlier run cannot mask a lost write.
  */
 export class PodWriter {
@@ -98,7 +98,12 @@ export class PodWriter {
     const sentinels = sentinel.nodes.map(
       async ({ id, port }) => `${await cluster.getField(`service/cache-${id}`, ".spec.clusterIP")}:${port}`,
     );
-    const command = ["node", "--input-type=module", "-e", readFileSync("test/kubernetes/writer.mjs", "utf8")];
+    const command = [
+      "node",
+      "--input-type=module",
+      "-e",
+      readFileSync("test/support/sentinel-writer.mjs", "utf8"),
+    ];
     const args = [
       "cache",
       writer.key,
