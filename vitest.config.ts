@@ -110,6 +110,19 @@ export default defineConfig({
           sequence: { groupOrder: 4 },
         },
       },
+      {
+        // Run by `make test-hosts`. Requires Linux hosts; see CONTRIBUTING.md.
+        test: {
+          ...processTestOptions,
+          name: "hosts",
+          include: ["test/hosts/**/*.test.ts"],
+          fileParallelism: false, // all files share the hosts
+          retry: 0,
+          testTimeout: 600_000,
+          hookTimeout: 600_000,
+          sequence: { groupOrder: 5 },
+        },
+      },
       // Run by `make attack` and `make soak`.
       {
         test: {

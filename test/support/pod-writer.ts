@@ -53,7 +53,7 @@ export async function createClientPods(cluster: KubernetesCluster): Promise<void
  * An acknowledged write: its time (wall clock, ms), the master that accepted it (`HOST:PORT`), and whether it
  * reached a majority of the nodes.
  */
-interface AcknowledgedWrite {
+export interface AcknowledgedWrite {
   n: number;
   at: number;
   master: string;

@@ -1,17 +1,16 @@
-// A Sentinel client that runs in its own pod and adds numbers to a set until its standard input closes. It prints
-// one JSON line per acknowledged write, `{ n, at, master, confirmed }`, so that the test knows the writes even if
-// the pod's Kubernetes node fails.
+// A Sentinel client that runs in a pod or on a host, and adds numbers to a set until its standard input closes. It
+// prints one JSON line per acknowledged write, `{ n, at, master, confirmed }`, so that the test knows the writes even
+// if the client's machine fails.
 //
 // Arguments: CLUSTER KEY REPLICAS SENTINEL... (each HOST:PORT). A write is confirmed when REPLICAS replicas have it.
+// The client authenticates if PASSWORD_FILE exists, and uses TLS if CA_FILE exists.
 import { existsSync, readFileSync } from "node:fs";
 import { connect as connectPlain } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect } from "node:tls";
 
 const [cluster, key, replicas, ...sentinels] = process.argv.slice(1);
-const password = readFileSync("/secrets/app", "utf8").trim();
-/** The certificate must list IP addresses, because the Sentinels report no host names. */
-const ca = existsSync("/tls/ca.crt") ? readFileSync("/tls/ca.crt") : null;
+const { PASSWORD_FILE = "/secrets/app", CA_FILE = "/tls/ca.crt", FIRST_NUMBER = "0" } = process.env;
 const TIMEOUT_MS = 500;
 
 /** The address of each open connection. */
@@ -22,10 +21,15 @@ let announced = null;
 /** Opens a connection. Its `call` sends one command at a time and returns the first `lines` lines of the reply. */
 async function open(address) {
   const at = address.lastIndexOf(":");
+  // Read the files for each connection, because a test may rotate them.
+  const [password, ca] = [PASSWORD_FILE, CA_FILE].map((file) =>
+    existsSync(file) ? readFileSync(file, "utf8").trim() : null,
+  );
   const socket = (ca === null ? connectPlain : connect)({
     host: address.slice(0, at),
     port: Number(address.slice(at + 1)),
     ca,
+    checkServerIdentity: () => undefined, // the test may know a host by a name that the certificate does not list
   });
   socket.on("error", () => {});
   addressBySocket.set(socket, address);
@@ -51,7 +55,7 @@ async function open(address) {
       socket.write(`${command}\r\n`);
     });
   try {
-    await call(`AUTH app ${password}`);
+    await call(password === null ? "PING" : `AUTH app ${password}`);
   } catch (error) {
     socket.destroy();
     throw error;
@@ -90,7 +94,7 @@ async function connectToMaster() {
 process.stdin.resume().on("end", () => process.exit());
 for (const sentinel of sentinels) void subscribe(sentinel);
 let connection = null;
-for (let n = 0; ; n++) {
+for (let n = Number(FIRST_NUMBER); ; n++) {
   try {
     connection ??= await connectToMaster();
     await connection.call(`SADD ${key} ${n}`);

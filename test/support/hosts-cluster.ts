@@ -1,0 +1,125 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parse, stringify } from "yaml";
+import { pollUntil } from "../../src/base/clock.ts";
+import { loadTopology } from "../../src/config/load-topology.ts";
+import { getHostNodeId } from "../../src/config/settings/host-settings.ts";
+import { findNode, type NodeId, type Topology } from "../../src/config/topology.ts";
+import type { LostWrites } from "../../src/state/lost-writes-store.ts";
+import { runVedetteAsync, type CliResult } from "./cli.ts";
+import { HOST_NAMES, requireSuccess, restoreHosts, runOnHost, SSH_CONFIG } from "./test-hosts.ts";
+import { WaitTimeoutError } from "./wait-timeout.ts";
+
+/** A test cluster on the hosts in `TEST_HOSTS`. This machine is its workstation. */
+export class HostsCluster {
+  readonly dir = mkdtempSync(join(tmpdir(), "vedette-workstation-"));
+  readonly file = join(this.dir, "vedette.yaml");
+  /** The lost writes that `waitUntilHealthy` found and deleted. */
+  readonly lostWrites: LostWrites[] = [];
+
+  constructor(readonly name = "test") {}
+
+  /**
+   * Repairs the faults and deletes the cluster that an aborted run may have left, and then runs `vedette up`.
+   * @param yaml see `configure`
+   */
+  async create(yaml = ""): Promise<void> {
+    this.configure(yaml);
+    await restoreHosts(this.hosts);
+    await this.run("clean", "--yes"); // fails if there is no cluster
+    await this.vedette("up", "--yes");
+  }
+
+  /** Repairs all faults, and deletes the cluster from the hosts. */
+  async destroy(): Promise<void> {
+    await restoreHosts(this.hosts);
+    await this.vedette("clean", "--yes");
+    rmSync(this.dir, { recursive: true, force: true });
+  }
+
+  /**
+   * Writes the workstation's `vedette.yaml`.
+   * @param yaml additional keys, which may replace `hosts`; monitoring and the console are off unless it enables them
+   */
+  configure(yaml = ""): void {
+    const defaults = { hosts: HOST_NAMES, sshConfig: SSH_CONFIG, monitoring: "off", console: "off" };
+    writeFileSync(this.file, stringify({ name: this.name, ...defaults, ...(parse(yaml) as object | null) }));
+  }
+
+  get topology(): Topology {
+    return loadTopology(this.file, this.dir).topology;
+  }
+
+  get hosts(): string[] {
+    return this.topology.hosts.map(({ name }) => name);
+  }
+
+  /** The host on which the helpers run their commands. */
+  get firstHost(): string {
+    return this.hosts[0] ?? "";
+  }
+
+  /** Returns the ID of a host's data node. */
+  getNode(host: string): NodeId {
+    return getHostNodeId("redis", host);
+  }
+
+  /** Runs a command on the workstation, and returns its result even if it fails. */
+  run(...args: string[]): Promise<CliResult> {
+    return runVedetteAsync(this.dir, ...args);
+  }
+
+  /** Runs a command on the workstation, and returns its trimmed stdout. Throws if it fails. */
+  async vedette(...args: string[]): Promise<string> {
+    return requireSuccess(`vedette ${args.join(" ")}`, await this.run(...args));
+  }
+
+  /** Runs a command on a host through its launcher, and returns the result even if it fails. */
+  runOn(host: string, ...args: string[]): Promise<CliResult> {
+    return runOnHost(host, `/usr/local/bin/vedette-${this.name}`, ...args);
+  }
+
+  /** Runs a command on a host through its launcher, and returns its trimmed stdout. Throws if it fails. */
+  async vedetteOn(host: string, ...args: string[]): Promise<string> {
+    return requireSuccess(`vedette ${args.join(" ")} on ${host}`, await this.runOn(host, ...args));
+  }
+
+  /** Returns the host of the master, as seen from the host `observer`. Throws if there is no master. */
+  async getMasterHost(observer = this.firstHost): Promise<string> {
+    const { out, err } = await this.runOn(observer, "status", "--json");
+    const { master } = JSON.parse(out || "{}") as { master?: { node: NodeId } | null };
+    const host = findNode(this.topology, master?.node ?? "")?.hostName;
+    if (host === undefined) throw new Error(`${observer} reports no master:\n${out}${err}`);
+    return host;
+  }
+
+  /**
+   * Waits until `vedette health` succeeds. Lost writes keep a cluster unhealthy until an operator handles them, so
+   * this moves them to `lostWrites`.
+   *
+   * @throws {WaitTimeoutError} with the output of `vedette status`
+   */
+  async waitUntilHealthy(timeoutMs = 120_000): Promise<void> {
+    const observer = this.firstHost;
+    const isHealthy = async () => {
+      const { code, out, err } = await this.runOn(observer, "health");
+      if (code !== 0 && (out + err).includes("lost-writes")) await this.collectLostWrites();
+      return code === 0;
+    };
+    if (await pollUntil(isHealthy, { timeoutMs, intervalMs: 500 })) return;
+    const { out, err } = await this.runOn(observer, "status");
+    throw new WaitTimeoutError(`the cluster is not healthy after ${timeoutMs} ms:\n${out}${err}`);
+  }
+
+  /** Moves the reports of `vedette lost-writes` to `lostWrites`. Skips those that cannot be read or deleted yet. */
+  async collectLostWrites(): Promise<void> {
+    const observer = this.firstHost;
+    const { out } = await this.runOn(observer, "lost-writes", "--json");
+    const { lostWrites = [] } = JSON.parse(out || "{}") as { lostWrites?: LostWrites[] };
+    for (const report of lostWrites) {
+      const { code } = await this.runOn(observer, "lost-writes", report.id, "--delete", "--yes");
+      if (code === 0) this.lostWrites.push(report);
+    }
+  }
+}
