@@ -6,6 +6,7 @@ import type { OperationKind } from "../../cluster/snapshot.ts";
 import type { Topology } from "../../config/topology.ts";
 import type {
   ExclusiveTask,
+  HistoryReader,
   Lease,
   LeaseWaitOptions,
   Lock,
@@ -115,9 +116,17 @@ export class HostsClusterStore extends FileClusterStore {
     };
   }
 
-  /** Sorts the events, because those of other hosts are appended when they arrive. */
   override async readHistory(): Promise<HistoryEvent[]> {
-    return (await super.readHistory()).toSorted((a, b) => a.time - b.time);
+    return mergeHostEvents(await super.readHistory(), new Set());
+  }
+
+  override followHistory(): HistoryReader {
+    const reader = super.followHistory();
+    const seenFailovers = new Set<string>();
+    return {
+      tail: async (count) => mergeHostEvents(await reader.tail(count), seenFailovers),
+      readNew: async () => mergeHostEvents(await reader.readNew(), seenFailovers),
+    };
   }
 
   private async acquire(
@@ -146,6 +155,29 @@ export class HostsClusterStore extends FileClusterStore {
       signal?.throwIfAborted();
     }
   }
+}
+
+/**
+ * Sorts the events of several hosts by time, and keeps one event per failover. After a crash, the supervisors of the
+ * old and the new master both record it. The event of the one that requested it has more detail, and is preferred.
+ *
+ * @param seenFailovers identifies the failovers that earlier calls returned; this call adds to it
+ */
+export function mergeHostEvents(events: readonly HistoryEvent[], seenFailovers: Set<string>): HistoryEvent[] {
+  const isRequested = ({ requestedAt }: HistoryEvent) => Number(requestedAt !== undefined);
+  const isFirstReport = ({ kind, by, from, to, epoch, time }: HistoryEvent) => {
+    if (kind !== "failover" || by !== "supervisor") return true;
+    // A restore resets the epoch, so the same failover can occur again later.
+    const minute = Math.floor(time / 60_000);
+    const getKey = (offset: number) => `${from} ${to} ${epoch} ${minute + offset}`;
+    if ([-1, 0, 1].some((offset) => seenFailovers.has(getKey(offset)))) return false;
+    seenFailovers.add(getKey(0));
+    return true;
+  };
+  return events
+    .toSorted((a, b) => isRequested(b) - isRequested(a))
+    .filter(isFirstReport)
+    .toSorted((a, b) => a.time - b.time);
 }
 
 function describeHolder({ name, remoteHolder }: LockRecord): string {
