@@ -24,10 +24,7 @@ naming: roles
 runtime: local
 # The Debian or Ubuntu hosts for the hosts runtime. Each runs one Sentinel and, unless it is a witness, one data
 # node. See docs/guides/hosts.md.
-# hosts:
-#   - admin@redis-a.example.com
-#   - { ssh: admin@redis-b.example.com, name: b, address: 10.0.2.5, bind: 0.0.0.0, zone: eu-west-1b }
-#   - { ssh: admin@redis-c.example.com, witness: true }
+# hosts: [redis-a.example.com, redis-b.example.com, { ssh: admin@10.0.3.5, name: c, witness: true }]
 # The SSH configuration file for reaching the hosts. By default, ssh reads ~/.ssh/config.
 # sshConfig: ssh_config
 # The port on which each host's agent accepts requests from the other hosts. The default is redis.port + 10000.

@@ -73,7 +73,10 @@ describe("configuration template", () => {
     expect(parse(uncommentTemplate())).toMatchObject({
       redis: { nodes: { "redis-slave-2": { port: 6390 } } },
     });
-    const usable = uncommentTemplate().replaceAll(/^ *(announce|passwordEnv|passwordCommand): .*$/gm, "");
+    const usable = uncommentTemplate().replaceAll(
+      /^ *(hosts|announce|passwordEnv|passwordCommand): .*$/gm,
+      "",
+    );
     const { topology } = parseTopology(usable, FILE, "vedette.yaml");
     expect(topology.redis.nodes[2]).toMatchObject({ port: 6390, priority: 50, dataDir: "/mnt/disk2/redis" });
   });

@@ -29,7 +29,7 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   [
     "an unknown runtime",
     "runtime: podman\n",
-    ['vedette.yaml:1:10 runtime: must be one of local, docker, kubernetes (found "podman")'],
+    ['vedette.yaml:1:10 runtime: must be one of local, docker, kubernetes, hosts (found "podman")'],
   ],
   [
     "a subnet with host bits set",

@@ -1,0 +1,42 @@
+import { describe, expect, it } from "vitest";
+import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import { parseTestTopology } from "../../test/support/topology-text.ts";
+import { isLeadSupervisor, selectLeadHost } from "./lead-supervisor.ts";
+import type { Snapshot } from "./snapshot.ts";
+
+const { topology } = parseTestTopology("hosts: [a, b, c]\n");
+
+function createSnapshot(master: string | null, unreachable: string[], flags: string[] = []): Snapshot {
+  const { snapshot } = buildDefaultCluster();
+  return {
+    ...snapshot,
+    master: master === null ? null : { host: master, port: 6379, node: `redis-${master}` },
+    sentinels: snapshot.sentinels.map((sentinel) => ({ ...sentinel, flags })),
+    unreachableHosts: new Map(unreachable.map((name) => [name, "timeout"])),
+  };
+}
+
+describe("selectLeadHost", () => {
+  it.each([
+    ["the master's host", createSnapshot("b", []), "b"],
+    ["the master's host if only the master's process is down", createSnapshot("b", [], ["o_down"]), "b"],
+    ["the master's host if only this observer cannot reach it", createSnapshot("b", ["b"], ["s_down"]), "b"],
+    ["the first reachable host if the master's host is lost", createSnapshot("a", ["a"], ["o_down"]), "b"],
+    ["the first reachable host if there is no master", createSnapshot(null, ["a"]), "b"],
+    ["no host on the minority side of a partition", createSnapshot("a", ["b", "c"]), null],
+  ])("selects %s", (_, snapshot, expected) => {
+    expect(selectLeadHost(topology, snapshot)).toBe(expected);
+  });
+});
+
+describe("isLeadSupervisor", () => {
+  it("is true only on the selected host", () => {
+    const isLead = (localHost: string) =>
+      isLeadSupervisor({ ...topology, localHost }, createSnapshot("b", []));
+    expect(["a", "b", "c"].map(isLead)).toEqual([false, true, false]);
+  });
+
+  it("is true for the only supervisor of another runtime, even without a master", () => {
+    expect(isLeadSupervisor(parseTestTopology("").topology, createSnapshot(null, []))).toBe(true);
+  });
+});

@@ -1,0 +1,104 @@
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { get } from "node:https";
+import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
+import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { systemClock } from "../../base/clock.ts";
+import { UsageError } from "../../base/errors.ts";
+import { AgentConnection, createAgentServer, HostUnreachableError } from "./agent-transport.ts";
+import { HostAgent } from "./host-group.ts";
+
+const KEY = randomBytes(32);
+
+async function listen(server: Server): Promise<number> {
+  const sockets: Socket[] = [];
+  server.on("connection", (socket) => sockets.push(socket));
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy();
+    server.close();
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return (server.address() as AddressInfo).port;
+}
+
+const connect = (port: number, key = KEY) =>
+  new AgentConnection({ hostName: "a", host: "127.0.0.1", port, key });
+
+async function serve(parts: object, silenceTimeoutMs = 10_000) {
+  return connect(await listen(createAgentServer(parts, KEY))).createProxy(silenceTimeoutMs);
+}
+
+describe("calls to an agent", () => {
+  it("passes arguments and results, and keeps an omitted argument undefined", async () => {
+    const api = await serve({ control: { start: async (...args: unknown[]) => args } });
+    expect(await api.control.start("x", { force: true })).toEqual(["x", { force: true }]);
+    expect(await api.control.start("x", undefined)).toEqual(["x"]);
+  });
+
+  it("streams uploads and downloads", async () => {
+    const content = "x".repeat(1_000_000);
+    const api = await serve({
+      uploads: { create: text },
+      blobs: { read: async () => Readable.from([content]) },
+    });
+    expect(await api.uploads.create(Readable.from([content]))).toBe(content);
+    expect(await text(await api.blobs.read("x"))).toBe(content);
+  });
+
+  it("fails a download whose source fails, instead of returning a truncated file", async () => {
+    async function* failMidway() {
+      yield "first part";
+      await systemClock.sleep(20);
+      throw new Error("disk error");
+    }
+    const api = await serve({ blobs: { read: async () => Readable.from(failMidway()) } });
+    await expect(api.blobs.read("x").then(text)).rejects.toThrow(/aborted|unreachable/);
+  });
+
+  it("keeps an error's exit code, system code and advice, and names the host", async () => {
+    const failure = Object.assign(new UsageError("bad input", { next: "fix it" }), { code: "ENOENT" });
+    const api = await serve({ nodes: { inspect: () => Promise.reject(failure) } });
+    await expect(api.nodes.inspect()).rejects.toMatchObject({
+      message: "bad input (on host a)",
+      next: "fix it",
+      code: "ENOENT",
+      exitCode: 2,
+    });
+  });
+
+  it("does not expose inherited methods", async () => {
+    const api = await serve({ nodes: {} });
+    await expect((api.nodes as unknown as { valueOf(): Promise<unknown> }).valueOf()).rejects.toThrow(
+      "the agent does not support nodes.valueOf",
+    );
+  });
+
+  it("runs nothing for a client with another key or without one", async () => {
+    let calls = 0;
+    const port = await listen(createAgentServer({ nodes: { inspect: async () => (calls += 1) } }, KEY));
+    await expect(connect(port, randomBytes(32)).createProxy(10_000).nodes.inspect()).rejects.toThrow(
+      HostUnreachableError,
+    );
+    const [error] = await once(
+      get({ host: "127.0.0.1", port, path: "/nodes/inspect", rejectUnauthorized: false }),
+      "error",
+    );
+    expect(error).toBeInstanceOf(Error);
+    expect(calls).toBe(0);
+  });
+
+  it("waits for a slow call while the agent responds", async () => {
+    const api = await serve({ nodes: { inspect: () => systemClock.sleep(2_500).then(() => []) } }, 2_000);
+    expect(await api.nodes.inspect()).toEqual([]);
+  });
+
+  it("fails quick calls without connecting again while a silent host has not answered the probe", async () => {
+    let connections = 0;
+    const agent = new HostAgent("a", connect(await listen(createServer(() => (connections += 1)))));
+    const inspect = () => agent.callQuickly((api) => api.nodes.inspect());
+    for (let attempt = 0; attempt < 5; attempt += 1) await expect(inspect()).rejects.toThrow("timeout after");
+    expect(connections).toBeLessThanOrEqual(2);
+  });
+});

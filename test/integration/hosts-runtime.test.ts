@@ -1,0 +1,104 @@
+import { afterEach, beforeEach, expect, it } from "vitest";
+import { pollUntil } from "../../src/base/clock.ts";
+import { listConvergenceIssues } from "../../src/cluster/convergence.ts";
+import type { Snapshot } from "../../src/cluster/snapshot.ts";
+import { queryNode, requireNode, withNodeConnection } from "../../src/engine/context.ts";
+import { observeCluster } from "../../src/engine/observe-cluster.ts";
+import { itExtended } from "../support/extended-tests.ts";
+import { LoopbackHosts } from "../support/loopback-hosts.ts";
+import { WaitTimeoutError } from "../support/wait-timeout.ts";
+
+let hosts: LoopbackHosts;
+
+beforeEach(async () => {
+  // With this down-after, Sentinel starts no failover by itself during a test.
+  hosts = await LoopbackHosts.create("sentinel: { downAfter: 2m, failoverTimeout: 2m }\n");
+  const up = await hosts.run("b", "up");
+  if (up.code !== 0) throw new WaitTimeoutError(up.err);
+  await withNodeConnection(
+    hosts.openContext("c"),
+    "redis-a",
+    async (redis) => {
+      await redis.call("SET", "order", "1");
+      await redis.call("WAIT", 2, 10_000);
+    },
+    20_000,
+  );
+});
+afterEach(() => hosts.destroy());
+
+async function waitFor(
+  host: string,
+  description: string,
+  isDone: (snapshot: Snapshot) => boolean,
+): Promise<Snapshot> {
+  const ctx = hosts.openContext(host);
+  const observe = async () => {
+    const snapshot = await observeCluster(ctx);
+    return isDone(snapshot) && snapshot;
+  };
+  const snapshot = await pollUntil(observe, { timeoutMs: 60_000, intervalMs: 500 });
+  if (snapshot === null) throw new WaitTimeoutError(description);
+  return snapshot;
+}
+
+const waitForConvergence = (host: string) =>
+  waitFor(
+    host,
+    "the cluster converges",
+    (snapshot) => listConvergenceIssues(hosts.getTopology(host), snapshot).length === 0,
+  );
+
+const waitForMasterOtherThan = (host: string, old: string) =>
+  waitFor(host, `${old} is replaced`, ({ master }) => master !== null && master.node !== old);
+
+it("fails over after a crash, hands over at shutdown, and refuses operations while a host is down", async () => {
+  const ctx = hosts.openContext("c");
+  await ctx.runtime.control.injectFault("redis-a", "kill");
+  const second = (await waitForMasterOtherThan("c", "redis-a")).master!.node!;
+  await waitForConvergence("c");
+  const countFailovers = async () =>
+    (await hosts.openContext("a").runtime.store.readHistory()).filter(({ kind }) => kind === "failover")
+      .length;
+  expect(await countFailovers()).toBe(1);
+
+  const secondHost = requireNode(ctx.topology, second).hostName!;
+  await hosts.shutDown(secondHost);
+  const { master, unreachableHosts } = await waitForMasterOtherThan("a", second);
+  expect([...unreachableHosts!.keys()]).toEqual([secondHost]);
+  expect(await queryNode(ctx, master!.node!, "GET", "order")).toBe("1");
+  const refused = await hosts.run("a", "up");
+  expect(refused.code).toBe(1);
+  expect(refused.err).toContain(`--exclude-host ${secondHost}`);
+
+  await hosts.boot(secondHost);
+  expect((await waitForConvergence("a")).master).toEqual(master);
+});
+
+itExtended(
+  "keeps the master and its data while all agents and supervisors are dead, and restarts a crashed replica",
+  async () => {
+    const ctx = hosts.openContext("a");
+    const before = await observeCluster(ctx);
+    await Promise.all(hosts.names.map((name) => hosts.kill(name, "agent", "supervisor")));
+    const crashed = before.nodes.find(({ node }) => node === "redis-b")!;
+    process.kill(crashed.pid!, "SIGKILL");
+    const after = await waitFor("a", "the replica is back in sync", ({ nodes }) =>
+      nodes.some(({ node, runId, link }) => node === "redis-b" && runId !== crashed.runId && link === "up"),
+    );
+    expect(after.master).toEqual(before.master);
+    expect(await queryNode(ctx, "redis-b", "GET", "order")).toBe("1");
+  },
+);
+
+itExtended("keeps a stopped node stopped across a reboot of its host", async () => {
+  expect(await hosts.run("a", "stop", "redis-c", "--yes")).toMatchObject({ code: 0 });
+  await hosts.shutDown("c");
+  await hosts.boot("c");
+  const { nodes } = await waitFor("a", "the host's Sentinel is back", ({ sentinels }) =>
+    sentinels.every(({ up, uptimeSeconds }) => up && (uptimeSeconds ?? 0) >= 3),
+  );
+  expect(nodes.find(({ node }) => node === "redis-c")).toMatchObject({ state: "down", shouldRun: false });
+  expect(await hosts.run("b", "start", "redis-c")).toMatchObject({ code: 0 });
+  await waitForConvergence("a");
+});
