@@ -1,5 +1,5 @@
 import prettyMs from "pretty-ms";
-import { isHiddenNode, type NodeId, type Topology } from "../config/topology.ts";
+import { getMajority, isHiddenNode, type NodeId, type Topology } from "../config/topology.ts";
 import type { RedisError } from "../redis/redis-error.ts";
 import {
   describeMissingMaster,
@@ -12,6 +12,7 @@ import { isExternalMaster } from "./external-master.ts";
 import { describeFailoverPause } from "./failover-pause.ts";
 import { findFailoverBlocker } from "./failover-readiness.ts";
 import { classifyQueryFailure, isAtMaxClients } from "./failure-cause.ts";
+import { formatHostNames, listUnreachableHosts } from "./host-status.ts";
 import type { Address, RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
 
 /** The answer to one availability question. */
@@ -166,9 +167,25 @@ function describeInconclusive({ node, reason }: RedisStatus | SentinelStatus): s
   return `Vedette cannot query ${node}${reason === null ? "" : ` (${reason})`}`;
 }
 
+/**
+ * Describes why this host cannot judge the cluster, or returns null if it can. If it gets no reply from a majority
+ * of the hosts, those may have elected another master, unless the data nodes rule that out.
+ */
+export function describeIsolation(snapshot: Snapshot): string | null {
+  const silent = listUnreachableHosts(snapshot).filter(({ condition }) => condition === "silent");
+  const hostCount = snapshot.sentinels.length; // each host runs one Sentinel
+  if (silent.length === 0 || hostCount - silent.length >= getMajority(hostCount)) return null;
+  if (snapshot.nodes.some(({ node }) => isConfirmedMaster(snapshot, node))) return null;
+  const names = formatHostNames(silent.map(({ name }) => name));
+  return `this host cannot see the cluster: it gets no reply from ${names}, so either it is cut off or they are down`;
+}
+
 /** Returns why the snapshot answers none of the three questions, or null if it is usable. */
-function describeUnusableSnapshot({ addressMismatch, nodes, sentinels }: Snapshot): string | null {
+function describeUnusableSnapshot(snapshot: Snapshot): string | null {
+  const { addressMismatch, nodes, sentinels } = snapshot;
   if (addressMismatch) return addressMismatch;
+  const isolation = describeIsolation(snapshot);
+  if (isolation !== null) return isolation;
   const hasReply =
     sentinels.some(({ up }) => up) ||
     nodes.some(({ state, isInScript }) => state === "up" || state === "loading" || isInScript === true);

@@ -18,21 +18,22 @@ import { RedisError } from "../redis/redis-error.ts";
  *
  * Never throws for a dead, hung or foreign node; the snapshot records that state. Replies from a foreign
  * process are discarded, and only its presence is recorded.
+ *
+ * @param pendingFacts if this is a promise, the queries run while it is pending
  */
 export async function collectSnapshot(
   topology: Topology,
-  facts: ProcessAndStoredState,
+  pendingFacts: ProcessAndStoredState | Promise<ProcessAndStoredState>,
   options: ObserveOptions,
 ): Promise<Snapshot> {
-  const processes = new Map(facts.processes.map((process) => [process.node, process]));
-  const managedPids = new Set(facts.processes.flatMap(({ serverPid }) => serverPid ?? []));
   const collectStatus = async <T>(
     node: ClusterNode,
     commands: BatchCommand[],
     buildStatus: (process: NodeProcess, reply: NodeBatchResult) => T,
   ): Promise<T> => {
+    const [{ processes }, reply] = await Promise.all([pendingFacts, queryNodeBatch(node, commands, options)]);
     const process = getNodeProcess(processes, node);
-    const reply = await queryNodeBatch(node, commands, options);
+    const managedPids = listServerPids(processes, process.hostName);
     if (!isForeignListener(process, reply, managedPids)) return buildStatus(process, reply);
     return {
       ...buildStatus(process, createDisplacedReply(`${node.host}:${node.port}`)),
@@ -57,7 +58,11 @@ export async function collectSnapshot(
       ),
     ),
   ]);
-  return assembleSnapshot(topology, facts, { nodes, sentinels, observedAt: options.clock.now() });
+  return assembleSnapshot(topology, await pendingFacts, {
+    nodes,
+    sentinels,
+    observedAt: options.clock.now(),
+  });
 }
 
 // CONFIG GET accepts several parameters, and INFO several sections, only since Redis 7.0.
@@ -85,9 +90,9 @@ function listSentinelStatusCommands(name: string): BatchCommand[] {
  * Returns the node's process, or a stopped placeholder if the runtime knows none. Such a node may still
  * reply.
  */
-function getNodeProcess(processes: Map<string, NodeProcess>, node: ClusterNode): NodeProcess {
+function getNodeProcess(processes: readonly NodeProcess[], node: ClusterNode): NodeProcess {
   return (
-    processes.get(node.id) ?? {
+    processes.find((process) => process.node === node.id) ?? {
       node: node.id,
       state: "stopped",
       pid: null,
@@ -99,11 +104,18 @@ function getNodeProcess(processes: Map<string, NodeProcess>, node: ClusterNode):
   );
 }
 
+/** Returns the PIDs of the managed servers on one host. The same PID on another host is another process. */
+function listServerPids(processes: readonly NodeProcess[], host: string | undefined): Set<number> {
+  return new Set(
+    processes.flatMap(({ serverPid, hostName }) => (hostName === host ? (serverPid ?? []) : [])),
+  );
+}
+
 /**
  * Returns true if the reply from a node's address came from a process that this cluster did not start, such
  * as another directory's cluster with the same default ports.
  *
- * @param managedPids the server PIDs of all managed nodes; a managed node on another node's address is not
+ * @param managedPids the server PIDs of all managed nodes on its host; a managed node on another node's address is not
  *   foreign
  */
 export function isForeignListener(

@@ -26,6 +26,7 @@ import {
   checkUnappliedChanges,
   checkForeignReplicas,
 } from "./checks/foreign-server-checks.ts";
+import { checkHostIsolated, checkUnreachableHosts, isCausedByUnreachableHost } from "./checks/host-checks.ts";
 import { checkLostWrites } from "./checks/lost-writes-checks.ts";
 import { checkMaster } from "./checks/master-checks.ts";
 import { checkDataNodes } from "./checks/data-node-checks.ts";
@@ -33,6 +34,7 @@ import {
   checkUnfinishedRestore,
   checkUnfinishedPasswordRotation,
 } from "./checks/unfinished-operation-checks.ts";
+import { canBeRunning } from "./host-status.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } from "./cluster-view.ts";
 
@@ -50,10 +52,14 @@ export function evaluateFindings(topology: Topology, snapshot: Snapshot): Findin
   const restore = checkUnfinishedRestore(view);
   if (restore?.severity === "error") return [...checkForeignListeners(view), restore];
   const clusterWide =
-    checkAllNodesDown(view) ?? checkClusterWideAuthFailure(view) ?? checkAllCertificatesExpired(view);
+    checkHostIsolated(view) ??
+    checkAllNodesDown(view) ??
+    checkClusterWideAuthFailure(view) ??
+    checkAllCertificatesExpired(view);
   if (clusterWide !== null) return [...checkForeignListeners(view), clusterWide];
   const all = [
     ...checkForeignListeners(view),
+    ...checkUnreachableHosts(view),
     ...checkMaster(view),
     ...checkAnonymousAccess(view),
     checkScriptingDisabled(view),
@@ -78,7 +84,7 @@ export function evaluateFindings(topology: Topology, snapshot: Snapshot): Findin
     ...checkDeploymentBestPractices(view),
   ].filter((finding) => finding !== null);
   return mergeDuplicateFindings(all)
-    .filter((finding) => shouldReportFinding(snapshot, finding))
+    .filter((finding) => shouldReportFinding(snapshot, finding) && !isCausedByUnreachableHost(view, finding))
     .sort(createSeverityComparator(FINDING_CODES));
 }
 
@@ -124,15 +130,15 @@ function mergeDuplicateFindings(all: readonly Finding[]): Finding[] {
 
 /**
  * Returns one finding for a cluster in which no process runs, instead of one per node. Returns null if a node
- * is crash-looping, because that needs its own finding.
+ * is crash-looping or its unit was stopped, because that needs its own finding.
  */
 function checkAllNodesDown({ snapshot: { nodes, sentinels } }: SnapshotWithTopology): Finding | null {
   const isAllDown =
     nodes.every((node) => node.state === "down" && !node.isInBackoff) &&
     sentinels.every(
-      (sentinel) => !sentinel.up && !sentinel.authError && sentinel.pid === null && !sentinel.isInBackoff,
+      (sentinel) => !sentinel.up && !sentinel.authError && !canBeRunning(sentinel) && !sentinel.isInBackoff,
     );
-  if (!isAllDown) return null;
+  if (!isAllDown || [...nodes, ...sentinels].some(({ isUnitStopped }) => isUnitStopped)) return null;
   const shouldBeRunning = [...nodes, ...sentinels].some((node) => node.shouldRun);
   return {
     code: shouldBeRunning ? "ALL_DOWN" : "NOT_STARTED",

@@ -4,6 +4,7 @@ import type { NodeId } from "../config/topology.ts";
 export type HealthCheckGroup =
   | "node"
   | "cluster"
+  | "hosts"
   | "master"
   | "quorum"
   | "sentinels"
@@ -43,6 +44,8 @@ export const STATUS_FINDINGS = {
   },
   NOT_STARTED: { group: "cluster", risk: "clients cannot read or write" },
   ALL_DOWN: { group: "cluster", risk: "clients cannot read or write" },
+  HOST_ISOLATED: { group: "cluster", risk: "clients that can reach only this host cannot write" },
+  HOST_UNREACHABLE: { group: "hosts", risk: RISK_REDUCED_REDUNDANCY },
   NO_QUORUM: { group: "quorum", risk: "if the master fails, no replica is promoted" },
   NO_MASTER: { group: "master", risk: "clients cannot find a master, so writes fail" },
   MASTER_UNKNOWN: { group: "master", risk: "clients are sent to a server that is not part of this cluster" },
@@ -156,6 +159,10 @@ export const STATUS_FINDINGS = {
     risk: "failovers start earlier or later than configured in vedette.yaml",
   },
   SENTINEL_QUORUM: { group: "node", risk: "failovers start too early, or not at all" },
+  AGENT_DOWN: {
+    group: "hosts",
+    risk: "operations are blocked, and a crash of a master on this host is detected only after down-after",
+  },
   SUPERVISOR_DOWN: {
     group: "supervisor",
     risk: "crashed nodes are not restarted, and failover waits for Sentinel's down-after timeout",

@@ -16,6 +16,7 @@ import { formatList, type OperationRefusal, type SnapshotWithTopology } from "./
 import type { RedisStatus, SentinelStatus } from "./snapshot.ts";
 import { listPromotableForeignReplicas } from "./sentinel-entries.ts";
 import { isAtMaxClients } from "./failure-cause.ts";
+import { canBeRunning } from "./host-status.ts";
 
 /**
  * A requirement that must hold before an operation starts. Returns null if it holds, or the reason for
@@ -100,7 +101,7 @@ export function checkFailoverNotPaused({
  * Sentinel would miss the pause and use its short `down-after-milliseconds` as soon as it recovers.
  */
 export function checkSentinelsResponsive({ snapshot }: SnapshotWithTopology): OperationRefusal | null {
-  const unresponsive = snapshot.sentinels.filter((sentinel) => !sentinel.up && sentinel.pid !== null);
+  const unresponsive = snapshot.sentinels.filter((sentinel) => !sentinel.up && canBeRunning(sentinel));
   const [first] = unresponsive;
   if (first === undefined) {
     const isAnyUp = snapshot.sentinels.some((sentinel) => sentinel.up);
@@ -110,7 +111,10 @@ export function checkSentinelsResponsive({ snapshot }: SnapshotWithTopology): Op
   }
   return {
     reason: `cannot apply the pause to ${formatList(unresponsive.map((sentinel) => sentinel.node))}: ${first.reason ?? "not responding"}`,
-    next: `run \`vedette restart ${first.node}\`, then pause again`,
+    next:
+      first.isProcessUnknown === true
+        ? `bring host ${snapshot.hostByNode?.get(first.node)} back, then pause again`
+        : `run \`vedette restart ${first.node}\`, then pause again`,
   };
 }
 

@@ -125,7 +125,7 @@ function buildUnavailableStatus(node: RedisNode, process: NodeProcess, error: Re
  * section, or null if the node did not reply.
  */
 export function buildProcessStatus(
-  { pid, isInBackoff, crashLoop, shouldRun }: NodeProcess,
+  { state, pid, isInBackoff, isUnitStopped, crashLoop, shouldRun }: NodeProcess,
   server: ServerInfo | null,
 ) {
   return {
@@ -137,6 +137,8 @@ export function buildProcessStatus(
     // Prefer the PID of the server that replies on the node's port, even if the runtime started another
     // process.
     pid: server?.pid ?? pid,
+    ...(state === "unknown" && { isProcessUnknown: true }),
+    ...(isUnitStopped && { isUnitStopped }),
     isInBackoff,
     ...(crashLoop && { crashLoop }),
     shouldRun,

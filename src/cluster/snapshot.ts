@@ -44,6 +44,8 @@ export interface NodeProcess {
   serverPid?: number | null;
   /** The host that runs the process. Absent if all nodes share one host. */
   hostName?: string;
+  /** True if an administrator has stopped the process's systemd unit, so that Vedette cannot start it. */
+  isUnitStopped?: boolean;
 }
 
 /** The state of a process that exits repeatedly. Cleared once the process has stayed up long enough. */
@@ -132,6 +134,10 @@ interface ServerStatus extends Address {
   build: string | null;
   uptimeSeconds: number | null;
   pid: number | null;
+  /** True if the server's host does not report its processes. A null `pid` then proves nothing; see `canBeRunning`. */
+  isProcessUnknown?: boolean;
+  /** See `NodeProcess.isUnitStopped`. */
+  isUnitStopped?: boolean;
   isInBackoff: boolean;
   /** Null or absent unless the server's process exits repeatedly. */
   crashLoop?: CrashLoop | null;
@@ -282,6 +288,10 @@ export interface SupervisorStatus {
   metricsError?: string | null;
   /** The host of this supervisor, if each host has one. */
   hostName?: string;
+  /** See `NodeProcess.isUnitStopped`. */
+  isUnitStopped?: boolean;
+  /** The supervisors of all reachable hosts, if each host has one. The other fields then describe one of them. */
+  perHost?: SupervisorStatus[];
 }
 
 /**

@@ -1,7 +1,8 @@
-import { isHiddenNode, type NodeId, type Topology } from "../config/topology.ts";
+import { findNode, isHiddenNode, type NodeId, type Topology } from "../config/topology.ts";
 import type { AuxServiceKind } from "../config/aux-services.ts";
 import type { Availability, AvailabilityAnswer, WriteAvailability } from "./availability.ts";
 import type { Finding } from "./finding.ts";
+import { listUnreachableHosts } from "./host-status.ts";
 import type {
   Address,
   NodeState,
@@ -10,6 +11,7 @@ import type {
   RedisStatus,
   SentinelStatus,
   Snapshot,
+  SupervisorStatus,
 } from "./snapshot.ts";
 import { findRedisNodeIdAt } from "./cluster-view.ts";
 
@@ -32,6 +34,8 @@ export interface StatusJson {
   master: NamedAddress | null;
   epoch: number | null;
   quorum: { ok: boolean; needed: number; reachable: number };
+  /** The entries in `hosts`. Empty with other runtimes. */
+  hosts: HostJson[];
   nodes: NodeJson[];
   sentinels: SentinelJson[];
   /** The active failover pause, or null. Times are ISO 8601 in UTC. */
@@ -48,8 +52,20 @@ export interface NamedAddress {
   port: number;
 }
 
+export interface HostJson {
+  name: string;
+  address: string;
+  /** `agent-down` if only the host's data node or Sentinel replies. */
+  state: "up" | "agent-down" | "unreachable";
+  /** Why the agent does not reply, or null. */
+  reason: string | null;
+  supervisor: "running" | "stopped" | "hung" | "unknown";
+}
+
 export interface NodeJson {
   node: NodeId;
+  /** The name of the node's entry in `hosts`. Null with other runtimes. */
+  hostName: string | null;
   host: string;
   port: number;
   state: NodeState;
@@ -71,6 +87,7 @@ export interface NodeJson {
 
 export interface SentinelJson {
   node: NodeId;
+  hostName: string | null;
   host: string;
   port: number;
   up: boolean;
@@ -100,6 +117,7 @@ export function toStatusJson(
       needed: snapshot.quorum.needed,
       reachable: snapshot.quorum.reachable,
     },
+    hosts: toHostsJson(topology, snapshot),
     nodes: snapshot.nodes.map((node) => toNodeJson(topology, node)),
     sentinels: snapshot.sentinels.map((sentinel) => toSentinelJson(topology, sentinel)),
     pause: toPauseJson(snapshot.pause),
@@ -153,6 +171,22 @@ export function toSentinelStatusJson(topology: Topology, snapshot: Snapshot) {
   };
 }
 
+/** Summarizes each entry in `hosts`. */
+export function toHostsJson({ hosts }: Topology, snapshot: Snapshot): HostJson[] {
+  const unreachable = listUnreachableHosts(snapshot);
+  return hosts.map(({ name, address }) => {
+    const { condition, reason = null } = unreachable.find((host) => host.name === name) ?? {};
+    const supervisor = snapshot.supervisor.perHost?.find(({ hostName }) => hostName === name);
+    const state = condition === undefined ? "up" : condition === "agent-down" ? condition : "unreachable";
+    return { name, address, state, reason, supervisor: toSupervisorState(supervisor) };
+  });
+}
+
+function toSupervisorState(status: SupervisorStatus | undefined): HostJson["supervisor"] {
+  if (status === undefined) return "unknown";
+  return status.running ? "running" : status.hungSince === undefined ? "stopped" : "hung";
+}
+
 function toPauseJson(pause: FailoverPauseStatus | null): StatusJson["pause"] {
   if (pause === null) return null;
   const { by, reason, since, until } = pause;
@@ -162,6 +196,7 @@ function toPauseJson(pause: FailoverPauseStatus | null): StatusJson["pause"] {
 function toNodeJson(topology: Topology, node: RedisStatus): NodeJson {
   return {
     node: node.node,
+    hostName: findNode(topology, node.node)?.hostName ?? null,
     host: node.host,
     port: node.port,
     state: node.state,
@@ -183,6 +218,7 @@ function toNodeJson(topology: Topology, node: RedisStatus): NodeJson {
 function toSentinelJson(topology: Topology, sentinel: SentinelStatus): SentinelJson {
   return {
     node: sentinel.node,
+    hostName: findNode(topology, sentinel.node)?.hostName ?? null,
     host: sentinel.host,
     port: sentinel.port,
     up: sentinel.up,

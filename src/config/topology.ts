@@ -177,6 +177,12 @@ export function isOnLocalHost({ localHost }: Topology, { hostName }: { hostName?
   return localHost === null || hostName === localHost;
 }
 
+/** Returns ` on host NAME` for a message about a node's files or process, or an empty string without `hosts`. */
+export function formatHostSuffix(topology: Topology, id: NodeId): string {
+  const hostName = findNode(topology, id)?.hostName;
+  return hostName === undefined ? "" : ` on host ${hostName}`;
+}
+
 /** Returns whether a node is configured to be hidden from Sentinel clients (`replica-announced no`). */
 export function isHiddenNode(topology: Topology, id: NodeId): boolean {
   return topology.redis.nodes.some((node) => node.id === id && node.hidden);

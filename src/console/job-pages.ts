@@ -18,6 +18,7 @@ import {
   type JobName,
   type JobSeverity,
 } from "./jobs.ts";
+import { canBeRunning } from "../cluster/host-status.ts";
 
 const SEVERITY_SUMMARIES: Record<JobSeverity, string> = {
   harmless: "Clients are not affected.",
@@ -70,11 +71,12 @@ export function renderNodeActions(
   if (!canRunJobs) return html`<p>This session is read-only; log in with the password to run actions.</p>`;
   const dataNode = snapshot.nodes.find(({ node }) => node === nodeId);
   const sentinel = snapshot.sentinels.find(({ node }) => node === nodeId);
+  const status = dataNode ?? sentinel;
   const isStopped = dataNode?.state === "down" || sentinel?.up === false;
   const isMaster = isActingMaster(snapshot, nodeId);
   const actions: Parameters<typeof renderActionLink>[] = [];
   const forNode = (name: JobName) => `/job/${name}?node=${nodeId}`;
-  if (isStopped && (dataNode ?? sentinel)?.pid === null)
+  if (isStopped && status !== undefined && !canBeRunning(status))
     actions.push([forNode("start"), "Start", "Start this node and keep it running.", "harmless"]);
   else {
     if (isMaster)

@@ -95,10 +95,12 @@ function isReachable(status: RedisStatus | SentinelStatus): boolean {
   return status.state === "up" || status.state === "loading";
 }
 
-function suggestNextStep({ node, authError, pid, foreignListener }: RedisStatus | SentinelStatus): string {
+function suggestNextStep(status: RedisStatus | SentinelStatus): string {
+  const { node, authError, pid, foreignListener, isProcessUnknown, isUnitStopped } = status;
   if (foreignListener !== null) return getForeignListenerHint(foreignListener);
   if (authError)
     return "the node's password differs from the one configured in vedette.yaml; run `vedette restart --all-at-once` to apply the configured password to all nodes";
+  if (isProcessUnknown === true || isUnitStopped === true) return "run `vedette status` to check its host";
   return pid === null ? `start it with \`vedette start ${node}\`` : `check \`vedette logs ${node}\``;
 }
 

@@ -5,6 +5,7 @@ import type {
   SentinelStatus,
   Snapshot,
 } from "../cluster/snapshot.ts";
+import { canBeRunning } from "../cluster/host-status.ts";
 import { LogReader } from "../runtimes/logs/log-reader.ts";
 import type { LogLine } from "../runtimes/logs/log-lines.ts";
 import {
@@ -107,8 +108,8 @@ function listFailureKinds(node: RedisStatus): (keyof NodeLogErrors)[] {
  * Returns true if a node should be running but has no process. A node that was stopped on request needs no
  * explanation.
  */
-function hasExitedUnexpectedly({ pid, shouldRun, foreignListener }: RedisStatus | SentinelStatus): boolean {
-  return pid === null && shouldRun && foreignListener === null;
+function hasExitedUnexpectedly(status: RedisStatus | SentinelStatus): boolean {
+  return !canBeRunning(status) && status.shouldRun && status.foreignListener === null;
 }
 
 async function addNodeLogErrors<T extends RedisStatus | SentinelStatus>(

@@ -144,10 +144,13 @@ async function observeOnce(
   pool: ConnectionPool | undefined,
   timeoutMs = getQueryTimeoutMs(ctx),
 ): Promise<Snapshot> {
-  const facts = await collectRuntimeFacts(ctx);
+  const facts = collectRuntimeFacts(ctx);
+  // A report waits for a lost host's agent and servers at the same time. An observation that leads to an action
+  // reads the facts first, so that the replies are never older than the process states and the lease.
+  const canOverlap = ctx.idleTimeoutMs !== undefined && ctx.topology.localHost !== null;
   return collectSnapshot(
     ctx.topology,
-    facts,
+    canOverlap ? facts : await facts,
     createObserveOptions({ ...ctx, ...(pool && { pool }) }, timeoutMs),
   );
 }

@@ -24,6 +24,7 @@ import { observeCluster } from "./observe-cluster.ts";
 import { LEGACY_ACCESS_RECORD } from "../state/legacy-access-record.ts";
 import { RESTORE_RECORD } from "../state/restore-record.ts";
 import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";
+import { canBeRunning } from "../cluster/host-status.ts";
 
 /**
  * Throws `PreconditionError` with the reason and a remediation if `intent` is not allowed in the observed
@@ -71,9 +72,7 @@ export function assertStopTargetsManagedNodes(
 ): void {
   const isTarget = ({ node }: { node: NodeId }) => only === undefined || node === only;
   const foreign = listNodesWithAddressTaken(snapshot).filter(isTarget);
-  const isRunning = [...snapshot.nodes, ...snapshot.sentinels]
-    .filter(isTarget)
-    .some(({ pid }) => pid !== null);
+  const isRunning = [...snapshot.nodes, ...snapshot.sentinels].filter(isTarget).some(canBeRunning);
   if (foreign.length === 0 || isRunning) return;
   const target = only ?? `cluster ${topology.name}`;
   const message = `stopping ${target}: ${target} is not running; ${describeForeignListeners(foreign)}; nothing was changed`;
@@ -114,7 +113,7 @@ export async function assertStopKeepsData(
     master === null ? role === "master" : node === master.node;
   if (reachable.some(isMaster)) return;
   const unreachable = nodes.filter(
-    ({ node, state, pid }) => stopping.includes(node) && pid !== null && state === "unreachable",
+    (status) => stopping.includes(status.node) && canBeRunning(status) && status.state === "unreachable",
   );
   for (const { node, reason } of unreachable) {
     if (await runtime.effectiveConfig.persistsOnShutdown(node)) continue;

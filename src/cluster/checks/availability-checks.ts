@@ -1,4 +1,5 @@
 import prettyMs from "pretty-ms";
+import { formatHostSuffix, type NodeId } from "../../config/topology.ts";
 import { createFinding, type Finding, type FindingCode } from "../finding.ts";
 import type {
   AuxServiceStatus,
@@ -13,7 +14,13 @@ import type { SnapshotWithTopology } from "../cluster-view.ts";
 import { getPasswordMismatchHint } from "./access-checks.ts";
 import { formatProgressPercent } from "../node-progress.ts";
 import { isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
-import { formatReasonSuffix, getNodeExitHint, getSafeStartWaitHint } from "./remediation-hints.ts";
+import { canBeRunning, getNodeSupervisor } from "../host-status.ts";
+import {
+  formatReasonSuffix,
+  getHostRecoveryHint,
+  getNodeExitHint,
+  getSafeStartWaitHint,
+} from "./remediation-hints.ts";
 import { createMaxClientsFinding } from "./application-load-checks.ts";
 
 /**
@@ -38,7 +45,7 @@ export function createSentinelDownFinding(view: SnapshotWithTopology, sentinel: 
   if (sentinel.authError) return createAuthFailureFinding(view, sentinel, "SENTINEL_AUTH");
   if (isAtMaxClients(sentinel)) return createMaxClientsFinding(view, sentinel.node);
   if (sentinel.isInBackoff) return createCrashLoopFinding(view, sentinel);
-  if (sentinel.pid !== null) return createSentinelHungFinding(sentinel);
+  if (canBeRunning(sentinel)) return createSentinelHungFinding(view, sentinel);
   return createNotRunningFinding(view, sentinel, "SENTINEL_DOWN", "it was stopped manually");
 }
 
@@ -81,9 +88,8 @@ function createWaitingFinding(view: SnapshotWithTopology, status: RedisStatus): 
 }
 
 function createUnreachableFinding(view: SnapshotWithTopology, status: RedisStatus): Finding {
-  const { node, reason, pid } = status;
-  const label = pid === null ? node : `${node} (process ${pid})`;
-  const message = `${label} is not responding${formatReasonSuffix(reason)}`;
+  const { node, reason } = status;
+  const message = `${formatProcessLabel(view, status)} is not responding${formatReasonSuffix(reason)}`;
   if (reason === NOT_LISTENING_YET_REASON)
     return createFinding("NODE_UNREACHABLE", "warning", node, { message, action: "vedette status --watch" });
   const isBusyWithScript = reason?.includes("BUSY ") === true;
@@ -91,17 +97,27 @@ function createUnreachableFinding(view: SnapshotWithTopology, status: RedisStatu
     message,
     action: isBusyWithScript
       ? `vedette restart ${node}; this kills the script, or the server process if the script has already written data`
-      : (getNodeExitHint(view, status) ?? `vedette logs ${node}, then vedette restart ${node}`),
+      : (getHostRecoveryHint(view, status) ??
+        getNodeExitHint(view, status) ??
+        `vedette logs ${node}, then vedette restart ${node}`),
   });
 }
 
-function createSentinelHungFinding({ node, reason, pid }: SentinelStatus): Finding {
+function formatProcessLabel(
+  { topology }: SnapshotWithTopology,
+  { node, pid }: RedisStatus | SentinelStatus,
+): string {
+  return pid === null ? node : `${node} (process ${pid}${formatHostSuffix(topology, node)})`;
+}
+
+function createSentinelHungFinding(view: SnapshotWithTopology, status: SentinelStatus): Finding {
+  const { node, reason } = status;
   return createFinding("SENTINEL_DOWN", "warning", node, {
-    message: `${node} (process ${pid}) is not responding${formatReasonSuffix(reason)}`,
+    message: `${formatProcessLabel(view, status)} is not responding${formatReasonSuffix(reason)}`,
     action:
       reason === NOT_LISTENING_YET_REASON
         ? "vedette status --watch"
-        : `vedette logs ${node}, then vedette restart ${node}`,
+        : (getHostRecoveryHint(view, status) ?? `vedette logs ${node}, then vedette restart ${node}`),
   });
 }
 
@@ -118,11 +134,14 @@ function createNotRunningFinding(
 ): Finding {
   const { node, reason, shouldRun } = status;
   const { snapshot } = view;
-  const reasonSuffix = formatReasonSuffix(shouldRun ? reason : stoppedReason);
-  const willBeRestarted = shouldRun && snapshot.supervisor.running && snapshot.pause === null;
+  const reasonSuffix = formatReasonSuffix(
+    shouldRun || status.isUnitStopped === true ? reason : stoppedReason,
+  );
+  const willBeRestarted = shouldRun && getNodeSupervisor(snapshot, node).running && snapshot.pause === null;
   return createFinding(code, "warning", node, {
     message: `${node} is not running${reasonSuffix}${willBeRestarted ? "; the supervisor will restart it" : ""}`,
     action:
+      getHostRecoveryHint(view, status) ??
       getNodeExitHint(view, status) ??
       (willBeRestarted ? `vedette logs ${node}` : shouldRun ? "vedette up" : `vedette start ${node}`),
   });
@@ -168,11 +187,13 @@ export function classifyAuxServiceOutage({ kind }: AuxServiceStatus): CodeAndSev
 /** Describes a process that is down in a crash loop: why it exits and when it will be restarted. */
 export function describeCrashLoop({ node, reason, crashLoop }: ProcessSummary, snapshot: Snapshot): string {
   const cause = crashLoop?.reason ?? reason;
-  return `${node} is in a crash loop${cause === null ? "" : `: ${cause}`}; ${describeNextRetry(crashLoop ?? null, snapshot)}`;
+  return `${node} is in a crash loop${cause === null ? "" : `: ${cause}`}; ${describeNextRetry(node, crashLoop ?? null, snapshot)}`;
 }
 
-function describeNextRetry(crashLoop: CrashLoop | null, { supervisor, pause, observedAt }: Snapshot): string {
-  if (!supervisor.running) return "it will not be restarted, because the supervisor is not running";
+function describeNextRetry(node: NodeId, crashLoop: CrashLoop | null, snapshot: Snapshot): string {
+  const { pause, observedAt } = snapshot;
+  if (!getNodeSupervisor(snapshot, node).running)
+    return "it will not be restarted, because the supervisor is not running";
   if (pause !== null) return "the supervisor will restart it after the pause";
   const remainingMs = (crashLoop?.nextRetryAt ?? observedAt) - observedAt;
   return remainingMs < 1_000

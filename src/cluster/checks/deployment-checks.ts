@@ -1,17 +1,21 @@
 import { formatRelease } from "../version-compatibility.ts";
 import { createFinding, type Finding } from "../finding.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { getSentinelMajority, isPersistenceDisabled } from "../../config/topology.ts";
 import { describeFailoverPause } from "../failover-pause.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
+import type { SupervisorStatus } from "../snapshot.ts";
 import { getConfiguredEvictionPolicy } from "./data-node-checks.ts";
+import { getUnitStartHint } from "./remediation-hints.ts";
 
 /**
  * Reports deployment properties that are worth knowing even if they are intended, such as node placement and
  * disabled persistence. All are `info`, except a stopped supervisor and mixed versions.
  */
 export function checkDeploymentBestPractices(view: SnapshotWithTopology): Finding[] {
+  const { supervisor } = view.snapshot;
   return [
-    checkSupervisorRunning(view),
+    ...(supervisor.perHost ?? [supervisor]).map((each) => checkSupervisorRunning(view, each)),
     checkFailoverPause(view),
     checkMixedVersions(view),
     checkSingleHost(view),
@@ -24,16 +28,24 @@ export function checkDeploymentBestPractices(view: SnapshotWithTopology): Findin
   ].filter((each) => each !== null);
 }
 
-function checkSupervisorRunning({ snapshot }: SnapshotWithTopology): Finding | null {
-  const { running, pid, hungSince } = snapshot.supervisor;
+function checkSupervisorRunning(
+  { topology }: SnapshotWithTopology,
+  { running, pid, hungSince, hostName, isUnitStopped }: SupervisorStatus,
+): Finding | null {
   if (running) return null;
+  const subject = hostName === undefined ? "the supervisor" : `the supervisor on host ${hostName}`;
+  // On plain hosts, systemd restarts the nodes.
+  const consequence =
+    hostName === undefined
+      ? "crashed nodes are not restarted, and failover waits for Sentinel's down-after timeout"
+      : "while that host has the master, repairs and scheduled jobs do not run, and failover waits for Sentinel's down-after timeout";
   const state =
     hungSince === undefined
       ? "is not running"
       : `(PID ${pid}) has not responded since ${new Date(hungSince).toISOString()}`;
   return createFinding("SUPERVISOR_DOWN", "warning", null, {
-    message: `the supervisor ${state}: crashed nodes are not restarted, and failover waits for Sentinel's down-after timeout`,
-    action: "vedette up",
+    message: `${subject} ${state}: ${consequence}`,
+    action: isUnitStopped === true ? getUnitStartHint(topology, "supervisor", hostName) : "vedette up",
   });
 }
 
@@ -72,7 +84,9 @@ function checkSingleHost({ topology, snapshot: { hostByNode } }: SnapshotWithTop
   if (others.length === 0 || others.some((host) => host !== first)) return null;
   return createFinding("ONE_HOST", "info", null, {
     message: `all nodes are on ${first}: the cluster survives process failures, but not a host failure`,
-    action: "to survive a host failure, run replicas and Sentinels on other hosts",
+    action: RUNTIME_TRAITS[topology.runtime].spansHosts
+      ? "to survive a host failure, run replicas and Sentinels on other hosts"
+      : "to survive a host failure, run the cluster on three hosts; see docs/guides/hosts.md",
   });
 }
 
@@ -140,7 +154,7 @@ function checkSentinelCount({ topology }: SnapshotWithTopology): Finding | null 
   if (count >= 3) return null;
   return createFinding("FEW_SENTINELS", "info", null, {
     message: `with only ${count} Sentinel${count > 1 ? "s" : ""}, losing one makes failover impossible; at least 3 are needed to tolerate a failure`,
-    action: "set sentinel.count to 3 in vedette.yaml, then run vedette up",
+    action: `${topology.hosts.length > 0 ? "list three hosts" : "set sentinel.count to 3"} in vedette.yaml, then run vedette up`,
   });
 }
 
@@ -148,7 +162,7 @@ function checkReplicaCount({ topology }: SnapshotWithTopology): Finding | null {
   if (topology.redis.nodes.length > 1) return null;
   return createFinding("NO_REPLICAS", "info", null, {
     message: "the cluster has no replicas, so no failover is possible if the master fails",
-    action: "set redis.replicas in vedette.yaml, then run vedette up",
+    action: `${topology.hosts.length > 0 ? "add a host that is not a witness" : "set redis.replicas"} in vedette.yaml, then run vedette up`,
   });
 }
 

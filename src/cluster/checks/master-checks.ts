@@ -14,7 +14,7 @@ import {
   type SnapshotWithTopology,
 } from "../cluster-view.ts";
 import { findFailoverBlocker } from "../failover-readiness.ts";
-import { getNodeExitHint, getSafeStartWaitHint } from "./remediation-hints.ts";
+import { getHostRecoveryHint, getNodeExitHint, getSafeStartWaitHint } from "./remediation-hints.ts";
 import { getForcedFailoverCommand } from "./foreign-server-checks.ts";
 
 /** Checks that there is exactly one master, that the Sentinels report it, and that it accepts writes. */
@@ -155,7 +155,9 @@ function getMasterRecoveryHint(view: SnapshotWithTopology, status: RedisStatus):
   const { node, state, reason } = status;
   if (reason === NOT_LISTENING_YET_REASON) return "vedette status --watch";
   if (state === "waiting") return getSafeStartWaitHint(view, status);
-  return `vedette ${state === "unreachable" ? "restart" : "start"} ${node}`;
+  return (
+    getHostRecoveryHint(view, status) ?? `vedette ${state === "unreachable" ? "restart" : "start"} ${node}`
+  );
 }
 
 function describeDownState({ state, reason }: RedisStatus): string {
@@ -246,7 +248,10 @@ function checkMinReplicas(view: SnapshotWithTopology): Finding | null {
   if (master === null || master.minReplicas === null || master.fenced) return null;
   const { toWrite, good } = master.minReplicas;
   if (good >= toWrite) return null;
-  const hung = snapshot.nodes.find(({ node, state }) => node !== master.node && state === "unreachable");
+  const hung = snapshot.nodes.find(
+    ({ node, state, isUnitStopped }) =>
+      node !== master.node && (state === "unreachable" || isUnitStopped === true),
+  );
   // The value was raised manually above the configured one, which `vedette up` would not correct.
   const isManuallyRaised = toWrite > (findRedisNodeConfig(view, master.node)?.minReplicas.toWrite ?? toWrite);
   return createFinding("TOO_FEW_REPLICAS", "error", master.node, {
@@ -256,7 +261,7 @@ function checkMinReplicas(view: SnapshotWithTopology): Finding | null {
         ? isManuallyRaised
           ? "vedette doctor --fix"
           : "vedette up"
-        : `vedette restart ${hung.node}`,
+        : (getHostRecoveryHint(view, hung) ?? `vedette restart ${hung.node}`),
   });
 }
 

@@ -2,9 +2,11 @@ import { getEngineBinaryName } from "../../render/node-start-env.ts";
 import { shellQuoteIfNeeded } from "../../base/shell-quote.ts";
 import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../config/container-view.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
-import { getDirectiveValue, type RedisNode, type Topology } from "../../config/topology.ts";
+import { getHostUnitName } from "../../config/settings/host-settings.ts";
+import { formatHostSuffix, getDirectiveValue, type RedisNode, type Topology } from "../../config/topology.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { canSentinelsReplaceMaster } from "../failover-readiness.ts";
+import { listUnreachableHosts, type UnreachableHost } from "../host-status.ts";
 import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
 import { classifyNodeError, isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
 import { findRedisNodeConfig, type SnapshotWithTopology } from "../cluster-view.ts";
@@ -17,6 +19,7 @@ export function getNodeExitHint(
   view: SnapshotWithTopology,
   { node, port, logErrors }: RedisStatus | SentinelStatus,
 ): string | null {
+  const onHost = formatHostSuffix(view.topology, node);
   switch (classifyNodeError(logErrors.exit)) {
     case "newer data":
     case "missing module":
@@ -25,13 +28,13 @@ export function getNodeExitHint(
     case "corrupt data":
       return getCorruptDataHint(view, node, logErrors.exit ?? "");
     case "port in use":
-      return `stop the process that listens on port ${port}, then run vedette up`;
+      return `stop the process that listens on port ${port}${onHost}, then run vedette up`;
     case "full disk":
-      return `free up disk space, then run vedette start ${node}`;
+      return `free up disk space${onHost}, then run vedette start ${node}`;
     case "permission denied":
-      return `give the user that runs ${node} access to the affected path, then run vedette start ${node}`;
+      return `give the user that runs ${node} access to the affected path${onHost}, then run vedette start ${node}`;
     case "wrong configuration":
-      return `fix the errors that vedette validate reports, or the invalid line in ${describeServerConfPath(view, node)}, then run vedette start ${node}`;
+      return `fix the errors that vedette validate reports, or the invalid line in ${describeServerConfPath(view, node)}${onHost}, then run vedette start ${node}`;
     default:
       return null;
   }
@@ -132,7 +135,7 @@ function getFileRepairHint({ topology }: SnapshotWithTopology, node: RedisNode, 
   const dataDir = RUNTIME_TRAITS[topology.runtime].usesImages ? CONTAINER_DATA_DIR : node.dataDir;
   const repairCommand = buildAofRepairCommand(topology, node, dataDir);
   if (repairCommand === null || !node.appendOnly || /\bRDB\b|base/.test(logError))
-    return `run vedette restore latest, which keeps a copy of the corrupt data; if there is no backup, copy ${dataDir} before you attempt a repair`;
+    return `run vedette restore latest, which keeps a copy of the corrupt data; if there is no backup, copy ${dataDir}${formatHostSuffix(topology, node.id)} before you attempt a repair`;
   // Try the manifest first, because older checkers mistake an incremental file with a key such as "file:1"
   // for a manifest.
   const fallback =
@@ -148,8 +151,9 @@ function buildAofRepairCommand(topology: Topology, node: RedisNode, dataDir: str
     `cp -a ${shellQuoteIfNeeded(dir)} ${shellQuoteIfNeeded(`${dir}.damaged`)} && ${binary} --fix ${shellQuoteIfNeeded(manifest)}`;
   switch (topology.runtime) {
     case "local":
-    case "hosts":
       return buildCommand("redis-check-aof");
+    case "hosts":
+      return `on host ${node.hostName}, run sudo -u vedette sh -c ${shellQuoteIfNeeded(buildCommand("redis-check-aof"))}`;
     case "docker": {
       const container = getContainerName(topology.name, node.id);
       const command = buildCommand(getEngineBinaryName(topology.docker.engine, "redis-check-aof"));
@@ -174,13 +178,52 @@ export function formatReasonSuffix(reason: string | null | undefined): string {
   return reason == null ? "" : `: ${reason}`;
 }
 
+/** Returns the advice for a host whose agent does not respond. */
+export function getUnreachableHostHint(
+  { topology }: Pick<SnapshotWithTopology, "topology">,
+  { name, condition }: UnreachableHost,
+): string {
+  switch (condition) {
+    case "agent-down":
+      return `on host ${name}, run sudo systemctl restart ${getHostUnitName(topology.name, "agent")}; if that does not help, check that port ${topology.agentPort} is open between the hosts`;
+    case "refusing":
+      return `on host ${name}, run sudo systemctl start vedette@${topology.name}.target; if it is active, check the host's firewall`;
+    case "silent":
+      return `check the power and the network of host ${name}; until it is back, operations need --exclude-host ${name}`;
+  }
+}
+
+/** Returns the command that starts a stopped systemd unit of the cluster. */
+export function getUnitStartHint({ name }: Topology, component: string, hostName = ""): string {
+  return `on host ${hostName}, run sudo systemctl start ${getHostUnitName(name, component)}`;
+}
+
 /**
- * Returns the commands that restore the quorum: a restart of each hung Sentinel, or `vedette up` if none
- * hangs.
+ * Returns the advice for a server that `vedette start` and `vedette restart` cannot help, because its host's agent
+ * does not respond or its unit was stopped. Returns null for any other server.
  */
-export function getQuorumHint({ snapshot }: SnapshotWithTopology): string {
-  const hung = snapshot.sentinels.filter(isHung).map(({ node }) => node);
-  return hung.length === 0 ? "vedette up" : hung.map((id) => `vedette restart ${id}`).join(", then ");
+export function getHostRecoveryHint(
+  view: Pick<SnapshotWithTopology, "topology" | "snapshot">,
+  status: RedisStatus | SentinelStatus,
+): string | null {
+  const hostName = view.snapshot.hostByNode?.get(status.node);
+  if (status.isUnitStopped === true)
+    return getUnitStartHint(view.topology, "up" in status ? "sentinel" : "redis", hostName);
+  const host = listUnreachableHosts(view.snapshot).find(({ name }) => name === hostName);
+  return host === undefined ? null : getUnreachableHostHint(view, host);
+}
+
+/**
+ * Returns the commands that restore the quorum: one for each Sentinel that hangs or whose host needs attention, or
+ * `vedette up` if there is none.
+ */
+export function getQuorumHint(view: SnapshotWithTopology): string {
+  const hints = view.snapshot.sentinels
+    .filter(({ up }) => !up)
+    .flatMap(
+      (each) => getHostRecoveryHint(view, each) ?? (isHung(each) ? `vedette restart ${each.node}` : []),
+    );
+  return hints.length === 0 ? "vedette up" : hints.join(", then ");
 }
 
 function isHung(sentinel: SentinelStatus): boolean {

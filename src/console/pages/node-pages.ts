@@ -23,6 +23,7 @@ import {
   type PageInput,
 } from "./components.ts";
 import { renderProblemsCard } from "./findings.ts";
+import { canBeRunning } from "../../cluster/host-status.ts";
 
 type NodeStatus = RedisStatus | SentinelStatus;
 
@@ -220,7 +221,7 @@ function renderLog(id: string, { logLines }: NodeActivity): Html {
 function renderStateBadge({ unresponsive }: ConsolePageModel, status: NodeStatus): Html {
   if (unresponsive.some(({ node }) => node === status.node)) return renderBadge("warn", "not responding");
   if (!("state" in status)) {
-    if (!status.up) return renderBadge("bad", status.pid === null ? "down" : "unreachable");
+    if (!status.up) return renderBadge("bad", canBeRunning(status) ? "unreachable" : "down");
     return status.tilt ? renderBadge("warn", "TILT") : renderBadge("good", "up");
   }
   const { state, fenced } = status;

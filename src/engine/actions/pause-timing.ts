@@ -61,7 +61,8 @@ async function restorePauseSettings(
     await setDownAfter(ctx, interimDownAfterMs);
     return ["the master failed during the failover pause; waiting for the Sentinels to promote a replica"];
   }
-  // A Sentinel that is not running receives its down-after time when it starts.
+  // A Sentinel that is not running receives its down-after time when it starts. One on a lost host must not prolong
+  // the pause: the lead supervisor corrects its timing when it returns.
   const alive = ctx.topology.sentinel.nodes.filter(({ id }) =>
     snapshot.sentinels.some(({ node, pid }) => node === id && pid !== null),
   );
@@ -112,7 +113,9 @@ export async function raiseDownAfter(ctx: Context, ms: number): Promise<void> {
   const failures = await setDownAfter(ctx, ms);
   const processes = await ctx.runtime.nodes.inspect();
   for (const { node, problem } of failures) {
-    const alive = processes.some((each) => each.node === node && each.pid !== null);
+    const alive = processes.some(
+      (each) => each.node === node && (each.pid !== null || each.state === "unknown"),
+    );
     if (alive)
       throw new VedetteError(
         `pausing failover: could not raise down-after-milliseconds on ${node}: ${problem}`,

@@ -23,7 +23,7 @@ const SAVE_STALL_TIMEOUT_MS = 600_000;
  */
 export async function persistBeforeStop(ctx: Context, id: NodeId): Promise<void> {
   const process = (await ctx.runtime.nodes.inspect()).find((each) => each.node === id);
-  if (process?.state !== "running") return; // stopped or waiting to start, so it has no data in memory
+  if (process?.state !== "running" && process?.state !== "unknown") return; // stopped or waiting to start, so it has no data in memory
   const loadsAof = await ctx.runtime.effectiveConfig.startsFromAof(id);
   const running = await loadContextForRunningNodes(ctx);
   await withNodeConnection(running, id, async (redis) => {

@@ -120,7 +120,7 @@ export function createStateDirectoryBinding(
     const moved = restartOnly.length > 0 ? restartOnly : listChangedAddresses(topology, paths);
     const security = describeSecurityDrift(topology, paths);
     if (moved.length === 0 && security === null) return null;
-    if ((await nodes.inspect()).every(({ pid }) => pid === null)) return null;
+    if ((await nodes.inspect()).every(({ pid, state }) => pid === null && state !== "unknown")) return null;
     const [first, ...others] = moved;
     if (first === undefined) return security;
     const more = others.length === 0 ? "" : `, ${others.length} more`;

@@ -41,6 +41,7 @@ export function createAgentService(topology: Topology, locks: AgentLocks, replic
     ...process,
     hostName: topology.localHost,
     ...(launcher.isUnitStopped(process.node) && {
+      isUnitStopped: true,
       shouldRun: false,
       reason: process.pid === null ? "its systemd unit was stopped" : process.reason,
     }),
@@ -157,6 +158,11 @@ function createUnitSupervisorControl(
   };
   return {
     ...supervisor,
+
+    getStatus: async () => ({
+      ...(await supervisor.getStatus()),
+      isUnitStopped: launcher.isUnitStopped(SUPERVISOR_ID),
+    }),
 
     start: async () => {
       writeLaunchFile(); // first, because systemd restarts an outdated supervisor as soon as it is stopped

@@ -269,11 +269,10 @@ function createSupervisorControl({ topology, group }: HostsCluster): SupervisorC
       const statuses = (await group.observe((api) => api.supervisor.getStatus())).flatMap((result) =>
         "value" in result ? [{ ...result.value, hostName: result.hostName }] : [],
       );
-      return (
-        statuses.find(({ running }) => !running) ??
+      const summary = statuses.find(({ running }) => !running) ??
         statuses.find(({ hostName }) => hostName === group.local.name) ??
-        statuses[0] ?? { running: false, pid: null, startedAt: null }
-      );
+        statuses[0] ?? { running: false, pid: null, startedAt: null };
+      return { ...summary, perHost: statuses };
     },
 
     async start() {

@@ -74,7 +74,7 @@ export const CLUSTER_FINDINGS = {
     severities: ["info"],
     meaning: "All data nodes are on one host. The cluster survives process failures, but not a host failure.",
     action:
-      "To survive a host failure, run replicas and Sentinels on several hosts, with the Kubernetes runtime.",
+      "To survive a host failure, run replicas and Sentinels on several hosts, with the `hosts` or the Kubernetes runtime.",
   },
   NODES_COLOCATED: {
     severities: ["info"],

@@ -4,6 +4,7 @@ import type { FindingDescription, FindingTopic } from "./finding-description.ts"
 import { BACKUP_FINDINGS } from "./backup-findings.ts";
 import { CLIENT_FINDINGS } from "./client-findings.ts";
 import { CLUSTER_FINDINGS } from "./cluster-findings.ts";
+import { HOST_FINDINGS } from "./host-findings.ts";
 import { REPLICATION_FINDINGS } from "./replication-findings.ts";
 import { RESOURCE_FINDINGS } from "./resource-findings.ts";
 import { SECURITY_FINDINGS } from "./security-findings.ts";
@@ -13,6 +14,7 @@ import { SERVICE_FINDINGS } from "./service-findings.ts";
 /** The descriptions by topic, in the order of docs/reference/findings.md. */
 export const FINDING_TOPICS: Record<string, FindingTopic> = {
   "Cluster state and configuration": CLUSTER_FINDINGS,
+  "Linux hosts": HOST_FINDINGS,
   "Master, replicas and failover": REPLICATION_FINDINGS,
   Sentinels: SENTINEL_FINDINGS,
   Clients: CLIENT_FINDINGS,
@@ -25,6 +27,7 @@ export const FINDING_TOPICS: Record<string, FindingTopic> = {
 /** The type makes a code without a description a compile error. */
 const FINDING_CATALOG: Record<Diagnosis["code"], FindingDescription> = {
   ...CLUSTER_FINDINGS,
+  ...HOST_FINDINGS,
   ...REPLICATION_FINDINGS,
   ...SENTINEL_FINDINGS,
   ...CLIENT_FINDINGS,

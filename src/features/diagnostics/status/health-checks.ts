@@ -8,6 +8,7 @@ import {
 import type { Topology } from "../../../config/topology.ts";
 import { STATUS_FINDINGS, isHealthy, type HealthCheckGroup, type Finding } from "../../../cluster/finding.ts";
 import { isExternalMaster } from "../../../cluster/external-master.ts";
+import { formatHostNames } from "../../../cluster/host-status.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import {
   formatList,
@@ -105,6 +106,7 @@ function summarizeComponents(view: SnapshotWithTopology): ComponentHealth[] {
   const { snapshot } = view;
   const master = snapshot.nodes.find(({ node }) => node === findServingMaster(snapshot)) ?? null;
   return [
+    ...summarizeHosts(view),
     summarizeMaster(view, master),
     ...snapshot.nodes.map(summarizeNode),
     ...snapshot.sentinels.map(summarizeSentinel),
@@ -118,6 +120,11 @@ function summarizeComponents(view: SnapshotWithTopology): ComponentHealth[] {
     ...summarizeMonitoring(view),
     ...summarizeBackups(view),
   ];
+}
+
+function summarizeHosts({ topology: { hosts } }: SnapshotWithTopology): ComponentHealth[] {
+  const summary = `${formatHostNames(hosts.map(({ name }) => name))} responding`;
+  return hosts.length === 0 ? [] : [{ kind: "hosts", summary, isOk: true }];
 }
 
 function summarizeMaster(
@@ -202,7 +209,12 @@ function summarizeVersions({ snapshot }: SnapshotWithTopology): ComponentHealth 
 }
 
 function summarizeSupervisor({ snapshot }: SnapshotWithTopology): ComponentHealth {
-  const { running, pid } = snapshot.supervisor;
+  const { running, pid, perHost } = snapshot.supervisor;
+  if (perHost !== undefined) {
+    const names = perHost.flatMap(({ hostName }) => hostName ?? []);
+    const summary = names.length === 0 ? "unknown" : `running on ${formatHostNames(names)}`;
+    return { kind: "supervisor", summary, isOk: running };
+  }
   return { kind: "supervisor", summary: `running${pid === null ? "" : ` (PID ${pid})`}`, isOk: running };
 }
 

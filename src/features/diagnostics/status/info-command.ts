@@ -38,7 +38,8 @@ export function renderNodeInfoReplies(infos: readonly NodeInfoReply[], colors: C
   return infos
     .map(({ node, role, info, error }) => {
       const roleLabel = role === null ? colors.red("unreachable") : colors.bold(`currently ${role}`);
-      const heading = `=== ${colors.bold(node.id)}  ${roleLabel}, at ${node.host}:${node.port} ===`;
+      const onHost = node.hostName === undefined ? "" : ` on host ${node.hostName}`;
+      const heading = `=== ${colors.bold(node.id)}  ${roleLabel}, at ${node.host}:${node.port}${onHost} ===`;
       if (info === null) return `${heading}\n${error ?? ""}\n`;
       if (info.size === 0) return `${heading}\nthis node has no such section\n`;
       return [heading, ...renderInfoSections(info, colors.cyan), ""].join("\n");

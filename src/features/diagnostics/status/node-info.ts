@@ -68,6 +68,7 @@ export function toNodeInfoReplyJson(cluster: string, infos: readonly NodeInfoRep
     cluster,
     nodes: infos.map(({ node, role, info, error }) => ({
       node: node.id,
+      hostName: node.hostName ?? null,
       host: node.host,
       port: node.port,
       kind: node.kind,

@@ -5,13 +5,16 @@ import { isExternalMaster } from "../../../cluster/external-master.ts";
 import type { Finding, FindingCode } from "../../../cluster/finding.ts";
 import { formatProgressPercent } from "../../../cluster/node-progress.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
-import { isHiddenNode, type Topology } from "../../../config/topology.ts";
+import { formatHostSuffix, isHiddenNode, listAllNodes, type Topology } from "../../../config/topology.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import { renderAuxServiceLines } from "../../../terminal/render-aux-services.ts";
 import { renderFindingLines } from "../../../terminal/render-findings.ts";
 import { renderTable, alignRight, formatOrDash, wrapText, TERMINAL_WIDTH } from "../../../terminal/table.ts";
 import { formatAge } from "../../../terminal/text-format.ts";
+import { canBeRunning, getNodeSupervisor } from "../../../cluster/host-status.ts";
+import { toHostsJson } from "../../../cluster/status-json.ts";
 import {
+  describeIsolation,
   findServingMaster,
   formatWriteAvailability,
   type Availability,
@@ -31,8 +34,9 @@ export function renderClusterStatus(
   const isClusterDown = findings.some(({ code }) => code === "NOT_STARTED" || code === "ALL_DOWN");
   return [
     ...renderAvailability(snapshot, availability, colors),
-    formatMasterLine(snapshot, colors),
-    formatQuorumLine(snapshot, colors),
+    ...(describeIsolation(snapshot) === null
+      ? [formatMasterLine(snapshot, colors), formatQuorumLine(snapshot, colors)]
+      : [colors.yellow("master and quorum unknown; the tables show only what this host can reach")]),
     ...(isClusterDown
       ? []
       : [
@@ -42,7 +46,10 @@ export function renderClusterStatus(
           ...renderSentinelTable(topology, snapshot, colors),
         ]),
     "",
-    ...renderSupervisorLines(topology, snapshot, colors),
+    ...(topology.hosts.length === 0
+      ? [formatSupervisorLine(topology, snapshot, colors)]
+      : renderHostLines(topology, snapshot, colors)),
+    ...renderOperationLines(snapshot, colors),
     ...renderAuxServiceLines(snapshot, colors),
     "",
     ...renderFindingLines(findings, colors),
@@ -186,15 +193,13 @@ function renderSentinelTable(topology: Topology, { sentinels, master }: Snapshot
 }
 
 /** Formats a Sentinel's state, such as `up`, `tilt` or `unreachable`, with a color for its severity. */
-export function formatSentinelState(
-  { up, authError, isInBackoff, tilt, pid }: SentinelStatus,
-  colors: Colors,
-): string {
+export function formatSentinelState(sentinel: SentinelStatus, colors: Colors): string {
+  const { up, authError, isInBackoff, tilt } = sentinel;
   if (tilt) return colors.yellow("tilt");
   if (up) return colors.green("up");
   if (authError) return colors.red("no auth");
   if (isInBackoff) return colors.red("failing");
-  return colors.red(pid === null ? "down" : "unreachable");
+  return colors.red(canBeRunning(sentinel) ? "unreachable" : "down");
 }
 
 /** Formats the name of the master that one Sentinel reports, in red if it differs from the majority's. */
@@ -212,21 +217,41 @@ export function formatReportedMaster(
     : colors.red(name);
 }
 
-function renderSupervisorLines(topology: Topology, snapshot: Snapshot, colors: Colors): string[] {
-  const { supervisor, operation, observedAt } = snapshot;
-  const fastFailover =
-    supervisor.running && topology.failover.onCrash && snapshot.pause === null ? "on" : "off";
+function formatSupervisorLine(topology: Topology, snapshot: Snapshot, colors: Colors): string {
+  const { supervisor, observedAt } = snapshot;
   const uptime = supervisor.startedAt === null ? "" : `, up ${formatAge(observedAt - supervisor.startedAt)}`;
   const pid = supervisor.pid === null ? "" : ` (PID ${supervisor.pid}${uptime})`;
   const problem = supervisor.hungSince === undefined ? "not running" : "not responding";
   const line = `supervisor ${supervisor.running ? "running" : colors.yellow(problem)}${pid}`;
-  const { detection } = topology.failover;
-  const lines = [
-    `${line}, fast failover ${fastFailover}${detection === "standard" ? "" : `, failover.detection: ${detection}`}`,
-  ];
-  if (operation === null) return lines;
+  return `${line}, ${describeFailoverMode(topology, snapshot)}`;
+}
+
+function describeFailoverMode({ failover: { onCrash, detection } }: Topology, snapshot: Snapshot): string {
+  const { running } = getNodeSupervisor(snapshot, findServingMaster(snapshot));
+  const fastFailover = running && onCrash && snapshot.pause === null ? "on" : "off";
+  return `fast failover ${fastFailover}${detection === "standard" ? "" : `, failover.detection: ${detection}`}`;
+}
+
+function renderHostLines(topology: Topology, snapshot: Snapshot, colors: Colors): string[] {
+  const rows = toHostsJson(topology, snapshot).map(({ name, address, state, supervisor }) => [
+    name === topology.localHost ? `${name} (this host)` : name,
+    address,
+    state === "up" ? colors.green(state) : colors.red(state.replace("-", " ")),
+    supervisor === "running" ? supervisor : colors.yellow(supervisor),
+    listAllNodes(topology)
+      .flatMap(({ id, hostName }) => (hostName === name ? id : []))
+      .join(", "),
+  ]);
+  const columns = ["HOST", "ADDRESS", "STATE", "SUPERVISOR", { title: "NODES", optional: true }];
+  const modeLines = describeIsolation(snapshot) === null ? [describeFailoverMode(topology, snapshot)] : [];
+  return [...renderTable(columns, rows), "", ...modeLines];
+}
+
+function renderOperationLines({ operation, observedAt }: Snapshot, colors: Colors): string[] {
+  if (operation === null) return [];
+  const onHost = operation.hostName === undefined ? "" : ` on host ${operation.hostName}`;
   const elapsed = formatAge(observedAt - operation.since);
-  return [...lines, `${colors.cyan(operation.name)} in progress for ${elapsed} (PID ${operation.pid})`];
+  return [`${colors.cyan(operation.name)} in progress for ${elapsed} (PID ${operation.pid}${onHost})`];
 }
 
 /** Renders `vedette sentinel-status`: each Sentinel's view of the cluster, with disagreements highlighted. */
@@ -243,8 +268,12 @@ export function renderSentinelStatus(
   const relevant = findings.filter(
     ({ code, node }) => SENTINEL_RELATED_CODES.includes(code) || (node !== null && ids.has(node)),
   );
+  const summary =
+    describeIsolation(snapshot) === null
+      ? `the Sentinel majority reports ${masterName} as master, highest epoch ${epoch ?? "-"}`
+      : colors.yellow("this host cannot reach a majority of the Sentinels");
   return [
-    `${colors.bold(snapshot.cluster)}  the Sentinel majority reports ${masterName} as master, highest epoch ${epoch ?? "-"}`,
+    `${colors.bold(snapshot.cluster)}  ${summary}`,
     `${quorum.reachable} of ${sentinels.length} reachable, ${quorum.needed} must agree on a failover, quorum for o_down is ${topology.sentinel.quorum}`,
     ...sentinels.flatMap((sentinel) => ["", ...renderSentinelBlock(topology, snapshot, sentinel, colors)]),
     ...(relevant.length > 0 ? ["", ...renderFindingLines(relevant, colors)] : []),
@@ -261,7 +290,7 @@ function renderSentinelBlock(
   const { node, host, port, version, uptimeSeconds, reason } = sentinel;
   const uptime =
     uptimeSeconds === null ? "" : ` for ${formatAge(uptimeSeconds * 1000)}, ${version ?? "unknown version"}`;
-  const title = `${colors.bold(node)}  ${host}:${port}  ${formatSentinelState(sentinel, colors)}${uptime}`;
+  const title = `${colors.bold(node)}${formatHostSuffix(topology, node)}  ${host}:${port}  ${formatSentinelState(sentinel, colors)}${uptime}`;
   if (!sentinel.up) return reason === null ? [title] : [title, `  ${reason}`];
   const masterName = formatReportedMaster(topology, sentinel, snapshot.master, colors);
   return [
@@ -289,6 +318,8 @@ function renderReplicaTable(topology: Topology, { replicas }: SentinelStatus, co
 const SENTINEL_RELATED_CODES: readonly FindingCode[] = [
   "NOT_STARTED",
   "ALL_DOWN",
+  "HOST_ISOLATED",
+  "HOST_UNREACHABLE",
   "NO_QUORUM",
   "NO_MASTER",
   "MASTER_UNKNOWN",

@@ -20,6 +20,7 @@ import {
   type SwitchoverRecord,
 } from "./switchover-record.ts";
 import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
+import { canBeRunning } from "../../../cluster/host-status.ts";
 
 /** The outcome of concluding a switchover: rolled back or finished. */
 export type SwitchoverOutcome = "undone" | "finished";
@@ -161,10 +162,11 @@ export async function restoreSwitchoverSettings(ctx: ObservingContext): Promise<
   for (const id of new Set(record.changed.map(({ node }) => node))) {
     const nodeSettings = record.changed.filter(({ node }) => node === id);
     const isManaged = findNode(ctx.topology, id) !== null;
-    if (isManaged && !processes.some((each) => each.node === id && each.state === "running")) continue;
+    const state = processes.find((each) => each.node === id)?.state;
+    if (isManaged && state !== "running" && state !== "unknown") continue;
     await restoreServer(ctx, id, nodeSettings).catch((error: unknown) => {
-      if (isManaged) failures.push({ id, error });
-      else ctx.report(describeError(error), { level: "warn", err: error }); // an external server may never come back
+      if (state === "running") failures.push({ id, error });
+      else ctx.report(describeError(error), { level: "warn", err: error }); // an external server or a lost host may never come back
     });
   }
   // Throw only after all nodes were tried, so that an unreachable node does not block the others.
@@ -224,7 +226,7 @@ export function evaluateSwitchover(
   if (busy !== undefined) return { do: "wait", reason: `${busy.node} reports a failover in progress` };
   // A hung Sentinel still executes a request that is buffered in its socket when it resumes.
   const requestedSentinel = snapshot.sentinels.find((each) => each.node === record.requestedSentinel);
-  if (requestedSentinel !== undefined && !requestedSentinel.up && requestedSentinel.pid !== null) {
+  if (requestedSentinel !== undefined && !requestedSentinel.up && canBeRunning(requestedSentinel)) {
     return {
       do: "wait",
       reason: `${requestedSentinel.node} was sent the failover request and is not responding`,

@@ -202,7 +202,7 @@ async function assertCandidateHasDiskSpace(
   { from, to }: SwitchoverPlan,
   activity: string,
 ): Promise<void> {
-  if (!runtime.isLocal) return; // checking would require starting a container
+  if (!runtime.isLocal && topology.localHost === null) return; // checking would require starting a container
   const candidateDisk = await runtime.data.getDiskUsage(to);
   if (candidateDisk.freeBytes >= MIN_FREE_DISK_BYTES) return;
   const isManaged = findNode(topology, from) !== null; // the master may be an external server that was promoted

@@ -1,0 +1,25 @@
+import type { FindingTopic } from "./finding-description.ts";
+
+export const HOST_FINDINGS = {
+  HOST_ISOLATED: {
+    severities: ["error"],
+    meaning:
+      "The host that runs the command gets no reply from a majority of the hosts. It cannot tell whether it is cut off or the others are down, so the state of the cluster is unknown. All other checks are skipped.",
+    action:
+      "Run `vedette status` on another host. If that host sees a master, repair the network of the first host. Otherwise, bring the other hosts back.",
+  },
+  HOST_UNREACHABLE: {
+    severities: ["error"],
+    meaning:
+      "Neither the agent nor the data node nor the Sentinel of a host replies. The host is down or cut off, or the cluster's units on it were stopped. Its processes may still be running.",
+    action:
+      "Check the host's power, network and firewall. If the host refuses connections, run `sudo systemctl start vedette@NAME.target` on it. Operations need `--exclude-host` until it is back.",
+  },
+  AGENT_DOWN: {
+    severities: ["warning"],
+    meaning:
+      "A host's agent does not reply, but its data node or Sentinel does. Clients are not affected, and the Sentinels can still fail over. Vedette cannot control that host's processes or read its logs.",
+    action:
+      "Run `sudo systemctl restart vedette-agent@NAME.service` on the host. If the agent is running, check that the firewall allows `agentPort` between the hosts.",
+  },
+} satisfies FindingTopic;
