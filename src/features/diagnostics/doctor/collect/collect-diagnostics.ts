@@ -10,7 +10,6 @@ import type {
   SentinelDiagnostics,
   AccessDiagnostics,
   NodeAuthExposure,
-  HostDiagnostics,
 } from "../../../../cluster/diagnostic-data.ts";
 import type { Snapshot, Address } from "../../../../cluster/snapshot.ts";
 import { isSameAddress } from "../../../../config/names-and-addresses.ts";
@@ -39,6 +38,7 @@ import { NO_CREDENTIALS } from "../../../../redis/access.ts";
 import { withConnection } from "../../../../redis/connection.ts";
 import { RedisError } from "../../../../redis/redis-error.ts";
 import { parseSentinelMaster } from "../../../../redis/sentinel-replies.ts";
+import { collectHostDiagnostics } from "../../../../runtimes/host/kernel-settings.ts";
 import { collectBackupDiagnostics } from "../../../backup/backup-diagnostics.ts";
 import { SYSTEM_UNIT_DIR, getUserUnitDir } from "../../../lifecycle/systemd-service.ts";
 import {
@@ -292,35 +292,6 @@ async function probeProxyPlaintext({ topology: { proxy } }: Context, snapshot: S
   } catch (error) {
     return error instanceof RedisError && (error.kind === "auth" || error.kind === "reply");
   }
-}
-
-/**
- * Reads memory sizes and kernel settings from `/proc` and `/sys`. A value is null if it cannot be read, for
- * example on a system other than Linux.
- */
-function collectHostDiagnostics(root: string): HostDiagnostics {
-  const memory = readTrimmed(root, "proc/meminfo") ?? "";
-  return {
-    memoryBytes: parseMeminfoBytes(memory, "MemTotal"),
-    availableBytes: parseMeminfoBytes(memory, "MemAvailable"),
-    overcommit: parseCount(readTrimmed(root, "proc/sys/vm/overcommit_memory")),
-    hugePages:
-      /\[(\w+)\]/.exec(readTrimmed(root, "sys/kernel/mm/transparent_hugepage/enabled") ?? "")?.[1] ?? null,
-    somaxconn: parseCount(readTrimmed(root, "proc/sys/net/core/somaxconn")),
-  };
-}
-
-function readTrimmed(root: string, path: string): string | null {
-  return tryReadText(join(root, path))?.trim() ?? null;
-}
-
-function parseMeminfoBytes(text: string, field: string): number | null {
-  const kilobytes = new RegExp(`^${field}:\\s+(\\d+) kB`, "m").exec(text)?.[1];
-  return kilobytes === undefined ? null : Number(kilobytes) * 1024;
-}
-
-function parseCount(text: string | null): number | null {
-  return text !== null && /^\d+$/.test(text) ? Number(text) : null;
 }
 
 /**
