@@ -20,8 +20,17 @@ const progressSchema = z.strictObject({
   unit: z.enum(["bytes", "keys"]),
 });
 
+const hostSchema = z.strictObject({
+  name: stringSchema,
+  address: stringSchema,
+  state: z.enum(["up", "agent-down", "unreachable"]),
+  reason: stringSchema.nullable(),
+  supervisor: z.enum(["running", "stopped", "hung", "unknown"]),
+});
+
 const nodeSchema = z.strictObject({
   node: stringSchema,
+  hostName: stringSchema.nullable(),
   host: stringSchema,
   port: z.number(),
   state: z.enum(["up", "waiting", "loading", "unreachable", "down"]),
@@ -41,6 +50,7 @@ const nodeSchema = z.strictObject({
 
 const sentinelSchema = z.strictObject({
   node: stringSchema,
+  hostName: stringSchema.nullable(),
   host: stringSchema,
   port: z.number(),
   up: z.boolean(),
@@ -83,6 +93,7 @@ export const statusResponseSchema = z.strictObject({
   master: namedAddressSchema,
   epoch: nullableNumberSchema,
   quorum: z.strictObject({ ok: z.boolean(), needed: z.number(), reachable: z.number() }),
+  hosts: z.array(hostSchema),
   nodes: z.array(nodeSchema),
   sentinels: z.array(sentinelSchema),
   pause: z

@@ -153,7 +153,7 @@ function buildAofRepairCommand(topology: Topology, node: RedisNode, dataDir: str
     case "local":
       return buildCommand("redis-check-aof");
     case "hosts":
-      return `on host ${node.hostName}, run sudo -u vedette sh -c ${shellQuoteIfNeeded(buildCommand("redis-check-aof"))}`;
+      return `on host ${node.hostName}, as the user vedette: ${buildCommand("redis-check-aof")}`;
     case "docker": {
       const container = getContainerName(topology.name, node.id);
       const command = buildCommand(getEngineBinaryName(topology.docker.engine, "redis-check-aof"));
