@@ -10,6 +10,7 @@ import * as kubernetes from "./rules/kubernetes-rules.ts";
 import * as logs from "./rules/log-rules.ts";
 import type { ValidationRuleContext, ValidationRule } from "./rules/validation-rule.ts";
 import * as security from "./rules/security-rules.ts";
+import { checkZoneRedundancy } from "./rules/zone-rules.ts";
 
 const RUNTIME_RULES: Record<RuntimeKind, ValidationRule[]> = {
   local: [],
@@ -38,6 +39,7 @@ const RULES: ValidationRule[] = [
   addresses.checkAnnouncedAddresses,
   failover.checkQuorumAttainable,
   failover.checkSentinelCountAndQuorum,
+  checkZoneRedundancy,
   failover.checkPromotableReplicas,
   failover.checkClientLimits,
   failover.checkMinDownAfter,

@@ -13,6 +13,7 @@ import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { formatTimeAgo, formatCoarseDuration, isRecent } from "./relative-time.ts";
 import { diagnoseServerVersions } from "./doctor-version-checks.ts";
+import { listCriticalFailureDomains } from "../../../config/rules/zone-rules.ts";
 
 /** When a failover and a restore were last tested successfully (wall clock ms), or null if never. */
 export interface LastSuccessfulDrillTimes {
@@ -340,8 +341,9 @@ function checkHostRedundancy({ topology, snapshot }: ChecklistInputs): Checklist
   if (!RUNTIME_TRAITS[topology.runtime].spansHosts)
     return fail(
       "all nodes are on this host",
-      "run replicas and Sentinels on at least three hosts (runtime: kubernetes); until then, store backups on another host (backup.s3)",
+      "run replicas and Sentinels on at least three hosts (runtime: hosts or kubernetes); until then, store backups on another host (backup.s3)",
     );
+  if (topology.hosts.length > 0) return checkFailureDomains(topology);
   const getHost = ({ id }: ClusterNode) => snapshot.hostByNode?.get(id);
   const hosts = new Set(listAllNodes(topology).flatMap((node) => getHost(node) ?? []));
   const countOnOtherHosts = (host: string, nodes: readonly ClusterNode[]) =>
@@ -357,6 +359,14 @@ function checkHostRedundancy({ topology, snapshot }: ChecklistInputs): Checklist
         `losing ${criticalHost ?? "one Kubernetes node"} would leave no data node or no Sentinel majority`,
         "use at least three Kubernetes nodes; run vedette status to see which pods to move",
       );
+}
+
+function checkFailureDomains(topology: Topology): ChecklistResult {
+  const [critical] = listCriticalFailureDomains(topology);
+  if (critical !== undefined)
+    return fail(critical, "add hosts in other zones to vedette.yaml, one at a time, and run vedette up");
+  const domain = topology.hosts.some(({ zone }) => zone !== null) ? "zone" : "host";
+  return pass(`the cluster survives the loss of any one ${domain}`);
 }
 
 function checkWriteDurability({ topology, diagnostics }: ChecklistInputs): ChecklistResult {
