@@ -66,6 +66,9 @@ watch_server() {
   rm -f "$ready_file" "$isolated_file" # a leftover marker would lift the new server's startup fence
   while kill -0 "$1" 2>/dev/null; do
     interval=1
+    # `vedette up` rewrites the file when hosts are added or removed.
+    # shellcheck source=/dev/null
+    [ ! -s "$node_dir/start.env" ] || . "$node_dir/start.env"
     if check_ready; then
       [ -e "$ready_file" ] || : >"$ready_file"
       case $info in *role:master*) ;; *) interval=3 ;; esac

@@ -20,8 +20,10 @@ export function assembleSnapshot(
       state === "unknown" && hostName !== undefined ? [[hostName, reason ?? "unknown reason"]] : [],
     ),
   );
+  const excludedNodes = new Set(processes.filter(({ isExcluded }) => isExcluded).map(({ node }) => node));
   return {
     ...facts,
+    ...(excludedNodes.size > 0 && { excludedNodes }),
     ...(unreachableHosts.size > 0 && { unreachableHosts }),
     cluster: topology.name,
     observedAt,

@@ -8,9 +8,10 @@ import { formatNodeOrAddress, isSameNode } from "./cluster-view.ts";
  *
  * A converged cluster would survive the immediate loss of its master: every Sentinel is reachable, agrees
  * with the others, and has polled every replica and found it eligible. A Sentinel that has not polled yet
- * replies `NOGOODSLAVE`.
+ * replies `NOGOODSLAVE`. The nodes of excluded hosts are ignored, unless one of them is the master.
  */
-export function listConvergenceIssues(topology: Topology, snapshot: Snapshot): string[] {
+export function listConvergenceIssues(topology: Topology, observed: Snapshot): string[] {
+  const snapshot = withoutExcludedNodes(observed);
   const master = snapshot.master;
   if (master === null)
     return [
@@ -23,12 +24,20 @@ export function listConvergenceIssues(topology: Topology, snapshot: Snapshot): s
   ];
 }
 
+/** Removes the replicas and Sentinels of excluded hosts from a snapshot. The master stays, wherever it is. */
+export function withoutExcludedNodes(snapshot: Snapshot): Snapshot {
+  const { excludedNodes, master, nodes, sentinels } = snapshot;
+  if (excludedNodes === undefined) return snapshot;
+  const isKept = ({ node }: { node: NodeId }) => node === master?.node || !excludedNodes.has(node);
+  return { ...snapshot, nodes: nodes.filter(isKept), sentinels: sentinels.filter(isKept) };
+}
+
 /**
  * Returns a short phrase for what a converging cluster is waiting for, such as `3 replicas to sync`. Returns
  * null if there is a problem that needs a full message.
  */
 export function summarizeConvergenceWait(topology: Topology, snapshot: Snapshot): string | null {
-  const { master, nodes, sentinels } = snapshot;
+  const { master, nodes, sentinels } = withoutExcludedNodes(snapshot);
   if (master === null) return null;
   const isNodeOk = ({ state, logErrors }: RedisStatus) => state === "up" && logErrors.link === undefined;
   const isSentinelOk = (status: SentinelStatus) =>
@@ -96,7 +105,8 @@ function listSentinelIssues(topology: Topology, status: SentinelStatus, snapshot
   if (failureFlags.length > 0) return [`${status.node} reports ${failureFlags.join(", ")}`];
   if (status.quorumOk === false)
     return [`${status.node} cannot reach a quorum: ${status.quorumMessage ?? ""}`];
-  const expectedPeers = topology.sentinel.nodes.length - 1;
+  const expectedPeers =
+    topology.sentinel.nodes.filter(({ id }) => !snapshot.excludedNodes?.has(id)).length - 1;
   if (status.otherSentinels !== null && status.otherSentinels < expectedPeers) {
     return [
       `${status.node} has discovered only ${status.otherSentinels} of ${expectedPeers} other Sentinels`,

@@ -46,6 +46,8 @@ export interface NodeProcess {
   hostName?: string;
   /** True if an administrator has stopped the process's systemd unit, so that Vedette cannot start it. */
   isUnitStopped?: boolean;
+  /** True if the state is unknown because the operator excluded the host (`--exclude-host`). */
+  isExcluded?: boolean;
 }
 
 /** The state of a process that exits repeatedly. Cleared once the process has stayed up long enough. */
@@ -357,6 +359,8 @@ export interface Snapshot extends Omit<ProcessAndStoredState, "processes"> {
   hostByNode?: ReadonlyMap<NodeId, string>;
   /** The hosts whose agent does not respond, each with the reason. Absent if there are none. */
   unreachableHosts?: ReadonlyMap<string, string>;
+  /** The nodes on the hosts that the operator excluded. An operation neither changes them nor waits for them. */
+  excludedNodes?: ReadonlySet<NodeId>;
 }
 
 /**

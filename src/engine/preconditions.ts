@@ -1,4 +1,4 @@
-import { pollUntil } from "../base/clock.ts";
+import { pollLastValue, pollUntil } from "../base/clock.ts";
 import { checkPreconditions, type OperationToCheck } from "../cluster/check-preconditions.ts";
 import { checkClusterIsManaged } from "../cluster/preconditions.ts";
 import {
@@ -25,6 +25,7 @@ import { LEGACY_ACCESS_RECORD } from "../state/legacy-access-record.ts";
 import { RESTORE_RECORD } from "../state/restore-record.ts";
 import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";
 import { canBeRunning } from "../cluster/host-status.ts";
+import { checkHostsAvailable, type RequiredNodes } from "../cluster/unavailable-hosts.ts";
 
 /**
  * Throws `PreconditionError` with the reason and a remediation if `intent` is not allowed in the observed
@@ -48,6 +49,29 @@ export async function assertManagedCluster(ctx: Context, activity: string): Prom
     checkClusterIsManaged(createSnapshotWithTopology(ctx.topology, await observeCluster(ctx))),
     activity,
   );
+}
+
+/** How long a host's agent may be silent before an operation is refused, in ms. A busy host replies late. */
+const AGENT_REPLY_TIMEOUT_MS = 4_000;
+
+/**
+ * Throws if a host is unreachable and was not excluded, or if the operation needs an excluded host. Call it before
+ * planning, because a plan cannot tell a process on such a host from a stopped one. Does nothing without `hosts`.
+ *
+ * @param required the nodes that the operation acts on
+ */
+export async function assertHostsAvailable(
+  { topology, runtime, clock }: Context,
+  activity: string,
+  required: RequiredNodes = [],
+): Promise<void> {
+  if (topology.hosts.length === 0) return;
+  const processes = await pollLastValue(
+    () => runtime.nodes.inspect(),
+    (last) => last.every(({ state, isExcluded }) => state !== "unknown" || isExcluded),
+    { timeoutMs: AGENT_REPLY_TIMEOUT_MS, intervalMs: 200, clock },
+  );
+  throwIfRefused(checkHostsAvailable(topology, processes, required), activity);
 }
 
 /**

@@ -1,5 +1,10 @@
 import { evaluateFindings } from "../cluster/evaluate-findings.ts";
-import { doesMentionNode, summarizeConvergenceWait, listConvergenceIssues } from "../cluster/convergence.ts";
+import {
+  doesMentionNode,
+  summarizeConvergenceWait,
+  listConvergenceIssues,
+  withoutExcludedNodes,
+} from "../cluster/convergence.ts";
 import type { RedisStatus, Snapshot, SentinelStatus } from "../cluster/snapshot.ts";
 import { isDataLoadFailure, classifyNodeError } from "../cluster/failure-cause.ts";
 import { VedetteError } from "../base/errors.ts";
@@ -53,7 +58,7 @@ function listUnmetConditions(ctx: Context, condition: AwaitCondition, snapshot: 
     const sentinels = snapshot.sentinels.map((each) => ({ ...each, quorumOk: null }));
     return listConvergenceIssues(ctx.topology, { ...snapshot, sentinels });
   }
-  const unreachable = snapshot.sentinels.filter((each) => !each.up);
+  const unreachable = withoutExcludedNodes(snapshot).sentinels.filter((each) => !each.up);
   return unreachable.map((each) => `${each.node}: ${each.reason ?? "not responding"}`);
 }
 

@@ -15,6 +15,8 @@ export interface ClusterOnDiskState {
   redis: RedisOnDiskState[];
   sentinels: SentinelOnDiskState[];
   positions: ReplicationPositions | null;
+  /** The nodes whose files could not be read. Their records are empty, although they may have state and data. */
+  unknownNodes?: NodeId[];
 }
 
 export interface RedisOnDiskState {

@@ -269,6 +269,11 @@ export interface RedisBinaryProvider {
    * again after another one is installed. Returns null if it is unknown.
    */
   getSource(node: NodeId): Promise<string | null>;
+  /**
+   * Returns the output of `redis-server --version` on each host, by host name. Rejects if a host lacks the binary.
+   * Absent if all nodes use the same installation.
+   */
+  getVersionsByHost?(): Promise<ReadonlyMap<string, string>>;
 }
 
 /** Lists and deletes the resources that belong to the cluster. */

@@ -272,10 +272,14 @@ export function isInsideDir(path: string, dir: string): boolean {
  * A subnet cannot grow while the cluster runs, because Compose stops every container in a network whose
  * definition has changed.
  */
-export function listChangedAddresses(topology: Topology, paths: StatePaths): string[] {
+export function listChangedAddresses(
+  topology: Topology,
+  paths: StatePaths,
+  checkedNodes = listAllNodes(topology),
+): string[] {
   const marker = readStateDirMarker(paths);
   const known = new Map((marker?.nodes ?? []).map((node) => [node.id, node]));
-  const nodes = listAllNodes(topology).flatMap((node) => {
+  const nodes = checkedNodes.flatMap((node) => {
     const before = known.get(node.id);
     if (before === undefined || (before.host === node.host && before.port === node.port)) return [];
     return [

@@ -49,7 +49,7 @@ export async function shortenInfoPeriod(ctx: ObservingContext): Promise<void> {
 export async function applyTimingToAllSentinels(ctx: ObservingContext): Promise<void> {
   const processes = await ctx.runtime.nodes.inspect();
   const running = ctx.topology.sentinel.nodes.filter((node) =>
-    processes.some((each) => each.node === node.id && each.state !== "stopped"),
+    processes.some((each) => each.node === node.id && each.state !== "stopped" && !each.isExcluded),
   );
   // An unreachable Sentinel does not fail this step; `status` reports it as a finding.
   await Promise.all(running.map((node) => applyTimingWithRetry(ctx, node)));

@@ -1,5 +1,6 @@
 import { VedetteError } from "../../base/errors.ts";
 import {
+  assertHostsAvailable,
   assertOperationAllowed,
   assertManagedCluster,
   withoutOwnOperation,
@@ -33,6 +34,7 @@ export async function previewSentinelReset(
   ctx: Context,
   request: SentinelResetRequest,
 ): Promise<{ stale: StaleSentinelEntries[]; steps: Step[] }> {
+  await assertHostsAvailable(ctx, `resetting the Sentinels of ${ctx.topology.name}`, "all");
   // Another cluster's Sentinels report no entries, which would look as if nothing were stale.
   await assertManagedCluster(ctx, `resetting the Sentinels of ${ctx.topology.name}`);
   const stale = findStaleSentinelEntries(ctx.topology, await observeCluster(ctx));

@@ -113,7 +113,9 @@ export async function reconcileFailoverPause(ctx: ObservingContext): Promise<Fai
   if (activePause !== null) return activePause;
   if ((await runtime.store.getOperation()) !== null) return null;
   try {
-    await withLease(ctx, "resume", "change", () => endExpiredFailoverPause(ctx, "supervisor"));
+    // On plain hosts, only a repair gets the lease while a host is unreachable, and the pause must end then too.
+    const kind = ctx.topology.hosts.length === 0 ? "change" : "repair";
+    await withLease(ctx, "resume", kind, () => endExpiredFailoverPause(ctx, "supervisor"));
   } catch (error) {
     ctx.report(`could not end the expired failover pause yet: ${describeError(error)}`, {
       level: "warn",

@@ -10,10 +10,12 @@ export async function runDownCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const ctx = openPasswordOptionalContext(io, options);
   const request = { force: options.force === true };
+  const excluded = options.excludeHost ?? [];
+  const exception = excluded.length === 0 ? "" : `, except on ${excluded.join(", ")}`;
   return runOperationInCli(invocation, ctx, downOperation, request, {
     plan: ({ steps }, colors) => renderPlanSteps("down", steps, colors),
     result: ({ seconds, retainedData }) =>
-      `${ctx.topology.name} stopped in ${seconds.toFixed(1)} s; ${retainedData}. To start it again, run \`vedette up\``,
+      `${ctx.topology.name} stopped in ${seconds.toFixed(1)} s${exception}; ${retainedData}. To start it again, run \`vedette up\``,
   });
 }
 

@@ -1,5 +1,6 @@
 import type { OwnedResource } from "../../runtimes/runtime.ts";
 import {
+  assertHostsAvailable,
   assertStopKeepsData,
   assertStopTargetsManagedNodes,
   observeBeforeStop,
@@ -65,6 +66,7 @@ export const cleanOperation: Operation<{ wasStarted: boolean }, CleanPlan, { del
  * listens on the configured addresses.
  */
 export async function getDownSteps(ctx: Context, force: boolean): Promise<Step[]> {
+  await assertHostsAvailable(ctx, `stopping cluster ${ctx.topology.name}`);
   const snapshot = await observeBeforeStop(ctx);
   assertStopTargetsManagedNodes(ctx, snapshot);
   if (!force) {

@@ -31,6 +31,16 @@ export function chooseInitialMaster(
 ): InitialMaster | InitialMasterRefusal {
   const epoch = findHighestEpoch(records);
   if (force !== null) return chooseForcedMaster(topology, records, force, epoch);
+  const { unknownNodes = [] } = records;
+  // An unknown node may hold the newest data or config epoch. Only a majority of the Sentinels rules that out.
+  if (
+    unknownNodes.length > 0 &&
+    (findLastRecordedMaster(records)?.sentinelCount ?? 0) < getSentinelMajority(topology)
+  )
+    return {
+      reason: `too few Sentinels have state, and the state of ${unknownNodes.join(", ")} is unknown`,
+      evidence: describeRecords(topology, records),
+    };
   if (isNewCluster(records))
     return { master: getNodeAddress(topology, topology.redis.nodes[0].id), epoch: 0, bootstrap: true };
   return chooseFromSentinelState(topology, records, epoch) ?? chooseFromNodeRecords(topology, records, epoch);
@@ -175,12 +185,15 @@ export function findHighestEpoch(records: ClusterOnDiskState): number {
 }
 
 function describeRecords(topology: Topology, records: ClusterOnDiskState): string[] {
-  const sentinels = records.sentinels.map((sentinel) =>
-    sentinel.hasConfig && sentinel.master !== null
-      ? `${sentinel.node}: recorded ${formatNodeOrAddress(topology, sentinel.master)} as master at config epoch ${sentinel.epoch}`
-      : `${sentinel.node}: has no saved state`,
-  );
-  const nodes = records.redis.map((record) => {
+  const isKnown = ({ node }: { node: NodeId }) => !records.unknownNodes?.includes(node);
+  const sentinels = records.sentinels
+    .filter(isKnown)
+    .map((sentinel) =>
+      sentinel.hasConfig && sentinel.master !== null
+        ? `${sentinel.node}: recorded ${formatNodeOrAddress(topology, sentinel.master)} as master at config epoch ${sentinel.epoch}`
+        : `${sentinel.node}: has no saved state`,
+    );
+  const nodes = records.redis.filter(isKnown).map((record) => {
     const role =
       record.replicaOf === null
         ? "was master"

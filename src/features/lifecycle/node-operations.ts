@@ -3,6 +3,7 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import { isInitialMasterRefusal, chooseInitialMaster } from "./initial-master.ts";
 import {
+  assertHostsAvailable,
   assertStopKeepsData,
   assertLegacyAccessUnchanged,
   assertManagedCluster,
@@ -53,7 +54,8 @@ type NodeRequest = { node: NodeId; force: boolean };
 
 /** Starts one node. With `force`, it starts as master regardless of the Sentinels. */
 export const startOperation: Operation<NodeRequest, object, { node: NodeId; state: "started" }> = {
-  propose: async (_, { node, force }) => {
+  propose: async (ctx, { node, force }) => {
+    await assertHostsAvailable(ctx, `starting ${node}`, [node]);
     const text = `Start ${node} as master, regardless of which master the Sentinels report? The other nodes will resync from it, and a copy of their current data is kept. Two masters may accept writes until the Sentinels resolve the conflict.`;
     return { plan: {}, question: force ? { text, answer: "yes" } : null };
   },
@@ -74,6 +76,7 @@ export const stopNodeOperation: Operation<
   { node: NodeId; state: "stopped" }
 > = {
   propose: async (ctx, { node }) => {
+    await assertHostsAvailable(ctx, `stopping ${node}`, [node]);
     const snapshot = await observeCluster(await loadContextForRunningNodes(ctx));
     const isMaster = isActingMaster(snapshot, node);
     const text =
@@ -146,6 +149,7 @@ export async function restartNode(ctx: Context, id: NodeId, mayBeMaster = true):
 
 /** Throws if the node could not rejoin the cluster with its data after a restart. */
 export async function assertNodeCanRestart(ctx: Context, id: NodeId): Promise<void> {
+  await assertHostsAvailable(ctx, `restarting ${id}`, [id]);
   await assertConfigDryRunPasses(ctx); // it restarts with the current configuration
   await assertNodeCanStart(ctx, id);
 }

@@ -1,4 +1,4 @@
-import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { RedisStatus, SentinelStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { isPersistenceDisabled, type NodeId, type Topology } from "../../config/topology.ts";
 import { listAuxServices } from "../../config/aux-services.ts";
 import type { Step } from "../../engine/steps.ts";
@@ -22,8 +22,11 @@ export function planDown(
   force: boolean,
 ): Step[] {
   const stop = (node: NodeId) => createStopStep(node, force ? "kill" : "graceful");
+  // On plain hosts, systemd restarts a node that has exited until the node is stopped.
+  const needsStop = ({ node, pid, shouldRun }: RedisStatus | SentinelStatus) =>
+    !snapshot.excludedNodes?.has(node) && (pid !== null || (shouldRun && topology.hosts.length > 0));
   const running = new Set(
-    [...snapshot.nodes, ...snapshot.sentinels].filter((each) => each.pid !== null).map((each) => each.node),
+    [...snapshot.nodes, ...snapshot.sentinels].filter(needsStop).map((each) => each.node),
   );
   const masters = snapshot.nodes.filter((each) => each.role === "master").map((each) => each.node);
   const redis = [...topology.redis.nodes]

@@ -294,3 +294,45 @@ describe("auxiliary services", () => {
     expect(steps.some((step) => step.do === "stop")).toBe(false);
   });
 });
+
+describe("with nodes whose state is unknown", () => {
+  const unknownNodes = ["redis-master", "redis-sentinel-1"];
+  const processes = [...topology.sentinel.nodes, ...topology.redis.nodes].map(({ id }) => ({
+    ...createProcess(id, "stopped"),
+    ...(unknownNodes.includes(id) && { state: "unknown" as const }),
+  }));
+
+  /** Returns records in which only the given Sentinels, and the data nodes if there is one, have state. */
+  function createPartialRecords(...sentinelsWithState: string[]): ClusterOnDiskState {
+    const [full, empty] = [
+      createRecords(topology, sentinelsWithState.length > 0),
+      createRecords(topology, false),
+    ];
+    return {
+      redis: full.redis.map((record, i) => (unknownNodes.includes(record.node) ? empty.redis[i]! : record)),
+      sentinels: full.sentinels.map((record, i) =>
+        sentinelsWithState.includes(record.node) ? record : empty.sentinels[i]!,
+      ),
+      positions: null,
+      unknownNodes,
+    };
+  }
+
+  it("starts the other nodes and plans nothing for the unknown ones", () => {
+    const steps = plan(topology, {
+      processes,
+      records: createPartialRecords("redis-sentinel-2", "redis-sentinel-3"),
+    });
+    expect(steps.map(summarizeStep)).toContain("start redis-slave-1");
+    expect(JSON.stringify(steps)).not.toMatch(/redis-master|redis-sentinel-1/);
+  });
+
+  it.each([[[]], [["redis-sentinel-2"]]])(
+    "refuses to choose a master if only the Sentinels %j have state",
+    (sentinels) => {
+      expect(() => plan(topology, { processes, records: createPartialRecords(...sentinels) })).toThrow(
+        "the state of redis-master, redis-sentinel-1 is unknown",
+      );
+    },
+  );
+});

@@ -29,13 +29,15 @@ export interface UpPlanInputs {
   paused: boolean;
   /** Whether to disable the legacy access left by an access migration, because clients no longer need it. */
   closesLegacyAccess?: boolean;
+  /** Whether a Sentinel still counts a removed host, which may cost it the quorum until it is reset. */
+  hasStaleEntries?: boolean;
   auxServices: AuxServiceStatus[];
   auxServiceChanges: PendingAuxServiceChange[];
 }
 
 /**
  * Plans the steps from the current state to a running cluster. On a running cluster, it plans only what is
- * missing or has changed.
+ * missing or has changed. It plans nothing for a node whose state is unknown.
  *
  * The Sentinels start first, because a node queries them at startup.
  * @throws {VedetteError} if the master cannot be chosen without an operator
@@ -57,7 +59,12 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
     (node) => !running.has(node.id) || node.id === inputs.force,
   );
   const sentinelIds = topology.sentinel.nodes.map(({ id }) => id);
-  const nodeIds = [...sentinelIds, ...topology.redis.nodes.map(({ id }) => id)];
+  const unknown = new Set(
+    inputs.processes.filter((each) => each.state === "unknown").map((each) => each.node),
+  );
+  const nodeIds = [...sentinelIds, ...topology.redis.nodes.map(({ id }) => id)].filter(
+    (id) => !unknown.has(id),
+  );
   const availableServices = inputs.auxServices
     .filter((each) => each.unavailableReason === null)
     .map((each) => each.node);
@@ -86,13 +93,19 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
     // Start monitoring before waiting for the cluster: it is most useful if the cluster never becomes
     // healthy.
     ...planAuxServices(inputs),
-    { do: "await", condition: "settled", stallTimeoutMs: SETTLE_TIMEOUT_MS },
+    {
+      do: "await",
+      condition: inputs.hasStaleEntries === true ? "rediscovered" : "settled",
+      stallTimeoutMs: SETTLE_TIMEOUT_MS,
+    },
     { do: "set-periods" },
     { do: "set-down-after" },
     ...(inputs.closesLegacyAccess === true ? [{ do: "close-legacy-access" } as const] : []),
     // Sentinel never forgets a node on its own, so a removed node would count as a candidate or voter
-    // forever.
-    ...(inputs.droppedNodes.length > 0 && !inputs.paused ? planSentinelReset(sentinelIds, 0) : []),
+    // forever. On plain hosts, `removeStaleSentinelEntries` does this afterward.
+    ...(inputs.droppedNodes.length > 0 && !inputs.paused && topology.hosts.length === 0
+      ? planSentinelReset(sentinelIds, 0)
+      : []),
     ...(availableServices.length > 0 ? [{ do: "await-aux-services", timeoutMs: 10_000 } as const] : []),
   ];
 }

@@ -2,7 +2,11 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
 import type { DataDiskUsage } from "../../runtimes/node-data.ts";
 import type { NodeId } from "../../config/topology.ts";
-import { assertOperationAllowed, withoutOwnOperation } from "../../engine/preconditions.ts";
+import {
+  assertHostsAvailable,
+  assertOperationAllowed,
+  withoutOwnOperation,
+} from "../../engine/preconditions.ts";
 import { requireNode, withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { assertDataWillBeLoaded } from "./start-preconditions.ts";
@@ -73,6 +77,7 @@ export async function reinitReplica(
 async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Snapshot): Promise<ReinitPlan> {
   const activity = `rebuilding ${request.node}`;
   const node = requireNode(ctx.topology, request.node);
+  await assertHostsAvailable(ctx, activity, [request.node]);
   assertOperationAllowed(ctx, snapshot, { operation: "reinit", node: request.node }, activity);
   const [processes, records] = await Promise.all([
     ctx.runtime.nodes.inspect(),

@@ -32,8 +32,12 @@ export async function getEvictionWarning(ctx: Context): Promise<string | null> {
 }
 
 async function hasPendingMemoryChange({ runtime, topology }: Context): Promise<boolean> {
+  const processes = topology.hosts.length === 0 ? [] : await runtime.nodes.inspect();
+  const excluded = processes.filter(({ isExcluded }) => isExcluded).map(({ node }) => node);
   const pending = await Promise.all(
-    topology.redis.nodes.map(({ id }) => runtime.config.getPendingChanges(id)),
+    topology.redis.nodes
+      .filter(({ id }) => !excluded.includes(id))
+      .map(({ id }) => runtime.config.getPendingChanges(id)),
   );
   return pending.flat().some(({ name }) => name.startsWith("maxmemory"));
 }

@@ -14,7 +14,11 @@ import { previewRestart } from "./lifecycle-impacts.ts";
 import { assertNodeCanRestart, restartNode } from "./node-operations.ts";
 import { switchOverBeforeRestart, performRollingRestart } from "./rolling-restart.ts";
 import { planRollingRestart, type RestartPlan } from "./plan-restart.ts";
-import { assertStopTargetsManagedNodes, assertAccessSettingsUnchanged } from "../../engine/preconditions.ts";
+import {
+  assertHostsAvailable,
+  assertStopTargetsManagedNodes,
+  assertAccessSettingsUnchanged,
+} from "../../engine/preconditions.ts";
 import { assertClusterCanRestart, bringClusterUp } from "./up.ts";
 import { createImpactConfirmationPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
 import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
@@ -72,6 +76,7 @@ export const restartOperation: Operation<RestartRequest, RestartPlan, RestartRes
 async function proposeClusterRestart(ctx: Context, request: RestartRequest): Promise<Proposal<RestartPlan>> {
   const { topology } = ctx;
   const activity = `restarting ${topology.name}`;
+  await assertHostsAvailable(ctx, activity, "all");
   const running = await observeCluster(await loadContextForRunningNodes(ctx));
   const everyNode = listAllNodes(topology).map(({ id }) => id);
   const planDefaults = { order: everyNode, switchoverFrom: null };

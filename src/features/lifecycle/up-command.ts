@@ -115,7 +115,7 @@ function needsFullSummary({ redis }: Topology, steps: readonly Step[]): boolean 
 }
 
 function isChangeStep({ do: kind }: Step): boolean {
-  return ["start", "stop", "reconfigure", "reload-aux-service"].includes(kind);
+  return ["start", "stop", "reconfigure", "reload-aux-service", "reset-sentinel"].includes(kind);
 }
 
 /** Describes the credentials and TLS files that clients need in order to connect. */

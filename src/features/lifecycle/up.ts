@@ -11,6 +11,7 @@ import {
   assertAccessSettingsMatch,
   assertNoInterruptedRestore,
   assertForceMasterAllowed,
+  assertHostsAvailable,
 } from "../../engine/preconditions.ts";
 import { EXTERNAL_MASTER_RECORD, FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
 import { ACCESS_MIGRATION_RECORD, LEGACY_ACCESS_RECORD } from "../../state/legacy-access-record.ts";
@@ -39,6 +40,11 @@ import {
 } from "../../engine/operation.ts";
 import { securityExecutors } from "../security/security-executors.ts";
 import { inspectAuxServices } from "../../runtimes/aux-service-host.ts";
+import {
+  findSentinelsWithRemovedHosts,
+  planRemovedHostCleanup,
+  removeStaleSentinelEntries,
+} from "./stale-entries.ts";
 
 export interface UpOptions extends AccessMigrationOptions {
   force: NodeId | null;
@@ -55,7 +61,9 @@ export async function getUpSteps(ctx: Context, options: UpOptions): Promise<Step
   await assertConfigDryRunPasses(ctx);
   const migrationSteps = await getAccessMigrationSteps(ctx, options);
   // The steps that follow an access migration can be planned only after it has run.
-  return migrationSteps.length > 0 ? migrationSteps : getStartupSteps(ctx, options);
+  if (migrationSteps.length > 0) return migrationSteps;
+  const cleanupSteps = planRemovedHostCleanup(await findSentinelsWithRemovedHosts(ctx));
+  return [...(await getStartupSteps(ctx, options)), ...cleanupSteps];
 }
 
 /**
@@ -64,6 +72,7 @@ export async function getUpSteps(ctx: Context, options: UpOptions): Promise<Step
  */
 export async function getStartupSteps(ctx: Context, options: UpOptions): Promise<Step[]> {
   const { topology, runtime } = ctx;
+  await assertHostsAvailableForUp(ctx, options);
   if (options.force !== null) await assertForceMasterAllowed(ctx, options.force);
   const [processes, auxServices, auxServiceChanges, records, droppedNodes] = await Promise.all([
     runtime.nodes.inspect(),
@@ -97,9 +106,14 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
     externalMaster: await runtime.store.read(EXTERNAL_MASTER_RECORD),
     paused: (await runtime.store.read(FAILOVER_PAUSE_RECORD)) !== null,
     closesLegacyAccess: endsLegacyAccess,
+    hasStaleEntries: (await findSentinelsWithRemovedHosts(ctx)).length > 0,
     now: ctx.clock.now(),
     ...options,
   });
+}
+
+function assertHostsAvailableForUp(ctx: Context, { force }: UpOptions): Promise<void> {
+  return assertHostsAvailable(ctx, `starting cluster ${ctx.topology.name}`, force === null ? [] : [force]);
 }
 
 /**
@@ -110,7 +124,7 @@ async function listPendingChanges(
   processes: readonly NodeProcess[],
 ): Promise<Map<NodeId, ConfChange[]>> {
   const pending = new Map<NodeId, ConfChange[]>();
-  for (const { node } of processes) {
+  for (const { node } of processes.filter(({ state }) => state !== "unknown")) {
     const changes = await runtime.config.getPendingChanges(node);
     if (changes.length > 0) pending.set(node, changes);
   }
@@ -122,6 +136,7 @@ async function listPendingChanges(
  * @param rebuilt replicas to exclude from the data check, because they will be rebuilt
  */
 export async function assertClusterCanRestart(ctx: Context, rebuilt: readonly NodeId[] = []): Promise<void> {
+  await assertHostsAvailable(ctx, `restarting ${ctx.topology.name}`, "all");
   await assertNoInterruptedRestore(ctx);
   await assertConfigDryRunPasses(ctx);
   await assertLegacyAccessUnchanged(ctx);
@@ -206,7 +221,7 @@ async function runUpSteps(
     // reboot.
     if (migrationSteps.length === 0) await ctx.runtime.store.write(ACCESS_MIGRATION_RECORD, null);
     await concludeSwitchover(ctx); // an interrupted switchover can be concluded now that the cluster is healthy
-    return [...migrationSteps, ...steps];
+    return [...migrationSteps, ...steps, ...(await removeStaleSentinelEntries(ctx, lease))];
   });
 }
 
@@ -219,10 +234,13 @@ interface UpResult {
 }
 
 export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
-  propose: async (ctx, request, isShown) => ({
-    plan: { steps: isShown ? await getUpSteps(ctx, request) : [] },
-    question: createUpPrompt(request.force, await getEvictionWarning(ctx)),
-  }),
+  propose: async (ctx, request, isShown) => {
+    await assertHostsAvailableForUp(ctx, request);
+    return {
+      plan: { steps: isShown ? await getUpSteps(ctx, request) : [] },
+      question: createUpPrompt(request.force, await getEvictionWarning(ctx)),
+    };
+  },
   preview: async (ctx, request, plan) => {
     const steps = plan.steps.length > 0 ? plan.steps : await getUpSteps(ctx, request);
     const eviction = listEvictionImpacts(await getEvictionWarning(ctx));

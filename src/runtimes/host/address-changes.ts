@@ -9,8 +9,12 @@ import type { StateDirMarker } from "../../state/state-marker.ts";
  *
  * @param marker records the addresses with which the cluster was started
  */
-export function listRestartOnlyAddressChanges(topology: Topology, marker: StateDirMarker | null): string[] {
-  const changes = listAllNodes(topology).flatMap(({ id, bind, host, port }) => {
+export function listRestartOnlyAddressChanges(
+  topology: Topology,
+  marker: StateDirMarker | null,
+  nodes = listAllNodes(topology),
+): string[] {
+  const changes = nodes.flatMap(({ id, bind, host, port }) => {
     const before = marker?.nodes.find((node) => node.id === id);
     if (before === undefined) return [];
     if (before.bind !== undefined && before.bind.join() !== bind.join())

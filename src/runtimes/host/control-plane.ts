@@ -17,6 +17,8 @@ import {
 } from "../../config/settings/security-settings.ts";
 import {
   findNode,
+  isOnLocalHost,
+  listAllNodes,
   type ClusterNode,
   type NodeId,
   type RedisNode,
@@ -116,8 +118,10 @@ export function createStateDirectoryBinding(
     const migration = await store.read(ACCESS_MIGRATION_RECORD);
     if (migration !== null && (await nodes.inspect()).some(({ pid }) => pid !== null))
       return PARTIAL_ACCESS_MIGRATION_MESSAGE;
-    const restartOnly = listRestartOnlyAddressChanges(topology, readStateDirMarker(paths));
-    const moved = restartOnly.length > 0 ? restartOnly : listChangedAddresses(topology, paths);
+    // On plain hosts, each host checks only its own nodes: a peer with a new address may have been replaced.
+    const ownNodes = listAllNodes(topology).filter((node) => isOnLocalHost(topology, node));
+    const restartOnly = listRestartOnlyAddressChanges(topology, readStateDirMarker(paths), ownNodes);
+    const moved = restartOnly.length > 0 ? restartOnly : listChangedAddresses(topology, paths, ownNodes);
     const security = describeSecurityDrift(topology, paths);
     if (moved.length === 0 && security === null) return null;
     if ((await nodes.inspect()).every(({ pid, state }) => pid === null && state !== "unknown")) return null;

@@ -77,7 +77,10 @@ export interface AgentApi {
   data: Omit<NodeDataFileManager, "fetch">;
   auxServices: Omit<AuxServiceHost, "getRenewalAction">;
   supervisor: Omit<SupervisorControl, "startPauseTimer">;
-  binaries: Pick<RedisBinaryProvider, "getSource">;
+  binaries: Pick<RedisBinaryProvider, "getSource"> & {
+    /** Returns the output of `redis-server --version` from the directory `binaries`, or from PATH if it is null. */
+    getVersion(binaries: string | null): Promise<string>;
+  };
   stateDirectory: { bind(): Promise<void> };
   logs: {
     /** Returns the log files of a process, oldest first. */

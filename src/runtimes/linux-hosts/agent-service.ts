@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { VedetteError } from "../../base/errors.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
-import { findNode, isOnLocalHost, type NodeId, type Topology } from "../../config/topology.ts";
+import { findNode, isOnLocalHost, listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import { listLogFiles } from "../../state/log-files.ts";
 import { createPrivateDir, removeTree } from "../../state/state-files.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
@@ -23,6 +23,9 @@ import type { AgentApi, RemoteLogFile } from "./agent-api.ts";
 import type { AgentLocks } from "./agent-locks.ts";
 import type { StateReplica } from "./state-replica.ts";
 import { UnitLauncher } from "./unit-launcher.ts";
+import { writeStartFiles } from "../local/start-files.ts";
+import { affectsDataLoading } from "../orphaned-data.ts";
+import { readServerVersion } from "../local/local-binaries.ts";
 
 const SUPERVISOR_ID = "supervisor";
 
@@ -62,7 +65,13 @@ export function createAgentService(topology: Topology, locks: AgentLocks, replic
           Object.entries(readLocalDataSetIds(topology)).filter(([node]) => isOwnNode({ node })),
         ),
     },
-    config: local.config,
+    config: {
+      ...local.config,
+      markApplied: async (id, changes) => {
+        await local.config.markApplied(id, changes);
+        await updateStartFiles(topology, secrets, local);
+      },
+    },
     effectiveConfig: local.effectiveConfig,
     data: pickMethods(local.data, [
       "getDiskUsage",
@@ -90,8 +99,13 @@ export function createAgentService(topology: Topology, locks: AgentLocks, replic
       setAside: async (id, part) => requireAuxServices(local).setAside(id, part),
     },
     supervisor: createUnitSupervisorControl(topology, secrets, local, launcher),
-    binaries: { getSource: (id) => local.binaries.getSource(id) },
-    stateDirectory: { bind: () => local.stateDirectory.bind() },
+    binaries: { getSource: (id) => local.binaries.getSource(id), getVersion: readServerVersion },
+    stateDirectory: {
+      bind: async () => {
+        await local.stateDirectory.bind();
+        await updateStartFiles(topology, secrets, local);
+      },
+    },
     logs: createLogAccess(paths),
     uploads: createUploadArea(join(paths.root, "uploads")),
     blobs: {
@@ -125,6 +139,24 @@ function createCurrentSecrets(topology: Topology): Secrets {
     },
     owners: getTrustedServerUids(topology),
   };
+}
+
+/**
+ * Writes the current peers and settings to the start files of this host's nodes. systemd restarts a node without
+ * preparing it, and a running master needs them to detect its isolation.
+ */
+async function updateStartFiles(
+  topology: Topology,
+  secrets: Secrets,
+  { config, store }: Runtime,
+): Promise<void> {
+  const paths = getStatePaths(topology);
+  for (const node of listAllNodes(topology).filter((each) => isOnLocalHost(topology, each))) {
+    if (!existsSync(join(paths.nodeDir(node), "start.env"))) continue;
+    // Safe start must look for the data where the node's current configuration loads it from.
+    if (affectsDataLoading(await config.getPendingChanges(node.id))) continue;
+    await writeStartFiles({ topology, paths, secrets, store }, node);
+  }
 }
 
 function createHostRestartHolds(topology: Topology, paths: StatePaths, holds: RestartHolds): RestartHolds {

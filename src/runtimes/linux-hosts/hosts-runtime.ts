@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import * as z from "zod";
-import { describeError } from "../../base/errors.ts";
+import { createRefusalError, describeError } from "../../base/errors.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { findAuxService } from "../../config/aux-services.ts";
 import { findNode, listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
@@ -27,6 +27,7 @@ import { HostGroup, listHostValues, type HostAgent } from "./host-group.ts";
 import { createHostsDataFileManager } from "./hosts-data.ts";
 import { HostsClusterStore } from "./hosts-store.ts";
 import { RemoteLogMirrors } from "./remote-logs.ts";
+import { getHostNodeId } from "../../config/settings/host-settings.ts";
 
 /** The cluster's identity. Each host has a state marker with an ID of its own, so backups use this one. */
 const CLUSTER_ID_RECORD: StateRecord<{ id: string }> = {
@@ -127,7 +128,13 @@ export function createHostsRuntime(
       deletePrevious: (users) => publishAfter(passwords.deletePrevious(users)),
     },
     certificates: { ...certificates, renew: () => publishAfter(certificates.renew()) },
-    binaries: createLocalBinaryProvider(cluster, async (id) => getHost(id).api.binaries.getSource(id)),
+    binaries: {
+      ...createLocalBinaryProvider(cluster, async (id) => getHost(id).api.binaries.getSource(id)),
+      async getVersionsByHost() {
+        const versions = await group.callAll((api) => api.binaries.getVersion(topology.binaries));
+        return new Map(group.members.map(({ name }, index) => [name, versions[index] ?? ""]));
+      },
+    },
     accessMigration: null,
     resources: null,
     diagnostics: null,
@@ -144,8 +151,13 @@ export async function ensureSharedSecrets(
   generate: () => Promise<void>,
 ): Promise<void> {
   const { store } = openHostsCluster(topology, NO_SECRETS, excludedHosts);
-  const lease = await store.acquireLease("checking the passwords and certificates", "change");
+  const lease = await store.acquireLease("the check of passwords and certificates", "change");
   try {
+    if (excludedHosts.length > 0 && (await store.read(CLUSTER_ID_RECORD)) === null)
+      throw createRefusalError(
+        `starting cluster ${topology.name}: the remaining hosts have no state, so the only copy of the data and passwords may be on ${excludedHosts.join(" or ")}`,
+        "bring the excluded host back, or remove it from vedette.yaml to create an empty cluster",
+      );
     await generate();
     await store.publishSecrets();
   } finally {
@@ -166,7 +178,11 @@ function openHostsCluster(
 
 /** Returns the host of a process. A name without a host, such as `supervisor`, refers to this host's process. */
 function findHostName(topology: Topology, id: NodeId): string {
-  return (findNode(topology, id) ?? findAuxService(topology, id))?.hostName ?? topology.localHost ?? "";
+  const hostName =
+    (findNode(topology, id) ?? findAuxService(topology, id))?.hostName ??
+    // A host that has become a witness runs its data node until `up` stops it.
+    topology.hosts.find(({ name }) => getHostNodeId("redis", name) === id)?.name;
+  return hostName ?? topology.localHost ?? "";
 }
 
 function createNodeObserver({ topology, group }: HostsCluster): NodeObserver {
@@ -193,6 +209,7 @@ function createNodeObserver({ topology, group }: HostsCluster): NodeObserver {
             startedAt: null,
             shouldRun: true,
             isInBackoff: false,
+            isExcluded: !results.some((each) => each.hostName === hostName),
           },
       );
     },
@@ -232,14 +249,16 @@ function createNodeControl({ group, getHost }: HostsCluster): NodeControl {
 
 function createNodeRecordReader({ topology, group }: HostsCluster): NodeRecordReader {
   return {
-    /** The nodes of an excluded host get empty records. Rejects if another host is unreachable. */
+    /** The nodes of an excluded host get empty records and are listed as unknown. Rejects if another host is unreachable. */
     async read() {
       const records = await group.callAll((api) => api.nodeRecords.read());
       const [redis, sentinels] = [
         records.flatMap((each) => each.redis),
         records.flatMap((each) => each.sentinels),
       ];
+      const known = new Set([...redis, ...sentinels].map(({ node }) => node));
       return {
+        unknownNodes: listAllNodes(topology).flatMap(({ id }) => (known.has(id) ? [] : id)),
         redis: topology.redis.nodes.map(
           ({ id }) => redis.find(({ node }) => node === id) ?? createEmptyRedisOnDiskState(id),
         ),

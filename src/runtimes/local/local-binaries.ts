@@ -17,7 +17,7 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
-import { tryOrNull, VedetteError } from "../../base/errors.ts";
+import { tryOrNull, UsageError, VedetteError } from "../../base/errors.ts";
 import { listContainerAuxServices } from "../../config/aux-services.ts";
 import type { Topology } from "../../config/topology.ts";
 import { buildRedisCliTlsArgs } from "../../render/node-start-env.ts";
@@ -125,6 +125,22 @@ export async function collectLocalBinaryInfo(topology: Topology): Promise<Binary
       version: path === null ? null : await readVersionLine(path, versionFlag),
     })),
   );
+}
+
+/**
+ * Returns the output of `redis-server --version`.
+ * @param binaries the directory that must contain the server, or null to search PATH
+ * @throws {VedetteError} if the server is missing, untrusted or does not run
+ */
+export async function readServerVersion(binaries: string | null): Promise<string> {
+  if (binaries !== null && findOnPath("redis-server", { PATH: binaries }) === null)
+    throw new UsageError(`looking for redis-server: the binary was not found in ${binaries}`, {
+      next: "install the same server in that directory on every host",
+    });
+  const server = requireBinary("redis-server", getEnvWithBinariesPath({ binaries }));
+  const line = await readVersionLine(server, "--version");
+  if (line?.includes(" v=") === true) return line;
+  throw new VedetteError(`running ${server} --version: ${line ?? "it printed no version"}`);
 }
 
 function readVersionLine(path: string, versionFlag: string): Promise<string | null> {

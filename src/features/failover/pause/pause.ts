@@ -5,6 +5,7 @@ import { isTimeWindowActive } from "../../../base/time-window.ts";
 import { formatDuration } from "../../../base/units.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import {
+  assertHostsAvailable,
   assertOperationAllowed,
   assertManagedCluster,
   withoutOwnOperation,
@@ -50,10 +51,12 @@ export interface FailoverPauseResult {
 
 export const pauseFailoverOperation: Operation<FailoverPauseRequest, { steps: Step[] }, FailoverPauseResult> =
   {
-    propose: async (ctx, request, isShown) => ({
-      plan: { steps: isShown ? (await preparePause(ctx, await observeCluster(ctx), request)).steps : [] },
-      question: null,
-    }),
+    propose: async (ctx, request, isShown) => {
+      // A Sentinel that misses the pause could start a failover.
+      await assertHostsAvailable(ctx, `pausing ${ctx.topology.name}`, "all");
+      const steps = isShown ? (await preparePause(ctx, await observeCluster(ctx), request)).steps : [];
+      return { plan: { steps }, question: null };
+    },
     preview: async (_, { durationMs }, { steps }) => {
       const text = `automatic failover and restarts are disabled for ${formatDuration(durationMs)}; if the master fails, writes fail until the pause ends`;
       return { steps: describeVisibleSteps(steps), impacts: [createDisruptiveImpact("failover", text)] };
@@ -85,13 +88,11 @@ export const resumeFailoverOperation: Operation<
   { steps: Step[] },
   { paused: boolean; problems: string[] }
 > = {
-  propose: async ({ runtime }, _, isShown) => ({
-    plan: {
-      steps:
-        isShown && (await runtime.store.read(FAILOVER_PAUSE_RECORD)) !== null ? planFailoverResume() : [],
-    },
-    question: null,
-  }),
+  propose: async (ctx, _, isShown) => {
+    await assertHostsAvailable(ctx, `resuming ${ctx.topology.name}`);
+    const hasSteps = isShown && (await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD)) !== null;
+    return { plan: { steps: hasSteps ? planFailoverResume() : [] }, question: null };
+  },
   preview: async (_ctx, _request, { steps }) => ({ steps: describeVisibleSteps(steps), impacts: [] }),
   run: async (ctx, { expired }) => {
     const unrestored = await (expired ? resumeExpired(ctx) : resumeFailover(ctx));

@@ -14,7 +14,11 @@ import {
 } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import { createDisruptiveImpact, type Impact, type Operation } from "../../../engine/operation.ts";
-import { assertOperationAllowed, withoutOwnOperation } from "../../../engine/preconditions.ts";
+import {
+  assertHostsAvailable,
+  assertOperationAllowed,
+  withoutOwnOperation,
+} from "../../../engine/preconditions.ts";
 import type { SwitchoverStepKind, StepExecutors } from "../../../engine/step-executors.ts";
 import { runSteps } from "../../../engine/step-runner.ts";
 import { describeVisibleSteps } from "../../../engine/steps.ts";
@@ -84,6 +88,7 @@ export async function prepareSwitchover(
   const plan = planSwitchover(ctx.topology, snapshot, to);
   if (plan === null)
     throw new VedetteError(`${activity}: no replica is available to become master; nothing was changed`);
+  await assertHostsAvailable(ctx, activity, [plan.from, plan.to]);
   await assertCandidateHasDiskSpace(ctx, plan, activity);
   return plan;
 }
