@@ -20,14 +20,17 @@ export interface InstalledServerBuild extends ServerBuild {
 /**
  * Returns the nodes that run a different build than the installed one, in topology order. Compares product
  * and version if either build ID is unknown.
+ * @param installedByHost replaces `installedHere` for the nodes of these hosts, whose packages may differ
  */
 export function findNodesOnOtherBuild(
   topology: Topology,
   { nodes, sentinels }: Snapshot,
-  installed: ServerBuild,
+  installedHere: ServerBuild,
+  installedByHost?: ReadonlyMap<string, ServerBuild>,
 ): (ServerBuild & { node: NodeId })[] {
   const statusByNode = new Map([...nodes, ...sentinels].map((status) => [status.node, status]));
-  return listAllNodes(topology).flatMap(({ id }) => {
+  return listAllNodes(topology).flatMap(({ id, hostName = "" }) => {
+    const installed = installedByHost?.get(hostName) ?? installedHere;
     const { product = null, version = null, build = null } = statusByNode.get(id) ?? {};
     const [running, desired] =
       build === null || installed.build === null

@@ -43,11 +43,24 @@ export async function runUpgradeCommand(invocation: Invocation): Promise<number>
     ctx.topology,
     await resolveUpgradeTarget(ctx, options),
   );
+  // A host's copy of the file is read-only. The workstation deploys the change, and then runs this command there.
+  const isHostCopy = topology.localHost !== null;
+  if (isHostCopy && topology.binaries !== ctx.topology.binaries && options.dryRun !== true)
+    throw new UsageError(
+      `upgrading ${topology.name}: this changes \`binaries\`, but a host has only a copy of vedette.yaml`,
+      {
+        next: "run the command on a workstation, in the directory of the original vedette.yaml",
+      },
+    );
   const operation: typeof upgradeOperation = {
     ...upgradeOperation,
+    propose: async (...proposeArgs) => {
+      const { plan, question } = await upgradeOperation.propose(...proposeArgs);
+      return { plan: { ...plan, ...(isHostCopy && { binaries: topology.binaries }) }, question };
+    },
     run: (...runArgs) => {
       // Change the configuration file only after the checks have passed and the user has confirmed.
-      write();
+      if (!isHostCopy) write();
       return upgradeOperation.run(...runArgs);
     },
   };

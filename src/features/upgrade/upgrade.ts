@@ -3,15 +3,19 @@ import {
   type ServerBuild,
   type InstalledServerBuild,
 } from "../../cluster/server-build.ts";
-import { compareFeatureVersions, isOlderRelease } from "../../cluster/version-compatibility.ts";
+import {
+  compareFeatureVersions,
+  formatRelease,
+  isOlderRelease,
+} from "../../cluster/version-compatibility.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError, createRefusalError } from "../../base/errors.ts";
 import { EXTERNAL_MASTER_RECORD, PREVIOUS_BINARY_RECORD } from "../../state/state-records.ts";
-import type { NodeId, Topology } from "../../config/topology.ts";
+import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { collectBackupDiagnostics } from "../backup/backup-diagnostics.ts";
-import { detectInstalledServerBuild } from "../../engine/installed-server.ts";
+import { detectInstalledServerBuild, detectServerBuildsByHost } from "../../engine/installed-server.ts";
 import { performRollingRestart, waitUntilRedundant } from "../lifecycle/rolling-restart.ts";
 import { restartNode } from "../lifecycle/node-operations.ts";
 import {
@@ -31,6 +35,7 @@ import type { RestartPlan } from "../lifecycle/plan-restart.ts";
 import { assertClusterCanRestart } from "../lifecycle/up.ts";
 import { createImpactConfirmationPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
 import { findReachableMaster } from "../../cluster/cluster-view.ts";
+import { assertHostsAvailable } from "../../engine/preconditions.ts";
 
 export interface UpgradePlan extends Pick<RestartPlan, "order" | "switchoverFrom" | "costs"> {
   /** The target server: the installed binary or the one in the image. */
@@ -49,6 +54,8 @@ export interface UpgradePlan extends Pick<RestartPlan, "order" | "switchoverFrom
   rebuilt: NodeId[];
   /** The preflight report, or null if there is nothing to do. */
   preflight: PreflightReport | null;
+  /** On plain hosts, the value of `binaries` that `--to` or `--rollback` selects. */
+  binaries?: string | null;
 }
 
 interface UpgradeRequest {
@@ -108,9 +115,12 @@ export const upgradeOperation: Operation<UpgradeRequest, UpgradePlan, UpgradeRes
  *   because other nodes may run the version of a failed upgrade.
  */
 async function recordRollbackTarget(
-  { runtime }: Context,
+  { runtime, topology }: Context,
   reference: UpgradePlan["from"][number] | undefined,
 ): Promise<void> {
+  // Each host must save its own copy of a binary that a package upgrade has replaced.
+  if (reference !== undefined && topology.hosts.length > 0)
+    await Promise.all(listAllNodes(topology).map(({ id }) => runtime.binaries.getSource(id)));
   const by = reference === undefined ? null : await runtime.binaries.getSource(reference.node);
   if (reference !== undefined && by !== null)
     await runtime.store.write(PREVIOUS_BINARY_RECORD, { by, version: reference.version });
@@ -120,8 +130,21 @@ function describeActivity({ name }: Pick<Topology, "name">): string {
   return `upgrading ${name}`;
 }
 
+/** Throws if the hosts have different server releases, because the preflight check covers only one. */
+function assertSameRelease(topology: Topology, buildsByHost: ReadonlyMap<string, ServerBuild>): void {
+  if (new Set([...buildsByHost.values()].map(formatRelease)).size <= 1) return;
+  const installed = [...buildsByHost].map(([hostName, build]) => `${formatRelease(build)} on ${hostName}`);
+  throw createRefusalError(
+    `${describeActivity(topology)}: the hosts have different servers installed (${installed.join(", ")})`,
+    "install the same version on every host, then run the command again",
+  );
+}
+
 async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Promise<Proposal<UpgradePlan>> {
   const { topology } = ctx;
+  await assertHostsAvailable(ctx, describeActivity(topology), "all");
+  const buildsByHost = await detectServerBuildsByHost(ctx);
+  assertSameRelease(topology, buildsByHost);
   const to = await detectInstalledServerBuild(ctx);
   const snapshot = await observeCluster(ctx);
   const statuses = [...snapshot.nodes, ...snapshot.sentinels];
@@ -143,7 +166,8 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
     question: null,
   };
   const isKnown = statuses.every(({ version }) => version !== null);
-  if (isKnown && findNodesOnOtherBuild(topology, snapshot, to).length === 0) return emptyProposal;
+  if (isKnown && findNodesOnOtherBuild(topology, snapshot, to, buildsByHost).length === 0)
+    return emptyProposal;
   const externalMaster = await ctx.runtime.store.read(EXTERNAL_MASTER_RECORD);
   if (externalMaster !== null)
     throw createRefusalError(
@@ -170,7 +194,9 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
   // restarted or rebuilt first, each later restart waits for a healthy cluster itself.
   const current =
     restartFirst.length > 0 ? snapshot : await assertReadyForRollingRestart(ctx, describeActivity(topology));
-  const from = findNodesOnOtherBuild(topology, current, to).filter(({ node }) => !failing.includes(node));
+  const from = findNodesOnOtherBuild(topology, current, to, buildsByHost).filter(
+    ({ node }) => !failing.includes(node),
+  );
   if (from.length + restartFirst.length === 0) return emptyProposal;
   const pending = from.map(({ node }) => node).filter((node) => !restartFirst.includes(node));
   const { order, switchoverFrom, costs: restartCosts } = await prepareRollingRestart(ctx, current, pending);
