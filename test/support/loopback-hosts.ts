@@ -79,7 +79,7 @@ export class LoopbackHosts {
 
   private constructor(
     readonly dir: string,
-    readonly names: readonly string[],
+    public names: readonly string[],
     private readonly settings: Record<string, unknown>,
   ) {}
 
@@ -160,6 +160,19 @@ export class LoopbackHosts {
     this.install(name);
   }
 
+  /**
+   * Deploys a new `hosts` list, as a workstation does before it runs `vedette up`. Kills the hosts that it omits,
+   * installs the new ones, and restarts every agent.
+   */
+  async setHosts(hosts: readonly { ssh: string; address: string; witness?: boolean }[]): Promise<void> {
+    const names = hosts.map(({ ssh }) => ssh);
+    for (const name of this.names) await this.kill(name, ...(names.includes(name) ? ["agent"] : []));
+    this.names = names;
+    this.settings["hosts"] = hosts;
+    for (const name of names) this.install(name);
+    await Promise.all(names.map((name) => this.boot(name)));
+  }
+
   async destroy(): Promise<void> {
     await Promise.all(this.names.map((name) => this.kill(name)));
     await removeTree(this.dir);
@@ -173,7 +186,7 @@ export class LoopbackHosts {
 
   private install(name: string): void {
     const dir = this.getHostDir(name);
-    mkdirSync(dir, { mode: 0o700 });
+    mkdirSync(dir, { mode: 0o700, recursive: true });
     const backup = { dir: join(dir, "backups"), ...(this.settings["backup"] as object | undefined) };
     writeFileSync(
       join(dir, "vedette.yaml"),
@@ -199,6 +212,8 @@ export class LoopbackHosts {
       [process.execPath, resolvePackageFile("dist/agent.js"), "-f", join(dir, "vedette.yaml")],
       null,
     );
-    this.units.set(name, new Map([["agent", agent], ...["supervisor", ...ids].map(createUnit)]));
+    // Keep the existing units, which may be running.
+    const existing = this.units.get(name) ?? [];
+    this.units.set(name, new Map([["agent", agent], ...["supervisor", ...ids].map(createUnit), ...existing]));
   }
 }
