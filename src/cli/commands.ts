@@ -46,11 +46,13 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     argument: "node or Sentinel to restart (default: all)",
     options: [
       ["--all-at-once", "stop all nodes first; reads and writes fail for a few seconds"],
+      ["--reboot", "reboot the Linux hosts one at a time, for example after OS patches"],
       ["--wait <duration>", "sync timeout (default: wait while the sync makes progress)"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    hiddenFlags: CONSOLE_JOB_FLAGS,
+    // The workstation passes --reboot-phase to a host during `restart --reboot`.
+    hiddenFlags: ["--reboot-phase <phase>", ...CONSOLE_JOB_FLAGS],
     load: async () => (await import("../features/lifecycle/restart-command.ts")).runRestartCommand,
   },
   {

@@ -36,6 +36,9 @@ export interface CliOptions {
   keep?: boolean;
   all?: boolean;
   allAtOnce?: boolean;
+  reboot?: boolean;
+  /** The part of `restart --reboot` that the workstation asks a host to run. */
+  rebootPhase?: "plan" | "drain" | "rejoin";
   serving?: boolean;
   wait?: string;
   lines?: string;

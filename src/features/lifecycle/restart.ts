@@ -126,8 +126,13 @@ export async function prepareRollingRestart(
  *
  * Waits a few seconds for a cluster that is still recovering from a restart or a failover, but not for
  * problems that need manual intervention. Throws without changing anything.
+ * @param alternative what to suggest instead of the rolling operation, or null if there is none
  */
-export async function assertReadyForRollingRestart(ctx: Context, activity: string): Promise<Snapshot> {
+export async function assertReadyForRollingRestart(
+  ctx: Context,
+  activity: string,
+  alternative: string | null = ALL_AT_ONCE_HINT,
+): Promise<Snapshot> {
   await assertClusterCanRestart(ctx);
   const { topology } = ctx;
   const getRefusal = (observed: Snapshot) =>
@@ -145,11 +150,12 @@ export async function assertReadyForRollingRestart(ctx: Context, activity: strin
   if (missing.length > 0) {
     const remediation =
       topology.redis.nodes.length === 1
-        ? ALL_AT_ONCE_HINT
+        ? (alternative ?? "add a replica first")
         : (getRefusal(snapshot)?.next ?? "run `vedette up`");
-    const next = remediation.includes("--all-at-once")
-      ? remediation
-      : `${remediation}; or ${ALL_AT_ONCE_HINT}`;
+    const next =
+      alternative === null || remediation.includes("--all-at-once")
+        ? remediation
+        : `${remediation}; or ${alternative}`;
     throw createRefusalError(`${activity} one node at a time: ${missing[0]}`, next);
   }
   await assertAccessSettingsUnchanged(

@@ -148,7 +148,7 @@ const AOF_REWRITE_TIMEOUT_MS = 120_000;
  * finishes, its copy is not on disk. Sentinels on the same disk also stall at each failover step
  * (`sentinelFlushConfig`), which blocks all clients.
  */
-async function waitForAofRewrites(ctx: Context, signal: AbortSignal): Promise<boolean> {
+export async function waitForAofRewrites(ctx: Context, signal: AbortSignal): Promise<boolean> {
   const isRewriting = (node: RedisNode) =>
     withNodeConnection(ctx, node, async (redis) => {
       const info = getPersistenceInfo(await queryInfo(redis, "persistence"));
