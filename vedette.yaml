@@ -201,6 +201,8 @@ slo:
 #   statsPort: 6402
 #   # The interval between health checks of each node and Sentinel.
 #   checkInterval: 500ms
+#   # Only with hosts: an unused address that keepalived assigns to a host with a working proxy.
+#   virtualIp: 10.0.0.100
 
 # The web console, which shows the cluster status. `console: off` disables it. See docs/guides/console.md.
 console:

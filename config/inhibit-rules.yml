@@ -10,7 +10,7 @@ inhibit_rules:
   - source_matchers:
       - alertname=~"RedisWritesFailing|RedisNoMaster"
     target_matchers:
-      - alertname=~"RedisNodeDown|RedisReplicaLinkDown|RedisReplicasMissing|RedisReplicationLag|RedisReplicaUnresponsive|RedisSentinelDown|RedisSentinelPeersLost|RedisExporterDown|VedetteSupervisorDown"
+      - alertname=~"RedisHostDown|RedisNodeDown|RedisReplicaLinkDown|RedisReplicasMissing|RedisReplicationLag|RedisReplicaUnresponsive|RedisSentinelDown|RedisSentinelPeersLost|RedisExporterDown|VedetteSupervisorDown"
     equal:
       - cluster
   - source_matchers:
@@ -37,6 +37,20 @@ inhibit_rules:
       - alertname=~"RedisSentinelQuorumLost|RedisSentinelDown"
     target_matchers:
       - alertname=~"RedisSentinelPeersLost"
+    equal:
+      - cluster
+  - source_matchers:
+      - alertname=~"RedisHostDown"
+    target_matchers:
+      - alertname=~"RedisNodeDown|RedisSentinelDown|VedetteSupervisorDown"
+    equal:
+      - cluster
+      - host
+  - source_matchers:
+      - alertname=~"RedisHostDown|RedisWritesFailing|RedisNoMaster"
+    target_matchers:
+      - alertname=~"VedetteFindingError"
+      - code=~"HOST_UNREACHABLE"
     equal:
       - cluster
   - source_matchers:

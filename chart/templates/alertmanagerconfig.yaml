@@ -32,7 +32,7 @@ spec:
       targetMatch:
         - name: "alertname"
           matchType: "=~"
-          value: "RedisNodeDown|RedisReplicaLinkDown|RedisReplicasMissing|RedisReplicationLag|RedisReplicaUnresponsive|RedisSentinelDown|RedisSentinelPeersLost|RedisExporterDown|VedetteSupervisorDown"
+          value: "RedisHostDown|RedisNodeDown|RedisReplicaLinkDown|RedisReplicasMissing|RedisReplicationLag|RedisReplicaUnresponsive|RedisSentinelDown|RedisSentinelPeersLost|RedisExporterDown|VedetteSupervisorDown"
       equal:
         - "cluster"
     - sourceMatch:
@@ -79,6 +79,30 @@ spec:
         - name: "alertname"
           matchType: "=~"
           value: "RedisSentinelPeersLost"
+      equal:
+        - "cluster"
+    - sourceMatch:
+        - name: "alertname"
+          matchType: "=~"
+          value: "RedisHostDown"
+      targetMatch:
+        - name: "alertname"
+          matchType: "=~"
+          value: "RedisNodeDown|RedisSentinelDown|VedetteSupervisorDown"
+      equal:
+        - "cluster"
+        - "host"
+    - sourceMatch:
+        - name: "alertname"
+          matchType: "=~"
+          value: "RedisHostDown|RedisWritesFailing|RedisNoMaster"
+      targetMatch:
+        - name: "alertname"
+          matchType: "=~"
+          value: "VedetteFindingError"
+        - name: "code"
+          matchType: "=~"
+          value: "HOST_UNREACHABLE"
       equal:
         - "cluster"
     - sourceMatch:

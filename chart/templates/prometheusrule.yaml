@@ -27,9 +27,9 @@ spec:
         - record: "cluster:redis_masters:count"
           expr: "sum by (cluster) (redis:is_master)"
         - record: "cluster:redis_replicas:desired"
-          expr: "(sum by (cluster) (vedette_node_desired_up{job=\"vedette\", kind=\"redis\"})\n  or count by (cluster) (up{job=\"redis\"})) - 1"
+          expr: "(sum by (cluster) (max by (cluster, node) (vedette_node_desired_up{job=\"vedette\", kind=\"redis\"}))\n  or count by (cluster) (up{job=\"redis\"})) - 1"
         - record: "cluster:redis_sentinels:desired"
-          expr: "(sum by (cluster) (vedette_node_desired_up{job=\"vedette\", kind=\"sentinel\"})\n  or count by (cluster) (up{job=\"redis-sentinel\"}))"
+          expr: "(sum by (cluster) (max by (cluster, node) (vedette_node_desired_up{job=\"vedette\", kind=\"sentinel\"}))\n  or count by (cluster) (up{job=\"redis-sentinel\"}))"
         - record: "redis:replication_lag_bytes"
           expr: "clamp_min(redis_master_repl_offset{job=\"redis\"} - on (cluster, instance) group_right ()\n  redis_connected_slave_offset_bytes{job=\"redis\"}, 0)"
         - record: "redis:replication_lag_seconds"
@@ -125,6 +125,19 @@ spec:
             description: "The last RDB save, AOF rewrite or AOF write failed, so a restart would lose the data that was not persisted. A master rejects writes after a failed AOF write and, by default, after a failed RDB save, but not after a failed AOF rewrite. Check for a full disk, then run `vedette logs NODE`."
             runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisPersistenceFailing.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisPersistenceFailing{{ end }}"
         {{- end }}
+        {{- if (not (has "RedisHostDown" $v.disabledAlerts)) }}
+        - alert: "RedisHostDown"
+          expr: "group by (cluster, namespace, host) (up{job=\"vedette\", host!=\"\"} == 0\nand on (cluster, host) redis:node_up{job=\"redis-sentinel\"} == 0)"
+          {{- with dig `RedisHostDown` `for` `45s` $v.alerts }}
+          for: "{{ . }}"
+          {{- end }}
+          labels:
+            severity: "warning"
+          annotations:
+            summary: "host {{`{{`}} $labels.host }} of {{`{{`}} $labels.cluster }} is not responding"
+            description: "The host is down or cut off from the network. If it ran the master, a replica should have been promoted. Run `vedette status`, and bring the host back or replace it before a second host fails."
+            runbook_url: "{{ with $v.runbooks }}{{ . }}/RedisHostDown.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=RedisHostDown{{ end }}"
+        {{- end }}
         {{- if (not (has "RedisNodeDown" $v.disabledAlerts)) }}
         - alert: "RedisNodeDown"
           expr: "redis:node_up{job=\"redis\"} == 0\nunless on (cluster, instance) label_replace(vedette_node_desired_up{job=\"vedette\"} == 0, \"instance\", \"$1\", \"node\", \"(.+)\")"
@@ -155,7 +168,7 @@ spec:
         {{- end }}
         {{- if (not (has "RedisExporterDown" $v.disabledAlerts)) }}
         - alert: "RedisExporterDown"
-          expr: "up{job=~\"redis|redis-sentinel\"} == 0 unless on (cluster, instance) redis:node_up == 0"
+          expr: "up{job=~\"redis|redis-sentinel\"} == 0 unless on (cluster, instance) redis:node_up == 0\nunless on (cluster, host) up{job=\"vedette\", host!=\"\"} == 0"
           {{- with dig `RedisExporterDown` `for` `1m` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
@@ -327,7 +340,7 @@ spec:
         {{- end }}
         {{- if (not (has "RedisFailoverHappened" $v.disabledAlerts)) }}
         - alert: "RedisFailoverHappened"
-          expr: "sum by (cluster) (increase(vedette_failovers_total{job=\"vedette\"}[10m])) > 0\nor max by (cluster) (time() - vedette_last_master_change_timestamp_seconds{job=\"vedette\", kind=\"failover\"}) < 600\nor (max by (cluster) (changes(redis_sentinel_master_config_epoch{job=\"redis-sentinel\"}[10m])) > 0\n  or count by (cluster) (count by (cluster, master_address) (count_over_time(redis_sentinel_master_status{job=\"redis-sentinel\"}[10m]))) > 1)\n  unless on (cluster) up{job=\"vedette\"} == 1"
+          expr: "max by (cluster) (sum by (cluster, host) (increase(vedette_failovers_total{job=\"vedette\"}[10m]))) > 0\nor max by (cluster) (time() - vedette_last_master_change_timestamp_seconds{job=\"vedette\", kind=\"failover\"}) < 600\nor (max by (cluster) (changes(redis_sentinel_master_config_epoch{job=\"redis-sentinel\"}[10m])) > 0\n  or count by (cluster) (count by (cluster, master_address) (count_over_time(redis_sentinel_master_status{job=\"redis-sentinel\"}[10m]))) > 1)\n  unless on (cluster) up{job=\"vedette\"} == 1"
           {{- with dig `RedisFailoverHappened` `for` `30s` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
@@ -340,7 +353,7 @@ spec:
         {{- end }}
         {{- if (not (has "RedisFailoverStorm" $v.disabledAlerts)) }}
         - alert: "RedisFailoverStorm"
-          expr: "round(sum by (cluster) (increase(vedette_failovers_total{job=\"vedette\"}[1h]))) >= {{ toJson (dig `RedisFailoverStorm` `threshold` 3 $v.alerts) }}"
+          expr: "round(max by (cluster) (sum by (cluster, host) (increase(vedette_failovers_total{job=\"vedette\"}[1h])))) >= {{ toJson (dig `RedisFailoverStorm` `threshold` 3 $v.alerts) }}"
           {{- with dig `RedisFailoverStorm` `for` `` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
@@ -431,14 +444,14 @@ spec:
         {{- end }}
         {{- if (not (has "VedetteMemoryLow" $v.disabledAlerts)) }}
         - alert: "VedetteMemoryLow"
-          expr: "max by (cluster) (vedette_host_memory_available_bytes{job=\"vedette\"}\n  / vedette_host_memory_total_bytes{job=\"vedette\"}) < {{ toJson (dig `VedetteMemoryLow` `threshold` 0.1 $v.alerts) }}"
+          expr: "min by (cluster, host) (vedette_host_memory_available_bytes{job=\"vedette\"}\n  / vedette_host_memory_total_bytes{job=\"vedette\"}) < {{ toJson (dig `VedetteMemoryLow` `threshold` 0.1 $v.alerts) }}"
           {{- with dig `VedetteMemoryLow` `for` `5m` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
           labels:
             severity: "warning"
           annotations:
-            summary: "the host of {{`{{`}} $labels.cluster }} has only {{`{{`}} $value | humanizePercentage }} of its memory available"
+            summary: "the host {{`{{`}} with $labels.host }}{{`{{`}} . }} {{`{{`}} end }}of {{`{{`}} $labels.cluster }} has only {{`{{`}} $value | humanizePercentage }} of its memory available"
             description: "When memory runs out, saves fail and then the kernel kills the largest process, which is often the master. Run `vedette ps` to see the memory usage of each process. The cause may be a process outside the cluster."
             runbook_url: "{{ with $v.runbooks }}{{ . }}/VedetteMemoryLow.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=VedetteMemoryLow{{ end }}"
         {{- end }}
@@ -477,7 +490,7 @@ spec:
           labels:
             severity: "warning"
           annotations:
-            summary: "the supervisor of {{`{{`}} $labels.cluster }} is not responding"
+            summary: "the supervisor of {{`{{`}} $labels.cluster }}{{`{{`}} with $labels.host }} on {{`{{`}} . }}{{`{{`}} end }} is not responding"
             description: "The cluster keeps running and Sentinel still performs failovers with its own timing, but processes that exit are not restarted. Run `vedette up` to start the supervisor."
             runbook_url: "{{ with $v.runbooks }}{{ . }}/VedetteSupervisorDown.md{{ else }}{{`{{`}} $externalURL }}/alerts?search=VedetteSupervisorDown{{ end }}"
         {{- end }}

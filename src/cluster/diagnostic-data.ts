@@ -19,8 +19,8 @@ export interface ClusterDiagnostics {
   access: AccessDiagnostics;
   /** Addresses that the Sentinels announce to clients but that this host cannot connect to. */
   unreachableAddresses: { host: string; port: number; node: NodeId; reason: string }[];
-  /** Whether a connection through the proxy reaches a master, or null if no proxy is running. */
-  proxyReachesMaster: boolean | null;
+  /** The running proxies that do not route connections to a master. */
+  nonRoutingProxies: string[];
   backups: BackupDiagnostics;
   /**
    * The systemd unit that starts the cluster at boot, or null if there is none. `missing` lists the

@@ -168,6 +168,8 @@ export const STATUS_FINDINGS = {
     risk: "crashed nodes are not restarted, and failover waits for Sentinel's down-after timeout",
   },
   PROXY_DOWN: { group: "proxy", risk: "clients that use only the proxy cannot connect" },
+  VIRTUAL_IP_MISSING: { group: "proxy", risk: "clients that use the virtual IP cannot connect" },
+  VIRTUAL_IP_CONFLICT: { group: "proxy", risk: "connections to the virtual IP break at random" },
   PROXY_MISSING: { group: "proxy", risk: "clients that use only the proxy cannot connect" },
   AUX_SERVICE_DOWN: {
     group: "monitoring",

@@ -61,7 +61,7 @@ export interface CrashLoop {
 /** The process of an auxiliary service, such as an exporter, Prometheus, Alertmanager or Grafana. */
 export interface AuxServiceStatus extends NodeProcess {
   kind: AuxServiceKind;
-  /** The URL at which this host reaches the service. */
+  /** The URL at which the service is reached from its own host. */
   url: string;
   /** Why the service cannot run on this host and how to fix that, or null if it can run. */
   unavailableReason: string | null;
@@ -70,6 +70,8 @@ export interface AuxServiceStatus extends NodeProcess {
    * service is running.
    */
   portConflict: string | null;
+  /** For a proxy with `proxy.virtualIp`: whether its host has that address now. Absent if the host is unreachable. */
+  hasVirtualIp?: boolean;
 }
 
 /** A node's progress in loading, syncing or saving its data set. */

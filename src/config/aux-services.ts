@@ -2,7 +2,7 @@ import { UsageError } from "../base/errors.ts";
 import { CONSOLE_ID, getConsoleUrl } from "./settings/console-settings.ts";
 import { getHostProcessId } from "./settings/host-settings.ts";
 import type { MonitoringSettings } from "./settings/monitoring-settings.ts";
-import { getLocalConnectHost } from "./names-and-addresses.ts";
+import { getLocalConnectHost, parseBindEntry } from "./names-and-addresses.ts";
 import { PROXY_ID, getProxyClientHost, getProxyHost, listProxyPorts } from "./settings/proxy-settings.ts";
 import {
   findNode,
@@ -57,6 +57,15 @@ export interface ContainerAuxService extends AuxService {
  * authentication.
  */
 export const MONITORING_HOST = "127.0.0.1";
+
+/** The readiness endpoint of each auxiliary service that serves HTTP. */
+export const READY_PATHS: Record<Exclude<AuxServiceKind, "proxy">, string> = {
+  console: "/liveness",
+  exporter: "/health",
+  prometheus: "/-/ready",
+  alertmanager: "/-/ready",
+  grafana: "/api/health",
+};
 
 /** Whether the runtime can run the console as an auxiliary service. */
 const HAS_CONSOLE_SERVICE: Record<RuntimeKind, boolean> = {
@@ -142,6 +151,19 @@ export function isMonitoringService(service: AuxService): service is MonitoringS
 export function requireMonitoring({ monitoring }: Topology): MonitoringSettings {
   if (monitoring === null) throw new Error("monitoring services require `monitoring` to be enabled");
   return monitoring;
+}
+
+/**
+ * Returns the addresses on which this host's supervisor serves metrics to other hosts: `monitoring.metricsBind`, or
+ * on plain hosts by default the host's own addresses.
+ */
+export function listMetricsBindAddresses({ monitoring, hosts, localHost }: Topology): string[] {
+  if (monitoring === null) return [];
+  if (monitoring.metricsBind !== null) return [monitoring.metricsBind];
+  const bind = hosts.find(({ name }) => name === localHost)?.bind ?? [];
+  return bind
+    .map(parseBindEntry)
+    .map((address) => (address === "*" ? "0.0.0.0" : address === "::*" ? "::" : address));
 }
 
 /** Returns the ID of a node's exporter: `redis-slave-1` → `redis-exporter-slave-1`. */

@@ -11,9 +11,9 @@ const LOOPBACK_NAMES = ["localhost", "127.0.0.1", "::1"];
  * Returns the host names and addresses that clients may use for the proxy, which its certificate must cover.
  * On plain hosts, all proxies share one certificate.
  */
-export function listProxyCertificateNames(topology: Topology, { bind }: ProxySettings): string[] {
+export function listProxyCertificateNames(topology: Topology, { bind, virtualIp }: ProxySettings): string[] {
   const hostAddresses = topology.hosts.flatMap((host) => [host.address, ...host.bind]);
-  const bound = [...bind, ...hostAddresses]
+  const bound = [...bind, ...(virtualIp === null ? [] : [virtualIp]), ...hostAddresses]
     .map(parseBindEntry)
     .filter((address) => !isWildcardAddress(address));
   const containerNames = listContainerHostNames(topology, PROXY_ID);

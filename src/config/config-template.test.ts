@@ -74,7 +74,7 @@ describe("configuration template", () => {
       redis: { nodes: { "redis-slave-2": { port: 6390 } } },
     });
     const usable = uncommentTemplate().replaceAll(
-      /^ *(hosts|announce|passwordEnv|passwordCommand): .*$/gm,
+      /^ *(hosts|virtualIp|announce|passwordEnv|passwordCommand): .*$/gm,
       "",
     );
     const { topology } = parseTopology(usable, FILE, "vedette.yaml");

@@ -65,6 +65,8 @@ const RULES: ValidationRule[] = [
   security.checkModuleCommandAccess,
   auxServices.checkExposedProxyRequiresAuth,
   auxServices.checkExposedMetricsRequireAuth,
+  auxServices.checkServiceAddressesOnHosts,
+  auxServices.checkVirtualIp,
   auxServices.checkProxyCheckInterval,
   auxServices.checkExposedConsoleRequiresTls,
   auxServices.checkAuxServicePorts,

@@ -1,4 +1,4 @@
-import { PROXY_ID } from "../config/settings/proxy-settings.ts";
+import { isProxyServiceId, PROXY_ID } from "../config/settings/proxy-settings.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { PendingAuxServiceChange } from "../runtimes/aux-service-host.ts";
 import type { StopMode } from "../runtimes/node-host.ts";
@@ -22,12 +22,13 @@ export function planAuxServiceUpdate({ id, action }: PendingAuxServiceChange): S
 
 /**
  * Plans the restart of an auxiliary service. The proxy is drained first, so that its clients stay connected
- * until the new proxy is ready.
+ * until the new proxy is ready. On plain hosts, a proxy must work again before the next one stops.
  */
 export function planAuxServiceRestart(node: NodeId): Step[] {
   return [
     ...(node === PROXY_ID ? [{ do: "drain-proxy" } as const] : []),
     createStopStep(node),
     { do: "start-aux-service", node },
+    ...(node !== PROXY_ID && isProxyServiceId(node) ? [{ do: "await-proxy", node } as const] : []),
   ];
 }

@@ -1,30 +1,47 @@
 import { queryInfo, withConnection } from "../redis/connection.ts";
 import { getReplicationInfo, getServerInfo } from "../redis/info.ts";
-import { getProxyHost, listProxyBindAddresses } from "../config/settings/proxy-settings.ts";
+import type { Address } from "../cluster/snapshot.ts";
+import { isLoopback } from "../config/names-and-addresses.ts";
+import { getProxyClientHost } from "../config/settings/proxy-settings.ts";
+import { isOnLocalHost } from "../config/topology.ts";
+import { inspectAuxServices } from "../runtimes/aux-service-host.ts";
 import type { Context } from "./context.ts";
 
 const PROXY_QUERY_TIMEOUT_MS = 1_000;
 
 /**
  * Returns the proxy address at which a client on this host reaches the master without Sentinel, or null if
- * the cluster has no proxy.
+ * the cluster has no proxy. This is the virtual IP if there is one.
  */
-export function getProxyWriteAddress({ topology }: Context): { host: string; port: number } | null {
-  if (topology.proxy === null) return null;
-  return { host: getProxyHost({ bind: listProxyBindAddresses(topology) }), port: topology.proxy.writePort };
+export function getProxyWriteAddress({ topology }: Context): Address | null {
+  const { proxy } = topology;
+  return proxy === null
+    ? null
+    : { host: proxy.virtualIp ?? getProxyClientHost(topology), port: proxy.writePort };
+}
+
+/** Returns the write address of each running proxy that this host can connect to. */
+export async function listRunningProxyAddresses({ topology, runtime }: Context): Promise<Address[]> {
+  if (topology.proxy === null) return [];
+  const port = topology.proxy.writePort;
+  return (await inspectAuxServices(runtime.auxServices)).flatMap((service) => {
+    if (service.kind !== "proxy" || service.pid === null) return [];
+    const host = getProxyClientHost(topology, service.hostName);
+    return isOnLocalHost(topology, service) || !isLoopback(host) ? [{ host, port }] : [];
+  });
 }
 
 /** Returns true if the proxy's write port routes to a node that reports the master role. */
 export async function isProxyRoutingToMaster(ctx: Context): Promise<boolean> {
-  return (await identifyProxyBackend(ctx))?.role === "master";
+  const address = getProxyWriteAddress(ctx);
+  return address !== null && (await identifyProxyBackend(ctx, address))?.role === "master";
 }
 
-/** Returns the run ID and role of the server behind the proxy's write port, or null if no server replies. */
+/** Returns the run ID and role of the server behind a proxy's write port, or null if no server replies. */
 export async function identifyProxyBackend(
   ctx: Context,
+  address: Address,
 ): Promise<{ runId: string | null; role: "master" | "replica" | null } | null> {
-  const address = getProxyWriteAddress(ctx);
-  if (address === null) return null;
   try {
     const info = await withConnection(
       { ...address, ...ctx.access, timeoutMs: PROXY_QUERY_TIMEOUT_MS },

@@ -4,6 +4,7 @@ import type { NodeId } from "../config/topology.ts";
 import { FAILOVER_PAUSE_RECORD } from "../state/state-records.ts";
 import {
   awaitAuxServices,
+  awaitProxy,
   prepareAuxServices,
   resumeNormalProxyRouting,
   reloadAuxService,
@@ -112,6 +113,7 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   "prepare-aux-services": prepareAuxServices,
   "start-aux-service": async (ctx, step) => startAuxService(ctx, step.node),
   "reload-aux-service": async (ctx, step) => reloadAuxService(ctx, step.node),
+  "await-proxy": async (ctx, step) => awaitProxy(ctx, step.node),
   "drain-proxy": async (ctx) => ctx.runtime.auxServices?.drainProxy(),
   "hold-proxy": async (ctx) => ctx.runtime.auxServices?.holdProxy(),
   "release-proxy": resumeNormalProxyRouting,

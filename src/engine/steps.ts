@@ -47,6 +47,7 @@ export type Step =
   | { do: "prepare-aux-services" }
   | { do: "start-aux-service"; node: NodeId }
   | { do: "reload-aux-service"; node: NodeId }
+  | { do: "await-proxy"; node: NodeId }
   | { do: "drain-proxy" }
   | { do: "hold-proxy" }
   | { do: "release-proxy" }
@@ -110,7 +111,7 @@ export type StepOf<K extends StepKind> = Extract<Step, { do: K }>;
  */
 export function isWaitOnlyStep(step: Step): boolean {
   if (step.do === "await") return step.condition !== "sentinels-reachable";
-  return ["sleep", "await-started", "await-synced", "await-aux-services"].includes(step.do);
+  return ["sleep", "await-started", "await-synced", "await-aux-services", "await-proxy"].includes(step.do);
 }
 
 /** Formats a cluster resource for display: a path as it is, anything else as its kind and name. */
@@ -165,6 +166,8 @@ export function describeStep(step: Step): string {
       return "update the configuration of monitoring, proxy and console, where enabled";
     case "start-aux-service":
       return `start ${step.node}`;
+    case "await-proxy":
+      return `wait until ${step.node} routes to the master`;
     case "drain-proxy":
       return "drain the proxy: stop accepting new connections and keep the existing ones for a few seconds";
     case "hold-proxy":

@@ -58,7 +58,10 @@ export async function renderMonitoringFiles(topology: Topology): Promise<Rendere
     // Use paths relative to Grafana's working directory. Only `vedette up` knows the absolute location.
     grafana: getLocalGrafanaAddressesAndPaths(monitoring, "", null),
   };
-  const files = listMonitoringServices(topology).map(async ({ kind }) => {
+  // Plain hosts are usually monitored by an external Prometheus and Grafana, which need these files too.
+  const externalKinds = topology.hosts.length === 0 ? [] : (["prometheus", "grafana"] as const);
+  const kinds = new Set([...listMonitoringServices(topology).map(({ kind }) => kind), ...externalKinds]);
+  const files = [...kinds].map(async (kind) => {
     const serviceFiles = await renderMonitoringServiceFiles(topology, monitoring, kind, view);
     // Omit `grafana.ini`, which contains host-specific paths.
     const portableFiles = serviceFiles.filter(({ path }) => path !== "grafana.ini");

@@ -23,6 +23,11 @@ export interface AuxServiceHost {
   prepare(): Promise<void>;
   /** Starts an auxiliary service unless it is already running. Call `AuxServiceHost.prepare` first. */
   start(id: NodeId): Promise<{ pid: number; alreadyRunning: boolean }>;
+  /**
+   * Asks the host of a service whether it is ready; a proxy is ready while it routes to a master. Absent if all
+   * services run on this host, where the caller can probe them itself.
+   */
+  isReady?(id: NodeId): Promise<boolean>;
   /** Makes a running auxiliary service reload its configuration. */
   reload(id: NodeId): Promise<void>;
   /** Returns the action that makes a running auxiliary service pick up new passwords and certificates. */

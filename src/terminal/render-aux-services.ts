@@ -11,7 +11,9 @@ export function renderAuxServiceLines({ auxServices }: Snapshot, colors: Colors)
   const proxies = auxServices.filter(({ kind }) => kind === "proxy");
   return [
     ...proxies.map((service) =>
-      isUp(service) ? `proxy: ${service.url} (routes to the master)` : formatServiceStatus(service, colors),
+      isUp(service)
+        ? `proxy: ${service.url} ${describeProxy(service)}`
+        : formatServiceStatus(service, colors),
     ),
     ...auxServices
       .filter(({ kind }) => kind === "console")
@@ -26,10 +28,33 @@ function renderMonitoringLines(auxServices: readonly AuxServiceStatus[], colors:
   const exporters = monitoringServices.filter(({ kind }) => kind === "exporter");
   const upCount = exporters.filter(isUp).length;
   const count = `${upCount} of ${exporters.length} exporters`;
-  const others = monitoringServices
-    .filter(({ kind }) => kind !== "exporter")
-    .map((service) => formatServiceStatus(service, colors));
+  const servers = monitoringServices.filter(({ kind }) => kind !== "exporter");
+  const others = [...new Set(servers.map(({ kind }) => kind))].flatMap((kind) =>
+    formatInstances(
+      servers.filter((service) => service.kind === kind),
+      colors,
+    ),
+  );
   return [`monitoring: ${[upCount < exporters.length ? colors.yellow(count) : count, ...others].join(", ")}`];
+}
+
+/** Formats the instances of one service. Those that run on plain hosts have the same loopback URL, and share one entry. */
+function formatInstances(instances: readonly AuxServiceStatus[], colors: Colors): string[] {
+  const running = instances.filter(isUp);
+  return [
+    ...running.slice(0, 1).map(({ kind, url }) => `${kind} ${url}${formatHosts(running)}`),
+    ...instances.filter((service) => !isUp(service)).map((service) => formatServiceStatus(service, colors)),
+  ];
+}
+
+/** Returns a suffix such as ` on db1, db2`, which is empty unless the services run on plain hosts. */
+function formatHosts(services: readonly AuxServiceStatus[]): string {
+  const names = services.flatMap(({ hostName }) => hostName ?? []);
+  return names.length === 0 ? "" : ` on ${names.join(", ")}`;
+}
+
+function describeProxy({ hasVirtualIp }: AuxServiceStatus): string {
+  return `(routes to the master${hasVirtualIp === true ? "; has the virtual IP" : ""})`;
 }
 
 /** The paths of the login password files for Grafana and Alertmanager. */
@@ -44,6 +69,7 @@ export function renderAuxServiceUrls(
   passwords: MonitoringPasswordFiles,
 ): string[] {
   const others = auxServices.filter(({ kind }) => kind !== "exporter");
+  const running = others.filter(isUp);
   const absent = others.filter((service) => (service.unavailableReason ?? service.portConflict) !== null);
   const blocked = auxServices.find(
     ({ kind, portConflict: reason }) => kind === "exporter" && reason !== null,
@@ -51,20 +77,23 @@ export function renderAuxServiceUrls(
   const formatPasswordHint = (kind: keyof MonitoringPasswordFiles) =>
     passwords[kind] == null ? "" : `, password in ${passwords[kind]}`;
   return [
-    ...others.filter(isUp).map((service) => {
-      const hints: Partial<Record<AuxServiceKind, string>> = {
-        grafana: `  (user admin${formatPasswordHint("grafana")})`,
-        alertmanager: `  (user ${ALERTMANAGER_USER}${formatPasswordHint("alertmanager")})`,
-        proxy: "  (routes to the current master)",
-      };
-      const hint = hints[service.kind] ?? "";
-      return `  ${service.kind.padEnd(13)}${service.url}${hint}`;
-    }),
+    ...running
+      .filter((service) => service === running.find(({ url }) => url === service.url))
+      .map((service) => {
+        const hints: Partial<Record<AuxServiceKind, string>> = {
+          grafana: `  (user admin${formatPasswordHint("grafana")})`,
+          alertmanager: `  (user ${ALERTMANAGER_USER}${formatPasswordHint("alertmanager")})`,
+          proxy: "  (routes to the current master)",
+        };
+        const hint = hints[service.kind] ?? "";
+        const hosts = formatHosts(running.filter(({ url }) => url === service.url));
+        return `  ${service.kind.padEnd(13)}${service.url}${hosts}${hint}`;
+      }),
     ...(supervisor.metricsError == null ? [] : [`  ${"supervisor".padEnd(13)}${supervisor.metricsError}`]),
     ...(blocked == null ? [] : [`  ${"exporters".padEnd(13)}not started: ${blocked}`]),
     ...absent.map(
       (service) =>
-        `  ${service.kind.padEnd(13)}not started: ${service.unavailableReason ?? service.portConflict}`,
+        `  ${service.kind.padEnd(13)}not started${formatHosts([service])}: ${service.unavailableReason ?? service.portConflict}`,
     ),
   ];
 }
@@ -76,7 +105,9 @@ function isUp({ state }: AuxServiceStatus): boolean {
 function formatServiceStatus(service: AuxServiceStatus, colors: Colors): string {
   const { kind, url, unavailableReason } = service;
   if (isUp(service)) return `${kind} ${url}`;
-  return unavailableReason === null
-    ? `${kind} ${colors.yellow("down")}`
-    : `${kind} ${colors.dim("not installed")}`;
+  const state =
+    unavailableReason === null
+      ? colors.yellow(service.state === "unknown" ? "unknown" : "down")
+      : colors.dim("not installed");
+  return `${kind} ${state}${formatHosts([service])}`;
 }

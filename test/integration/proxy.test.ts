@@ -7,7 +7,11 @@ import { connect as tlsConnect } from "node:tls";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { Diagnosis } from "../../src/features/diagnostics/doctor/diagnosis.ts";
-import { identifyProxyBackend, isProxyRoutingToMaster } from "../../src/engine/proxy-probe.ts";
+import {
+  getProxyWriteAddress,
+  identifyProxyBackend,
+  isProxyRoutingToMaster,
+} from "../../src/engine/proxy-probe.ts";
 import { describeError } from "../../src/base/errors.ts";
 import { prepareSwitchover, switchover } from "../../src/features/failover/switchover/switchover.ts";
 import type { ConnectionCredentials } from "../../src/redis/access.ts";
@@ -456,7 +460,10 @@ it.skipIf(shouldSkipForMissingBinary("proxy"))(
       expect(moved.code, moved.err).toBe(0);
       // Retry, because a Sentinel may close the connection (sentinelSendSlaveOf). The first reply must come
       // from the new master.
-      const first = await pollUntil(() => identifyProxyBackend(cluster.ctx), { timeoutMs: 1_500 });
+      const first = await pollUntil(
+        () => identifyProxyBackend(cluster.ctx, getProxyWriteAddress(cluster.ctx)!),
+        { timeoutMs: 1_500 },
+      );
       expect(first?.runId).toBe(await getRunId(next));
     }
   },

@@ -90,7 +90,7 @@ export function createClusterDiagnostics(
     installed: null,
     serverPath: "/usr/bin/redis-server",
     service: null,
-    proxyReachesMaster: null,
+    nonRoutingProxies: [],
     backups: {
       newest: { time: FIXTURE_NOW - 3_600_000, bytes: 1e6, isVerified: true },
       newestVerified: { time: FIXTURE_NOW - 3_600_000, bytes: 1e6, isVerified: true },

@@ -32,11 +32,11 @@ groups:
         expr: sum by (cluster) (redis:is_master)
       - record: cluster:redis_replicas:desired
         expr: |-
-          (sum by (cluster) (vedette_node_desired_up{job="vedette", kind="redis"})
+          (sum by (cluster) (max by (cluster, node) (vedette_node_desired_up{job="vedette", kind="redis"}))
             or count by (cluster) (up{job="redis"})) - 1
       - record: cluster:redis_sentinels:desired
         expr: |-
-          (sum by (cluster) (vedette_node_desired_up{job="vedette", kind="sentinel"})
+          (sum by (cluster) (max by (cluster, node) (vedette_node_desired_up{job="vedette", kind="sentinel"}))
             or count by (cluster) (up{job="redis-sentinel"}))
       - record: redis:replication_lag_bytes
         expr: |-
@@ -124,6 +124,17 @@ groups:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} cannot write to disk"
           description: The last RDB save, AOF rewrite or AOF write failed, so a restart would lose the data that was not persisted. A master rejects writes after a failed AOF write and, by default, after a failed RDB save, but not after a failed AOF rewrite. Check for a full disk, then run `vedette logs NODE`.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisPersistenceFailing.md
+      - alert: RedisHostDown
+        expr: |-
+          group by (cluster, namespace, host) (up{job="vedette", host!=""} == 0
+          and on (cluster, host) redis:node_up{job="redis-sentinel"} == 0)
+        for: 45s
+        labels:
+          severity: warning
+        annotations:
+          summary: host {{ $labels.host }} of {{ $labels.cluster }} is not responding
+          description: The host is down or cut off from the network. If it ran the master, a replica should have been promoted. Run `vedette status`, and bring the host back or replace it before a second host fails.
+          runbook_url: http://127.0.0.1:9092/user/runbooks/RedisHostDown.md
       - alert: RedisNodeDown
         expr: |-
           redis:node_up{job="redis"} == 0
@@ -149,7 +160,9 @@ groups:
           description: One fewer Sentinel is available for the failover quorum. Run `vedette start NODE`, or `vedette restart NODE` if it is frozen, before a second Sentinel fails.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisSentinelDown.md
       - alert: RedisExporterDown
-        expr: up{job=~"redis|redis-sentinel"} == 0 unless on (cluster, instance) redis:node_up == 0
+        expr: |-
+          up{job=~"redis|redis-sentinel"} == 0 unless on (cluster, instance) redis:node_up == 0
+          unless on (cluster, host) up{job="vedette", host!=""} == 0
         for: 1m
         labels:
           severity: warning
@@ -273,7 +286,7 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisClientsRejected.md
       - alert: RedisFailoverHappened
         expr: |-
-          sum by (cluster) (increase(vedette_failovers_total{job="vedette"}[10m])) > 0
+          max by (cluster) (sum by (cluster, host) (increase(vedette_failovers_total{job="vedette"}[10m]))) > 0
           or max by (cluster) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="failover"}) < 600
           or (max by (cluster) (changes(redis_sentinel_master_config_epoch{job="redis-sentinel"}[10m])) > 0
             or count by (cluster) (count by (cluster, master_address) (count_over_time(redis_sentinel_master_status{job="redis-sentinel"}[10m]))) > 1)
@@ -286,7 +299,7 @@ groups:
           description: The previous master failed and the Sentinels promoted a replica. No action is needed to restore service. Run `vedette history` to find the cause.
           runbook_url: http://127.0.0.1:9092/user/runbooks/RedisFailoverHappened.md
       - alert: RedisFailoverStorm
-        expr: round(sum by (cluster) (increase(vedette_failovers_total{job="vedette"}[1h]))) >= 3
+        expr: round(max by (cluster) (sum by (cluster, host) (increase(vedette_failovers_total{job="vedette"}[1h])))) >= 3
         labels:
           severity: critical
         annotations:
@@ -339,13 +352,13 @@ groups:
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteBackupOld.md
       - alert: VedetteMemoryLow
         expr: |-
-          max by (cluster) (vedette_host_memory_available_bytes{job="vedette"}
+          min by (cluster, host) (vedette_host_memory_available_bytes{job="vedette"}
             / vedette_host_memory_total_bytes{job="vedette"}) < 0.1
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: the host of {{ $labels.cluster }} has only {{ $value | humanizePercentage }} of its memory available
+          summary: the host {{ with $labels.host }}{{ . }} {{ end }}of {{ $labels.cluster }} has only {{ $value | humanizePercentage }} of its memory available
           description: When memory runs out, saves fail and then the kernel kills the largest process, which is often the master. Run `vedette ps` to see the memory usage of each process. The cause may be a process outside the cluster.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteMemoryLow.md
       - alert: VedetteCertificateExpires
@@ -371,7 +384,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: the supervisor of {{ $labels.cluster }} is not responding
+          summary: the supervisor of {{ $labels.cluster }}{{ with $labels.host }} on {{ . }}{{ end }} is not responding
           description: The cluster keeps running and Sentinel still performs failovers with its own timing, but processes that exit are not restarted. Run `vedette up` to start the supervisor.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteSupervisorDown.md
       - alert: VedetteFindingError

@@ -88,7 +88,14 @@ describe("auxiliary service checks", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const proxied = {
       ...topology,
-      proxy: { bind: ["127.0.0.1"], writePort: 7001, readPort: 7002, statsPort: null, checkIntervalMs: 500 },
+      proxy: {
+        bind: ["127.0.0.1"],
+        writePort: 7001,
+        readPort: 7002,
+        statsPort: null,
+        virtualIp: null,
+        checkIntervalMs: 500,
+      },
     };
     const getFindingsForUrl = (url: string) =>
       evaluateFindings(proxied, {

@@ -5,6 +5,7 @@ import type { AuxServiceStatus, Snapshot, SupervisorStatus } from "../snapshot.t
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import { formatReasonSuffix } from "./remediation-hints.ts";
 import { describeCrashLoop, classifyAuxServiceOutage } from "./availability-checks.ts";
+import { getHostUnitName } from "../../config/settings/host-settings.ts";
 import { listAlertChannels } from "../../config/settings/monitoring-settings.ts";
 
 /**
@@ -22,6 +23,7 @@ export function checkAuxServices({ topology, snapshot }: SnapshotWithTopology): 
       .filter(({ kind }) => kind === "proxy")
       .flatMap((service) => checkStoppedProxy(snapshot, service)),
     ...snapshot.auxServices.map((service) => checkServiceAddress(topology, service)),
+    checkVirtualIp(topology, snapshot),
     checkSupervisorMetrics(topology, snapshot.supervisor),
     ...expected
       .filter((service) => service.portConflict === null)
@@ -35,6 +37,37 @@ export function checkAuxServices({ topology, snapshot }: SnapshotWithTopology): 
       "unavailableReason",
     ).map(([reason, services]) => createNotInstalledFinding(topology, reason, services)),
   ].filter((service) => service !== null);
+}
+
+/** Returns true if a proxy is running, and every host has reported that it does not have the virtual IP. */
+export function isVirtualIpUnassigned(auxServices: readonly AuxServiceStatus[]): boolean {
+  const proxies = auxServices.filter(({ kind }) => kind === "proxy");
+  return (
+    proxies.some(({ pid }) => pid !== null) && proxies.every(({ hasVirtualIp }) => hasVirtualIp === false)
+  );
+}
+
+/** Reports a virtual IP that no host has, or that several hosts have. */
+function checkVirtualIp({ name, proxy }: Topology, { auxServices, master }: Snapshot): Finding | null {
+  const address = proxy?.virtualIp ?? null;
+  if (address === null) return null;
+  const holders = auxServices.filter(({ hasVirtualIp }) => hasVirtualIp === true);
+  if (holders.length > 1)
+    return createFinding("VIRTUAL_IP_CONFLICT", "warning", null, {
+      message: `hosts ${formatList(holders.map(({ node, hostName }) => hostName ?? node))} each have the virtual IP ${address}`,
+      action: "allow VRRP (IP protocol 112) between the hosts",
+    });
+  // Without a master, every host gives up the address on purpose.
+  if (
+    master === null ||
+    holders.length > 0 ||
+    !auxServices.some(({ kind, pid }) => kind === "proxy" && pid !== null)
+  )
+    return null;
+  return createFinding("VIRTUAL_IP_MISSING", isVirtualIpUnassigned(auxServices) ? "error" : "warning", null, {
+    message: `no reachable host has the virtual IP ${address}`,
+    action: `run journalctl -u ${getHostUnitName(name, "keepalived")} on a host to find the cause, then run vedette up`,
+  });
 }
 
 /**

@@ -5,7 +5,7 @@ import { CONSOLE_ID, isConsoleOnLoopback } from "../settings/console-settings.ts
 import { PROXY_ID, listProxyPorts } from "../settings/proxy-settings.ts";
 import { formatDuration } from "../../base/units.ts";
 import type { ValidationRuleContext, ValidationRule } from "./validation-rule.ts";
-import { parseBindEntry, isLoopback } from "../names-and-addresses.ts";
+import { parseBindEntry, isLoopback, isWildcardAddress } from "../names-and-addresses.ts";
 
 /** A port on which an auxiliary service or the supervisor listens, with the key that configures it. */
 export interface AuxListener {
@@ -179,6 +179,57 @@ export const checkExposedMetricsRequireAuth: ValidationRule = ({ monitoring, sec
     found: bind,
     hint: "set security: on, or remove the key and use an SSH tunnel (ssh -L)",
   });
+};
+
+/** Reports an error if a service's address, which applies to every plain host, cannot work on all of them. */
+export const checkServiceAddressesOnHosts: ValidationRule = (topology, { problems }) => {
+  const { hosts, proxy, monitoring, console: consoleSettings } = topology;
+  if (hosts.length === 0) return;
+  const metricsBind = monitoring?.metricsBind ?? null;
+  const binds = {
+    "proxy.bind": proxy?.bind ?? [],
+    "monitoring.metricsBind": metricsBind === null ? [] : [metricsBind],
+  };
+  for (const [key, entries] of Object.entries(binds)) {
+    const specific = entries
+      .map(parseBindEntry)
+      .find((address) => !isLoopback(address) && !isWildcardAddress(address));
+    if (specific !== undefined)
+      problems.error(key, "applies to every host, so it cannot be the address of one host", {
+        found: specific,
+        hint: "remove the key to use each host's own address, or use 0.0.0.0 or 127.0.0.1",
+      });
+  }
+  if (metricsBind !== null && isLoopback(metricsBind) && monitoring?.prometheus != null)
+    problems.error(
+      "monitoring.metricsBind",
+      "prevents each host's Prometheus from scraping the other hosts",
+      {
+        found: metricsBind,
+        hint: "remove the key, or set monitoring.prometheus: off",
+      },
+    );
+  if (consoleSettings !== null && !isConsoleOnLoopback(consoleSettings))
+    problems.error("console.bind", "must be a loopback address with hosts", {
+      found: consoleSettings.bind,
+      hint: "remove the key; `vedette console` forwards the console over SSH",
+    });
+};
+
+/** Reports an error if the virtual IP cannot be used. */
+export const checkVirtualIp: ValidationRule = ({ hosts, proxy, security }, { problems }) => {
+  const found = proxy?.virtualIp ?? null;
+  if (found === null || problems.hasError("proxy")) return;
+  const reportError = (message: string, hint: string) =>
+    problems.error("proxy.virtualIp", message, { found, hint });
+  const owner = hosts.find(({ address, bind }) => [address, ...bind.map(parseBindEntry)].includes(found));
+  const unusedHint = "use an unused address in the hosts' network";
+  if (hosts.length === 0) reportError("requires hosts", "remove the key");
+  else if (owner !== undefined) reportError(`is the address of host ${owner.name}`, unusedHint);
+  else if (isLoopback(found) || isWildcardAddress(found) || Number(found.split(".")[0]) >= 224)
+    reportError("must be a unicast address that other hosts can reach", unusedHint);
+  else if (security.auth === "off" && !problems.hasError("security"))
+    reportError("exposes the proxy to other hosts without authentication", "set security: on");
 };
 
 /**

@@ -45,6 +45,7 @@ export const ALERT_DEFAULTS = {
   RedisSentinelQuorumLost: defineAlert("critical", 30 * S),
   RedisSentinelsDisagree: defineAlert("critical", 30 * S),
   RedisPersistenceFailing: defineAlert("critical", 30 * S),
+  RedisHostDown: defineAlert("warning", 45 * S),
   RedisNodeDown: defineAlert("warning", MIN),
   RedisSentinelDown: defineAlert("warning", MIN),
   RedisExporterDown: defineAlert("warning", MIN),

@@ -119,6 +119,7 @@ export function applyHostsDefaults(security: unknown, values: ConfigValueResolve
     stateDir: "/var/lib/vedette",
     "backup.dir": "/var/backups/vedette",
     "proxy.bind": [],
+    console: "off",
     // Most sites have a Prometheus already, and one outside the cluster also reports the loss of all hosts.
     "monitoring.prometheus": "off",
     "monitoring.grafana": "off",

@@ -183,7 +183,7 @@ const KEYS = {
   supervisorPort: portSectionKey("supervisor", 9120, "The port of the supervisor's metrics endpoint"),
   metricsBind: defineNullableKey(
     () => stringSchema("an IP address", isIpAddress),
-    "An address on which the supervisor's port serves its own and the exporters' metrics to other hosts, with a bearer token; default: none",
+    "An address on which the supervisor's port serves its own and the exporters' metrics to other hosts, with a bearer token; default: none, or with hosts each host's own",
     (address) => address ?? "none",
   ),
   alerts: defineSection(

@@ -31,6 +31,7 @@ describe("proxy settings", () => {
       writePort: 6400,
       readPort: 6401,
       statsPort: null,
+      virtualIp: null,
       checkIntervalMs: 500,
     });
     expect(load("proxy: {}").proxy).toEqual(proxy);

@@ -1,6 +1,8 @@
+import { isIPv4 } from "node:net";
 import {
   defineAddressListKey,
   defineDurationKey,
+  defineOptionalKey,
   definePortKey,
   definePortOrOffKey,
   type ConfigKeyValuePair,
@@ -13,6 +15,7 @@ import {
   type ResolvedConfigValues,
 } from "./config-sections.ts";
 import type { ClusterHost } from "./host-settings.ts";
+import { stringSchema } from "../value-schemas.ts";
 
 const LOOPBACK = "127.0.0.1";
 
@@ -37,6 +40,11 @@ const KEYS = {
   readPort: definePortOrOffKey(6401, "The port that forwards to replicas that are connected to the master"),
   /** The port of HAProxy's statistics page; null if it is off. */
   statsPort: definePortOrOffKey("off", "The port of the HAProxy statistics page, on 127.0.0.1"),
+  virtualIp: defineOptionalKey(
+    () => stringSchema("an IPv4 address, such as 10.0.0.100", isIPv4),
+    "none",
+    "With hosts: an unused address in the hosts' network, which keepalived assigns to a host with a working proxy",
+  ),
   checkIntervalMs: defineDurationKey(
     "checkInterval",
     "500ms",
@@ -63,6 +71,11 @@ interface WithProxySettings {
 
 /** The process name of the proxy. On plain hosts, it is the prefix of their names, and names their shared certificate. */
 export const PROXY_ID = "redis-proxy";
+
+/** Returns whether the ID of an auxiliary service belongs to a proxy. */
+export function isProxyServiceId(id: string): boolean {
+  return id === PROXY_ID || id.startsWith(`${PROXY_ID}-`);
+}
 
 /** Returns the host at which a local client reaches the proxy. */
 export function getProxyHost({ bind }: Pick<ProxySettings, "bind">): string {

@@ -1,12 +1,15 @@
 import { get } from "node:https";
 import type { ConnectionOptions } from "node:tls";
 import { pollUntil } from "../../base/clock.ts";
+import { isVirtualIpUnassigned } from "../../cluster/checks/aux-service-checks.ts";
 import type { AuxServiceStatus } from "../../cluster/snapshot.ts";
-import { describeError } from "../../base/errors.ts";
+import { describeError, VedetteError } from "../../base/errors.ts";
+import { formatDuration } from "../../base/units.ts";
 import { inspectAuxServices, type AuxServiceHost } from "../../runtimes/aux-service-host.ts";
 import type { NodeId } from "../../config/topology.ts";
-import type { AuxServiceKind } from "../../config/aux-services.ts";
-import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
+import { READY_PATHS } from "../../config/aux-services.ts";
+import { isProxyServiceId, PROXY_ID } from "../../config/settings/proxy-settings.ts";
+import { NODE_STOP_TIMEOUT_MS } from "../common-steps.ts";
 import { appendHistory, type Context } from "../context.ts";
 import { isProxyRoutingToMaster } from "../proxy-probe.ts";
 import { findCorruptAuxServiceFiles } from "../log-reasons.ts";
@@ -90,7 +93,7 @@ export async function resumeNormalProxyRouting(ctx: Context): Promise<void> {
 }
 
 /** Returns true if the proxy process is running. */
-export async function isProxyRunning({ runtime }: Context): Promise<boolean> {
+async function isProxyRunning({ runtime }: Context): Promise<boolean> {
   return (await inspectAuxServices(runtime.auxServices)).some(
     ({ node, pid }) => node === PROXY_ID && pid !== null,
   );
@@ -103,28 +106,42 @@ export async function isProxyRunning({ runtime }: Context): Promise<boolean> {
 export async function applyProxyOverrides(ctx: Context): Promise<void> {
   const { auxServices } = ctx.runtime;
   if (ctx.topology.proxy === null || auxServices === null) return;
-  if (
-    !(await auxServices.getPendingChanges()).some(
-      ({ id, blockedReason }) => id === PROXY_ID && blockedReason === undefined,
-    )
-  )
-    return;
+  const outdated = (await auxServices.getPendingChanges()).filter(
+    ({ id, blockedReason }) => isProxyServiceId(id) && blockedReason === undefined,
+  );
+  if (outdated.length === 0) return;
   await prepareAuxServices(ctx); // first, because the supervisor may start the next proxy process
+  if (ctx.topology.hosts.length > 0) {
+    for (const { id } of outdated) await restartHostProxy(ctx, id);
+    return;
+  }
   await auxServices.drainProxy();
   await resumeNormalProxyRouting(ctx);
   await awaitAuxServices(ctx, PROXY_READY_TIMEOUT_MS);
 }
 
+async function restartHostProxy(ctx: Context, id: NodeId): Promise<void> {
+  await ctx.runtime.control.stop(id, "graceful", NODE_STOP_TIMEOUT_MS);
+  await startAuxService(ctx, id);
+  await awaitProxy(ctx, id);
+}
+
 const PROXY_READY_TIMEOUT_MS = 10_000;
 
-/** The readiness endpoint of each auxiliary service. */
-const READY_PATHS: Record<Exclude<AuxServiceKind, "proxy">, string> = {
-  console: "/liveness",
-  exporter: "/health",
-  prometheus: "/-/ready",
-  alertmanager: "/-/ready",
-  grafana: "/api/health",
-};
+/**
+ * Waits until a restarted proxy on a plain host routes to the master.
+ * @throws {VedetteError} if it does not, so that the operation leaves the other hosts' proxies running
+ */
+export async function awaitProxy({ runtime, clock }: Context, id: NodeId): Promise<void> {
+  const isRouting = async () => runtime.auxServices?.isReady?.(id) ?? true;
+  if (await pollUntil(isRouting, { timeoutMs: PROXY_READY_TIMEOUT_MS, intervalMs: 50, clock })) return;
+  throw new VedetteError(
+    `restarting ${id}: it does not route to the master after ${formatDuration(PROXY_READY_TIMEOUT_MS)}, so no further proxy was restarted`,
+    {
+      next: `run \`vedette logs ${id}\` and \`vedette status\` to find the cause, then run the command again`,
+    },
+  );
+}
 
 /**
  * Waits until all running auxiliary services are ready, and reports those that do not respond or have exited.
@@ -140,13 +157,14 @@ export async function awaitAuxServices(ctx: Context, timeoutMs: number): Promise
   const ready = new Set<NodeId>(blockedIds);
   let notReady: AuxServiceStatus[] = [];
   const areAllReady = async () => {
-    notReady = (await auxServices.inspect()).filter(({ node }) => !ready.has(node));
+    const services = await auxServices.inspect();
+    notReady = services.filter(({ node, state }) => !ready.has(node) && state !== "unknown");
     const running = notReady.filter(({ pid }) => pid !== null);
     const probes = running.map(async (service) => {
       if (await isReady(ctx, service)) ready.add(service.node);
     });
     await Promise.all(probes);
-    return running.every(({ node }) => ready.has(node));
+    return running.every(({ node }) => ready.has(node)) && !isVirtualIpUnassigned(services);
   };
   await pollUntil(areAllReady, { timeoutMs, intervalMs: 50, clock: ctx.clock });
   for (const service of notReady.filter(({ node }) => !ready.has(node))) reportNotReady(ctx, service);
@@ -164,7 +182,9 @@ function reportNotReady(
 /** The timeout of one readiness request. */
 const PROBE_TIMEOUT_MS = 2_000;
 
-async function isReady(ctx: Context, { kind, url }: AuxServiceStatus): Promise<boolean> {
+async function isReady(ctx: Context, { node, kind, url }: AuxServiceStatus): Promise<boolean> {
+  const { auxServices } = ctx.runtime;
+  if (auxServices?.isReady !== undefined) return auxServices.isReady(node);
   if (kind === "proxy") return isProxyRoutingToMaster(ctx);
   const probeUrl = `${url}${READY_PATHS[kind]}`;
   if (probeUrl.startsWith("https")) return isReadyOverTls(probeUrl, ctx.access.tls ?? {});

@@ -3,7 +3,7 @@ import { findReachableMaster, createSnapshotWithTopology } from "../../cluster/c
 import { selectSwitchoverTarget } from "../../cluster/failover-candidates.ts";
 import { describeMasterStopImpact, findFailoverBlocker } from "../../cluster/failover-readiness.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
+import { isProxyServiceId } from "../../config/settings/proxy-settings.ts";
 import { isPersistenceDisabled, type NodeId, type Topology } from "../../config/topology.ts";
 import {
   createDestructiveImpact,
@@ -102,7 +102,7 @@ export function listStartupImpacts(steps: readonly Step[], forcedMaster: NodeId 
   const isAuxService = (id: NodeId) =>
     steps.some((step) => step.do === "start-aux-service" && step.node === id);
   const impacts = steps.flatMap((step): Impact[] => {
-    if (step.do === "stop" && (step.node === PROXY_ID || !isAuxService(step.node)))
+    if (step.do === "stop" && (isProxyServiceId(step.node) || !isAuxService(step.node)))
       return [createDisruptiveImpact("connections", `the clients of ${step.node} are disconnected`)];
     if (step.do === "reconfigure") {
       const text = `the changes in vedette.yaml take effect on ${step.nodes.join(", ")} without a restart`;

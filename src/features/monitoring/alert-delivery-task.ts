@@ -7,7 +7,7 @@ import { LogReader } from "../../runtimes/logs/log-reader.ts";
 import { FAILED_ALERT_DELIVERIES_RECORD } from "../../state/state-records.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
 import { getAlertmanagerPassword } from "../../runtimes/host/aux-service-secrets.ts";
-import type { Topology } from "../../config/topology.ts";
+import { isOnLocalHost, type Topology } from "../../config/topology.ts";
 import {
   listAlertChannels,
   type AlertChannel,
@@ -55,7 +55,10 @@ export class AlertDeliveryFailureMonitor implements SupervisorTask {
   async run({ auxServices, observedAt }: Snapshot): Promise<void> {
     const intervalMs = Math.max(1_000, CHECK_INTERVAL_MS * (this.topology.monitoring?.timeScale ?? 1));
     if (this.receivers.length === 0 || observedAt - this.lastCheckedAt < intervalMs) return;
-    const running = auxServices.find(({ kind, pid }) => kind === "alertmanager" && pid !== null);
+    const running = auxServices.find(
+      (service) =>
+        service.kind === "alertmanager" && service.pid !== null && isOnLocalHost(this.topology, service),
+    );
     if (running === undefined) return; // a separate finding reports this
     this.lastCheckedAt = observedAt;
     await this.checkDeliveries(running.node, running.url);

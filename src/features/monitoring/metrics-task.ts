@@ -5,7 +5,8 @@ import * as z from "zod";
 import { getErrorCode, describeError } from "../../base/errors.ts";
 import { VERSION } from "../../base/version.ts";
 import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
-import { MONITORING_HOST } from "../../config/aux-services.ts";
+import { isLeadSupervisor } from "../../cluster/lead-supervisor.ts";
+import { listMetricsBindAddresses, MONITORING_HOST } from "../../config/aux-services.ts";
 import { isInSubnet } from "../../config/docker-subnet.ts";
 import { isLoopback, isWildcardAddress } from "../../config/names-and-addresses.ts";
 import { usesBridgeNetwork, type Topology } from "../../config/topology.ts";
@@ -71,13 +72,14 @@ export async function startPrometheusMetricsPublisher(
   const { monitoring } = topology;
   if (monitoring === null) return null;
   const metrics = new SupervisorMetrics(VERSION, topology.runtime);
+  metrics.recordLead(topology.localHost === null);
   const history = store.followHistory();
   metrics.initLastMasterChange(findLastMasterChange(await history.tail(HISTORY_TAIL_LENGTH)));
   const listenOptions = getListenOptions(topology, monitoring.supervisorPort, listenOnAllInterfaces);
   const server = new MetricsServer(
     // A supervisor in its own container has neither the token nor access to the host's loopback ports.
     listenOnAllInterfaces ? listenOptions : withRemoteScrapes(listenOptions, topology, report),
-    () => metrics.registry.metrics(),
+    () => metrics.render(),
     report,
     describePortHolder,
   );
@@ -87,7 +89,10 @@ export async function startPrometheusMetricsPublisher(
   const task: SupervisorTask = {
     name: "metrics",
     timeoutMs: 30_000,
-    observe: (snapshot) => metrics.recordSnapshot(snapshot, evaluateFindings(topology, snapshot)),
+    observe(snapshot) {
+      metrics.recordLead(isLeadSupervisor(topology, snapshot));
+      metrics.recordSnapshot(snapshot, evaluateFindings(topology, snapshot));
+    },
     async run({ observedAt }) {
       metrics.recordEvents(await history.readNew());
       metrics.recordHostMemory(freemem(), totalmem());
@@ -164,16 +169,17 @@ function getListenOptions(
   }
 }
 
-/** Adds the address in `monitoring.metricsBind`, if it is set. */
+/** Adds the addresses at which other hosts scrape metrics, if there are any. */
 function withRemoteScrapes(
   options: MetricsServerOptions,
   topology: Topology,
   report: Reporter,
 ): MetricsServerOptions {
-  const bind = topology.monitoring?.metricsBind ?? null;
-  if (bind === null) return options;
+  const bind = listMetricsBindAddresses(topology);
+  if (bind.length === 0) return options;
   try {
-    ensureMetricsToken(topology.stateDir);
+    // On plain hosts, `vedette up` generates one token for all hosts.
+    if (topology.localHost === null) ensureMetricsToken(topology);
   } catch (error) {
     // The cluster needs its supervisor even if the disk is full or the file is unreadable.
     report(`other hosts cannot scrape metrics, because the token is unavailable: ${describeError(error)}`, {
@@ -182,11 +188,12 @@ function withRemoteScrapes(
     });
   }
   // A wildcard covers the other addresses, and cannot share its port with them.
-  const hosts = () => (isWildcardAddress(bind) ? [bind] : [...options.hosts(), bind]);
+  const wildcard = bind.find(isWildcardAddress);
+  const hosts = () => (wildcard === undefined ? [...options.hosts(), ...bind] : [wildcard]);
   return {
     ...options,
     hosts,
-    remote: getRemoteScrapeOptions(topology, getMetricsTokenFile(topology.stateDir)),
+    remote: getRemoteScrapeOptions(topology, getMetricsTokenFile(topology)),
   };
 }
 

@@ -4,7 +4,7 @@ import * as z from "zod";
 import { VedetteError } from "../../base/errors.ts";
 import { readBoundedText } from "../../base/bounded-text.ts";
 import { ALERT_SEVERITIES } from "../../config/settings/alert-defaults.ts";
-import { listAuxServices, getMonitoringUrl } from "../../config/aux-services.ts";
+import { listLocalAuxServices, getMonitoringUrl } from "../../config/aux-services.ts";
 import type { RuntimeKind } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
@@ -150,7 +150,7 @@ export async function requirePrometheus(ctx: Context): Promise<PrometheusApi> {
 }
 
 /**
- * Returns the URL of the cluster's Prometheus or Alertmanager.
+ * Returns the URL of the cluster's Prometheus or Alertmanager. On plain hosts, this is the one on this host.
  *
  * @throws {VedetteError} if the service is disabled or not running. Any server on its port is then a foreign
  *   one, with no data on this cluster or with data on another cluster of the same name.
@@ -160,15 +160,16 @@ export async function requireMonitoringServiceUrl(
   kind: "prometheus" | "alertmanager",
 ): Promise<string> {
   const name = kind === "prometheus" ? "Prometheus" : "Alertmanager";
-  const action = `querying ${name} for cluster ${topology.name}`;
-  const service = listAuxServices(topology).find((each) => each.kind === kind);
+  const location = topology.localHost === null ? "" : ` on host ${topology.localHost}`;
+  const action = `querying ${name} for cluster ${topology.name}${location}`;
+  const service = listLocalAuxServices(topology).find((each) => each.kind === kind);
   if (service === undefined) {
     const settingKey = topology.monitoring === null ? "monitoring" : `monitoring.${kind}`;
     const enableAdvice = `enable ${settingKey} in vedette.yaml, then run \`vedette up\``;
     const advice: Record<RuntimeKind, string> = {
       local: enableAdvice,
       docker: enableAdvice,
-      hosts: enableAdvice,
+      hosts: `use your own ${name}, for which \`vedette render\` writes the configuration; or ${enableAdvice}`,
       kubernetes: `use your own ${name}, because Vedette does not deploy one on Kubernetes; \`monitoring: on\` creates the objects that your monitoring stack needs`,
     };
     throw new VedetteError(`${action}: ${name} is not enabled`, { next: advice[topology.runtime] });

@@ -1,7 +1,7 @@
 import { get, type IncomingMessage, type ServerResponse } from "node:http";
 import { pipeline } from "node:stream/promises";
 import { describeError } from "../../base/errors.ts";
-import { listMonitoringServices, MONITORING_HOST } from "../../config/aux-services.ts";
+import { listLocalAuxServices, MONITORING_HOST } from "../../config/aux-services.ts";
 import type { Topology } from "../../config/topology.ts";
 import { tryReadText } from "../../base/file-reads.ts";
 import { isSameSecret } from "../../base/secret-comparison.ts";
@@ -25,9 +25,9 @@ export interface RemoteScrapeOptions {
   exporterPorts: ReadonlyMap<string, number>;
 }
 
-/** Returns the options for remote scrapes of a cluster. The token is read for each request. */
+/** Returns the options for remote scrapes of this host's exporters. The token is read for each request. */
 export function getRemoteScrapeOptions(topology: Topology, tokenFile: string): RemoteScrapeOptions {
-  const exporters = listMonitoringServices(topology).flatMap(({ target, port }) =>
+  const exporters = listLocalAuxServices(topology).flatMap(({ target, port }) =>
     target === null ? [] : [[`/metrics/${target.id}`, port] as const],
   );
   return { readToken: () => tryReadText(tokenFile)?.trim() ?? "", exporterPorts: new Map(exporters) };

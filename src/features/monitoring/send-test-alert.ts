@@ -10,6 +10,7 @@ import {
 import { LogReader } from "../../runtimes/logs/log-reader.ts";
 import { TEST_ALERT_RECORD } from "../../state/state-records.ts";
 import { requireMonitoring } from "../../config/aux-services.ts";
+import { getHostProcessId } from "../../config/settings/host-settings.ts";
 import { listAlertChannels } from "../../config/settings/monitoring-settings.ts";
 import type { Context } from "../../engine/context.ts";
 import { AlertmanagerApi } from "./alertmanager-api.ts";
@@ -21,7 +22,6 @@ import { computeAlertChannelDeliveries, type AlertChannelDelivery } from "./aler
  * its rules. Alertmanager abandons a notification after 10 s.
  */
 const DELIVERY_ALLOWANCE_MS = 20_000;
-const ALERTMANAGER_ID = "redis-alertmanager";
 
 /**
  * Fires a test alert along the path of a real alert, from the supervisor's metrics to every recipient, and
@@ -47,8 +47,11 @@ export async function sendTestAlert(
     throw new VedetteError(`${action}: no alert receivers are configured`, {
       next: "add a receiver under monitoring.alertmanager in vedette.yaml, then run `vedette up`",
     });
+  const { localHost } = topology;
+  const serviceId =
+    localHost === null ? "redis-alertmanager" : getHostProcessId("redis-alertmanager", localHost);
   const pending = (await runtime.auxServices?.getPendingChanges()) ?? [];
-  if (pending.some(({ id }) => id === ALERTMANAGER_ID))
+  if (pending.some(({ id }) => id === serviceId))
     throw new VedetteError(`${action}: the Alertmanager changes in vedette.yaml have not been applied yet`, {
       next: "run `vedette up` to apply them",
     });
@@ -60,13 +63,14 @@ export async function sendTestAlert(
         next: "run `vedette up` to start the supervisor",
       },
     );
-  const log = new LogReader(ALERTMANAGER_ID, () => runtime.logs.listFiles(ALERTMANAGER_ID));
+  const log = new LogReader(serviceId, () => runtime.logs.listFiles(serviceId));
   await log.tail(0);
   const id = randomUUID();
   const timeoutMs = 2 * getScrapeIntervalMs(requireMonitoring(topology)) + DELIVERY_ALLOWANCE_MS;
   report(
     `sending a test alert to ${channels.map(({ name }) => name).join(", ")} (timeout: ${timeoutMs / 1000} s)`,
   );
+  if (localHost !== null) report(`every host sends the alert; the result is that of host ${localHost}`);
   let before = await alertmanager.fetchCounters();
   let hasArrived = false;
   const failures = new Map<string, AlertNotificationFailure>();

@@ -19,6 +19,9 @@ const TASK_BUCKETS = [0.1, 1, 10, 60, 600];
  */
 export class SupervisorMetrics {
   readonly registry = new Registry();
+  /** The names of the metrics that describe the cluster's state. Only the lead supervisor exports them. */
+  private readonly leadMetricNames = new Set<string>();
+  private isLead = true;
   private readonly roles = new Map<NodeId, string>();
   /**
    * The config epoch of the last counted master change. Several sources report the same failover, so the
@@ -31,57 +34,61 @@ export class SupervisorMetrics {
     "Always 1, labeled with the Vedette version and the runtime",
     ["version", "runtime"],
   );
-  private readonly findings = this.gauge(
+  private readonly lead = this.gauge(
+    "lead",
+    "1 if this supervisor leads and exports the cluster's state; 0 for the other supervisors on plain hosts",
+  );
+  private readonly findings = this.leadGauge(
     "findings",
     "Number of current findings, as reported by vedette status",
     ["code", "severity", "node"],
   );
-  private readonly available = this.gauge(
+  private readonly available = this.leadGauge(
     "available",
     "1 if the check passes, 0 if it fails, and absent while the result is unknown",
     ["check"],
   );
-  private readonly writeFailure = this.gauge(
+  private readonly writeFailure = this.leadGauge(
     "write_failure",
     "1 while writes fail, labeled with the master and the cause",
     ["node", "cause"],
   );
-  private readonly master = this.gauge(
+  private readonly master = this.leadGauge(
     "master",
     "1 for the node that a majority of the Sentinels report as master",
     ["node"],
   );
-  private readonly nodeUp = this.gauge(
+  private readonly nodeUp = this.leadGauge(
     "node_up",
     "1 if the node responds to the supervisor, 0 if it does not",
     ["node"],
   );
-  private readonly nodeDesired = this.gauge(
+  private readonly nodeDesired = this.leadGauge(
     "node_desired_up",
     "1 if the node should be running, 0 if it was stopped on request",
     ["node", "kind"],
   );
-  private readonly maxClients = this.gauge(
+  private readonly maxClients = this.leadGauge(
     "max_clients",
     "Maximum number of client connections that a data node accepts",
     ["node"],
   );
-  private readonly lastSlowId = this.gauge(
+  private readonly lastSlowId = this.leadGauge(
     "slowlog_last_id",
     "ID of the latest slow log entry, or -1 if the log is empty",
     ["node"],
   );
-  private readonly epoch = this.gauge("config_epoch", "Highest config epoch reported by any Sentinel");
-  private readonly quorumNeeded = this.gauge(
+  private readonly epoch = this.leadGauge("config_epoch", "Highest config epoch reported by any Sentinel");
+  private readonly quorumNeeded = this.leadGauge(
     "quorum_needed_sentinels",
     "Number of Sentinels required for a failover",
   );
-  private readonly quorumReachable = this.gauge(
+  private readonly quorumReachable = this.leadGauge(
     "quorum_reachable_sentinels",
     "Number of Sentinels that the supervisor can reach",
   );
-  private readonly paused = this.gauge("paused", "1 while automatic failover is paused by an operator");
-  private readonly testAlert = this.gauge(
+  private readonly paused = this.leadGauge("paused", "1 while automatic failover is paused by an operator");
+  private readonly testAlert = this.leadGauge(
     "test_alert",
     "1 while vedette alerts --test is testing alert delivery",
     ["id"],
@@ -126,7 +133,7 @@ export class SupervisorMetrics {
     buckets: PAUSE_BUCKETS,
     registers: [this.registry],
   });
-  private readonly lastMasterChangeTime = this.gauge(
+  private readonly lastMasterChangeTime = this.leadGauge(
     "last_master_change_timestamp_seconds",
     "Time of the last master change",
     ["from", "to", "kind"],
@@ -157,6 +164,23 @@ export class SupervisorMetrics {
 
   constructor(version: string, runtime: string) {
     this.buildInfo.set({ version, runtime }, 1);
+  }
+
+  /** Returns the metrics in Prometheus's text format. */
+  async render(): Promise<string> {
+    if (this.isLead) return this.registry.metrics();
+    const own = this.registry.getMetricsAsArray().filter(({ name }) => !this.leadMetricNames.has(name));
+    const texts = await Promise.all(own.map(({ name }) => this.registry.getSingleMetricAsString(name)));
+    return `${texts.join("\n\n")}\n`;
+  }
+
+  /** Records whether this supervisor leads. Only the lead probes writes, so a change discards the last result. */
+  recordLead(isLead: boolean): void {
+    this.lead.set(Number(isLead));
+    if (isLead === this.isLead) return;
+    this.isLead = isLead;
+    this.available.reset();
+    this.writeFailure.reset();
   }
 
   /** Updates the metrics from a snapshot and its findings. */
@@ -276,7 +300,7 @@ export class SupervisorMetrics {
   private recordCertificates({ nodes, sentinels }: Snapshot): void {
     for (const { node, certificateExpiresAt } of [...nodes, ...sentinels]) {
       if (certificateExpiresAt === null) continue;
-      this.certificateExpiry ??= this.gauge(
+      this.certificateExpiry ??= this.leadGauge(
         "certificate_expiry_timestamp_seconds",
         "Expiry time of the certificate that the node serves",
         ["node"],
@@ -324,6 +348,11 @@ export class SupervisorMetrics {
 
   private gauge<L extends string = never>(name: string, help: string, labelNames: readonly L[] = []) {
     return new Gauge<L>({ name: `vedette_${name}`, help, labelNames, registers: [this.registry] });
+  }
+
+  private leadGauge<L extends string = never>(name: string, help: string, labelNames: readonly L[] = []) {
+    this.leadMetricNames.add(`vedette_${name}`);
+    return this.gauge(name, help, labelNames);
   }
 
   private counter<L extends string = never>(name: string, help: string, labelNames: readonly L[] = []) {

@@ -47,6 +47,7 @@ export const INHIBIT_RULES: readonly InhibitRule[] = [
   {
     source: matchAlerts("RedisWritesFailing", "RedisNoMaster"),
     target: matchAlerts(
+      "RedisHostDown",
       "RedisNodeDown",
       "RedisReplicaLinkDown",
       "RedisReplicasMissing",
@@ -90,6 +91,17 @@ export const INHIBIT_RULES: readonly InhibitRule[] = [
   {
     source: matchAlerts("RedisSentinelQuorumLost", "RedisSentinelDown"),
     target: matchAlerts("RedisSentinelPeersLost"),
+    equal: SAME_CLUSTER,
+  },
+
+  {
+    source: matchAlerts("RedisHostDown"),
+    target: matchAlerts("RedisNodeDown", "RedisSentinelDown", "VedetteSupervisorDown"),
+    equal: ["cluster", "host"],
+  },
+  {
+    source: matchAlerts("RedisHostDown", "RedisWritesFailing", "RedisNoMaster"),
+    target: matchFindings("HOST_UNREACHABLE"),
     equal: SAME_CLUSTER,
   },
 

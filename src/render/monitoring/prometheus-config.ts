@@ -1,5 +1,5 @@
 import { Document } from "yaml";
-import type { RedisNode, Topology } from "../../config/topology.ts";
+import type { ClusterNode, RedisNode, Topology } from "../../config/topology.ts";
 import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
 import {
   getMonitoringUrl,
@@ -7,6 +7,7 @@ import {
   MONITORING_HOST,
   type AuxService,
 } from "../../config/aux-services.ts";
+import { formatHostPort } from "../../config/names-and-addresses.ts";
 import { buildAlertRules, type AlertRule } from "./alert-rules.ts";
 import { ALERTMANAGER_USER, TEST_ALERT_NAME } from "./alertmanager-config.ts";
 import { buildRecordingRules } from "./recording-rules.ts";
@@ -20,6 +21,8 @@ export interface PrometheusTargets {
   getSupervisorTargets: (monitoring: MonitoringSettings) => Record<string, unknown>;
   /** The path of Alertmanager's password file, either absolute or relative to `prometheus.yml`. */
   alertmanagerPasswordFile: string;
+  /** On plain hosts, the path of the supervisors' bearer token; default: `NAME-token`, next to `prometheus.yml`. */
+  metricsTokenFile?: string;
 }
 
 export const LOCAL_PROMETHEUS_TARGETS: PrometheusTargets = {
@@ -56,7 +59,24 @@ export function renderPrometheusConfig(
     relabel_configs: [createClusterLabelRule(topology)],
     metric_relabel_configs: topology.redis.nodes.map((node) => createNodeNameRule(node, label)),
   });
-  const alertmanager = services.filter(({ kind }) => kind === "alertmanager");
+  const supervisorJob = {
+    job_name: "vedette",
+    ...targets.getSupervisorTargets(monitoring),
+    relabel_configs: [
+      createClusterLabelRule(topology),
+      { target_label: "instance", replacement: "supervisor" },
+    ],
+  };
+  const clusterJobs =
+    topology.hosts.length === 0
+      ? [
+          createNodeJob("redis", "redis", "replica"),
+          createNodeJob("redis-sentinel", "sentinel", "master_node"),
+          supervisorJob,
+        ]
+      : createHostJobs(topology, monitoring, targets.metricsTokenFile ?? `${topology.name}-token`);
+  // On plain hosts, each Prometheus notifies its own host's Alertmanager, and all of those use the same address.
+  const alertmanager = services.filter(({ kind }) => kind === "alertmanager").slice(0, 1);
   return toYamlWithHeader({
     global: {
       scrape_interval: scrapeInterval,
@@ -75,22 +95,46 @@ export function renderPrometheusConfig(
       },
     }),
     scrape_configs: [
-      createNodeJob("redis", "redis", "replica"),
-      createNodeJob("redis-sentinel", "sentinel", "master_node"),
-      {
-        job_name: "vedette",
-        ...targets.getSupervisorTargets(monitoring),
-        relabel_configs: [
-          createClusterLabelRule(topology),
-          { target_label: "instance", replacement: "supervisor" },
-        ],
-      },
+      ...clusterJobs,
       {
         job_name: "prometheus",
         static_configs: [{ targets: [`localhost:${monitoring.prometheus?.port ?? 9090}`] }],
       },
     ],
   });
+}
+
+/**
+ * Returns the scrape jobs for plain hosts, where each supervisor relays the metrics of its host's exporters. The jobs
+ * can be copied into another configuration: their names contain the cluster's name, and they set their own interval.
+ */
+function createHostJobs(topology: Topology, monitoring: MonitoringSettings, tokenFile: string) {
+  const { name: cluster, hosts, redis, sentinel } = topology;
+  const createJob = (job: string, listLabels: (hostName: string) => Record<string, string>[]) => ({
+    job_name: `${cluster}-${job}`,
+    scrape_interval: formatPromDuration(getScrapeIntervalMs(monitoring)),
+    scrape_timeout: formatPromDuration(getScrapeTimeoutMs(monitoring)),
+    authorization: { credentials_file: tokenFile },
+    static_configs: hosts.flatMap(({ name, address }) =>
+      listLabels(name).map((labels) => ({
+        targets: [formatHostPort({ host: address, port: monitoring.supervisorPort })],
+        labels: { job, cluster, host: name, ...labels },
+      })),
+    ),
+  });
+  const createNodeJob = (job: string, nodes: readonly ClusterNode[], label: "replica" | "master_node") => ({
+    ...createJob(job, (name) =>
+      nodes
+        .filter(({ hostName }) => hostName === name)
+        .map(({ id }) => ({ instance: id, __metrics_path__: `/metrics/${id}` })),
+    ),
+    metric_relabel_configs: redis.nodes.map((node) => createNodeNameRule(node, label)),
+  });
+  return [
+    createNodeJob("redis", redis.nodes, "replica"),
+    createNodeJob("redis-sentinel", sentinel.nodes, "master_node"),
+    createJob("vedette", (name) => [{ instance: `supervisor-${name}` }]),
+  ];
 }
 
 /**

@@ -15,11 +15,12 @@ const JOBS = { redis: "redis", sentinel: "redis-sentinel" } as const;
 
 /**
  * Returns the PromQL for the number of nodes of a kind that should be running. Without the supervisor's
- * metric, it counts `up` series, because every configured node has an exporter.
+ * metric, it counts `up` series, because every configured node has an exporter. When the lead supervisor changes,
+ * two supervisors can report a node for one scrape.
  */
 function buildDesiredCountExpr(kind: keyof typeof JOBS): string {
   return (
-    `(sum by (cluster) (vedette_node_desired_up{job="vedette", kind="${kind}"})\n` +
+    `(sum by (cluster) (max by (cluster, node) (vedette_node_desired_up{job="vedette", kind="${kind}"}))\n` +
     `  or count by (cluster) (up{job="${JOBS[kind]}"}))`
   );
 }

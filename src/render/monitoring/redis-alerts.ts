@@ -15,6 +15,13 @@ const buildMasterChangedExpr = (window: string): string =>
 const STOPPED_NODES_EXPR =
   'label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")';
 
+/** Returns the PromQL for the number of failovers in a window. On plain hosts, every supervisor counts each one. */
+const buildFailoverCountExpr = (window: string): string =>
+  `max by (cluster) (sum by (cluster, host) (increase(vedette_failovers_total{job="vedette"}[${window}])))`;
+
+/** Selects the plain hosts whose supervisor cannot be scraped. It relays the metrics of the host's exporters. */
+const UNSCRAPED_HOSTS_EXPR = 'up{job="vedette", host!=""} == 0';
+
 const CKQUORUM_STATUS = 'redis_sentinel_master_ckquorum_status{job="redis-sentinel"}';
 
 /** The alert templates that are based on metrics from Redis nodes and Sentinels. */
@@ -65,6 +72,15 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       "The last RDB save, AOF rewrite or AOF write failed, so a restart would lose the data that was not persisted. A master rejects writes after a failed AOF write and, by default, after a failed RDB save, but not after a failed AOF rewrite. Check for a full disk, then run `vedette logs NODE`.",
     nodeLabel: "instance",
   },
+  RedisHostDown: {
+    // The lead supervisor still reaches the Sentinel if only the host's supervisor is down.
+    expr: () =>
+      `group by (cluster, namespace, host) (${UNSCRAPED_HOSTS_EXPR}\n` +
+      'and on (cluster, host) redis:node_up{job="redis-sentinel"} == 0)',
+    summary: "host {{ $labels.host }} of {{ $labels.cluster }} is not responding",
+    description:
+      "The host is down or cut off from the network. If it ran the master, a replica should have been promoted. Run `vedette status`, and bring the host back or replace it before a second host fails.",
+  },
   RedisNodeDown: {
     expr: () => `redis:node_up{job="redis"} == 0\nunless on (cluster, instance) ${STOPPED_NODES_EXPR}`,
     summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding",
@@ -81,7 +97,9 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
     nodeLabel: "instance",
   },
   RedisExporterDown: {
-    expr: () => 'up{job=~"redis|redis-sentinel"} == 0 unless on (cluster, instance) redis:node_up == 0',
+    expr: () =>
+      'up{job=~"redis|redis-sentinel"} == 0 unless on (cluster, instance) redis:node_up == 0\n' +
+      `unless on (cluster, host) ${UNSCRAPED_HOSTS_EXPR}`,
     summary: "the exporter of {{ $labels.instance }} ({{ $labels.cluster }}) is not responding",
     description:
       "The node's metrics are missing until its exporter is back. Check `vedette ps`, and run `vedette up` to start the missing processes.",
@@ -181,7 +199,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
     // started. Without the supervisor, every master change counts. The counter alone is not enough: after a
     // failover before the first scrape, it starts at 1 and never increases.
     expr: ({ window, windowSeconds }) =>
-      `sum by (cluster) (increase(vedette_failovers_total{job="vedette"}[${window(600)}])) > 0\n` +
+      `${buildFailoverCountExpr(window(600))} > 0\n` +
       `or max by (cluster) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="failover"}) < ${windowSeconds(600)}\n` +
       `or ${buildMasterChangedExpr(window(600))}\n  unless on (cluster) up{job="vedette"} == 1`,
     summary: "{{ $labels.cluster }} had an unplanned failover",
@@ -191,8 +209,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
   RedisFailoverStorm: {
     // Do not use changes() on the config epoch: it counts several failovers between two scrapes as one, and
     // those are the worst case.
-    expr: ({ window, threshold }) =>
-      `round(sum by (cluster) (increase(vedette_failovers_total{job="vedette"}[${window(3600)}]))) >= ${threshold}`,
+    expr: ({ window, threshold }) => `round(${buildFailoverCountExpr(window(3600))}) >= ${threshold}`,
     summary: "{{ $labels.cluster }} has failed over {{ $value }} times",
     description:
       "Each failover briefly interrupts clients and can lose writes. The hosts may be overloaded, the network may be unstable, or the Sentinel down-after timeout may be too short for this environment.",

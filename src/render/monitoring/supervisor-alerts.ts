@@ -51,10 +51,10 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
   },
   VedetteMemoryLow: {
     expr: ({ threshold }) =>
-      'max by (cluster) (vedette_host_memory_available_bytes{job="vedette"}\n' +
+      'min by (cluster, host) (vedette_host_memory_available_bytes{job="vedette"}\n' +
       `  / vedette_host_memory_total_bytes{job="vedette"}) < ${threshold}`,
     summary:
-      "the host of {{ $labels.cluster }} has only {{ $value | humanizePercentage }} of its memory available",
+      "the host {{ with $labels.host }}{{ . }} {{ end }}of {{ $labels.cluster }} has only {{ $value | humanizePercentage }} of its memory available",
     description:
       "When memory runs out, saves fail and then the kernel kills the largest process, which is often the master. Run `vedette ps` to see the memory usage of each process. The cause may be a process outside the cluster.",
   },
@@ -72,7 +72,8 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
   },
   VedetteSupervisorDown: {
     expr: () => 'up{job="vedette"} == 0',
-    summary: "the supervisor of {{ $labels.cluster }} is not responding",
+    summary:
+      "the supervisor of {{ $labels.cluster }}{{ with $labels.host }} on {{ . }}{{ end }} is not responding",
     description:
       "The cluster keeps running and Sentinel still performs failovers with its own timing, but processes that exit are not restarted. Run `vedette up` to start the supervisor.",
   },

@@ -66,6 +66,9 @@ const FIRST_BYTE_TIMEOUT = "5s";
  */
 export const HAPROXY_HARD_STOP = "hard-stop-after 10s";
 
+/** On plain hosts, the `admission` frontend responds to this path with 200 while the proxy routes to a master. */
+export const PROXY_READY_PATH = "/ready";
+
 /**
  * Renders `haproxy.cfg`. See docs/decisions/proxy.md for the rationale.
  *
@@ -157,6 +160,9 @@ function renderAdmissionFrontend(
     "mode http",
     bind,
     "timeout client 5s",
+    ...(topology.hosts.length === 0
+      ? []
+      : [`http-request return status 200 if { path ${PROXY_READY_PATH} } { nbsrv(master) eq 1 }`]),
     ...buildHaproxyAdmissionRules(topology, requiredVotes),
   ]);
 }
@@ -198,15 +204,23 @@ function renderFrontends(topology: Topology, proxy: ProxySettings, layout: Proxy
   const bind = listProxyBindAddresses(topology);
   const listBindLines = (hosts: readonly string[], port: number, tls: string) =>
     (layout.bind ?? hosts).map((host) => `bind ${formatBindAddress(host, port)}${tls}`);
+  // `transparent` binds an address that the host does not have yet. Without privileges, it uses IP_FREEBIND.
+  const needsVirtualIpBind =
+    proxy.virtualIp !== null &&
+    !bind.map(parseBindEntry).some((address) => ["*", "0.0.0.0"].includes(address));
+  const listClientBindLines = (port: number, tls: string) => [
+    ...listBindLines(bind, port, tls),
+    ...(needsVirtualIpBind ? [`bind ${proxy.virtualIp}:${port} transparent${tls}`] : []),
+  ];
   const renderClientFrontend = (name: string, port: number, routes: string[]): string[] => {
     const [head, tls] = [`frontend ${name}`, formatBindTlsOptions(topology, layout, true)];
     const rules = [...listConnectionLimitRules(proxy), ...listIdleClientRules(topology)];
     if (tls === "" || !topology.dualModeProxyTls)
-      return [renderSection(head, [...listBindLines(bind, port, tls), ...rules, ...routes])];
+      return [renderSection(head, [...listClientBindLines(port, tls), ...rules, ...routes])];
     // A listener is either TLS or plaintext. To accept both, route a client that starts with a TLS handshake
     // (0x16) back to this frontend through a TLS Unix socket.
     const socket = `unix@${layout.admissionSocket}.${name}`;
-    const bindLines = [...listBindLines(bind, port, ""), `bind ${socket} mode 600${tls}`];
+    const bindLines = [...listClientBindLines(port, ""), `bind ${socket} mode 600${tls}`];
     const tlsRoute = `use_backend ${name}-tls if !{ ssl_fc } { req.payload(0,1) -m bin 16 }`;
     return [
       renderSection(head, [...bindLines, ...rules, tlsRoute, ...routes]),

@@ -18,6 +18,13 @@ export const PROXY_AUTH_FILE = "auth.cfg";
 /** The file with the proxy's certificate, followed by its private key. */
 export const PROXY_PEM_FILE = "tls.pem";
 
+const ADMISSION_SOCKET_FILE = "admission.sock";
+
+/** Returns the absolute path of the socket of a local proxy's `admission` frontend. */
+export function getAdmissionSocketPath({ stateDir }: Topology): string {
+  return join(stateDir, "proxy", ADMISSION_SOCKET_FILE);
+}
+
 /**
  * Renders the proxy's configuration and server state files, which contain no secrets. Returns nothing if the
  * proxy is disabled.
@@ -47,7 +54,7 @@ export function getLocalProxyAddressesAndPaths(tls: TlsSettings | null, dir: str
   return {
     bind: null,
     tls: tls === null ? null : { ca: getTlsFiles(tls, PROXY_ID).ca, cert: join(dir, PROXY_PEM_FILE) },
-    admissionSocket: "admission.sock", // Relative, because an absolute path may exceed the socket path limit.
+    admissionSocket: ADMISSION_SOCKET_FILE, // Relative, because an absolute path may exceed the socket path limit.
     stateFile: join(dir, PROXY_STATE_FILE),
   };
 }

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { accessSync, constants, existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { VedetteError } from "../../base/errors.ts";
-import type { NodeId } from "../../config/topology.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
 import type { GrafanaSettings } from "../../config/settings/monitoring-settings.ts";
 import { replaceFile } from "../../state/state-files.ts";
 import { tryReadText } from "../../base/file-reads.ts";
@@ -75,14 +75,14 @@ function getConsolePasswordFile(stateDir: string): string {
   return join(stateDir, "console", "password");
 }
 
-/** Returns the path of the bearer token for remote scrapes. */
-export function getMetricsTokenFile(stateDir: string): string {
-  return join(stateDir, "metrics", "token");
+/** Returns the path of the bearer token for remote scrapes. Plain hosts share it, like everything in `secrets/`. */
+export function getMetricsTokenFile({ stateDir, hosts }: Topology): string {
+  return hosts.length === 0 ? join(stateDir, "metrics", "token") : join(stateDir, "secrets", "metrics-token");
 }
 
 /** Generates and stores the bearer token for remote scrapes, unless it exists. */
-export function ensureMetricsToken(stateDir: string): void {
-  readOrGeneratePassword(getMetricsTokenFile(stateDir));
+export function ensureMetricsToken(topology: Topology): void {
+  readOrGeneratePassword(getMetricsTokenFile(topology));
 }
 
 function readOrGeneratePassword(file: string): string {

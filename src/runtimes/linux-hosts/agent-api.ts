@@ -75,7 +75,7 @@ export interface AgentApi {
   config: NodeConfigManager;
   effectiveConfig: Omit<EffectiveConfigReader, "getAccess">;
   data: Omit<NodeDataFileManager, "fetch">;
-  auxServices: Omit<AuxServiceHost, "getRenewalAction">;
+  auxServices: Required<Omit<AuxServiceHost, "getRenewalAction">>;
   supervisor: Omit<SupervisorControl, "startPauseTimer">;
   binaries: Pick<RedisBinaryProvider, "getSource"> & {
     /** Returns the output of `redis-server --version` from the directory `binaries`, or from PATH if it is null. */

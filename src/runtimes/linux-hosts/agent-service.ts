@@ -21,6 +21,7 @@ import type { RestartHolds } from "../node-host.ts";
 import type { Runtime } from "../runtime.ts";
 import type { AgentApi, RemoteLogFile } from "./agent-api.ts";
 import type { AgentLocks } from "./agent-locks.ts";
+import { probeAuxService, withVirtualIp } from "./hosts-aux-services.ts";
 import type { StateReplica } from "./state-replica.ts";
 import { UnitLauncher } from "./unit-launcher.ts";
 import { writeStartFiles } from "../local/start-files.ts";
@@ -88,7 +89,11 @@ export function createAgentService(topology: Topology, locks: AgentLocks, replic
       "install",
     ]),
     auxServices: {
-      inspect: async () => ((await auxServices?.inspect()) ?? []).map(withUnitState),
+      inspect: async () =>
+        ((await auxServices?.inspect()) ?? []).map((service) =>
+          withVirtualIp(topology, withUnitState(service)),
+        ),
+      isReady: async (id) => probeAuxService(topology, id),
       getPendingChanges: async () => auxServices?.getPendingChanges() ?? [],
       prepare: async () => auxServices?.prepare(),
       start: async (id) => requireAuxServices(local).start(id),

@@ -6,8 +6,8 @@ import { findAuxService } from "../../config/aux-services.ts";
 import { findNode, listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import type { StateRecord } from "../../state/cluster-store.ts";
 import { listLogFiles } from "../../state/log-files.ts";
-import type { AuxServiceHost } from "../aux-service-host.ts";
 import { NO_SECRETS, type Secrets } from "../credentials.ts";
+import { ensureMetricsToken } from "../host/aux-service-secrets.ts";
 import {
   createCertificateManager,
   createEffectiveConfigReader,
@@ -24,6 +24,7 @@ import { createEmptyRedisOnDiskState, createEmptySentinelOnDiskState } from "../
 import type { StateDirectoryBinding, SupervisableRuntime, SupervisorControl } from "../runtime.ts";
 import { HostUnreachableError } from "./agent-transport.ts";
 import { HostGroup, listHostValues, type HostAgent } from "./host-group.ts";
+import { createHostsAuxServices } from "./hosts-aux-services.ts";
 import { createHostsDataFileManager } from "./hosts-data.ts";
 import { HostsClusterStore } from "./hosts-store.ts";
 import { RemoteLogMirrors } from "./remote-logs.ts";
@@ -90,7 +91,7 @@ export function createHostsRuntime(
       findStartBlockers: async (ids) =>
         (await Promise.all(ids.map((id) => getHost(id).api.conflicts.findStartBlockers([id])))).flat(),
     },
-    auxServices: createAuxServiceHost(cluster),
+    auxServices: createHostsAuxServices(topology, group),
     control: createNodeControl(cluster),
     holds: {
       set: async (id, untilMs, reason) => getHost(id).api.holds.set(id, untilMs, reason),
@@ -159,6 +160,7 @@ export async function ensureSharedSecrets(
         "bring the excluded host back, or remove it from vedette.yaml to create an empty cluster",
       );
     await generate();
+    if (topology.monitoring !== null) ensureMetricsToken(topology);
     await store.publishSecrets();
   } finally {
     await lease.release();
@@ -320,19 +322,5 @@ function createSupervisorControl({ topology, group }: HostsCluster): SupervisorC
 
     // Every host's supervisor ends an expired pause, and systemd keeps the supervisors running.
     startPauseTimer: async () => {},
-  };
-}
-
-function createAuxServiceHost({ group, getHost }: HostsCluster): AuxServiceHost {
-  return {
-    inspect: async () => listHostValues(await group.observe((api) => api.auxServices.inspect())).flat(),
-    getPendingChanges: async () => (await group.callAll((api) => api.auxServices.getPendingChanges())).flat(),
-    prepare: async () => void (await group.callAll((api) => api.auxServices.prepare())),
-    start: async (id) => getHost(id).api.auxServices.start(id),
-    reload: async (id) => getHost(id).api.auxServices.reload(id),
-    setAside: async (id, part) => getHost(id).api.auxServices.setAside(id, part),
-    getRenewalAction: () => "restart",
-    drainProxy: async () => {},
-    holdProxy: async () => {},
   };
 }

@@ -59,6 +59,7 @@ import {
   readSecretOrEmpty,
   getGrafanaPassword,
   getGrafanaPasswordFile,
+  getMetricsTokenFile,
   createHttpProxyResolver,
 } from "../host/aux-service-secrets.ts";
 import { getSupervisorEnv } from "../host/child-environment.ts";
@@ -290,7 +291,7 @@ class LocalAuxServices implements AuxServiceHost {
     const monitoring = requireMonitoring(topology);
     const passwordFile = monitoring.grafana?.passwordFile ?? getGrafanaPasswordFile(this.paths.root);
     const view = {
-      targets: LOCAL_PROMETHEUS_TARGETS,
+      targets: { ...LOCAL_PROMETHEUS_TARGETS, metricsTokenFile: getMetricsTokenFile(topology) },
       resolveSecretPath: (file: string) => file,
       resolveSecretUrl: (file: string) => ({ url: readSecretOrEmpty(file) }),
       resolveHttpProxy: createHttpProxyResolver(false),

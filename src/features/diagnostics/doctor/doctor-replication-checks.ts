@@ -25,7 +25,7 @@ export function diagnoseReplication(ctx: DoctorContext): DoctorFinding[] {
   return [
     checkBacklogSize(ctx),
     ...checkAnnouncedAddresses(ctx),
-    checkProxyRouting(ctx),
+    ...checkProxyRouting(ctx),
     ...checkWritesToReplicas(ctx),
   ].filter((each) => each !== null);
 }
@@ -76,19 +76,18 @@ function checkAnnouncedAddresses({ diagnostics }: DoctorContext): DoctorFinding[
  * Reports a proxy that does not route to the master, because it hangs or knows too few Sentinels. Skipped
  * when there is no master.
  */
-function checkProxyRouting(ctx: DoctorContext): DoctorFinding | null {
-  const proxy = ctx.snapshot.auxServices.find(({ kind }) => kind === "proxy");
-  if (
-    proxy === undefined ||
-    ctx.diagnostics.proxyReachesMaster !== false ||
-    findMasterDoctorContext(ctx) === null
-  )
-    return null;
-  return createDoctorFinding("PROXY_NOT_ROUTING", "error", proxy.node, {
-    message: `${proxy.node} is running at ${proxy.url} but does not route connections to the master`,
-    action: `fix the other findings first; then run kill -9 ${proxy.pid ?? "on its process"}, and the supervisor restarts the proxy; see vedette logs ${proxy.node}`,
-    risk: "clients that connect only through the proxy cannot reach Redis",
-  });
+function checkProxyRouting(ctx: DoctorContext): DoctorFinding[] {
+  if (findMasterDoctorContext(ctx) === null) return [];
+  const proxies = ctx.snapshot.auxServices.filter(({ node }) =>
+    ctx.diagnostics.nonRoutingProxies.includes(node),
+  );
+  return proxies.map((proxy) =>
+    createDoctorFinding("PROXY_NOT_ROUTING", "error", proxy.node, {
+      message: `${proxy.node} is running at ${proxy.url} but does not route connections to the master`,
+      action: `fix the other findings first; then run kill -9 ${proxy.pid ?? "on its process"}${proxy.hostName === undefined ? "" : ` on host ${proxy.hostName}`}, and the supervisor restarts the proxy; see vedette logs ${proxy.node}`,
+      risk: "clients that connect only through the proxy cannot reach Redis",
+    }),
+  );
 }
 
 /** The maximum number of client addresses listed in a message. */

@@ -37,6 +37,18 @@ export const SERVICE_FINDINGS = {
     meaning: "The proxy is enabled, but HAProxy is not installed.",
     action: "Install HAProxy and run `vedette up`, or set `proxy: off`.",
   },
+  VIRTUAL_IP_MISSING: {
+    severities: ["error", "warning"],
+    meaning:
+      "No reachable host has the address in `proxy.virtualIp`. Either keepalived is not running, or no proxy routes to the master. This is normal for a few seconds while the address moves. The finding is a warning if an unreachable host may have the address.",
+    action: "Read the journal of the unit `vedette-keepalived@NAME` on a host, and run `vedette up`.",
+  },
+  VIRTUAL_IP_CONFLICT: {
+    severities: ["warning"],
+    meaning:
+      "Several hosts have the address in `proxy.virtualIp`, because they do not receive each other's VRRP packets.",
+    action: "Allow IP protocol 112 between the hosts in every firewall.",
+  },
   PROXY_NOT_ROUTING: {
     severities: ["error"],
     meaning:

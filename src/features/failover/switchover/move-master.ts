@@ -29,7 +29,7 @@ import {
   type Context,
 } from "../../../engine/context.ts";
 import { observeWithoutLogs, observeCluster } from "../../../engine/observe-cluster.ts";
-import { identifyProxyBackend } from "../../../engine/proxy-probe.ts";
+import { identifyProxyBackend, listRunningProxyAddresses } from "../../../engine/proxy-probe.ts";
 import {
   propagatePromotion,
   startSentinelFailover,
@@ -47,7 +47,6 @@ import {
   type MasterMoveMeasurements,
 } from "./switchover-record.ts";
 import type { StepOf } from "../../../engine/steps.ts";
-import { isProxyRunning } from "../../../engine/actions/aux-service-steps.ts";
 import { renewReplicationErrorBaseline } from "../../../engine/actions/replication-errors.ts";
 
 type MoveMasterStep = StepOf<"move-master">;
@@ -94,11 +93,11 @@ export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<vo
     if (isExternalMaster(snapshot, snapshot.master)) await renewReplicationErrorBaseline(ctx, connection);
     await suspendMinReplicas(ctx, to);
     await fenceOnReplicaDisconnect(ctx, step.from, connection);
-    const isProxied = await isProxyRunning(ctx);
+    const proxies = await listRunningProxyAddresses(ctx);
     // Suspend replication PINGs: one that the promoted replica never received would force a full resync.
-    if (isProxied)
+    if (proxies.length > 0)
       await setSwitchoverSetting(ctx, step.from, PING_PERIOD_DIRECTIVE, SWITCHOVER_PING_PERIOD_SECONDS);
-    const state = { ...step, connection, connectToMaster, to, snapshot, isProxied };
+    const state = { ...step, connection, connectToMaster, to, snapshot, proxies };
     const moveAndConfirm = async (pooledCtx: Context) => {
       const moved = await runPhases(pooledCtx, state);
       await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...(await requireRunningSwitchover(ctx)), moved });
@@ -154,7 +153,8 @@ interface MoveMasterState extends Omit<MoveMasterStep, "to"> {
   connection: RedisConnection;
   /** Opens another connection to the old master. */
   connectToMaster: () => Promise<RedisConnection>;
-  isProxied: boolean;
+  /** The write addresses of the running proxies. */
+  proxies: Address[];
   to: RedisNode;
   snapshot: Snapshot;
 }
@@ -352,14 +352,14 @@ async function enterDemoted(
 /** Demotes the old master once the proxy, if any, has switched. Returns its final write position. */
 async function demoteOldMaster(
   ctx: Context,
-  { connection, connectToMaster, isProxied }: MoveMasterState,
+  { connection, connectToMaster, proxies }: MoveMasterState,
   request: FailoverRequest,
   newMaster: RedisNode,
 ): Promise<WritePosition> {
   try {
-    if (isProxied) {
+    if (proxies.length > 0) {
       request.cancelFence();
-      await waitForProxySwitch(ctx, connection);
+      await waitForProxySwitch(ctx, connection, proxies);
     }
     return await demote(connection, newMaster);
   } catch (error) {
@@ -438,15 +438,19 @@ async function demote(connection: RedisConnection, { host, port }: RedisNode): P
  * lifted, writes wait, and clients are disconnected repeatedly; those that use Sentinel find the new master
  * immediately.
  */
-async function waitForProxySwitch(ctx: Context, connection: RedisConnection): Promise<void> {
+async function waitForProxySwitch(
+  ctx: Context,
+  connection: RedisConnection,
+  proxies: readonly Address[],
+): Promise<void> {
   const { runId } = getServerInfo(await queryInfo(connection, "server"));
   await connection.call("CLIENT", "PAUSE", String(PROXY_WRITE_PAUSE_MS), "WRITE");
   // the original value was recorded when the fence was set
   await connection.call("CONFIG", "SET", "min-replicas-to-write", "0");
   const hasProxySwitched = async () => {
     await connection.call("CLIENT", "KILL", "TYPE", "normal");
-    const backend = await identifyProxyBackend(ctx);
-    return backend !== null && backend.runId !== runId;
+    const backends = await Promise.all(proxies.map((address) => identifyProxyBackend(ctx, address)));
+    return backends.every((backend) => backend !== null && backend.runId !== runId);
   };
   await pollUntil(hasProxySwitched, { timeoutMs: PROXY_SWITCH_TIMEOUT_MS, intervalMs: 50, clock: ctx.clock });
 }

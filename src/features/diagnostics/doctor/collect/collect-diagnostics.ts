@@ -14,7 +14,7 @@ import type {
 import type { Snapshot, Address } from "../../../../cluster/snapshot.ts";
 import { isSameAddress } from "../../../../config/names-and-addresses.ts";
 import { RUNTIME_TRAITS } from "../../../../config/runtime-traits.ts";
-import { getProxyHost } from "../../../../config/settings/proxy-settings.ts";
+import { getProxyClientHost } from "../../../../config/settings/proxy-settings.ts";
 import {
   findNodeByAddress,
   type NodeId,
@@ -103,7 +103,7 @@ export async function collectDiagnostics(
         .filter(({ node }) => isManagedAndUp(snapshot, node)),
       access: await collectAccessDiagnostics(ctx, snapshot),
       unreachableAddresses: await findUnreachableAddresses(ctx, snapshot),
-      proxyReachesMaster: await checkProxyReachesMaster(ctx, snapshot),
+      nonRoutingProxies: await listNonRoutingProxies(ctx, snapshot),
       backups,
       installed,
       service: collectSystemdUnitDiagnostics(ctx.topology, snapshot, root),
@@ -125,14 +125,17 @@ async function findServerPath({ runtime }: Context): Promise<string | null> {
 }
 
 /**
- * Returns whether the proxy routes to a master, or null if no proxy is running. Retries briefly, because the
+ * Returns the running proxies that do not route to a master. Retries briefly, because a
  * proxy may have just started or may still be discovering a new master.
  */
-async function checkProxyReachesMaster(ctx: Context, { auxServices }: Snapshot): Promise<boolean | null> {
-  const isRunning = auxServices.some(({ kind, state }) => kind === "proxy" && state === "running");
-  if (!isRunning) return null;
+async function listNonRoutingProxies(ctx: Context, { auxServices }: Snapshot): Promise<string[]> {
+  const running = auxServices.filter(({ kind, state }) => kind === "proxy" && state === "running");
   const pollOptions = { timeoutMs: PROXY_CHECK_TIMEOUT_MS, intervalMs: 200, clock: ctx.clock };
-  return (await pollUntil(() => isProxyRoutingToMaster(ctx), pollOptions)) === true;
+  const results = running.map(async ({ node }) => {
+    const isRouting = () => ctx.runtime.auxServices?.isReady?.(node) ?? isProxyRoutingToMaster(ctx);
+    return (await pollUntil(isRouting, pollOptions)) === true ? [] : [node];
+  });
+  return (await Promise.all(results)).flat();
 }
 
 /**
@@ -277,12 +280,13 @@ async function queryNodeAccess(ctx: Context, node: ClusterNode): Promise<NodeAut
 /**
  * Sends a plaintext PING to the proxy. Any Redis reply, including NOAUTH, means that the proxy forwarded it.
  */
-async function probeProxyPlaintext({ topology: { proxy } }: Context, snapshot: Snapshot): Promise<boolean> {
+async function probeProxyPlaintext({ topology }: Context, snapshot: Snapshot): Promise<boolean> {
+  const { proxy } = topology;
   if (proxy === null || !snapshot.auxServices.some(({ kind, pid }) => kind === "proxy" && pid !== null))
     return false;
   const options = {
     ...NO_CREDENTIALS,
-    host: getProxyHost(proxy),
+    host: getProxyClientHost(topology),
     port: proxy.writePort,
     timeoutMs: SLOW_QUERY_TIMEOUT_MS,
   };
