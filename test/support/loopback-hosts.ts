@@ -9,12 +9,11 @@ import { pollUntil } from "../../src/base/clock.ts";
 import { tryOrNull } from "../../src/base/errors.ts";
 import { listAuxServices } from "../../src/config/aux-services.ts";
 import { loadTopology } from "../../src/config/load-topology.ts";
-import { LOCAL_HOST_FILE } from "../../src/config/settings/host-settings.ts";
+import { AGENT_KEY_FILE, LOCAL_HOST_FILE } from "../../src/config/settings/host-settings.ts";
 import { isOnLocalHost, listAllNodes, type Topology } from "../../src/config/topology.ts";
 import { createContext, type Context } from "../../src/engine/context.ts";
 import { readSecrets } from "../../src/runtimes/host/cluster-secrets.ts";
 import { resolvePackageFile } from "../../src/runtimes/host/package-files.ts";
-import { AGENT_KEY_FILE } from "../../src/runtimes/linux-hosts/agent-transport.ts";
 import { HostGroup, listHostValues } from "../../src/runtimes/linux-hosts/host-group.ts";
 import { createHostsRuntime } from "../../src/runtimes/linux-hosts/hosts-runtime.ts";
 import { removeTree } from "../../src/state/state-files.ts";
@@ -187,11 +186,8 @@ export class LoopbackHosts {
   private install(name: string): void {
     const dir = this.getHostDir(name);
     mkdirSync(dir, { mode: 0o700, recursive: true });
-    const backup = { dir: join(dir, "backups"), ...(this.settings["backup"] as object | undefined) };
-    writeFileSync(
-      join(dir, "vedette.yaml"),
-      stringify({ ...this.settings, stateDir: join(dir, "state"), backup }),
-    );
+    const backup = { dir: "backups", ...(this.settings["backup"] as object | undefined) };
+    writeFileSync(join(dir, "vedette.yaml"), stringify({ ...this.settings, stateDir: "state", backup }));
     writeFileSync(join(dir, LOCAL_HOST_FILE), `${name}\n`);
     writeFileSync(join(dir, AGENT_KEY_FILE), `${this.key}\n`);
     const topology = this.getTopology(name);

@@ -28,6 +28,9 @@ export const HOSTS_CONFIG_DIR = "/etc/vedette";
 /** The file next to a host's `vedette.yaml` that contains the name of that host. Workstations do not have it. */
 export const LOCAL_HOST_FILE = "this-host";
 
+/** The file next to a host's `vedette.yaml` that contains the agents' pre-shared key: 32 bytes in hexadecimal. */
+export const AGENT_KEY_FILE = "agent.key";
+
 /** The default of `agentPort` is this much higher than `redis.port`, so that clusters on the same hosts differ. */
 export const AGENT_PORT_OFFSET = 10_000;
 

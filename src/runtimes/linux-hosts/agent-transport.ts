@@ -7,6 +7,7 @@ import { pipeline } from "node:stream/promises";
 import type { ConnectionOptions } from "node:tls";
 import { describeError, getErrorCode, UsageError, VedetteError } from "../../base/errors.ts";
 import { formatHostPort } from "../../config/names-and-addresses.ts";
+import { AGENT_KEY_FILE } from "../../config/settings/host-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { readText } from "../../state/state-files.ts";
 import type { AgentApi } from "./agent-api.ts";
@@ -14,9 +15,6 @@ import type { AgentApi } from "./agent-api.ts";
 // Calls between hosts: `POST /PART/METHOD` over HTTPS, with the arguments and the result as JSON. A last argument or
 // a result that is a stream is sent as the body. Both sides authenticate with the cluster's pre-shared key, which
 // does not expire and does not depend on `security.tls`.
-
-/** The file next to a host's `vedette.yaml` that contains the pre-shared key: 32 bytes in hexadecimal. */
-export const AGENT_KEY_FILE = "agent.key";
 
 /** Node.js selects a pre-shared key's cipher reliably only with TLS 1.2. This one has forward secrecy. */
 const TLS_OPTIONS = { ciphers: "ECDHE-PSK-CHACHA20-POLY1305", maxVersion: "TLSv1.2" } as const;
