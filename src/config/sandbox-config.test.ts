@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { parseTopology } from "./load-topology.ts";
 import { renderSandboxConfig } from "./sandbox-config.ts";
+import { getMaxClients } from "./topology.ts";
 
 function loadSandbox(text: string, withMonitoring = false) {
   const { topology } = parseTopology(text, "/srv/app/vedette.yaml", "the topology");
@@ -28,6 +29,18 @@ describe("sandbox configuration", () => {
     );
     expect(copy.backup.dir).toBe("/tmp/copy/backups");
     expect(copy.backup).toMatchObject({ s3: null, schedule: null, pointInTime: false });
+  });
+
+  it("copies the node counts, security and per-node settings of a cluster on plain hosts", () => {
+    const copy = loadSandbox(`
+hosts: [a, b, { ssh: c, witness: true }]
+redis: { nodes: { redis-b: { config: { maxclients: 500 } } } }
+`);
+    expect(copy).toMatchObject({ runtime: "local", hosts: [], stateDir: "/tmp/copy/.vedette/mymaster" });
+    expect(copy.redis.nodes.map((node) => getMaxClients(node) === 500)).toEqual([false, true]);
+    expect(copy.sentinel.nodes.map(({ host }) => host)).toEqual(["127.0.0.1", "127.0.0.1", "127.0.0.1"]);
+    expect(copy.security.auth).toBe("acl");
+    expect(copy.security.tls).not.toBeNull();
   });
 
   it("runs as local processes regardless of the cluster's runtime", () => {

@@ -1,5 +1,6 @@
 import { isMap, parseDocument } from "yaml";
 import { ALERT_NAMES, ALERT_DEFAULTS, type AlertName } from "./settings/alert-defaults.ts";
+import { listRedisNodeIds, listSentinelIds } from "./names-and-addresses.ts";
 import type { Topology } from "./topology.ts";
 import type { MonitoringSettings } from "./settings/monitoring-settings.ts";
 import { listProxyPorts } from "./settings/proxy-settings.ts";
@@ -54,6 +55,9 @@ export function renderSandboxConfig(
   // Remove the original's locations. In a shared backup store, the copy's backups would be mistaken for the
   // original's.
   for (const key of [
+    "hosts",
+    "sshConfig",
+    "agentPort",
     "stateDir",
     "backup",
     "announce",
@@ -74,6 +78,7 @@ export function renderSandboxConfig(
       for (const name of EXTERNAL_DIRECTIVES[part]) deleteKey([part, "nodes", id, "config", name]);
     }
   }
+  if (topology.hosts.length > 0) replaceHostDefaults();
   const sentinelPort = firstPort + topology.redis.nodes.length;
   setKey(["name"], topology.name);
   setKey(["runtime"], "local");
@@ -102,6 +107,25 @@ export function renderSandboxConfig(
   const { password } = topology.security;
   if (password?.from === "file") setKey(["security", "passwordFile"], password.path);
   return document.toString();
+
+  /** Sets the values that `hosts` implies, and gives the per-node settings the names of the copy's nodes. */
+  function replaceHostDefaults(): void {
+    const { redis, sentinel, security } = topology;
+    setKey(["naming"], "numbered");
+    setKey(["redis", "replicas"], redis.nodes.length - 1);
+    setKey(["sentinel", "count"], sentinel.nodes.length);
+    setKey(["security", "auth"], security.auth);
+    setKey(["security", "tls"], security.tls === null ? "off" : "on");
+    const newIds = {
+      redis: listRedisNodeIds(redis.nodes.length - 1, "numbered"),
+      sentinel: listSentinelIds(sentinel.nodes.length),
+    };
+    for (const part of ["redis", "sentinel"] as const) {
+      const overrides = document.getIn([part, "nodes"], true);
+      for (const pair of isMap(overrides) ? overrides.items : [])
+        pair.key = newIds[part][topology[part].nodes.findIndex(({ id }) => id === String(pair.key))];
+    }
+  }
 
   function deleteKey(keys: string[]): void {
     const parent = document.getIn(keys.slice(0, -1), true);

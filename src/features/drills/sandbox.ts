@@ -37,6 +37,8 @@ export async function startDrillSandbox(
 ): Promise<DrillSandbox> {
   if (RUNTIME_TRAITS[topology.runtime].usesImages)
     report("the sandbox cluster runs as local processes on this host, not in containers");
+  if (topology.localHost !== null)
+    report(`the sandbox cluster runs all its nodes on host ${topology.localHost}`);
   const dir = mkdtempSync(join(tmpdir(), "vedette-sandbox-"));
   let ports: PortBlock | null = null;
   let tempCluster: TemporaryCluster | null = null;
