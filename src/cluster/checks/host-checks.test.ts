@@ -1,0 +1,89 @@
+import { describe, expect, it } from "vitest";
+import { buildHostsSnapshot } from "../../../test/support/hosts-snapshot.ts";
+import { evaluateDiscovery, evaluateFailover, planWriteProbe } from "../availability.ts";
+import { createSnapshotWithTopology } from "../cluster-view.ts";
+import { evaluateFindings } from "../evaluate-findings.ts";
+import { checkSentinelsResponsive } from "../preconditions.ts";
+import { toHostsJson } from "../status-json.ts";
+
+function listProblems(...faults: Parameters<typeof buildHostsSnapshot>) {
+  const { topology, snapshot } = buildHostsSnapshot(...faults);
+  return evaluateFindings(topology, snapshot).filter(({ severity }) => severity !== "info");
+}
+
+describe("findings about hosts", () => {
+  it("reports nothing about placement when three hosts are healthy", () => {
+    const { topology, snapshot } = buildHostsSnapshot();
+    expect(evaluateFindings(topology, snapshot)).toEqual([]);
+  });
+
+  it("reports a lost replica host once, without findings about its nodes", () => {
+    expect(listProblems({ c: "lost" })).toMatchObject([
+      {
+        code: "HOST_UNREACHABLE",
+        message:
+          "host c is unreachable, and the state of redis-c and redis-sentinel-c is unknown: no reply from its agent",
+        action: expect.stringContaining("--exclude-host c"),
+      },
+    ]);
+  });
+
+  it("also says that a failover follows when the lost host has the master", () => {
+    expect(listProblems({ a: "lost" })).toMatchObject([
+      { code: "HOST_UNREACHABLE" },
+      { code: "MASTER_DOWN", message: expect.stringContaining("will promote a replica") },
+    ]);
+  });
+
+  it("reports only the agent when the host's node and Sentinel reply", () => {
+    expect(listProblems({ b: "agent-down" })).toMatchObject([
+      {
+        code: "AGENT_DOWN",
+        severity: "warning",
+        action: expect.stringContaining(
+          "on host b, run sudo systemctl restart vedette-agent@mymaster.service",
+        ),
+      },
+    ]);
+  });
+
+  it("advises systemctl start for each stopped unit", () => {
+    expect(listProblems({ b: "units-stopped" }).map(({ code, action }) => `${code}: ${action}`)).toEqual([
+      "NODE_DOWN: on host b, run sudo systemctl start vedette-redis@mymaster.service",
+      "SENTINEL_DOWN: on host b, run sudo systemctl start vedette-sentinel@mymaster.service",
+      "SUPERVISOR_DOWN: on host b, run sudo systemctl start vedette-supervisor@mymaster.service",
+    ]);
+  });
+
+  it("does not advise a Vedette command when hosts that refuse connections cost the quorum", () => {
+    const problems = listProblems({ b: "refusing", c: "refusing" });
+    expect(problems.map(({ code }) => code)).toEqual(["HOST_UNREACHABLE", "HOST_UNREACHABLE", "NO_QUORUM"]);
+    for (const { action } of problems)
+      expect(action).toMatch(/^on host ., run sudo systemctl start vedette@/);
+  });
+
+  it("answers unknown, and reports only the isolation, when a majority of the hosts is silent", () => {
+    const faults = { b: "lost", c: "lost" } as const;
+    const { topology, snapshot } = buildHostsSnapshot(faults);
+    expect(listProblems(faults).map(({ code }) => code)).toEqual(["HOST_ISOLATED"]);
+    const unknown = { ok: null, reason: expect.stringContaining("this host cannot see the cluster") };
+    expect(planWriteProbe(snapshot)).toMatchObject({ answer: unknown });
+    expect(evaluateDiscovery(topology, snapshot)).toEqual(unknown);
+    expect(evaluateFailover(topology, snapshot)).toEqual(unknown);
+  });
+
+  it("refuses a pause when a Sentinel on a lost host may be running", () => {
+    const { topology, snapshot } = buildHostsSnapshot({ c: "lost" });
+    const refusal = checkSentinelsResponsive(createSnapshotWithTopology(topology, snapshot));
+    expect(refusal?.next).toBe("bring host c back, then pause again");
+  });
+
+  it("lists each host's state and supervisor in the JSON output", () => {
+    const { topology, snapshot } = buildHostsSnapshot({ b: "agent-down", c: "lost" });
+    expect(toHostsJson(topology, snapshot).map(({ state, supervisor }) => [state, supervisor])).toEqual([
+      ["up", "running"],
+      ["agent-down", "unknown"],
+      ["unreachable", "unknown"],
+    ]);
+  });
+});
