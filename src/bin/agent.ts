@@ -4,14 +4,19 @@ import { systemClock } from "../base/clock.ts";
 import { describeError, UsageError } from "../base/errors.ts";
 import { loadTopology } from "../config/load-topology.ts";
 import { parseBindEntry } from "../config/names-and-addresses.ts";
+import type { Topology } from "../config/topology.ts";
 import { ErrorDeduplicator } from "../engine/supervisor-task.ts";
+import { collectOwnSupportFiles } from "../features/diagnostics/support-bundle/collect-cluster-hosts.ts";
+import type { AgentApi } from "../runtimes/linux-hosts/agent-api.ts";
 import { AgentLocks } from "../runtimes/linux-hosts/agent-locks.ts";
 import { createAgentService } from "../runtimes/linux-hosts/agent-service.ts";
 import { createAgentServer, readAgentKey } from "../runtimes/linux-hosts/agent-transport.ts";
+import { DrillFaultReverter } from "../runtimes/linux-hosts/drill-fault-reverter.ts";
 import { HostGroup } from "../runtimes/linux-hosts/host-group.ts";
 import { StateReplica } from "../runtimes/linux-hosts/state-replica.ts";
+import { getLockHolder } from "../state/file-locks.ts";
 import { getStatePaths } from "../state/state-paths.ts";
-import { createProcessLogger } from "../terminal/process-logger.ts";
+import { createFileWriter, createProcessLogger, writeToStdout } from "../terminal/process-logger.ts";
 
 /** How often the agent fetches the other hosts' changes, in ms. Only the history and missed writes depend on it. */
 const PULL_INTERVAL_MS = 2_000;
@@ -26,8 +31,13 @@ let log = createProcessLogger("agent", null);
 async function runAgent(args: string[]): Promise<never> {
   const { values } = parseArgs({ args, options: { file: { type: "string", short: "f" } } });
   const { topology } = loadTopology(values.file ?? null, process.cwd());
-  log = createProcessLogger("agent", topology);
   const paths = getStatePaths(topology);
+  // `vedette logs` reads the file. Standard output goes to the journal.
+  const writeToFile = createFileWriter(paths.log("agent"));
+  log = createProcessLogger("agent", topology, (line) => {
+    writeToStdout(line);
+    writeToFile(line);
+  });
   const group = new HostGroup(topology);
   const locks = new AgentLocks(paths);
   const replica = new StateReplica(paths, group);
@@ -46,7 +56,7 @@ async function runAgent(args: string[]): Promise<never> {
     LOCK_CHECK_INTERVAL_MS,
   );
 
-  const service = createAgentService(topology, locks, replica);
+  const service = addDiagnostics(topology, createAgentService(topology, locks, replica));
   const addresses = topology.hosts.find(({ name }) => name === topology.localHost)?.bind ?? [];
   for (const address of addresses.map(parseBindEntry)) {
     const host = { "*": "0.0.0.0", "::*": "::" }[address] ?? address;
@@ -58,6 +68,25 @@ async function runAgent(args: string[]): Promise<never> {
     await replica.pull();
     await systemClock.sleep(PULL_INTERVAL_MS);
   }
+}
+
+/** Adds the support bundle's files to the agent's methods, and starts reverting the faults of killed drills. */
+function addDiagnostics(topology: Topology, service: Omit<AgentApi, "support">): AgentApi {
+  const operationLock = getStatePaths(topology).lockDir("operation");
+  const faults = new DrillFaultReverter(service, () => getLockHolder(operationLock)?.kind === "drill");
+  const reportRevert = (action: string, error?: unknown) =>
+    error === undefined
+      ? log(`${action}, because a drill ended without reverting its fault`, { level: "warn" })
+      : log(`${action} after a drill: ${describeError(error)}`, { level: "error", err: error });
+  setInterval(() => {
+    faults.revertAbandoned(reportRevert).catch((error: unknown) => reportRevert("reading the lock", error));
+  }, LOCK_CHECK_INTERVAL_MS);
+  const collectSupportFiles = async () =>
+    collectOwnSupportFiles(topology, [
+      ...(await service.nodes.inspect()),
+      ...(await service.auxServices.inspect()),
+    ]);
+  return { ...service, ...faults.createTrackedParts(), support: { collectSupportFiles } };
 }
 
 runAgent(process.argv.slice(2)).catch((error: unknown) => {

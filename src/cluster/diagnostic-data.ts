@@ -12,6 +12,8 @@ export interface ClusterDiagnostics {
   /** When the diagnostics were collected (wall clock ms). */
   collectedAt: number;
   host: HostDiagnostics;
+  /** The entries in `hosts` whose agent replied. They replace `host`. Absent with other runtimes. */
+  hosts?: InspectedHost[];
   /** The data nodes that replied. */
   nodes: NodeDiagnostics[];
   /** The Sentinels that replied. */
@@ -41,8 +43,8 @@ export interface ClusterDiagnostics {
   /** The server that nodes would run if they started now, or null if it cannot be determined. */
   installed: InstalledServerBuild | null;
   /**
-   * The path of the server binary, with symbolic links resolved. Null if it is not found or the runtime is
-   * not local.
+   * The path of the server binary, with symbolic links resolved. Null if it is not found or the nodes run
+   * in containers.
    */
   serverPath: string | null;
 }
@@ -75,6 +77,24 @@ export interface HostDiagnostics {
   hugePages: string | null;
   /** The kernel setting `net.core.somaxconn`. */
   somaxconn: number | null;
+}
+
+/** What a host's agent reports about its host. */
+export interface HostFacts extends HostDiagnostics, Pick<NodeDiagnostics, "fileLimit" | "disk"> {
+  /** The version of the running agent, and a hash of its code. */
+  build: string;
+  /** A hash of the `vedette.yaml` that the agent has loaded. */
+  configHash: string;
+  /** Whether the cluster's target starts at boot, as `systemctl is-enabled` prints it. Null if unknown. */
+  bootState: string | null;
+  /** The host's clock (Unix ms). */
+  time: number;
+}
+
+export interface InspectedHost extends HostFacts {
+  name: string;
+  /** A lower bound for how far its clock is ahead of this host's, in ms. Negative if it is behind. */
+  clockAheadMs: number;
 }
 
 export interface NodeDiagnostics {

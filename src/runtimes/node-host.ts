@@ -99,6 +99,11 @@ export interface NodeControl {
    * caller or the supervisor starts it, unless `autoRestarts` is `always`.
    */
   injectFault(node: NodeId, fault: ProcessFault): Promise<void>;
+  /**
+   * Records whether a drill has changed a node's passwords in memory, so that the runtime restarts the node if the
+   * drill is killed. Absent if the runtime cannot detect that.
+   */
+  readonly markPartitioned?: (node: NodeId, isActive: boolean) => Promise<void>;
 }
 
 /** Keeps a former master from starting as master during a failover. */

@@ -4,6 +4,7 @@ import type { ClusterNode, NodeId } from "../config/topology.ts";
 import type { AclUser } from "../config/acl-users.ts";
 import type { ClusterStore, Lease, LeaseWaitOptions } from "../state/cluster-store.ts";
 import type { AuxServiceHost } from "./aux-service-host.ts";
+import type { HostInspector } from "./host-inspector.ts";
 import type { NodeDataFileManager } from "./node-data.ts";
 import type {
   NodeResourceConflictFinder,
@@ -292,6 +293,8 @@ export interface RuntimeDiagnostics {
    * the nodes do not run in containers.
    */
   readonly getHealthCheckCommands: (() => Promise<ReadonlyMap<NodeId, readonly string[] | null>>) | null;
+  /** Returns the inspector of an entry in `hosts`. Absent with other runtimes. */
+  readonly inspectHost?: (hostName: string) => HostInspector;
 }
 
 /**

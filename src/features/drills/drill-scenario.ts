@@ -188,8 +188,8 @@ const REQUIREMENT_CHECKS = {
     redis.nodes.every((node) => node.appendOnly)
       ? null
       : "AOF is disabled for a node in vedette.yaml, so that node would lose its data when it is killed",
-  supervisor: ({ runtime }, environment) => {
-    if (RUNTIME_TRAITS[runtime].runsCommandsInCluster)
+  supervisor: ({ runtime, hosts }, environment) => {
+    if (RUNTIME_TRAITS[runtime].runsCommandsInCluster && hosts.length === 0)
       return "the drill runs in the supervisor's pod, so killing the supervisor would also kill the drill";
     return environment.hasSupervisor ? null : "the supervisor is not running";
   },

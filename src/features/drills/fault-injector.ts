@@ -131,7 +131,7 @@ export class FaultInjector {
       case "kill-supervisor":
         this.isSupervisorKilled = true;
         await this.ctx.runtime.supervisor.kill();
-        this.recordEvent("fault", null, "supervisor killed (SIGKILL)");
+        this.recordEvent("fault", null, `${this.describeSupervisors()} killed (SIGKILL)`);
     }
   }
 
@@ -284,7 +284,11 @@ export class FaultInjector {
   private async startSupervisor(): Promise<void> {
     await this.ctx.runtime.supervisor.start();
     this.isSupervisorKilled = false;
-    this.recordEvent("heal", null, "supervisor started");
+    this.recordEvent("heal", null, `${this.describeSupervisors()} started`);
+  }
+
+  private describeSupervisors(): string {
+    return this.ctx.topology.hosts.length > 0 ? "the supervisors of all hosts" : "supervisor";
   }
 
   private getTargetNodes(target: DrillTarget): ClusterNode[] {
@@ -325,6 +329,7 @@ export class PartitionFault {
 
   async inject(): Promise<void> {
     this.active = true;
+    await this.ctx.runtime.control.markPartitioned?.(this.node.id, true);
     await this.withConnection(this.ctx.access, async (redis) => {
       this.lastClientId = Number(await redis.call("CLIENT", "ID"));
       await this.lock(redis);
@@ -335,6 +340,7 @@ export class PartitionFault {
   async revert(): Promise<void> {
     await this.withConnection(this.getPartitionAccess(), (redis) => this.unlock(redis));
     this.active = false;
+    await this.ctx.runtime.control.markPartitioned?.(this.node.id, false);
   }
 
   private async lock(redis: RedisConnection): Promise<void> {

@@ -1,38 +1,31 @@
 import { readFile, stat } from "node:fs/promises";
 import { UsageError, VedetteError, getErrorCode } from "../../base/errors.ts";
-import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
-import { listAuxServices } from "../../config/aux-services.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { mergeLogsByTime, parseLogLine, type LogLine } from "../../runtimes/logs/log-lines.ts";
 import { LogReader } from "../../runtimes/logs/log-reader.ts";
-
-/** The name under which the supervisor's log is listed among the node logs. */
-const SUPERVISOR_LOG_NAME: NodeId = "supervisor";
+import { listLogSources } from "../../runtimes/logs/log-sources.ts";
 
 /** How often followed logs are checked for new lines. */
 const POLL_INTERVAL_MS = 250;
 
-/** Lists everything that has a log: all nodes, the auxiliary services and the supervisor. */
-export function listLogNames(topology: Topology): NodeId[] {
-  return [
-    ...[...listAllNodes(topology), ...listAuxServices(topology)].map(({ id }) => id),
-    SUPERVISOR_LOG_NAME,
-  ];
-}
-
 /**
- * Returns the requested log names, or all of them if none was requested.
+ * Returns the requested log names, or all of them if none was requested. On plain hosts, `supervisor` and `agent`
+ * select those of all hosts.
  * @throws {UsageError} for an unknown name; the error lists the valid names
  */
 export function selectLogs(topology: Topology, requested: readonly NodeId[]): NodeId[] {
-  const names = listLogNames(topology);
-  const unknown = requested.find((name) => !names.includes(name));
+  const sources = listLogSources(topology);
+  const names = sources.map(({ id }) => id);
+  const expand = (name: string) =>
+    sources.flatMap(({ id, fileName }) => (id === name || fileName === name ? id : []));
+  const unknown = requested.find((name) => expand(name).length === 0);
   if (unknown !== undefined) {
     throw new UsageError(`reading the log of ${unknown}: cluster ${topology.name} has no such node`, {
       next: `choose one of: ${names.join(", ")}`,
     });
   }
-  return requested.length === 0 ? names : [...new Set(requested)];
+  return requested.length === 0 ? names : [...new Set(requested.flatMap(expand))];
 }
 
 /** Creates a reader for each of the named logs. */

@@ -23,6 +23,8 @@ const HISTORY_POLL_INTERVAL_MS = 250;
  * history is polled.
  */
 const REORDER_DELAY_MS = 400;
+/** The delay on plain hosts, where an agent fetches the history of the other hosts every 2 s. */
+const HOSTS_REORDER_DELAY_MS = 2_600;
 
 /** The stream of all events of one cluster: the events of every Sentinel, and new history entries. */
 export class ClusterEventStream {
@@ -63,7 +65,9 @@ export class ClusterEventStream {
     // the error.
     const controller = new AbortController();
     const stopSignal = AbortSignal.any([signal, controller.signal]);
-    const buffer = new EventReorderBuffer(REORDER_DELAY_MS);
+    const buffer = new EventReorderBuffer(
+      this.ctx.topology.hosts.length > 0 ? HOSTS_REORDER_DELAY_MS : REORDER_DELAY_MS,
+    );
     const enqueue = (event: ClusterEvent) => buffer.add(event);
     const flush = async () => {
       while (!stopSignal.aborted) {

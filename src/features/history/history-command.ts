@@ -30,6 +30,7 @@ import { parseHistoryRange } from "./history-range.ts";
 import { readFailovers, findUnparsableSentinelLogs } from "./read-failovers.ts";
 import { createEventFormatter, createEventNoiseFilter } from "./render-events.ts";
 import { fetchSentinelVoterIds } from "./sentinel-subscription.ts";
+import { warnAboutUnreachableHosts } from "./unreachable-host-logs.ts";
 import { describeAvailabilityTotals, sumAvailability } from "./write-gaps.ts";
 
 /**
@@ -45,6 +46,7 @@ export async function runHistoryCommand(invocation: Invocation): Promise<number>
   }
   const range = parseHistoryRange(options, Date.now());
   const ctx = openPasswordOptionalContext(io, options);
+  await warnAboutUnreachableHosts(ctx, (line) => io.log(line));
   const status = {
     availabilityHeartbeat: await ctx.runtime.store.read(AVAILABILITY_HEARTBEAT_RECORD),
     supervisor: await ctx.runtime.supervisor.getStatus(),
@@ -76,6 +78,7 @@ async function runEventsCommand({ io, options }: Invocation): Promise<number> {
   const { count, since } = parseHistoryRange(options, Date.now());
   const ctx = openPasswordOptionalContext(io, options);
   await warnAboutForeignNodes(io, ctx);
+  await warnAboutUnreachableHosts(ctx, (line) => io.log(line));
   const signal = follow ? createStopAbortSignal() : null;
   const stream = new ClusterEventStream(ctx);
   const names = { topology: ctx.topology, voters: await fetchSentinelVoterIds(ctx) };

@@ -10,10 +10,14 @@ import {
   createNodeNameFormatter,
 } from "../../terminal/text-format.ts";
 import { formatLogLineJson, selectLogs, followLogs, tailMergedLogs, openLogs } from "./cluster-logs.ts";
+import { LogHostMonitor } from "./unreachable-host-logs.ts";
 
 const DEFAULT_LINES = 50;
 
-/** Implements `vedette logs`: prints the nodes' logs merged by time, and new lines with `--follow`. */
+/**
+ * Implements `vedette logs`: prints the nodes' logs merged by time, and new lines with `--follow`. Without `--follow`,
+ * returns 1 if the host of a selected log is unreachable.
+ */
 export async function runLogsCommand({ io, args, options }: Invocation): Promise<number> {
   const count = parseLineCount(options.lines);
   const ctx = openPasswordOptionalContext(io, options);
@@ -25,12 +29,22 @@ export async function runLogsCommand({ io, args, options }: Invocation): Promise
   };
   // Install the signal handlers before printing, because the reader may interrupt right after the first line.
   const interrupted = options.follow ? createStopAbortSignal() : null;
-  const lines = await tailMergedLogs(readers, count);
+  const hosts = new LogHostMonitor(ctx, names, (line) => io.log(line));
+  const [lines, isComplete] = await Promise.all([tailMergedLogs(readers, count), hosts.check()]);
   printLines(lines);
-  if (interrupted !== null) await followLogs(ctx, readers, interrupted, printLines);
-  else if (lines.length === 0 && count > 0)
+  if (interrupted !== null) {
+    const printNewLines = (added: LogLine[]) => printLines(added.filter((line) => hosts.isNewLine(line)));
+    // Stop watching if a log cannot be read, so that the process exits.
+    const finished = new AbortController();
+    await Promise.all([
+      followLogs(ctx, readers, interrupted, printNewLines).finally(() => finished.abort()),
+      hosts.watch(finished.signal),
+    ]);
+    return 0;
+  }
+  if (lines.length === 0 && count > 0 && isComplete)
     io.log(`no log entries found in ${ctx.topology.logs.dir ?? `${ctx.topology.stateDir}/log`}`);
-  return 0;
+  return isComplete ? 0 : 1;
 }
 
 function parseLineCount(text: string | undefined): number {

@@ -10,6 +10,7 @@ import {
   type MonthlyAvailabilityReport,
 } from "./monthly-report.ts";
 import { readFailovers } from "./read-failovers.ts";
+import { warnAboutUnreachableHosts } from "./unreachable-host-logs.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson, writeOutputFile } from "../../terminal/io.ts";
@@ -26,6 +27,7 @@ export async function runReportCommand({ io, args, options }: Invocation): Promi
   if (range === null)
     throw new UsageError(`reading ${month}: expected a month such as 2026-12 (default: the current month)`);
   const ctx = openPasswordOptionalContext(io, options);
+  await warnAboutUnreachableHosts(ctx, (line) => io.log(line));
   const [snapshot, history] = [await observeCluster(ctx), await ctx.runtime.store.readHistory()];
   const failovers = await readFailovers(ctx, history, range.fromMs);
   const summary = buildMonthlyAvailabilityReport(snapshot, history, failovers, range);

@@ -22,7 +22,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import type { LogSettings } from "../../config/settings/log-settings.ts";
-import { listLogNames } from "../../features/history/cluster-logs.ts";
+import { listLogSources } from "../logs/log-sources.ts";
 import { tryAcquireLock } from "../../state/file-locks.ts";
 import { ensureLogDir, openLogFile } from "../../state/log-files.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
@@ -187,7 +187,7 @@ it("deletes the log of every node and service, and no other file", () => {
   const names = [
     "proxy: on\nmonitoring: { alertmanager: { webhook: 'http://a' } }",
     "naming: numbered",
-  ].flatMap((text) => listLogNames(parseTestTopology(text).topology));
+  ].flatMap((text) => listLogSources(parseTestTopology(text).topology).map(({ id }) => id));
   const others = ["notes.txt", "redis-master.log.1.gz", "redis-server.log"];
   for (const name of [...names.map((each) => `${each}.log`), ...others]) writeFileSync(join(dir, name), "");
   deleteLogs(dir);

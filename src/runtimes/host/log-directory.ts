@@ -33,7 +33,7 @@ import type { OwnedResource } from "../runtime.ts";
 /** Matches the name of every log that Vedette writes, with its rotated files. No other file is moved or deleted. */
 const LOG_FILE_NAME = new RegExp(
   String.raw`^(?:redis-(?:exporter-)?(?:master|(?:slave-|sentinel-)?\d+)|redis-(?:proxy|console|prometheus|alertmanager|grafana)|` +
-    String.raw`supervisor|archive|backup|prune|drill|lost-writes|certs-renew|pause|watchdog)\.log(?:\.\d+|\.tmp)?$`,
+    String.raw`supervisor|agent|archive|backup|prune|drill|lost-writes|certs-renew|pause|watchdog)\.log(?:\.\d+|\.tmp)?$`,
 );
 
 const SETGID = 0o2000;

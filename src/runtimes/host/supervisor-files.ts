@@ -57,7 +57,7 @@ export function createSupervisorFileAccessors(
     rotateLogs: () => {
       if (holdsLock()) ensureLogDir(paths.logs);
       const { maxBytes, keep } = topology.logs;
-      for (const name of [...listAllNodes(topology).map(({ id }) => id), "supervisor"]) {
+      for (const name of [...listAllNodes(topology).map(({ id }) => id), "supervisor", "agent"]) {
         const log = paths.log(name);
         // Also share an existing log, because its writer recreates it if a user deletes it.
         if (rotateLog(log, maxBytes, keep) || existsSync(log)) shareLogFile(log);

@@ -1,5 +1,6 @@
 import type { Readable } from "node:stream";
 import type { AuxServiceHost } from "../aux-service-host.ts";
+import type { HostInspector } from "../host-inspector.ts";
 import type { NodeDataFileManager } from "../node-data.ts";
 import type {
   EffectiveConfigReader,
@@ -88,6 +89,8 @@ export interface AgentApi {
     /** Streams one of those files from byte `start`. */
     read(id: NodeId, identity: string, start: number): Promise<Readable>;
   };
+  host: Omit<HostInspector, "collectSupportFiles">;
+  support: Pick<HostInspector, "collectSupportFiles">;
   uploads: {
     /** Stores a stream in a temporary file, and returns the file's path on the host. */
     create(content: Readable): Promise<string>;

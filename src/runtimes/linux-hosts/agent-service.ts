@@ -22,6 +22,7 @@ import type { Runtime } from "../runtime.ts";
 import type { AgentApi, RemoteLogFile } from "./agent-api.ts";
 import type { AgentLocks } from "./agent-locks.ts";
 import { probeAuxService, withVirtualIp } from "./hosts-aux-services.ts";
+import { createHostFactsReader } from "./host-facts.ts";
 import type { StateReplica } from "./state-replica.ts";
 import { UnitLauncher } from "./unit-launcher.ts";
 import { writeStartFiles } from "../local/start-files.ts";
@@ -31,7 +32,11 @@ import { readServerVersion } from "../local/local-binaries.ts";
 const SUPERVISOR_ID = "supervisor";
 
 /** Creates the methods of this host's agent. Most belong to the local runtime, with systemd running the processes. */
-export function createAgentService(topology: Topology, locks: AgentLocks, replica: StateReplica): AgentApi {
+export function createAgentService(
+  topology: Topology,
+  locks: AgentLocks,
+  replica: StateReplica,
+): Omit<AgentApi, "support"> {
   const paths = getStatePaths(topology);
   const launcher = new UnitLauncher(topology, paths);
   const secrets = createCurrentSecrets(topology);
@@ -112,6 +117,7 @@ export function createAgentService(topology: Topology, locks: AgentLocks, replic
       },
     },
     logs: createLogAccess(paths),
+    host: createHostFactsReader(topology),
     uploads: createUploadArea(join(paths.root, "uploads")),
     blobs: {
       exists: (name) => store.getBlob(name).exists(),

@@ -17,11 +17,17 @@ import {
   type ControlHostState,
 } from "../host/control-plane.ts";
 import { readStateRecord } from "../host/file-store.ts";
-import { createLocalBinaryProvider } from "../local/local-binaries.ts";
+import { collectLocalBinaryInfo, createLocalBinaryProvider } from "../local/local-binaries.ts";
 import { LocalNodeDataFileManager } from "../local/local-data.ts";
+import { listLogSources } from "../logs/log-sources.ts";
 import type { NodeControl, NodeObserver, NodeRecordReader } from "../node-host.ts";
 import { createEmptyRedisOnDiskState, createEmptySentinelOnDiskState } from "../node-records.ts";
-import type { StateDirectoryBinding, SupervisableRuntime, SupervisorControl } from "../runtime.ts";
+import type {
+  RuntimeDiagnostics,
+  StateDirectoryBinding,
+  SupervisableRuntime,
+  SupervisorControl,
+} from "../runtime.ts";
 import { HostUnreachableError } from "./agent-transport.ts";
 import { HostGroup, listHostValues, type HostAgent } from "./host-group.ts";
 import { createHostsAuxServices } from "./hosts-aux-services.ts";
@@ -66,6 +72,7 @@ export function createHostsRuntime(
   const passwords = createPasswordRotator(cluster);
   const certificates = createCertificateManager(cluster);
   const mirrors = new RemoteLogMirrors();
+  const logSources = listLogSources(topology);
   const publishAfter = (change: Promise<void>) => change.then(() => store.publishSecrets());
   return {
     isLocal: false,
@@ -106,9 +113,11 @@ export function createHostsRuntime(
     data,
     logs: {
       async listFiles(id) {
-        const host = group.members.find(({ name }) => name === findHostName(topology, id));
+        const { fileName = id, hostName = topology.localHost } =
+          logSources.find((each) => each.id === id) ?? {};
+        const host = group.members.find(({ name }) => name === hostName);
         if (host === undefined) return [];
-        return host === group.local ? listLogFiles(paths.log(id)) : mirrors.listFiles(host, id);
+        return host === group.local ? listLogFiles(paths.log(fileName)) : mirrors.listFiles(host, fileName);
       },
     },
     config: {
@@ -138,7 +147,7 @@ export function createHostsRuntime(
     },
     accessMigration: null,
     resources: null,
-    diagnostics: null,
+    diagnostics: createDiagnostics(cluster),
   };
 }
 
@@ -244,8 +253,22 @@ function createNodeControl({ group, getHost }: HostsCluster): NodeControl {
   return {
     start: async (id, options) => getHost(id).api.control.start(id, options),
     injectFault: async (id, fault) => getHost(id).api.control.injectFault(id, fault),
+    markPartitioned: async (id, isActive) => getHost(id).api.control.markPartitioned?.(id, isActive),
     listOrphanedNodes: async () => (await group.callAll((api) => api.control.listOrphanedNodes())).flat(),
     stop: async (id, mode, timeoutMs) => getHost(id).api.control.stop(id, mode, timeoutMs),
+  };
+}
+
+function createDiagnostics({ topology, group }: HostsCluster): RuntimeDiagnostics {
+  return {
+    getEnvironmentInfo: async () => ({ binaries: await collectLocalBinaryInfo(topology), docker: null }),
+    getHealthCheckCommands: null,
+    inspectHost: (name) => ({
+      getFacts: async () => group.get(name).callQuickly((api) => api.host.getFacts()),
+      getProcessUsage: async (pid) => group.get(name).callQuickly((api) => api.host.getProcessUsage(pid)),
+      getFreeMemory: async (exiting) => group.get(name).api.host.getFreeMemory(exiting),
+      collectSupportFiles: async () => group.get(name).api.support.collectSupportFiles(),
+    }),
   };
 }
 

@@ -1,8 +1,13 @@
-import type { Snapshot } from "../../../cluster/snapshot.ts";
+import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
 import { createRefusalError } from "../../../base/errors.ts";
 import { readFreeMemory } from "../../../engine/memory-headroom.ts";
 import type { Context } from "../../../engine/context.ts";
-import { findCapacityProblems, findConfigLimitProblems, type DataSetSize } from "./capacity-problems.ts";
+import {
+  findCapacityProblems,
+  findConfigLimitProblems,
+  type DataSetSize,
+  type HostCapacity,
+} from "./capacity-problems.ts";
 
 /**
  * Throws if a data set does not fit the configured databases, `maxmemory`, the host's memory or the disks.
@@ -21,12 +26,8 @@ export async function assertDataSetFits(
   const diskSpaces = await Promise.all(
     nodes.map(async ({ id }) => ({ id, space: await runtime.data.getDiskUsage(id).catch(() => null) })),
   );
-  // The memory of the running nodes counts as free, because they stop before the data is loaded.
-  const stopping = snapshot.nodes.flatMap(({ pid, memoryBytes }) =>
-    pid === null || memoryBytes === null ? [] : [{ pid, bytes: memoryBytes }],
-  );
   const host = {
-    memory: readFreeMemory(runtime, stopping),
+    memory: await readMemoryAfterStop(runtime, snapshot),
     diskSpace: new Map(diskSpaces.flatMap(({ id, space }) => (space === null ? [] : [[id, space] as const]))),
   };
   const problems = findCapacityProblems(nodes, host, size);
@@ -43,4 +44,20 @@ export async function assertDataSetFits(
     `${action}: ${problems.join("; ")}`,
     `free up memory or disk space, or raise the limits in vedette.yaml (databases, maxmemory), then retry${hint}`,
   );
+}
+
+/** The memory of the running nodes counts as free, because they stop before the data is loaded. */
+async function readMemoryAfterStop(
+  runtime: Context["runtime"],
+  { nodes, hostByNode }: Snapshot,
+): Promise<HostCapacity["memory"]> {
+  const toExiting = ({ pid, memoryBytes }: RedisStatus) =>
+    pid === null || memoryBytes === null ? [] : [{ pid, bytes: memoryBytes }];
+  const inspectHost = runtime.diagnostics?.inspectHost;
+  if (inspectHost === undefined) return readFreeMemory(runtime, nodes.flatMap(toExiting));
+  const entries = nodes.map(async (status) => {
+    const name = hostByNode?.get(status.node) ?? "";
+    return [name, await inspectHost(name).getFreeMemory(toExiting(status))] as const;
+  });
+  return { byHost: new Map(await Promise.all(entries)) };
 }

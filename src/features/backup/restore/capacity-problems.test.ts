@@ -38,6 +38,18 @@ it("reports a data set that exceeds maxmemory, the host's memory or a disk", () 
   ).toEqual([]);
 });
 
+it("needs memory for only one node on each plain host", () => {
+  const { nodes } = createClusterBuilder().master("m").replica("r").sentinels(1).topology.redis;
+  const byHost = new Map([
+    ["a", { bytes: 3 * GB, cgroup: null }],
+    ["b", { bytes: 2 * GB, cgroup: null }],
+  ]);
+  const problems = findCapacityProblems(nodes, { memory: { byHost }, diskSpace: new Map() }, size);
+  expect(problems.filter((problem) => !problem.includes("maxmemory"))).toEqual([
+    "host b needs 2.2 GB of memory for this data, but 2 GB are free",
+  ]);
+});
+
 it("reports keys in a database that a node does not have, which would make it exit", () => {
   const { nodes } = createClusterBuilder()
     .master("m", {}, { directives: { databases: ["32"] } })

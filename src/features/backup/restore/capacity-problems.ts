@@ -26,8 +26,8 @@ export interface DataSetSize {
 }
 
 export interface HostCapacity {
-  /** The memory available to all nodes together at the time the data is loaded. */
-  memory: FreeMemory;
+  /** The memory available at the time the data is loaded: to all nodes together, or on each entry in `hosts`. */
+  memory: FreeMemory | { byHost: ReadonlyMap<string, FreeMemory> };
   /**
    * The disk space of each node. Empty if the cluster has never run, because the data directories may not
    * exist yet.
@@ -83,19 +83,25 @@ function checkMaxMemory(nodes: readonly RedisNode[], { memoryBytes }: DataSetSiz
   ];
 }
 
-/**
- * Checks that the host has enough memory for all nodes together, since all nodes of a topology share one
- * host.
- */
+/** Checks that each entry in `hosts` has enough memory for its node, or else that this host has enough for all. */
 function checkHostMemory(
   { length }: readonly RedisNode[],
-  host: HostCapacity,
+  { memory }: HostCapacity,
   { memoryBytes }: DataSetSize,
 ): string[] {
+  if ("byHost" in memory) {
+    const perNode = memoryBytes * MEMORY_FACTOR;
+    return [...memory.byHost]
+      .filter(([, free]) => free.bytes < perNode)
+      .map(
+        ([name, free]) =>
+          `host ${name} needs ${prettyBytes(perNode)} of memory for this data, but ${describeFreeMemory(free)}`,
+      );
+  }
   const needed = memoryBytes * length * MEMORY_FACTOR;
-  if (needed <= host.memory.bytes) return [];
+  if (needed <= memory.bytes) return [];
   return [
-    `${length} nodes need ${prettyBytes(needed)} of memory for this data, but ${describeFreeMemory(host.memory)}`,
+    `${length} nodes need ${prettyBytes(needed)} of memory for this data, but ${describeFreeMemory(memory)}`,
   ];
 }
 

@@ -65,6 +65,7 @@ const BLOCKING_CODES: ReadonlySet<string> = new Set([
   "RESTORE_UNFINISHED",
   "NOT_STARTED",
   "ALL_DOWN",
+  "HOST_ISOLATED",
   "NODE_AUTH",
   "CERTIFICATE_EXPIRES",
 ]);
@@ -130,12 +131,19 @@ function findCause(ctx: DoctorContext, finding: Finding): FindingCause {
   if (code === "REPLICA_LAGS") return { cause: describeLagCause(ctx, finding) };
   if (code === "REPLICA_LINK_DOWN") return findLinkDownCause(ctx, finding);
   if (code === "NO_QUORUM" && node !== null) return { remedy: planQuorumFix(ctx, node) };
-  if (code === "SUPERVISOR_DOWN" && snapshot.pause === null) return { remedy: { do: "start-supervisor" } };
+  if (code === "SUPERVISOR_DOWN" && canStartSupervisors(snapshot))
+    return { remedy: { do: "start-supervisor" } };
   const config = topology.redis.nodes.find(({ id }) => id === node);
   if (config === undefined) return {};
   const setting = getCorrectiveSetting(code, config, snapshot);
   if (setting === null) return {};
   return { remedy: { do: "set-config", node: config.id, settings: [setting] } };
+}
+
+/** The fix starts the supervisors of all hosts, so it needs every agent and every unit. */
+function canStartSupervisors({ pause, supervisor, unreachableHosts }: Snapshot): boolean {
+  const hasStoppedUnit = supervisor.perHost?.some(({ isUnitStopped }) => isUnitStopped) === true;
+  return pause === null && unreachableHosts === undefined && !hasStoppedUnit;
 }
 
 /**

@@ -6,7 +6,9 @@ import {
   type DoctorFinding,
 } from "./diagnosis.ts";
 import { formatCoarseDuration, isRecent, countRecentLogLines } from "./relative-time.ts";
-import { getMaxClients } from "../../../config/topology.ts";
+import { checkEachHost, diagnoseClusterHosts } from "./doctor-multi-host-checks.ts";
+import { getHostUnitName } from "../../../config/settings/host-settings.ts";
+import { formatHostSuffix, getMaxClients, type NodeId } from "../../../config/topology.ts";
 import { formatBytes } from "../../../base/units.ts";
 import type { NodeDiagnostics, SentinelDiagnostics } from "../../../cluster/diagnostic-data.ts";
 
@@ -28,16 +30,17 @@ const DISK_HEADROOM_BYTES = 64 * 2 ** 20;
  */
 export function diagnoseHost(ctx: DoctorContext): DoctorFinding[] {
   return [
-    checkOvercommitSetting(ctx),
-    checkHugePages(ctx),
-    checkSomaxconn(ctx),
+    ...checkEachHost(ctx, checkOvercommitSetting),
+    ...checkEachHost(ctx, checkHugePages),
+    ...checkEachHost(ctx, checkSomaxconn),
+    ...checkClocks(ctx),
+    ...diagnoseClusterHosts(ctx),
     checkPendingUpgrade(ctx),
     checkServiceExecutables(ctx),
     checkServiceCgroup(ctx),
     ...ctx.nodes.flatMap((node) => [
-      checkFileLimit(node),
-      checkClockSkew(node),
-      checkDiskSpace(node),
+      checkFileLimit(ctx, node),
+      checkDiskSpace(ctx, node),
       checkSlowFsync(ctx, node),
       checkContainerHealthCheck(node),
     ]),
@@ -150,7 +153,10 @@ function checkSomaxconn({ nodes, diagnostics }: DoctorContext): DoctorFinding | 
   });
 }
 
-function checkFileLimit({ id, node, status, diagnostics }: DoctorNodeContext): DoctorFinding | null {
+function checkFileLimit(
+  { topology }: DoctorContext,
+  { id, node, status, diagnostics }: DoctorNodeContext,
+): DoctorFinding | null {
   const { fileLimit: limit } = diagnostics;
   // With too few file descriptors, Redis lowers `maxclients` at startup and only logs it
   // (adjustOpenFilesLimit).
@@ -159,17 +165,35 @@ function checkFileLimit({ id, node, status, diagnostics }: DoctorNodeContext): D
   if (limit === null || limit >= requiredFds) return null;
   return createDoctorFinding("FILE_LIMIT", "warning", id, {
     message: `${id} has an open file limit of ${limit}, but maxclients ${maxClients} requires ${requiredFds}`,
-    action: `raise the limit (ulimit -n, or LimitNOFILE in the systemd unit that starts Vedette), then run vedette restart ${id}`,
+    action:
+      node.hostName === undefined
+        ? `raise the limit (ulimit -n, or LimitNOFILE in the systemd unit that starts Vedette), then run vedette restart ${id}`
+        : `on host ${node.hostName}, raise LimitNOFILE with sudo systemctl edit ${getHostUnitName(topology.name, "redis")}, then run vedette restart ${id}`,
     risk: `at most ${limit - RESERVED_FDS} clients can connect, or half as many through the proxy`,
     evidence: { limit, needed: requiredFds },
   });
 }
 
-function checkClockSkew({ id, diagnostics: { clockAheadMs } }: DoctorNodeContext): DoctorFinding | null {
+/** Compares the clock of each entry in `hosts`, or else of each data node, with this host's. */
+function checkClocks({ topology, diagnostics: { hosts }, nodes }: DoctorContext): (DoctorFinding | null)[] {
+  if (hosts === undefined)
+    return nodes.map(({ id, diagnostics }) =>
+      checkClockSkew(id, id, diagnostics.clockAheadMs, "this host's clock"),
+    );
+  const reference = `that of host ${topology.localHost}`;
+  return hosts.map(({ name, clockAheadMs }) => checkClockSkew(null, `host ${name}`, clockAheadMs, reference));
+}
+
+function checkClockSkew(
+  id: NodeId | null,
+  subject: string,
+  clockAheadMs: number | null,
+  reference: string,
+): DoctorFinding | null {
   if (clockAheadMs === null || Math.abs(clockAheadMs) < CLOCK_SKEW_THRESHOLD_MS) return null;
   const direction = clockAheadMs > 0 ? "ahead of" : "behind";
   return createDoctorFinding("CLOCK_SKEW", "warning", id, {
-    message: `the clock of ${id} is ${formatCoarseDuration(Math.abs(clockAheadMs))} ${direction} this host's clock`,
+    message: `the clock of ${subject} is ${formatCoarseDuration(Math.abs(clockAheadMs))} ${direction} ${reference}`,
     action:
       "enable time synchronization (chrony or systemd-timesyncd) on both hosts: run timedatectl set-ntp true as root",
     risk: "keys expire too early or too late after a failover, and checks of certificate validity and backup age give wrong results",
@@ -177,11 +201,14 @@ function checkClockSkew({ id, diagnostics: { clockAheadMs } }: DoctorNodeContext
   });
 }
 
-function checkDiskSpace({ id, status, diagnostics: { disk } }: DoctorNodeContext): DoctorFinding | null {
+function checkDiskSpace(
+  { topology }: DoctorContext,
+  { id, status, diagnostics: { disk } }: DoctorNodeContext,
+): DoctorFinding | null {
   const needed = (status.memoryBytes ?? 0) + DISK_HEADROOM_BYTES;
   if (disk === null || disk.freeBytes >= needed) return null;
   return createDoctorFinding("DISK_SPACE", "warning", id, {
-    message: `the disk of ${id} has ${formatBytes(disk.freeBytes)} of ${formatBytes(disk.totalBytes)} free; a save or an AOF rewrite may need ${formatBytes(needed)}`,
+    message: `the disk of ${id}${formatHostSuffix(topology, id)} has ${formatBytes(disk.freeBytes)} of ${formatBytes(disk.totalBytes)} free; a save or an AOF rewrite may need ${formatBytes(needed)}`,
     action:
       "free up space or enlarge the disk (vedette backup prune lists the backups that can be deleted); see docs/runbooks/disk-full.md",
     risk: "the AOF grows until the disk is full, and then the node does not accept writes",
@@ -190,15 +217,14 @@ function checkDiskSpace({ id, status, diagnostics: { disk } }: DoctorNodeContext
 }
 
 function checkSlowFsync(
-  { now }: DoctorContext,
+  { topology, now }: DoctorContext,
   { id, diagnostics: { log, metrics } }: DoctorNodeContext,
 ): DoctorFinding | null {
   const slowFsyncs = countRecentLogLines(log, /fsync is taking too long/i, 600_000, now);
   if (slowFsyncs === 0) return null;
   return createDoctorFinding("DISK_SLOW", "warning", id, {
     message: `fsync on ${id} took more than 2 s ${slowFsyncs === 1 ? "once" : `${slowFsyncs} times`} in the last 10 min (${metrics["aof_delayed_fsync"] ?? 0} delayed fsyncs since the node started)`,
-    action:
-      "check for other disk activity (iostat -x 1), or move the nodes to a dedicated disk; if AOF rewrites are the cause, set no-appendfsync-on-rewrite yes under redis.config",
+    action: `check for other disk activity${formatHostSuffix(topology, id)} (iostat -x 1), or move the nodes to a dedicated disk; if AOF rewrites are the cause, set no-appendfsync-on-rewrite yes under redis.config`,
     risk: "the node blocks during a slow fsync, and up to 2 s of writes are lost if the host crashes",
     evidence: { slowFsyncs, delayedFsyncs: metrics["aof_delayed_fsync"] ?? 0 },
   });
@@ -244,7 +270,7 @@ const CONFIG_SAVE_OK_PATTERN =
  * mounted as a single file.
  */
 function checkConfigSaved(
-  { now }: DoctorContext,
+  { topology, now }: DoctorContext,
   { node, log }: NodeDiagnostics | SentinelDiagnostics,
 ): DoctorFinding | null {
   const line = log.findLast(
@@ -254,7 +280,7 @@ function checkConfigSaved(
     return null;
   return createDoctorFinding("CONFIG_UNSAVED", "error", node, {
     message: `${node} cannot save its configuration: ${line.message}`,
-    action: `make sure that its configuration directory (under the state directory) is writable and that the disk has free space, then run vedette restart ${node}`,
+    action: `make sure that its configuration directory (under the state directory${formatHostSuffix(topology, node)}) is writable and that the disk has free space, then run vedette restart ${node}`,
     risk: "after a restart, it uses an outdated configuration, such as a former master or an old config epoch",
     evidence: { log: line.message },
   });

@@ -1,5 +1,6 @@
 import type { NodeId } from "../../../config/topology.ts";
 import { getConfiguredEvictionPolicy } from "../../../cluster/checks/data-node-checks.ts";
+import { checkEachHost } from "./doctor-multi-host-checks.ts";
 import { isRecent } from "./relative-time.ts";
 import {
   createDoctorFinding,
@@ -22,7 +23,7 @@ const FRAGMENTATION_THRESHOLD = { ratio: 1.4, bytes: 32 * 2 ** 20 };
  */
 export function diagnoseMemory(ctx: DoctorContext): DoctorFinding[] {
   return [
-    checkTotalMaxMemory(ctx),
+    ...checkEachHost(ctx, checkTotalMaxMemory),
     ...checkMissingMaxMemory(ctx),
     ...ctx.nodes.map(checkFragmentation),
     ...checkKeyEviction(ctx),
@@ -39,7 +40,7 @@ function checkTotalMaxMemory({ nodes, diagnostics }: DoctorContext): DoctorFindi
   if (memoryBytes === null || totalBytes <= MAX_MEMORY_FRACTION * memoryBytes) return null;
   const perNodeMb = Math.floor((MAX_MEMORY_FRACTION * memoryBytes) / Math.max(1, nodes.length) / 2 ** 20);
   return createDoctorFinding("MEMORY_OVERCOMMITTED", "warning", null, {
-    message: `the nodes on this host can use ${formatBytes(totalBytes)} in total (maxmemory), and the host has ${formatBytes(memoryBytes)}: more than ${MAX_MEMORY_FRACTION * 100}% leaves too little memory for forks and buffers`,
+    message: `the nodes on ${diagnostics.hosts === undefined ? "this" : "the"} host can use ${formatBytes(totalBytes)} in total (maxmemory), and the host has ${formatBytes(memoryBytes)}: more than ${MAX_MEMORY_FRACTION * 100}% leaves too little memory for forks and buffers`,
     action: `set maxmemory to ${perNodeMb}mb or less under redis.config in vedette.yaml, then run vedette up`,
     risk: "the kernel kills a node when memory runs out, most likely during a save or a full resync",
     evidence: { maxmemorySumBytes: totalBytes, hostMemoryBytes: memoryBytes },

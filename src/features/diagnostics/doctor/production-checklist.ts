@@ -316,11 +316,11 @@ function checkLogCollection({ topology }: ChecklistInputs): ChecklistResult {
     local: logFiles,
     docker: "the containers' logs",
     kubernetes: logFiles,
-    hosts: logFiles,
+    hosts: `the journal or ${logFiles} on every host`,
   };
   return {
     result: "unverified",
-    observed: "logs are rotated and stored on this host",
+    observed: `logs are rotated and stored on ${topology.hosts.length > 0 ? "each" : "this"} host`,
     action: `configure your log collector to read ${locations[topology.runtime]}`,
   };
 }

@@ -22,4 +22,16 @@ export const HOST_FINDINGS = {
     action:
       "Run `sudo systemctl restart vedette-agent@NAME.service` on the host. If the agent is running, check that the firewall allows `agentPort` between the hosts.",
   },
+  HOSTS_DIFFER: {
+    severities: ["warning"],
+    meaning:
+      "The agents run different builds of Vedette or have loaded different copies of `vedette.yaml`. An update was interrupted or skipped a host, or the file was edited on a host.",
+    action: "Run `vedette up` from a workstation.",
+  },
+  UNITS_DISABLED: {
+    severities: ["warning"],
+    meaning:
+      "The cluster's systemd target is not enabled on a host, so its processes do not start after a reboot.",
+    action: "Run `sudo systemctl enable vedette@NAME.target` on the host.",
+  },
 } satisfies FindingTopic;

@@ -4,6 +4,7 @@ import {
   listAuxServices,
   type AuxServiceKind,
 } from "../../../config/aux-services.ts";
+import { getHostProcessId } from "../../../config/settings/host-settings.ts";
 import { listAllNodes, type Topology } from "../../../config/topology.ts";
 
 /** One row of `vedette ps`. */
@@ -15,7 +16,7 @@ export interface ProcessRow extends NodeProcess {
   cpuMs: number | null;
 }
 
-/** Builds the rows of `vedette ps` in topology order, with the supervisor last. */
+/** Builds the rows of `vedette ps` in topology order, with the supervisors last. */
 export function buildProcessRows(
   topology: Topology,
   processes: readonly NodeProcess[],
@@ -37,24 +38,45 @@ export function buildProcessRows(
     return {
       ...nodeProcess,
       kind,
-      ports: ports.get(nodeProcess.node) ?? [],
+      ports: ports.get(kind === "supervisor" ? kind : nodeProcess.node) ?? [],
       rssBytes: usage?.rssBytes ?? null,
       cpuMs: usage?.cpuMs ?? null,
     };
   };
+  // The supervisor is expected to run only if at least one other process is.
+  const shouldSupervisorRun = processes.some(({ shouldRun }) => shouldRun);
   return [
     ...processes.map((nodeProcess) => withUsage(kinds.get(nodeProcess.node) ?? "redis", nodeProcess)),
-    withUsage("supervisor", {
-      node: "supervisor",
-      state: supervisor.pid === null ? "stopped" : "running",
-      pid: supervisor.pid,
-      startedAt: supervisor.startedAt,
-      reason: supervisor.hungSince === undefined ? null : "not responding",
-      // The supervisor is expected to run only if at least one other process is.
-      shouldRun: processes.some(({ shouldRun }) => shouldRun),
-      isInBackoff: false,
-    }),
+    ...listSupervisorProcesses(topology, supervisor, shouldSupervisorRun).map((each) =>
+      withUsage("supervisor", each),
+    ),
   ];
+}
+
+function listSupervisorProcesses(
+  { hosts }: Topology,
+  supervisor: SupervisorStatus,
+  shouldRun: boolean,
+): NodeProcess[] {
+  const toProcess = (node: string, status: SupervisorStatus | undefined): NodeProcess => ({
+    node,
+    state: status === undefined ? "unknown" : status.pid === null ? "stopped" : "running",
+    pid: status?.pid ?? null,
+    startedAt: status?.startedAt ?? null,
+    reason: describeSupervisorProblem(status),
+    shouldRun,
+    isInBackoff: false,
+  });
+  if (hosts.length === 0) return [toProcess("supervisor", supervisor)];
+  return hosts.map(({ name }) => {
+    const status = supervisor.perHost?.find(({ hostName }) => hostName === name);
+    return { ...toProcess(getHostProcessId("supervisor", name), status), hostName: name };
+  });
+}
+
+function describeSupervisorProblem(status: SupervisorStatus | undefined): string | null {
+  if (status?.hungSince !== undefined) return "not responding";
+  return status?.isUnitStopped === true ? "its systemd unit was stopped" : null;
 }
 
 /** Returns the output of `vedette ps --json`. */
@@ -64,8 +86,22 @@ export function toProcessListJson(cluster: string, rows: readonly ProcessRow[], 
     cluster,
     observedAt: new Date(now).toISOString(),
     processes: rows.map(
-      ({ node, kind, ports, pid, state, reason, shouldRun, isInBackoff, startedAt, rssBytes, cpuMs }) => ({
+      ({
         node,
+        hostName,
+        kind,
+        ports,
+        pid,
+        state,
+        reason,
+        shouldRun,
+        isInBackoff,
+        startedAt,
+        rssBytes,
+        cpuMs,
+      }) => ({
+        node,
+        hostName: hostName ?? null,
         kind,
         ports,
         pid,

@@ -1,5 +1,6 @@
 import { formatBytes } from "../../../base/units.ts";
 import { inspectAuxServices } from "../../../runtimes/aux-service-host.ts";
+import type { HostInspector } from "../../../runtimes/host-inspector.ts";
 import { getProcessUsage } from "../../../runtimes/local/process-usage.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
@@ -17,35 +18,76 @@ export async function runPsCommand({ io, options }: Invocation): Promise<number>
     inspectAuxServices(runtime.auxServices),
     runtime.supervisor.getStatus(),
   ]);
-  const rows = buildProcessRows(topology, [...processes, ...auxServices], supervisor, getProcessUsage);
+  const inspectHost = runtime.diagnostics?.inspectHost;
+  const all = [...processes, ...auxServices];
+  const rows =
+    inspectHost === undefined
+      ? buildProcessRows(topology, all, supervisor, getProcessUsage)
+      : await addRemoteUsage(
+          buildProcessRows(topology, all, supervisor, () => null),
+          inspectHost,
+        );
   if (options.json) printJson(io, toProcessListJson(topology.name, rows, clock.now()));
-  else io.out(renderProcessTable(rows, clock.now(), io.colors));
+  else io.out(renderProcessTable(rows, clock.now(), io.colors, topology.hosts.length > 0));
   return 0;
+}
+
+/** Asks each process's own host for its usage, because the same PID is another process on this host. */
+function addRemoteUsage(
+  rows: readonly ProcessRow[],
+  inspectHost: (hostName: string) => HostInspector,
+): Promise<ProcessRow[]> {
+  const addUsage = async (row: ProcessRow) => {
+    if (row.pid === null || row.hostName === undefined) return row;
+    return {
+      ...row,
+      ...(await inspectHost(row.hostName)
+        .getProcessUsage(row.pid)
+        .catch(() => null)),
+    };
+  };
+  return Promise.all(rows.map(addUsage));
 }
 
 /**
  * Renders `vedette ps`: a table of processes with their actual and desired state, followed by the reason for
  * each one that is not running.
  */
-export function renderProcessTable(rows: readonly ProcessRow[], now: number, colors: Colors): string {
+export function renderProcessTable(
+  rows: readonly ProcessRow[],
+  now: number,
+  colors: Colors,
+  showsHosts = false,
+): string {
   const usageColumns = ["UPTIME", "RSS", "CPU"].map(alignRight);
-  const columns = ["NODE", "KIND", "PORT", alignRight("PID"), "STATE", "SHOULD BE", ...usageColumns];
+  const columns = [
+    "NODE",
+    ...(showsHosts ? ["HOST"] : []),
+    "KIND",
+    "PORT",
+    alignRight("PID"),
+    "STATE",
+    "SHOULD BE",
+    ...usageColumns,
+  ];
   const cells = rows.map((row) => [
     row.node,
+    ...(showsHosts ? [row.hostName ?? "-"] : []),
     row.kind,
     row.ports.join(",") || "-",
     formatOrDash(row.pid),
     formatProcessState(row, colors),
-    row.shouldRun ? "up" : "down",
+    row.state === "unknown" ? "-" : row.shouldRun ? "up" : "down",
     row.startedAt === null || row.pid === null ? "-" : formatAge(now - row.startedAt),
     formatOrDash(row.rssBytes, formatBytes),
     formatOrDash(row.cpuMs, formatAge),
   ]);
-  const reasons = rows.flatMap(({ node, kind, state, reason }) =>
+  const notes = rows.flatMap(({ node, hostName, kind, state, reason }) =>
     reason === null || (state === "running" && kind !== "supervisor")
       ? []
-      : wrapText(`${node}: ${reason}`, TERMINAL_WIDTH),
+      : `${state === "unknown" ? `host ${hostName}` : node}: ${reason}`,
   );
+  const reasons = [...new Set(notes)].flatMap((note) => wrapText(note, TERMINAL_WIDTH));
   return [...renderTable(columns, cells), ...(reasons.length > 0 ? ["", ...reasons] : []), ""].join("\n");
 }
 

@@ -2,9 +2,9 @@ import { statfs } from "node:fs/promises";
 import os from "node:os";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { Snapshot } from "../../../cluster/snapshot.ts";
+import type { NodeProcess, Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError } from "../../../base/errors.ts";
-import type { Topology } from "../../../config/topology.ts";
+import { isOnLocalHost, type Topology } from "../../../config/topology.ts";
 import type { Context } from "../../../engine/context.ts";
 import {
   createJsonBundleFile,
@@ -53,6 +53,21 @@ export async function collectHostDiagnosticsFile(
     pid === null || runtime.processMonitor === null || (await runtime.processMonitor.getUsage(node)) === null
       ? { node, pid }
       : { node, pid, ...readProcessStats(pid) };
+  return createHostFile(topology, { processes: await Promise.all(processes.map(describeProcess)) });
+}
+
+/** Collects the same file in the agent of a plain host, for the processes on that host. */
+export function collectOwnHostFile(
+  topology: Topology,
+  processes: readonly NodeProcess[],
+): Promise<CollectedBundleFiles> {
+  return createHostFile(topology, {
+    system: describeSystem(),
+    processes: processes.map(({ node, pid }) => ({ node, pid, ...(pid !== null && readProcessStats(pid)) })),
+  });
+}
+
+async function createHostFile(topology: Topology, details: object): Promise<CollectedBundleFiles> {
   const description = "host memory, load, disks, kernel settings and process limits";
   const host = {
     time: { utc: new Date().toISOString(), zone: Intl.DateTimeFormat().resolvedOptions().timeZone },
@@ -69,7 +84,7 @@ export async function collectHostDiagnosticsFile(
     ),
     disks: await collectDiskUsage(topology),
     ownLimits: readTrimmedText("/proc/self/limits")?.split("\n") ?? null,
-    processes: await Promise.all(processes.map(describeProcess)),
+    ...details,
   };
   return toCollectedBundleFiles(createJsonBundleFile("host.json", description, host));
 }
@@ -83,11 +98,14 @@ function readProcessStats(pid: number) {
   };
 }
 
-async function collectDiskUsage({ stateDir, backup, redis }: Topology): Promise<Record<string, unknown>> {
+async function collectDiskUsage(topology: Topology): Promise<Record<string, unknown>> {
+  const { stateDir, backup, redis } = topology;
   const directories: [string, string][] = [
     ["stateDir", stateDir],
     ["backup.dir", backup.dir],
-    ...redis.nodes.map(({ id, dataDir }): [string, string] => [id, dataDir]),
+    ...redis.nodes
+      .filter((node) => isOnLocalHost(topology, node))
+      .map(({ id, dataDir }): [string, string] => [id, dataDir]),
   ];
   return Object.fromEntries(
     await Promise.all(directories.map(async ([name, dir]) => [name, await readDiskUsage(dir)])),
@@ -112,15 +130,7 @@ export async function collectVersionsFile(
   { runtime }: Context,
   vedetteVersion: string,
 ): Promise<CollectedBundleFiles> {
-  const distribution = readMatchingLines("/etc/os-release", /^(?:PRETTY_NAME|ID|VERSION_ID)=/);
-  const system = {
-    type: os.type(),
-    release: os.release(),
-    version: os.version(),
-    arch: os.arch(),
-    distribution,
-  };
-  const localVersions = { vedette: vedetteVersion, node: process.versions.node, system };
+  const localVersions = { vedette: vedetteVersion, node: process.versions.node, system: describeSystem() };
   const createFile = (environment: object) =>
     createJsonBundleFile("versions.json", "software versions", {
       ...localVersions,
@@ -133,6 +143,11 @@ export async function collectVersionsFile(
     const missing = [{ path: "versions.json: versions of the node runtime", reason: describeError(error) }];
     return { files: [createFile({})], missing };
   }
+}
+
+function describeSystem() {
+  const distribution = readMatchingLines("/etc/os-release", /^(?:PRETTY_NAME|ID|VERSION_ID)=/);
+  return { type: os.type(), release: os.release(), version: os.version(), arch: os.arch(), distribution };
 }
 
 /** Collects the owner and validity period of each local certificate for the support bundle. */
@@ -165,7 +180,7 @@ const MAX_LISTING_ENTRIES = 2_000;
 
 /**
  * Matches the state files that are included in the bundle: state records, hints and journals. None of them
- * contains secrets or user data.
+ * contains secrets or user data. It must never match `shared/` or a launch file, which contain secrets.
  */
 const STATE_FILE_PATTERN =
   /^(?:[\w-]+\.json|run\/[\w-]+\.(?:json|wait|hold|force)|plans\/[\w-]+\.json|docker\/(?:container-hashes\.json|run\/[\w-]+\/(?:\w+|peers\.env)))$/;

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { getErrorCode, describeError } from "../../../base/errors.ts";
 import type { Secrets } from "../../../runtimes/credentials.ts";
 import type { Topology } from "../../../config/topology.ts";
+import { AGENT_KEY_FILE } from "../../../config/settings/host-settings.ts";
 import { getSecretFilePath } from "../../../config/settings/security-settings.ts";
 import type { MissingSupportBundleFile } from "./bundle-file.ts";
 
@@ -112,6 +113,7 @@ function listSecretLocations(topology: Topology, awsFile: string): SecretLocatio
       namePattern: /\.key$/,
       format: "pem",
     },
+    ...(topology.localHost === null ? [] : toLocation("agent key", join(topology.baseDir, AGENT_KEY_FILE))),
     ...toLocation("password in containers", getStatePath("docker/secret")),
     ...toLocation("Grafana password in its container", getStatePath("docker/grafana-password")),
     ...toLocation("Grafana password", getStatePath("grafana/admin-password")),

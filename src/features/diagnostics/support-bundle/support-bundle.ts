@@ -13,6 +13,7 @@ import {
   formatBundleName,
   createJsonBundleFile,
   toCollectedBundleFiles,
+  toMissingBundleFileResult,
   collectOrReportMissing,
   mergeCollectedBundleFiles,
   type CollectedBundleFiles,
@@ -21,7 +22,8 @@ import {
 import { isShortSecret, createRedactor } from "./redact.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { listAllNodes, type ResolvedTopology } from "../../../config/topology.ts";
-import { listLogNames } from "../../history/cluster-logs.ts";
+import { listLogSources, type LogSource } from "../../../runtimes/logs/log-sources.ts";
+import { collectClusterHostFiles } from "./collect-cluster-hosts.ts";
 import { collectDoctorFiles, collectHistoryFile, collectStatusFiles } from "./collect-cluster.ts";
 import { collectLogFile } from "./collect-logs.ts";
 import {
@@ -167,7 +169,7 @@ class BundleWriter {
 }
 
 /**
- * Observes the cluster and queries every node. Adds the passwords that the nodes report to the known secrets.
+ * Observes the cluster and queries every node and agent. Adds the passwords that they report to the known secrets.
  */
 async function collectFromNodes(
   ctx: Context,
@@ -184,7 +186,8 @@ async function collectFromNodes(
     ...nodes.map((node) => collectLiveConfigFile(ctx, node, secrets)),
   ]);
   signal.throwIfAborted();
-  return { collected: mergeCollectedBundleFiles([statusFiles, ...nodeFiles]), snapshot };
+  const hostFiles = await collectClusterHostFiles(ctx, snapshot, secrets);
+  return { collected: mergeCollectedBundleFiles([statusFiles, ...nodeFiles, hostFiles]), snapshot };
 }
 
 /**
@@ -219,6 +222,15 @@ function listBundleSections(
       createResolvedTopologyFile(resolved),
       ...(await collectRenderedConfigFiles(resolved.topology)),
     );
+  // With `hosts`, the agents have already collected these files for every host.
+  const createLocalSections = (...args: Parameters<typeof createSection>) =>
+    topology.hosts.length > 0 ? [] : [createSection(...args)];
+  const collectLog = async ({ id, hostName = "" }: LogSource) => {
+    const reason = snapshot.unreachableHosts?.get(hostName);
+    return reason === undefined
+      ? collectLogFile(ctx, id, since)
+      : toMissingBundleFileResult(`logs/${id}.log`, reason);
+  };
   return [
     createSection("collecting diagnostics", "doctor.json", () => collectDoctorFiles(ctx)),
     createSection("reading the history", "history.json", () => collectHistoryFile(ctx, since)),
@@ -226,11 +238,13 @@ function listBundleSections(
       collectTopologyFile(resolved.topology),
     ),
     createSection("rendering configuration files", "topology", collectRendered),
-    createSection("collecting host information", "host.json", () =>
+    ...createLocalSections("collecting host information", "host.json", () =>
       collectHostDiagnosticsFile(ctx, snapshot),
     ),
     createSection("collecting host information", "versions.json", () => collectVersionsFile(ctx, version)),
-    createSection("reading state records", "state", async () => collectStateFiles(topology.stateDir)),
+    ...createLocalSections("reading state records", "state", async () =>
+      collectStateFiles(topology.stateDir),
+    ),
     ...(topology.security.tls === null
       ? []
       : [
@@ -238,8 +252,8 @@ function listBundleSections(
             collectCertificatesFile(ctx),
           ),
         ]),
-    ...listLogNames(topology).map((id) =>
-      createSection("reading logs", `logs/${id}.log`, () => collectLogFile(ctx, id, since)),
+    ...listLogSources(topology).map((source) =>
+      createSection("reading logs", `logs/${source.id}.log`, () => collectLog(source)),
     ),
   ];
 }

@@ -9,6 +9,7 @@ import type {
   ClusterDiagnostics,
   SentinelDiagnostics,
   AccessDiagnostics,
+  InspectedHost,
   NodeAuthExposure,
 } from "../../../../cluster/diagnostic-data.ts";
 import type { Snapshot, Address } from "../../../../cluster/snapshot.ts";
@@ -46,7 +47,12 @@ import {
   isSystemdUnitOfCluster,
   getSystemdUnitName,
 } from "../../../lifecycle/systemd-unit.ts";
-import { startNodeDiagnostics, readNodeLogTail, type NodeDiagnosticsCollector } from "./collect-node.ts";
+import {
+  estimateClockSkewMs,
+  startNodeDiagnostics,
+  readNodeLogTail,
+  type NodeDiagnosticsCollector,
+} from "./collect-node.ts";
 
 export interface DiagnosticsOptions {
   /** Time between the two samples from which rates are computed, in ms. */
@@ -81,7 +87,8 @@ export async function collectDiagnostics(
     await ctx.clock.sleep(sampleIntervalMs - (ctx.clock.monotonic() - startedAt));
     const snapshot = await observeCluster(ctx);
     const healthChecks = await ctx.runtime.diagnostics?.getHealthCheckCommands?.();
-    const hasDataByNode = await checkDataFiles(ctx);
+    const hasDataByNode = await checkDataFiles(ctx, snapshot);
+    const hosts = await inspectHosts(ctx, snapshot);
     const finish = (collector: NodeDiagnosticsCollector) => {
       const status = snapshot.nodes.find(({ node }) => node === collector.id);
       return collector.finish({
@@ -90,6 +97,7 @@ export async function collectDiagnostics(
         shouldSampleKeys: selectNodeToSample(snapshot) === collector.id,
         healthCheck: healthChecks?.get(collector.id) ?? null,
         files: hasDataByNode.get(collector.id) ?? null,
+        host: hosts?.find(({ name }) => name === snapshot.hostByNode?.get(collector.id)),
         root,
       });
     };
@@ -97,6 +105,7 @@ export async function collectDiagnostics(
     const diagnostics: ClusterDiagnostics = {
       collectedAt: ctx.clock.now(),
       host: collectHostDiagnostics(root),
+      ...(hosts && { hosts }),
       nodes: nodes.filter((each) => each !== null),
       sentinels: sentinels
         .filter((each) => each !== null)
@@ -106,7 +115,7 @@ export async function collectDiagnostics(
       nonRoutingProxies: await listNonRoutingProxies(ctx, snapshot),
       backups,
       installed,
-      service: collectSystemdUnitDiagnostics(ctx.topology, snapshot, root),
+      service: hosts === null ? collectSystemdUnitDiagnostics(ctx.topology, snapshot, root) : null,
       serverPath: await findServerPath(ctx),
     };
     return { snapshot, diagnostics };
@@ -115,8 +124,30 @@ export async function collectDiagnostics(
   }
 }
 
-async function findServerPath({ runtime }: Context): Promise<string | null> {
-  if (!runtime.isLocal) return null;
+/** Returns the facts of each entry in `hosts` whose agent replies, or null with other runtimes. */
+async function inspectHosts(
+  { topology, runtime, clock }: Context,
+  { unreachableHosts }: Snapshot,
+): Promise<InspectedHost[] | null> {
+  const inspectHost = runtime.diagnostics?.inspectHost;
+  if (inspectHost === undefined) return null;
+  const inspect = async (name: string) => {
+    const before = clock.now();
+    const facts = await inspectHost(name).getFacts();
+    return { ...facts, name, clockAheadMs: estimateClockSkewMs(facts.time, before, clock.now()) };
+  };
+  const results = topology.hosts.map(({ name }) =>
+    inspect(name).catch((error: unknown) => {
+      // The findings report an unreachable host. Any other failure must not look like a host without problems.
+      if (unreachableHosts?.has(name) !== true) throw error;
+      return null;
+    }),
+  );
+  return (await Promise.all(results)).filter((each) => each !== null);
+}
+
+async function findServerPath({ runtime, topology }: Context): Promise<string | null> {
+  if (!runtime.isLocal && topology.localHost === null) return null;
   try {
     return await realpath((await runtime.binaries.resolve("redis-server")).path);
   } catch {
@@ -148,10 +179,14 @@ function isManagedAndUp(snapshot: Snapshot, id: NodeId): boolean {
 
 /**
  * Returns whether each node has data files. The map is empty for containers, whose volumes are only read when
- * a container starts.
+ * a container starts, and while a host is unreachable.
  */
-async function checkDataFiles({ runtime }: Context): Promise<ReadonlyMap<NodeId, boolean>> {
-  if (!runtime.isLocal) return new Map();
+async function checkDataFiles(
+  { runtime, topology }: Context,
+  { unreachableHosts }: Snapshot,
+): Promise<ReadonlyMap<NodeId, boolean>> {
+  const canReadFiles = runtime.isLocal || (topology.localHost !== null && unreachableHosts === undefined);
+  if (!canReadFiles) return new Map();
   const { redis } = await runtime.nodeRecords.read();
   return new Map(redis.map(({ node, hasData }) => [node, hasData]));
 }

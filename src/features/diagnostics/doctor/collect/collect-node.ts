@@ -1,7 +1,8 @@
 import { lookup } from "node:dns/promises";
-import { statfs } from "node:fs/promises";
+import { readDiskSpace } from "../../../../base/disk-space.ts";
 import { readOpenFileLimit } from "../../../../base/file-limit.ts";
 import type {
+  HostFacts,
   NodeDiagnostics,
   NodeActivityRates,
   DiagnosticLogLine,
@@ -38,6 +39,8 @@ interface NodeCollectionInputs {
   masterHost: string | null;
   healthCheck: readonly string[] | null;
   files: boolean | null;
+  /** The facts of the node's entry in `hosts`. Undefined with other runtimes, or if its agent does not reply. */
+  host: HostFacts | undefined;
 }
 
 /**
@@ -89,12 +92,13 @@ async function finishNodeDiagnostics(
   node: RedisNode,
   redis: RedisConnection,
   first: MetricsSample,
-  { pid, root, shouldSampleKeys, masterHost, healthCheck, files }: NodeCollectionInputs,
+  { pid, root, shouldSampleKeys, masterHost, healthCheck, files, host }: NodeCollectionInputs,
 ): Promise<NodeDiagnostics> {
   const second = await sampleMetrics(ctx, redis);
   const before = ctx.clock.now();
   const [time] = await redis.callPipelined([["TIME"]]);
-  const clockAheadMs = estimateClockSkewMs(time, before, ctx.clock.now());
+  const nodeTime = parseTimeReply(time);
+  const clockAheadMs = nodeTime === null ? null : estimateClockSkewMs(nodeTime, before, ctx.clock.now());
   const [config, slowlog, aclLog, replicaClients, aclList] = await redis.callPipelined([
     ["CONFIG", "GET", "*"],
     ["SLOWLOG", "GET", 128],
@@ -122,22 +126,22 @@ async function finishNodeDiagnostics(
     replicaBuffers: parseReplicaBuffers(replicaClients),
     clockAheadMs,
     log: await readNodeLogTail(ctx, node.id),
-    fileLimit: isLocal && pid !== null ? await readOpenFileLimit(pid, root) : null,
-    disk: isLocal ? await readDiskSpace(node.dataDir) : null,
+    fileLimit: isLocal && pid !== null ? await readOpenFileLimit(pid, root) : (host?.fileLimit ?? null),
+    disk: isLocal ? await readDiskSpace(node.dataDir) : (host?.disk ?? null),
     hasDataFiles: files,
     isMasterAuthValid,
-    pendingUsers: await listPendingUsers(ctx, node.id),
+    pendingUsers: isLocal || host !== undefined ? await listPendingUsers(ctx, node.id) : [],
     unresolvedMasterHost: await findUnresolvableHost(masterHost),
     healthCheck,
   };
 }
 
 /**
- * Lists the ACL users that have unapplied configuration changes. The list is empty for a container, because
+ * Lists the ACL users that have unapplied configuration changes. Do not call it for a container, because
  * its startup configuration is in its volume, which is only read when it starts.
  */
 async function listPendingUsers({ runtime }: Context, id: NodeId): Promise<string[]> {
-  const pending = runtime.isLocal ? await runtime.config.getPendingChanges(id) : [];
+  const pending = await runtime.config.getPendingChanges(id);
   return pending.flatMap(({ name }) => /^user (.+)$/.exec(name)?.[1] ?? []);
 }
 
@@ -163,24 +167,17 @@ function computeRates(first: MetricsSample, second: MetricsSample): NodeActivity
   };
 }
 
-/**
- * Returns how far the node's clock is ahead of the local clock, in ms (negative if behind). The result is a
- * lower bound, because the `TIME` reply was generated at an unknown moment between `before` and `after`.
- */
-function estimateClockSkewMs(reply: unknown, before: number, after: number): number | null {
-  if (!Array.isArray(reply)) return null;
-  const time = Number(reply[0]) * 1000 + Number(reply[1]) / 1000;
-  if (!Number.isFinite(time)) return null;
-  return Math.round(time > after ? time - after : time < before ? time - before : 0);
+function parseTimeReply(reply: unknown): number | null {
+  const time = Array.isArray(reply) ? Number(reply[0]) * 1000 + Number(reply[1]) / 1000 : NaN;
+  return Number.isFinite(time) ? time : null;
 }
 
-async function readDiskSpace(dir: string): Promise<NodeDiagnostics["disk"]> {
-  try {
-    const { bavail, blocks, bsize } = await statfs(dir);
-    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
-  } catch {
-    return null; // the directory is not on this host
-  }
+/**
+ * Returns how far a remote clock is ahead of the local clock, in ms (negative if behind). The result is a
+ * lower bound, because `time` was read at an unknown moment between `before` and `after`.
+ */
+export function estimateClockSkewMs(time: number, before: number, after: number): number {
+  return Math.round(time > after ? time - after : time < before ? time - before : 0);
 }
 
 /**

@@ -1,0 +1,84 @@
+import type { InspectedHost } from "../../../cluster/diagnostic-data.ts";
+import { formatHostNames } from "../../../cluster/host-status.ts";
+import { createDoctorFinding, type DoctorContext, type DoctorFinding } from "./diagnosis.ts";
+
+/** The checks that apply only if the cluster has `hosts`. */
+export function diagnoseClusterHosts(ctx: DoctorContext): DoctorFinding[] {
+  const { hosts = [] } = ctx.diagnostics;
+  return [
+    checkHostsMatch(hosts, "run different builds of Vedette", ({ build }) => build),
+    checkHostsMatch(hosts, "use different copies of vedette.yaml", ({ configHash }) => `hash ${configHash}`),
+    ...hosts.map((host) => checkStartsAtBoot(ctx, host)),
+  ].filter((each) => each !== null);
+}
+
+/**
+ * Runs a check of a host's memory or kernel once for each host that has a data node, with only that host's nodes.
+ * Identical findings become one that names all their hosts. Without `hosts`, runs the check once.
+ */
+export function checkEachHost(
+  ctx: DoctorContext,
+  check: (ctx: DoctorContext) => DoctorFinding | null,
+): DoctorFinding[] {
+  const { hosts } = ctx.diagnostics;
+  if (hosts === undefined) return [check(ctx)].filter((each) => each !== null);
+  const results = hosts.flatMap((host) => {
+    if (!ctx.topology.redis.nodes.some(({ hostName }) => hostName === host.name)) return [];
+    const nodes = ctx.nodes.filter(({ node }) => node.hostName === host.name);
+    const finding = check({ ...ctx, nodes, diagnostics: { ...ctx.diagnostics, host } });
+    return finding === null ? [] : { name: host.name, finding };
+  });
+  const groups = groupBy(
+    results,
+    ({ finding }) => `${finding.severity} ${finding.message} ${finding.action}`,
+  );
+  return [...groups.values()].map((group) => {
+    const [{ finding }] = group;
+    const names = group.map(({ name }) => name);
+    return {
+      ...finding,
+      message: `on ${formatHostNames(names)}: ${finding.message}`,
+      evidence: { hosts: names.join(","), ...(group.length === 1 && finding.evidence) },
+    };
+  });
+}
+
+function checkHostsMatch(
+  hosts: readonly InspectedHost[],
+  difference: string,
+  getValue: (host: InspectedHost) => string,
+): DoctorFinding | null {
+  const groups = [...groupBy(hosts, getValue)];
+  if (groups.length < 2) return null;
+  const values = groups.map(
+    ([value, group]) => `${value} on ${formatHostNames(group.map(({ name }) => name))}`,
+  );
+  return createDoctorFinding("HOSTS_DIFFER", "warning", null, {
+    message: `the hosts ${difference}: ${values.join("; ")}`,
+    action: "run vedette up from a workstation",
+    risk: "the result of a command or a repair depends on the host that runs it",
+  });
+}
+
+function checkStartsAtBoot(
+  { topology }: DoctorContext,
+  { name, bootState }: InspectedHost,
+): DoctorFinding | null {
+  if (bootState === null || bootState === "enabled") return null;
+  const target = `vedette@${topology.name}.target`;
+  return createDoctorFinding("UNITS_DISABLED", "warning", null, {
+    message: `${target} is ${bootState} on host ${name}`,
+    action: `on host ${name}, run ${bootState === "masked" ? `sudo systemctl unmask ${target} && ` : ""}sudo systemctl enable ${target}`,
+    risk: "the host's node and Sentinel do not start after a reboot",
+  });
+}
+
+function groupBy<T>(items: readonly T[], getKey: (item: T) => string): Map<string, [T, ...T[]]> {
+  const groups = new Map<string, [T, ...T[]]>();
+  for (const item of items) {
+    const group = groups.get(getKey(item));
+    if (group === undefined) groups.set(getKey(item), [item]);
+    else group.push(item);
+  }
+  return groups;
+}
