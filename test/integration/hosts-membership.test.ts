@@ -49,13 +49,13 @@ function readStateFile(hosts: LoopbackHosts, name: string, path: string): string
 it("follows added, removed, wiped and readdressed hosts without restarting the master", async () => {
   const hosts = await startCluster();
   const getMasterRunId = async () => (await observeCluster(hosts.openContext("a"))).nodes[0]?.runId;
-  const [runId, password] = [await getMasterRunId(), readStateFile(hosts, "a", "secrets/application")];
+  const [runId, password] = [await getMasterRunId(), readStateFile(hosts, "a", "secrets/operator")];
 
   // The new host is first in the list and runs the command, but it must not become the master.
   await hosts.setHosts([D, A, B, C]);
   await runOk(hosts, "d", "up");
   await expectMembership(hosts, 3);
-  expect(readStateFile(hosts, "d", "secrets/application")).toBe(password);
+  expect(readStateFile(hosts, "d", "secrets/operator")).toBe(password);
   expect(readStateFile(hosts, "a", "redis/redis-a/start.env")).toMatch(/^MAJORITY='?3[^]*^MIN_REPLICAS='?2/m);
 
   await hosts.setHosts([A, B, C]);
