@@ -6,7 +6,7 @@ import type { Invocation } from "../../terminal/command.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
 import { openContext, loadTopologyFromOptions } from "../../terminal/open-context.ts";
 import { ProgressBar } from "../../terminal/progress-bar.ts";
-import { formatUnitCommand } from "../lifecycle/systemd-unit.ts";
+import { formatUnitCommand } from "../../render/systemd/unit-syntax.ts";
 import {
   hasFailedVerification,
   hasPassedVerification,

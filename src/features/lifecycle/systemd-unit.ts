@@ -1,6 +1,6 @@
-import { UsageError } from "../../base/errors.ts";
 import { isLoopback } from "../../config/names-and-addresses.ts";
 import { listAllNodes, type Topology, type RuntimeKind } from "../../config/topology.ts";
+import { escapeSpecifiers, formatUnitCommand, quoteForUnit } from "../../render/systemd/unit-syntax.ts";
 
 /** The inputs for rendering a systemd unit, in addition to the topology. All paths are absolute. */
 export interface SystemdUnitOptions {
@@ -114,21 +114,6 @@ function buildStopScript(topology: Topology, isSystemUnit: boolean): string {
   return `${noEngineJobGuard}${jobs} ${getSystemdUnitName(topology)} | grep -q ' restart ' && exec "$@" restart --yes; exec "$@" down`;
 }
 
-/**
- * Formats a command line for a systemd unit. `$` is escaped only in the arguments, because systemd does not
- * expand variables in the executable's path.
- */
-export function formatUnitCommand(executable: string, ...args: string[]): string {
-  return [quoteForUnit(executable), ...args.map((arg) => quoteForUnit(arg).replaceAll("$", "$$$$"))].join(
-    " ",
-  );
-}
-
-/** Quotes a value for a unit file: escapes `\` and `"`, and doubles `%`, which starts a specifier. */
-function quoteForUnit(value: string): string {
-  return `"${escapeSpecifiers(value).replaceAll("\\", "\\\\").replaceAll('"', '\\"')}"`;
-}
-
 /** Returns the paths of Node.js and Vedette from the `ExecStart` line of a generated unit. */
 export function parseUnitExecutables(text: string): string[] {
   const [, start = ""] = /^ExecStart=(.*)$/m.exec(text) ?? [];
@@ -137,16 +122,4 @@ export function parseUnitExecutables(text: string): string[] {
     const plain = arg.replaceAll(/\\(.)/g, "$1").replaceAll("%%", "%");
     return index === 0 ? plain : plain.replaceAll("$$", "$");
   });
-}
-
-function escapeSpecifiers(text: string): string {
-  if (/\p{Cc}/u.test(text)) {
-    throw new UsageError(
-      `writing the systemd unit: the path ${JSON.stringify(text)} contains a control character`,
-      {
-        next: "move the project to a path without control characters",
-      },
-    );
-  }
-  return text.replaceAll("%", "%%");
 }
