@@ -29,6 +29,7 @@ const FEATURES = [
   "drills",
   "file-transfer",
   "kubernetes",
+  "hosts",
 ];
 const PROGRAMS = ["supervisor", "console", "cli", "client", "bin"];
 const LAYERS = [...CORE, ...FEATURES.map((name) => `features/${name}`), ...PROGRAMS];
@@ -62,7 +63,7 @@ module.exports = {
       from: {
         path: "^src/",
         pathNot: [
-          "^src/(runtimes|terminal|cli|client|bin|features/kubernetes)/",
+          "^src/(runtimes|terminal|cli|client|bin|features/(kubernetes|hosts))/",
           "-command\\.ts$",
           "/drills/sandbox\\.ts$",
         ],
@@ -75,7 +76,12 @@ module.exports = {
       severity: "error",
       from: {
         path: "^src/(engine|features)/",
-        pathNot: ["-(command|task)\\.ts$", "/drills/sandbox\\.ts$", "^src/engine/cli-subprocess\\.ts$"],
+        pathNot: [
+          "-(command|task)\\.ts$",
+          "/drills/sandbox\\.ts$",
+          "^src/engine/cli-subprocess\\.ts$",
+          "^src/features/hosts/",
+        ],
       },
       to: { path: "^src/runtimes/host/" },
     },

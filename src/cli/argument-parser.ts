@@ -55,6 +55,15 @@ export function buildArgumentParser(
     const { runTabCompletionQuery } = await import("./completions.ts");
     await dispatch(runTabCompletionQuery, { io, args: [], options: {}, passthroughArgs });
   });
+  program.command("hold-lease", { hidden: true }).action(async () => {
+    const { runHoldLeaseCommand } = await import("../features/hosts/hold-lease-command.ts");
+    await dispatch(runHoldLeaseCommand, {
+      io,
+      args: [],
+      options: program.opts<CliOptions>(),
+      passthroughArgs,
+    });
+  });
   if (showAllCommands)
     program.addHelpText(
       "after",

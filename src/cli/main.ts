@@ -83,6 +83,10 @@ async function runLocallyOrRemotely(
     return await run(invocation);
   } catch (error) {
     if (!(error instanceof RemoteExecutionRequired)) throw error;
+    if (error.topology.hosts.length > 0) {
+      const { runHostsCommand } = await import("../features/hosts/remote-command.ts");
+      return runHostsCommand({ ...invocation, topology: error.topology }, argv);
+    }
     const { runKubernetesCommand } = await import("../features/kubernetes/remote-command.ts");
     return runKubernetesCommand({ ...invocation, topology: error.topology }, argv);
   }

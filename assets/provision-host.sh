@@ -1,0 +1,286 @@
+#!/bin/sh
+# The functions that inspect and provision a plain host. The workstation sends this file over SSH, followed by the calls
+# to make, and root runs it (src/features/hosts/host-script.ts).
+#
+# The print_* functions change nothing. They print one fact per line, as "KIND VALUE...", which host-facts.ts parses.
+# All other functions are idempotent.
+#
+# Root must not execute or follow anything that the user `vedette` can write, so such paths go through `as_vedette`.
+set -eu
+umask 022
+export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+cd /
+
+builds_dir=/opt/vedette
+unit_dir=/etc/systemd/system
+
+die() {
+  echo "$*" >&2
+  exit 1
+}
+
+has_command() { command -v "$1" >/dev/null; }
+as_vedette() { setpriv --reuid vedette --regid vedette --clear-groups --no-new-privs "$@"; }
+as_unprivileged() { setpriv --reuid 65534 --regid 65534 --clear-groups --no-new-privs "$@"; }
+get_main_pid() { systemctl show --property MainPID --value "$1"; }
+
+# --- Facts ------------------------------------------------------------------------------------------------------------
+
+print_system() {
+  echo "time $(date +%s%3N)"
+  # shellcheck source=/dev/null
+  (. /etc/os-release && echo "os ${ID:-unknown} ${VERSION_ID:-}") || true
+  echo "machine $(uname -m)"
+  echo "ssh-connection ${SSH_CONNECTION:-}"
+  [ ! -d /run/systemd/system ] || echo 'tool systemd'
+  for tool in apt-get bash flock ip setpriv ss tar; do ! has_command "$tool" || echo "tool $tool"; done
+  ip -o address 2>/dev/null | awk '{ sub("/.*", "", $4); print "address", $4 }'
+  for build in "$builds_dir"/*/node; do [ ! -s "$build" ] || echo "build $(basename "${build%/node}")"; done
+  if release=$(command -v vedette) && release=$(readlink -f "$release") && [ -x "${release%/bin/*}/lib/vedette/node" ]; then
+    release=${release%/bin/*}/lib/vedette
+    echo "release $(sed -n 's/^  "version": "\(.*\)",$/\1/p' "$release/package.json") $release/node"
+  fi
+}
+
+# print_listeners: prints the address, systemd unit and program of each listening TCP socket.
+print_listeners() {
+  ss -Hltnp 2>/dev/null | while read -r _ _ _ address _ users; do
+    pid=${users#*pid=} program=${users#*\"}
+    unit=$(sed -n 's|.*/\([^/]*\.service\).*|\1|p' "/proc/${pid%%,*}/cgroup" 2>/dev/null | tail -n 1)
+    echo "listener $address ${unit:--} ${program%%\"*}"
+  done
+}
+
+# print_cluster NAME: prints the deployed files and units of a cluster, and the resources of all clusters.
+print_cluster() {
+  for file in vedette.yaml this-host agent.key environment; do
+    [ ! -s "/etc/vedette/$1/$file" ] || echo "content $file $(base64 -w0 "/etc/vedette/$1/$file")"
+  done
+  for file in "/etc/vedette/$1"/* "/etc/vedette/$1"/files/* "$unit_dir"/vedette*@"$1".service "$unit_dir/vedette@$1.target" \
+    "/usr/local/bin/vedette-$1" /etc/needrestart/conf.d/vedette.conf; do
+    [ ! -f "$file" ] || echo "file $(sha256sum <"$file" | cut -c-64) $(stat -c '%a %U:%G' "$file") $file"
+  done
+  for file in /etc/vedette/*/resources; do
+    [ ! -f "$file" ] || sed "s|^|resource $(basename "${file%/*}") |" "$file"
+  done
+  systemctl list-units --plain --no-legend --state active "vedette*@$1.service" "vedette@$1.target" 2>/dev/null | awk '{ print "active", $1 }'
+  [ ! -L "$unit_dir/multi-user.target.wants/vedette@$1.target" ] || echo enabled
+  pid=$(get_main_pid "vedette-agent@$1.service" 2>/dev/null) || pid=0
+  [ "${pid:-0}" = 0 ] || tr '\0' '\n' <"/proc/$pid/environ" | sed -n 's/^VEDETTE_DEPLOYMENT=/deployment /p'
+}
+
+# print_directory PATH: prints a directory's owner ("-" if it is missing), whether it is empty, and its free space (KiB).
+print_directory() {
+  existing=$1 owner=- content=empty
+  while [ ! -e "$existing" ]; do existing=$(dirname "$existing"); done
+  if [ "$existing" = "$1" ]; then
+    owner=$(stat -L -c %U "$1")
+    [ -d "$1" ] && [ -z "$(find -H "$1" -mindepth 1 -maxdepth 1 ! -name lost+found -print -quit)" ] || content=used
+  fi
+  echo "directory $owner $content $(df -Pk "$existing" | awk 'NR == 2 { print $4 }') $1"
+}
+
+# print_package PACKAGE COMMAND...: prints the package if one of its commands exists, unless dpkg was interrupted.
+print_package() {
+  package=$1
+  shift
+  # shellcheck disable=SC2016 # dpkg-query expands the field
+  case $(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null) in half-* | unpacked) return ;; esac
+  for command in "$@"; do ! has_command "$command" || echo "package $package"; done
+}
+
+print_group() { ! getent group "$1" >/dev/null || echo "group $1"; }
+
+# print_redis [DIRECTORY]: prints the version of the Redis in DIRECTORY or on PATH, or else the one that apt offers.
+print_redis() {
+  for name in redis valkey; do
+    if server=$(PATH=${1:-$PATH} && command -v "$name-cli" >/dev/null && command -v "$name-server"); then
+      as_unprivileged "$server" --version 2>/dev/null | sed -n 's/.* v=\([0-9.]*\).*/redis-installed \1/p'
+      return
+    fi
+  done
+  [ -n "${1:-}" ] || apt-cache policy redis-server 2>/dev/null | sed -n 's/^ *Candidate: \([0-9]*:\)\{0,1\}\([0-9][0-9.]*\).*/redis-offered \2/p'
+}
+
+# print_distribution_redis: prints the port of the distribution's redis-server.service if it runs or starts at boot, and
+# whether it is unused. A server that requires a password counts as used.
+print_distribution_redis() {
+  port=$(awk '$1 == "port" { port = $2 } END { print port }' /etc/redis/redis.conf 2>/dev/null) || return 0
+  usage=unused
+  if systemctl --quiet is-active redis-server.service; then
+    info=$(as_unprivileged timeout 3 redis-cli -p "${port:-6379}" INFO 2>/dev/null | tr -d '\r')
+    [ "$(echo "$info" | grep -cxE 'role:master|connected_slaves:0|connected_clients:1|loading:0')" = 4 ] || usage=used
+    ! echo "$info" | grep -q '^db[0-9]*:keys=' || usage=used
+  elif ! systemctl --quiet is-enabled redis-server.service 2>/dev/null; then
+    return 0
+  fi
+  # An RDB file without keys has about 90 bytes.
+  [ -z "$(find /var/lib/redis -type f -size +100c -print -quit 2>/dev/null)" ] || usage=used
+  echo "distribution-redis ${port:-6379} $usage"
+}
+
+print_resolved() { echo "resolved $1 $(getent ahosts "$1" | awk '!seen[$1]++ { printf "%s ", $1 }')"; }
+
+# print_blocked ADDRESS PORT: prints the port unless it accepts or refuses a connection. A refusal proves that packets
+# arrive, so nothing has to listen yet.
+print_blocked() {
+  # shellcheck disable=SC2016 # bash expands the arguments
+  error=$(timeout 4 bash -c ': <"/dev/tcp/$1/$2"' bash "$1" "$2" 2>&1) && return
+  case $error in *refused*) ;; *) echo "blocked $1 $2 $(echo "${error:-timeout}" | sed -n '1 { s/.*: //; p }')" ;; esac
+}
+
+# --- Changes ----------------------------------------------------------------------------------------------------------
+
+# lock_host: waits for the scripts of other clusters, and for a script that has outlived its SSH connection.
+lock_host() {
+  exec 9>/run/vedette-host.lock
+  flock --wait 600 9 || die 'another provisioning script has been running on this host for 10 minutes'
+}
+
+create_user() {
+  id vedette >/dev/null 2>&1 && return
+  useradd --system --user-group --home-dir /var/lib/vedette --no-create-home --shell /usr/sbin/nologin vedette
+  sync -f /etc
+}
+
+# mask_units UNIT...: stops the distribution's units, and keeps apt and the next boot from starting them.
+mask_units() {
+  systemctl --quiet mask --now "$@"
+  sync -f "$unit_dir"
+}
+
+install_packages() {
+  export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
+  # Collect the output, so that a lost connection cannot kill dpkg with SIGPIPE.
+  output=$({
+    [ -z "$(ls /var/lib/dpkg/updates)" ] || dpkg --configure --pending
+    apt-get -qq update || true # an unrelated repository may be broken
+    apt-get -qq -o DPkg::Lock::Timeout=300 install --no-install-recommends "$@"
+  } 2>&1 9>&-) || die "apt-get install $* failed: $(echo "$output" | tail -n 5)"
+  sync -f /usr
+}
+
+# allow_overcommit: lets Redis fork for a snapshot when memory is short. Containers cannot change the setting.
+allow_overcommit() {
+  [ "$(cat /proc/sys/vm/overcommit_memory)" = 0 ] && (echo 1 >/proc/sys/vm/overcommit_memory) 2>/dev/null || return 0
+  echo 'vm.overcommit_memory = 1' | base64 | write_file /etc/sysctl.d/60-vedette.conf 644 root:root
+}
+
+# finish_build STAGING_DIR BUILD [NODE]: moves an uploaded build into place. NODE is the Node.js binary to use if none
+# was uploaded.
+finish_build() {
+  [ -z "${3:-}" ] || case $3 in "$builds_dir"/*) ln "$3" "$1/node" ;; *) cp "$3" "$1/node" ;; esac
+  chmod -R u=rwX,go=rX "$1"
+  chmod 755 "$1/node"
+  as_unprivileged "$1/node" "$1/dist/vedette.js" --version >/dev/null ||
+    die "the Node.js of the workstation does not run on this host; install Vedette's .deb or archive on the workstation"
+  sync -f "$1"
+  if [ -d "$builds_dir/$2" ]; then rm -rf "$1"; else mv -T "$1" "$builds_dir/$2"; fi
+  sync "$builds_dir"
+}
+
+require_build() { [ -x "$builds_dir/$1/node" ] || die "$builds_dir/$1 was deleted by another command in the meantime"; }
+
+# create_directory PATH: creates a directory for the user `vedette`, or gives it an empty one, such as a mount point.
+create_directory() {
+  parent=$(dirname "$1")
+  while [ ! -e "$parent" ]; do parent=$(dirname "$parent"); done
+  if as_vedette test -w "$parent"; then
+    (umask 077 && as_vedette mkdir -p "$1")
+  else
+    mkdir -p "$1"
+    chmod 700 "$1"
+    chown vedette:vedette "$1"
+  fi
+  sync -f "$parent"
+}
+
+# write_file PATH MODE OWNER: replaces a file atomically and durably with the Base64 text on stdin.
+write_file() {
+  mkdir -p "${1%/*}"
+  temporary=${1%/*}/.${1##*/}.tmp
+  rm -f "$temporary"
+  (umask 077 && base64 -d >"$temporary")
+  chmod "$2" "$temporary"
+  chown "$3" "$temporary"
+  sync "$temporary"
+  mv -fT "$temporary" "$1"
+  sync "${1%/*}"
+}
+
+# start_units NAME UNIT...: loads the unit files, and starts the units that are not active. Never restarts a server.
+start_units() {
+  target=vedette@$1.target
+  shift
+  systemctl --quiet enable --no-reload "$target"
+  sync -f "$unit_dir"
+  systemctl daemon-reload
+  systemctl start "$target" "$@"
+}
+
+# restart_idle_units UNIT...: restarts the units that still wait for a launch file, so that they get their new settings.
+restart_idle_units() {
+  for unit in "$@"; do
+    ! grep -qs 'systemd-unit\.sh' "/proc/$(get_main_pid "$unit")/cmdline" || systemctl restart "$unit"
+  done
+}
+
+# await_agent UNIT PORT: waits up to a minute until the agent listens.
+await_agent() {
+  deadline=$(($(date +%s) + 60))
+  until ss -Hltnp "sport = :$2" | grep -q "pid=$(get_main_pid "$1"),"; do
+    [ "$(date +%s)" -lt "$deadline" ] || die "$1 did not start: $(journalctl --unit "$1" --lines 5 --output cat)"
+    sleep 0.2
+  done
+}
+
+# remove_units UNIT...: stops units in order, and deletes them.
+remove_units() {
+  systemctl stop "$@"
+  for unit in "$@"; do rm -f "$unit_dir/$unit"; done
+  sync "$unit_dir"
+  systemctl daemon-reload
+}
+
+# is_build_used DIR: succeeds if a unit, a launcher, a launch file or a process refers to a build.
+is_build_used() {
+  grep -qsF "$1/" "$unit_dir"/vedette*.service /usr/local/bin/vedette-* /proc/[0-9]*/cmdline && return
+  # shellcheck disable=SC2016 # the inner shell expands the arguments
+  sed -n 's/^state //p' /etc/vedette/*/resources 2>/dev/null | while read -r state_dir; do
+    as_vedette timeout 5 sh -c 'cat "$1"/run/*.launch' sh "$state_dir" 2>/dev/null || true
+  done | grep -qF "$1/"
+}
+
+prune_builds() {
+  for build in "$builds_dir"/*; do
+    [ -d "$build" ] || continue
+    # Rename it first, so that a partly deleted build does not look installed.
+    is_build_used "$build" || mv -T "$build" "$builds_dir/.deleted-$$-${build##*/}"
+  done
+  rm -rf "$builds_dir"/.deleted-*
+  find "$builds_dir" -maxdepth 1 -name '.upload-*' -mmin +60 -exec rm -rf {} + 2>/dev/null || true
+}
+
+# kill_cluster NAME: kills a cluster's processes without a switchover or a save, and deletes its units.
+kill_cluster() {
+  rm -f "$unit_dir/multi-user.target.wants/vedette@$1.target" "$unit_dir"/vedette*@"$1".service "$unit_dir/vedette@$1.target"
+  # Without its file, a unit has no ExecStop and is not restarted.
+  systemctl daemon-reload
+  systemctl kill --signal KILL "vedette*@$1.service" 2>/dev/null || true
+  systemctl stop "vedette*@$1.service" "vedette@$1.target" 2>/dev/null || true
+  systemctl reset-failed "vedette*@$1.service" 2>/dev/null || true
+}
+
+# delete_directory PATH: deletes a directory of the user `vedette`. A mount point is only emptied.
+delete_directory() {
+  [ "$(stat -L -c %U "$1" 2>/dev/null)" = vedette ] || return 0
+  as_vedette find -H "$1" -mindepth 1 -maxdepth 1 ! -name lost+found -exec rm -rf {} +
+  rmdir "$1" 2>/dev/null || true
+}
+
+# delete_configuration NAME: deletes the launcher and then the configuration, which an interrupted `clean` needs.
+delete_configuration() {
+  rm -rf "/usr/local/bin/vedette-$1" "/etc/vedette/$1"
+  ! rmdir /etc/vedette 2>/dev/null || rm -f /etc/needrestart/conf.d/vedette.conf
+  sync
+}

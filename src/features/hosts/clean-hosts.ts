@@ -1,0 +1,133 @@
+import type { Operation } from "../../engine/operation.ts";
+import { getHostConfigPath } from "../../render/systemd/host-layout.ts";
+import { runOperationInCli } from "../../terminal/run-operation.ts";
+import {
+  connectToHosts,
+  createHostProblemsError,
+  inspectHost,
+  openHostSessions,
+  type ConnectedHost,
+  type WorkstationInvocation,
+} from "./host-inspection.ts";
+import { withClusterLease, withProvisioningLock } from "./host-locks.ts";
+import { changeHost, formatCall, runOnAllHosts } from "./host-script.ts";
+import { listUnitNames } from "./plan-deployment.ts";
+import { checkIdentity } from "./preflight-checks.ts";
+import type { SshSession } from "./ssh-session.ts";
+
+/** What `clean` deletes on one host. */
+interface HostCleanup {
+  name: string;
+  units: string[];
+  /** The state, data and log directories. */
+  directories: string[];
+  keptBackups: string[];
+}
+
+/** Implements `vedette clean` on a workstation: deletes the cluster from its hosts. Keeps backups and packages. */
+export async function runHostsCleanCommand(invocation: WorkstationInvocation): Promise<number> {
+  const { io, options, topology } = invocation;
+  const { connected, problems } = await connectToHosts(openHostSessions(invocation));
+  if (problems.length > 0)
+    throw createHostProblemsError(
+      topology,
+      `deleting cluster ${topology.name} failed`,
+      problems,
+      "to leave the cluster's files on an unreachable host, add --exclude-host NAME",
+    );
+  const code = await runOperationInCli(invocation, invocation, cleanHostsOperation, connected, {
+    plan: ({ hosts }) => hosts.map((host) => describeCleanup(topology.name, host)).join("\n"),
+    result: ({ deleted }) =>
+      deleted.length === 0
+        ? `no host has cluster ${topology.name}: nothing to delete`
+        : `${topology.name} was deleted from ${deleted.map(({ name }) => name).join(", ")}. To create a new cluster, run \`vedette up\``,
+  });
+  for (const name of options.excludeHost ?? [])
+    io.log(`host ${name} was excluded and keeps its data; run \`vedette clean\` again once it is back`);
+  return code;
+}
+
+const cleanHostsOperation: Operation<
+  readonly SshSession[],
+  { hosts: HostCleanup[] },
+  { deleted: HostCleanup[] },
+  WorkstationInvocation
+> = {
+  propose: async (invocation, sessions) => {
+    const hosts = (await findClusterHosts(invocation, sessions)).map((host) =>
+      planCleanup(invocation.topology.name, host),
+    );
+    const question = { text: "This deletes all cluster data on every host.", answer: "name" } as const;
+    return { plan: { hosts }, question: hosts.length === 0 ? null : question };
+  },
+
+  run: async (invocation, sessions, plan) => {
+    const { name } = invocation.topology;
+    const confirmed = sessions.filter(({ host }) => plan.hosts.some((each) => each.name === host.name));
+    const report = (line: string) => invocation.io.log(`  ${line}`);
+    return withProvisioningLock(name, confirmed, report, async () => {
+      const hosts = await findClusterHosts(invocation, confirmed);
+      // Wait for a running operation. The lease cannot be kept, because the agents that hold it are killed.
+      await withClusterLease(name, hosts, async () => {});
+      // Kill all hosts' processes first, so that no agent sends the state back to a host that was cleaned.
+      await runOnAllHosts(hosts, ({ session }) =>
+        changeHost(session, "stopping the cluster", [formatCall("kill_cluster", name)]),
+      );
+      await runOnAllHosts(hosts, (host) =>
+        changeHost(host.session, "deleting the cluster", [
+          ...planCleanup(name, host).directories.map((path) => formatCall("delete_directory", path)),
+          formatCall("delete_configuration", name),
+          "prune_builds",
+        ]),
+      );
+      return { deleted: hosts.map((host) => planCleanup(name, host)) };
+    });
+  },
+};
+
+/** Returns the hosts that have any file of the cluster. Throws if one has another cluster of the same name. */
+async function findClusterHosts(
+  { topology }: WorkstationInvocation,
+  sessions: readonly SshSession[],
+): Promise<ConnectedHost[]> {
+  const hosts = await runOnAllHosts(sessions, (session) => inspectHost(session, topology));
+  const problems = hosts.flatMap((host) =>
+    [...checkIdentity(topology, host)].map(([message]) => ({
+      message: `host ${host.name}: ${message}`,
+      next: null,
+    })),
+  );
+  if (problems.length > 0)
+    throw createHostProblemsError(
+      topology,
+      `deleting cluster ${topology.name} failed`,
+      problems,
+      `use the \`hosts\` from ${getHostConfigPath(topology.name, "vedette.yaml")} on that host`,
+    );
+  return hosts.filter(({ facts }) =>
+    facts.files.some(({ path }) => path.startsWith(`${getHostConfigPath(topology.name)}/`)),
+  );
+}
+
+/** Uses the directories that the host has recorded, because the workstation's file may name others by now. */
+function planCleanup(cluster: string, { name, facts }: ConnectedHost): HostCleanup {
+  const listPaths = (...kinds: string[]) =>
+    facts.resources
+      .filter((each) => each.cluster === cluster && kinds.includes(each.kind))
+      .map(({ value }) => value);
+  return {
+    name,
+    units: listUnitNames(facts.files.map(({ path }) => path)),
+    directories: listPaths("state", "data", "logs"),
+    keptBackups: listPaths("backup"),
+  };
+}
+
+function describeCleanup(cluster: string, { name, units, directories, keptBackups }: HostCleanup): string {
+  return [
+    `host ${name}`,
+    ...(units.length === 0 ? [] : [`kill and remove ${units.join(", ")}`]),
+    `delete ${[...directories, getHostConfigPath(cluster)].join(", ")}`,
+    ...keptBackups.map((path) => `keep the backups in ${path}`),
+  ].join("\n  ");
+}

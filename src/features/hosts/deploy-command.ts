@@ -1,0 +1,138 @@
+import { UsageError } from "../../base/errors.ts";
+import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
+import { getMajority } from "../../config/topology.ts";
+import { confirmAction, printJson } from "../../terminal/io.ts";
+import { parseRestartRequest } from "../lifecycle/restart-command.ts";
+import { runOnHost } from "./forward-command.ts";
+import {
+  connectToHosts,
+  createHostProblemsError,
+  openHostSessions,
+  type WorkstationInvocation,
+} from "./host-inspection.ts";
+import { withProvisioningLock } from "./host-locks.ts";
+import { describeHostPlan } from "./plan-deployment.ts";
+import type { HostProblem } from "./preflight-checks.ts";
+import { runPreflight, type Preflight } from "./preflight.ts";
+import { deployFiles, installSoftware, removeLeftovers } from "./provision.ts";
+import type { SshSession } from "./ssh-session.ts";
+
+/**
+ * Implements `up`, `restart` and `upgrade` on a workstation: checks and provisions the hosts, and then runs the
+ * command on one of them.
+ *
+ * @param argv the command line for the host
+ */
+export async function runDeployingCommand(
+  invocation: WorkstationInvocation,
+  argv: readonly string[],
+): Promise<number> {
+  const { io, options, topology } = invocation;
+  const report = (line: string) => (options.json === true ? undefined : io.log(`  ${line}`));
+  const sessions = openHostSessions(invocation);
+  const { connected, problems } = await connectToHosts(sessions);
+  if (problems.length > 0 || options.dryRun === true)
+    return showPlan(invocation, await requirePreflight(invocation, connected, problems), argv);
+  return withProvisioningLock(topology.name, connected, report, async (assertLocked) => {
+    const preflight = await requirePreflight(invocation, connected, []);
+    const session = selectSession(preflight);
+    const mustStop = preflight.restartOnlyChanges.length > 0;
+    if (mustStop && !(await confirmFullRestart(invocation, preflight))) return 1;
+    await installSoftware(preflight, report);
+    assertLocked();
+    // The running nodes accept only the deployed addresses and credentials, so stop them before replacing those.
+    const downCode = mustStop ? await runOnHost(invocation, session, ["down"], { isPreparation: true }) : 0;
+    if (downCode !== 0) return downCode;
+    await deployFiles(preflight, report);
+    assertLocked();
+    const code = await runOnHost(
+      invocation,
+      session,
+      mustStop ? [...argv.filter((word) => word !== "--all-at-once"), "--yes"] : argv,
+    );
+    if (code === 0) await removeLeftovers(preflight);
+    return code;
+  });
+}
+
+/**
+ * Checks the connected hosts, and throws one error that lists all problems.
+ * @param connectionProblems the problems of the other hosts
+ */
+async function requirePreflight(
+  invocation: WorkstationInvocation,
+  connected: readonly SshSession[],
+  connectionProblems: readonly HostProblem[],
+): Promise<Preflight> {
+  const { topology, options } = invocation;
+  const preflight = await runPreflight(topology, connected);
+  const deployedHosts = preflight.hosts.flatMap(({ deployed }) => deployed?.hosts ?? []);
+  const problems = [
+    ...connectionProblems,
+    ...preflight.problems,
+    ...(options.excludeHost ?? [])
+      .filter((name) => !deployedHosts.some((host) => host.name === name))
+      .map((name) => ({
+        message: `host ${name}: it cannot be excluded, because it has not joined the cluster yet`,
+        next: "make it reachable, or remove it from vedette.yaml",
+      })),
+  ];
+  const canExclude = deployedHosts.length > 0 && connected.length >= getMajority(topology.hosts.length);
+  const advice =
+    connectionProblems.length > 0 && canExclude
+      ? "to continue without an unreachable host, add --exclude-host NAME"
+      : null;
+  if (problems.length > 0)
+    throw createHostProblemsError(
+      topology,
+      `checking the hosts of ${topology.name} failed`,
+      problems,
+      advice,
+    );
+  const changes = preflight.restartOnlyChanges.join(", ");
+  if (changes === "") return preflight;
+  if (options.allAtOnce !== true || options.excludeHost !== undefined)
+    throw new UsageError(
+      `deploying vedette.yaml: the running cluster can apply these changes only by restarting all hosts' nodes at once: ${changes}; nothing was changed`,
+      { next: APPLY_BY_RESTART_ADVICE },
+    );
+  parseRestartRequest(invocation); // reject invalid arguments before the cluster is stopped
+  return preflight;
+}
+
+/** Prefers a host that already has the cluster's state. */
+function selectSession({ hosts }: Preflight): SshSession {
+  const host = hosts.find(({ deployed }) => deployed !== null) ?? hosts[0];
+  if (host === undefined) throw new Error("the preflight checks passed without any host");
+  return host.session;
+}
+
+function confirmFullRestart(
+  { io, options, topology }: WorkstationInvocation,
+  preflight: Preflight,
+): Promise<boolean> {
+  const text = `Clients cannot read or write while these changes are applied: ${preflight.restartOnlyChanges.join(", ")}. Restart all nodes of ${topology.name} at once?`;
+  return confirmAction(io, options.yes === true, { text, answer: "yes" }, topology.name);
+}
+
+/** Shows the changes on each host. A host can plan the command's own steps only once it has the configuration. */
+async function showPlan(
+  invocation: WorkstationInvocation,
+  preflight: Preflight,
+  argv: readonly string[],
+): Promise<number> {
+  const { io, options, topology } = invocation;
+  const hosts = preflight.hosts.map(({ name, plan }) => ({ name, changes: describeHostPlan(plan) }));
+  if (hosts.every(({ changes }) => changes.length === 0))
+    return runOnHost(invocation, selectSession(preflight), argv);
+  const { restartOnlyChanges } = preflight;
+  if (options.json === true) {
+    printJson(io, { schema: 1, cluster: topology.name, hosts, restartOnlyChanges });
+    return 0;
+  }
+  if (restartOnlyChanges.length > 0) io.out(`stop all nodes, to apply: ${restartOnlyChanges.join(", ")}`);
+  for (const { name, changes } of hosts)
+    io.out([`host ${name}`, ...(changes.length === 0 ? ["no changes"] : changes)].join("\n  "));
+  io.out("All checks passed. The steps for the nodes are planned after these changes.");
+  return 0;
+}

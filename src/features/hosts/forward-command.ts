@@ -1,0 +1,172 @@
+import { randomUUID } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { VedetteError } from "../../base/errors.ts";
+import { getHostUnitName } from "../../config/settings/host-settings.ts";
+import type { Topology } from "../../config/topology.ts";
+import { getHostConfigPath, getLauncherPath } from "../../render/systemd/host-layout.ts";
+import { getCurrentUser } from "../../terminal/current-user.ts";
+import { parseDeployedConfig, renderDeployedConfig } from "./deployed-config.ts";
+import {
+  createHostProblemsError,
+  openHostSessions,
+  toHostProblem,
+  type WorkstationInvocation,
+} from "./host-inspection.ts";
+import { HEARTBEAT_TIMEOUT_S, SSH_FAILURE_CODE, waitForSsh, type SshSession } from "./ssh-session.ts";
+
+/** How long to wait for an earlier host in the list after another one has replied, in ms. */
+const PREFERRED_HOST_GRACE_MS = 150;
+/** How long to wait for a host whose agent runs after one without an agent has replied, in ms. */
+const AGENT_GRACE_MS = 3_000;
+
+/** Prints the state of the agent's unit and then the configuration, or nothing if the cluster is not deployed. */
+const PROBE_SCRIPT = '[ -x "$1" ] || exit 0; systemctl is-active "$2"; cat "$3"';
+
+/**
+ * Sends each signal that is named on stdin to the processes of one command, which it finds by their environment. sshd
+ * forwards no signals without a terminal. Sends SIGHUP when the workstation is gone: an operation then finishes or
+ * stops cleanly, and a command that follows or watches exits.
+ */
+const SIGNAL_RELAY_SCRIPT = `send() { for file in $(grep -lsxzF "$2" /proc/[0-9]*/environ); do kill "-$1" "\${file//[^0-9]/}"; done; }
+while read -r -t ${HEARTBEAT_TIMEOUT_S} word; do case $word in done) exit ;; INT | TERM) send "$word" "$1" ;; esac; done
+send HUP "$1"; sleep 5; send HUP "$1"`;
+
+/** The variables of the workstation that affect the output. */
+const FORWARDED_VARIABLES = ["NO_COLOR", "FORCE_COLOR", "COLORTERM", "VEDETTE_REASON"];
+
+interface ProbedHost {
+  session: SshSession;
+  hasAgent: boolean;
+  configText: string;
+}
+
+/**
+ * Selects the host that runs a command: the first one in `hosts` that replies promptly and has the cluster. Warns if
+ * its configuration differs from the workstation's.
+ *
+ * @throws {VedetteError} that lists the reason for each host, if there is none
+ */
+export async function selectCommandHost(invocation: WorkstationInvocation): Promise<SshSession> {
+  const { io, topology } = invocation;
+  const { session, configText } = await findDeployedHost(topology, openHostSessions(invocation));
+  const deployed = parseDeployedConfig(topology.name, configText);
+  const addresses = new Map(deployed.hosts.map(({ name, address }) => [name, address]));
+  if (
+    renderDeployedConfig(topology, readFileSync(topology.file ?? "", "utf8"), addresses).text !== configText
+  )
+    io.log(
+      `warning: vedette.yaml differs from the configuration on host ${session.host.name}, which this command uses; run \`vedette up\` to deploy it`,
+    );
+  return session;
+}
+
+async function findDeployedHost(topology: Topology, sessions: readonly SshSession[]): Promise<ProbedHost> {
+  const { name } = topology;
+  const args = [
+    getLauncherPath(name),
+    getHostUnitName(name, "agent"),
+    getHostConfigPath(name, "vedette.yaml"),
+  ];
+  const controller = new AbortController();
+  const replies: (ProbedHost | undefined)[] = [];
+  const errors: unknown[] = [];
+  await new Promise<void>((resolve) => {
+    const probe = async (session: SshSession, index: number) => {
+      const output = await session.run(
+        "reading the configuration",
+        ["sh", "-c", PROBE_SCRIPT, "sh", ...args],
+        {
+          signal: controller.signal,
+        },
+      );
+      if (output === "")
+        throw new VedetteError(`host ${session.host.name}: cluster ${name} is not deployed on it`, {
+          next: "run `vedette up`",
+        });
+      const hasAgent = output.startsWith("active\n");
+      replies[index] = { session, hasAgent, configText: output.slice(output.indexOf("\n") + 1) };
+      if (hasAgent && index === 0) resolve();
+      else setTimeout(resolve, hasAgent ? PREFERRED_HOST_GRACE_MS : AGENT_GRACE_MS).unref();
+    };
+    const probes = sessions.map((session, index) =>
+      probe(session, index).catch((error: unknown) => (errors[index] = error)),
+    );
+    void Promise.all(probes).then(() => resolve());
+  });
+  controller.abort();
+  const selected = replies.find((reply) => reply?.hasAgent === true) ?? replies.find(Boolean);
+  if (selected !== undefined) return selected;
+  throw createHostProblemsError(
+    topology,
+    `no host of cluster ${name} can run the command`,
+    errors.map(toHostProblem),
+  );
+}
+
+/** How `runOnHost` runs a command. */
+export interface RemoteCommandOptions {
+  /** A command that root runs on the host, with the `vedette` command as its last arguments. */
+  wrapper?: readonly string[];
+  /** Additional arguments for `ssh`. */
+  sshArgs?: readonly string[];
+  /** Sends the command's stdout to stderr, because it is not the result of the user's command. */
+  isPreparation?: boolean;
+}
+
+/**
+ * Runs a `vedette` command on a host, attached to this process's input, output and signals.
+ *
+ * @param argv the command line, without `--file`
+ * @returns the command's exit code
+ * @throws {VedetteError} if the connection is lost
+ */
+export async function runOnHost(
+  { io, topology }: Pick<WorkstationInvocation, "io" | "topology">,
+  session: SshSession,
+  argv: readonly string[],
+  { wrapper = [], sshArgs = [], isPreparation = false }: RemoteCommandOptions = {},
+): Promise<number> {
+  const marker = `VEDETTE_SESSION=${randomUUID()}`;
+  const variables = FORWARDED_VARIABLES.flatMap((name) =>
+    process.env[name] ? [`${name}=${process.env[name]}`] : [],
+  );
+  const command = ["env", marker, `VEDETTE_FOR=${getCurrentUser()}`, ...variables, ...wrapper];
+  const relay = session.hold("relaying signals", ["bash", "-c", SIGNAL_RELAY_SCRIPT, "bash", marker]);
+  // A terminal merges stderr into stdout, so request one only if neither is redirected.
+  const terminalArgs = io.terminal && io.interactive ? ["-tt", "-e", "none", "-q"] : [];
+  const child = session.spawn(
+    [...command, getLauncherPath(topology.name), ...argv],
+    ["inherit", isPreparation ? process.stderr : "inherit", "inherit"],
+    [...terminalArgs, ...sshArgs],
+  );
+  const handlers = {
+    SIGINT: () => relay.send("INT"),
+    SIGTERM: () => relay.send("TERM"),
+    SIGHUP: () => void relay.release(),
+  };
+  for (const [signal, handler] of Object.entries(handlers)) process.on(signal, handler);
+  let code = SSH_FAILURE_CODE;
+  try {
+    code = await waitForSsh(child);
+  } finally {
+    for (const [signal, handler] of Object.entries(handlers)) process.off(signal, handler);
+    if (code !== SSH_FAILURE_CODE) relay.send("done");
+    await relay.release();
+  }
+  if (code !== SSH_FAILURE_CODE) return code;
+  throw new VedetteError(
+    `host ${session.host.name}: the SSH connection was lost before the command had finished`,
+    {
+      next: "an operation finishes or stops cleanly on the host by itself; run `vedette status` and `vedette history` to see the result",
+    },
+  );
+}
+
+/** Removes `--file` and `--runtime` from a command line, because the launcher on the host selects the cluster. */
+export function stripClusterOptions(argv: readonly string[]): string[] {
+  const end = argv.includes("--") ? argv.indexOf("--") : argv.length;
+  const takesValue = (word = "") => ["-f", "--file", "--runtime"].includes(word);
+  const isClusterOption = (word: string, index: number) =>
+    takesValue(word) || takesValue(argv[index - 1]) || /^(?:--file=|--runtime=|-f.)/.test(word);
+  return argv.filter((word, index) => index >= end || !isClusterOption(word, index));
+}

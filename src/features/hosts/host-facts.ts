@@ -1,0 +1,160 @@
+import { parseBindEntry, isIpAddress, isWildcardAddress } from "../../config/names-and-addresses.ts";
+import type { Topology } from "../../config/topology.ts";
+import { BUILDS_DIR, listHostDirectories, listHostPackages } from "../../render/systemd/host-layout.ts";
+import { formatCall, runHostScript } from "./host-script.ts";
+import type { SshSession } from "./ssh-session.ts";
+
+/** What a host has installed and what runs on it, as the `print_*` functions in assets/provision-host.sh report it. */
+export interface HostFacts {
+  /** The bounds of the difference between the host's clock and the workstation's, in ms. */
+  clockOffset: { min: number; max: number };
+  /** `ID` and `VERSION_ID` from /etc/os-release. */
+  os: { id: string; version: string };
+  /** The CPU architecture, as `uname -m` prints it. */
+  machine: string;
+  /** The host's own address in the SSH connection. */
+  sshAddress: string;
+  addresses: string[];
+  tools: string[];
+  groups: string[];
+  /** The needed packages that are installed. */
+  packages: string[];
+  /** The names of the directories in /opt/vedette. */
+  builds: string[];
+  /** The Vedette that was installed from the .deb or the archive, with the path of its Node.js. */
+  release: { version: string; node: string } | null;
+  /** The version of the installed Redis, or else of the one that apt offers. */
+  redis: { installed: string | null; offered: string | null };
+  /** The distribution's redis-server.service, if it runs or starts at boot. */
+  distributionRedis: { port: number; isUsed: boolean } | null;
+  listeners: { port: number; unit: string | null; program: string }[];
+  /** `owner` is null if the directory does not exist. */
+  directories: { path: string; owner: string | null; isEmpty: boolean; freeBytes: number }[];
+  /** The ports and directories of all clusters on the host. `kind` is `port` or the kind of a directory. */
+  resources: { cluster: string; kind: string; value: string }[];
+  /** The cluster's deployed files. */
+  files: { path: string; sha256: string; mode: string; owner: string }[];
+  /** The text of some files in the cluster's configuration directory, by name. Contains secrets. */
+  contents: Record<string, string | undefined>;
+  activeUnits: string[];
+  isEnabled: boolean;
+  /** The deployment with which the running agent was started. */
+  deployment: string | null;
+}
+
+/** How a host sees the network. */
+export interface NetworkFacts {
+  /** The IP addresses of the host names in its `bind`. */
+  resolved: Record<string, string[] | undefined>;
+  /** The ports of other hosts that neither accept nor refuse a connection. */
+  blocked: { address: string; port: number; reason: string }[];
+}
+
+/** Inspects a host without changing it. */
+export async function readHostFacts(session: SshSession, topology: Topology): Promise<HostFacts> {
+  const { name } = session.host;
+  const directories = [BUILDS_DIR, ...listHostDirectories(topology, name).map(({ path }) => path)];
+  const sentAt = Date.now();
+  const output = await runHostScript(session, "inspecting the host", [
+    "set +e", // report a missing tool as a fact
+    "print_system",
+    "print_listeners",
+    "print_distribution_redis",
+    formatCall("print_cluster", topology.name),
+    formatCall("print_redis", topology.binaries ?? ""),
+    ...(topology.logs.group === null ? [] : [formatCall("print_group", topology.logs.group)]),
+    ...directories.map((path) => formatCall("print_directory", path)),
+    ...listHostPackages(topology, name).map((each) =>
+      formatCall("print_package", each.name, ...each.commands),
+    ),
+    "true",
+  ]);
+  return parseHostFacts(output, sentAt, Date.now());
+}
+
+/** Parses the output of the inspection, which ran between `sentAt` and `receivedAt` (Unix ms). */
+export function parseHostFacts(output: string, sentAt: number, receivedAt: number): HostFacts {
+  const list = createFactReader(output);
+  const listValues = (kind: string) => list(kind).map(([value = ""]) => value);
+  const getValue = (kind: string) => listValues(kind)[0] ?? null;
+  const time = Number(getValue("time"));
+  const [id = "unknown", version = ""] = list("os")[0] ?? [];
+  const [release] = list("release");
+  const [distributionRedis] = list("distribution-redis");
+  return {
+    clockOffset: { min: time - receivedAt, max: time - sentAt },
+    os: { id, version },
+    machine: getValue("machine") ?? "unknown",
+    sshAddress: list("ssh-connection")[0]?.[2] ?? "",
+    addresses: listValues("address"),
+    tools: listValues("tool"),
+    groups: listValues("group"),
+    packages: listValues("package"),
+    builds: listValues("build"),
+    release: release === undefined ? null : { version: release[0] ?? "", node: release.slice(1).join(" ") },
+    redis: { installed: getValue("redis-installed"), offered: getValue("redis-offered") },
+    distributionRedis:
+      distributionRedis === undefined
+        ? null
+        : { port: Number(distributionRedis[0]), isUsed: distributionRedis[1] !== "unused" },
+    listeners: list("listener").map(([address = "", unit = "-", ...program]) => ({
+      port: Number(address.split(":").at(-1)),
+      unit: unit === "-" ? null : unit,
+      program: program.join(" "),
+    })),
+    directories: list("directory").map(([owner = "-", content, freeKib, ...path]) => ({
+      path: path.join(" "),
+      owner: owner === "-" ? null : owner,
+      isEmpty: content === "empty",
+      freeBytes: Number(freeKib) * 1024,
+    })),
+    resources: list("resource").map(([cluster = "", kind = "", ...value]) => ({
+      cluster,
+      kind,
+      value: value.join(" "),
+    })),
+    files: list("file").map(([sha256 = "", mode = "", owner = "", ...path]) => ({
+      path: path.join(" "),
+      sha256,
+      mode,
+      owner,
+    })),
+    contents: Object.fromEntries(
+      list("content").map(([name = "", base64 = ""]) => [name, Buffer.from(base64, "base64").toString()]),
+    ),
+    activeUnits: listValues("active"),
+    isEnabled: list("enabled").length > 0,
+    deployment: getValue("deployment"),
+  };
+}
+
+/** Resolves the host names in `bind` on a host, and tries to connect from it to the targets. */
+export async function readNetworkFacts(
+  session: SshSession,
+  bind: readonly string[],
+  targets: readonly { address: string; port: number }[],
+): Promise<NetworkFacts> {
+  const names = bind.map(parseBindEntry).filter((each) => !isIpAddress(each) && !isWildcardAddress(each));
+  if (names.length === 0 && targets.length === 0) return { resolved: {}, blocked: [] };
+  const list = createFactReader(
+    await runHostScript(session, "checking the network", [
+      ...names.map((name) => formatCall("print_resolved", name)),
+      ...targets.map(({ address, port }) => `${formatCall("print_blocked", address, port)} &`),
+      "wait",
+    ]),
+  );
+  return {
+    resolved: Object.fromEntries(list("resolved").map(([name = "", ...addresses]) => [name, addresses])),
+    blocked: list("blocked").map(([address = "", port, ...reason]) => ({
+      address,
+      port: Number(port),
+      reason: reason.join(" "),
+    })),
+  };
+}
+
+/** Returns a function that lists the words after the first one, for each line that starts with `kind`. */
+function createFactReader(output: string): (kind: string) => string[][] {
+  const lines = output.split("\n").map((line) => line.trimEnd().split(" "));
+  return (kind) => lines.filter(([first]) => first === kind).map((words) => words.slice(1));
+}

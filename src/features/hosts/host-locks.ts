@@ -1,0 +1,94 @@
+import { VedetteError } from "../../base/errors.ts";
+import { getHostUnitName } from "../../config/settings/host-settings.ts";
+import { getMajority } from "../../config/topology.ts";
+import { getLauncherPath } from "../../render/systemd/host-layout.ts";
+import type { ConnectedHost } from "./host-inspection.ts";
+import { HEARTBEAT_TIMEOUT_S, type HeldCommand, type SshSession } from "./ssh-session.ts";
+
+/** How long to wait for another workstation, in seconds. The lock of a lost connection expires within this time. */
+const LOCK_WAIT_S = HEARTBEAT_TIMEOUT_S + 15;
+const WAIT_NOTICE_DELAY_MS = 3_000;
+
+const LOCK_SCRIPT = `umask 077; exec 9>"$1"
+flock --wait ${LOCK_WAIT_S} 9 || { echo 'another up, restart, upgrade or clean is in progress; wait for it to finish' >&2; exit 1; }
+echo locked; while read -r -t ${HEARTBEAT_TIMEOUT_S} _; do :; done`;
+
+/**
+ * Runs `work` while no other workstation can provision the cluster. Locks the hosts in the order of their names, so
+ * that one of two contenders gets all locks.
+ *
+ * @param work receives a function that throws if a lock was lost; call it before each change
+ */
+export async function withProvisioningLock<T>(
+  cluster: string,
+  sessions: readonly SshSession[],
+  report: (line: string) => void,
+  work: (assertLocked: () => void) => Promise<T>,
+): Promise<T> {
+  const locks = new Map<string, HeldCommand>();
+  const assertLocked = () => {
+    for (const [hostName, lock] of locks)
+      if (!lock.isRunning())
+        throw new VedetteError(`host ${hostName}: the SSH connection was lost`, {
+          next: "run the command again; it continues where it stopped",
+        });
+  };
+  try {
+    for (const session of sessions.toSorted((a, b) => (a.host.name < b.host.name ? -1 : 1))) {
+      const command = ["bash", "-c", LOCK_SCRIPT, "bash", `/run/vedette-${cluster}.provisioning`];
+      const lock = session.hold(`locking cluster ${cluster}`, command);
+      locks.set(session.host.name, lock);
+      const notice = setTimeout(
+        () => report(`waiting for the lock on host ${session.host.name}`),
+        WAIT_NOTICE_DELAY_MS,
+      );
+      await lock.ready.finally(() => clearTimeout(notice));
+    }
+    return await work(assertLocked);
+  } finally {
+    await Promise.all([...locks.values()].map((lock) => lock.release()));
+  }
+}
+
+/**
+ * Runs `work` while a process on one host holds the cluster's operation lease, so that no operation has its
+ * configuration or agents replaced. Without a majority of running agents, no operation can be in progress.
+ *
+ * @param work receives true if the lease is held
+ */
+export async function withClusterLease<T>(
+  cluster: string,
+  hosts: readonly ConnectedHost[],
+  work: (isHeld: boolean) => Promise<T>,
+): Promise<T> {
+  const agentUnit = getHostUnitName(cluster, "agent");
+  const listening = hosts.filter(({ facts }) => facts.listeners.some(({ unit }) => unit === agentUnit));
+  for (const { session, facts, deployed } of listening) {
+    // An interrupted deployment may have left agents on different ports.
+    const isAvailable = (name: string) =>
+      listening.some(
+        (host) => host.name === name && host.facts.listeners.some(({ port }) => port === deployed?.agentPort),
+      );
+    const names = deployed?.hosts.map(({ name }) => name) ?? [];
+    const hasLauncher = facts.files.some(({ path }) => path === getLauncherPath(cluster));
+    if (
+      !hasLauncher ||
+      !isAvailable(session.host.name) ||
+      names.filter(isAvailable).length < getMajority(names.length)
+    )
+      continue;
+    const exclusions = names.filter((name) => !isAvailable(name)).flatMap((name) => ["--exclude-host", name]);
+    const lease = session.hold("locking the cluster", [
+      getLauncherPath(cluster),
+      "hold-lease",
+      ...exclusions,
+    ]);
+    try {
+      await lease.ready;
+      return await work(true);
+    } finally {
+      await lease.release();
+    }
+  }
+  return work(false);
+}

@@ -1,0 +1,313 @@
+import { formatDuration, formatSize } from "../../base/units.ts";
+import {
+  isIpAddress,
+  isLoopback,
+  isWildcardAddress,
+  parseBindEntry,
+} from "../../config/names-and-addresses.ts";
+import { isWithin } from "../../config/rules/data-rules.ts";
+import { AGENT_KEY_FILE, getHostUnitName, LOCAL_HOST_FILE } from "../../config/settings/host-settings.ts";
+import { getMajority, listAllNodes, type Topology } from "../../config/topology.ts";
+import {
+  BUILDS_DIR,
+  HOST_USER,
+  listHostDirectories,
+  listHostPackages,
+  listHostPorts,
+} from "../../render/systemd/host-layout.ts";
+import type { HostFacts, NetworkFacts } from "./host-facts.ts";
+
+/** A reason not to provision. `message` names the host. */
+export interface HostProblem {
+  message: string;
+  next: string | null;
+}
+
+/** A host that was inspected. */
+export interface InspectedHost {
+  name: string;
+  facts: HostFacts;
+  /** The configuration that the host has now, or null if the cluster is new to it. */
+  deployed: Topology | null;
+}
+
+type Finding = [message: string, next: string];
+
+const REQUIRED_TOOLS = ["systemd", "bash", "flock", "ip", "setpriv", "ss", "tar"];
+const MIN_REDIS_MAJOR = 7;
+/** The first releases that offer Redis 7.0. apt cannot tell while its package lists are empty. */
+const MIN_OS_VERSIONS: Record<string, number> = { debian: 12, ubuntu: 24.04 };
+/** The space for a build and the packages, and for a new cluster's state. */
+const MIN_FREE_BYTES = 500 * 1024 * 1024;
+/** The hosts order their writes to the shared state by time, and check each other's new certificates. */
+const MAX_CLOCK_SKEW_MS = 2_000;
+
+/**
+ * Checks that a host can run its part of the cluster.
+ * @param topology the configuration to deploy
+ */
+export function checkHost(topology: Topology, host: InspectedHost, network: NetworkFacts): HostProblem[] {
+  return [
+    ...checkSystem(topology, host),
+    ...checkIdentity(topology, host),
+    ...checkPorts(topology, host),
+    ...checkDirectories(topology, host),
+    ...checkAddresses(topology, host, network),
+  ].map(([message, next]) => ({ message: `host ${host.name}: ${message}`, next }));
+}
+
+function* checkSystem(topology: Topology, { name, facts }: InspectedHost): Generator<Finding> {
+  const { os, tools, redis } = facts;
+  const system = `${os.id} ${os.version}`.trim();
+  const supported = "use Debian 12 or later, or Ubuntu 24.04 or later";
+  const missingTools = REQUIRED_TOOLS.filter((tool) => !tools.includes(tool));
+  if (missingTools.length > 0) yield [`${system} lacks ${missingTools.join(", ")}`, supported];
+  const packages = listHostPackages(topology, name).filter((each) => !facts.packages.includes(each.name));
+  if (packages.length > 0 && !tools.includes("apt-get"))
+    yield [
+      `${system} is not supported: it has no apt to install ${packages.map((each) => each.name).join(", ")}`,
+      `${supported}, or install these programs yourself`,
+    ];
+  const version = redis.installed ?? redis.offered;
+  if (topology.binaries !== null && redis.installed === null)
+    yield [
+      `${topology.binaries} does not contain a redis-server and a redis-cli that every user can run`,
+      "install them there, or remove `binaries` to use the distribution's Redis",
+    ];
+  else if (version !== null && parseInt(version, 10) < MIN_REDIS_MAJOR)
+    yield [
+      `${system} ${redis.installed === null ? "offers" : "has"} Redis ${version}, but ${MIN_REDIS_MAJOR}.0 or later is required`,
+      `${supported}, or install a newer Redis and set \`binaries\``,
+    ];
+  else if (
+    version === null &&
+    tools.includes("apt-get") &&
+    !(Number(os.version) >= (MIN_OS_VERSIONS[os.id] ?? Infinity))
+  )
+    yield [
+      `${system} is not supported: apt offers no Redis`,
+      `${supported}, or install Redis and set \`binaries\``,
+    ];
+  const { group } = topology.logs;
+  if (group !== null && !facts.groups.includes(String(group)))
+    yield [`logs.group ${group} does not exist`, "create the group with `groupadd`"];
+}
+
+/** Checks that a cluster of the same name on the host is this cluster, and that the host keeps its name and data. */
+export function* checkIdentity(
+  topology: Topology,
+  { name, facts, deployed }: InspectedHost,
+): Generator<Finding> {
+  if (deployed === null) return;
+  const deployedNames = deployed.hosts.map((host) => host.name);
+  const kept = deployedNames.filter((each) => topology.hosts.some((host) => host.name === each));
+  const deployedName = facts.contents[LOCAL_HOST_FILE]?.trim() ?? name;
+  if (kept.length < getMajority(deployedNames.length))
+    yield [
+      `it belongs to a cluster named ${topology.name} with other hosts (${deployedNames.join(", ")})`,
+      "give this cluster another `name`; to move a cluster, replace one host at a time",
+    ];
+  else if (deployedName !== name)
+    yield [
+      `it is host ${deployedName} of cluster ${topology.name}, and a host cannot be renamed`,
+      `set \`name: ${deployedName}\` in its entry`,
+    ];
+}
+
+function* checkPorts(topology: Topology, { name, facts }: InspectedHost): Generator<Finding> {
+  for (const { port, user } of listHostPorts(topology, name)) {
+    const subject = `port ${port}, which ${user} needs,`;
+    const claim = facts.resources.find(
+      ({ cluster, kind, value }) => cluster !== topology.name && kind === "port" && Number(value) === port,
+    );
+    const listener = facts.listeners.find(
+      (each) => each.port === port && !isClusterUnit(topology.name, each.unit),
+    );
+    const distributionRedis = facts.distributionRedis?.port === port ? facts.distributionRedis : null;
+    if (claim !== undefined)
+      yield [
+        `${subject} belongs to cluster ${claim.cluster}`,
+        "give each cluster its own ports in vedette.yaml",
+      ];
+    else if (distributionRedis?.isUsed === true)
+      yield [
+        `${subject} belongs to another Redis (redis-server.service), which has data, clients or a password`,
+        "set another redis.port, and move the data with `vedette adopt`; or run `systemctl disable --now redis-server` on the host",
+      ];
+    else if (
+      listener !== undefined &&
+      !(distributionRedis !== null && listener.unit === "redis-server.service")
+    )
+      yield [
+        `${subject} is in use by ${/^(?:redis|valkey)-/.test(listener.program) ? "another Redis: " : ""}${listener.program || "another process"}${listener.unit === null ? "" : ` (${listener.unit})`}`,
+        "stop that process, or set another port in vedette.yaml",
+      ];
+  }
+}
+
+function isClusterUnit(cluster: string, unit: string | null): boolean {
+  return unit !== null && unit.startsWith("vedette-") && unit.endsWith(`@${cluster}.service`);
+}
+
+function* checkDirectories(topology: Topology, { name, facts, deployed }: InspectedHost): Generator<Finding> {
+  const others = facts.resources.filter(({ cluster, kind }) => cluster !== topology.name && kind !== "port");
+  for (const { kind, path } of listHostDirectories(topology, name)) {
+    const found = facts.directories.find((each) => each.path === path);
+    const claim = others.find(({ value }) => isWithin(path, value) || isWithin(value, path));
+    if (claim !== undefined)
+      yield [
+        `the ${kind} directory ${path} overlaps ${claim.value} of cluster ${claim.cluster}`,
+        "give each cluster its own directories in vedette.yaml",
+      ];
+    else if (found?.isEmpty === false && found.owner !== HOST_USER)
+      yield [
+        `the ${kind} directory ${path} already contains files, and belongs to ${found.owner}`,
+        "use a new or empty directory; Vedette does not touch existing data",
+      ];
+    else if (deployed === null && (kind === "state" || kind === "data")) yield* checkFreeSpace(facts, path);
+  }
+  if (facts.builds.length === 0) yield* checkFreeSpace(facts, BUILDS_DIR);
+  for (const [key, before, after] of deployed === null ? [] : listDataLocations(deployed, topology, name))
+    if (before !== after)
+      yield [
+        `${key} would change from ${before} to ${after}, which would leave the data behind`,
+        "undo the edit; to move the data, stop the cluster and mount the new volume at the old path",
+      ];
+}
+
+function listDataLocations(before: Topology, after: Topology, hostName: string): [string, string, string][] {
+  if (before.stateDir !== after.stateDir) return [["stateDir", before.stateDir, after.stateDir]];
+  const [from, to] = [before, after].map(({ redis }) =>
+    redis.nodes.find((node) => node.hostName === hostName),
+  );
+  return from === undefined || to === undefined ? [] : [["dataDir", from.dataDir, to.dataDir]];
+}
+
+function* checkFreeSpace({ directories }: HostFacts, path: string): Generator<Finding> {
+  const freeBytes = directories.find((each) => each.path === path)?.freeBytes ?? 0;
+  if (freeBytes < MIN_FREE_BYTES)
+    yield [
+      `${path} has ${Math.floor(freeBytes / 1024 / 1024)}mb of free space, but ${formatSize(MIN_FREE_BYTES)} is required`,
+      "free some space, or enlarge the disk",
+    ];
+}
+
+function* checkAddresses(
+  topology: Topology,
+  { name, facts }: InspectedHost,
+  network: NetworkFacts,
+): Generator<Finding> {
+  const { address = "", bind = [] } = topology.hosts.find((host) => host.name === name) ?? {};
+  if (isLoopback(address))
+    yield [`its address is ${address}, which the other hosts cannot reach`, "set `address` in its entry"];
+  // Redis skips an unavailable address that starts with a dash.
+  for (const entry of bind.filter((each) => !each.startsWith("-")).map(parseBindEntry)) {
+    if (isWildcardAddress(entry)) continue;
+    const resolved = isIpAddress(entry) ? [entry] : (network.resolved[entry] ?? []);
+    const isLocal = (each: string) => facts.addresses.includes(each) || isLoopback(each);
+    if (!resolved.some(isLocal))
+      yield [
+        `it cannot listen on ${entry}, which is not one of its addresses (${facts.addresses.join(", ")})`,
+        "correct `address` in its entry; behind NAT, also set `bind` to the host's own address",
+      ];
+    else if (entry === address && !isLoopback(entry) && resolved.every(isLoopback))
+      yield [
+        `it resolves its address ${entry} to ${resolved.join(", ")}, which the other hosts cannot reach`,
+        "correct /etc/hosts on the host, or set `address` to an IP address",
+      ];
+  }
+  for (const [target, blocked] of groupBlockedPorts(topology, network))
+    yield [
+      `it cannot reach host ${target} at ${blocked[0]?.address} on port ${blocked
+        .map(({ port }) => port)
+        .toSorted((a, b) => a - b)
+        .join(", ")} (${blocked[0]?.reason})`,
+      "allow these TCP ports between all hosts in their firewalls and security groups",
+    ];
+}
+
+function groupBlockedPorts({ hosts }: Topology, { blocked }: NetworkFacts) {
+  return hosts
+    .map(({ name, address }) => [name, blocked.filter((each) => each.address === address)] as const)
+    .filter(([, ports]) => ports.length > 0);
+}
+
+/**
+ * Returns the ports of other hosts that a host must prove that it can reach. Ports that the running cluster already
+ * uses are skipped, because `status` reports on them and a network fault must not block a repair.
+ */
+export function listReachabilityTargets(
+  topology: Topology,
+  source: InspectedHost,
+  hosts: readonly InspectedHost[],
+): { address: string; port: number }[] {
+  return topology.hosts.flatMap(({ name, address }) => {
+    const target = hosts.find((host) => host.name === name);
+    if (target === undefined || name === source.name) return [];
+    const { deployed } = source;
+    const isKnown =
+      target.deployed !== null &&
+      deployed?.hosts.some((host) => host.name === name && host.address === address);
+    const knownPorts =
+      deployed !== null && isKnown === true ? listHostPorts(deployed, name).map(({ port }) => port) : [];
+    return listHostPorts(topology, name)
+      .filter(({ port, isClusterPort }) => isClusterPort && !knownPorts.includes(port))
+      .map(({ port }) => ({ address, port }));
+  });
+}
+
+/** Checks the hosts against each other. */
+export function checkHostGroup({ name: cluster }: Topology, hosts: readonly InspectedHost[]): HostProblem[] {
+  const problems: HostProblem[] = [];
+  const [behind] = hosts.toSorted((a, b) => a.facts.clockOffset.max - b.facts.clockOffset.max);
+  const [ahead] = hosts.toSorted((a, b) => b.facts.clockOffset.min - a.facts.clockOffset.min);
+  const skewMs = (ahead?.facts.clockOffset.min ?? 0) - (behind?.facts.clockOffset.max ?? 0);
+  if (skewMs > MAX_CLOCK_SKEW_MS)
+    problems.push({
+      message: `host ${ahead?.name}: its clock is at least ${formatDuration(Math.floor(skewMs / 1000) * 1000)} ahead of that of host ${behind?.name}, and the limit is ${formatDuration(MAX_CLOCK_SKEW_MS)}`,
+      next: "synchronize the clocks, for example with `timedatectl set-ntp true`",
+    });
+  const [first, ...others] = hosts.filter(({ facts }) => facts.contents[AGENT_KEY_FILE] !== undefined);
+  for (const { name, facts } of others)
+    if (facts.contents[AGENT_KEY_FILE] !== first?.facts.contents[AGENT_KEY_FILE])
+      problems.push({
+        message: `host ${name}: it belongs to another cluster named ${cluster} than host ${first?.name}, because their agent keys differ`,
+        next: "run `vedette clean` with the vedette.yaml of the cluster that you no longer need",
+      });
+  return problems;
+}
+
+/** Returns true if a node or a Sentinel of the cluster listens on the host. */
+export function isRunningNodes(cluster: string, { listeners }: HostFacts): boolean {
+  const units = ["redis", "sentinel"].map((component) => getHostUnitName(cluster, component));
+  return listeners.some(({ unit }) => unit !== null && units.includes(unit));
+}
+
+/** Lists the edits that running nodes cannot apply, such as `redis-a port 6379 → 7000`. */
+export function listRestartOnlyChanges(before: Topology, after: Topology): string[] {
+  const [oldSettings, newSettings] = [listRestartOnlySettings(before), listRestartOnlySettings(after)];
+  return [...newSettings].flatMap(([key, value]) => {
+    const previous = oldSettings.get(key) ?? value;
+    return previous === value ? [] : [`${key} ${previous} → ${value}`];
+  });
+}
+
+function listRestartOnlySettings(topology: Topology): Map<string, string> {
+  const { security, agentPort, logs } = topology;
+  return new Map([
+    ...listAllNodes(topology).map(({ id, port }) => [`${id} port`, String(port)] as const),
+    ...topology.hosts.flatMap(({ name, address, bind }) => [
+      [`${name} address`, address] as const,
+      [`${name} bind`, bind.join(" ")] as const,
+    ]),
+    ["agentPort", String(agentPort)],
+    ["security.auth", security.auth],
+    ["security.passwordFile", security.password?.from === "file" ? "set" : "not set"],
+    ["security.tls", security.tls === null ? "off" : "on"],
+    ...(security.tls === null
+      ? []
+      : [["security.certificates", security.tls.providedFiles === null ? "generated" : "provided"] as const]),
+    // A running unit cannot write to a new directory.
+    ["logs.dir", logs.dir ?? "not set"],
+  ]);
+}

@@ -1,0 +1,130 @@
+import { randomBytes } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { VERSION } from "../../base/version.ts";
+import { AGENT_KEY_FILE } from "../../config/settings/host-settings.ts";
+import { getSecretFilePath } from "../../config/settings/security-settings.ts";
+import type { Topology } from "../../config/topology.ts";
+import { ENVIRONMENT_FILE } from "../../render/systemd/host-layout.ts";
+import { parseDeployedConfig, readCopiedFile, renderDeployedConfig } from "./deployed-config.ts";
+import { readNetworkFacts } from "./host-facts.ts";
+import { inspectHost, type ConnectedHost } from "./host-inspection.ts";
+import { runOnAllHosts } from "./host-script.ts";
+import { hashText, planHostDeployment, type Deployment, type HostPlan } from "./plan-deployment.ts";
+import {
+  checkHost,
+  checkHostGroup,
+  isRunningNodes,
+  listReachabilityTargets,
+  listRestartOnlyChanges,
+  type HostProblem,
+  type InspectedHost,
+} from "./preflight-checks.ts";
+import type { SshSession } from "./ssh-session.ts";
+import { readLocalPackage, selectHostBuild, type HostBuild, type LocalPackage } from "./vedette-build.ts";
+
+/** A host with the changes that it needs. */
+export interface PlannedHost extends ConnectedHost {
+  build: HostBuild;
+  plan: HostPlan;
+}
+
+/** The result of the checks. It may be applied only if `problems` is empty. */
+export interface Preflight {
+  deployment: Deployment;
+  localPackage: LocalPackage;
+  hosts: PlannedHost[];
+  problems: HostProblem[];
+  /** The edits that require stopping the running cluster. Empty if it is not running. */
+  restartOnlyChanges: string[];
+}
+
+/** The variables of the workstation that S3 backups need. A profile or a file name would mean nothing on a host. */
+const S3_VARIABLE =
+  /^AWS_(?:ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN|(?:DEFAULT_)?REGION|ENDPOINT_URL(?:_S3)?)$/;
+
+/** Inspects the hosts concurrently, checks them and plans their changes. Changes nothing. */
+export async function runPreflight(topology: Topology, sessions: readonly SshSession[]): Promise<Preflight> {
+  const inspected = await runOnAllHosts(sessions, (session) => inspectHost(session, topology));
+  const deployment = createDeployment(topology, inspected, process.env);
+  const target = deployment.topology;
+  const localPackage = readLocalPackage();
+  const hostProblems = await runOnAllHosts(inspected, async (host) => {
+    const bind = target.hosts.find(({ name }) => name === host.name)?.bind ?? [];
+    const targets = listReachabilityTargets(target, host, inspected);
+    return checkHost(target, host, await readNetworkFacts(host.session, bind, targets));
+  });
+  const problems = [...hostProblems.flat(), ...checkHostGroup(target, inspected)];
+  const hosts = inspected.flatMap((host) => {
+    const build = selectHostBuild(localPackage, host.facts);
+    if (build !== null)
+      return { ...host, build, plan: planHostDeployment(deployment, host.name, build.name, host.facts) };
+    problems.push({
+      message: `host ${host.name}: the Node.js of this workstation (${process.platform} ${process.arch}) cannot run on it (${host.facts.machine}), or needs shared libraries`,
+      next: `install the .deb or the archive of Vedette ${VERSION} on the host; see docs/getting-started/installation.md`,
+    });
+    return [];
+  });
+  const running = inspected.filter(({ facts }) => isRunningNodes(topology.name, facts));
+  const restartOnlyChanges = [
+    ...new Set(running.flatMap((host) => listHostRestartOnlyChanges(deployment, host))),
+  ];
+  return { deployment, localPackage, hosts, problems, restartOnlyChanges };
+}
+
+/**
+ * Combines the workstation's files with the values that the hosts already have, so that every workstation arrives
+ * at the same deployment.
+ */
+export function createDeployment(
+  topology: Topology,
+  hosts: readonly InspectedHost[],
+  env: NodeJS.ProcessEnv,
+): Deployment {
+  const read = (file: string) => readFileSync(file, "utf8");
+  const config = renderDeployedConfig(topology, read(topology.file ?? ""), selectDefaultAddresses(hosts));
+  const copies = new Map(config.copies.map((copy) => [copy.target, readCopiedFile(copy, read)]));
+  const findDeployed = (name: string) => hosts.map(({ facts }) => facts.contents[name]).find(Boolean);
+  const s3Environment = env["AWS_ACCESS_KEY_ID"] ? renderS3Environment(env) : findDeployed(ENVIRONMENT_FILE);
+  return {
+    topology: parseDeployedConfig(topology.name, config.text, copies),
+    configText: config.text,
+    copies,
+    agentKey: findDeployed(AGENT_KEY_FILE) ?? `${randomBytes(32).toString("hex")}\n`,
+    environment: topology.backup.s3 === null ? null : (s3Environment ?? null),
+  };
+}
+
+/** Returns the address that each host already has in the cluster, or else the one on which it accepted SSH. */
+function selectDefaultAddresses(hosts: readonly InspectedHost[]): Map<string, string> {
+  const known = hosts.flatMap(({ deployed }) => deployed?.hosts ?? []);
+  const addresses = new Map(known.map(({ name, address }) => [name, address]));
+  for (const { name, facts, deployed } of hosts) {
+    const own = deployed?.hosts.find((host) => host.name === name)?.address;
+    // A reinstalled host keeps its address only if it still has it.
+    const previous = facts.addresses.find((address) => address === addresses.get(name));
+    addresses.set(name, own ?? previous ?? facts.sshAddress);
+  }
+  return addresses;
+}
+
+/** Renders the variables in double quotes, which systemd and the shell read in the same way. */
+function renderS3Environment(env: NodeJS.ProcessEnv): string {
+  return Object.keys(env)
+    .filter((name) => S3_VARIABLE.test(name))
+    .toSorted()
+    .map((name) => `${name}="${(env[name] ?? "").replaceAll(/["$\\`]/g, String.raw`\$&`)}"\n`)
+    .join("");
+}
+
+function listHostRestartOnlyChanges(
+  { topology, copies }: Deployment,
+  { deployed, facts }: InspectedHost,
+): string[] {
+  const passwordFile = facts.files.find(({ path }) => path === getSecretFilePath(topology.security.password));
+  const hasNewPassword =
+    passwordFile !== undefined && passwordFile.sha256 !== hashText(copies.get(passwordFile.path) ?? "");
+  return [
+    ...(deployed === null ? [] : listRestartOnlyChanges(deployed, topology)),
+    ...(hasNewPassword ? ["the password in security.passwordFile"] : []),
+  ];
+}

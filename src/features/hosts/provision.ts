@@ -1,0 +1,81 @@
+import { VedetteError } from "../../base/errors.ts";
+import { getHostUnitName } from "../../config/settings/host-settings.ts";
+import type { Topology } from "../../config/topology.ts";
+import { withClusterLease } from "./host-locks.ts";
+import { changeHost, formatCall, formatFileWrite, runOnAllHosts } from "./host-script.ts";
+import { changesClusterFiles, listUnitNames, type HostPlan } from "./plan-deployment.ts";
+import type { PlannedHost, Preflight } from "./preflight.ts";
+import { installBuild } from "./vedette-build.ts";
+
+type Report = (line: string) => void;
+
+/** Installs the user, the packages and Vedette on all hosts. Does not affect a running cluster. */
+export async function installSoftware({ hosts, localPackage }: Preflight, report: Report): Promise<void> {
+  await runOnAllHosts(hosts, async ({ name, session, plan, build, deployed }) => {
+    const packages = plan.packages.map((each) => each.name);
+    const lines = [
+      ...(deployed === null ? ["create_user", "allow_overcommit"] : []),
+      ...(plan.maskedUnits.length > 0 ? [formatCall("mask_units", ...plan.maskedUnits)] : []),
+      ...(packages.length > 0 ? [formatCall("install_packages", ...packages)] : []),
+    ];
+    if (packages.length > 0) report(`${name}: installing ${packages.join(", ")}`);
+    if (lines.length > 0) await changeHost(session, "installing packages", lines);
+    if (!plan.needsBuild) return;
+    report(`${name}: installing Vedette ${build.name}`);
+    await installBuild(session, localPackage, build);
+  }).catch(throwWithResumeAdvice);
+}
+
+/** Writes the cluster's files, starts its units and restarts outdated agents. Never restarts a node. */
+export async function deployFiles(
+  { hosts, deployment: { topology } }: Preflight,
+  report: Report,
+): Promise<void> {
+  const outdated = hosts.filter(({ plan }) => changesClusterFiles(plan));
+  if (outdated.length === 0) return;
+  const deploy = ({ name, session, plan }: PlannedHost) => {
+    report(`${name}: deploying the configuration and the units`);
+    return changeHost(session, "deploying the configuration", listDeployCalls(topology, plan));
+  };
+  await withClusterLease(topology.name, hosts, async (isLeaseHeld) => {
+    // An agent that restarts forgets the lease, so the others must keep it in the meantime.
+    const batches = isLeaseHeld ? outdated.map((host) => [host]) : [outdated];
+    for (const batch of batches) await runOnAllHosts(batch, deploy).catch(throwWithResumeAdvice);
+  });
+}
+
+function listDeployCalls({ name, agentPort }: Topology, plan: HostPlan): string[] {
+  const agentUnit = getHostUnitName(name, "agent");
+  const changedUnits = listUnitNames(plan.writtenFiles.map(({ path }) => path));
+  return [
+    formatCall("require_build", plan.build),
+    ...plan.directories.map((path) => formatCall("create_directory", path)),
+    ...plan.writtenFiles.map(formatFileWrite),
+    formatCall("rm -f", ...plan.deletedFiles),
+    formatCall("start_units", name, ...plan.startedUnits),
+    formatCall("restart_idle_units", ...changedUnits.filter((unit) => !plan.startedUnits.includes(unit))),
+    // Restart the agent last: its deployment ID tells the next run that everything before has been done.
+    ...(plan.needsAgentRestart ? [formatCall("systemctl restart", agentUnit)] : []),
+    formatCall("await_agent", agentUnit, agentPort),
+  ];
+}
+
+/** Removes the units and builds that are no longer used. Call it after the cluster has applied the deployment. */
+export async function removeLeftovers({ hosts }: Preflight): Promise<void> {
+  const hasLeftovers = ({ plan, facts }: PlannedHost) =>
+    plan.obsoleteUnits.length > 0 || facts.builds.some((build) => build !== plan.build);
+  await runOnAllHosts(hosts.filter(hasLeftovers), ({ session, plan }) =>
+    changeHost(session, "removing unused units and builds", [
+      ...(plan.obsoleteUnits.length > 0 ? [formatCall("remove_units", ...plan.obsoleteUnits)] : []),
+      "prune_builds",
+    ]),
+  );
+}
+
+function throwWithResumeAdvice(error: unknown): never {
+  if (!(error instanceof VedetteError)) throw error;
+  throw new VedetteError(error.message, {
+    cause: error.cause,
+    next: `${error.next ?? "correct the problem"}, then run the command again; it continues where it stopped`,
+  });
+}

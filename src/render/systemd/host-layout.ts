@@ -1,0 +1,118 @@
+import { posix } from "node:path";
+import { listAuxServiceAddresses, listAuxServices, type AuxService } from "../../config/aux-services.ts";
+import { isWithin } from "../../config/rules/data-rules.ts";
+import { HOSTS_CONFIG_DIR } from "../../config/settings/host-settings.ts";
+import { listAllNodes, type Topology } from "../../config/topology.ts";
+
+// The paths, ports and packages that a cluster uses on one plain host. assets/provision-host.sh uses the same paths.
+
+/** The user and group that run all processes and commands. */
+export const HOST_USER = "vedette";
+export const BUILDS_DIR = "/opt/vedette";
+export const UNIT_DIR = "/etc/systemd/system";
+
+/** The file in the configuration directory that sets the environment of the agent and of commands. */
+export const ENVIRONMENT_FILE = "environment";
+
+/** Returns the path of a cluster's configuration directory, or of a file in it. */
+export function getHostConfigPath(cluster: string, file = ""): string {
+  return posix.join(HOSTS_CONFIG_DIR, cluster, file);
+}
+
+/** Returns the path of the script that runs `vedette` commands for a cluster on a host. */
+export function getLauncherPath(cluster: string): string {
+  return `/usr/local/bin/vedette-${cluster}`;
+}
+
+/** Returns the name of the target that groups a cluster's units. */
+export function getHostTargetName(cluster: string): string {
+  return `vedette@${cluster}.target`;
+}
+
+/** A package of the distribution. */
+export interface HostPackage {
+  name: string;
+  /** The package is not needed if one of these commands exists. */
+  commands: readonly string[];
+  /** The package's own units. They are masked before the installation, so that apt does not start them. */
+  units: readonly string[];
+}
+
+const REDIS_PACKAGE: HostPackage = {
+  name: "redis-server",
+  commands: ["redis-server", "valkey-server"],
+  units: ["redis-server.service"],
+};
+
+function definePackage(name: string, ...otherCommands: string[]): HostPackage {
+  return { name, commands: [name, ...otherCommands], units: [`${name}.service`] };
+}
+
+/** The package of each auxiliary service; null if Vedette includes it or the distributions do not. */
+const AUX_SERVICE_PACKAGES: Record<AuxService["kind"], HostPackage | null> = {
+  proxy: definePackage("haproxy"),
+  console: null,
+  exporter: definePackage("prometheus-redis-exporter", "redis_exporter"),
+  prometheus: definePackage("prometheus"),
+  alertmanager: definePackage("prometheus-alertmanager", "alertmanager"),
+  grafana: null,
+};
+
+/** Returns the auxiliary services that run on a host. */
+export function listHostAuxServices(topology: Topology, hostName: string): AuxService[] {
+  return listAuxServices(topology).filter((service) => service.hostName === hostName);
+}
+
+/** Returns the packages that a host needs. */
+export function listHostPackages(topology: Topology, hostName: string): HostPackage[] {
+  const services = listHostAuxServices(topology, hostName);
+  const packages = services.flatMap(({ kind }) => AUX_SERVICE_PACKAGES[kind] ?? []);
+  return [...new Set([...(topology.binaries === null ? [REDIS_PACKAGE] : []), ...packages])];
+}
+
+/** A TCP port on which a process of the cluster listens. */
+export interface HostPort {
+  port: number;
+  /** The process, for messages. */
+  user: string;
+  /** True if the other hosts must be able to connect to it. */
+  isClusterPort: boolean;
+}
+
+/** Returns the ports that a cluster uses on a host. */
+export function listHostPorts(topology: Topology, hostName: string): HostPort[] {
+  const nodes = listAllNodes(topology).filter((node) => node.hostName === hostName);
+  const metricsPort = topology.monitoring?.supervisorPort;
+  return [
+    ...nodes.map(({ id, port }) => ({ port, user: id, isClusterPort: true })),
+    { port: topology.agentPort, user: "the agent", isClusterPort: true },
+    ...(metricsPort === undefined
+      ? []
+      : [{ port: metricsPort, user: "the supervisor", isClusterPort: false }]),
+    ...listHostAuxServices(topology, hostName).flatMap((service) =>
+      listAuxServiceAddresses(topology, service).map(({ port }) => ({
+        port,
+        user: service.id,
+        isClusterPort: false,
+      })),
+    ),
+  ];
+}
+
+/** A directory that belongs to the user `vedette`, and to which the units may write. */
+export interface HostDirectory {
+  kind: "state" | "data" | "backup" | "logs";
+  path: string;
+}
+
+/** Returns the directories that a cluster uses on a host, without those inside the state directory. */
+export function listHostDirectories(topology: Topology, hostName: string): HostDirectory[] {
+  const { stateDir, redis, backup, logs } = topology;
+  const dataDirs = redis.nodes.filter((node) => node.hostName === hostName).map(({ dataDir }) => dataDir);
+  const others: HostDirectory[] = [
+    ...dataDirs.map((path) => ({ kind: "data" as const, path })),
+    { kind: "backup", path: backup.dir },
+    ...(logs.dir === null ? [] : [{ kind: "logs" as const, path: logs.dir }]),
+  ];
+  return [{ kind: "state", path: stateDir }, ...others.filter(({ path }) => !isWithin(path, stateDir))];
+}
