@@ -1,4 +1,5 @@
-import { expect, it, onTestFinished, vi } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
 import { systemClock } from "../../base/clock.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { FrozenMasterDemoter } from "../../engine/actions/promotion/pending-demotion.ts";
@@ -28,4 +29,47 @@ it("retries a demotion after an error that is not from Redis, and logs that erro
   expect(lines.filter((line) => line.includes("permission denied"))).toEqual([
     "redis-master: could not demote it; retrying: permission denied",
   ]);
+});
+
+describe("a demotion that a network partition has delayed", () => {
+  const { topology, snapshot } = createClusterBuilder()
+    .master("redis-slave-1")
+    .replica("redis-master")
+    .sentinels(3);
+
+  /** Returns a guard that has sent a demotion to `redis-master`, and a spy on its withdrawal. */
+  function sendDemotion(localHost: string | null = null) {
+    const { prototype } = FrozenMasterDemoter;
+    vi.spyOn(prototype, "prepare").mockResolvedValue();
+    vi.spyOn(prototype, "demote").mockResolvedValue({ applied: new Promise(() => {}) });
+    const withdraw = vi.spyOn(prototype, "withdraw");
+    onTestFinished(() => void vi.restoreAllMocks());
+    const ctx = { topology: { ...topology, localHost }, clock: systemClock, report: () => {} };
+    const events = { onMasterReplaced: () => null, onDemoted: () => {} };
+    const guard = new SplitBrainGuard(ctx as unknown as Context, null, events);
+    guard.enforceDecision({ master: "redis-master", epoch: 0 }, null);
+    guard.enforceDecision({ master: "redis-slave-1", epoch: 1 }, null);
+    return { guard, withdraw };
+  }
+
+  it("is withdrawn if another process has demoted the node", () => {
+    const { guard, withdraw } = sendDemotion();
+    guard.onSnapshot(snapshot);
+    expect(withdraw).toHaveBeenCalledOnce();
+  });
+
+  it("is withdrawn if the node is promoted again", () => {
+    const { guard, withdraw } = sendDemotion();
+    guard.enforceDecision({ master: "redis-master", epoch: 2 }, null);
+    expect(withdraw).toHaveBeenCalledOnce();
+  });
+
+  it.each([
+    ["is withdrawn if the supervisor's host is in a minority", "a", 1],
+    ["stays queued if the cluster has a single supervisor", null, 0],
+  ])("%s", (_, localHost, withdrawals) => {
+    const { guard, withdraw } = sendDemotion(localHost);
+    guard.onSnapshot({ ...snapshot, nodes: [], sentinels: snapshot.sentinels.slice(0, 1) });
+    expect(withdraw).toHaveBeenCalledTimes(withdrawals);
+  });
 });

@@ -3,7 +3,7 @@ import type { RunningOperationStatus, Snapshot } from "../../cluster/snapshot.ts
 import { QUERY_TIMEOUT_MS, type ObservingContext } from "../../engine/context.ts";
 import { FrozenMasterDemoter } from "../../engine/actions/promotion/pending-demotion.ts";
 import { RedisError } from "../../redis/redis-error.ts";
-import type { NodeId, SentinelNode, Topology } from "../../config/topology.ts";
+import { getSentinelMajority, type NodeId, type SentinelNode, type Topology } from "../../config/topology.ts";
 import {
   applySentinelMajorityMaster,
   markMasterDemoted,
@@ -74,12 +74,11 @@ export class SplitBrainGuard {
   onSnapshot(snapshot: Snapshot): void {
     this.state = applySnapshotToMasterState(this.state, snapshot);
     const responsive = snapshot.nodes.filter(({ state }) => state === "up").map(({ node }) => node);
-    const undelivered = listReplacedMasters(this.state).filter(
-      (id) => responsive.includes(id) && this.demoting.has(id),
-    );
-    // These nodes respond but have not received the demotion, which is stuck on a connection from before a
-    // network partition.
-    for (const id of undelivered) this.demotions.get(id)?.withdraw();
+    // A node that responds has not received its demotion if that is stuck on a connection from before a network
+    // partition. TCP may deliver it minutes later, when the node is master again, so withdraw it even if another
+    // process has demoted the node.
+    for (const id of responsive) if (this.demoting.has(id)) this.demotions.get(id)?.withdraw();
+    if (isInMinority(this.ctx.topology, snapshot)) this.cancelDemotions();
     for (const id of responsive) void this.demotions.get(id)?.prepare();
     const decision = getSentinelMajorityMaster(this.ctx.topology, snapshot.sentinels);
     if (decision !== null) this.enforceDecision(decision, snapshot.operation);
@@ -106,6 +105,9 @@ export class SplitBrainGuard {
   /** Records a decision and demotes every replaced master to a replica of the decided one. */
   enforceDecision(decision: SentinelMajorityMaster, operation: RunningOperationStatus | null): void {
     this.state = applySentinelMajorityMaster(this.state, decision);
+    // In a partial partition, a node can rejoin and be promoted while its demotion is still undelivered.
+    const master = this.state.latestDecision?.master ?? decision.master;
+    if (this.demoting.delete(master)) this.demotions.get(master)?.withdraw();
     // A switchover demotes the old master itself, after its last write is accounted for.
     if (operation?.kind === "move-master") return;
     for (const id of listReplacedMasters(this.state)) void this.demoteWithRetry(id);
@@ -114,6 +116,12 @@ export class SplitBrainGuard {
   close(): void {
     this.closed = true;
     for (const demotion of this.demotions.values()) demotion.close();
+  }
+
+  /** Stops all demotions until the next decision, because the Sentinels may promote these nodes unobserved. */
+  private cancelDemotions(): void {
+    for (const id of this.demoting.keys()) this.demotions.get(id)?.withdraw();
+    this.demoting.clear();
   }
 
   /**
@@ -169,6 +177,12 @@ export class SplitBrainGuard {
     this.sentEpochs.set(id, epoch);
     await command?.applied;
   }
+}
+
+/** Returns true if this supervisor runs on one of several hosts, and cannot reach a majority of the Sentinels. */
+function isInMinority(topology: Topology, { sentinels }: Snapshot): boolean {
+  const reachable = sentinels.filter(({ up }) => up).length;
+  return topology.localHost !== null && reachable < getSentinelMajority(topology);
 }
 
 /**
