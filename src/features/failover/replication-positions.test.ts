@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { parseTopology } from "../../config/load-topology.ts";
 import {
   createClusterBuilder,
   FIXTURE_NOW,
@@ -302,6 +303,13 @@ describe("deciding whether a freshest replica is needed", () => {
     const isNeededAfter = (before: typeof exited) =>
       needsFreshestReplica(exited.topology, before.snapshot, exited.snapshot);
     expect([isNeededAfter(running), isNeededAfter(exited)]).toEqual([false, true]);
+  });
+
+  it("makes no replica promotable on plain hosts, where the recorded positions may be outdated", () => {
+    const { topology, snapshot } = clusterWithoutMaster();
+    const { hosts } = parseTopology("hosts: [a, b, c]", "/srv/vedette.yaml", "vedette.yaml").topology;
+    expect(needsFreshestReplica(topology, null, snapshot)).toBe(true);
+    expect(needsFreshestReplica({ ...topology, hosts }, null, snapshot)).toBe(false);
   });
 
   it("treats a master that waits to start because it lost its data as down", () => {

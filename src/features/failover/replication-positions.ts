@@ -104,12 +104,16 @@ export function findFreshestReplicas(
  * The master counts as down if a majority of the Sentinels flags it, or if it was also down in the snapshot
  * `before`, like a server that keeps exiting because it cannot read its data. The Sentinels' first failover
  * attempt must find a candidate, because the next one comes only after twice `failover-timeout`.
+ *
+ * Always false on plain hosts. The recorded positions are seconds old, and after a power cut much older, so they
+ * cannot show which replica has a confirmed write. The cluster waits for the master's host instead.
  */
 export function needsFreshestReplica(
   topology: Topology,
   before: Snapshot | null,
   snapshot: Snapshot,
 ): boolean {
+  if (topology.hosts.length > 0) return false;
   const promotable = snapshot.nodes.some((node) => node.role === "replica" && (node.priority ?? 0) > 0);
   const state = getMasterState(snapshot);
   if (promotable || (state !== "down" && state !== "waiting")) return false;
