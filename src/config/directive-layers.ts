@@ -36,7 +36,7 @@ export function createBuiltInDirectiveLayer(directives: DirectiveSet, origin: Se
  * Returns the built-in layers that apply to every data node below `redis.config`, lowest precedence first.
  */
 export function listBuiltInRedisLayers(
-  { size, profile, durability, backup }: ClusterSettings,
+  { size, profile, durability, backup, hosts }: ClusterSettings,
   replicas: number,
   problems: ConfigProblemCollector,
 ): DirectiveLayer[] {
@@ -58,7 +58,7 @@ export function listBuiltInRedisLayers(
     ),
     // Durability overrides the profiles: `store` requires one replica, but an explicit durability level may
     // require more.
-    createBuiltInDirectiveLayer(getDurabilityDirectives(durability, replicas), {
+    createBuiltInDirectiveLayer(getDurabilityDirectives(durability, replicas, hosts.length > 0), {
       from: "durability",
       name: durability,
     }),

@@ -34,12 +34,20 @@ export function getMinReplicasToWrite(durability: Durability, replicas: number):
   }
 }
 
-/** Returns the `min-replicas-*` directives that implement a durability level. */
-export function getDurabilityDirectives(durability: Durability, replicas: number): DirectiveSet {
+/**
+ * Returns the directives that implement a durability level.
+ * @param isOnHosts true on plain hosts, where a confirmed write must also survive a power cut of all hosts
+ */
+export function getDurabilityDirectives(
+  durability: Durability,
+  replicas: number,
+  isOnHosts: boolean,
+): DirectiveSet {
   if (durability === "async") return {};
   return {
     "min-replicas-to-write": [[String(getMinReplicasToWrite(durability, replicas))]],
     "min-replicas-max-lag": [[String(MAX_LAG_S)]],
+    ...(isOnHosts && durability === "confirmed" && { appendfsync: [["always"]] }),
   };
 }
 

@@ -54,3 +54,14 @@ const MIN_START_DOWN_AFTER_MS = 1500;
 export function getSentinelConfDownAfterMs(downAfterMs: number): number {
   return Math.max(MIN_START_DOWN_AFTER_MS, downAfterMs);
 }
+
+/**
+ * The default Sentinel periods on Kubernetes and plain hosts, in ms. A failed host closes no connections, so
+ * down-after starts only with the next PING, up to a second late with the built-in period. The INFO period
+ * must not exceed five ping periods.
+ */
+export const MULTI_HOST_SENTINEL_PERIODS_MS = {
+  "sentinel.periods.ping": 300,
+  "sentinel.periods.ask": 300,
+  "sentinel.periods.info": 1000,
+};

@@ -3,6 +3,7 @@ import { defineConfigKey, type ConfigKey } from "../config-keys.ts";
 import { isIpAddress, isValidHost, normalizeHost, splitBindEntries } from "../names-and-addresses.ts";
 import type { ConfigValueResolver } from "../value-resolver.ts";
 import * as shapes from "../value-schemas.ts";
+import { MULTI_HOST_SENTINEL_PERIODS_MS } from "./failover-profiles.ts";
 
 /** A Linux host that runs one Sentinel and, unless it is a witness, one data node. */
 export interface ClusterHost {
@@ -123,6 +124,7 @@ export function applyHostsDefaults(security: unknown, values: ConfigValueResolve
     "backup.dir": "/var/backups/vedette",
     "proxy.bind": [],
     console: "off",
+    ...MULTI_HOST_SENTINEL_PERIODS_MS,
     // Most sites have a Prometheus already, and one outside the cluster also reports the loss of all hosts.
     "monitoring.prometheus": "off",
     "monitoring.grafana": "off",

@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { NODEJS_IMAGE } from "./default-images.ts";
+import { MULTI_HOST_SENTINEL_PERIODS_MS } from "./failover-profiles.ts";
 import {
   defineOnOffKey,
   defineOptionalKey,
@@ -185,17 +186,6 @@ export function getKubernetesServiceHost(
 }
 
 /**
- * The default Sentinel periods on Kubernetes, in ms. A failed Kubernetes node closes no connections, so
- * down-after starts only with the next PING, up to a second late with the built-in period. The INFO period
- * must not exceed five ping periods.
- */
-const SENTINEL_PERIODS_MS = {
-  "sentinel.periods.ping": 300,
-  "sentinel.periods.ask": 300,
-  "sentinel.periods.info": 1000,
-};
-
-/**
  * Applies the defaults for Kubernetes. ACL authentication is on because every pod can reach the network, and
  * monitoring is off because Kubernetes clusters usually have their own. Also disables the console and
  * shortens the Sentinel periods.
@@ -208,7 +198,7 @@ export function applyKubernetesDefaults(security: unknown, values: ConfigValueRe
   };
   const presets = {
     ...monitoringDefaults,
-    ...SENTINEL_PERIODS_MS,
+    ...MULTI_HOST_SENTINEL_PERIODS_MS,
     console: "off",
     ...(security == null && { "security.auth": "acl" }),
   };
