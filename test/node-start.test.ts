@@ -5,6 +5,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   rmSync,
   statSync,
@@ -239,8 +240,8 @@ function readSentCommands(): string {
  * Runs the script and returns the server's arguments after the configuration file, or the reason why the node
  * waits.
  */
-async function startNode(id: string): Promise<string> {
-  spawnScript(id);
+async function startNode(id: string, env: Record<string, string> = {}): Promise<string> {
+  spawnScript(id, env);
   const outcome = await pollUntil(async () => getLastStartArgs() ?? readWaitReason(id), {
     timeoutMs: 10_000,
     intervalMs: 10,
@@ -774,6 +775,55 @@ describe("a node without an append-only file", () => {
     writeNodeFile("redis-master", "clean-stop", "");
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
     expect(existsSync(join(paths.redis("redis-master"), "clean-stop"))).toBe(false);
+  });
+});
+
+describe("a master whose host lost power", () => {
+  const ON_HOSTS = { SEPARATE_HOSTS: "yes" };
+  const setReplica = (id: string, priority: number) =>
+    setInfoReply(id, ["loading:0", "role:slave", `slave_priority:${priority}`, "db0:keys=1,expires=0"]);
+  const listMarkers = () => {
+    const held = join(getNode("redis-master").dataDir, "held/lost-writes");
+    return existsSync(held) ? readdirSync(held).filter((name) => name.startsWith("power-cut.")) : [];
+  };
+
+  beforeEach(() => {
+    writeNodeFile("redis-master", "boot-id", "earlier-boot\n");
+    setReplica("redis-slave-1", 100);
+    setSentinelViews(SELF, SELF, SELF);
+  });
+
+  it("waits for the Sentinels to promote a replica that kept running", async () => {
+    expect(await startNode("redis-master", ON_HOSTS)).toMatch(
+      /its host lost power.* so redis-slave-1 may have newer writes/,
+    );
+  });
+
+  it("waits while too few nodes reply to show whether one of them kept running", async () => {
+    setReplica("redis-slave-1", 0);
+    expect(await startNode("redis-master", ON_HOSTS)).toMatch(/only 1 of 3 other nodes are up/);
+  });
+
+  it("starts as master and records the power cut if the replicas restarted too", async () => {
+    for (const id of ["redis-slave-1", "redis-slave-2"]) setReplica(id, 0);
+    expect(await startNode("redis-master", ON_HOSTS)).toBe(FENCED_MASTER_ARGS);
+    expect(listMarkers()).toEqual(["power-cut.earlier-boot"]);
+    expect(readFileSync(join(paths.redis("redis-master"), "boot-id"), "utf8")).not.toContain("earlier-boot");
+  });
+
+  it("records the power cut when it rejoins as a replica", async () => {
+    setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
+    expect(await startNode("redis-master", ON_HOSTS)).toBe(REPLICA_ARGS);
+    expect(listMarkers()).toEqual(["power-cut.earlier-boot"]);
+  });
+
+  it.each([
+    ["it stopped cleanly", "clean-stop", ""],
+    ["it syncs every write", "redis.conf", "appendonly yes\nappendfsync always\n"],
+  ])("starts as master and records nothing if %s", async (_, file, text) => {
+    writeNodeFile("redis-master", file, text);
+    expect(await startNode("redis-master", ON_HOSTS)).toBe(FENCED_MASTER_ARGS);
+    expect(listMarkers()).toEqual([]);
   });
 });
 

@@ -47,7 +47,7 @@ check_isolation() {
   if has_replica_majority "$1" 1 || { poll_sentinels_within 1.5 && [ "$reply_count" -ge "$MAJORITY" ]; }; then return; fi
   # Check the replicas again, because the queries can also time out on a healthy but overloaded host.
   if has_replica_majority "$(query_self INFO replication)" 2; then return; fi
-  : >"$isolated_file"
+  true >"$isolated_file" # unlike `:`, `true` does not end the shell if the disk is full
   send_to_self 'CONFIG SET min-replicas-max-lag 10' "CONFIG SET min-replicas-to-write $FENCE" >/dev/null
   preserve_isolated_aof
   log_to_server "rejecting writes because this master is isolated: only $acked_count of $peer_count replicas and $reply_count of $SENTINEL_COUNT Sentinels are reachable"

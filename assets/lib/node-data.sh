@@ -1,8 +1,8 @@
 # A Redis node's files: the records of its last start, the state of its data, and the preservation of its AOF.
 #
-# Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY, and
-#        the results of poll_sentinels
-# Sets:  ignored_rdb_reason
+# Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY,
+#        SEPARATE_HOSTS, boot_id, and the results of poll_sentinels
+# Sets:  ignored_rdb_reason, loss_reason
 
 # read_configured_master: prints the "HOST PORT" of the last `replicaof` line in CONF. The output is empty if the node
 # is configured as a master.
@@ -12,17 +12,23 @@ read_configured_master() {
 }
 
 # record_start ROLE "HOST PORT" EPOCH: writes the role (master, replica or forced) to CONF, and saves what the next
-# start compares against: "EPOCH ROLE HOST PORT" in `started`, and the Sentinel IDs in `sentinels`.
+# start compares against: "EPOCH ROLE HOST PORT" in `started`, and the Sentinel IDs in `sentinels`. See also record_boot.
 # Fails if a write fails. The server must not start then, because the old configuration may have a different role.
 record_start() {
   if [ "$1" = replica ]; then line="replicaof $2"; else line=''; fi
   # cat reports a failed write. The status of the group would hide it, and a truncated configuration would replace the complete one.
   # shellcheck disable=SC2086 # sentinel_ids is a list of words
-  [ -r "$CONF" ] &&
+  [ -r "$CONF" ] && record_power_cut &&
     { grep -v -e '^replicaof ' -e '^slaveof ' "$CONF"; [ -z "$line" ] || printf '%s\n' "$line"; } | cat >"$CONF.tmp.$$" &&
     stage_file "$node_dir/started" "$3 $1 $2" &&
     stage_file "$node_dir/sentinels" $sentinel_ids &&
-    commit_files "$CONF" "$node_dir/started" "$node_dir/sentinels"
+    commit_files "$CONF" "$node_dir/started" "$node_dir/sentinels" && record_boot
+}
+
+# record_boot: saves the host's boot ID for lost_unsynced_writes. Call it last before the server starts, because it
+# erases the evidence of a power cut.
+record_boot() {
+  [ -z "${SEPARATE_HOSTS:-}" ] || { stage_file "$node_dir/boot-id" "$boot_id" && commit_files "$node_dir/boot-id"; }
 }
 
 # sync_directories: makes renames and deletions durable before the server starts. A force or clean-stop file that
@@ -76,9 +82,36 @@ has_only_ignored_rdb() {
   [ "$APPEND_ONLY" = yes ] && ! has_data && [ -s "$DATA_DIR/$RDB_FILE" ]
 }
 
-# may_have_lost_writes: succeeds if the node may have lost acknowledged writes, because it has no AOF and did not stop
-# cleanly.
-may_have_lost_writes() { [ "$APPEND_ONLY" != yes ] && [ ! -e "$clean_stop_file" ]; }
+# syncs_every_write: succeeds if CONF makes the server sync each write to disk before it replies.
+syncs_every_write() {
+  [ "$APPEND_ONLY" = yes ] && grep -qi '^appendfsync "\{0,1\}always' "$CONF" &&
+    ! grep -qi '^no-appendfsync-on-rewrite "\{0,1\}yes' "$CONF"
+}
+
+# lost_unsynced_writes: succeeds if the node's host has booted again without a clean stop of the node, as after a power
+# cut, and the node's last writes may not have been on disk. Only nodes with SEPARATE_HOSTS record their boot ID.
+lost_unsynced_writes() {
+  [ -e "$node_dir/boot-id" ] && [ ! -e "$clean_stop_file" ] || return 1
+  read -r last_boot_id <"$node_dir/boot-id"
+  [ "$last_boot_id" != "$boot_id" ] && ! syncs_every_write
+}
+
+# may_have_lost_writes: succeeds if the node's files may lack acknowledged writes. Sets `loss_reason`.
+# shellcheck disable=SC2034 # start-redis.sh reads loss_reason
+may_have_lost_writes() {
+  loss_reason='it did not shut down cleanly and appendonly is disabled'
+  if [ "$APPEND_ONLY" != yes ] && [ ! -e "$clean_stop_file" ]; then return 0; fi
+  loss_reason='its host lost power or crashed, possibly before its last writes were on disk'
+  lost_unsynced_writes
+}
+
+# record_power_cut: leaves a marker for `vedette lost-writes` if this node was master when it lost its unsynced writes.
+# Fails if the marker cannot be written.
+record_power_cut() {
+  lost_unsynced_writes && [ -z "$(read_configured_master)" ] || return 0
+  power_cut_file=$DATA_DIR/held/lost-writes/power-cut.$last_boot_id
+  mkdir -p "${power_cut_file%/*}" && true >"$power_cut_file" && sync "$power_cut_file"
+}
 
 # assign_data_id: writes a new ID to `vedette-data-id` if the node has no data or no ID. The ID keeps records about an
 # earlier data set from being applied to the node after a wipe.

@@ -51,6 +51,7 @@ acquire_pid_file() {
   read_identity $$
   printf '%s %s %s\n' "$$" "$identity" "$boot_id" >"$PID_FILE.$$" || {
     log_message "cannot write $PID_FILE.$$"
+    rm -f "$PID_FILE.$$"
     exit 1
   }
   until ln "$PID_FILE.$$" "$PID_FILE" 2>/dev/null; do

@@ -34,12 +34,24 @@ terminate_server() {
   while kill -TERM "$1" 2>/dev/null; do sleep 1; done
 }
 
+# clean_up_after_switchover: deletes the AOF files that were preserved after a switchover on shutdown. That master had no
+# unreplicated writes, and the data that it then received as a replica would look like writes lost in a failover.
+# switch_over lists the files to keep in `handed-over`.
+clean_up_after_switchover() {
+  [ -e "$node_dir/handed-over" ] || return 0
+  for file in "$DATA_DIR"/held/lost-writes/*; do
+    grep -qxF -e "${file##*/}" "$node_dir/handed-over" || rm -f "$file"
+  done
+  rm -f "$node_dir/handed-over"
+}
+
 # run_server: runs node-start.sh and exits with the server's exit code. While the file `stopped` exists, it waits
 # instead, and then starts the server again.
 # Sets `server_pid`. The trap for SIGTERM and SIGINT sets `terminating`.
 run_server() {
   terminating='' server_pid=''
   rm -f "$leaving_file"
+  clean_up_after_switchover
   trap 'terminating=yes; [ -z "$server_pid" ] || { terminate_server "$server_pid" & }' TERM INT
   while :; do
     while [ -e "$stopped_file" ] && [ -z "$terminating" ]; do
@@ -70,7 +82,7 @@ watch_server() {
     # shellcheck source=/dev/null
     [ ! -s "$node_dir/start.env" ] || . "$node_dir/start.env"
     if check_ready; then
-      [ -e "$ready_file" ] || : >"$ready_file"
+      [ -e "$ready_file" ] || true >"$ready_file"
       case $info in *role:master*) ;; *) interval=3 ;; esac
     elif [ -e "$ready_file" ]; then
       rm -f "$ready_file"

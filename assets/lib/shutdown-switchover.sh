@@ -3,7 +3,8 @@
 # exited before they had recorded the promotion, they would name this node after the restart, and it would refuse to
 # start as master because it has been demoted.
 #
-# Reads: node_dir, leaving_file, MASTER_NAME, SENTINELS, REDIS_NODES, DATA_DIR, HOLD_FILE, FAILOVER_PROPAGATE
+# Reads: node_dir, leaving_file, MASTER_NAME, SENTINELS, REDIS_NODES, DATA_DIR, HOLD_FILE, FAILOVER_PROPAGATE, MAJORITY,
+#        SEPARATE_HOSTS
 # Sets:  nothing that other files read
 
 # The duration of each CLIENT PAUSE (ms). It must be longer than any step before the pause is renewed or ended.
@@ -33,17 +34,17 @@ pause_writes() {
 }
 
 # probe_sentinels: finds the reachable Sentinels and selects one to lead the failover.
-# Sets `reachable_sentinels` and `unreachable_sentinels` (one "HOST PORT" per line, in reverse order), `leader`
-# ("HOST PORT") and `leader_id`.
+# Sets `reachable_sentinels` and `unreachable_sentinels` (one "HOST PORT" per line, in reverse order),
+# `reachable_count`, `leader` ("HOST PORT") and `leader_id`.
 # The leader is the last reachable Sentinel, because clients query the Sentinels in order and the leader is the last to
 # report the new master. The timeout is only 1 s, because a Sentinel on the same Kubernetes node keeps running for just
 # 3 s.
 probe_sentinels() {
-  reachable_sentinels='' unreachable_sentinels='' leader=''
+  reachable_sentinels='' unreachable_sentinels='' reachable_count=0 leader=''
   while read -r sentinel_host sentinel_port; do
     if [ -n "$sentinel_host" ] && id=$(query_timeout=1 && query_server "$sentinel_host" "$sentinel_port" SENTINEL MYID </dev/null); then
       leader="$sentinel_host $sentinel_port" leader_id=$id
-      reachable_sentinels=$leader$nl$reachable_sentinels
+      reachable_sentinels=$leader$nl$reachable_sentinels reachable_count=$((reachable_count + 1))
     else
       unreachable_sentinels="$sentinel_host $sentinel_port$nl$unreachable_sentinels"
     fi
@@ -156,7 +157,7 @@ find_successor() {
 # Two concurrent failover requests could get the same config epoch. This function creates `leaving` and then checks for
 # a hold, and set_restart_hold does the reverse, so at least one of them detects the other.
 should_switch_over() {
-  : >"$leaving_file"
+  true >"$leaving_file"
   tries=0
   while info=$(query_self INFO replication); do
     case $info in *role:master*) ;; *) break ;; esac
@@ -166,6 +167,17 @@ should_switch_over() {
     sleep 0.2
   done
   return 1
+}
+
+# await_pending_failover: waits up to about 3 s while a Sentinel is selecting or promoting a replica. If all hosts shut
+# down together, that may be this node. If it stopped before any Sentinel had recorded its promotion, it would refuse to
+# start again, because its role would be newer than the Sentinels' view.
+await_pending_failover() {
+  tries=0
+  while poll_sentinels_within 1 && [ "$failover_pending" = yes ] && [ "$tries" -lt 15 ]; do
+    tries=$((tries + 1))
+    sleep 0.2
+  done
 }
 
 # await_successor: calls find_successor until it succeeds, which sets `successor`. Fails after 100 retries, 50 ms apart.
@@ -190,11 +202,19 @@ demote_self() {
 # replicas to catch up, requests a failover and demotes this node. Does nothing unless this node is a master with an
 # online replica. If the failover fails, logs that and returns.
 switch_over() {
-  should_switch_over || return 0
+  if ! should_switch_over; then
+    [ -z "${SEPARATE_HOSTS:-}" ] || await_pending_failover
+    return 0
+  fi
   parse_replicas "$info"
   [ "$replica_count" -gt 0 ] || return 0 # no replica to promote
   prior_lost_writes=$(ls "$DATA_DIR/held/lost-writes" 2>/dev/null)
   probe_sentinels
+  # A requested failover needs no votes. In a minority, it could get the same epoch as a failover by the majority.
+  if [ "$reachable_count" -lt "$MAJORITY" ] && ! has_replica_majority "$(query_self INFO replication)" 2; then
+    log_to_server 'shutting down without a switchover: this master is isolated'
+    return
+  fi
   propagate='' reply=''
   if [ "${FAILOVER_PROPAGATE:-on}" = on ] && list_replica_addresses "$info" && connect_to_leader; then propagate=yes; fi
   tries=0
@@ -217,7 +237,7 @@ switch_over() {
     return
   fi
   # If all replicas caught up, AOF files preserved from now on contain no lost writes. Record the files that existed
-  # before, so that the pod's next start can delete the others.
+  # before, for clean_up_after_switchover.
   [ "$lagging_count" -gt 0 ] || printf '%s\n' "$prior_lost_writes" >"$node_dir/handed-over"
   [ -z "$propagate" ] || propagate_decision
   demote_self "$successor"

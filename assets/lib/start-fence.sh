@@ -1,7 +1,8 @@
 # Reverts the restrictions of safe start on a running server: the fence of a master, and replica-priority 0 of a replica.
 # src/supervisor/startup-repairs.ts is the fallback if this process dies.
 #
-# Reads: server_pid, server_identity, ADDRESS, MAJORITY, PRIORITY, and the results of poll_sentinels
+# Reads: server_pid, server_identity, ADDRESS, MAJORITY, PRIORITY, SENTINEL_COUNT, SEPARATE_HOSTS, and the results of
+#        poll_sentinels
 # Sets:  nothing that other files read, because finish_start runs in a subshell
 
 # is_server_alive: succeeds if the process with `server_pid` and `server_identity` is still running. Overwrites
@@ -73,6 +74,8 @@ finish_start() {
           # Require 5 s if a Sentinel times out. It may be partitioned from this node only, and be running a failover.
           # The other Sentinels learn of that from its next hello message (every 2 s) after it has seen the new master.
           if [ "$sentinel_hangs" = no ]; then stable_period=120; else stable_period=500; fi
+          # Between hosts, a partition can also make a query fail immediately ("No route to host").
+          if [ -n "${SEPARATE_HOSTS:-}" ] && [ "$reply_count" -lt "$SENTINEL_COUNT" ]; then stable_period=500; fi
           if [ "$confirmations" -ge 3 ] && [ $((polled_at - confirmed_since)) -ge "$stable_period" ]; then
             lift_fence
             log_message "confirmed as master at config epoch $epoch; accepting writes"

@@ -2,7 +2,7 @@
 #
 # Reads: node_dir, secret_file, clean_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY, REDIS_SERVER, CONF,
 #        WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE, EXTERNAL_MASTER,
-#        TRUST_CONFIGURED_MASTER, hold_reason, ignored_rdb_reason, and the results of poll_sentinels
+#        TRUST_CONFIGURED_MASTER, hold_reason, ignored_rdb_reason, loss_reason, and the results of poll_sentinels
 # Sets:  server_pid and server_identity, for finish_start
 
 # State of wait_with_reason.
@@ -64,6 +64,9 @@ poll_peers() {
 $(query_all_peers)
 REPLIES
 }
+
+# has_node_majority: succeeds if this node and the peers that replied to poll_peers are a majority of the Redis nodes.
+has_node_majority() { [ $(((peer_replies + 1) * 2)) -gt $((peer_count + 1)) ]; }
 
 # find_peer_with_data: succeeds if poll_peers found a node with data that this node may lack. Sets `data_peer_address`
 # to its "HOST PORT".
@@ -139,8 +142,11 @@ can_start_as_master() {
       reason="its data directory is empty, and $((peer_count - peer_replies)) of $peer_count other nodes have not yet confirmed that they are empty too"
     fi
   elif may_have_lost_writes && [ -n "$promotable_peer" ]; then
-    reason="it did not shut down cleanly and appendonly is disabled, so $promotable_peer may have newer writes; the Sentinels must decide which node becomes master"
-  elif has_suspect_sentinels && [ $(((peer_replies + 1) * 2)) -le $((peer_count + 1)) ]; then
+    reason="$loss_reason, so $promotable_peer may have newer writes; the Sentinels must decide which node becomes master"
+  elif lost_unsynced_writes && [ "$votes" -ge "$MAJORITY" ] && ! has_node_majority; then
+    # While the Sentinels disagree, the other nodes wait for this one; see is_last_resort_master.
+    reason="$loss_reason, and only $peer_replies of $peer_count other nodes are up to show whether they have newer writes"
+  elif has_suspect_sentinels && ! has_node_majority; then
     # Unknown Sentinels at epoch 0 may have lost their state. Nodes that have been through a failover refuse to start
     # under such Sentinels, so a running majority of the nodes shows that there was no failover.
     reason="the Sentinels report no past failover (config epoch 0) but their IDs have changed since this node last started, and only $peer_replies of $peer_count other nodes are up to confirm that no failover happened"

@@ -183,6 +183,7 @@ acquire_pid_file() {
   read_identity $$
   printf '%s %s %s\n' "$$" "$identity" "$boot_id" >"$PID_FILE.$$" || {
     log_message "cannot write $PID_FILE.$$"
+    rm -f "$PID_FILE.$$"
     exit 1
   }
   until ln "$PID_FILE.$$" "$PID_FILE" 2>/dev/null; do
@@ -441,9 +442,9 @@ is_confirmed_master() {
 # --- assets/lib/node-data.sh ---
 # A Redis node's files: the records of its last start, the state of its data, and the preservation of its AOF.
 #
-# Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY, and
-#        the results of poll_sentinels
-# Sets:  ignored_rdb_reason
+# Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY,
+#        SEPARATE_HOSTS, boot_id, and the results of poll_sentinels
+# Sets:  ignored_rdb_reason, loss_reason
 
 # read_configured_master: prints the "HOST PORT" of the last `replicaof` line in CONF. The output is empty if the node
 # is configured as a master.
@@ -453,17 +454,23 @@ read_configured_master() {
 }
 
 # record_start ROLE "HOST PORT" EPOCH: writes the role (master, replica or forced) to CONF, and saves what the next
-# start compares against: "EPOCH ROLE HOST PORT" in `started`, and the Sentinel IDs in `sentinels`.
+# start compares against: "EPOCH ROLE HOST PORT" in `started`, and the Sentinel IDs in `sentinels`. See also record_boot.
 # Fails if a write fails. The server must not start then, because the old configuration may have a different role.
 record_start() {
   if [ "$1" = replica ]; then line="replicaof $2"; else line=''; fi
   # cat reports a failed write. The status of the group would hide it, and a truncated configuration would replace the complete one.
   # shellcheck disable=SC2086 # sentinel_ids is a list of words
-  [ -r "$CONF" ] &&
+  [ -r "$CONF" ] && record_power_cut &&
     { grep -v -e '^replicaof ' -e '^slaveof ' "$CONF"; [ -z "$line" ] || printf '%s\n' "$line"; } | cat >"$CONF.tmp.$$" &&
     stage_file "$node_dir/started" "$3 $1 $2" &&
     stage_file "$node_dir/sentinels" $sentinel_ids &&
-    commit_files "$CONF" "$node_dir/started" "$node_dir/sentinels"
+    commit_files "$CONF" "$node_dir/started" "$node_dir/sentinels" && record_boot
+}
+
+# record_boot: saves the host's boot ID for lost_unsynced_writes. Call it last before the server starts, because it
+# erases the evidence of a power cut.
+record_boot() {
+  [ -z "${SEPARATE_HOSTS:-}" ] || { stage_file "$node_dir/boot-id" "$boot_id" && commit_files "$node_dir/boot-id"; }
 }
 
 # sync_directories: makes renames and deletions durable before the server starts. A force or clean-stop file that
@@ -517,9 +524,36 @@ has_only_ignored_rdb() {
   [ "$APPEND_ONLY" = yes ] && ! has_data && [ -s "$DATA_DIR/$RDB_FILE" ]
 }
 
-# may_have_lost_writes: succeeds if the node may have lost acknowledged writes, because it has no AOF and did not stop
-# cleanly.
-may_have_lost_writes() { [ "$APPEND_ONLY" != yes ] && [ ! -e "$clean_stop_file" ]; }
+# syncs_every_write: succeeds if CONF makes the server sync each write to disk before it replies.
+syncs_every_write() {
+  [ "$APPEND_ONLY" = yes ] && grep -qi '^appendfsync "\{0,1\}always' "$CONF" &&
+    ! grep -qi '^no-appendfsync-on-rewrite "\{0,1\}yes' "$CONF"
+}
+
+# lost_unsynced_writes: succeeds if the node's host has booted again without a clean stop of the node, as after a power
+# cut, and the node's last writes may not have been on disk. Only nodes with SEPARATE_HOSTS record their boot ID.
+lost_unsynced_writes() {
+  [ -e "$node_dir/boot-id" ] && [ ! -e "$clean_stop_file" ] || return 1
+  read -r last_boot_id <"$node_dir/boot-id"
+  [ "$last_boot_id" != "$boot_id" ] && ! syncs_every_write
+}
+
+# may_have_lost_writes: succeeds if the node's files may lack acknowledged writes. Sets `loss_reason`.
+# shellcheck disable=SC2034 # start-redis.sh reads loss_reason
+may_have_lost_writes() {
+  loss_reason='it did not shut down cleanly and appendonly is disabled'
+  if [ "$APPEND_ONLY" != yes ] && [ ! -e "$clean_stop_file" ]; then return 0; fi
+  loss_reason='its host lost power or crashed, possibly before its last writes were on disk'
+  lost_unsynced_writes
+}
+
+# record_power_cut: leaves a marker for `vedette lost-writes` if this node was master when it lost its unsynced writes.
+# Fails if the marker cannot be written.
+record_power_cut() {
+  lost_unsynced_writes && [ -z "$(read_configured_master)" ] || return 0
+  power_cut_file=$DATA_DIR/held/lost-writes/power-cut.$last_boot_id
+  mkdir -p "${power_cut_file%/*}" && true >"$power_cut_file" && sync "$power_cut_file"
+}
 
 # assign_data_id: writes a new ID to `vedette-data-id` if the node has no data or no ID. The ID keeps records about an
 # earlier data set from being applied to the node after a wipe.
@@ -543,7 +577,8 @@ preserve_aof() {
 # Reverts the restrictions of safe start on a running server: the fence of a master, and replica-priority 0 of a replica.
 # src/supervisor/startup-repairs.ts is the fallback if this process dies.
 #
-# Reads: server_pid, server_identity, ADDRESS, MAJORITY, PRIORITY, and the results of poll_sentinels
+# Reads: server_pid, server_identity, ADDRESS, MAJORITY, PRIORITY, SENTINEL_COUNT, SEPARATE_HOSTS, and the results of
+#        poll_sentinels
 # Sets:  nothing that other files read, because finish_start runs in a subshell
 
 # is_server_alive: succeeds if the process with `server_pid` and `server_identity` is still running. Overwrites
@@ -615,6 +650,8 @@ finish_start() {
           # Require 5 s if a Sentinel times out. It may be partitioned from this node only, and be running a failover.
           # The other Sentinels learn of that from its next hello message (every 2 s) after it has seen the new master.
           if [ "$sentinel_hangs" = no ]; then stable_period=120; else stable_period=500; fi
+          # Between hosts, a partition can also make a query fail immediately ("No route to host").
+          if [ -n "${SEPARATE_HOSTS:-}" ] && [ "$reply_count" -lt "$SENTINEL_COUNT" ]; then stable_period=500; fi
           if [ "$confirmations" -ge 3 ] && [ $((polled_at - confirmed_since)) -ge "$stable_period" ]; then
             lift_fence
             log_message "confirmed as master at config epoch $epoch; accepting writes"
@@ -641,7 +678,7 @@ finish_start() {
 #
 # Reads: node_dir, secret_file, clean_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY, REDIS_SERVER, CONF,
 #        WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE, EXTERNAL_MASTER,
-#        TRUST_CONFIGURED_MASTER, hold_reason, ignored_rdb_reason, and the results of poll_sentinels
+#        TRUST_CONFIGURED_MASTER, hold_reason, ignored_rdb_reason, loss_reason, and the results of poll_sentinels
 # Sets:  server_pid and server_identity, for finish_start
 
 # State of wait_with_reason.
@@ -703,6 +740,9 @@ poll_peers() {
 $(query_all_peers)
 REPLIES
 }
+
+# has_node_majority: succeeds if this node and the peers that replied to poll_peers are a majority of the Redis nodes.
+has_node_majority() { [ $(((peer_replies + 1) * 2)) -gt $((peer_count + 1)) ]; }
 
 # find_peer_with_data: succeeds if poll_peers found a node with data that this node may lack. Sets `data_peer_address`
 # to its "HOST PORT".
@@ -778,8 +818,11 @@ can_start_as_master() {
       reason="its data directory is empty, and $((peer_count - peer_replies)) of $peer_count other nodes have not yet confirmed that they are empty too"
     fi
   elif may_have_lost_writes && [ -n "$promotable_peer" ]; then
-    reason="it did not shut down cleanly and appendonly is disabled, so $promotable_peer may have newer writes; the Sentinels must decide which node becomes master"
-  elif has_suspect_sentinels && [ $(((peer_replies + 1) * 2)) -le $((peer_count + 1)) ]; then
+    reason="$loss_reason, so $promotable_peer may have newer writes; the Sentinels must decide which node becomes master"
+  elif lost_unsynced_writes && [ "$votes" -ge "$MAJORITY" ] && ! has_node_majority; then
+    # While the Sentinels disagree, the other nodes wait for this one; see is_last_resort_master.
+    reason="$loss_reason, and only $peer_replies of $peer_count other nodes are up to show whether they have newer writes"
+  elif has_suspect_sentinels && ! has_node_majority; then
     # Unknown Sentinels at epoch 0 may have lost their state. Nodes that have been through a failover refuse to start
     # under such Sentinels, so a running majority of the nodes shows that there was no failover.
     reason="the Sentinels report no past failover (config epoch 0) but their IDs have changed since this node last started, and only $peer_replies of $peer_count other nodes are up to confirm that no failover happened"

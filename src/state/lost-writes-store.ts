@@ -106,6 +106,11 @@ const lostWritesSchema = z.object({
 });
 export type LostWrites = z.infer<typeof lostWritesSchema>;
 
+/** Returns the ID for the writes that a node lost at `time` (Unix ms), such as `20250102-030405-redis-master`. */
+export function formatLostWritesId(time: number, node: string): string {
+  return `${new Date(time).toISOString().slice(0, 19).replaceAll(/[-:]/g, "").replace("T", "-")}-${node}`;
+}
+
 /**
  * The digest of each key on the successor when the lost writes were saved. Null for a key that was modified
  * after the failover.

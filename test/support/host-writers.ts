@@ -133,6 +133,7 @@ export class HostWriters {
       `PASSWORD_FILE=${stateDir}/secrets/application`,
       `CA_FILE=${stateDir}/tls/ca.crt`,
       `FIRST_NUMBER=${this.runCount++ * NUMBERS_PER_RUN}`,
+      "WAIT_MS=200", // a replica may sync the write to disk first
     ];
     const script = ["--input-type=module", "-e", readFileSync("test/support/sentinel-writer.mjs", "utf8")];
     const args = [...script, masterName, this.key, String(replicas), ...sentinels];

@@ -10,7 +10,12 @@ import { setTimeout as delay } from "node:timers/promises";
 import { connect } from "node:tls";
 
 const [cluster, key, replicas, ...sentinels] = process.argv.slice(1);
-const { PASSWORD_FILE = "/secrets/app", CA_FILE = "/tls/ca.crt", FIRST_NUMBER = "0" } = process.env;
+const {
+  PASSWORD_FILE = "/secrets/app",
+  CA_FILE = "/tls/ca.crt",
+  FIRST_NUMBER = "0",
+  WAIT_MS = "20",
+} = process.env;
 const TIMEOUT_MS = 500;
 
 /** The address of each open connection. */
@@ -101,7 +106,7 @@ for (let n = Number(FIRST_NUMBER); ; n++) {
     if (announced === connection.address) announced = null;
     const write = { n, at: Date.now(), master: connection.address, confirmed: false };
     try {
-      const [acknowledged] = await connection.call(`WAIT ${replicas} 20`);
+      const [acknowledged] = await connection.call(`WAIT ${replicas} ${WAIT_MS}`);
       write.confirmed = Number(acknowledged.slice(1)) >= Number(replicas);
     } finally {
       process.stdout.write(`${JSON.stringify(write)}\n`);

@@ -24,9 +24,11 @@ export function describeLostWrites(
   lost: Pick<LostWritesStatus, "node" | "to" | "commands" | "unrecoverable" | "bytes">,
 ): string {
   const { node, to, commands, unrecoverable } = lost;
-  return commands === null && unrecoverable === 0
-    ? `the failover to ${to} may have lost unreplicated writes from ${node}`
-    : `the failover to ${to} lost ${formatLostWriteAmount(lost)} from ${node}`;
+  if (commands === null && unrecoverable === 0)
+    return node === to
+      ? `the restart of ${node} may have lost its last writes`
+      : `the failover to ${to} may have lost unreplicated writes from ${node}`;
+  return `the failover to ${to} lost ${formatLostWriteAmount(lost)} from ${node}`;
 }
 
 /**

@@ -14,6 +14,7 @@ import { getPersistenceInfo, parseInfo, getServerInfo } from "../../redis/info.t
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import { getTaskHardLinkDir } from "../../runtimes/node-data.ts";
 import {
+  formatLostWritesId,
   getLostCommandsBlob,
   deleteLostWritesEntry,
   saveKeyDigests,
@@ -33,6 +34,7 @@ import {
   type AofDivergencePosition,
   type AofLayout,
 } from "./locate-divergence.ts";
+import { createPowerCutReport, findMasterPowerCuts } from "./power-cuts.ts";
 import { isDataCommand, selectBacklogSourceNode } from "./record-divergence.ts";
 import { filterCompleteCommands } from "./stored-commands.ts";
 import { findUnreplicatedTails, type UnreplicatedTail } from "./unreplicated-tail.ts";
@@ -60,8 +62,18 @@ export function getAofDir({ directives }: RedisNode): string {
  */
 export async function collectLostWrites(ctx: Context, by: string): Promise<void> {
   const snapshot = await observeCluster(ctx);
-  if ((await findUnreplicatedTails(ctx, snapshot)).length === 0) return;
+  const pending = await Promise.all([
+    findMasterPowerCuts(ctx, snapshot),
+    findUnreplicatedTails(ctx, snapshot),
+  ]);
+  if (pending.flat().length === 0) return;
   await withTaskLock(ctx, LOST_WRITES_TASK, async () => {
+    for (const powerCut of await findMasterPowerCuts(ctx, snapshot)) {
+      const entry = createPowerCutReport(powerCut, snapshot, ctx.clock.now());
+      await saveLostWrites(ctx.runtime.store, entry);
+      await ctx.runtime.data.unpinFiles(powerCut.node, LOST_WRITES_TASK, [powerCut.marker.name]);
+      await recordInHistory(ctx, entry, by);
+    }
     for (const tail of await findUnreplicatedTails(ctx, snapshot)) {
       const entry = tail.didFullResync ? await storeLostWrites(ctx, snapshot, tail) : null;
       if (tail.preservedNames.length > 0)
@@ -95,7 +107,7 @@ async function storeLostWrites(
   const entry: LostWrites = {
     schema: 1,
     // The ID derives from the failover, so a retry after an interruption overwrites the same entry.
-    id: `${new Date(divergence.at).toISOString().slice(0, 19).replaceAll(/[-:]/g, "").replace("T", "-")}-${node.id}`,
+    id: formatLostWritesId(divergence.at, node.id),
     at: ctx.clock.now(),
     epoch: divergence.epoch,
     node: node.id,

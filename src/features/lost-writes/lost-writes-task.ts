@@ -1,5 +1,6 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { Context } from "../../engine/context.ts";
+import { findMasterPowerCuts } from "./power-cuts.ts";
 import { findUnreplicatedTails } from "./unreplicated-tail.ts";
 import { readDivergencePoints } from "../../state/lost-writes-store.ts";
 import type { NodeId } from "../../config/topology.ts";
@@ -81,12 +82,14 @@ export class LostWritesExtractionTask implements SupervisorTask {
   }
 
   /**
-   * Runs `vedette lost-writes` if any node has an unreplicated tail. Returns true if there was nothing to
-   * process.
+   * Runs `vedette lost-writes` if any node has an unreplicated tail or lost power as master. Returns true if there
+   * was nothing to process.
    */
   private async collect(snapshot: Snapshot): Promise<boolean> {
-    if (!(await this.isDivergenceRecorded(snapshot))) return false;
-    if ((await findUnreplicatedTails(this.ctx, snapshot)).length === 0) return true;
+    if ((await findMasterPowerCuts(this.ctx, snapshot)).length === 0) {
+      if (!(await this.isDivergenceRecorded(snapshot))) return false;
+      if ((await findUnreplicatedTails(this.ctx, snapshot)).length === 0) return true;
+    }
     const logFile = `${this.runtime.paths.logs}/lost-writes.log`;
     const failure = await this.runCommand(this.ctx.topology, logFile, "lost-writes");
     if (failure !== null) throw new Error(failure);

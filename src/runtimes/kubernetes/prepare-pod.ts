@@ -1,9 +1,8 @@
-import { copyFileSync, existsSync, readdirSync, rmSync, statSync } from "node:fs";
+import { copyFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { renderContainerNodeConf } from "../../render/compose/docker-config-files.ts";
 import {
   BOOTSTRAP_DEADLINE_FILE,
-  POD_DATA,
   POD_NODE,
   POD_BUNDLE_PARTS_DIR,
   POD_SECRETS_DIR,
@@ -33,7 +32,6 @@ import {
 } from "../../state/state-files.ts";
 import { assertStateFormatSupported } from "../../state/state-marker.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
-import { getTaskHardLinkDir } from "../node-data.ts";
 import { parseSentinelOnDiskState } from "../node-records.ts";
 import { hasOutdatedAddresses, rewriteNodeAddresses, withAddressComments } from "../address-rewrite.ts";
 import { getManagedPasswordFile } from "../host/password-rotation-files.ts";
@@ -84,7 +82,6 @@ function prepareNode(topology: Topology, node: ClusterNode): void {
   const secrets = readSecrets(topology);
   const [master] = topology.redis.nodes;
   createPrivateDir(POD_NODE);
-  cleanUpAfterSwitchover();
   const conf = join(POD_NODE, `${node.kind}.conf`);
   const copy = {
     live: updateServiceAddresses(topology, readNonEmptyText(conf)),
@@ -125,29 +122,6 @@ function updateServiceAddresses(topology: Topology, conf: string | null): string
   const rewritten = rewriteNodeAddresses(topology, { conf, startRecord: readText(startRecordPath) }, []);
   if (rewritten.startRecord !== null) replaceFile(startRecordPath, rewritten.startRecord);
   return rewritten.conf;
-}
-
-/**
- * Deletes the lost-writes files that were pinned after a switchover on shutdown. Such a master had no
- * unreplicated writes. If it then ran as a replica and exited unobserved, the data that it received would
- * look like writes lost in a failover.
- */
-function cleanUpAfterSwitchover(): void {
-  const markerFile = join(POD_NODE, "handed-over");
-  const earlierFiles = readText(markerFile)?.split("\n");
-  if (earlierFiles === undefined) return;
-  // Keep the files if the server has restarted in this pod since the switchover, because they may then be the
-  // only copy of lost writes.
-  const isAfterLastStart =
-    statSync(markerFile).mtimeMs >=
-    (statSync(join(POD_NODE, "started"), { throwIfNoEntry: false })?.mtimeMs ?? 0);
-  const dir = join(POD_DATA, getTaskHardLinkDir("lost-writes"));
-  const newFiles =
-    isAfterLastStart && existsSync(dir)
-      ? readdirSync(dir).filter((name) => !earlierFiles.includes(name))
-      : [];
-  for (const name of newFiles) rmSync(join(dir, name));
-  rmSync(markerFile);
 }
 
 function renderPodStartEnv(topology: Topology, node: ClusterNode): string {

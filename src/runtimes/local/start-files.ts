@@ -1,5 +1,4 @@
-import { rmSync, renameSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { rmSync } from "node:fs";
 import { pollUntil } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
 import type { TlsFiles } from "../../config/settings/security-settings.ts";
@@ -12,7 +11,7 @@ import {
   renderShellVariables,
 } from "../../render/node-start-env.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
-import { replaceFile, createPrivateDir, readText } from "../../state/state-files.ts";
+import { replaceFile, replaceFileIfChanged, readText } from "../../state/state-files.ts";
 import { readStateDirMarker } from "../../state/state-marker.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../state/state-records.ts";
@@ -103,7 +102,9 @@ export function renderStartEnv(
   };
   return renderShellVariables({
     ...facts,
-    ...(RUNTIME_TRAITS[topology.runtime].spansHosts ? buildNodeRunnerEnv(topology) : { SINGLE_HOST: "yes" }),
+    ...(RUNTIME_TRAITS[topology.runtime].spansHosts
+      ? { ...buildNodeRunnerEnv(topology), SEPARATE_HOSTS: "yes" }
+      : { SINGLE_HOST: "yes" }),
     ...(tls !== null && buildTlsEnv(tls)),
     ...externalMasterVars,
   });
@@ -179,12 +180,7 @@ export async function spawnStartScript(
  * upgraded.
  */
 function installStartScript(paths: StatePaths): void {
-  const script = readStandaloneScript("node-start.sh");
-  if (readText(paths.startScript) === script) return;
-  createPrivateDir(dirname(paths.startScript));
-  const tempFile = join(dirname(paths.startScript), `.node-start.${process.pid}`);
-  writeFileSync(tempFile, script);
-  renameSync(tempFile, paths.startScript);
+  replaceFileIfChanged(paths.startScript, readStandaloneScript("node-start.sh"));
 }
 
 /** Returns the last lines of a node's log, formatted for appending to an error message. */
