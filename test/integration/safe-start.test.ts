@@ -1,4 +1,4 @@
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
 import { VedetteError } from "../../src/base/errors.ts";
@@ -10,6 +10,7 @@ import {
   SHORT_DOWN_AFTER_YAML,
   THREE_REPLICAS_YAML,
 } from "../support/live-cluster.ts";
+import { waitForKeyInAof, waitForRecordedPositions } from "../support/persisted-state.ts";
 import { WriteProber } from "../support/write-prober.ts";
 import { restartMasterDuringFailover } from "../support/restart-during-failover.ts";
 import { itExtended } from "../support/extended-tests.ts";
@@ -29,27 +30,6 @@ function listOtherRedisNodes(master: string): string[] {
 function wipeData(node: string): void {
   const found = cluster.topology.redis.nodes.find((each) => each.id === node);
   if (found) rmSync(join(found.dataDir), { recursive: true, force: true });
-}
-
-/**
- * Waits until the key `precious` is in the node's AOF. While an fsync is in progress, `everysec` buffers
- * writes in memory for up to 2 s (`flushAppendOnlyFile`), and a kill would lose them.
- */
-async function waitForKeyInAof(node: string): Promise<void> {
-  const dir = cluster.topology.redis.nodes.find(({ id }) => id === node)?.dataDir ?? "";
-  const aofDir = `${dir}/appendonlydir`;
-  // Check only the files in the manifest, which Redis loads at startup. While the AOF is being recreated,
-  // writes go to another file.
-  const isKeyWritten = async () => {
-    try {
-      const manifest = readFileSync(`${aofDir}/appendonly.aof.manifest`, "utf8");
-      const files = [...manifest.matchAll(/^file (\S+) /gm)].map(([, file = ""]) => `${aofDir}/${file}`);
-      return files.some((file) => readFileSync(file).includes("precious"));
-    } catch {
-      return null; // A file was replaced after the manifest was read.
-    }
-  };
-  expect(await pollUntil(isKeyWritten, { timeoutMs: 10_000 })).not.toBeNull();
 }
 
 describe("safe start around a failover", () => {
@@ -223,7 +203,7 @@ describe("safe start after data loss", () => {
       `${THREE_REPLICAS_YAML}sentinel: { port: SENTINELS, downAfter: 1500ms, failoverTimeout: 2s, periods: { info: 500ms } }\n`,
     );
     await cluster.writeReplicated("precious", "1");
-    await waitForKeyInAof("redis-slave-2");
+    await waitForKeyInAof(cluster, "redis-slave-2", "precious");
     await cluster.kill("redis-master", "redis-slave-1", "redis-slave-2", "redis-slave-3");
     wipeData("redis-slave-1");
     wipeData("redis-slave-3");
@@ -255,15 +235,8 @@ describe("safe start after data loss", () => {
         supervisor: true,
       });
       await cluster.writeReplicated("precious", "1");
-      const areAllPositionsRecorded = async () => {
-        const { positions } = await cluster.runtime.nodeRecords.read();
-        return Object.values(positions?.nodes ?? {}).filter((each) => each.keys === 1).length === 4;
-      };
-      expect(
-        await pollUntil(areAllPositionsRecorded, { timeoutMs: 30_000 }),
-        "the recorded positions of all nodes include the key",
-      ).toBe(true);
-      await waitForKeyInAof("redis-slave-2");
+      await waitForRecordedPositions(cluster, 1);
+      await waitForKeyInAof(cluster, "redis-slave-2", "precious");
       await cluster.runtime.supervisor.setDesiredState({
         "redis-master": false,
         "redis-slave-1": false,

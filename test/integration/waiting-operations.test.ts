@@ -5,6 +5,7 @@ import { pollUntil } from "../../src/base/clock.ts";
 import { reinitReplica } from "../../src/features/lifecycle/reinit.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
+import { waitForKeyInAof, waitForRecordedPositions } from "../support/persisted-state.ts";
 
 let cluster: LiveCluster;
 afterEach(() => cluster.destroy());
@@ -12,7 +13,9 @@ afterEach(() => cluster.destroy());
 describe("supervisor while an operation is waiting", () => {
   it("lets a replica replace a master that cannot load its data", async () => {
     cluster = await LiveCluster.createAndStart("", { supervisor: true });
-    await cluster.writeReplicated("a", "1");
+    await cluster.writeReplicated("precious", "1");
+    await waitForRecordedPositions(cluster, 1);
+    for (const node of cluster.listDataNodeIds()) await waitForKeyInAof(cluster, node, "precious");
     await cluster.runtime.supervisor.stop(5_000);
     await cluster.killAll();
     const dir = join(cluster.topology.stateDir, "redis/redis-master/data/appendonlydir");
@@ -25,7 +28,7 @@ describe("supervisor while an operation is waiting", () => {
     await expect(cluster.up({ supervisor: true })).rejects.toThrow(expectedError);
     const master = await cluster.getMaster();
     expect(master).not.toBe("redis-master");
-    expect(await cluster.call(master, "GET", "a")).toBe("1");
+    expect(await cluster.call(master, "GET", "precious")).toBe("1");
     expect(await cluster.call(master, "SET", "b", "2")).toBe("OK");
   });
 
