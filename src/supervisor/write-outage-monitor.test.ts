@@ -83,6 +83,16 @@ it("moves the periods of the previous supervisor to the history", async () => {
   expect(await store.readHistory()).toMatchObject([{ kind: "availability", periods }]);
 });
 
+it("records the end of an outage that the previous supervisor left open", async () => {
+  const periods = [{ check: "writes", ok: false, fromMs: -9_000, toMs: -5_000 } as const];
+  const { store } = await startMonitor(() => OK, {
+    ...snapshot,
+    availabilityHeartbeat: { at: -5_000, periods },
+  });
+  await vi.advanceTimersByTimeAsync(100);
+  expect((await store.readHistory()).map(({ kind }) => kind)).toEqual(["availability", "writes-resumed"]);
+});
+
 it("keeps an event that it cannot append, and appends it later", async () => {
   const { store } = await startMonitor((now) => (now < 1_000 ? OK : FULL));
   vi.spyOn(store, "appendEvent").mockRejectedValueOnce(new Error("ENOSPC"));
