@@ -86,29 +86,29 @@ export interface Operation<Request, Plan extends object, Result extends object, 
 
 /**
  * Returns a confirmation prompt that lists an operation's impacts, or null if there are none.
- * @param costs the impacts as clauses, starting in lowercase and without a final period
+ * @param impacts the impacts as clauses, starting in lowercase and without a final period
  */
 export function createImpactConfirmationPrompt(
-  costs: readonly string[],
+  impacts: readonly string[],
   question: string,
 ): ConfirmationPrompt | null {
-  if (costs.length === 0) return null;
-  const sentences = costs.map((cost) => `${cost.charAt(0).toUpperCase()}${cost.slice(1)}.`);
+  if (impacts.length === 0) return null;
+  const sentences = impacts.map((impact) => `${impact.charAt(0).toUpperCase()}${impact.slice(1)}.`);
   return { text: [...sentences, question].join(" "), answer: "yes" };
 }
 
 /**
  * Throws if an operation now has an impact that the user did not confirm. Numbers are ignored, because sizes
  * and durations change between observations.
- * @param costs the current impacts
+ * @param impacts the current impacts
  * @param confirmed the impacts that the user confirmed
  */
 export function assertImpactsConfirmed(
   activity: string,
-  costs: readonly string[],
+  impacts: readonly string[],
   confirmed: readonly string[],
 ): void {
-  const unconfirmed = findUnconfirmedImpact(costs, confirmed);
+  const unconfirmed = findUnconfirmedImpact(impacts, confirmed);
   if (unconfirmed === undefined) return;
   throw createRefusalError(
     `${activity} now has an impact that was not in the confirmed plan: ${unconfirmed}`,
@@ -118,14 +118,14 @@ export function assertImpactsConfirmed(
 
 /** Returns the first current impact that `assertImpactsConfirmed` would reject, or undefined if there is none. */
 export function findUnconfirmedImpact(
-  costs: readonly string[],
+  impacts: readonly string[],
   confirmed: readonly string[],
 ): string | undefined {
   const known = confirmed.map(stripQuantities);
-  return costs.find((cost) => !known.includes(stripQuantities(cost)));
+  return impacts.find((impact) => !known.includes(stripQuantities(impact)));
 }
 
 /** Removes quantities such as `12.5 MiB`, `3 kB` and `1m 42s` from a text. Digits in node names are kept. */
-function stripQuantities(cost: string): string {
-  return cost.replaceAll(/(?<![\w-])(?:\d[\w.]*(?: (?:[kKMGT]i?)?B\b)? ?)+/g, "");
+function stripQuantities(impact: string): string {
+  return impact.replaceAll(/(?<![\w-])(?:\d[\w.]*(?: (?:[kKMGT]i?)?B\b)? ?)+/g, "");
 }
