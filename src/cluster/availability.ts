@@ -225,7 +225,10 @@ export function selectWriteTarget(snapshot: Snapshot): WriteProbePlan {
     : { answer: createUnknownWrites(master.node, describeInconclusive(master)) };
 }
 
-/** Like `selectWriteTarget`, but answers from the master's state where possible, so the snapshot must be current. */
+/**
+ * Returns the write availability if the snapshot already determines it, for example because the master is down,
+ * loading or a replica. Otherwise returns the server to probe. The snapshot must be current.
+ */
 export function planWriteProbe(snapshot: Snapshot): WriteProbePlan {
   const unusable = describeUnusableSnapshot(snapshot);
   if (unusable !== null) return { answer: createUnknownWrites(null, unusable) };

@@ -191,7 +191,8 @@ export interface ConsoleJobRunner {
   preview(job: ConsoleJobCliArgs): Promise<ConsoleJobPreview>;
   /**
    * Starts a job's command and returns the job ID.
-   * @param preview the plan that the user confirmed; the command refuses to run if it has any other impact
+   * @param preview the plan that the user confirmed; the command refuses to run if it has any other impact.
+   *   That check compares only the descriptions of the impacts, not their severities or the steps.
    */
   start(job: ConsoleJobCliArgs, userName: string, preview: ConsoleJobPreview): string;
   find(id: string): ConsoleJobStatus | null;
