@@ -1,6 +1,41 @@
 import { setImmediate } from "node:timers/promises";
-import { expect, it } from "vitest";
-import { EventFeed, MAX_SUBSCRIBER_BACKLOG_EVENTS } from "./cluster-watcher.ts";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import { buildPageModel } from "../../test/support/console-fixtures.ts";
+import { createMemoryStore } from "../../test/support/memory-store.ts";
+import type { Clock } from "../base/clock.ts";
+import type { Context } from "../engine/context.ts";
+import { SupplementalConsoleDataLoader, type SupplementalConsoleData } from "./background-data.ts";
+import { ClusterPoller } from "./cluster-poller.ts";
+import { WriteWatcher } from "./write-watcher.ts";
+import { ConsolePageModelProvider, EventFeed, MAX_SUBSCRIBER_BACKLOG_EVENTS } from "./cluster-watcher.ts";
+
+it("expires the view while polls fail, and restores it after a successful poll", async () => {
+  let now = 0;
+  const clock: Clock = { now: () => now, monotonic: () => now, sleep: () => setImmediate() };
+  const { topology } = buildDefaultCluster();
+  const poll = vi.spyOn(ClusterPoller.prototype, "poll").mockResolvedValue(buildPageModel());
+  vi.spyOn(WriteWatcher.prototype, "probe").mockResolvedValue();
+  vi.spyOn(SupplementalConsoleDataLoader.prototype, "getLatest").mockReturnValue(
+    {} as SupplementalConsoleData,
+  );
+  onTestFinished(() => void vi.restoreAllMocks());
+  const ctx = { topology, clock, runtime: { store: createMemoryStore() } } as unknown as Context;
+  const provider = new ConsolePageModelProvider(ctx, vi.fn());
+  onTestFinished(() => provider.close());
+  const views = provider.follow(new AbortController().signal);
+  const readViewAt = async (time: number) => {
+    now = time;
+    return (await views.next()).value;
+  };
+
+  expect(await readViewAt(0)).toMatchObject({ isExpired: false, writes: { ok: true } });
+  poll.mockRejectedValue(new Error("EMFILE"));
+  expect(await readViewAt(4_000)).toMatchObject({ isExpired: false });
+  expect(await readViewAt(6_000)).toMatchObject({ isExpired: true, writes: { ok: null } });
+  poll.mockResolvedValue(buildPageModel());
+  expect(await readViewAt(8_000)).toMatchObject({ isExpired: false, writes: { ok: true } });
+});
 
 function createFeed() {
   const runs: { signal: AbortSignal; publish: (event: string) => void; fail: (error: Error) => void }[] = [];

@@ -31,6 +31,8 @@ export interface ConsolePageModel extends ClusterObservation, SupplementalConsol
   history: HistoryEvent[];
   /** The nodes that have stopped replying since the observation. */
   unresponsive: readonly UnresponsiveNode[];
+  /** True if no poll has completed recently, so that the snapshot no longer shows the state of the nodes. */
+  isExpired: boolean;
 }
 
 /** The minimum interval between two polls of the cluster. It is halved while writes are not known to work. */
@@ -41,7 +43,7 @@ const PROBE_INTERVAL_MS = 500;
 const FOLLOW_INTERVAL_MS = 250;
 /** A page request waits this long for a poll if the last view is older than that. */
 const PAGE_WAIT_MS = 1_500;
-/** After this long without a completed poll, all answers are unknown. */
+/** After this long without a completed poll, all answers and the state of every node are unknown. */
 const VIEW_MAX_AGE_MS = 5_000;
 const REPLY_READ_GRACE_MS = 10;
 const NO_UNRESPONSIVE_NODES: readonly UnresponsiveNode[] = [];
@@ -200,11 +202,13 @@ export class ConsolePageModelProvider {
       await clock.sleep(REPLY_READ_GRACE_MS);
     const { view, endedAt } = this.latest;
     const unresponsive = this.poller.listUnresponsiveNodes();
+    const isExpired = clock.monotonic() - endedAt > VIEW_MAX_AGE_MS;
     const next = {
       ...view,
       unresponsive: unresponsive.length === 0 ? NO_UNRESPONSIVE_NODES : unresponsive,
       writes: this.writeWatcher.getAnswer(view.writes, endedAt),
-      ...(clock.monotonic() - endedAt > VIEW_MAX_AGE_MS && UNKNOWN_AVAILABILITY),
+      isExpired,
+      ...(isExpired && UNKNOWN_AVAILABILITY),
     };
     return (this.liveView = reuseIfEqual(this.liveView, next));
   }
@@ -231,6 +235,7 @@ export class ConsolePageModelProvider {
       ...observation,
       history,
       unresponsive: NO_UNRESPONSIVE_NODES,
+      isExpired: false,
       ...this.backgroundData.getLatest(observation.snapshot, history),
     });
     if (this.latest === null || startedAt >= this.latest.startedAt)

@@ -82,6 +82,7 @@ export function buildPageModel(
     writeLatencyMs: 0.4,
     history: [],
     unresponsive: [],
+    isExpired: false,
     failovers: null,
     clients: null,
     backups: null,

@@ -46,7 +46,7 @@ export function renderNodeListPage({ topology, view }: PageInput): Html {
     renderTableRow(
       linkNodes(topology, status.node),
       renderStateBadge(view, status),
-      renderRoleBadge(status) ?? UNKNOWN,
+      renderRoleBadge(view, status) ?? UNKNOWN,
       formatAddress(status),
       formatVersion(status),
       describeReplication(status),
@@ -74,6 +74,7 @@ export function renderNodeListPage({ topology, view }: PageInput): Html {
     ),
   );
   return html`<div class="heading"><h1>Nodes</h1></div>
+    ${renderExpiryNote(view)}
     ${renderCard("data-nodes", "Data nodes", renderDataTable("Data nodes", nodeHeader, nodeRows))}
     ${renderCard("sentinels", "Sentinels", renderDataTable("Sentinels", sentinelHeader, sentinelRows))}`;
 }
@@ -94,9 +95,10 @@ export function renderNodePage(input: PageInput): Html {
   const loaded = getLoadedValue(activity);
   return html`<div class="heading" id="node">
       <h1>${id}</h1>
-      ${renderRoleBadge(status)} ${renderStateBadge(view, status)}
+      ${renderRoleBadge(view, status)} ${renderStateBadge(view, status)}
       <a href="/events?node=${encodeURIComponent(id)}">Events</a>
     </div>
+    ${renderExpiryNote(view)}
     ${renderProblemsCard(
       input,
       view.findings.filter((finding) => finding.node === id),
@@ -218,7 +220,16 @@ function renderLog(id: string, { logLines }: NodeActivity): Html {
     </p>`;
 }
 
-function renderStateBadge({ unresponsive }: ConsolePageModel, status: NodeStatus): Html {
+function renderExpiryNote({ isExpired, snapshot }: ConsolePageModel): Html | null {
+  if (!isExpired) return null;
+  const time = formatTimestamp(snapshot.observedAt);
+  return html`<p class="note" id="expired">
+    The values below were last observed at ${time} and may be outdated.
+  </p>`;
+}
+
+function renderStateBadge({ unresponsive, isExpired }: ConsolePageModel, status: NodeStatus): Html {
+  if (isExpired) return renderBadge("neutral", "unknown");
   if (unresponsive.some(({ node }) => node === status.node)) return renderBadge("warn", "not responding");
   if (!("state" in status)) {
     if (!status.up) return renderBadge("bad", canBeRunning(status) ? "unreachable" : "down");
@@ -229,9 +240,9 @@ function renderStateBadge({ unresponsive }: ConsolePageModel, status: NodeStatus
   return renderBadge(state === "loading" || state === "waiting" ? "warn" : "bad", state);
 }
 
-function renderRoleBadge(status: NodeStatus): Html | null {
+function renderRoleBadge({ isExpired }: ConsolePageModel, status: NodeStatus): Html | null {
   if (!("role" in status)) return renderBadge("neutral", "Sentinel");
-  return status.role === null
+  return isExpired || status.role === null
     ? null
     : renderBadge(status.role === "master" ? "accent" : "neutral", status.role);
 }

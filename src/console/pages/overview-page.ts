@@ -37,6 +37,7 @@ export function renderWallPage(input: PageInput): Html {
 
 /** Renders the cluster diagram and the forecast of what happens if the master fails. */
 function renderPicture({ topology, view }: PageInput, hasLinks: boolean): Html {
+  if (view.isExpired) return html`<p class="outlook">The state of the nodes is unknown.</p>`;
   return html`<div class="picture">
     <p class="outlook">${describeFailoverForecast(topology, view.snapshot)}</p>
     ${renderClusterDiagram(topology, view, hasLinks)}

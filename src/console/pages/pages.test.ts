@@ -211,6 +211,20 @@ it("labels availability events and failed backups, and hides availability checkp
   expect((await fetchPage("/backups", { history })).text).toContain("Backup failed the disk is full");
 });
 
+it.each([
+  ["/", "The state of the nodes is unknown"],
+  ["/wall", "The state of the nodes is unknown"],
+  ["/nodes", /last observed at .* redis-master unknown – .* redis-sentinel-1 unknown /],
+  ["/nodes/redis-master", /redis-master unknown .*last observed at/],
+  ["/nodes/redis-sentinel-1", /redis-sentinel-1 Sentinel unknown .*last observed at/],
+])("shows no node as healthy on %s after the view has expired", async (path, expectedText) => {
+  const healthyMarkup = /class="(?:badge|box) (?:good|accent)"/;
+  expect((await fetchPage(path, {})).html).toMatch(healthyMarkup);
+  const { html, text } = await fetchPage(path, { isExpired: true });
+  expect(html).not.toMatch(healthyMarkup);
+  expect(text).toMatch(expectedText);
+});
+
 it("shows sizes in charts in binary units, as the CLI does", () => {
   expect(formatMetricValue(64 * 2 ** 20, "bytes")).toBe("64 MiB");
   expect(formatMetricValue(2_048, "Bps")).toBe("2 KiB/s");
