@@ -1,49 +1,32 @@
-import type { Browser, BrowserContext, Page } from "playwright-core";
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import type { Page } from "playwright-core";
+import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil, systemClock } from "../../src/base/clock.ts";
-import { CONSOLE_ID } from "../../src/config/settings/console-settings.ts";
 import { deriveShareLinkToken, CliJobRunner } from "../../src/console/console-dependencies.ts";
 import { JOB_DEFINITIONS } from "../../src/console/jobs.ts";
 import { prepareSwitchover } from "../../src/features/failover/switchover/switchover.ts";
 import type { RedisConnection } from "../../src/redis/connection.ts";
-import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
 import { getConsolePassword, resetConsolePassword } from "../../src/runtimes/host/aux-service-secrets.ts";
 import { getProcessIdentity } from "../../src/state/process-identity.ts";
 import { withBackgroundLoad } from "../support/background-load.ts";
-import { expectAccessible, shouldSkipBrowserTests, openBrowser } from "../support/browser.ts";
+import {
+  expectAccessible,
+  shouldSkipBrowserTests,
+  readHeading,
+  useBrowserPage,
+  waitForHeading,
+} from "../support/browser.ts";
 import { runVedetteSync, runVedetteInProcess } from "../support/cli.ts";
 import { itExtended } from "../support/extended-tests.ts";
-import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
-import { useSharedCluster } from "../support/shared-cluster.ts";
+import { useSharedConsole } from "../support/shared-cluster.ts";
 import { TrackingWriter } from "../support/tracking-writer.ts";
 
 const POLL_OPTIONS = { timeoutMs: 20_000, intervalMs: 50 };
 
 describe.skipIf(shouldSkipBrowserTests())("console actions", () => {
-  const getCluster = useSharedCluster(async () =>
-    LiveCluster.createAndStart(`security: { auth: off }\nconsole: { port: ${await reserveTestPorts(1)} }\n`, {
-      supervisor: true,
-    }),
-  );
-  const getConsoleUrl = () => `http://127.0.0.1:${getCluster().topology.console?.port}`;
-  const inspectConsole = async () =>
-    (await inspectAuxServices(getCluster().runtime.auxServices)).find(({ node }) => node === CONSOLE_ID);
-  let browser: Browser;
-  let browserContext: BrowserContext;
+  const { getCluster, getConsoleUrl, inspectConsole } = useSharedConsole();
   let page: Page;
-
-  beforeAll(async () => (browser = await openBrowser()));
-  afterAll(() => browser.close());
-  beforeEach(async () => {
-    await browserContext?.close();
-    browserContext = await browser.newContext();
-    page = await browserContext.newPage();
-    page.setDefaultTimeout(20_000);
-    await getCluster().waitForConvergence();
-  });
-
-  const readHeading = () => page.locator("h1").innerText();
-  const waitForHeading = (text: string | RegExp) => page.locator("h1", { hasText: text }).waitFor();
+  useBrowserPage((each) => (page = each));
+  beforeEach(async () => void (await getCluster().waitForConvergence()));
 
   async function logIn(): Promise<void> {
     await page.getByLabel("Your name").fill("Anna");
@@ -61,7 +44,7 @@ describe.skipIf(shouldSkipBrowserTests())("console actions", () => {
     const menu = page.getByRole("navigation", { name: "Actions" });
     await menu.getByRole("link", { name: new RegExp(`^${title}`) }).press("Enter");
     await page.waitForURL(/\/(?:job\/|login)/);
-    if ((await readHeading()).startsWith("Log in")) await logIn();
+    if ((await readHeading(page)).startsWith("Log in")) await logIn();
     if (node !== undefined) await page.getByLabel("Node").selectOption(node);
     await page.getByLabel("Reason").fill(reason);
     await page.getByLabel("Reason").press("Enter");
@@ -82,7 +65,7 @@ describe.skipIf(shouldSkipBrowserTests())("console actions", () => {
   async function expectJobDone(result: RegExp): Promise<void> {
     // A rolling restart of six nodes is slow on a busy host.
     await page.locator("h1 .job-state:not(.running)").waitFor({ timeout: 90_000 });
-    expect(await readHeading(), await readMain()).toContain("Done");
+    expect(await readHeading(page), await readMain()).toContain("Done");
     expect(await readMain()).toMatch(result);
     await expectAccessible(page);
   }
@@ -161,20 +144,20 @@ describe.skipIf(shouldSkipBrowserTests())("console actions", () => {
       await runJob("Pause failover", "a new disk", "disruptive", /Failover is paused until/);
       const oldMaster = await getCluster().getMaster();
       await page.goto(getConsoleUrl());
-      await waitForHeading("Writes OK");
+      await waitForHeading(page, "Writes OK");
       await expectAccessible(page);
       await getCluster().runtime.control.injectFault(oldMaster, "kill");
-      await waitForHeading(/NO WRITES for \d+s/i);
+      await waitForHeading(page, /NO WRITES for \d+s/i);
       const before = writer.acknowledged.length;
-      await waitForHeading(/NO WRITES for (?:[2-9]|\d\d)s/i);
+      await waitForHeading(page, /NO WRITES for (?:[2-9]|\d\d)s/i);
       expect(writer.acknowledged.length).toBe(before);
       expect(await page.locator("#banner").innerText()).toContain(`the master ${oldMaster} is down`);
 
-      page = await browserContext.newPage();
+      page = await page.context().newPage();
       await runJob("Resume failover", "disk replaced", "harmless", /No longer paused/);
       await writer.waitForWrite();
       await page.goto(getConsoleUrl());
-      await waitForHeading("Writes OK");
+      await waitForHeading(page, "Writes OK");
     } finally {
       await writer.stop();
     }
@@ -242,7 +225,7 @@ describe.skipIf(shouldSkipBrowserTests())("console actions", () => {
     ).toBe(true);
     expect((await getCluster().waitForConvergence()).master?.node).not.toBe(oldMaster);
     // The supervisor restarts the console, and the page reconnects.
-    await waitForHeading("Done");
+    await waitForHeading(page, "Done");
     expect((await inspectConsole())?.pid).not.toBe(consolePid);
     await page.goto(`${getConsoleUrl()}/jobs`);
     await expectAccessible(page);
@@ -252,7 +235,7 @@ describe.skipIf(shouldSkipBrowserTests())("console actions", () => {
     await page.goto(getConsoleUrl());
     await page.getByRole("button", { name: "Actions" }).click();
     await page.getByRole("link", { name: "Stop a node" }).click();
-    await waitForHeading("Log in");
+    await waitForHeading(page, "Log in");
     await expectAccessible(page);
     await page.getByLabel("Your name").fill("Eve");
     await page.getByLabel("Password").fill("guess");
@@ -263,7 +246,7 @@ describe.skipIf(shouldSkipBrowserTests())("console actions", () => {
     await expectAccessible(page);
     resetConsolePassword(getCluster().topology.stateDir);
     await page.getByRole("button", { name: "Preview" }).click();
-    await waitForHeading("Job not started");
+    await waitForHeading(page, "Job not started");
     expect((await getCluster().observe()).sentinels.every(({ up }) => up)).toBe(true);
   });
 
@@ -272,9 +255,9 @@ describe.skipIf(shouldSkipBrowserTests())("console actions", () => {
     await page.goto(
       `${getConsoleUrl()}/share/${deriveShareLinkToken(getConsolePassword(getCluster().topology.stateDir), server)}`,
     );
-    await waitForHeading("Writes OK");
+    await waitForHeading(page, "Writes OK");
     await page.goto(getConsoleUrl());
-    await waitForHeading("Writes OK");
+    await waitForHeading(page, "Writes OK");
     expect(await page.getByRole("button").count()).toBe(0);
     expect(await page.locator("a[href*='/job']:visible").count()).toBe(0);
     for (const name of Object.keys(JOB_DEFINITIONS)) {

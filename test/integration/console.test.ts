@@ -1,30 +1,19 @@
 import { request } from "node:http";
-import type { Browser, BrowserContext, Page } from "playwright-core";
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import type { Page } from "playwright-core";
+import { beforeEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { getConsolePassword } from "../../src/runtimes/host/aux-service-secrets.ts";
-import { CONSOLE_ID } from "../../src/config/settings/console-settings.ts";
-import { shouldSkipBrowserTests, openBrowser } from "../support/browser.ts";
+import { shouldSkipBrowserTests, readHeading, useBrowserPage, waitForHeading } from "../support/browser.ts";
 import { withBackgroundLoad } from "../support/background-load.ts";
 import { runVedetteSync, runVedetteInProcess } from "../support/cli.ts";
-import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
-import { useSharedCluster } from "../support/shared-cluster.ts";
+import { useSharedConsole } from "../support/shared-cluster.ts";
 import { itExtended } from "../support/extended-tests.ts";
-import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
 
 // These tests read pages without a login. secured-cluster.test.ts and test/attack/ cover the console with authentication.
-const getCluster = useSharedCluster(async () =>
-  LiveCluster.createAndStart(`security: { auth: off }\nconsole: { port: ${await reserveTestPorts(1)} }\n`, {
-    supervisor: true,
-  }),
-);
+const { getCluster, getConsoleUrl, inspectConsole } = useSharedConsole();
 
 const POLL_OPTIONS = { timeoutMs: 20_000, intervalMs: 50 };
 
-const inspectConsole = async () =>
-  (await inspectAuxServices(getCluster().runtime.auxServices)).find(({ node }) => node === CONSOLE_ID) ??
-  null;
-const getConsoleUrl = () => `http://127.0.0.1:${getCluster().topology.console?.port}`;
 const fetchStatusCode = async (path: string) => (await fetch(`${getConsoleUrl()}${path}`)).status;
 
 /** Subscribes to the event streams at these paths and accumulates the text that they send. */
@@ -196,22 +185,9 @@ it("prints the URL of the running console, and refuses to start another on a por
 });
 
 describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
-  let browser: Browser;
-  let browserContext: BrowserContext;
   let page: Page;
-
-  beforeAll(async () => (browser = await openBrowser()));
-  afterAll(() => browser.close());
-  beforeEach(async () => {
-    await browserContext?.close();
-    browserContext = await browser.newContext();
-    page = await browserContext.newPage();
-    page.setDefaultTimeout(20_000);
-    await getCluster().waitForConvergence();
-  });
-
-  const readHeading = () => page.locator("h1").innerText();
-  const waitForHeading = (text: string | RegExp) => page.locator("h1", { hasText: text }).waitFor();
+  useBrowserPage((each) => (page = each));
+  beforeEach(async () => void (await getCluster().waitForConvergence()));
 
   it("marks the wall view as stale while the console is frozen, and recovers by itself", async () => {
     await page.goto(`${getConsoleUrl()}/wall`);
@@ -223,7 +199,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
     try {
       await page.getByText("the console is not responding").waitFor();
       expect(await page.locator("#banner").getAttribute("data-writes")).toBe("unknown");
-      expect(await readHeading()).not.toContain("OK");
+      expect(await readHeading(page)).not.toContain("OK");
     } finally {
       process.kill(pid, "SIGCONT");
     }
@@ -239,7 +215,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
       await page
         .locator("#banner[data-state=degraded][data-writes=ok][data-discovery=ok][data-failover=failing]")
         .waitFor();
-      await waitForHeading("Writes OK, failover unavailable");
+      await waitForHeading(page, "Writes OK, failover unavailable");
     } finally {
       for (const id of frozen) await getCluster().runtime.control.injectFault(id, "continue");
     }

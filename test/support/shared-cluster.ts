@@ -1,5 +1,7 @@
 import { afterAll, beforeEach } from "vitest";
-import { LiveCluster } from "./live-cluster.ts";
+import { CONSOLE_ID } from "../../src/config/settings/console-settings.ts";
+import { inspectAuxServices } from "../../src/runtimes/aux-service-host.ts";
+import { LiveCluster, NO_AUTH_YAML, reserveTestPorts } from "./live-cluster.ts";
 
 /**
  * Registers an expensive fixture that all tests of a file or `describe` share. It is created before the first
@@ -52,4 +54,19 @@ export function useHealthySharedCluster(
  */
 export function useSharedCluster(create: () => Promise<LiveCluster>): () => LiveCluster {
   return useSharedFixture(create, (cluster) => cluster.destroy());
+}
+
+/** Registers a shared cluster with a supervisor and a console whose pages can be read without a login. */
+export function useSharedConsole() {
+  const getCluster = useSharedCluster(async () =>
+    LiveCluster.createAndStart(`${NO_AUTH_YAML}console: { port: ${await reserveTestPorts(1)} }\n`, {
+      supervisor: true,
+    }),
+  );
+  return {
+    getCluster,
+    getConsoleUrl: () => `http://127.0.0.1:${getCluster().topology.console?.port}`,
+    inspectConsole: async () =>
+      (await inspectAuxServices(getCluster().runtime.auxServices)).find(({ node }) => node === CONSOLE_ID),
+  };
 }
