@@ -3,21 +3,14 @@ import { expect } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { getConsolePassword } from "../../src/runtimes/host/aux-service-secrets.ts";
 import { spawnVedette } from "./cli.ts";
+import { CONSOLE_PAGE_PATHS } from "./console-fixtures.ts";
 import { createAnonymousLogin, probeAccess, findLeakedLogins } from "./access-probe.ts";
 import { reserveTestPorts, type LiveCluster } from "./live-cluster.ts";
 import { ATTACKER_PRIVILEGES, type AttackerPrivilege } from "./threat-model.ts";
 
 const PAGES = [
-  "/",
+  ...CONSOLE_PAGE_PATHS,
   "/wall",
-  "/nodes",
-  "/nodes/redis-master",
-  "/metrics",
-  "/events",
-  "/backups",
-  "/alerts",
-  "/memory",
-  "/report",
   "/jobs",
   "/live/all",
   "/live/nodes/redis-master",

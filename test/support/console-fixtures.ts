@@ -23,6 +23,19 @@ import type { ReconstructedFailover } from "../../src/features/history/failover-
 import { createMetricGraph, GRAPH_TITLES } from "../../src/features/monitoring/metric-graphs.ts";
 import { buildDefaultCluster, FIXTURE_NOW } from "./cluster-builder.ts";
 
+/** The paths of the pages that show cluster data below the navigation. */
+export const CONSOLE_PAGE_PATHS = [
+  "/",
+  "/nodes",
+  "/nodes/redis-master",
+  "/metrics",
+  "/events",
+  "/backups",
+  "/alerts",
+  "/memory",
+  "/report",
+];
+
 export const WRITES_OK: WriteAvailability = {
   ok: true,
   reason: null,

@@ -6,6 +6,7 @@ import {
 } from "../../../test/support/cluster-builder.ts";
 import {
   buildGraphs,
+  CONSOLE_PAGE_PATHS,
   fetchPage,
   FAILOVER,
   LOADED_DATA,
@@ -90,18 +91,7 @@ describe("banner", () => {
   });
 });
 
-it.each([
-  "/",
-  "/nodes",
-  "/nodes/redis-master",
-  "/metrics",
-  "/events",
-  "/backups",
-  "/alerts",
-  "/memory",
-  "/report",
-  "/login",
-])(
+it.each([...CONSOLE_PAGE_PATHS, "/login"])(
   "shows the product, version, cluster and navigation on %s, without inline styles or scripts",
   async (path) => {
     const { status, html, text } = await fetchPage(path);
