@@ -1,7 +1,14 @@
 import { describe, expect, it } from "vitest";
 import { renderAlertmanagerConfig } from "../render/monitoring/alertmanager-config.ts";
 import { parseTopology } from "./load-topology.ts";
-import { listAuxServices, hasNodeOrAuxService } from "./aux-services.ts";
+import { listTopologyProblems } from "../../test/support/topology-text.ts";
+import {
+  getAuxServiceUrl,
+  hasNodeOrAuxService,
+  listAuxServices,
+  listLocalAuxServices,
+  listMetricsBindAddresses,
+} from "./aux-services.ts";
 
 const load = (text: string) => parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml").topology;
 
@@ -86,5 +93,62 @@ describe("auxiliary services", () => {
     expect(yaml).toContain("api_url_file: /srv/app/url");
     expect(yaml).toContain("auth_password_file: /srv/app/pw");
     expect(yaml).not.toContain("require_tls");
+  });
+});
+
+describe("auxiliary services on plain hosts", () => {
+  const HOSTS = `hosts:
+  - { ssh: a, address: 10.0.0.1 }
+  - { ssh: b, address: 203.0.113.2, bind: 10.0.0.2 }
+  - { ssh: c, address: 10.0.0.3, witness: true }
+`;
+
+  it("runs only the exporters by default, on the same ports on every host", () => {
+    expect(listAuxServices(load(HOSTS)).map(({ id, hostName, port }) => `${hostName} ${id} ${port}`)).toEqual(
+      [
+        "a redis-exporter-a 9121",
+        "b redis-exporter-b 9121",
+        "a redis-exporter-sentinel-a 9122",
+        "b redis-exporter-sentinel-b 9122",
+        "c redis-exporter-sentinel-c 9122",
+      ],
+    );
+  });
+
+  it("runs every other enabled service once on each host", () => {
+    const topology = { ...load(`${HOSTS}proxy: on\nmonitoring: { prometheus: on }`), localHost: "c" };
+    expect(listLocalAuxServices(topology).map(({ id }) => id)).toEqual([
+      "redis-proxy-c",
+      "redis-exporter-sentinel-c",
+      "redis-prometheus-c",
+    ]);
+  });
+
+  it("listens on a host's bind address, and gives clients its announced address", () => {
+    const topology = { ...load(`${HOSTS}proxy: on`), localHost: "b" };
+    expect(listMetricsBindAddresses(topology)).toEqual(["10.0.0.2"]);
+    expect(getAuxServiceUrl(topology, listLocalAuxServices(topology)[0]!)).toBe("rediss://203.0.113.2:6400");
+  });
+
+  it.each([
+    ["proxy: { bind: 10.0.0.1 }", "proxy.bind: applies to every host"],
+    ["monitoring: { metricsBind: 10.0.0.1 }", "monitoring.metricsBind: applies to every host"],
+    ["monitoring: { metricsBind: 127.0.0.1, prometheus: on }", "prevents each host's Prometheus"],
+    [
+      "monitoring: { supervisor: { port: 9122 } }",
+      "the supervisor and redis-exporter-sentinel-a use the same port",
+    ],
+    ["console: { bind: 0.0.0.0 }", "console.bind: must be a loopback address"],
+    ["proxy: { virtualIp: 10.0.0.2 }", "proxy.virtualIp: is the address of host b"],
+    ["proxy: { virtualIp: 224.0.0.18 }", "must be a unicast address"],
+    ["proxy: { virtualIp: 10.0.0.100/24 }", "must be an IPv4 address"],
+  ])("rejects %s", (text, message) => {
+    expect(listTopologyProblems(HOSTS + text)).toEqual([expect.stringContaining(message)]);
+  });
+
+  it("rejects a virtual IP without hosts", () => {
+    expect(listTopologyProblems("proxy: { virtualIp: 10.0.0.100 }")).toEqual([
+      expect.stringContaining("requires hosts"),
+    ]);
   });
 });

@@ -8,7 +8,7 @@ import { usesBridgeNetwork, type NodeId, type Topology } from "../config/topolog
 import { describeUnresponsiveNode, type UnresponsiveNode } from "./cluster-poller.ts";
 import type { ConsolePageModel } from "./cluster-watcher.ts";
 import type { Html } from "../html/html.ts";
-import { getNodeUrl } from "./pages/components.ts";
+import { describeNodeHost, getNodeUrl } from "./pages/components.ts";
 
 /** The maximum number of boxes in one row. With more, the node names would be too small to read. */
 const MAX_BOXES_PER_ROW = 5;
@@ -45,7 +45,8 @@ export function renderClusterDiagram(
   const hasManyNodes = Math.max(others.length, sentinels.length) > MAX_BOXES_PER_ROW;
   const hosts = new Set([...nodes, ...sentinels].map(({ host }) => host));
   const isMultiHost = hosts.size > 1 && !usesBridgeNetwork(topology);
-  const getHostLabel = ({ host }: { host: string }) => (isMultiHost ? host : null);
+  const getHostLabel = ({ node, host }: { node: NodeId | null; host: string }) =>
+    describeNodeHost(topology, snapshot, node ?? "") ?? (isMultiHost ? host : null);
   const failoverCandidate = predictNextMaster(topology, snapshot);
   const toNodeBox = (status: RedisStatus): NodeBox => ({
     node: status.node,

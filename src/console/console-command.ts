@@ -66,6 +66,8 @@ export async function runConsoleCommand({ io, options }: Invocation): Promise<nu
         needsLogin ? dependencies.linkToken() : null,
       );
     else io.out(url);
+    if (topology.localHost !== null)
+      io.log(`  this console runs on host ${topology.localHost}; each host has its own console password`);
     io.log("  press Ctrl-C to stop the console; the cluster is not affected");
   });
   return 0;

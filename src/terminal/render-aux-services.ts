@@ -1,5 +1,6 @@
 import type { AuxServiceStatus, Snapshot } from "../cluster/snapshot.ts";
 import type { AuxServiceKind } from "../config/aux-services.ts";
+import type { Topology } from "../config/topology.ts";
 import { ALERTMANAGER_USER } from "../render/monitoring/alertmanager-config.ts";
 import type { Colors } from "./colors.ts";
 
@@ -95,6 +96,31 @@ export function renderAuxServiceUrls(
       (service) =>
         `  ${service.kind.padEnd(13)}not started${formatHosts([service])}: ${service.unavailableReason ?? service.portConflict}`,
     ),
+  ];
+}
+
+/** Renders the virtual IP and the metrics port for the summary of `vedette up`. Empty unless on plain hosts. */
+export function renderHostsServiceUrls({ hosts, proxy, monitoring, security }: Topology): string[] {
+  if (hosts.length === 0) return [];
+  const formatLine = (label: string, text: string) => `  ${label.padEnd(13)}${text}`;
+  const scheme = security.tls === null ? "redis" : "rediss";
+  return [
+    ...(monitoring === null
+      ? []
+      : [
+          formatLine(
+            "metrics",
+            `port ${monitoring.supervisorPort} on each host  (\`vedette render\` writes the scrape configuration)`,
+          ),
+        ]),
+    ...(proxy?.virtualIp == null
+      ? []
+      : [
+          formatLine(
+            "virtual IP",
+            `${scheme}://${proxy.virtualIp}:${proxy.writePort}  (moves to a host with a working proxy)`,
+          ),
+        ]),
   ];
 }
 

@@ -36,6 +36,8 @@ interface Fault {
   samples?: Record<string, number>;
   /** The error with which `r1` keeps replying to clients. */
   errorReply?: string;
+  /** Places `rN` and `sN` on the plain host `N`. Lists the hosts whose supervisor leads, or cannot be scraped. */
+  hosts?: { leads: string[]; unscraped?: string[] };
 }
 
 const selectOn = (id: string, metric: string, labels = "") =>
@@ -83,7 +85,29 @@ function scrapeCluster(fault: Fault): Record<string, number> {
       samples[selectOnSupervisor("vedette_findings", `, severity="error", code="${code}", node="${node}"`)] =
         1;
   }
-  return { ...samples, ...fault.samples };
+  return fault.hosts
+    ? placeOnHosts({ ...samples, ...fault.samples }, fault.hosts)
+    : { ...samples, ...fault.samples };
+}
+
+/** Converts a scrape to three plain hosts, each with a supervisor that relays its exporters' metrics. */
+function placeOnHosts(
+  samples: Record<string, number>,
+  { leads, unscraped = [] }: NonNullable<Fault["hosts"]>,
+) {
+  const entries = Object.entries(samples).flatMap(([selector, value]): [string, number][] => {
+    const isHostMetric = /^(?:up|vedette_failovers_total)\{/.test(selector);
+    const nodeHost = /instance="[rs](\d)"/.exec(selector)?.[1];
+    const hosts = nodeHost === undefined ? (isHostMetric ? ["1", "2", "3"] : leads) : [nodeHost];
+    return hosts.flatMap((host) => {
+      const placed = selector
+        .replace('"supervisor"', `"supervisor-${host}"`)
+        .replace("{", `{host="${host}", `);
+      if (!unscraped.includes(host) || selector.startsWith("scrape_")) return [[placed, value]];
+      return selector.startsWith("up{") ? [[placed, 0]] : [];
+    });
+  });
+  return Object.fromEntries(entries);
 }
 
 /** Returns promtool's input series for consecutive states, each of which lasts for a number of scrapes. */
@@ -145,7 +169,7 @@ function expectRuleTestToPass(test: object): void {
 function expectPages(pages: string[], ...phases: [Fault, scrapes: number][]): void {
   const scrapes = phases.reduce((sum, [, count]) => sum + count, 0);
   expectRuleTestToPass({
-    input_series: buildInputSeries([{}, 1], ...phases),
+    input_series: buildInputSeries([phases[0]?.[0].hosts ? { hosts: { leads: ["1"] } } : {}, 1], ...phases),
     promql_expr_test: [
       {
         expr: "group by (alertname, node) (max_over_time(delivered[1h]))",
@@ -232,6 +256,58 @@ describe.skipIf(shouldSkip)("one page for each fault (promtool)", () => {
       ["RedisWritesFailing"],
     ],
   ])("pages once for %s", (_, fault, pages) => expectPages(pages, [fault, LASTING]));
+
+  describeExtended("on plain hosts", () => {
+    const loseHost = (host: string, lead: string): Fault => ({
+      frozen: [`r${host}`, `s${host}`],
+      findings: ["HOST_UNREACHABLE"],
+      hosts: { leads: [lead], unscraped: [host] },
+    });
+
+    it("pages once for the loss of a replica's host", () => {
+      expectPages(["RedisHostDown"], [loseHost("3", "1"), LASTING]);
+    });
+
+    it("pages once for the loss of the master's host, whose supervisor led", () => {
+      const lost = loseHost("1", "2");
+      expectPages(
+        ["RedisHostDown"],
+        [{ ...lost, master: null, hosts: { leads: [], unscraped: ["1"] } }, 2],
+        [{ ...lost, master: "r2" }, LASTING],
+      );
+    });
+
+    it.each([
+      ["the lead supervisor", { leads: [], unscraped: ["1"] }],
+      ["another supervisor", { leads: ["1"], unscraped: ["2"] }],
+    ])("pages only for the supervisor if %s is down", (_, hosts) => {
+      expectPages(["VedetteSupervisorDown"], [{ hosts }, LASTING]);
+    });
+
+    it("pages for failing writes if two hosts are lost and no supervisor leads", () => {
+      const frozen = ["r1", "s1", "r2", "s2"];
+      expectPages(
+        ["RedisWritesFailing"],
+        [{ master: null, frozen, hosts: { leads: [], unscraped: ["1", "2"] } }, LASTING],
+      );
+    });
+
+    it("counts a failover once, although every supervisor counts it", () => {
+      const afterFailovers = (count: number): [Fault, number] => [
+        { samples: { [selectOnSupervisor("vedette_failovers_total")]: count }, hosts: { leads: ["1"] } },
+        5,
+      ];
+      expectPages([], afterFailovers(0), afterFailovers(1));
+      expectPages(["RedisFailoverStorm"], afterFailovers(0), afterFailovers(3));
+    });
+
+    it("counts each replica once while two supervisors lead", () => {
+      const samples = Object.fromEntries(
+        NODES.map((id) => [selectOnSupervisor("vedette_node_desired_up", `, node="${id}", kind="redis"`), 1]),
+      );
+      expectPages([], [{ samples, hosts: { leads: ["1", "2"] } }, LASTING]);
+    });
+  });
 
   describeExtended("less common faults", () => {
     const lag = { [selectOn("r1", "redis_connected_slave_lag_seconds", ', replica="r2"')]: 30 };

@@ -192,3 +192,34 @@ it.each(["alertmanager", "prometheus", "exporter"] as const)(
     ).toContainEqual(expect.objectContaining({ check: "monitoring", ok: false }));
   },
 );
+
+describe("the virtual IP check", () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const { proxy } = parseTopology(
+    "hosts: [a, b, c]\nproxy: { virtualIp: 10.0.0.100 }",
+    "/srv/vedette.yaml",
+    "vedette.yaml",
+  ).topology;
+
+  it.each<[(boolean | null)[], string[]]>([
+    [[true, false, false], []],
+    [[null, true, false], []],
+    [[false, false, false], ["error VIRTUAL_IP_MISSING"]],
+    [[null, false, false], ["warning VIRTUAL_IP_MISSING"]],
+    [[true, true, false], ["warning VIRTUAL_IP_CONFLICT"]],
+  ])("reports hosts that have the address as %j (null is unreachable) with %j", (states, expected) => {
+    const auxServices = states.map((hasVirtualIp, index) =>
+      seen({
+        node: `redis-proxy-${index}`,
+        kind: "proxy",
+        ...(hasVirtualIp === null ? { state: "unknown", pid: null } : { hasVirtualIp }),
+      }),
+    );
+    const findings = evaluateFindings({ ...topology, proxy }, { ...snapshot, auxServices });
+    expect(
+      findings
+        .filter(({ code }) => code.startsWith("VIRTUAL_IP"))
+        .map(({ severity, code }) => `${severity} ${code}`),
+    ).toEqual(expected);
+  });
+});

@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { shellQuoteIfNeeded } from "../../base/shell-quote.ts";
 import { defineConfigKey, type ConfigKey } from "../config-keys.ts";
 import { isIpAddress, isValidHost, normalizeHost, splitBindEntries } from "../names-and-addresses.ts";
 import type { ConfigValueResolver } from "../value-resolver.ts";
@@ -115,6 +116,24 @@ export function getHostProcessId(prefix: string, hostName: string): string {
 /** Returns the name of the systemd unit that runs one of a cluster's processes, such as `vedette-redis@shop.service`. */
 export function getHostUnitName(cluster: string, component: string): string {
   return `vedette-${component}@${cluster}.service`;
+}
+
+/**
+ * Returns the shell command with which a user on a workstation prints one of the cluster's files, such as a password.
+ * It reads the file as the user `vedette`, because root must not follow a link that this user can create.
+ */
+export function formatHostFileCommand(
+  {
+    hosts,
+    localHost,
+    sshConfig,
+  }: { hosts: readonly ClusterHost[]; localHost: string | null; sshConfig: string | null },
+  file: string,
+): string {
+  const host = hosts.find(({ name }) => name === localHost) ?? hosts[0];
+  const ssh = ["ssh", ...(sshConfig === null ? [] : ["-F", sshConfig]), host?.ssh ?? "HOST"];
+  // The local shell and the host's shell each remove one level of quotes.
+  return [...ssh, "sudo", "-u", "vedette", "cat", shellQuoteIfNeeded(file)].map(shellQuoteIfNeeded).join(" ");
 }
 
 /** Registers the defaults that differ on plain hosts. The nodes are reachable over the network, so security is on. */

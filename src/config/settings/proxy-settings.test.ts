@@ -42,6 +42,7 @@ describe("proxy settings", () => {
       writePort: 7000,
       readPort: null,
       statsPort: 7002,
+      virtualIp: null,
       checkIntervalMs: 1000,
     });
     expect(listProxyPorts(load(text)).map(({ port }) => port)).toEqual([7000, 7002]);

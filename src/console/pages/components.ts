@@ -3,7 +3,9 @@ import { html, raw } from "hono/html";
 import prettyMs from "pretty-ms";
 import { formatDayMonth } from "../../base/time-format.ts";
 import { DAY_MS, HOUR_MS } from "../../base/units.ts";
-import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
+import { listUnreachableHosts } from "../../cluster/host-status.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { findNode, listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import type { Html } from "../../html/html.ts";
 import type { LoadResult } from "../background-data.ts";
 import type { ConsolePageModel } from "../cluster-watcher.ts";
@@ -151,3 +153,12 @@ export const formatTimestamp = (time: number): string =>
 /** Formats a duration in its largest unit, such as `3 hours`. */
 export const formatRoughDuration = (ms: number): string =>
   prettyMs(Math.max(1_000, ms), { compact: true, verbose: true });
+
+/** Returns the name of a node's plain host, with a note if that host does not respond. Null with other runtimes. */
+export function describeNodeHost(topology: Topology, snapshot: Snapshot, id: NodeId): string | null {
+  const name = findNode(topology, id)?.hostName;
+  if (name === undefined) return null;
+  const condition = listUnreachableHosts(snapshot).find((host) => host.name === name)?.condition;
+  if (condition === undefined) return name;
+  return `${name} (${condition === "agent-down" ? "agent down" : "host unreachable"})`;
+}

@@ -11,6 +11,7 @@ import type { ConsolePageModel } from "../cluster-watcher.ts";
 import { renderNodeActions } from "../job-pages.ts";
 import type { NodeActivity } from "../node-activity.ts";
 import {
+  describeNodeHost,
   formatRoughDuration,
   formatTimestamp,
   linkNodes,
@@ -33,8 +34,12 @@ const UNKNOWN = "–";
 /** Renders the tables of all data nodes and Sentinels. */
 export function renderNodeListPage({ topology, view }: PageInput): Html {
   const { nodes, sentinels } = view.snapshot;
+  const hostTitle = topology.hosts.length === 0 ? [] : ["Host"];
+  const getHostCell = ({ node }: NodeStatus) =>
+    hostTitle.map(() => describeNodeHost(topology, view.snapshot, node) ?? UNKNOWN);
   const nodeHeader = renderHeaderRow(
     "Node",
+    ...hostTitle,
     "State",
     "Role",
     "Address",
@@ -45,6 +50,7 @@ export function renderNodeListPage({ topology, view }: PageInput): Html {
   const nodeRows = nodes.map((status) =>
     renderTableRow(
       linkNodes(topology, status.node),
+      ...getHostCell(status),
       renderStateBadge(view, status),
       renderRoleBadge(view, status) ?? UNKNOWN,
       formatAddress(status),
@@ -57,6 +63,7 @@ export function renderNodeListPage({ topology, view }: PageInput): Html {
   );
   const sentinelHeader = renderHeaderRow(
     "Node",
+    ...hostTitle,
     "State",
     "Address",
     "Version",
@@ -66,6 +73,7 @@ export function renderNodeListPage({ topology, view }: PageInput): Html {
   const sentinelRows = sentinels.map((status) =>
     renderTableRow(
       linkNodes(topology, status.node),
+      ...getHostCell(status),
       renderStateBadge(view, status),
       formatAddress(status),
       formatVersion(status),
@@ -104,7 +112,7 @@ export function renderNodePage(input: PageInput): Html {
       view.findings.filter((finding) => finding.node === id),
     )}
     <div class="columns" id="facts">
-      ${renderServerCard(status)}
+      ${renderServerCard(status, describeNodeHost(topology, view.snapshot, id))}
       ${"state" in status ? renderDataNodeCards(input, status) : renderSentinelCard(topology, status)}
     </div>
     ${renderCard("actions", "Actions", renderNodeActions(id, input))}
@@ -116,9 +124,10 @@ export function renderNodePage(input: PageInput): Html {
     )}`;
 }
 
-function renderServerCard(status: NodeStatus): Html {
+function renderServerCard(status: NodeStatus, host: string | null): Html {
   const { uptimeSeconds, pid, reason, clients, maxClients, certificateExpiresAt } = status;
   const facts = renderFacts([
+    ["Host", host],
     ["Address", formatAddress(status)],
     ["Version", formatVersion(status)],
     ["Uptime", uptimeSeconds === null ? UNKNOWN : formatRoughDuration(uptimeSeconds * 1_000)],

@@ -65,13 +65,19 @@ export function renderAddresses(
     `${entry.advertisedBy.length} of ${entry.role === "sentinel" ? reachableSentinels - 1 : reachableSentinels}`,
     formatReachability(entry, colors),
   ]);
+  const resultTitle = `FROM ${topology.localHost ?? "THIS HOST"}`;
   return [
-    ...renderTable(["SENTINEL", "ADDRESS", "FROM THIS HOST"], sentinelRows),
+    ...renderTable(["SENTINEL", "ADDRESS", resultTitle], sentinelRows),
     "",
-    ...renderTable(["ANNOUNCED ADDRESS", "NODE", "ROLE", "ANNOUNCED BY", "FROM THIS HOST"], rows),
+    ...renderTable(["ANNOUNCED ADDRESS", "NODE", "ROLE", "ANNOUNCED BY", resultTitle], rows),
     "",
     ...renderAddressAdvice(topology, addressList),
   ].join("\n");
+}
+
+/** Names the host that tested the addresses. A workstation forwards the command, so it is not the user's. */
+function describeProbingHost({ localHost }: Topology): string {
+  return localHost === null ? "this host" : `host ${localHost}`;
 }
 
 function formatReachability(
@@ -90,15 +96,19 @@ function renderAddressAdvice(topology: Topology, addressList: AdvertisedAddressR
       "No Sentinel announces an address, so clients cannot find the master. Run `vedette status` to see why.",
     ];
   const natMap = getRequiredNatMap(topology, addressList);
+  const isRemote = topology.localHost !== null;
   if (
     addressList.addresses.some(({ pingMs, fallbackAddress }) => pingMs === null && fallbackAddress === null)
   ) {
     return [
-      "Some addresses are unreachable from this host, so clients here cannot reconnect after a failover to those nodes.",
-      "Run `vedette status` to see which nodes are down. See docs/guides/docker.md for which address to announce.",
+      `Some addresses are unreachable from ${describeProbingHost(topology)}, so clients ${isRemote ? "there" : "here"} cannot reconnect after a failover to those nodes.`,
+      `Run \`vedette status\` to see which nodes are down. See docs/guides/${isRemote ? "hosts" : "docker"}.md for which address to announce.`,
     ];
   }
-  if (natMap === null) return ["Clients on this host can reach every address that the Sentinels announce."];
+  if (natMap === null)
+    return [
+      `Clients on ${describeProbingHost(topology)} can reach every address that the Sentinels announce.`,
+    ];
   const sentinels = addressList.sentinels.map(({ address }) => address);
   return [
     "The nodes' Docker network is not reachable from this host, so clients here need a NAT map. For ioredis:",

@@ -12,13 +12,14 @@ import { formatCaFetchCommand, formatPasswordExport } from "./snippets/snippet-h
 /** Implements `vedette connect-info`: prints client connection settings, or example code with `--client`. */
 export async function runConnectInfoCommand({ io, options }: Invocation): Promise<number> {
   const client = options.client === undefined ? null : requireClientGuide(options.client);
-  const info: ConnectInfo = await fetchConnectInfo(openPasswordOptionalContext(io, options));
+  const ctx = openPasswordOptionalContext(io, options);
+  const info = await fetchConnectInfo(ctx);
   if (options.json) {
     printJson(io, toConnectInfoJson(info, client));
     return 0;
   }
   // Notes go to stderr, because the code on stdout may be redirected to a file.
-  for (const note of getConnectInfoWarnings(info)) io.log(note);
+  for (const note of getConnectInfoWarnings(info, ctx.topology.localHost)) io.log(note);
   io.out(client === null ? renderConnectInfo(info, io.colors) : client.render(info.cluster));
   return 0;
 }
@@ -59,14 +60,7 @@ export function renderConnectInfo({ cluster, proxy }: ConnectInfo, colors: Color
     ["TLS", tls === null ? "off" : `on, CA certificate: ${tls.ca}`],
     ...(caCommand === null ? [] : [["", caCommand]]),
     ...(tls?.client == null ? [] : [["certificate", `${tls.client.cert}, ${tls.client.key}`]]),
-    ...(proxy === null
-      ? []
-      : [
-          [
-            "proxy",
-            `${formatHostPort(proxy.write)} always routes to the master${proxy.read === null ? "" : `, ${formatHostPort(proxy.read)} to a replica`} (for clients without Sentinel support)`,
-          ],
-        ]),
+    ...(proxy === null ? [] : listProxyRows(proxy)),
   ];
   return [
     ...rows.map(([label = "", value = ""]) => `${label.padEnd(20)}${value}`),
@@ -87,11 +81,32 @@ export function renderConnectInfo({ cluster, proxy }: ConnectInfo, colors: Color
   ].join("\n");
 }
 
+function listProxyRows({ write, read, virtualIp, hosts }: NonNullable<ConnectInfo["proxy"]>): string[][] {
+  const routes = `${formatHostPort(write)} always routes to the master${read === null ? "" : `, ${formatHostPort(read)} to a replica`} (for clients without Sentinel support)`;
+  if (hosts === undefined) return [["proxy", routes]];
+  const addresses = hosts.map((host) => formatHostPort(host.write)).join(", ");
+  if (virtualIp != null)
+    return [
+      ["virtual IP", routes],
+      ["proxies", addresses],
+    ];
+  return [
+    [
+      "proxies",
+      `${addresses} route to the master${read === null ? "" : `, and port ${read.port} to a replica`}`,
+    ],
+    ["", "each address fails with its host; set proxy.virtualIp for one address that does not"],
+  ];
+}
+
 /**
  * Returns warnings that the connection settings may be incomplete, because Sentinels or addresses are
  * unreachable.
  */
-export function getConnectInfoWarnings({ reachableSentinels, unreachable, cluster }: ConnectInfo): string[] {
+export function getConnectInfoWarnings(
+  { reachableSentinels, unreachable, cluster }: ConnectInfo,
+  localHost: string | null = null,
+): string[] {
   const total = cluster.sentinels.length;
   if (reachableSentinels === 0)
     return [
@@ -101,6 +116,8 @@ export function getConnectInfoWarnings({ reachableSentinels, unreachable, cluste
     ...(reachableSentinels < total ? [`${reachableSentinels} of ${total} Sentinels are responding`] : []),
     ...(unreachable.length === 0
       ? []
-      : [`unreachable from this host: ${unreachable.join(", ")}; run \`vedette addresses\` for details`]),
+      : [
+          `unreachable from ${localHost ?? "this host"}: ${unreachable.join(", ")}; run \`vedette addresses\` for details`,
+        ]),
   ];
 }

@@ -6,7 +6,7 @@ import {
   type ClientAddresses,
 } from "./snippets/client-config.ts";
 import { findNodeByAddress, type Topology } from "../../config/topology.ts";
-import { getProxyHost } from "../../config/settings/proxy-settings.ts";
+import { getProxyClientHost } from "../../config/settings/proxy-settings.ts";
 import { CLIENT_SNIPPETS } from "./snippets/client-snippets.ts";
 import {
   probeAdvertisedAddresses,
@@ -24,8 +24,18 @@ export interface ConnectInfo {
    * address.
    */
   unreachable: string[];
-  /** The proxy addresses for clients without Sentinel support, or null if there is no proxy. */
-  proxy: { write: Address; read: Address | null } | null;
+  /**
+   * The proxy addresses for clients without Sentinel support, or null if there is no proxy. On plain hosts, these
+   * are at the virtual IP or else at the first host, and `hosts` lists the proxy of each host.
+   */
+  proxy:
+    | (ProxyAddresses & { virtualIp?: string | null; hosts?: (ProxyAddresses & { name: string })[] })
+    | null;
+}
+
+interface ProxyAddresses {
+  write: Address;
+  read: Address | null;
 }
 
 /**
@@ -47,11 +57,19 @@ export async function fetchConnectInfo(ctx: Context): Promise<ConnectInfo> {
   };
 }
 
-function getProxyAddresses({ proxy }: Topology): ConnectInfo["proxy"] {
-  if (proxy === null) return null;
-  const host = getProxyHost(proxy);
-  const { writePort, readPort } = proxy;
-  return { write: { host, port: writePort }, read: readPort === null ? null : { host, port: readPort } };
+function getProxyAddresses(topology: Topology): ConnectInfo["proxy"] {
+  if (topology.proxy === null) return null;
+  const { writePort, readPort, virtualIp } = topology.proxy;
+  const getAddresses = (host: string): ProxyAddresses => ({
+    write: { host, port: writePort },
+    read: readPort === null ? null : { host, port: readPort },
+  });
+  const hosts = topology.hosts.map(({ name }) => ({
+    name,
+    ...getAddresses(getProxyClientHost(topology, name)),
+  }));
+  if (hosts[0] === undefined) return getAddresses(getProxyClientHost(topology));
+  return { ...getAddresses(virtualIp ?? hosts[0].write.host), virtualIp, hosts };
 }
 
 /**

@@ -11,7 +11,11 @@ import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { isStartedByMake } from "../../terminal/io.ts";
 import { openContext, openContextForStart } from "../../terminal/open-context.ts";
-import { type MonitoringPasswordFiles, renderAuxServiceUrls } from "../../terminal/render-aux-services.ts";
+import {
+  type MonitoringPasswordFiles,
+  renderAuxServiceUrls,
+  renderHostsServiceUrls,
+} from "../../terminal/render-aux-services.ts";
 import { renderPlanSteps } from "../../terminal/render-steps.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { upOperation } from "./up.ts";
@@ -75,9 +79,14 @@ export function renderUpSummary(
     `  ${`${via} ${command}`.padEnd(24)}  ${description}`;
   const master = snapshot.nodes.find((server) => server.node === snapshot.master?.node);
   const replicas = snapshot.nodes.filter((server) => server.node !== master?.node);
+  const nameWidth = Math.max(17, ...snapshot.sentinels.map(({ node }) => node.length));
   const formatAddress = (server: { node: string; host: string; port: number }) =>
-    `${server.node.padEnd(17)} ${server.host}:${server.port}`;
-  const serviceUrls = renderAuxServiceUrls(snapshot, options.passwords ?? {});
+    `${server.node.padEnd(nameWidth)} ${server.host}:${server.port}`;
+  const isOnHosts = topology.hosts.length > 0;
+  const serviceUrls = [
+    ...renderHostsServiceUrls(topology),
+    ...renderAuxServiceUrls(snapshot, options.passwords ?? {}),
+  ];
   const getTreeBranch = (i: number, count: number) => (i === count - 1 ? "└─" : "├─");
   return [
     "",
@@ -91,8 +100,8 @@ export function renderUpSummary(
     ...snapshot.sentinels.map((server) => `  ${colors.cyan("sentinel")}    ${formatAddress(server)}`),
     "",
     ...(serviceUrls.length > 0 ? [...serviceUrls, ""] : []),
-    `  state directory: ${topology.stateDir}`,
-    ...renderAccessSettings(topology),
+    `  state directory${isOnHosts ? " on each host" : ""}: ${topology.stateDir}`,
+    ...(isOnHosts ? renderHostsAccessSettings(topology) : renderAccessSettings(topology)),
     "",
     formatSuggestion("status", "show the cluster status"),
     formatSuggestion("console", "open the live web console"),
@@ -134,4 +143,14 @@ function renderAccessSettings({ security: { auth, password, application, tls } }
       ? [`  clients must present the certificate ${getTlsFiles(tls, "client").cert} (with its .key file)`]
       : []),
   ];
+}
+
+/** Describes what clients need in order to connect to plain hosts, whose files are not on the user's workstation. */
+function renderHostsAccessSettings({ security: { auth, application, tls } }: Topology): string[] {
+  const needs = [
+    ...(auth === "off" ? [] : [auth === "acl" ? `the password of user ${application.name}` : "the password"]),
+    ...(tls === null ? [] : [tls.clients === "required" ? "the TLS certificates" : "the CA certificate"]),
+  ];
+  if (needs.length === 0) return [];
+  return [`  clients need ${needs.join(" and ")}; run \`vedette connect-info\` for the download commands`];
 }

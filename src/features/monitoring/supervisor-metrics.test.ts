@@ -2,7 +2,7 @@ import { networkInterfaces } from "node:os";
 import { setImmediate } from "node:timers/promises";
 import { afterEach, describe, expect, it } from "vitest";
 import { connectRawClients, countOpenClients, formatGetRequest } from "../../../test/support/http-flood.ts";
-import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import { buildDefaultCluster, createClusterBuilder } from "../../../test/support/cluster-builder.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import { MetricsServer } from "./metrics-task.ts";
 import { findLastMasterChange, SupervisorMetrics } from "./supervisor-metrics.ts";
@@ -22,7 +22,7 @@ const masterChange = (
 });
 
 async function readMetric(metrics: SupervisorMetrics, series: string): Promise<string | undefined> {
-  const text = await metrics.registry.metrics();
+  const text = await metrics.render();
   return text
     .split("\n")
     .find((each) => each.startsWith(`${series} `))
@@ -212,4 +212,29 @@ describe("metrics server", () => {
       expect(await scrape(`${hostAddress}/32`)).toBe("up 1\n");
     },
   );
+});
+
+describe("the metrics of several supervisors", () => {
+  const { snapshot, availability } = buildDefaultCluster();
+
+  it("omits the cluster's state while another supervisor leads, but keeps counting failovers", async () => {
+    const metrics = new SupervisorMetrics("1.0.0", "hosts");
+    metrics.recordSnapshot(snapshot, []);
+    metrics.recordEvents([masterChange("failover", 1)]);
+    expect(await readMetric(metrics, 'vedette_master{node="redis-master"}')).toBe("1");
+    metrics.recordLead(false);
+    expect(await readMetric(metrics, 'vedette_master{node="redis-master"}')).toBeUndefined();
+    expect(await readMetric(metrics, "vedette_lead")).toBe("0");
+    expect(await readMetric(metrics, "vedette_failovers_total")).toBe("1");
+  });
+
+  it("does not export the result of an earlier write probe when it leads again", async () => {
+    const metrics = new SupervisorMetrics("1.0.0", "hosts");
+    metrics.recordAvailability(availability);
+    metrics.recordLead(true);
+    expect(await readMetric(metrics, 'vedette_available{check="writes"}')).toBe("1");
+    metrics.recordLead(false);
+    metrics.recordLead(true);
+    expect(await readMetric(metrics, 'vedette_available{check="writes"}')).toBeUndefined();
+  });
 });

@@ -5,6 +5,7 @@ import {
   getTlsFiles,
   type SecretSource,
 } from "../../../config/settings/security-settings.ts";
+import { formatHostFileCommand } from "../../../config/settings/host-settings.ts";
 import { getUsersSecretName } from "../../../render/kubernetes/object-helpers.ts";
 import { shellQuoteIfNeeded } from "../../../base/shell-quote.ts";
 
@@ -30,10 +31,10 @@ export interface ClientConnectionConfig {
   /** The credentials for both nodes and Sentinels; null without authentication. */
   auth: ClientCredentials | null;
   /**
-   * The TLS files, as absolute local paths or, if `secret` is set, as keys of that Kubernetes Secret. Null
-   * for plaintext.
+   * The TLS files, as absolute local paths. If `secret` is set, they are keys of that Kubernetes Secret. If
+   * `command` is set, that shell command downloads them to the working directory. Null for plaintext.
    */
-  tls: { ca: string; client: { cert: string; key: string } | null; secret?: string } | null;
+  tls: { ca: string; client: { cert: string; key: string } | null; secret?: string; command?: string } | null;
   timeouts: ClientTimeouts;
 }
 
@@ -123,8 +124,13 @@ function getClientCredentials(topology: Topology): ClientCredentials | null {
       const command = `kubectl get secret ${secret} -o jsonpath='{.data.${username ?? "password"}}' | base64 -d`;
       return { username, variable: PASSWORD_VARIABLE, source: `the Secret ${secret}`, command };
     }
+    case "hosts": {
+      const source = `${describeSecretSource(password)} on each host`;
+      const file = getSecretFilePath(password);
+      const command = file === null ? buildPasswordCommand(password) : formatHostFileCommand(topology, file);
+      return { username, variable: PASSWORD_VARIABLE, source, command };
+    }
     case "local":
-    case "hosts":
     case "docker":
       return {
         username,
@@ -140,9 +146,25 @@ function buildPasswordCommand(password: SecretSource): string | null {
   return password.from === "command" ? password.command : `cat ${shellQuoteIfNeeded(password.path)}`;
 }
 
-function getClientTlsFiles({ security: { tls } }: Topology): ClientConnectionConfig["tls"] {
+function getClientTlsFiles(topology: Topology): ClientConnectionConfig["tls"] {
+  const { tls } = topology.security;
   if (tls === null) return null;
   if (tls.secret !== undefined) return { ca: "ca.crt", client: null, secret: tls.secret.name };
   const { ca, cert, key } = getTlsFiles(tls, "client");
-  return { ca, client: tls.clients === "required" ? { cert, key } : null };
+  const needsCertificate = tls.clients === "required";
+  if (topology.hosts.length === 0) return { ca, client: needsCertificate ? { cert, key } : null };
+  const copies = {
+    ca: `${topology.name}-ca.crt`,
+    cert: `${topology.name}-client.crt`,
+    key: `${topology.name}-client.key`,
+  };
+  const formatDownload = (file: string, copy: string) => `${formatHostFileCommand(topology, file)} >${copy}`;
+  const commands = [
+    formatDownload(ca, copies.ca),
+    ...(needsCertificate
+      ? [formatDownload(cert, copies.cert), `(umask 077 && ${formatDownload(key, copies.key)})`]
+      : []),
+  ];
+  const client = needsCertificate ? { cert: copies.cert, key: copies.key } : null;
+  return { ca: copies.ca, client, command: commands.join(" && ") };
 }

@@ -41,11 +41,11 @@ export function formatPasswordExport(auth: ClientCredentials | null): string | n
 }
 
 /**
- * Returns the shell command that fetches the CA certificate from Kubernetes, or null if there is no Secret to
- * fetch it from.
+ * Returns the shell command that fetches the TLS files from Kubernetes or from a plain host, or null if they are
+ * local files.
  */
 export function formatCaFetchCommand(tls: ClientConnectionConfig["tls"]): string | null {
-  if (tls?.secret === undefined) return null;
+  if (tls?.secret === undefined) return tls?.command ?? null;
   return `kubectl get secret ${tls.secret} -o jsonpath='{.data.ca\\.crt}' | base64 -d >${tls.ca}`;
 }
 
