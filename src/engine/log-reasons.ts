@@ -23,6 +23,7 @@ type LogSource = Pick<ObservingRuntime, "logs">;
 
 /** The number of log lines to search. A Redis crash report alone is about 400 lines long. */
 const LOG_TAIL_LINES = 1_000;
+const LOG_TAIL_BYTES = 256 * LOG_TAIL_LINES;
 
 /**
  * Returns a copy of the snapshot in which failing nodes and auxiliary services carry the error messages from
@@ -134,7 +135,7 @@ async function addNodeLogErrors<T extends RedisStatus | SentinelStatus>(
 async function readLogTail({ logs }: LogSource, node: NodeId): Promise<LogLine[]> {
   if (logs === null) return [];
   try {
-    return await new LogReader(node, () => logs.listFiles(node)).tail(LOG_TAIL_LINES);
+    return await new LogReader(node, () => logs.listFiles(node, LOG_TAIL_BYTES)).tail(LOG_TAIL_LINES);
   } catch {
     return []; // an observation must not fail; a user who then opens the log gets the error
   }

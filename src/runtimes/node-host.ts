@@ -203,8 +203,11 @@ export interface NodeResourceConflictFinder {
 
 /** Locates the logs of the nodes, the auxiliary services and the supervisor. */
 export interface NodeLogs {
-  /** Returns the log files of a node, oldest first. */
-  listFiles(node: NodeId): Promise<string[]>;
+  /**
+   * Returns the log files of a node, oldest first.
+   * @param tailBytes allows the runtime to omit everything before this many final bytes, to save a transfer
+   */
+  listFiles(node: NodeId, tailBytes?: number): Promise<string[]>;
 }
 
 /**

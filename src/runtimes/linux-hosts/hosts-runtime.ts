@@ -112,12 +112,15 @@ export function createHostsRuntime(
     nodeRecords: createNodeRecordReader(cluster),
     data,
     logs: {
-      async listFiles(id) {
+      async listFiles(id, tailBytes) {
         const { fileName = id, hostName = topology.localHost } =
           logSources.find((each) => each.id === id) ?? {};
         const host = group.members.find(({ name }) => name === hostName);
         if (host === undefined) return [];
-        return host === group.local ? listLogFiles(paths.log(fileName)) : mirrors.listFiles(host, fileName);
+        if (host === group.local) return listLogFiles(paths.log(fileName));
+        return tailBytes === undefined
+          ? mirrors.listFiles(host, fileName)
+          : [await mirrors.fetchTail(host, fileName, tailBytes)];
       },
     },
     config: {

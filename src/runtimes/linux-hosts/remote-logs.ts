@@ -1,6 +1,7 @@
-import { createWriteStream, mkdtempSync, rmSync, statSync, utimesSync } from "node:fs";
+import { createWriteStream, mkdtempSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import type { NodeId } from "../../config/topology.ts";
 import type { RemoteLogFile } from "./agent-api.ts";
@@ -22,6 +23,22 @@ export class RemoteLogMirrors {
     });
     this.updates.set(key, update);
     return update;
+  }
+
+  /** Copies the last `maxBytes` of a process's log to one file, and returns its path. Rejects if that fails. */
+  async fetchTail(host: HostAgent, id: NodeId, maxBytes: number): Promise<string> {
+    const chunks: Buffer[] = [];
+    let remainingBytes = maxBytes;
+    for (const { identity, bytes } of (await host.callQuickly((api) => api.logs.list(id))).toReversed()) {
+      if (remainingBytes <= 0) break;
+      const start = Math.max(0, bytes - remainingBytes);
+      const content = await buffer(await host.callQuickly((api) => api.logs.read(id, identity, start)));
+      chunks.unshift(start === 0 ? content : content.subarray(content.indexOf("\n") + 1)); // omit a partial line
+      remainingBytes -= bytes;
+    }
+    const file = join(this.getTempDir(), `${host.name}.${id}.tail`);
+    writeFileSync(file, Buffer.concat(chunks), { mode: 0o600 });
+    return file;
   }
 
   private async updateMirrors(host: HostAgent, id: NodeId): Promise<string[]> {
