@@ -42,6 +42,8 @@ export interface ClusterDiagnostics {
   } | null;
   /** The server that nodes would run if they started now, or null if it cannot be determined. */
   installed: InstalledServerBuild | null;
+  /** The same for each entry in `hosts`, where it replaces `installed`. Empty while a host is unreachable. */
+  installedByHost?: ReadonlyMap<string, InstalledServerBuild>;
   /**
    * The path of the server binary, with symbolic links resolved. Null if it is not found or the nodes run
    * in containers.

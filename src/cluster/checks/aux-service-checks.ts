@@ -1,12 +1,13 @@
-import { listAuxServices, getAuxServiceUrl } from "../../config/aux-services.ts";
+import { listAuxServices, getAuxServiceUrl, requireAuxService } from "../../config/aux-services.ts";
 import type { Topology } from "../../config/topology.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { AuxServiceStatus, Snapshot, SupervisorStatus } from "../snapshot.ts";
 import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
-import { formatReasonSuffix } from "./remediation-hints.ts";
+import { formatReasonSuffix, getUnitStartHint } from "./remediation-hints.ts";
 import { describeCrashLoop, classifyAuxServiceOutage } from "./availability-checks.ts";
 import { getHostUnitName } from "../../config/settings/host-settings.ts";
 import { listAlertChannels } from "../../config/settings/monitoring-settings.ts";
+import { getAuxServiceComponent } from "../../render/systemd/host-units.ts";
 
 /**
  * Reports auxiliary services that are down, cannot start, or listen on the wrong address.
@@ -17,17 +18,17 @@ import { listAlertChannels } from "../../config/settings/monitoring-settings.ts"
 export function checkAuxServices({ topology, snapshot }: SnapshotWithTopology): Finding[] {
   const allStopped = snapshot.auxServices.filter((service) => service.state === "stopped");
   const stopped = allStopped.filter(({ kind }) => kind !== "proxy");
-  const expected = stopped.filter((service) => service.shouldRun && service.unavailableReason === null);
+  const expected = stopped.filter((service) => isExpected(service) && service.unavailableReason === null);
   return [
     ...allStopped
       .filter(({ kind }) => kind === "proxy")
-      .flatMap((service) => checkStoppedProxy(snapshot, service)),
+      .flatMap((service) => checkStoppedProxy(topology, snapshot, service)),
     ...snapshot.auxServices.map((service) => checkServiceAddress(topology, service)),
     checkVirtualIp(topology, snapshot),
     checkSupervisorMetrics(topology, snapshot.supervisor),
     ...expected
       .filter((service) => service.portConflict === null)
-      .map((service) => createDownFinding(snapshot, service)),
+      .map((service) => createDownFinding(topology, snapshot, service)),
     ...groupByReason(expected, "portConflict").map(([reason, services]) =>
       createPortConflictFinding(reason, services),
     ),
@@ -118,20 +119,29 @@ function groupByReason(
   return [...reasons].map((reason) => [reason, services.filter((service) => service[key] === reason)]);
 }
 
-function createDownFinding(snapshot: Snapshot, service: AuxServiceStatus): Finding {
-  const { node, reason, isInBackoff } = service;
+/** Returns true unless Vedette has stopped the service. One that was stopped through systemd is still missing. */
+function isExpected({ shouldRun, isUnitStopped }: AuxServiceStatus): boolean {
+  return shouldRun || isUnitStopped === true;
+}
+
+function createDownFinding(topology: Topology, snapshot: Snapshot, service: AuxServiceStatus): Finding {
+  const { node, reason, isInBackoff, isUnitStopped, hostName } = service;
+  const startHint =
+    isUnitStopped === true
+      ? getUnitStartHint(topology, getAuxServiceComponent(requireAuxService(topology, node)), hostName)
+      : "vedette up";
   return createFinding("AUX_SERVICE_DOWN", "warning", node, {
     message: isInBackoff
       ? describeCrashLoop(service, snapshot)
       : `${node} is not running${formatReasonSuffix(reason)}`,
     action: isInBackoff
       ? `fix the reported error (see vedette logs ${node}), then run vedette up`
-      : "vedette up",
+      : startHint,
   });
 }
 
-function checkStoppedProxy(snapshot: Snapshot, service: AuxServiceStatus): Finding[] {
-  const { node, url, unavailableReason, portConflict, shouldRun } = service;
+function checkStoppedProxy(topology: Topology, snapshot: Snapshot, service: AuxServiceStatus): Finding[] {
+  const { node, url, unavailableReason, portConflict } = service;
   const impact = `clients cannot connect through ${url}`;
   const common = { severity: "error", node } as const;
   if (unavailableReason !== null) {
@@ -145,7 +155,7 @@ function checkStoppedProxy(snapshot: Snapshot, service: AuxServiceStatus): Findi
       },
     ];
   }
-  if (!shouldRun) return [];
+  if (!isExpected(service)) return [];
   if (portConflict !== null) {
     const action =
       "set a free address and ports (proxy.bind, proxy.writePort, proxy.readPort), then run vedette up";
@@ -153,7 +163,7 @@ function checkStoppedProxy(snapshot: Snapshot, service: AuxServiceStatus): Findi
       { ...common, code: "PROXY_DOWN", message: `${node} cannot run: ${portConflict}; ${impact}`, action },
     ];
   }
-  const downFinding = createDownFinding(snapshot, service);
+  const downFinding = createDownFinding(topology, snapshot, service);
   return [{ ...downFinding, ...common, code: "PROXY_DOWN", message: `${downFinding.message}; ${impact}` }];
 }
 

@@ -10,6 +10,7 @@ import { listUnreachableHosts, type UnreachableHost } from "../host-status.ts";
 import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
 import { classifyNodeError, isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
 import { findRedisNodeConfig, type SnapshotWithTopology } from "../cluster-view.ts";
+import { getHostTargetName } from "../../render/systemd/host-layout.ts";
 
 /**
  * Returns the suggested fix for a node that exited, based on the error in its log. Returns null if the cause
@@ -187,7 +188,7 @@ export function getUnreachableHostHint(
     case "agent-down":
       return `on host ${name}, run sudo systemctl restart ${getHostUnitName(topology.name, "agent")}; if that does not help, check that port ${topology.agentPort} is open between the hosts`;
     case "refusing":
-      return `on host ${name}, run sudo systemctl start vedette@${topology.name}.target; if it is active, check the host's firewall`;
+      return `on host ${name}, run sudo systemctl start ${getHostTargetName(topology.name)}; if it is active, check the host's firewall`;
     case "silent":
       return `check the power and the network of host ${name}; until it is back, operations need --exclude-host ${name}`;
   }

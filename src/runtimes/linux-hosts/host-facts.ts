@@ -14,6 +14,7 @@ import { resolvePackageFile } from "../host/package-files.ts";
 import { findLiveProcess } from "../local/pid-files.ts";
 import { getProcessUsage } from "../local/process-usage.ts";
 import type { AgentApi } from "./agent-api.ts";
+import { getHostTargetName } from "../../render/systemd/host-layout.ts";
 
 const SYSTEMCTL_TIMEOUT_MS = 5_000;
 
@@ -32,7 +33,7 @@ export function createHostFactsReader(topology: Topology): AgentApi["host"] {
         configHash,
         fileLimit: server && (await readOpenFileLimit(server.pid, "/")),
         disk: await readDiskSpace(node?.dataDir ?? topology.stateDir),
-        bootState: await readUnitFileState(`vedette@${topology.name}.target`),
+        bootState: await readUnitFileState(getHostTargetName(topology.name)),
         time: Date.now(),
       };
     },

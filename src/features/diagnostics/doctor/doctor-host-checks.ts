@@ -1,4 +1,8 @@
-import { formatBuildName, findNodesOnOtherBuild } from "../../../cluster/server-build.ts";
+import {
+  formatBuildName,
+  findNodesOnOtherBuild,
+  type InstalledServerBuild,
+} from "../../../cluster/server-build.ts";
 import {
   createDoctorFinding,
   type DoctorContext,
@@ -8,7 +12,7 @@ import {
 import { formatCoarseDuration, isRecent, countRecentLogLines } from "./relative-time.ts";
 import { checkEachHost, diagnoseClusterHosts } from "./doctor-multi-host-checks.ts";
 import { getHostUnitName } from "../../../config/settings/host-settings.ts";
-import { formatHostSuffix, getMaxClients, type NodeId } from "../../../config/topology.ts";
+import { findNode, formatHostSuffix, getMaxClients, type NodeId } from "../../../config/topology.ts";
 import { formatBytes } from "../../../base/units.ts";
 import type { NodeDiagnostics, SentinelDiagnostics } from "../../../cluster/diagnostic-data.ts";
 
@@ -35,7 +39,7 @@ export function diagnoseHost(ctx: DoctorContext): DoctorFinding[] {
     ...checkEachHost(ctx, checkSomaxconn),
     ...checkClocks(ctx),
     ...diagnoseClusterHosts(ctx),
-    checkPendingUpgrade(ctx),
+    ...checkPendingUpgrades(ctx),
     checkServiceExecutables(ctx),
     checkServiceCgroup(ctx),
     ...ctx.nodes.flatMap((node) => [
@@ -76,17 +80,26 @@ function checkOvercommitSetting({ nodes, diagnostics, now }: DoctorContext): Doc
  * Reports nodes that run a different server build than the installed one. A security update has no effect
  * until the servers are restarted.
  */
-function checkPendingUpgrade({
-  topology,
-  snapshot,
-  diagnostics: { installed },
-}: DoctorContext): DoctorFinding | null {
-  const outdated = installed === null ? [] : findNodesOnOtherBuild(topology, snapshot, installed);
+function checkPendingUpgrades(ctx: DoctorContext): (DoctorFinding | null)[] {
+  const { installed, installedByHost } = ctx.diagnostics;
+  if (installedByHost === undefined) return installed === null ? [] : [checkPendingUpgrade(ctx, installed)];
+  return [...installedByHost].map(([hostName, build]) => checkPendingUpgrade(ctx, build, hostName));
+}
+
+/** @param hostName limits the check to the nodes of one entry in `hosts` */
+function checkPendingUpgrade(
+  { topology, snapshot }: DoctorContext,
+  installed: InstalledServerBuild,
+  hostName?: string,
+): DoctorFinding | null {
+  const outdated = findNodesOnOtherBuild(topology, snapshot, installed).filter(
+    ({ node }) => findNode(topology, node)?.hostName === hostName,
+  );
   const [first] = outdated;
-  if (installed === null || first === undefined) return null;
+  if (first === undefined) return null;
   const more = outdated.length === 1 ? "" : ` and ${outdated.length - 1} more`;
   return createDoctorFinding("UPGRADE_DUE", "info", null, {
-    message: `${installed.product} ${installed.product === first.product ? formatBuildName(installed, first) : installed.version} is installed, but ${first.node}${more} run${outdated.length === 1 ? "s" : ""} ${formatBuildName(first, installed)}`,
+    message: `${installed.product} ${installed.product === first.product ? formatBuildName(installed, first) : installed.version} is installed${formatHostSuffix(topology, first.node)}, but ${first.node}${more} run${outdated.length === 1 ? "s" : ""} ${formatBuildName(first, installed)}`,
     action: "vedette upgrade",
     risk: "a node that restarts will run a different server version than the others; fixes in the installed version, including security fixes, do not apply until the nodes restart",
     evidence: { installed: installed.version ?? "", running: first.version ?? "", nodes: outdated.length },

@@ -1,6 +1,7 @@
 import type { InspectedHost } from "../../../cluster/diagnostic-data.ts";
 import { formatHostNames } from "../../../cluster/host-status.ts";
 import { createDoctorFinding, type DoctorContext, type DoctorFinding } from "./diagnosis.ts";
+import { getHostTargetName } from "../../../render/systemd/host-layout.ts";
 
 /** The checks that apply only if the cluster has `hosts`. */
 export function diagnoseClusterHosts(ctx: DoctorContext): DoctorFinding[] {
@@ -65,7 +66,7 @@ function checkStartsAtBoot(
   { name, bootState }: InspectedHost,
 ): DoctorFinding | null {
   if (bootState === null || bootState === "enabled") return null;
-  const target = `vedette@${topology.name}.target`;
+  const target = getHostTargetName(topology.name);
   return createDoctorFinding("UNITS_DISABLED", "warning", null, {
     message: `${target} is ${bootState} on host ${name}`,
     action: `on host ${name}, run ${bootState === "masked" ? `sudo systemctl unmask ${target} && ` : ""}sudo systemctl enable ${target}`,

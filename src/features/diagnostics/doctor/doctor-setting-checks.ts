@@ -101,7 +101,7 @@ function checkWriteFence({ topology }: DoctorContext): DoctorFinding | null {
       "min-replicas-to-write is 0: an isolated master keeps accepting writes, which are lost after a failover",
     action:
       "if the data must not be lost, set durability: fenced (or confirmed) in vedette.yaml, then run vedette up",
-    risk: `acknowledged writes are lost during a network partition, ${RUNTIME_TRAITS[topology.runtime].fencesIsolatedMaster ? "for the few seconds until the master's pod detects it" : "for as long as the partition lasts"}`,
+    risk: `acknowledged writes are lost during a network partition, ${RUNTIME_TRAITS[topology.runtime].fencesIsolatedMaster ? "for the few seconds until the master detects it" : "for as long as the partition lasts"}`,
     evidence: { "min-replicas-to-write": 0 },
   });
 }

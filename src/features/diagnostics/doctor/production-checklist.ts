@@ -187,6 +187,13 @@ function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult
   const { monitoring } = topology;
   const isRunning = (kind: string) =>
     snapshot.auxServices.some((each) => each.kind === kind && each.state === "running");
+  if (monitoring?.prometheus === null && topology.hosts.length > 0)
+    return {
+      result: "unverified",
+      observed: "the hosts run exporters, but Vedette does not run Prometheus",
+      action:
+        "check that your Prometheus scrapes every host and loads the alert rules (docs/guides/hosts.md)",
+    };
   if (monitoring === null || !isRunning("prometheus"))
     return fail(
       "Prometheus is not monitoring the cluster",

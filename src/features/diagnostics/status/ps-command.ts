@@ -82,12 +82,12 @@ export function renderProcessTable(
     formatOrDash(row.rssBytes, formatBytes),
     formatOrDash(row.cpuMs, formatAge),
   ]);
-  const notes = rows.flatMap(({ node, hostName, kind, state, reason }) =>
-    reason === null || (state === "running" && kind !== "supervisor")
-      ? []
-      : `${state === "unknown" ? `host ${hostName}` : node}: ${reason}`,
-  );
-  const reasons = [...new Set(notes)].flatMap((note) => wrapText(note, TERMINAL_WIDTH));
+  const notes = rows.flatMap(({ node, hostName, kind, state, reason }) => {
+    // Every host has exactly one Sentinel, so its row gives the reason for the whole host.
+    if (state === "unknown") return kind === "sentinel" ? `host ${hostName}: ${reason}` : [];
+    return reason === null || (state === "running" && kind !== "supervisor") ? [] : `${node}: ${reason}`;
+  });
+  const reasons = notes.flatMap((note) => wrapText(note, TERMINAL_WIDTH));
   return [...renderTable(columns, cells), ...(reasons.length > 0 ? ["", ...reasons] : []), ""].join("\n");
 }
 

@@ -30,7 +30,7 @@ import {
   type Context,
   SLOW_QUERY_TIMEOUT_MS,
 } from "../../../../engine/context.ts";
-import { detectInstalledServerBuild } from "../../../../engine/installed-server.ts";
+import { detectInstalledServerBuild, detectServerBuildsByHost } from "../../../../engine/installed-server.ts";
 import { observeCluster } from "../../../../engine/observe-cluster.ts";
 import { parseKeyValueReply, parseInfoMetrics } from "../../../../engine/parse-diagnostics.ts";
 import { isProxyRoutingToMaster } from "../../../../engine/proxy-probe.ts";
@@ -105,7 +105,7 @@ export async function collectDiagnostics(
     const diagnostics: ClusterDiagnostics = {
       collectedAt: ctx.clock.now(),
       host: collectHostDiagnostics(root),
-      ...(hosts && { hosts }),
+      ...(hosts && { hosts, installedByHost: await detectBuildsIfReachable(ctx, snapshot) }),
       nodes: nodes.filter((each) => each !== null),
       sentinels: sentinels
         .filter((each) => each !== null)
@@ -144,6 +144,13 @@ async function inspectHosts(
     }),
   );
   return (await Promise.all(results)).filter((each) => each !== null);
+}
+
+/** Returns the installed server of each host, or an empty map if one of them is unknown. */
+async function detectBuildsIfReachable(ctx: Context, { unreachableHosts }: Snapshot) {
+  const builds =
+    unreachableHosts === undefined ? await detectServerBuildsByHost(ctx).catch(() => null) : null;
+  return builds ?? new Map<string, never>();
 }
 
 async function findServerPath({ runtime, topology }: Context): Promise<string | null> {
