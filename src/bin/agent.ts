@@ -4,8 +4,9 @@ import { systemClock } from "../base/clock.ts";
 import { describeError, UsageError } from "../base/errors.ts";
 import { loadTopology } from "../config/load-topology.ts";
 import { parseBindEntry } from "../config/names-and-addresses.ts";
-import type { Topology } from "../config/topology.ts";
+import { getBackupDir, type Topology } from "../config/topology.ts";
 import { ErrorDeduplicator } from "../engine/supervisor-task.ts";
+import { createHostBackupFiles } from "../features/backup/store/host-backup-files.ts";
 import { collectOwnSupportFiles } from "../features/diagnostics/support-bundle/collect-cluster-hosts.ts";
 import type { AgentApi } from "../runtimes/linux-hosts/agent-api.ts";
 import { AgentLocks } from "../runtimes/linux-hosts/agent-locks.ts";
@@ -56,7 +57,8 @@ async function runAgent(args: string[]): Promise<never> {
     LOCK_CHECK_INTERVAL_MS,
   );
 
-  const service = addDiagnostics(topology, createAgentService(topology, locks, replica));
+  const backups = createHostBackupFiles(getBackupDir(topology));
+  const service = addDiagnostics(topology, createAgentService(topology, locks, replica, backups));
   const addresses = topology.hosts.find(({ name }) => name === topology.localHost)?.bind ?? [];
   for (const address of addresses.map(parseBindEntry)) {
     const host = { "*": "0.0.0.0", "::*": "::" }[address] ?? address;

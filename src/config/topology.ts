@@ -177,6 +177,14 @@ export function isOnLocalHost({ localHost }: Topology, { hostName }: { hostName?
   return localHost === null || hostName === localHost;
 }
 
+/**
+ * Returns the directory that contains the cluster's backups unless they are in S3. On plain hosts, each cluster has
+ * its own, because it copies all files in it to its other hosts.
+ */
+export function getBackupDir({ backup, hosts, name }: Topology): string {
+  return hosts.length === 0 ? backup.dir : `${backup.dir}/${name}`;
+}
+
 /** Returns ` on host NAME` for a message about a node's files or process, or an empty string without `hosts`. */
 export function formatHostSuffix(topology: Topology, id: NodeId): string {
   const hostName = findNode(topology, id)?.hostName;

@@ -22,6 +22,7 @@ import type { OwnBackupOrigin } from "../state/backup-origin.ts";
 import type { ConfigValidationSandbox } from "./validation-sandbox.ts";
 import type { EffectiveAccess } from "./access-settings.ts";
 import type { CertificateInfo } from "../certificates/pem.ts";
+import type { DataHost } from "./data-hosts.ts";
 
 /** A resource that `clean` deletes. */
 export interface OwnedResource {
@@ -166,6 +167,8 @@ export interface Runtime extends ObservingRuntime {
   readonly passwords: PasswordRotator;
   readonly certificates: CertificateManager;
   readonly binaries: RedisBinaryProvider;
+  /** The plain hosts that run a data node, this host first. Null for the other runtimes. */
+  readonly dataHosts: readonly DataHost[] | null;
   /** Null if this runtime does not reconfigure the addresses and access settings of running nodes. */
   readonly accessMigration: RuntimeAccessMigrator | null;
   /** Null on Kubernetes, where `vedette clean` deletes the objects with kubectl. */
@@ -211,6 +214,8 @@ export interface SupervisorControl {
   /** Starts the supervisor unless it is running, and resolves once it holds its lock. */
   start(): Promise<{ pid: number; alreadyRunning: boolean }>;
   stop(timeoutMs: number): Promise<void>;
+  /** Restarts the running supervisors whose configuration or secrets have changed. Only plain hosts have it. */
+  restartOutdated?(): Promise<void>;
   /**
    * Kills the supervisor with SIGKILL, for drills, and resolves once its lock is free. Does nothing if it is
    * not running.

@@ -12,6 +12,7 @@ export function createFakeRuntime(parts: RuntimeParts = {}): Runtime {
     processMonitor: null,
     conflicts: null,
     auxServices: null,
+    dataHosts: null,
     accessMigration: null,
     resources: null,
     diagnostics: null,

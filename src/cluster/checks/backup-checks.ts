@@ -2,6 +2,7 @@ import { formatS3Url } from "../../config/s3-url.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import { detectMasterKeyCountDrop } from "../key-count-drop.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
+import { getBackupDir } from "../../config/topology.ts";
 
 /**
  * Reports key-count drops, failed scheduled backups, pruning and restore drills, and an AOF archive that has
@@ -28,7 +29,7 @@ function checkKeyCountDrop({ topology, snapshot }: SnapshotWithTopology): Findin
   const { id, location, time, drop } = keyBaseline;
   const { backup } = topology;
   const backupArgs =
-    location === (backup.s3 === null ? backup.dir : formatS3Url(backup.s3)) ? id : `${id} --to ${location}`;
+    location === (backup.s3 === null ? getBackupDir(topology) : formatS3Url(backup.s3)) ? id : `${id} --to ${location}`;
   const backupLabel = `${id} (${new Date(time).toISOString()})`;
   // Still report a drop after the count has recovered, because the new keys may not be the lost ones.
   const severity = currentDrop === null ? "info" : "warning";

@@ -57,6 +57,10 @@ export async function runBackupCommand(invocation: Invocation): Promise<number> 
   const { io, options } = invocation;
   if (options.cron === true) {
     const { topology } = loadTopologyFromOptions(options);
+    if (topology.hosts.length > 0)
+      throw new UsageError("printing a cron job: a job on one host would stop when that host fails", {
+        next: "set backup.schedule in vedette.yaml and run `vedette up`; the supervisors then run the backups",
+      });
     io.out(
       renderBackupCronAndSystemdUnits(topology, process.execPath, resolvePackageFile("dist/vedette.js")),
     );

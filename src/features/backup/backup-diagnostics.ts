@@ -14,7 +14,7 @@ import type { Context } from "../../engine/context.ts";
 export async function collectBackupDiagnostics(ctx: Context): Promise<BackupDiagnostics> {
   const { topology, clock } = ctx;
   try {
-    const store = await openBackupStore(topology, null, topology.baseDir);
+    const store = await openBackupStore(ctx, null, topology.baseDir);
     const owner = await loadBackupOwnerIdentity(ctx);
     const { backups: all } = await readBackupCatalog(store, owner);
     const backups = all.filter((each) => !isFutureBackup(owner, each));

@@ -53,7 +53,8 @@ export async function createBackup(
   ctx.report(`backing up from ${source.node}: ${source.reason}`);
   return withTaskLock(ctx, "backup", async () => {
     const origin = await getClusterBackupOrigin(ctx);
-    await request.store.prepare(formatOriginName({ cluster: ctx.topology.name, origin }));
+    const cluster = formatOriginName({ cluster: ctx.topology.name, origin });
+    await request.store.prepare(cluster);
     return withPrivateTempDir(ctx.topology, "backup", async (dir) => {
       const rdb = join(dir, "dump.rdb");
       const { epoch } = snapshot;
@@ -61,6 +62,7 @@ export async function createBackup(
       const { manifest, settingsError } = await takeVerifiedBackup(job);
       await appendBackupHistory(ctx, manifest, request.store);
       await pinBackupsOnKeyDrop(ctx, request.store, manifest);
+      await request.store.repair?.({ cluster, signal });
       if (settingsError !== null) throw createUnverifiedBackupError(manifest, settingsError);
       return manifest;
     });

@@ -4,11 +4,8 @@ import { VedetteError } from "../../base/errors.ts";
 import { getMemoryInfo } from "../../redis/info.ts";
 import type { RedisNode } from "../../config/topology.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
-import type { BackupStore } from "./store/backup-store.ts";
+import { RESERVED_DISK_BYTES, type BackupStore } from "./store/backup-store.ts";
 import { queryInfo } from "../../redis/connection.ts";
-
-/** Disk space that is left free for other writers, in bytes. */
-const RESERVED_BYTES = 16 * 1024 * 1024;
 
 /**
  * Throws if the node's disk or the backup store has less free space than the node's memory usage. An RDB file
@@ -37,7 +34,7 @@ export async function assertSpaceForBackup(
  */
 export async function getUsableLocalBytes(dir: string): Promise<number> {
   const { bavail, bsize } = await statfs(dir);
-  return Math.max(0, bavail * bsize - RESERVED_BYTES);
+  return Math.max(0, bavail * bsize - RESERVED_DISK_BYTES);
 }
 
 /**
@@ -55,9 +52,9 @@ export async function assertLocalFreeSpace(dir: string, bytes: number, action: s
 }
 
 function assertFreeSpace(action: string, location: string, free: number | null, needed: number): void {
-  if (free === null || free >= needed + RESERVED_BYTES) return;
+  if (free === null || free >= needed + RESERVED_DISK_BYTES) return;
   throw new VedetteError(
-    `${action}: ${location} has ${prettyBytes(free)} free, but the backup needs up to ${prettyBytes(needed)} plus a reserve of ${prettyBytes(RESERVED_BYTES)}`,
+    `${action}: ${location} has ${prettyBytes(free)} free, but the backup needs up to ${prettyBytes(needed)} plus a reserve of ${prettyBytes(RESERVED_DISK_BYTES)}`,
     { next: "free up disk space (`vedette backup prune`), or back up to another location with --to" },
   );
 }

@@ -40,10 +40,10 @@ import type { Reporter } from "../../base/reporter.ts";
 const BACKUP_CHECK_INTERVAL_MS = 30_000;
 
 /**
- * The interval between checks for a new backup in S3, in ms. Each check starts a process and sends several
+ * The interval between checks for a new backup in S3 or on plain hosts, in ms. Each check starts a process and sends several
  * requests.
  */
-const BUCKET_CHECK_INTERVAL_MS = 600_000;
+const REMOTE_CHECK_INTERVAL_MS = 600_000;
 
 /** How many recent history entries are searched for the last master change. */
 const HISTORY_TAIL_LENGTH = 500;
@@ -118,19 +118,20 @@ function createBackupMetricsTask(
   metrics: SupervisorMetrics,
 ): SupervisorTask {
   const { schedule, timeZone, s3 } = topology.backup;
-  const intervalMs = s3 === null ? BACKUP_CHECK_INTERVAL_MS : BUCKET_CHECK_INTERVAL_MS;
+  const isLocalDir = s3 === null && topology.hosts.length === 0;
+  const intervalMs = isLocalDir ? BACKUP_CHECK_INTERVAL_MS : REMOTE_CHECK_INTERVAL_MS;
   let checkedAt = -Infinity;
   return {
     name: "backup-metrics",
-    timeoutMs: BUCKET_CHECK_INTERVAL_MS,
+    timeoutMs: REMOTE_CHECK_INTERVAL_MS,
     async run({ observedAt }, signal) {
       if (observedAt - checkedAt < intervalMs) return;
       checkedAt = observedAt;
       metrics.recordBackupPeriod(getLongestScheduleInterval(schedule, timeZone, observedAt));
       metrics.recordBackup(
-        s3 === null
+        isLocalDir
           ? await findNewestLocalBackup(topology, await listBackupOrigins(topology, store), observedAt)
-          : await findNewestBackupInBucket(topology, signal),
+          : await findNewestRemoteBackup(topology, signal),
       );
     },
   };
@@ -202,10 +203,10 @@ const backupListSchema = z.object({
 });
 
 /**
- * Returns the newest usable backup in S3, like `findNewestLocalBackup` for a directory. Uses a child process,
- * because the S3 client is larger than the entire supervisor. Throws if the bucket cannot be listed.
+ * Returns the newest usable backup in S3 or on plain hosts, like `findNewestLocalBackup` for a directory. Uses a
+ * child process, because the S3 client is larger than the entire supervisor. Throws if the store cannot be listed.
  */
-async function findNewestBackupInBucket(
+async function findNewestRemoteBackup(
   topology: Topology,
   signal: AbortSignal,
 ): Promise<NewestBackup | null> {

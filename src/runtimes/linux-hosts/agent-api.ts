@@ -15,6 +15,7 @@ import type {
 import type { RedisBinaryProvider, SupervisorControl } from "../runtime.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { AgentLocks } from "./agent-locks.ts";
+import type { HostBackupFiles } from "../data-hosts.ts";
 
 /** A log file on a host. `identity` stays the same when the file is rotated. */
 export interface RemoteLogFile {
@@ -55,6 +56,7 @@ export interface PublishOptions {
 /** The methods of `StateReplica` that other processes call. */
 export interface ReplicaApi {
   publish(files: Record<string, string | null>, options: PublishOptions): Promise<void>;
+  refresh(): Promise<void>;
   synchronize(): Promise<void>;
   receive(entries: readonly SharedFileEntry[], synced: boolean): Promise<void>;
   getSummary(): Promise<{ stamps: SharedFileStamp[]; history: HistoryCursor }>;
@@ -77,7 +79,7 @@ export interface AgentApi {
   effectiveConfig: Omit<EffectiveConfigReader, "getAccess">;
   data: Omit<NodeDataFileManager, "fetch">;
   auxServices: Required<Omit<AuxServiceHost, "getRenewalAction">>;
-  supervisor: Omit<SupervisorControl, "startPauseTimer">;
+  supervisor: Omit<SupervisorControl, "startPauseTimer" | "restartOutdated">;
   binaries: Pick<RedisBinaryProvider, "getSource"> & {
     /** Returns the output of `redis-server --version` from the directory `binaries`, or from PATH if it is null. */
     getVersion(binaries: string | null): Promise<string>;
@@ -96,6 +98,8 @@ export interface AgentApi {
     create(content: Readable): Promise<string>;
     deleteAll(): Promise<void>;
   };
+  backups: HostBackupFiles;
+  memory: { getFreeBytes(): Promise<number> };
   blobs: {
     exists(name: string): Promise<boolean>;
     read(name: string): Promise<Readable>;

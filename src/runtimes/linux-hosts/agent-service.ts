@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { createReadStream, createWriteStream, existsSync, statSync } from "node:fs";
+import { freemem } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
@@ -28,6 +29,7 @@ import { UnitLauncher } from "./unit-launcher.ts";
 import { writeStartFiles } from "../local/start-files.ts";
 import { affectsDataLoading } from "../orphaned-data.ts";
 import { readServerVersion } from "../local/local-binaries.ts";
+import { createSingleAofPinner } from "./hosts-data.ts";
 
 const SUPERVISOR_ID = "supervisor";
 
@@ -36,6 +38,7 @@ export function createAgentService(
   topology: Topology,
   locks: AgentLocks,
   replica: StateReplica,
+  backups: AgentApi["backups"],
 ): Omit<AgentApi, "support"> {
   const paths = getStatePaths(topology);
   const launcher = new UnitLauncher(topology, paths);
@@ -79,7 +82,7 @@ export function createAgentService(
       },
     },
     effectiveConfig: local.effectiveConfig,
-    data: pickMethods(local.data, [
+    data: { ...pickMethods(local.data, [
       "getDiskUsage",
       "setAside",
       "linkAside",
@@ -88,11 +91,10 @@ export function createAgentService(
       "list",
       "read",
       "pinFile",
-      "pinAofFiles",
       "unpinFiles",
       "readConfig",
       "install",
-    ]),
+    ]), pinAofFiles: createSingleAofPinner(local.data) },
     auxServices: {
       inspect: async () =>
         ((await auxServices?.inspect()) ?? []).map((service) =>
@@ -119,6 +121,8 @@ export function createAgentService(
     logs: createLogAccess(paths),
     host: createHostFactsReader(topology),
     uploads: createUploadArea(join(paths.root, "uploads")),
+    backups,
+    memory: { getFreeBytes: async () => freemem() },
     blobs: {
       exists: (name) => store.getBlob(name).exists(),
       read: async (name) => Readable.from(store.getBlob(name).read()),
@@ -127,6 +131,7 @@ export function createAgentService(
     locks: pickMethods(locks, ["acquire", "setWaiting", "isRepairRunning", "release"]),
     replica: pickMethods(replica, [
       "publish",
+      "refresh",
       "synchronize",
       "receive",
       "getSummary",

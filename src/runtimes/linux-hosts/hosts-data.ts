@@ -1,7 +1,8 @@
 import { createReadStream, createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
-import type { NodeId } from "../../config/topology.ts";
-import type { FileToInstall, NodeDataFileManager } from "../node-data.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
+import type { DataHost } from "../data-hosts.ts";
+import { getTaskHardLinkDir, type FileToInstall, type NodeDataFileManager } from "../node-data.ts";
 import type { HostAgent } from "./host-group.ts";
 
 /**
@@ -55,5 +56,48 @@ export function createHostsDataFileManager(
         await uploads.deleteAll().catch(() => {}); // keep the first error; the next installation deletes the files
       }
     },
+  };
+}
+
+/** Lists the hosts that run a data node, this host first. */
+export function listDataHosts({ redis, localHost }: Topology, getHost: (id: NodeId) => HostAgent): DataHost[] {
+  const hosts = redis.nodes.map(({ id, hostName = "" }): DataHost => {
+    const getBackups = () => getHost(id).api.backups;
+    return {
+      name: hostName,
+      node: id,
+      getFreeMemory: async () => getHost(id).api.memory.getFreeBytes(),
+      backups: {
+        // Every access to the store starts with a listing, so a lost host must not delay it.
+        list: async (names) => getHost(id).callQuickly((api) => api.backups.list(names)),
+        prepare: async (...args) => getBackups().prepare(...args),
+        getFreeBytes: async () => getBackups().getFreeBytes(),
+        read: async (...args) => getBackups().read(...args),
+        open: async (...args) => getBackups().open(...args),
+        create: async (...args) => getBackups().create(...args),
+        replace: async (...args) => getBackups().replace(...args),
+        delete: async (...args) => getBackups().delete(...args),
+      },
+    };
+  });
+  return hosts.toSorted((a, b) => Number(b.name === localHost) - Number(a.name === localHost));
+}
+
+/**
+ * Returns a `pinAofFiles` for an agent that keeps the first complete set of links with a prefix. Every supervisor
+ * pins the files of a replaced master, and a late one would replace them with the files of its full resync.
+ */
+export function createSingleAofPinner(
+  data: Pick<NodeDataFileManager, "list" | "pinAofFiles">,
+): NodeDataFileManager["pinAofFiles"] {
+  let previous: Promise<unknown> = Promise.resolve();
+  return (id, task, dir, prefix) => {
+    const pinning = previous.then(async () => {
+      const pinned = await data.list(id, getTaskHardLinkDir(task));
+      if (!pinned.some(({ name }) => name.startsWith(prefix) && name.endsWith(".manifest")))
+        await data.pinAofFiles(id, task, dir, prefix);
+    });
+    previous = pinning.catch(() => {});
+    return pinning;
   };
 }

@@ -31,7 +31,7 @@ import type {
 import { HostUnreachableError } from "./agent-transport.ts";
 import { HostGroup, listHostValues, type HostAgent } from "./host-group.ts";
 import { createHostsAuxServices } from "./hosts-aux-services.ts";
-import { createHostsDataFileManager } from "./hosts-data.ts";
+import { createHostsDataFileManager, listDataHosts } from "./hosts-data.ts";
 import { HostsClusterStore } from "./hosts-store.ts";
 import { RemoteLogMirrors } from "./remote-logs.ts";
 import { getHostNodeId } from "../../config/settings/host-settings.ts";
@@ -148,6 +148,7 @@ export function createHostsRuntime(
         return new Map(group.members.map(({ name }, index) => [name, versions[index] ?? ""]));
       },
     },
+    dataHosts: listDataHosts(topology, getHost),
     accessMigration: null,
     resources: null,
     diagnostics: createDiagnostics(cluster),
@@ -329,6 +330,11 @@ function createSupervisorControl({ topology, group }: HostsCluster): SupervisorC
         alreadyRunning: results.every(({ alreadyRunning }) => alreadyRunning),
       };
     },
+
+    restartOutdated: async () =>
+      void (await group.callAll(async ({ supervisor }) => {
+        if ((await supervisor.getStatus()).pid !== null) await supervisor.start();
+      })),
 
     stop: async (timeoutMs) => void (await group.callAll((api) => api.supervisor.stop(timeoutMs))),
     kill: async () => void (await group.callAll((api) => api.supervisor.kill())),

@@ -91,24 +91,26 @@ export class DirectoryBackupStore implements BackupStore {
     );
   }
 
+  /** @param modifiedAtMs the file's mtime (Unix ms); by default the current time */
   async create(
     name: string,
     content: Readable,
     { cluster, signal }: BackupStoreWriteOptions,
+ modifiedAtMs?: number,
   ): Promise<boolean> {
     return this.withTempFile(name, cluster, async (temporary, path) => {
       await pipeline(
         content,
-        (chunks: AsyncIterable<Buffer>) => writeWithIncrementalSync(temporary, chunks),
+        (chunks: AsyncIterable<Buffer>) => writeWithIncrementalSync(temporary, chunks, modifiedAtMs),
         { signal },
       );
       return publishFile(temporary, path);
     });
   }
 
-  async replace(name: string, text: string): Promise<void> {
+  async replace(name: string, text: string, modifiedAtMs?: number): Promise<void> {
     await this.withTempFile(name, "", async (temporary, path) => {
-      await writeWithIncrementalSync(temporary, [Buffer.from(text)]);
+      await writeWithIncrementalSync(temporary, [Buffer.from(text)], modifiedAtMs);
       // `write-file-atomic` is not used here because it follows a symlink at the target path.
       await rename(temporary, path);
       await syncToDisk(this.location);
@@ -183,6 +185,7 @@ function getAdvice(error: unknown): string | null {
 async function writeWithIncrementalSync(
   path: string,
   chunks: AsyncIterable<Buffer> | Iterable<Buffer>,
+  modifiedAtMs?: number,
 ): Promise<void> {
   const file = await open(path, "wx", PRIVATE_FILE_MODE);
   try {
@@ -194,6 +197,7 @@ async function writeWithIncrementalSync(
       await file.datasync();
       pending = 0;
     }
+    if (modifiedAtMs !== undefined) await file.utimes(new Date(), new Date(modifiedAtMs));
     await file.sync();
   } finally {
     await file.close();

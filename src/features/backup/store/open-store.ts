@@ -1,24 +1,32 @@
 import { resolve } from "node:path";
 import { UsageError } from "../../../base/errors.ts";
-import type { Topology } from "../../../config/topology.ts";
+import { getBackupDir, type Topology } from "../../../config/topology.ts";
 import { parseS3Url, type S3Settings } from "../../../config/s3-url.ts";
 import { DirectoryBackupStore } from "./directory-store.ts";
 import type { BackupStore } from "./backup-store.ts";
 import { systemClock, type Clock } from "../../../base/clock.ts";
+import type { Runtime } from "../../../runtimes/runtime.ts";
+import { ReplicatedBackupStore } from "./replicated-store.ts";
 
 /**
  * Opens the backup store that `to` names (a directory or `s3://bucket/folder`), or the configured store if
- * `to` is null.
+ * `to` is null. On plain hosts, the configured directory is replicated, and any other one is on this host.
  */
 export async function openBackupStore(
-  topology: Topology,
+  { topology, runtime }: { topology: Topology; runtime: Pick<Runtime, "dataHosts"> },
   to: string | null,
   cwd: string,
+  onWarning: (line: string) => void = () => {},
 ): Promise<BackupStore> {
   const { backup } = topology;
-  if (to === null) return backup.s3 === null ? new DirectoryBackupStore(backup.dir) : openS3Store(backup.s3);
-  if (!to.includes("://")) return new DirectoryBackupStore(resolve(cwd, to));
-  return openS3Store(resolveBucketSettings(to, backup.s3));
+  if (to === null && backup.s3 !== null) return openS3Store(backup.s3);
+  if (to?.includes("://")) return openS3Store(resolveBucketSettings(to, backup.s3));
+  const dir = to === null ? backup.dir : resolve(cwd, to);
+  if (runtime.dataHosts === null) return new DirectoryBackupStore(dir);
+  if (dir === backup.dir || dir === getBackupDir(topology))
+    return new ReplicatedBackupStore(getBackupDir(topology), runtime.dataHosts, onWarning);
+  onWarning(`warning: using ${dir} on host ${topology.localHost} only, because it is not backup.dir`);
+  return new DirectoryBackupStore(dir);
 }
 
 /**

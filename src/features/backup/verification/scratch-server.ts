@@ -19,6 +19,7 @@ import { formatConfLine } from "../../../render/redis/conf-syntax.ts";
 import { describeExitReason } from "../../../runtimes/logs/log-errors.ts";
 import { parseLogLine } from "../../../runtimes/logs/log-lines.ts";
 import { selectSharedDataLoadingSettings } from "../restore/load-settings.ts";
+import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
 const CONNECT_TIMEOUT_MS = 5_000;
 const STOP_TIMEOUT_MS = 5_000;
@@ -99,7 +100,8 @@ export async function withScratchServer<T>(
   try {
     const redis = await waitUntilLoaded(server, join(shortDir, "d", SOCKET), options, getOutput);
     try {
-      return await work(redis, join(ctx.runtime.isLocal ? join(shortDir, "d") : dir, SOCKET));
+      const { usesImages } = RUNTIME_TRAITS[ctx.topology.runtime];
+      return await work(redis, join(usesImages ? dir : join(shortDir, "d"), SOCKET));
     } finally {
       redis.close();
     }

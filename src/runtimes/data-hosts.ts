@@ -1,0 +1,33 @@
+import type { Readable } from "node:stream";
+import type { NodeId } from "../config/topology.ts";
+
+/** A plain host that runs a data node. Its methods reject if the host is unreachable or excluded. */
+export interface DataHost {
+  name: string;
+  node: NodeId;
+  /** Returns the memory that the host's processes can still allocate, in bytes. */
+  getFreeMemory(): Promise<number>;
+  backups: HostBackupFiles;
+}
+
+/** One host's copy of a file in the backup store. */
+export interface BackupFileCopy {
+  name: string;
+  bytes: number;
+  /** Orders the writes to one name, and is the same for all copies of one write. Stored as the mtime (Unix ms). */
+  version: number;
+}
+
+/** The cluster's backup directory on one host. The methods behave like those of `BackupStore`. */
+export interface HostBackupFiles {
+  prepare(cluster: string): Promise<void>;
+  getFreeBytes(): Promise<number>;
+  /** Lists all files, or those of `names` that exist. */
+  list(names?: readonly string[]): Promise<BackupFileCopy[]>;
+  read(name: string, maxBytes?: number): Promise<string | null>;
+  open(name: string): Promise<Readable>;
+  create(name: string, version: number, cluster: string, content: Readable): Promise<boolean>;
+  /** Does nothing if the host has a newer version. */
+  replace(name: string, version: number, text: string): Promise<void>;
+  delete(name: string): Promise<void>;
+}
