@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import { Cron } from "croner";
 import { describeError } from "../../base/errors.ts";
 import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
@@ -63,12 +64,12 @@ export class ScheduledJobLauncher implements SupervisorTask {
 
   private async runIfDue({ kind, schedule }: ScheduledJob, now: number): Promise<void> {
     const { runtime } = this;
-    const previous = await runtime.store.read(getScheduledRunRecord(kind));
+    const record = getScheduledRunRecord(kind);
+    const previous = await runtime.store.read(record);
     if (previous === null)
-      return runtime.store.write(getScheduledRunRecord(kind), createInitialScheduleState(schedule, now));
+      return runtime.store.update(record, (current) => current ?? createInitialScheduleState(schedule, now));
     const started = planScheduledRun(schedule, previous, now);
-    if (started === null) return;
-    await runtime.store.write(getScheduledRunRecord(kind), started);
+    if (started === null || !(await this.claimRun(kind, previous, started))) return;
     if (previous.running)
       await this.recordFailure(
         kind,
@@ -83,6 +84,20 @@ export class ScheduledJobLauncher implements SupervisorTask {
     if (kind === "backup") await this.runJob("prune", started);
   }
 
+  /** Records the start of a run. Returns false if the record has changed, as when another host has started it. */
+  private async claimRun(
+    kind: ScheduledTask,
+    previous: ScheduledTaskStatus,
+    started: ScheduledTaskStatus,
+  ): Promise<boolean> {
+    let isClaimed = false;
+    await this.runtime.store.update(getScheduledRunRecord(kind), (current) => {
+      isClaimed = isDeepStrictEqual(current, previous);
+      return isClaimed ? started : current;
+    });
+    return isClaimed;
+  }
+
   /** Runs a job and records its result. Throws if the job fails. */
   private async runJob(kind: ScheduledTask, started: ScheduledTaskStatus): Promise<void> {
     const { runtime, topology } = this;
@@ -91,7 +106,10 @@ export class ScheduledJobLauncher implements SupervisorTask {
       `${runtime.paths.logs}/${kind}.log`,
       ...JOB_COMMANDS[kind],
     ).catch(describeError);
-    await runtime.store.write(getScheduledRunRecord(kind), { ...started, running: false, error: failure });
+    // Another host may have started a later run since.
+    await runtime.store.update(getScheduledRunRecord(kind), (current) =>
+      kind !== "prune" && current !== null && current.at !== started.at ? current : { ...started, running: false, error: failure },
+    );
     this.log(`the scheduled ${kind} ${failure === null ? "finished" : "failed"}`, {
       level: failure === null ? "info" : "error",
       task: this.name,

@@ -17,6 +17,7 @@ import {
   formatLostWritesId,
   getLostCommandsBlob,
   deleteLostWritesEntry,
+  isDivergenceHandled,
   saveKeyDigests,
   saveLostWrites,
   markDivergenceHandled,
@@ -75,7 +76,8 @@ export async function collectLostWrites(ctx: Context, by: string): Promise<void>
       await recordInHistory(ctx, entry, by);
     }
     for (const tail of await findUnreplicatedTails(ctx, snapshot)) {
-      const entry = tail.didFullResync ? await storeLostWrites(ctx, snapshot, tail) : null;
+      const isNew = tail.didFullResync && !(await isAlreadyCollected(ctx, tail));
+      const entry = isNew ? await storeLostWrites(ctx, snapshot, tail) : null;
       if (tail.preservedNames.length > 0)
         await ctx.runtime.data.unpinFiles(tail.node.id, LOST_WRITES_TASK, tail.preservedNames);
       await markDivergenceHandled(ctx.runtime.store, tail.divergence);
@@ -83,6 +85,21 @@ export async function collectLostWrites(ctx: Context, by: string): Promise<void>
     }
   });
   await pruneLostWrites(ctx);
+}
+
+/**
+ * Returns true if the writes of this failover were collected from other files. Several processes preserve an old
+ * master's files, so a second set can appear later. It must not replace or revive an entry, unless the first set
+ * was useless.
+ */
+async function isAlreadyCollected(
+  { runtime: { store } }: Context,
+  { divergence, prefix }: UnreplicatedTail,
+): Promise<boolean> {
+  // Files from a higher epoch belong to a later failover whose divergence point was not recorded.
+  if (Number.parseInt(prefix, 10) > divergence.epoch || !(await isDivergenceHandled(store, divergence))) return false;
+  const entries = await readLostWrites(store);
+  return !entries.some(({ id, commands }) => id === formatLostWritesId(divergence.at, divergence.from) && commands === null);
 }
 
 /** Returns true if a node has preserved files that `collectLostWrites` has not processed yet. */

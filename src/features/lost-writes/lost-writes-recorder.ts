@@ -1,7 +1,7 @@
 import { pollUntil } from "../../base/clock.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import type { NodeId, RedisNode } from "../../config/topology.ts";
+import { findNode, isOnLocalHost, type NodeId, type RedisNode } from "../../config/topology.ts";
 import { type ObservingContext, withNodeConnection } from "../../engine/context.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../../engine/supervisor-task.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
@@ -32,6 +32,9 @@ import { hasFullyResynced } from "./unreplicated-tail.ts";
  * Records where each new master's history diverges from the old master's, and sets aside the files of a
  * still-running old master before it becomes a replica. For an old master that exited, the start script does
  * this.
+ *
+ * On plain hosts, every supervisor keeps checkpoints and sets files aside, but only the one on the new master's host
+ * records the divergence. One that learns of a failover late would replace the record with a less precise one.
  */
 export class LostWritesRecorder {
   readonly tasks: SupervisorTask[] = [
@@ -81,7 +84,12 @@ export class LostWritesRecorder {
       if (role === "master" && persistence !== null) this.aofEnabled.set(node, persistence.aofEnabled);
     const before = this.checkpoints;
     this.checkpoints = appendOffsetCheckpoint(before, snapshot);
-    if (this.checkpoints?.master !== before?.master) this.oldMasterCheckpoints = before;
+    if (this.checkpoints?.master !== before?.master) this.oldMasterCheckpoints = this.isLocalNode(this.checkpoints?.master) ? before : null;
+  }
+
+  private isLocalNode(id: NodeId | null | undefined): boolean {
+    const { topology } = this.ctx;
+    return isOnLocalHost(topology, findNode(topology, id ?? "") ?? {});
   }
 
   private async recordPendingDivergence(snapshot: Snapshot): Promise<void> {
@@ -97,7 +105,7 @@ export class LostWritesRecorder {
   }
 
   private async checkRejoinedMasters(snapshot: Snapshot): Promise<void> {
-    if (!this.awaitingRejoin) return;
+    if (!this.awaitingRejoin || !this.isLocalNode(snapshot.master?.node)) return;
     try {
       await this.recordFullResyncs(snapshot);
     } catch (error) {
@@ -165,6 +173,8 @@ export class LostWritesRecorder {
     const { runtime } = this.ctx;
     if (runtime.data === null) return; // the watch-only supervisor cannot reach the files
     const process = (await runtime.nodes.inspect()).find((each) => each.node === node.id);
+    if (process?.state === "unknown")
+      throw new VedetteError(`preserving the AOF of ${node.id}: host ${process.hostName} is unreachable`);
     if (process?.pid != null)
       await runtime.data.pinAofFiles(node.id, "lost-writes", getAofDir(node), `${epoch}.`);
   }
@@ -219,6 +229,8 @@ async function saveUnreplicatedBacklog(ctx: ObservingContext, node: RedisNode): 
       `reading the last writes of ${node.id}: the point at which the new master diverged from it was not recorded`,
     );
   const info = await fetchReplicationInfo(ctx, node.id);
+  // On plain hosts, another supervisor may have saved the backlog and demoted the node already.
+  if (getReplicationInfo(info).role !== "master") return;
   const replId = getReplicationInfo(info).replId ?? "";
   const range = {
     replId,

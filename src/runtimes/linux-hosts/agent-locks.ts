@@ -15,8 +15,11 @@ import { tryLockLease } from "../host/file-store.ts";
 /** How long an agent holds a lock after the last heartbeat, in ms. */
 export const LOCK_TTL_MS = 12_000;
 
+/** The locks besides the operation lease. `records` serializes the updates of state records. */
+export type HostLockTask = ExclusiveTask | "records";
+
 /** A request for the operation lease (`kind`) or for a task's lock (`task`). */
-export type HostLockRequest = ({ kind: OperationKind } | { task: ExclusiveTask }) & {
+export type HostLockRequest = ({ kind: OperationKind } | { task: HostLockTask }) & {
   /** Identifies one acquisition on all hosts. */
   id: string;
   name: string;

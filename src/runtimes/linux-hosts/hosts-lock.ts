@@ -2,10 +2,10 @@ import { randomUUID } from "node:crypto";
 import { pollUntil, type Clock } from "../../base/clock.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
-import type { ExclusiveTask, Lease } from "../../state/cluster-store.ts";
+import type { Lease } from "../../state/cluster-store.ts";
 import type { LockRecord } from "../../state/file-locks.ts";
 import { REPAIR_WAIT_TIMEOUT_MS } from "../host/file-store.ts";
-import { LOCK_TTL_MS, type HostLockReply, type HostLockRequest } from "./agent-locks.ts";
+import { LOCK_TTL_MS, type HostLockReply, type HostLockRequest, type HostLockTask } from "./agent-locks.ts";
 import {
   describeHostErrors,
   listHostValues,
@@ -20,7 +20,7 @@ const HEARTBEAT_INTERVAL_MS = 1_000;
 const VALIDITY_MS = LOCK_TTL_MS - 3 * HEARTBEAT_INTERVAL_MS;
 
 /** What to lock: the operation lease, or the lock of a task. */
-export type HostsLockTarget = { name: string } & ({ kind: OperationKind } | { task: ExclusiveTask });
+export type HostsLockTarget = { name: string } & ({ kind: OperationKind } | { task: HostLockTask });
 
 /**
  * A lock that is held on every host, or on a majority. Any two majorities share a host, so two processes cannot hold

@@ -35,7 +35,7 @@ const COMMAND_WAIT_MS = LOCK_TTL_MS + LEASE_TIMEOUT_MS;
 
 /**
  * The cluster store on plain hosts. It reads this host's copy of the state, and writes through this host's agent,
- * which replicates it (see `StateReplica`). `update` is atomic only among the processes of one host.
+ * which replicates it (see `StateReplica`).
  */
 export class HostsClusterStore extends FileClusterStore {
   /** @param onLockLost must stop this process's work; every operation can be interrupted at any point */
@@ -59,17 +59,24 @@ export class HostsClusterStore extends FileClusterStore {
     const getTimeoutMs = (holder: LockRecord) =>
       holder.kind === "repair" ? REPAIR_WAIT_TIMEOUT_MS : COMMAND_WAIT_MS;
     const lease = await this.acquire({ name, kind }, "all", getTimeoutMs, wait);
-    try {
-      await this.group.local.api.replica.synchronize();
-    } catch (error) {
-      await lease.release();
-      throw error;
-    }
-    return lease;
+    return releaseOnFailure(lease, this.group.local.api.replica.synchronize());
   }
 
   override async acquireLock(task: ExclusiveTask): Promise<Lock> {
-    return this.acquire({ name: `the ${task} task`, task }, "majority", () => 0, {});
+    const lock = await this.acquire({ name: `the ${task} task`, task }, "majority", () => 0, {});
+    return releaseOnFailure(lock, this.group.local.api.replica.refresh());
+  }
+
+  /** Fails without a majority of the hosts, so that an isolated host cannot overwrite a newer value later. */
+  override async update<T>(record: StateRecord<T>, change: (before: T | null) => T | null): Promise<void> {
+    const target = { name: `the update of ${record.name}`, task: "records" } as const;
+    const lock = await this.acquire(target, "majority", () => COMMAND_WAIT_MS, {});
+    try {
+      await this.group.local.api.replica.refresh();
+      await this.write(record, change(await this.read(record)));
+    } finally {
+      await lock.release();
+    }
   }
 
   override async write<T>(
@@ -95,19 +102,21 @@ export class HostsClusterStore extends FileClusterStore {
   override getBlob(name: string): StoredBlob {
     const local = super.getBlob(name);
     const { group } = this;
-    const findPeer = async () => {
+    const listHolders = async () => {
       const results = await group.observe((api) => api.blobs.exists(name), group.peers);
-      return results.find((result) => "value" in result && result.value)?.hostName ?? null;
+      return results.flatMap((result) => ("value" in result && result.value ? [group.get(result.hostName)] : []));
     };
     return {
-      exists: async () => (await local.exists()) || (await findPeer()) !== null,
+      exists: async () => (await local.exists()) || (await listHolders()).length > 0,
       async *read() {
-        const peer = (await local.exists()) ? null : await findPeer();
-        yield* peer === null ? local.read() : await group.get(peer).api.blobs.read(name);
+        const [peer] = (await local.exists()) ? [] : await listHolders();
+        yield* peer === undefined ? local.read() : await peer.api.blobs.read(name);
       },
       write: async (chunks, options) => {
+        // Delete only the copies that this one replaces. Concurrent writers would otherwise delete each other's.
+        const outdated = await listHolders();
         await local.write(chunks, options);
-        await group.observe((api) => api.blobs.delete(name), group.peers);
+        await group.observe((api) => api.blobs.delete(name), outdated);
       },
       delete: async () => {
         await local.delete();
@@ -178,6 +187,17 @@ export function mergeHostEvents(events: readonly HistoryEvent[], seenFailovers: 
     .toSorted((a, b) => isRequested(b) - isRequested(a))
     .filter(isFirstReport)
     .toSorted((a, b) => a.time - b.time);
+}
+
+/** Returns the lock once `preparation` has succeeded. Otherwise releases the lock and throws. */
+async function releaseOnFailure<T extends Lock>(lock: T, preparation: Promise<void>): Promise<T> {
+  try {
+    await preparation;
+    return lock;
+  } catch (error) {
+    await lock.release();
+    throw error;
+  }
 }
 
 function describeHolder({ name, remoteHolder }: LockRecord): string {

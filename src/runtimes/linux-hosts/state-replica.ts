@@ -105,12 +105,17 @@ export class StateReplica implements ReplicaApi {
     }
   }
 
+  /** Fetches all newer state, which includes every earlier synced write. Throws without a majority of the hosts. */
+  async refresh(): Promise<void> {
+    this.assertMajority("reading the cluster state", await this.pull());
+  }
+
   /**
-   * Fetches all newer state from a majority of the hosts, and discards changes to shared files that were never
-   * published. Call it only while holding the operation lease, because another holder may be about to publish.
+   * Runs `refresh`, and discards changes to shared files that were never published. Call it only while holding the
+   * operation lease, because another holder may be about to publish.
    */
   async synchronize(): Promise<void> {
-    this.assertMajority("reading the cluster state", await this.pull());
+    await this.refresh();
     this.restoreFiles();
   }
 
