@@ -103,6 +103,7 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   reconfigure: async (ctx, step) => reconfigureNodes(ctx, step.nodes),
   "set-config": async (ctx, step) => setNodeConfig(ctx, step.node, step.settings),
   "set-sentinel": async (ctx, step) => setSentinelOption(ctx, step.node, step.option, step.value),
+  "restart-outdated-supervisors": async (ctx) => ctx.runtime.supervisor.restartOutdated?.(),
   "start-supervisor": async (ctx) => {
     // a running supervisor restarts if its configuration has changed
     const { running } = await ctx.runtime.supervisor.getStatus();

@@ -43,6 +43,7 @@ export type Step =
   | { do: "set-config"; node: NodeId; settings: [name: string, value: string][] }
   | { do: "set-sentinel"; node: NodeId; option: string; value: string }
   | { do: "start-supervisor" }
+  | { do: "restart-outdated-supervisors" }
   | { do: "stop-supervisor"; timeoutMs: number }
   | { do: "prepare-aux-services" }
   | { do: "start-aux-service"; node: NodeId }
@@ -160,6 +161,8 @@ export function describeStep(step: Step): string {
       return `set ${step.option} ${step.value} on ${step.node}`;
     case "start-supervisor":
       return "start the supervisor";
+    case "restart-outdated-supervisors":
+      return "restart the supervisors that have outdated secrets";
     case "stop-supervisor":
       return "stop the supervisor";
     case "prepare-aux-services":

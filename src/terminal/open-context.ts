@@ -1,6 +1,6 @@
 import { loadContextForRunningNodes, createContext, type Context } from "../engine/context.ts";
 import { VedetteError } from "../base/errors.ts";
-import type { Secrets } from "../runtimes/credentials.ts";
+import { NO_SECRETS, type Secrets } from "../runtimes/credentials.ts";
 import { ensureSecrets, readSecrets, readAvailableSecrets } from "../runtimes/host/cluster-secrets.ts";
 import { ensureSharedSecrets } from "../runtimes/linux-hosts/hosts-runtime.ts";
 import { getStatePaths } from "../state/state-paths.ts";
@@ -14,6 +14,7 @@ import { loadTopologyWithRuntime, openRuntime, parseRuntimeKind } from "./open-r
 import type { CliOptions } from "./options.ts";
 import { RemoteExecutionRequired } from "./command.ts";
 import type { SupervisableRuntime } from "../runtimes/runtime.ts";
+import { assertHostsAvailable } from "../engine/preconditions.ts";
 
 /**
  * Loads the topology from the configuration file that the options select. Throws one error that lists all
@@ -108,6 +109,16 @@ export async function openContextForStart(
     ? ensure()
     : ensureSharedSecrets(topology, options.excludeHost ?? [], ensure));
   return createCliContext(io, options, topology);
+}
+
+/**
+ * Throws if one of the cluster's plain hosts is unreachable or excluded. A command that needs all hosts calls it
+ * before `openContextForStart`, whose error would suggest `--exclude-host`.
+ */
+export async function assertAllHostsAvailable(io: Io, options: CliOptions, activity: string): Promise<void> {
+  const topology = resolveTopology(options, () => {});
+  if (topology.hosts.length > 0)
+    await assertHostsAvailable(createCliContext(io, options, topology, NO_SECRETS), activity, "all");
 }
 
 function resolveTopology(options: CliOptions, warn: (line: string) => void): Topology {

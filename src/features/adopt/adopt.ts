@@ -20,6 +20,7 @@ import {
 import { preflightAdoption } from "../upgrade/preflight/preflight.ts";
 import {
   assertOperationAllowed,
+  assertHostsAvailable,
   assertManagedCluster,
   withoutOwnOperation,
 } from "../../engine/preconditions.ts";
@@ -114,7 +115,9 @@ export interface AdoptResult extends AdoptionWarningsAndProblems {
  * command resumes.
  */
 export const adoptOperation: Operation<AdoptRequest, AdoptPlan, AdoptResult> = {
-  propose: (ctx, request) => {
+  propose: async (ctx, request) => {
+    // Every stage reconfigures all Sentinels or rotates the internal passwords.
+    await assertHostsAvailable(ctx, request.do === "copy" ? `adopting ${request.server}` : `adopt --${request.do}`, "all");
     if (request.do === "copy") return proposeCopy(ctx, request);
     return request.do === "rollback" ? proposeAdoptionRollback(ctx) : proposeAdoptionCommit(ctx);
   },

@@ -7,6 +7,7 @@ import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { Operation } from "../../engine/operation.ts";
 import { listUnavailableNodes } from "../../cluster/cluster-view.ts";
+import { assertHostsAvailable } from "../../engine/preconditions.ts";
 
 /** A certificate stored on this host, and the certificate that its node currently serves. */
 export interface CertificateReport extends CertificateStatus {
@@ -37,6 +38,7 @@ export async function buildCertificateReports(ctx: Context): Promise<Certificate
 async function prepareRenewalSteps(ctx: Context): Promise<Step[]> {
   const action = `renewing the certificates of ${ctx.topology.name}`;
   requireTls(ctx, action);
+  await assertHostsAvailable(ctx, action, "all");
   const snapshot = await observeCluster(ctx);
   const unreachable = listUnavailableNodes(snapshot);
   // With a node down, the cluster could not be confirmed as settled after each Sentinel restart.

@@ -10,7 +10,7 @@ import { DAY_MS } from "../../base/units.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson } from "../../terminal/io.ts";
-import { openContext, openContextForStart } from "../../terminal/open-context.ts";
+import { assertAllHostsAvailable, openContext, openContextForStart } from "../../terminal/open-context.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { renderPlanSteps } from "../../terminal/render-steps.ts";
 import { renderTable, alignRight } from "../../terminal/table.ts";
@@ -40,6 +40,7 @@ export async function runCertsShowCommand({ io, options }: Invocation): Promise<
 /** Implements `vedette certs renew`: renews or reloads the certificates while the cluster runs. */
 export async function runCertsRenewCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
+  await assertAllHostsAvailable(io, options, "renewing the certificates");
   const ctx = options.dryRun ? openContext(io, options) : await openContextForStart(io, options);
   return runOperationInCli(invocation, ctx, renewCertificatesOperation, null, {
     plan: ({ steps }, colors) => renderPlanSteps("certs renew", steps, colors),

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { Lease } from "../../state/cluster-store.ts";
 import { pollUntil } from "../../base/clock.ts";
 import { formatList, listUnavailableNodes } from "../../cluster/cluster-view.ts";
@@ -25,6 +26,7 @@ import {
 } from "./old-password-clients.ts";
 import { securityExecutors } from "./security-executors.ts";
 import { inspectAuxServices } from "../../runtimes/aux-service-host.ts";
+import { assertHostsAvailable } from "../../engine/preconditions.ts";
 
 /** How long to watch for failed authentications after the old password is removed, in ms. */
 const AUTH_FAILURE_WATCH_MS = 3_000;
@@ -138,6 +140,7 @@ async function planRotationStart(ctx: Context, users: readonly AclUser[]): Promi
         next: "run `vedette rotate --commit` to complete it",
       },
     );
+  await assertHostsAvailable(ctx, action, "all"); // a host that missed the rotation could not rejoin
   await requireAllNodesReachable(ctx, action);
   return [
     ...planAcceptNewPasswords(topology, users),
@@ -158,7 +161,11 @@ async function rotatePasswords(
         next: `add --user ${ctx.topology.security.application.name}, or omit --from`,
       },
     );
-  const record = await recordRotationStart(ctx, { users }, passwordFile);
+  await planRotationStart(ctx, users);
+  // Without the lease, a rotation on another host could replace the new passwords.
+  const record = await withLease(ctx, OPERATION_NAME, "rotate", () =>
+    recordRotationStart(ctx, { users }, passwordFile),
+  );
   return continueRotation(record, { reloadContext, force: false }, users.includes("application"));
 }
 
@@ -198,7 +205,12 @@ async function continueRotation(
 ): Promise<PasswordRotationOutcome> {
   const ctx = options.reloadContext();
   const action = `rotating the passwords of ${ctx.topology.name}`;
+  await assertHostsAvailable(ctx, action, "all");
   return withLease(ctx, OPERATION_NAME, "rotate", async (lease) => {
+    if (!isDeepStrictEqual(await ctx.runtime.store.read(PASSWORD_ROTATION_RECORD), initialRecord))
+      throw new VedetteError(`${action}: another command has continued this rotation in the meantime`, {
+        next: "run `vedette status` to see the current state",
+      });
     await requireAllNodesReachable(ctx, action);
     const record = await activateNewPasswords(initialRecord, options.reloadContext, lease).catch(
       (cause: unknown) => {

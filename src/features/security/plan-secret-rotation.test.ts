@@ -47,7 +47,7 @@ it("reloads the proxy instead of restarting it, so that its clients stay connect
     createAuxServiceStatus({ node: "redis-exporter-slave-1", kind: "exporter", pid: null }),
   ];
   const auxServices = listSecretConsumers(statuses, (kind) => (kind === "proxy" ? "reload" : "restart"));
-  expect(planSecretConsumerRestart({ auxServices, supervisor: false })).toMatchObject([
+  expect(planSecretConsumerRestart(topology, { auxServices, supervisor: false })).toMatchObject([
     { do: "prepare-aux-services" },
     { do: "reload-aux-service", node: "redis-proxy" },
     { do: "stop", node: "redis-exporter-master" },

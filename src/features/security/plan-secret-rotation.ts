@@ -48,7 +48,7 @@ export function planUseNewPasswords(
     // Wait so that new connections are clearly younger than the change. Redis computes a connection's age
     // from whole seconds (catClientInfoString), so it can be off by one second either way.
     { do: "sleep", ms: 2_000 },
-    ...planSecretConsumerRestart(consumers),
+    ...planSecretConsumerRestart(topology, consumers),
   ];
 }
 
@@ -86,7 +86,7 @@ export function planPasswordRotationCleanup(topology: Topology, hasSupervisor: b
           ...redis.nodes.map(({ id }) => createSettleStep(id)),
           ...sentinel.nodes.flatMap(({ id }) => planSentinelRestart(id, topology)),
         ];
-  return [...nodeSteps, ...planSecretConsumerRestart({ auxServices: [], supervisor: hasSupervisor })];
+  return [...nodeSteps, ...planSecretConsumerRestart(topology, { auxServices: [], supervisor: hasSupervisor })];
 }
 
 /** The running processes that read secrets only at startup. */
@@ -112,7 +112,7 @@ export function planCertificateRenewal(
     { do: "renew-certificates" },
     ...[...running].map((node): Step => ({ do: "reload-certificate", node })),
     ...sentinels.flatMap((node) => planSentinelRestart(node, topology)),
-    ...planSecretConsumerRestart(consumers),
+    ...planSecretConsumerRestart(topology, consumers),
   ];
 }
 
@@ -133,14 +133,18 @@ export function listSecretConsumers(
  * Plans reloading or restarting the auxiliary services and the supervisor, so that they use the current
  * secrets.
  */
-export function planSecretConsumerRestart({ auxServices, supervisor }: SecretConsumers): Step[] {
+export function planSecretConsumerRestart(topology: Topology, { auxServices, supervisor }: SecretConsumers): Step[] {
   return [
     ...(auxServices.length > 0 ? [{ do: "prepare-aux-services" } as const] : []),
     ...auxServices.flatMap(planAuxServiceUpdate),
-    ...(supervisor
-      ? ([{ do: "stop-supervisor", timeoutMs: NODE_STOP_TIMEOUT_MS }, { do: "start-supervisor" }] as const)
-      : []),
+    ...planSupervisorRestart(topology, supervisor),
   ];
+}
+
+function planSupervisorRestart({ hosts }: Topology, isRunning: boolean): Step[] {
+  // Each agent completes this step by itself, so no supervisor stays stopped if the command is killed.
+  if (hosts.length > 0) return [{ do: "restart-outdated-supervisors" }];
+  return isRunning ? [{ do: "stop-supervisor", timeoutMs: NODE_STOP_TIMEOUT_MS }, { do: "start-supervisor" }] : [];
 }
 
 /**

@@ -20,6 +20,11 @@ export function getManagedPasswordFile({ stateDir }: Topology, user: AclUser): s
 export function requirePasswordFile(topology: Topology, user: AclUser): string {
   if (user !== "application") return getManagedPasswordFile(topology, user);
   const { password } = topology.security;
+  if (topology.hosts.length > 0 && password?.from === "file")
+    throw new UsageError(
+      `rotating the password of ${topology.name}: the hosts have read-only copies of security.passwordFile, which Vedette cannot change`,
+      { next: "change that file on the workstation and run `vedette up`; the old password then stops working at once" },
+    );
   const file = getSecretFilePath(password);
   if (file !== null) return file;
   throw new UsageError(

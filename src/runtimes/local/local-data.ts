@@ -78,6 +78,8 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
     for (const name of readdirSync(node.dataDir)) {
       if (!isAsideDirName(name)) renameSync(join(node.dataDir, name), join(to, name));
     }
+    // A rollback relies on this directory, also after a power failure.
+    for (const dir of [to, node.dataDir]) await syncToDisk(dir);
     return to;
   }
 

@@ -1,7 +1,8 @@
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { ClusterOnDiskState } from "../../../runtimes/node-records.ts";
 import type { RestoreRecord } from "../../../state/restore-record.ts";
-import type { NodeId, RedisNode, Topology } from "../../../config/topology.ts";
+import { listAllNodes, type NodeId, type RedisNode, type Topology } from "../../../config/topology.ts";
+import { createStopStep } from "../../../engine/common-steps.ts";
 import type { Step } from "../../../engine/steps.ts";
 import { planRdbInstallFiles } from "./data-files.ts";
 import { findHighestEpoch } from "../../lifecycle/initial-master.ts";
@@ -100,7 +101,12 @@ export function planRestoreRollback(
  * downtime.
  */
 function planStopNodes(topology: Topology, snapshot: Snapshot, droppedNodes: NodeId[]): Step[] {
-  return planDown(topology, { ...snapshot, auxServices: [] }, droppedNodes, false);
+  const steps = planDown(topology, { ...snapshot, auxServices: [] }, droppedNodes, false);
+  if (topology.hosts.length === 0) return steps;
+  // A unit that was stopped through systemd would start its node at the next boot, in the middle of the restore.
+  const hasStopStep = (id: NodeId) => steps.some((step) => step.do === "stop" && step.node === id);
+  const remaining = listAllNodes(topology).filter(({ id }) => !hasStopStep(id));
+  return [...steps, ...remaining.map(({ id }) => createStopStep(id))];
 }
 
 /**

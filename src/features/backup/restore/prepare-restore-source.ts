@@ -344,7 +344,8 @@ async function convertAndMeasureDataAtPath(
 ): Promise<Omit<FetchedRestoreData, "source" | "storeLocation">> {
   const { ctx, action, signal, dir } = request;
   const stats = await stat(path).catch((cause: unknown) => {
-    throw new VedetteError(`${action}: reading ${path}`, { cause });
+    const { localHost } = ctx.topology;
+    throw new VedetteError(`${action}: reading ${path}${localHost === null ? "" : ` on host ${localHost}`}`, { cause });
   });
   const rdb = join(dir, "dump.rdb");
   if (stats.isDirectory()) await convertAofToRdb(request, path, rdb);

@@ -7,7 +7,7 @@ import { withPrivateTempDir } from "../../../runtimes/work-dir.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { createInterruptAbortSignal, type Io } from "../../../terminal/io.ts";
-import { openContext, openContextForStart } from "../../../terminal/open-context.ts";
+import { assertAllHostsAvailable, openContext, openContextForStart } from "../../../terminal/open-context.ts";
 import type { CliOptions } from "../../../terminal/options.ts";
 import { ProgressBar } from "../../../terminal/progress-bar.ts";
 import { runRedisCli } from "../../../terminal/redis-cli.ts";
@@ -55,6 +55,8 @@ export async function runRestoreCommand(invocation: Invocation): Promise<number>
   assertSingleMode(options);
   const targetOptions = options.into === undefined ? options : { ...options, file: options.into };
   const isReadOnly = options.dryRun === true || options.inspect === true;
+  // Check now: taking the lease would suggest --exclude-host, and fetching the backup may take an hour.
+  if (options.inspect !== true) await assertAllHostsAvailable(io, targetOptions, "restoring");
   const ctx = isReadOnly ? openContext(io, targetOptions) : await openContextForStart(io, targetOptions);
   if (options.node !== undefined) assertDataNode(ctx, options.node, "restoring");
   if (options.commit === true)

@@ -34,6 +34,7 @@ import { assertDataSetFits } from "./assert-capacity.ts";
 import type { RestoreSource } from "./restore-source.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../../state/state-records.ts";
 import { queryInfo } from "../../../redis/connection.ts";
+import { assertHostsAvailable } from "../../../engine/preconditions.ts";
 
 export const RESUME_OR_ROLL_BACK_HINT =
   "run `vedette restore --resume` to continue, or `vedette restore --rollback` to return to the previous data";
@@ -116,6 +117,7 @@ export async function planRestore(
 ): Promise<RestorePlan> {
   const action = `restoring ${source.source}`;
   await assertNoPendingRestore(ctx, action);
+  await assertHostsAvailable(ctx, action, "all"); // a host that missed the restore would return with the old data
   if (requestedNode !== null) assertDataNode(ctx, requestedNode, action);
   await assertConfigDryRunPasses(ctx);
   const [snapshot, records] = [await observeCluster(ctx), await ctx.runtime.nodeRecords.read()];
@@ -229,6 +231,7 @@ export function withRestoreLease<T>(
   work: (lease: Lease) => Promise<T>,
 ): Promise<T> {
   return withLease(ctx, operation, "restore", async (lease) => {
+    await assertHostsAvailable(ctx, operation, "all");
     const current = await ctx.runtime.store.read(RESTORE_RECORD);
     if (current?.stamp === confirmed.stamp && current.phase === confirmed.phase) return work(lease);
     const changeText = current?.stamp === confirmed.stamp ? "continued" : "finished";
