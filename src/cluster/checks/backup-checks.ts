@@ -29,7 +29,9 @@ function checkKeyCountDrop({ topology, snapshot }: SnapshotWithTopology): Findin
   const { id, location, time, drop } = keyBaseline;
   const { backup } = topology;
   const backupArgs =
-    location === (backup.s3 === null ? getBackupDir(topology) : formatS3Url(backup.s3)) ? id : `${id} --to ${location}`;
+    location === (backup.s3 === null ? getBackupDir(topology) : formatS3Url(backup.s3))
+      ? id
+      : `${id} --to ${location}`;
   const backupLabel = `${id} (${new Date(time).toISOString()})`;
   // Still report a drop after the count has recovered, because the new keys may not be the lost ones.
   const severity = currentDrop === null ? "info" : "warning";

@@ -117,7 +117,11 @@ export interface AdoptResult extends AdoptionWarningsAndProblems {
 export const adoptOperation: Operation<AdoptRequest, AdoptPlan, AdoptResult> = {
   propose: async (ctx, request) => {
     // Every stage reconfigures all Sentinels or rotates the internal passwords.
-    await assertHostsAvailable(ctx, request.do === "copy" ? `adopting ${request.server}` : `adopt --${request.do}`, "all");
+    await assertHostsAvailable(
+      ctx,
+      request.do === "copy" ? `adopting ${request.server}` : `adopt --${request.do}`,
+      "all",
+    );
     if (request.do === "copy") return proposeCopy(ctx, request);
     return request.do === "rollback" ? proposeAdoptionRollback(ctx) : proposeAdoptionCommit(ctx);
   },

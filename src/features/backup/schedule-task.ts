@@ -108,7 +108,9 @@ export class ScheduledJobLauncher implements SupervisorTask {
     ).catch(describeError);
     // Another host may have started a later run since.
     await runtime.store.update(getScheduledRunRecord(kind), (current) =>
-      kind !== "prune" && current !== null && current.at !== started.at ? current : { ...started, running: false, error: failure },
+      kind !== "prune" && current !== null && current.at !== started.at
+        ? current
+        : { ...started, running: false, error: failure },
     );
     this.log(`the scheduled ${kind} ${failure === null ? "finished" : "failed"}`, {
       level: failure === null ? "info" : "error",

@@ -97,7 +97,8 @@ async function isAlreadyCollected(
   { divergence, prefix }: UnreplicatedTail,
 ): Promise<boolean> {
   // Files from a higher epoch belong to a later failover whose divergence point was not recorded.
-  if (Number.parseInt(prefix, 10) > divergence.epoch || !(await isDivergenceHandled(store, divergence))) return false;
+  if (Number.parseInt(prefix, 10) > divergence.epoch || !(await isDivergenceHandled(store, divergence)))
+    return false;
   const entries = await readLostWrites(store);
   return !entries.some(({ id, commands }) => id === formatLostWritesId(divergence.at, divergence.from) && commands === null);
 }

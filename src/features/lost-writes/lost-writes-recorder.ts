@@ -84,7 +84,8 @@ export class LostWritesRecorder {
       if (role === "master" && persistence !== null) this.aofEnabled.set(node, persistence.aofEnabled);
     const before = this.checkpoints;
     this.checkpoints = appendOffsetCheckpoint(before, snapshot);
-    if (this.checkpoints?.master !== before?.master) this.oldMasterCheckpoints = this.isLocalNode(this.checkpoints?.master) ? before : null;
+    if (this.checkpoints?.master !== before?.master)
+      this.oldMasterCheckpoints = this.isLocalNode(this.checkpoints?.master) ? before : null;
   }
 
   private isLocalNode(id: NodeId | null | undefined): boolean {

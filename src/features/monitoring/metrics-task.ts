@@ -206,10 +206,7 @@ const backupListSchema = z.object({
  * Returns the newest usable backup in S3 or on plain hosts, like `findNewestLocalBackup` for a directory. Uses a
  * child process, because the S3 client is larger than the entire supervisor. Throws if the store cannot be listed.
  */
-async function findNewestRemoteBackup(
-  topology: Topology,
-  signal: AbortSignal,
-): Promise<NewestBackup | null> {
+async function findNewestRemoteBackup(topology: Topology, signal: AbortSignal): Promise<NewestBackup | null> {
   const { backups } = backupListSchema.parse(
     JSON.parse(await captureCliOutput(topology, ["backup", "list", "--skip-hidden", "--json"], signal)),
   );

@@ -86,7 +86,10 @@ export function planPasswordRotationCleanup(topology: Topology, hasSupervisor: b
           ...redis.nodes.map(({ id }) => createSettleStep(id)),
           ...sentinel.nodes.flatMap(({ id }) => planSentinelRestart(id, topology)),
         ];
-  return [...nodeSteps, ...planSecretConsumerRestart(topology, { auxServices: [], supervisor: hasSupervisor })];
+  return [
+    ...nodeSteps,
+    ...planSecretConsumerRestart(topology, { auxServices: [], supervisor: hasSupervisor }),
+  ];
 }
 
 /** The running processes that read secrets only at startup. */
@@ -133,7 +136,10 @@ export function listSecretConsumers(
  * Plans reloading or restarting the auxiliary services and the supervisor, so that they use the current
  * secrets.
  */
-export function planSecretConsumerRestart(topology: Topology, { auxServices, supervisor }: SecretConsumers): Step[] {
+export function planSecretConsumerRestart(
+  topology: Topology,
+  { auxServices, supervisor }: SecretConsumers,
+): Step[] {
   return [
     ...(auxServices.length > 0 ? [{ do: "prepare-aux-services" } as const] : []),
     ...auxServices.flatMap(planAuxServiceUpdate),
@@ -144,7 +150,9 @@ export function planSecretConsumerRestart(topology: Topology, { auxServices, sup
 function planSupervisorRestart({ hosts }: Topology, isRunning: boolean): Step[] {
   // Each agent completes this step by itself, so no supervisor stays stopped if the command is killed.
   if (hosts.length > 0) return [{ do: "restart-outdated-supervisors" }];
-  return isRunning ? [{ do: "stop-supervisor", timeoutMs: NODE_STOP_TIMEOUT_MS }, { do: "start-supervisor" }] : [];
+  return isRunning
+    ? [{ do: "stop-supervisor", timeoutMs: NODE_STOP_TIMEOUT_MS }, { do: "start-supervisor" }]
+    : [];
 }
 
 /**

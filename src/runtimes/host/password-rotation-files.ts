@@ -23,7 +23,9 @@ export function requirePasswordFile(topology: Topology, user: AclUser): string {
   if (topology.hosts.length > 0 && password?.from === "file")
     throw new UsageError(
       `rotating the password of ${topology.name}: the hosts have read-only copies of security.passwordFile, which Vedette cannot change`,
-      { next: "change that file on the workstation and run `vedette up`; the old password then stops working at once" },
+      {
+        next: "change that file on the workstation and run `vedette up`; the old password then stops working at once",
+      },
     );
   const file = getSecretFilePath(password);
   if (file !== null) return file;

@@ -60,7 +60,10 @@ export function createHostsDataFileManager(
 }
 
 /** Lists the hosts that run a data node, this host first. */
-export function listDataHosts({ redis, localHost }: Topology, getHost: (id: NodeId) => HostAgent): DataHost[] {
+export function listDataHosts(
+  { redis, localHost }: Topology,
+  getHost: (id: NodeId) => HostAgent,
+): DataHost[] {
   const hosts = redis.nodes.map(({ id, hostName = "" }): DataHost => {
     const getBackups = () => getHost(id).api.backups;
     return {

@@ -104,7 +104,9 @@ export class HostsClusterStore extends FileClusterStore {
     const { group } = this;
     const listHolders = async () => {
       const results = await group.observe((api) => api.blobs.exists(name), group.peers);
-      return results.flatMap((result) => ("value" in result && result.value ? [group.get(result.hostName)] : []));
+      return results.flatMap((result) =>
+        "value" in result && result.value ? [group.get(result.hostName)] : [],
+      );
     };
     return {
       exists: async () => (await local.exists()) || (await listHolders()).length > 0,

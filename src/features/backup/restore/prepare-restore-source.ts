@@ -345,7 +345,9 @@ async function convertAndMeasureDataAtPath(
   const { ctx, action, signal, dir } = request;
   const stats = await stat(path).catch((cause: unknown) => {
     const { localHost } = ctx.topology;
-    throw new VedetteError(`${action}: reading ${path}${localHost === null ? "" : ` on host ${localHost}`}`, { cause });
+    throw new VedetteError(`${action}: reading ${path}${localHost === null ? "" : ` on host ${localHost}`}`, {
+      cause,
+    });
   });
   const rdb = join(dir, "dump.rdb");
   if (stats.isDirectory()) await convertAofToRdb(request, path, rdb);

@@ -96,7 +96,7 @@ export class DirectoryBackupStore implements BackupStore {
     name: string,
     content: Readable,
     { cluster, signal }: BackupStoreWriteOptions,
- modifiedAtMs?: number,
+    modifiedAtMs?: number,
   ): Promise<boolean> {
     return this.withTempFile(name, cluster, async (temporary, path) => {
       await pipeline(

@@ -1,4 +1,12 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
@@ -37,7 +45,8 @@ beforeEach(async () => {
 });
 afterEach(() => rmSync(dir, { recursive: true }));
 
-const create = (name: string, content: string) => store.create(name, Readable.from([Buffer.from(content)]), OPTIONS);
+const create = (name: string, content: string) =>
+  store.create(name, Readable.from([Buffer.from(content)]), OPTIONS);
 const listNames = async () => (await store.list()).map(({ name }) => name);
 const listFilesByHost = () => HOSTS.map((name) => readdirSync(join(dir, name)));
 const readOn = (host: string, name: string) => readFileSync(join(dir, host, name), "utf8");

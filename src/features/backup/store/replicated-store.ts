@@ -153,7 +153,9 @@ export class ReplicatedBackupStore implements BackupStore {
     names?: readonly string[],
   ): Promise<{ reachable: BackupHost[]; files: Map<string, FileCopies> }> {
     const listings = new Map<BackupHost, BackupFileCopy[]>();
-    const errors = await callEach(this.hosts, async (host) => listings.set(host, await host.backups.list(names)));
+    const errors = await callEach(this.hosts, async (host) =>
+      listings.set(host, await host.backups.list(names)),
+    );
     const reachable = this.hosts.filter((host) => listings.has(host));
     if (reachable.length === 0) throw this.createError("listing the files", errors);
     for (const host of this.hosts.filter((each) => !listings.has(each)))
@@ -191,7 +193,9 @@ export class ReplicatedBackupStore implements BackupStore {
 function groupCopiesByFile(all: readonly HostCopy[]): Map<string, FileCopies> {
   const byName = new Map<string, HostCopy[]>();
   for (const copy of all) {
-    const name = copy.name.endsWith(TOMBSTONE_SUFFIX) ? copy.name.slice(0, -TOMBSTONE_SUFFIX.length) : copy.name;
+    const name = copy.name.endsWith(TOMBSTONE_SUFFIX)
+      ? copy.name.slice(0, -TOMBSTONE_SUFFIX.length)
+      : copy.name;
     byName.set(name, [...(byName.get(name) ?? []), copy]);
   }
   const classify = (name: string, entries: HostCopy[]): FileCopies => {
@@ -218,8 +222,13 @@ async function callEach<T>(items: readonly T[], work: (item: T) => Promise<unkno
 }
 
 /** Returns the hosts with their free space, the largest first. A host whose space is unknown has none. */
-async function sortByFreeSpace(hosts: readonly BackupHost[]): Promise<{ host: BackupHost; freeBytes: number }[]> {
-  const measure = async (host: BackupHost) => ({ host, freeBytes: await host.backups.getFreeBytes().catch(() => 0) });
+async function sortByFreeSpace(
+  hosts: readonly BackupHost[],
+): Promise<{ host: BackupHost; freeBytes: number }[]> {
+  const measure = async (host: BackupHost) => ({
+    host,
+    freeBytes: await host.backups.getFreeBytes().catch(() => 0),
+  });
   return (await Promise.all(hosts.map(measure))).toSorted((a, b) => b.freeBytes - a.freeBytes);
 }
 
@@ -232,7 +241,8 @@ async function copyFile(source: HostCopy, to: BackupHost, options: BackupStoreWr
       next: `free up disk space on host ${to.name}, or run \`vedette backup prune\``,
     });
   // A name that is taken is not an error: the hosts may share a network file system.
-  if (!isManifest(name)) return void (await upload(to, name, version, await host.backups.open(name), options));
+  if (!isManifest(name))
+    return void (await upload(to, name, version, await host.backups.open(name), options));
   const text = await host.backups.read(name, bytes);
   if (text === null) return; // deleted since it was listed
   if (tryParseJson(text) == null) throw new VedetteError(`${name} is damaged on host ${host.name}`);
