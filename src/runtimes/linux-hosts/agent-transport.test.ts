@@ -37,6 +37,11 @@ describe("calls to an agent", () => {
     expect(await api.control.start("x", undefined)).toEqual(["x"]);
   });
 
+  it("passes a last argument that is null", async () => {
+    const api = await serve({ data: { unpinFiles: async (...args: unknown[]) => args } });
+    expect(await api.data.unpinFiles("x", "backup", null)).toEqual(["x", "backup", null]);
+  });
+
   it("streams uploads and downloads", async () => {
     const content = "x".repeat(1_000_000);
     const api = await serve({

@@ -184,7 +184,7 @@ export class AgentConnection {
     const upload = args.at(-1) instanceof Readable ? (args.at(-1) as Readable) : null;
     // JSON would turn an omitted last argument into null.
     const text = JSON.stringify(
-      args.slice(0, args.findLastIndex((arg) => arg !== undefined && arg !== upload) + 1),
+      args.slice(0, args.findLastIndex((arg) => arg !== undefined && !(arg instanceof Readable)) + 1),
     );
     const headers = upload === null ? {} : { [ARGS_HEADER]: encodeURIComponent(text) };
     return new Promise((resolve, reject) => {
