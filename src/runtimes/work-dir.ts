@@ -1,4 +1,5 @@
-import { mkdir, mkdtemp, rm } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { mkdir, mkdtemp, readdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { Topology } from "../config/topology.ts";
 
@@ -21,4 +22,17 @@ export async function withPrivateTempDir<T>(
   } finally {
     await rm(root, { recursive: true, force: true });
   }
+}
+
+/**
+ * How long the files of a forwarded command are kept, in ms. This exceeds any command's duration, because an
+ * interrupted restore reads its file again and a report may be downloaded later.
+ */
+export const UPLOAD_RETENTION_MS = 24 * 3_600_000;
+
+/** Deletes the entries of `dir` that were last modified before `before` (Unix ms). */
+export async function deleteOldUploads(dir: string, before: number): Promise<void> {
+  if (!existsSync(dir)) return; // no command has uploaded a file yet
+  for (const entry of (await readdir(dir)).map((name) => join(dir, name)))
+    if ((await stat(entry)).mtimeMs < before) await rm(entry, { recursive: true, force: true });
 }

@@ -1,6 +1,4 @@
-import { existsSync } from "node:fs";
-import { readdir, rm, stat, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { writeFile } from "node:fs/promises";
 import { describeError } from "../../base/errors.ts";
 import {
   POD_LIVENESS_FILE,
@@ -8,15 +6,11 @@ import {
   POD_UPLOADS_DIR,
 } from "../../render/kubernetes/pod-paths.ts";
 import type { Reporter } from "../../base/reporter.ts";
+import { deleteOldUploads, UPLOAD_RETENTION_MS } from "../work-dir.ts";
 
 /** The heartbeat interval in ms. Several heartbeats fit between two liveness probes. */
 const HEARTBEAT_INTERVAL_MS = 5_000;
 const CLEANUP_INTERVAL_MS = 10 * 60_000;
-/**
- * How long the files of a command are kept, in ms. This exceeds any command's duration, because an
- * interrupted restore reads its file again and a report may be downloaded later.
- */
-const UPLOAD_RETENTION_MS = 24 * 3_600_000;
 
 /**
  * Starts the housekeeping of the supervisor's pod, which runs until the process exits. It touches the
@@ -48,11 +42,4 @@ function runPeriodically(intervalMs: number, work: () => Promise<void>, log: Rep
     );
   attempt();
   setInterval(attempt, intervalMs).unref();
-}
-
-/** Deletes the entries of `dir` that were last modified before `before` (Unix ms). */
-export async function deleteOldUploads(dir: string, before: number): Promise<void> {
-  if (!existsSync(dir)) return; // no command has uploaded a file yet
-  for (const entry of (await readdir(dir)).map((name) => join(dir, name)))
-    if ((await stat(entry)).mtimeMs < before) await rm(entry, { recursive: true, force: true });
 }
