@@ -16,12 +16,14 @@ import { DrillFaultReverter } from "../runtimes/linux-hosts/drill-fault-reverter
 import { HostGroup } from "../runtimes/linux-hosts/host-group.ts";
 import { StateReplica } from "../runtimes/linux-hosts/state-replica.ts";
 import { getLockHolder } from "../state/file-locks.ts";
+import { deleteOldUploads, UPLOAD_RETENTION_MS } from "../runtimes/work-dir.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { createFileWriter, createProcessLogger, writeToStdout } from "../terminal/process-logger.ts";
 
 /** How often the agent fetches the other hosts' changes, in ms. Only the history and missed writes depend on it. */
 const PULL_INTERVAL_MS = 2_000;
 const LOCK_CHECK_INTERVAL_MS = 1_000;
+const CLEANUP_INTERVAL_MS = 10 * 60_000;
 
 let log = createProcessLogger("agent", null);
 
@@ -56,6 +58,12 @@ async function runAgent(args: string[]): Promise<never> {
     () => runLoggingErrors("releasing expired locks", () => locks.releaseExpired()),
     LOCK_CHECK_INTERVAL_MS,
   );
+  setInterval(() => {
+    for (const dir of Object.values(paths.transfers))
+      deleteOldUploads(dir, Date.now() - UPLOAD_RETENTION_MS).catch((error: unknown) =>
+        errors.reportOnce(`deleting old files in ${dir}: ${describeError(error)}`),
+      );
+  }, CLEANUP_INTERVAL_MS);
 
   const backups = createHostBackupFiles(getBackupDir(topology));
   const service = addDiagnostics(topology, createAgentService(topology, locks, replica, backups));

@@ -28,6 +28,8 @@ export function getStatePaths(topology: Topology) {
     startScript: join(root, "bin", "node-start.sh"),
     /** Server binaries that a package upgrade replaced, kept for rollback. */
     replacedBinaries: join(root, "bin", "replaced"),
+    /** The files that a workstation sends to a command on a plain host, or receives from it. */
+    transfers: { files: join(root, "transfers", "files"), secrets: join(root, "transfers", "secrets") },
     positions: join(run, "positions.json"),
     pause: join(run, "pause.json"),
     /** Exists while a password rotation is in progress; see state/rotation-record.ts. */

@@ -157,8 +157,13 @@ export function planFileTransfers(
   );
 }
 
+/** Returns the command's name in a command line without `--file` and `--runtime`. */
+export function findCommandName(argv: readonly string[]): string | undefined {
+  return argv.find((word, index) => !word.startsWith("-") && argv[index - 1] !== "--exclude-host");
+}
+
 function listFileArguments(argv: readonly string[], { args, options }: ParsedArguments): FileArgument[] {
-  const command = argv.find((word) => !word.startsWith("-"));
+  const command = findCommandName(argv);
   const { output, report, json, identity, from } = options;
   const candidates: [flag: string | null, path: unknown, use: FileArgument["use"]][] = [
     [null, command === "restore" && args.find(isRestorePath), "dump"],

@@ -1,5 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { createInterface } from "node:readline";
+import type { Readable } from "node:stream";
 import { VedetteError } from "../../base/errors.ts";
 import { getHostUnitName } from "../../config/settings/host-settings.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -111,6 +113,8 @@ export interface RemoteCommandOptions {
   sshArgs?: readonly string[];
   /** Sends the command's stdout to stderr, because it is not the result of the user's command. */
   isPreparation?: boolean;
+  /** Rewrites each line of output, which must be text. Not applied on a terminal, where the command draws. */
+  rewriteLine?: (line: string) => string;
 }
 
 /**
@@ -124,7 +128,7 @@ export async function runOnHost(
   { io, topology }: Pick<WorkstationInvocation, "io" | "topology">,
   session: SshSession,
   argv: readonly string[],
-  { wrapper = [], sshArgs = [], isPreparation = false }: RemoteCommandOptions = {},
+  { wrapper = [], sshArgs = [], isPreparation = false, rewriteLine }: RemoteCommandOptions = {},
 ): Promise<number> {
   const marker = `VEDETTE_SESSION=${randomUUID()}`;
   const variables = FORWARDED_VARIABLES.flatMap((name) =>
@@ -134,11 +138,16 @@ export async function runOnHost(
   const relay = session.hold("relaying signals", ["bash", "-c", SIGNAL_RELAY_SCRIPT, "bash", marker]);
   // A terminal merges stderr into stdout, so request one only if neither is redirected.
   const terminalArgs = io.terminal && io.interactive ? ["-tt", "-e", "none", "-q"] : [];
+  const output = rewriteLine === undefined || terminalArgs.length > 0 ? "inherit" : "pipe";
   const child = session.spawn(
     [...command, getLauncherPath(topology.name), ...argv],
-    ["inherit", isPreparation ? process.stderr : "inherit", "inherit"],
+    ["inherit", isPreparation ? process.stderr : output, output],
     [...terminalArgs, ...sshArgs],
   );
+  const relays = [
+    relayLines(child.stdout, (line) => io.out(rewriteLine?.(line) ?? line)),
+    relayLines(child.stderr, (line) => io.log(rewriteLine?.(line) ?? line)),
+  ];
   const handlers = {
     SIGINT: () => relay.send("INT"),
     SIGTERM: () => relay.send("TERM"),
@@ -148,6 +157,7 @@ export async function runOnHost(
   let code = SSH_FAILURE_CODE;
   try {
     code = await waitForSsh(child);
+    if (code !== SSH_FAILURE_CODE) await Promise.all(relays);
   } finally {
     for (const [signal, handler] of Object.entries(handlers)) process.off(signal, handler);
     if (code !== SSH_FAILURE_CODE) relay.send("done");
@@ -160,6 +170,10 @@ export async function runOnHost(
       next: "an operation finishes or stops cleanly on the host by itself; run `vedette status` and `vedette history` to see the result",
     },
   );
+}
+
+async function relayLines(input: Readable | null, onLine: (line: string) => void): Promise<void> {
+  if (input !== null) for await (const line of createInterface({ input })) onLine(line);
 }
 
 /** Removes `--file` and `--runtime` from a command line, because the launcher on the host selects the cluster. */

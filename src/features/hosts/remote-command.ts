@@ -1,7 +1,13 @@
+import {
+  findCommandName,
+  runWithExternalPassword,
+  runWithFileTransfers,
+} from "../file-transfer/file-transfer.ts";
 import { runHostsCleanCommand } from "./clean-hosts.ts";
 import { runDeployingCommand } from "./deploy-command.ts";
-import { runOnHost, selectCommandHost, stripClusterOptions } from "./forward-command.ts";
+import { selectCommandHost, stripClusterOptions } from "./forward-command.ts";
 import type { WorkstationInvocation } from "./host-inspection.ts";
+import { assertTransferableOptions, createHostTransferTarget } from "./host-transfers.ts";
 
 /**
  * Runs a command for a cluster on plain hosts from a workstation. Commands that change the hosts' files run here,
@@ -14,14 +20,19 @@ export async function runHostsCommand(
   argv: readonly string[],
 ): Promise<number> {
   const hostArgs = stripClusterOptions(argv);
-  switch (hostArgs.find((word, index) => !word.startsWith("-") && hostArgs[index - 1] !== "--exclude-host")) {
+  const command = findCommandName(hostArgs);
+  const selectTarget = async () => createHostTransferTarget(invocation, await selectCommandHost(invocation));
+  switch (command) {
     case "up":
     case "restart":
     case "upgrade":
       return runDeployingCommand(invocation, hostArgs);
     case "clean":
       return runHostsCleanCommand(invocation);
+    case "adopt":
+      return runWithExternalPassword(hostArgs, await selectTarget());
     default:
-      return runOnHost(invocation, await selectCommandHost(invocation), hostArgs);
+      assertTransferableOptions(command, invocation.options);
+      return runWithFileTransfers(invocation, hostArgs, await selectTarget());
   }
 }

@@ -2,8 +2,9 @@ import { spawn, type ChildProcess, type StdioOptions } from "node:child_process"
 import { createHash } from "node:crypto";
 import { lstatSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { Readable } from "node:stream";
+import { Readable, type Writable } from "node:stream";
 import { text } from "node:stream/consumers";
+import { pipeline } from "node:stream/promises";
 import { getErrorCode, toSingleLine, VedetteError } from "../../base/errors.ts";
 import { shellQuote, shellQuoteIfNeeded } from "../../base/shell-quote.ts";
 import type { ClusterHost } from "../../config/settings/host-settings.ts";
@@ -75,6 +76,16 @@ export class SshSession {
     throw this.createError(action, code, errors);
   }
 
+  /** Like `run`, but pipes the command's stdout to `output`. Use it for large or binary output. */
+  async runToStream(action: string, command: readonly string[], output: Writable): Promise<void> {
+    const child = this.spawn(command, "pipe");
+    const { stdin, stdout, stderr } = getPipes(child);
+    stdin.end();
+    const all = Promise.all([waitForSsh(child), text(stderr), pipeline(stdout, output)]);
+    const [code, errors] = await all.finally(() => abandon(child));
+    if (code !== 0) throw this.createError(action, code, errors);
+  }
+
   /**
    * Starts a command that must exit when its standard input closes or is silent for `HEARTBEAT_TIMEOUT_S`. sshd
    * can take hours to notice a lost connection.
@@ -124,13 +135,17 @@ export class SshSession {
     return [...this.listConfigArgs(), ...options.flatMap((option) => ["-o", option])];
   }
 
+  /** Returns the shell command with which the user can log in to the host. */
+  formatLoginCommand(): string {
+    return ["ssh", ...this.listConfigArgs(), this.host.ssh].map(shellQuoteIfNeeded).join(" ");
+  }
+
   private listConfigArgs(): string[] {
     return this.sshConfig === null ? [] : ["-F", this.sshConfig];
   }
 
   private createError(action: string, code: number, stderr: string): VedetteError {
-    const login = ["ssh", ...this.listConfigArgs(), this.host.ssh].map(shellQuoteIfNeeded).join(" ");
-    const { reason, next } = explainSshFailure(code, stderr, login) ?? {
+    const { reason, next } = explainSshFailure(code, stderr, this.formatLoginCommand()) ?? {
       reason: `${action}: ${stderr.trim().replace(/^vedette: /, "") || `exit code ${code}`}`,
       next: null,
     };
