@@ -22,7 +22,7 @@ import type { OwnBackupOrigin } from "../state/backup-origin.ts";
 import type { ConfigValidationSandbox } from "./validation-sandbox.ts";
 import type { EffectiveAccess } from "./access-settings.ts";
 import type { CertificateInfo } from "../certificates/pem.ts";
-import type { DataHost } from "./data-hosts.ts";
+import type { BackupHost } from "./backup-hosts.ts";
 
 /** A resource that `clean` deletes. */
 export interface OwnedResource {
@@ -167,8 +167,8 @@ export interface Runtime extends ObservingRuntime {
   readonly passwords: PasswordRotator;
   readonly certificates: CertificateManager;
   readonly binaries: RedisBinaryProvider;
-  /** The plain hosts that run a data node, this host first. Null for the other runtimes. */
-  readonly dataHosts: readonly DataHost[] | null;
+  /** The plain hosts that store backups, which are those with a data node. Null for the other runtimes. */
+  readonly backupHosts: readonly BackupHost[] | null;
   /** Null if this runtime does not reconfigure the addresses and access settings of running nodes. */
   readonly accessMigration: RuntimeAccessMigrator | null;
   /** Null on Kubernetes, where `vedette clean` deletes the objects with kubectl. */

@@ -12,7 +12,7 @@ export function createFakeRuntime(parts: RuntimeParts = {}): Runtime {
     processMonitor: null,
     conflicts: null,
     auxServices: null,
-    dataHosts: null,
+    backupHosts: null,
     accessMigration: null,
     resources: null,
     diagnostics: null,

@@ -100,7 +100,9 @@ async function isAlreadyCollected(
   if (Number.parseInt(prefix, 10) > divergence.epoch || !(await isDivergenceHandled(store, divergence)))
     return false;
   const entries = await readLostWrites(store);
-  return !entries.some(({ id, commands }) => id === formatLostWritesId(divergence.at, divergence.from) && commands === null);
+  return !entries.some(
+    ({ id, commands }) => id === formatLostWritesId(divergence.at, divergence.from) && commands === null,
+  );
 }
 
 /** Returns true if a node has preserved files that `collectLostWrites` has not processed yet. */

@@ -144,7 +144,7 @@ export function createDockerRuntime(
     passwords: createPasswordRotator(docker),
     certificates: createDockerCertificateManager(docker),
     binaries: createBinaryProvider(docker),
-    dataHosts: null,
+    backupHosts: null,
     accessMigration: createAccessMigrator(docker),
     resources: createResourceCleaner(docker),
     diagnostics: {

@@ -143,7 +143,7 @@ export function createKubernetesRuntime(
     certificates: createCertificateManager(cluster),
     // The supervisor's pod uses the nodes' image, so its binaries are the nodes' binaries.
     binaries: createLocalBinaryProvider(cluster, async (id) => pods.getImage(id)),
-    dataHosts: null,
+    backupHosts: null,
     accessMigration: null,
     resources: null,
     diagnostics: null,

@@ -15,7 +15,7 @@ import type {
 import type { RedisBinaryProvider, SupervisorControl } from "../runtime.ts";
 import type { NodeId } from "../../config/topology.ts";
 import type { AgentLocks } from "./agent-locks.ts";
-import type { HostBackupFiles } from "../data-hosts.ts";
+import type { HostBackupFiles } from "../backup-hosts.ts";
 
 /** A log file on a host. `identity` stays the same when the file is rotated. */
 export interface RemoteLogFile {
@@ -99,7 +99,6 @@ export interface AgentApi {
     deleteAll(): Promise<void>;
   };
   backups: HostBackupFiles;
-  memory: { getFreeBytes(): Promise<number> };
   blobs: {
     exists(name: string): Promise<boolean>;
     read(name: string): Promise<Readable>;

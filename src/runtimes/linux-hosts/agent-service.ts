@@ -1,6 +1,5 @@
 import { randomUUID } from "node:crypto";
 import { createReadStream, createWriteStream, existsSync, statSync } from "node:fs";
-import { freemem } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
@@ -82,19 +81,22 @@ export function createAgentService(
       },
     },
     effectiveConfig: local.effectiveConfig,
-    data: { ...pickMethods(local.data, [
-      "getDiskUsage",
-      "setAside",
-      "linkAside",
-      "restoreAside",
-      "deleteAside",
-      "list",
-      "read",
-      "pinFile",
-      "unpinFiles",
-      "readConfig",
-      "install",
-    ]), pinAofFiles: createSingleAofPinner(local.data) },
+    data: {
+      ...pickMethods(local.data, [
+        "getDiskUsage",
+        "setAside",
+        "linkAside",
+        "restoreAside",
+        "deleteAside",
+        "list",
+        "read",
+        "pinFile",
+        "unpinFiles",
+        "readConfig",
+        "install",
+      ]),
+      pinAofFiles: createSingleAofPinner(local.data),
+    },
     auxServices: {
       inspect: async () =>
         ((await auxServices?.inspect()) ?? []).map((service) =>
@@ -122,7 +124,6 @@ export function createAgentService(
     host: createHostFactsReader(topology),
     uploads: createUploadArea(join(paths.root, "uploads")),
     backups,
-    memory: { getFreeBytes: async () => freemem() },
     blobs: {
       exists: (name) => store.getBlob(name).exists(),
       read: async (name) => Readable.from(store.getBlob(name).read()),

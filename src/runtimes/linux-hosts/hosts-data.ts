@@ -1,7 +1,7 @@
 import { createReadStream, createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
 import type { NodeId, Topology } from "../../config/topology.ts";
-import type { DataHost } from "../data-hosts.ts";
+import type { BackupHost } from "../backup-hosts.ts";
 import { getTaskHardLinkDir, type FileToInstall, type NodeDataFileManager } from "../node-data.ts";
 import type { HostAgent } from "./host-group.ts";
 
@@ -59,17 +59,15 @@ export function createHostsDataFileManager(
   };
 }
 
-/** Lists the hosts that run a data node, this host first. */
-export function listDataHosts(
+/** Lists the hosts that run a data node, this host first, so that reads prefer it. */
+export function listBackupHosts(
   { redis, localHost }: Topology,
   getHost: (id: NodeId) => HostAgent,
-): DataHost[] {
-  const hosts = redis.nodes.map(({ id, hostName = "" }): DataHost => {
+): BackupHost[] {
+  const hosts = redis.nodes.map(({ id, hostName = "" }): BackupHost => {
     const getBackups = () => getHost(id).api.backups;
     return {
       name: hostName,
-      node: id,
-      getFreeMemory: async () => getHost(id).api.memory.getFreeBytes(),
       backups: {
         // Every access to the store starts with a listing, so a lost host must not delay it.
         list: async (names) => getHost(id).callQuickly((api) => api.backups.list(names)),

@@ -31,7 +31,7 @@ import type {
 import { HostUnreachableError } from "./agent-transport.ts";
 import { HostGroup, listHostValues, type HostAgent } from "./host-group.ts";
 import { createHostsAuxServices } from "./hosts-aux-services.ts";
-import { createHostsDataFileManager, listDataHosts } from "./hosts-data.ts";
+import { createHostsDataFileManager, listBackupHosts } from "./hosts-data.ts";
 import { HostsClusterStore } from "./hosts-store.ts";
 import { RemoteLogMirrors } from "./remote-logs.ts";
 import { getHostNodeId } from "../../config/settings/host-settings.ts";
@@ -148,7 +148,7 @@ export function createHostsRuntime(
         return new Map(group.members.map(({ name }, index) => [name, versions[index] ?? ""]));
       },
     },
-    dataHosts: listDataHosts(topology, getHost),
+    backupHosts: listBackupHosts(topology, getHost),
     accessMigration: null,
     resources: null,
     diagnostics: createDiagnostics(cluster),

@@ -135,7 +135,7 @@ export function createLocalRuntime(
       const process = findLiveProcess(id, paths);
       return process === null ? null : preserveRunningBinary(process.pid, paths);
     }),
-    dataHosts: null,
+    backupHosts: null,
     accessMigration: createLocalAccessMigrator(host, (id) => requireNode(topology, id), {
       getPendingMigration: async (id) => ({
         changes: await config.getPendingChanges(id),

@@ -13,7 +13,7 @@ import { ReplicatedBackupStore } from "./replicated-store.ts";
  * `to` is null. On plain hosts, the configured directory is replicated, and any other one is on this host.
  */
 export async function openBackupStore(
-  { topology, runtime }: { topology: Topology; runtime: Pick<Runtime, "dataHosts"> },
+  { topology, runtime }: { topology: Topology; runtime: Pick<Runtime, "backupHosts"> },
   to: string | null,
   cwd: string,
   onWarning: (line: string) => void = () => {},
@@ -22,9 +22,9 @@ export async function openBackupStore(
   if (to === null && backup.s3 !== null) return openS3Store(backup.s3);
   if (to?.includes("://")) return openS3Store(resolveBucketSettings(to, backup.s3));
   const dir = to === null ? backup.dir : resolve(cwd, to);
-  if (runtime.dataHosts === null) return new DirectoryBackupStore(dir);
+  if (runtime.backupHosts === null) return new DirectoryBackupStore(dir);
   if (dir === backup.dir || dir === getBackupDir(topology))
-    return new ReplicatedBackupStore(getBackupDir(topology), runtime.dataHosts, onWarning);
+    return new ReplicatedBackupStore(getBackupDir(topology), runtime.backupHosts, onWarning);
   onWarning(`warning: using ${dir} on host ${topology.localHost} only, because it is not backup.dir`);
   return new DirectoryBackupStore(dir);
 }

@@ -2,7 +2,7 @@ import { PassThrough, type Readable } from "node:stream";
 import prettyBytes from "pretty-bytes";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { tryParseJson } from "../../../base/file-reads.ts";
-import type { BackupFileCopy, DataHost } from "../../../runtimes/data-hosts.ts";
+import type { BackupFileCopy, BackupHost } from "../../../runtimes/backup-hosts.ts";
 import {
   RESERVED_DISK_BYTES,
   type BackupFileDeleteOutcome,
@@ -11,7 +11,6 @@ import {
   type BackupStoreWriteOptions,
 } from "./backup-store.ts";
 
-type BackupHost = Pick<DataHost, "name" | "backups">;
 type HostCopy = BackupFileCopy & { host: BackupHost };
 
 /** A write fails unless this many hosts store it, or all reachable hosts if there are fewer. */

@@ -1,12 +1,8 @@
 import type { Readable } from "node:stream";
-import type { NodeId } from "../config/topology.ts";
 
-/** A plain host that runs a data node. Its methods reject if the host is unreachable or excluded. */
-export interface DataHost {
+/** A plain host that stores backups. Its methods reject if the host is unreachable or excluded. */
+export interface BackupHost {
   name: string;
-  node: NodeId;
-  /** Returns the memory that the host's processes can still allocate, in bytes. */
-  getFreeMemory(): Promise<number>;
   backups: HostBackupFiles;
 }
 
