@@ -35,6 +35,17 @@ describe("findings about hosts", () => {
     ]);
   });
 
+  it("names the way out when the master's host is lost and all replicas have restarted", () => {
+    const { topology, snapshot } = buildHostsSnapshot({ a: "lost" });
+    const nodes = snapshot.nodes.map((node) => ({ ...node, priority: 0 }));
+    expect(
+      evaluateFindings(topology, { ...snapshot, nodes }).find(({ code }) => code === "MASTER_DOWN"),
+    ).toMatchObject({
+      message: expect.stringContaining("the cluster is waiting for host a"),
+      action: expect.stringContaining("vedette up --force-master NODE --exclude-host a"),
+    });
+  });
+
   it("reports only the agent when the host's node and Sentinel reply", () => {
     expect(listProblems({ b: "agent-down" })).toMatchObject([
       {

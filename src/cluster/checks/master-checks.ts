@@ -23,7 +23,7 @@ export function checkMaster(view: SnapshotWithTopology): Finding[] {
     checkMasterMajority(view),
     checkUnmanagedMaster(view),
     checkAdoption(view),
-    checkMasterDown(view),
+    checkWaitingForMasterHost(view) ?? checkMasterDown(view),
     checkMasterRole(view),
     ...checkStaleMasters(view),
     ...checkFencedMasters(view),
@@ -113,6 +113,23 @@ function checkAdoption({ topology, snapshot, reachableSentinels }: SnapshotWithT
     `the adopted server ${server} was replaced by ${topology.name} and replicates from the master, so a rollback is still possible`,
     "when no client uses that server, stop it and run vedette adopt --commit; to make it master again, run vedette adopt --rollback",
   );
+}
+
+/**
+ * Reports that the cluster waits for the master's host, because every running replica has restarted since it was last
+ * in sync, as after a power cut of all hosts.
+ */
+function checkWaitingForMasterHost({ master, masterUp, snapshot }: SnapshotWithTopology): Finding | null {
+  if (master === null || masterUp) return null;
+  const host = snapshot.hostByNode?.get(master.node);
+  if (host === undefined || !snapshot.unreachableHosts?.has(host)) return null;
+  const running = snapshot.nodes.filter(({ state }) => state === "up");
+  if (running.length === 0 || running.some(({ role, priority }) => role !== "replica" || priority !== 0))
+    return null;
+  return createFinding("MASTER_DOWN", "error", master.node, {
+    message: `the cluster is waiting for host ${host}: its master ${master.node} may have writes that ${formatList(running.map(({ node }) => node))} did not receive, so no replica is eligible for promotion`,
+    action: `start host ${host}; if it will not return, run vedette up --force-master NODE --exclude-host ${host}, which discards the writes that NODE lacks`,
+  });
 }
 
 /**
