@@ -1,18 +1,223 @@
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { measureWritesOnHosts } from "../support/host-writers.ts";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { resolve } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { cutPower, fillDisk, partition, wipeHost } from "../support/host-faults.ts";
+import { HostWriters, measureWritesOnHosts, type HostWriteReport } from "../support/host-writers.ts";
 import { HostsCluster } from "../support/hosts-cluster.ts";
-import { CAN_INJECT_FAULTS, controlHost } from "../support/test-hosts.ts";
+import { CAN_INJECT_FAULTS, controlHost, restoreHosts, runScriptOnHost } from "../support/test-hosts.ts";
+import { waitFor } from "../support/wait-timeout.ts";
 
-describe.runIf(CAN_INJECT_FAULTS)("host failures", () => {
-  const cluster = new HostsCluster();
+// Every test has a client on each host, and ends with a healthy cluster.
 
-  beforeAll(() => cluster.create());
+/** Longer than `downAfter`, so that the Sentinels would have failed over. */
+const LONG_FAULT_MS = 12_000;
+
+let cluster: HostsCluster;
+let masterHost: string;
+let replicaHosts: [string, string];
+
+/** Creates a cluster for the tests of the enclosing `describe`, and finds its master before each test. */
+function useCluster(yaml: string): void {
+  beforeAll(() => (cluster = new HostsCluster()).create(yaml));
   afterAll(() => cluster.destroy());
+  beforeEach(async () => {
+    await restoreHosts();
+    await cluster.waitUntilHealthy();
+    masterHost = await cluster.getMasterHost();
+    replicaHosts = cluster.hosts.filter((host) => host !== masterHost) as [string, string];
+  });
+}
 
-  it("loses no write when the master's host reboots", async () => {
-    const host = await cluster.getMasterHost();
-    const { lost } = await measureWritesOnHosts(cluster, () => controlHost("reboot", host));
+/** Writes during a fault. Expects that no confirmed write is lost, and that every other lost write is reported. */
+async function expectSafeWrites(fault: (writers: HostWriters) => Promise<unknown>): Promise<HostWriteReport> {
+  const earlierReports = cluster.lostWrites.length;
+  const report = await measureWritesOnHosts(cluster, fault);
+  expect(report.confirmedLost).toEqual([]);
+  const isReported = await cluster.hasReportedLostWrites(report.lost.length, earlierReports);
+  expect(isReported, `${report.lost.length} lost writes are reported`).toBe(true);
+  return report;
+}
+
+/** Returns a function that waits until the clients write to a master other than their current one. */
+function untilFailover(writers: HostWriters): () => Promise<void> {
+  const { master } = writers;
+  return () => writers.waitForFailover(master);
+}
+
+describe.runIf(CAN_INJECT_FAULTS)("host failures with the default durability", () => {
+  useCluster("");
+
+  it("loses no confirmed write when the master's host loses power and returns before down-after", async () => {
+    const earlierReports = cluster.lostWrites.length;
+    await expectSafeWrites(() => cutPower([masterHost]));
+    expect(await cluster.getMasterHost()).not.toBe(masterHost);
+    expect(await cluster.hasReportedLostWrites(Infinity, earlierReports)).toBe(true);
+  });
+
+  it("loses no confirmed write when the master's host stays off until after the failover", async () => {
+    await expectSafeWrites((writers) => cutPower([masterHost], untilFailover(writers)));
+  });
+
+  it("switches over, and neither loses nor reports a write, when the master's host reboots", async () => {
+    const earlierReports = cluster.lostWrites.length;
+    const { lost } = await expectSafeWrites(() => controlHost("reboot", masterHost));
     expect(lost).toEqual([]);
-    expect(await cluster.getMasterHost()).not.toBe(host);
+    expect(await cluster.getMasterHost()).not.toBe(masterHost);
+    const log = `${cluster.topology.stateDir}/log/${cluster.getNode(masterHost)}.log`;
+    expect(await runScriptOnHost(masterHost, `cat ${log}`)).toContain("switchover completed");
+    await cluster.collectLostWrites();
+    expect(cluster.lostWrites.slice(earlierReports)).toEqual([]);
+  });
+
+  it("loses no write when all hosts reboot at the same time", async () => {
+    const rebootAll = () => Promise.all(cluster.hosts.map((host) => controlHost("reboot", host)));
+    expect((await expectSafeWrites(rebootAll)).lost).toEqual([]);
+  });
+
+  it("fences a partitioned master before it is replaced, and reports the writes that it accepted", async () => {
+    let writes: HostWriters["writes"] = [];
+    const { lost } = await expectSafeWrites((writers) => {
+      ({ writes } = writers);
+      return partition([masterHost], untilFailover(writers));
+    });
+    const oldMaster = writes[0]!.master;
+    const replacedAt = writes.find(({ master }) => master !== oldMaster)!.at;
+    expect(writes.filter(({ master, at }) => master === oldMaster && at > replacedAt)).toEqual([]);
+    expect(lost.length).toBeGreaterThan(0);
+  });
+
+  it("keeps the master and every write when only one replica's host cannot reach it", async () => {
+    const { lost } = await expectSafeWrites((writers) =>
+      partition([masterHost, replicaHosts[0]], () =>
+        delay(LONG_FAULT_MS).then(() => writers.waitForWrites()),
+      ),
+    );
+    expect(lost).toEqual([]);
+    expect(await cluster.getMasterHost()).toBe(masterHost);
+  });
+
+  it("promotes the replica with the confirmed writes when the master fails in a one-sided partition", async () => {
+    await expectSafeWrites((writers) =>
+      partition([masterHost, replicaHosts[0]], async () => {
+        await writers.waitForWrites();
+        await cutPower([masterHost], untilFailover(writers));
+      }),
+    );
+    expect(await cluster.getMasterHost()).toBe(replicaHosts[1]);
+  });
+
+  it("reports that writes may be lost when all hosts lose power", async () => {
+    const earlierReports = cluster.lostWrites.length;
+    await measureWritesOnHosts(cluster, () => cutPower(cluster.hosts));
+    expect(await cluster.hasReportedLostWrites(Infinity, earlierReports)).toBe(true);
+    expect(cluster.lostWrites.at(-1)?.cause).toContain("lost power");
+  });
+
+  it("fails over when the master's disk is full, and recovers when space is freed", async () => {
+    await expectSafeWrites((writers) => fillDisk(masterHost, untilFailover(writers)));
+  });
+
+  it("keeps accepting writes while a replica's disk is full, and recovers when space is freed", async () => {
+    const { lost } = await expectSafeWrites((writers) =>
+      fillDisk(replicaHosts[0], () => delay(LONG_FAULT_MS).then(() => writers.waitForWrites())),
+    );
+    expect(lost).toEqual([]);
+  });
+
+  it("loses no write when two operators request a switchover at the same time", async () => {
+    const { lost } = await expectSafeWrites(async () => {
+      const results = await Promise.all(
+        replicaHosts.map((host) => cluster.runOn(host, "switchover", "--yes")),
+      );
+      expect(results.map(({ code }) => code)).toContain(0);
+    });
+    expect(lost).toEqual([]);
+  });
+
+  it("loses no write when the master's host reboots during a switchover from another host", async () => {
+    const { lost } = await expectSafeWrites(() =>
+      Promise.all([
+        cluster.runOn(replicaHosts[0], "switchover", "--yes"),
+        waitForOperation().then(() => controlHost("reboot", masterHost)),
+      ]),
+    );
+    expect(lost).toEqual([]);
+  });
+
+  it.each([["switchover"], ["restart"], ["backup"], ["up"]])(
+    "loses no write when the workstation disconnects during `%s`, and runs the command again",
+    async (command) => {
+      if (command === "up") cluster.configure("redis: { config: { maxmemory: 300mb } }");
+      const { lost } = await expectSafeWrites(async () => {
+        const args = [resolve("dist/vedette.js"), command, "--yes"];
+        const child = spawn(process.execPath, args, { cwd: cluster.dir, detached: true, stdio: "ignore" });
+        const exited = once(child, "exit");
+        await waitForOperation();
+        process.kill(-child.pid!, "SIGKILL"); // includes its ssh processes
+        expect(await exited).toEqual([null, "SIGKILL"]);
+        const runAgain = async () => (await cluster.run(command, "--yes")).code === 0;
+        await waitFor(`a second ${command}`, runAgain, { timeoutMs: 180_000, intervalMs: 2_000 });
+      });
+      expect(lost).toEqual([]);
+    },
+  );
+});
+
+/** Waits until a command holds a lock on the master's host. */
+async function waitForOperation(): Promise<void> {
+  const locks = `${cluster.topology.stateDir}/run/locks`;
+  const isHeld = `grep -rqs --exclude-dir=supervisor --exclude-dir=records "released.: *false" ${locks}`;
+  await runScriptOnHost(masterHost, `timeout 120 sh -c 'until ${isHeld}; do sleep 0.02; done'`);
+}
+
+/** Cuts the power of all hosts, and runs `work` while only the master's host is still off. */
+async function cutPowerWithMasterLast(work: () => Promise<void>): Promise<void> {
+  await Promise.all([controlHost("stop", masterHost), cutPower(replicaHosts)]);
+  await work();
+  await controlHost("start", masterHost);
+}
+
+describe.runIf(CAN_INJECT_FAULTS)("host failures with durability: confirmed", () => {
+  useCluster("durability: confirmed");
+
+  it("loses no confirmed write when the master's host loses power and returns before down-after", async () => {
+    await expectSafeWrites(() => cutPower([masterHost]));
+  });
+
+  it("loses no confirmed write when all hosts lose power and the master's host returns first", async () => {
+    await expectSafeWrites(() => cutPower([masterHost, ...replicaHosts]));
+  });
+
+  it("waits for the master's host if it returns last, and says how to continue without it", async () => {
+    await expectSafeWrites(async ({ writes }) => {
+      await cutPowerWithMasterLast(async () => {
+        const writeCount = writes.length;
+        await delay(LONG_FAULT_MS);
+        const { out } = await cluster.runOn(replicaHosts[0], "status");
+        expect(out.replaceAll(/\s+/g, " ")).toContain(`--force-master NODE --exclude-host ${masterHost}`);
+        expect(writes).toHaveLength(writeCount);
+      });
+    });
+  });
+
+  it("continues with a forced master if the master's host does not return", async () => {
+    const writers = await HostWriters.start(cluster);
+    onTestFinished(() => writers.stop());
+    await cutPowerWithMasterLast(async () => {
+      const node = cluster.getNode(replicaHosts[0]);
+      await cluster.vedette("up", "--force-master", node, "--exclude-host", masterHost, "--yes");
+      await writers.waitForWrites();
+    });
+    await cluster.waitUntilHealthy();
+    expect(await cluster.getMasterHost()).toBe(replicaHosts[0]);
+  });
+
+  it("loses no confirmed write when the master's host is wiped, and `up` rebuilds it", async () => {
+    const { confirmedLost } = await measureWritesOnHosts(cluster, (writers) =>
+      wipeHost(cluster, masterHost, untilFailover(writers)),
+    );
+    expect(confirmedLost).toEqual([]);
   });
 });

@@ -34,6 +34,17 @@ export interface WriterTarget {
   stateDir: string;
 }
 
+export function getWriterTarget({
+  topology: { name, sentinel, redis, stateDir },
+}: HostsCluster): WriterTarget {
+  return {
+    masterName: name,
+    sentinels: sentinel.nodes.map(({ host, port }) => `${host}:${port}`),
+    replicas: getMinReplicasToWrite("confirmed", redis.nodes.length - 1),
+    stateDir,
+  };
+}
+
 /** The acknowledged writes that are missing on the master, and the longest time without a write by any client. */
 export interface HostWriteReport {
   /** Includes the confirmed writes. */
@@ -64,14 +75,7 @@ export class HostWriters {
 
   /** Starts a client on each of `hosts`, and waits until all of them have confirmed writes. */
   static async start(cluster: HostsCluster, hosts = cluster.hosts): Promise<HostWriters> {
-    const { name, sentinel, redis, stateDir } = cluster.topology;
-    const target = {
-      masterName: name,
-      sentinels: sentinel.nodes.map(({ host, port }) => `${host}:${port}`),
-      replicas: getMinReplicasToWrite("confirmed", redis.nodes.length - 1),
-      stateDir,
-    };
-    const writers = new HostWriters(target, hosts);
+    const writers = new HostWriters(getWriterTarget(cluster), hosts);
     await Promise.all(
       hosts.map((host) => writers.waitForWrites(({ client, confirmed }) => confirmed && client === host)),
     );
@@ -98,6 +102,11 @@ export class HostWriters {
     );
   }
 
+  /** Waits for confirmed writes on a master other than `master` (`HOST:PORT`). */
+  waitForFailover(master: string | undefined): Promise<void> {
+    return this.waitForWrites((write) => write.confirmed && write.master !== master);
+  }
+
   async stop(): Promise<void> {
     this.isStopped = true;
     for (const child of this.children) child.stdin?.end();
@@ -110,12 +119,18 @@ export class HostWriters {
     return times.reduce((longest, at, i) => Math.max(longest, at - (times[i - 1] ?? at)), 0);
   }
 
-  /** Stops the clients, and checks which of their writes exist on the master. May be called again later. */
+  /** Stops the clients, and checks which of their writes exist on the master. */
   async stopAndVerify(cluster: HostsCluster): Promise<HostWriteReport> {
     await this.stop();
+    return this.verify(cluster);
+  }
+
+  /** Checks which of the writes so far exist on the master. */
+  async verify(cluster: HostsCluster): Promise<HostWriteReport> {
+    const writes = [...this.writes];
     const members = await cluster.vedetteOn(cluster.firstHost, "connect-master", "--", "SMEMBERS", this.key);
     const stored = new Set(members.split("\n"));
-    const lost = this.writes.filter(({ n }) => !stored.has(String(n)));
+    const lost = writes.filter(({ n }) => !stored.has(String(n)));
     const confirmedLost = lost.filter(({ confirmed }) => confirmed);
     return { lost, confirmedLost, longestGapMs: this.getLongestGapMs() };
   }
@@ -130,7 +145,7 @@ export class HostWriters {
   private async runClient(host: string): Promise<void> {
     const { masterName, sentinels, replicas, stateDir } = this.target;
     const env = [
-      `PASSWORD_FILE=${stateDir}/secrets/application`,
+      `PASSWORD_FILE=${stateDir}/secrets/app`,
       `CA_FILE=${stateDir}/tls/ca.crt`,
       `FIRST_NUMBER=${this.runCount++ * NUMBERS_PER_RUN}`,
       "WAIT_MS=200", // a replica may sync the write to disk first

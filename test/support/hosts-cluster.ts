@@ -112,6 +112,20 @@ export class HostsCluster {
     throw new WaitTimeoutError(`the cluster is not healthy after ${timeoutMs} ms:\n${out}${err}`);
   }
 
+  /**
+   * Returns whether `vedette lost-writes` accounts for `count` lost writes within a minute. A report that writes may
+   * be lost accounts for any number.
+   *
+   * @param firstIndex the number of earlier reports in `lostWrites`, which do not count
+   */
+  async hasReportedLostWrites(count: number, firstIndex: number): Promise<boolean> {
+    const isReported = () =>
+      this.lostWrites.slice(firstIndex).reduce((sum, { commands }) => sum + (commands ?? Infinity), 0) >=
+      count;
+    const poll = async () => isReported() || this.collectLostWrites().then(isReported);
+    return (await pollUntil(poll, { timeoutMs: 60_000, intervalMs: 1_000 })) !== null;
+  }
+
   /** Moves the reports of `vedette lost-writes` to `lostWrites`. Skips those that cannot be read or deleted yet. */
   async collectLostWrites(): Promise<void> {
     const observer = this.firstHost;

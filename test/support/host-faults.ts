@@ -1,0 +1,50 @@
+import type { HostsCluster } from "./hosts-cluster.ts";
+import { controlHost, runScriptOnHost } from "./test-hosts.ts";
+
+// Host faults for the failure tests, the random faults and the benchmark. Each function also ends its fault.
+
+/** Decides how long a fault lasts. */
+export type FaultDuration = () => Promise<unknown>;
+
+const FILLER_FILE = "/var/lib/vedette-test-filler";
+
+/** Cuts the power of the hosts at the same time, and starts them in the given order. */
+export async function cutPower(hosts: readonly string[], during?: FaultDuration): Promise<void> {
+  await Promise.all(hosts.map((host) => controlHost("stop", host)));
+  await during?.();
+  for (const host of hosts) await controlHost("start", host);
+}
+
+/** Disconnects one host from the network, or two hosts from each other. */
+export async function partition(hosts: readonly string[], during: FaultDuration): Promise<void> {
+  await controlHost("cut", ...hosts);
+  await during();
+  await controlHost("heal", ...hosts);
+}
+
+/** Fills the file system of a host's `/var/lib`, including the blocks that are reserved for root. */
+export async function fillDisk(host: string, during: FaultDuration): Promise<void> {
+  await runScriptOnHost(
+    host,
+    `fallocate -l "$(df --output=avail -B1 /var/lib | tail -n 1)" ${FILLER_FILE} || true
+     cat /dev/zero >>${FILLER_FILE} || true`,
+  );
+  try {
+    await during();
+  } finally {
+    await runScriptOnHost(host, `rm ${FILLER_FILE}`);
+  }
+}
+
+/** Sends SIGKILL to the Redis server of a host's data node. systemd starts it again. */
+export async function killDataNode(cluster: HostsCluster, host: string): Promise<void> {
+  const pidFile = `${cluster.topology.stateDir}/run/${cluster.getNode(host)}.pid`;
+  await runScriptOnHost(host, `read -r pid _ <${pidFile}; kill -KILL "$pid"`);
+}
+
+/** Replaces a host with a newly installed one, and runs `vedette up`. */
+export async function wipeHost(cluster: HostsCluster, host: string, during?: FaultDuration): Promise<void> {
+  await controlHost("wipe", host);
+  await during?.();
+  await cluster.vedette("up", "--yes");
+}
