@@ -12,6 +12,7 @@ import { benchClientGuides } from "./client-guides.ts";
 import { benchFailover } from "./failover.ts";
 import { meetsTargets, type Measurement } from "./measurement.ts";
 import { benchKubernetes } from "./kubernetes.ts";
+import { benchHosts } from "./hosts.ts";
 import { benchLostWrites } from "./lost-writes.ts";
 import { benchConfigDryRun } from "./config-dry-run.ts";
 import { renderResultsTable } from "./results-table.ts";
@@ -46,12 +47,15 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   backup: benchBackup,
   tls: benchTls,
   kubernetes: benchKubernetes,
+  hosts: benchHosts,
 };
 /**
- * The benchmarks that run when none is named. Excludes `kubernetes`, which would create a cluster in the
- * current kubectl context.
+ * The benchmarks that run when none is named. Excludes `kubernetes` and `hosts`, which would create clusters on
+ * other machines.
  */
-const DEFAULT_BENCHMARKS = Object.keys(BENCHMARKS).filter((name) => name !== "kubernetes");
+const DEFAULT_BENCHMARKS = Object.keys(BENCHMARKS).filter(
+  (name) => name !== "kubernetes" && name !== "hosts",
+);
 const DEFAULT_RUNS = 5;
 const QUICK_RUNS = 2;
 

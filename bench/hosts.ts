@@ -1,0 +1,145 @@
+import { cutPower, killDataNode } from "../test/support/host-faults.ts";
+import { getWriterTarget, HostWriters, type WriterTarget } from "../test/support/host-writers.ts";
+import { HostsCluster } from "../test/support/hosts-cluster.ts";
+import { CAN_INJECT_FAULTS, controlHost, HOST_NAMES, restoreHosts } from "../test/support/test-hosts.ts";
+import { waitFor } from "../test/support/wait-timeout.ts";
+import type { BenchContext } from "./cleanup-stack.ts";
+import { createMeasurement, type Measurement } from "./measurement.ts";
+import { StockHostsCluster } from "./stock-hosts-cluster.ts";
+
+/** A cluster whose master the benchmark disrupts: Vedette's or the baseline. */
+interface FaultTarget {
+  writerTarget: WriterTarget;
+  /** Waits until the cluster is healthy, and returns the master's host. */
+  waitForMasterHost: () => Promise<string>;
+  killRedis: (host: string) => Promise<void>;
+}
+
+/** The longest write gap in each fault, in ms. */
+interface WriteGaps {
+  crash: number;
+  reboot: number;
+  hostLoss: number;
+}
+
+interface VedetteRun extends WriteGaps {
+  up: number;
+  status: number;
+  statusWithDeadHost: number;
+}
+
+/**
+ * Benchmarks a cluster on the hosts of `make test-hosts`, against the distribution's Redis and Sentinel with the same
+ * `downAfter`. Measures nothing unless those hosts and the fault command are set.
+ */
+export async function benchHosts(bench: BenchContext): Promise<Measurement[]> {
+  if (!CAN_INJECT_FAULTS) {
+    bench.log("skipped: set TEST_HOSTS, TEST_HOSTS_SSH_CONFIG and TEST_HOSTS_MACHINE (see CONTRIBUTING.md)");
+    return [];
+  }
+  const [cluster, stock] = [new HostsCluster(), new StockHostsCluster()];
+  bench.cleanup.defer(() => cluster.destroy());
+  bench.cleanup.defer(() => restoreHosts().then(() => stock.destroy()));
+  await cluster.create(); // installs the packages, which the time of `up` excludes
+  const runs: VedetteRun[] = [];
+  const stockRuns: WriteGaps[] = [];
+  for (let run = 0; run < bench.runs; run++) {
+    await cluster.vedette("clean", "--yes");
+    runs.push(await measureVedette(cluster));
+    bench.log(`Vedette: ${JSON.stringify(runs.at(-1))}`);
+    await cluster.vedette("down", "--yes"); // keeps Node.js on the hosts, which the client needs
+    stockRuns.push(await measureStock(stock, cluster));
+    bench.log(`stock: ${JSON.stringify(stockRuns.at(-1))}`);
+  }
+  const measure = (label: string, field: keyof VedetteRun, targetMs: number, baseline?: keyof WriteGaps) =>
+    createMeasurement(
+      "hosts",
+      label,
+      "ms",
+      runs.map((run) => run[field]),
+      {
+        targets: [{ field: "value", bound: "most", value: targetMs }],
+        ...(baseline && {
+          baseline: { label: "stock Redis and Sentinel", samples: stockRuns.map((run) => run[baseline]) },
+        }),
+      },
+    );
+  return [
+    measure("first up, with the packages installed", "up", 60_000),
+    measure("master process crash: write gap", "crash", 500, "crash"),
+    measure("master's host reboots: write gap", "reboot", 500, "reboot"),
+    measure(
+      "master's host lost: write gap",
+      "hostLoss",
+      cluster.topology.sentinel.downAfterMs + 1_000,
+      "hostLoss",
+    ),
+    measure("status from the workstation", "status", 2_000),
+    measure("status from the workstation, with a dead host", "statusWithDeadHost", 2_000),
+  ];
+}
+
+async function measureVedette(cluster: HostsCluster): Promise<VedetteRun> {
+  const up = await measureDurationMs(() => cluster.vedette("up", "--yes"));
+  const status = await measureDurationMs(() => cluster.vedette("status"));
+  let statusWithDeadHost = NaN;
+  const target: FaultTarget = {
+    writerTarget: getWriterTarget(cluster),
+    waitForMasterHost: () => cluster.waitUntilHealthy().then(() => cluster.getMasterHost()),
+    killRedis: (host) => killDataNode(cluster, host),
+  };
+  const gaps = await measureWriteGaps(target, async () => {
+    statusWithDeadHost = await measureDurationMs(async () => {
+      const { out, err } = await cluster.run("status", "--json");
+      if (!out.includes("HOST_UNREACHABLE"))
+        throw new Error(`status did not report the dead host:\n${out}${err}`);
+    });
+  });
+  return { up, status, statusWithDeadHost, ...gaps };
+}
+
+async function measureStock(stock: StockHostsCluster, { topology }: HostsCluster): Promise<WriteGaps> {
+  await stock.destroy();
+  await stock.create(topology.sentinel.downAfterMs, topology.sentinel.failoverTimeoutMs);
+  const options = { timeoutMs: 120_000, intervalMs: 500 };
+  const gaps = await measureWriteGaps({
+    writerTarget: stock.writerTarget,
+    waitForMasterHost: () => waitFor("the stock cluster", () => stock.findSettledMasterHost(), options),
+    killRedis: (host) => stock.killRedis(host),
+  });
+  await stock.destroy();
+  return gaps;
+}
+
+/** @param whileHostIsOff runs after the failover, before the lost host starts again */
+async function measureWriteGaps(target: FaultTarget, whileHostIsOff = async () => {}): Promise<WriteGaps> {
+  const measureFault = async (inject: (host: string, writers: HostWriters) => Promise<unknown>) => {
+    const masterHost = await target.waitForMasterHost();
+    const writers = new HostWriters(
+      target.writerTarget,
+      HOST_NAMES.filter((host) => host !== masterHost).slice(0, 1),
+    );
+    try {
+      await writers.waitForWrites();
+      await inject(masterHost, writers);
+      await writers.waitForWrites();
+      return writers.getLongestGapMs();
+    } finally {
+      await writers.stop();
+    }
+  };
+  return {
+    crash: await measureFault((host) => target.killRedis(host)),
+    reboot: await measureFault((host) => controlHost("reboot", host)),
+    hostLoss: await measureFault((host, writers) => {
+      const { master } = writers;
+      return cutPower([host], () => writers.waitForFailover(master).then(whileHostIsOff));
+    }),
+  };
+}
+
+async function measureDurationMs(work: () => Promise<unknown>): Promise<number> {
+  const startedAt = performance.now();
+  await work();
+  return Math.round(performance.now() - startedAt);
+}

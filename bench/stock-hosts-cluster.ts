@@ -1,0 +1,87 @@
+import type { WriterTarget } from "../test/support/host-writers.ts";
+import { HOST_NAMES, runOnHost, runScriptOnHost } from "../test/support/test-hosts.ts";
+
+const DIR = "/var/lib/stock-redis";
+const MASTER_NAME = "stock";
+const [REDIS_PORT, SENTINEL_PORT] = [7379, 27379];
+const UNITS = "stock-redis.service stock-sentinel.service";
+
+/**
+ * The distribution's Redis and Sentinel on the test hosts, as a baseline. The units restart a process that exits, like
+ * Debian's own. It has no authentication or TLS, and requires the `redis-server` package.
+ */
+export class StockHostsCluster {
+  readonly writerTarget: WriterTarget = {
+    masterName: MASTER_NAME,
+    sentinels: HOST_NAMES.map((host) => `${host}:${SENTINEL_PORT}`),
+    replicas: 1,
+    stateDir: DIR,
+  };
+
+  /** Configures and starts the servers, with the master on the first host. */
+  async create(downAfterMs: number, failoverTimeoutMs: number): Promise<void> {
+    const [first = "", second = ""] = HOST_NAMES;
+    const [masterIp] = (await runScriptOnHost(second, `getent ahostsv4 ${first}`)).split(" ");
+    const common = ["protected-mode no", `dir ${DIR}`];
+    const sentinelConf = [
+      ...common,
+      `port ${SENTINEL_PORT}`,
+      `sentinel monitor ${MASTER_NAME} ${masterIp} ${REDIS_PORT} 2`,
+      `sentinel down-after-milliseconds ${MASTER_NAME} ${downAfterMs}`,
+      `sentinel failover-timeout ${MASTER_NAME} ${failoverTimeoutMs}`,
+    ];
+    const install = (host: string) => {
+      const replicaOf = host === first ? [] : [`replicaof ${masterIp} ${REDIS_PORT}`];
+      const redisConf = [...common, `port ${REDIS_PORT}`, "appendonly yes", ...replicaOf];
+      const script = [
+        `mkdir ${DIR}`,
+        renderWriteCommand(`${DIR}/redis.conf`, redisConf),
+        renderWriteCommand(`${DIR}/sentinel.conf`, sentinelConf),
+        renderUnitCommand("redis", ""),
+        renderUnitCommand("sentinel", "--sentinel"),
+        `chown -R redis: ${DIR}`,
+        `systemctl enable --now ${UNITS}`,
+        `sync --file-system ${DIR} /etc`,
+      ];
+      return runScriptOnHost(host, script.join("\n"));
+    };
+    await Promise.all(HOST_NAMES.map(install));
+  }
+
+  async destroy(): Promise<void> {
+    const script = `systemctl disable --now ${UNITS}; cd /etc/systemd/system && rm -rf ${UNITS} ${DIR}`;
+    await Promise.all(HOST_NAMES.map((host) => runOnHost(host, "sh", "-c", script)));
+  }
+
+  /** Returns the master's host once there is one master, and every Sentinel knows both replicas and its peers. */
+  async findSettledMasterHost(): Promise<string | null> {
+    const script = `redis-cli -p ${REDIS_PORT} INFO replication; redis-cli -p ${SENTINEL_PORT} INFO sentinel`;
+    const infos = await Promise.all(
+      HOST_NAMES.map(async (host) => (await runOnHost(host, "sh", "-c", script)).out),
+    );
+    const masterIndex = infos.findIndex((info) => info.match(/state=online/g)?.length === 2);
+    const isDiscovered = infos.every((info) => /status=ok,.*slaves=2,sentinels=3/.test(info));
+    return isDiscovered ? (HOST_NAMES[masterIndex] ?? null) : null;
+  }
+
+  async killRedis(host: string): Promise<void> {
+    await runScriptOnHost(host, "systemctl kill --kill-who=main --signal=KILL stock-redis.service");
+  }
+}
+
+function renderUnitCommand(kind: "redis" | "sentinel", options: string): string {
+  return renderWriteCommand(`/etc/systemd/system/stock-${kind}.service`, [
+    "[Unit]",
+    "After=network.target",
+    "[Service]",
+    `ExecStart=/usr/bin/redis-server ${DIR}/${kind}.conf ${options}`,
+    "User=redis",
+    "Restart=always",
+    "[Install]",
+    "WantedBy=multi-user.target",
+  ]);
+}
+
+function renderWriteCommand(path: string, lines: readonly string[]): string {
+  return `cat >${path} <<'END'\n${lines.join("\n")}\nEND`;
+}
