@@ -93,6 +93,11 @@ print_group() { ! getent group "$1" >/dev/null || echo "group $1"; }
 
 # print_redis [DIRECTORY]: prints the version of the Redis in DIRECTORY or on PATH, or else the one that apt offers.
 print_redis() {
+  # `upgrade --rollback` may select the copy of a replaced server in the state directory, which has no redis-cli.
+  if [ "$(stat -c %U "${1:-/}" 2>/dev/null)" = vedette ]; then
+    as_vedette "$1/redis-server" --version 2>/dev/null | sed -n 's/.* v=\([0-9.]*\).*/redis-installed \1/p'
+    return
+  fi
   for name in redis valkey; do
     if server=$(PATH=${1:-$PATH} && command -v "$name-cli" >/dev/null && command -v "$name-server"); then
       as_unprivileged "$server" --version 2>/dev/null | sed -n 's/.* v=\([0-9.]*\).*/redis-installed \1/p'
@@ -276,6 +281,19 @@ delete_directory() {
   [ "$(stat -L -c %U "$1" 2>/dev/null)" = vedette ] || return 0
   as_vedette find -H "$1" -mindepth 1 -maxdepth 1 ! -name lost+found -exec rm -rf {} +
   rmdir "$1" 2>/dev/null || true
+}
+
+# stop_data_node NAME: lets the data node save and exit. A master switches over first.
+stop_data_node() {
+  ! systemctl --quiet is-active "vedette-redis@$1.service" || systemctl stop "vedette-redis@$1.service"
+}
+
+# delete_state_except_data STATE_DIR DATA_DIR: deletes a removed host's passwords, keys and roles. Keeps its data, its
+# logs, and the lost writes that only this host may have.
+delete_state_except_data() {
+  [ -d "$1" ] || return 0
+  as_vedette find -H "$1" \( -path "$2" -o -path "$1/redis/*/data" -o -path "$1/log" -o -path "$1/lost-writes" \) -prune \
+    -o ! -type d -exec rm -f {} +
 }
 
 # delete_configuration NAME: deletes the launcher and then the configuration, which an interrupted `clean` needs.

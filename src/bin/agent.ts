@@ -11,7 +11,7 @@ import { collectOwnSupportFiles } from "../features/diagnostics/support-bundle/c
 import type { AgentApi } from "../runtimes/linux-hosts/agent-api.ts";
 import { AgentLocks } from "../runtimes/linux-hosts/agent-locks.ts";
 import { createAgentService } from "../runtimes/linux-hosts/agent-service.ts";
-import { createAgentServer, readAgentKey } from "../runtimes/linux-hosts/agent-transport.ts";
+import { createAgentKeyReader, createAgentServer } from "../runtimes/linux-hosts/agent-transport.ts";
 import { DrillFaultReverter } from "../runtimes/linux-hosts/drill-fault-reverter.ts";
 import { HostGroup } from "../runtimes/linux-hosts/host-group.ts";
 import { StateReplica } from "../runtimes/linux-hosts/state-replica.ts";
@@ -70,7 +70,7 @@ async function runAgent(args: string[]): Promise<never> {
   const addresses = topology.hosts.find(({ name }) => name === topology.localHost)?.bind ?? [];
   for (const address of addresses.map(parseBindEntry)) {
     const host = { "*": "0.0.0.0", "::*": "::" }[address] ?? address;
-    const server = createAgentServer(service, readAgentKey(topology));
+    const server = createAgentServer(service, createAgentKeyReader(topology));
     await once(server.listen({ host, port: topology.agentPort, ipv6Only: true }), "listening");
   }
   log(`listening on ${addresses.join(", ")}, port ${topology.agentPort}`);

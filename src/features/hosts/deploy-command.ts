@@ -16,30 +16,47 @@ import type { HostProblem } from "./preflight-checks.ts";
 import { runPreflight, type Preflight } from "./preflight.ts";
 import { deployFiles, installSoftware, removeLeftovers } from "./provision.ts";
 import type { SshSession } from "./ssh-session.ts";
+import {
+  confirmHostRemoval,
+  lockOutLostHosts,
+  planHostRemoval,
+  throwIfChangeRefused,
+  uninstallRemovedHosts,
+} from "./host-removal.ts";
+import { checkSingleHostChange, hasMembershipChange, listClusterMembers } from "./plan-membership.ts";
 
 /**
  * Implements `up`, `restart` and `upgrade` on a workstation: checks and provisions the hosts, and then runs the
  * command on one of them.
  *
  * @param argv the command line for the host
+ * @param mayChangeHosts true for `up`, the only command that adds and removes hosts
  */
 export async function runDeployingCommand(
   invocation: WorkstationInvocation,
   argv: readonly string[],
+  mayChangeHosts = false,
 ): Promise<number> {
   const { io, options, topology } = invocation;
   const report = (line: string) => (options.json === true ? undefined : io.log(`  ${line}`));
   const sessions = openHostSessions(invocation);
   const { connected, problems } = await connectToHosts(sessions);
   if (problems.length > 0 || options.dryRun === true)
-    return showPlan(invocation, await requirePreflight(invocation, connected, problems), argv);
+    return showPlan(
+      invocation,
+      await requirePreflight(invocation, connected, problems, mayChangeHosts),
+      argv,
+    );
   return withProvisioningLock(topology.name, connected, report, async (assertLocked) => {
-    const preflight = await requirePreflight(invocation, connected, []);
+    const preflight = await requirePreflight(invocation, connected, [], mayChangeHosts);
+    const removal = await planHostRemoval(invocation, preflight);
+    if (!(await confirmHostRemoval(invocation, removal))) return 1;
     const session = selectSession(preflight);
     const mustStop = preflight.restartOnlyChanges.length > 0;
     if (mustStop && !(await confirmFullRestart(invocation, preflight))) return 1;
     await installSoftware(preflight, report);
     assertLocked();
+    await uninstallRemovedHosts(preflight, removal, report);
     // The running nodes accept only the deployed addresses and credentials, so stop them before replacing those.
     const downCode = mustStop ? await runOnHost(invocation, session, ["down"], { isPreparation: true }) : 0;
     if (downCode !== 0) return downCode;
@@ -51,7 +68,7 @@ export async function runDeployingCommand(
       mustStop ? [...argv.filter((word) => word !== "--all-at-once"), "--yes"] : argv,
     );
     if (code === 0) await removeLeftovers(preflight);
-    return code;
+    return lockOutLostHosts(invocation, session, removal, code);
   });
 }
 
@@ -63,6 +80,7 @@ async function requirePreflight(
   invocation: WorkstationInvocation,
   connected: readonly SshSession[],
   connectionProblems: readonly HostProblem[],
+  mayChangeHosts: boolean,
 ): Promise<Preflight> {
   const { topology, options } = invocation;
   const preflight = await runPreflight(topology, connected);
@@ -80,7 +98,7 @@ async function requirePreflight(
   const canExclude = deployedHosts.length > 0 && connected.length >= getMajority(topology.hosts.length);
   const advice =
     connectionProblems.length > 0 && canExclude
-      ? "to continue without an unreachable host, add --exclude-host NAME"
+      ? "to continue without an unreachable host, add --exclude-host NAME; if it is lost, remove it from vedette.yaml"
       : null;
   if (problems.length > 0)
     throw createHostProblemsError(
@@ -90,6 +108,17 @@ async function requirePreflight(
       advice,
     );
   const changes = preflight.restartOnlyChanges.join(", ");
+  if (hasMembershipChange(preflight.membership) && (!mayChangeHosts || changes !== ""))
+    throw new UsageError(
+      "deploying vedette.yaml: it adds, removes or converts a host, which only `vedette up` can do; nothing was changed",
+      {
+        next:
+          changes === ""
+            ? "run `vedette up` first"
+            : `run \`vedette up\` before you make these edits: ${changes}`,
+      },
+    );
+  throwIfChangeRefused(topology.name, checkSingleHostChange(preflight.membership));
   if (changes === "") return preflight;
   if (options.allAtOnce !== true || options.excludeHost !== undefined)
     throw new UsageError(
@@ -102,7 +131,7 @@ async function requirePreflight(
 
 /** Prefers a host that already has the cluster's state. */
 function selectSession({ hosts }: Preflight): SshSession {
-  const host = hosts.find(({ deployed }) => deployed !== null) ?? hosts[0];
+  const host = listClusterMembers(hosts)[0] ?? hosts[0];
   if (host === undefined) throw new Error("the preflight checks passed without any host");
   return host.session;
 }
@@ -126,11 +155,13 @@ async function showPlan(
   if (hosts.every(({ changes }) => changes.length === 0))
     return runOnHost(invocation, selectSession(preflight), argv);
   const { restartOnlyChanges } = preflight;
+  const { steps: removalSteps, costs } = await planHostRemoval(invocation, preflight);
   if (options.json === true) {
-    printJson(io, { schema: 1, cluster: topology.name, hosts, restartOnlyChanges });
+    printJson(io, { schema: 1, cluster: topology.name, hosts, restartOnlyChanges, removalSteps, costs });
     return 0;
   }
   if (restartOnlyChanges.length > 0) io.out(`stop all nodes, to apply: ${restartOnlyChanges.join(", ")}`);
+  for (const line of [...removalSteps, ...costs.map((cost) => `warning: ${cost}`)]) io.out(line);
   for (const { name, changes } of hosts)
     io.out([`host ${name}`, ...(changes.length === 0 ? ["no changes"] : changes)].join("\n  "));
   io.out("All checks passed. The steps for the nodes are planned after these changes.");

@@ -42,6 +42,14 @@ export interface HostFacts {
   deployment: string | null;
 }
 
+/** A host that was inspected. */
+export interface InspectedHost {
+  name: string;
+  facts: HostFacts;
+  /** The configuration that the host has now, or null if the cluster is new to it. */
+  deployed: Topology | null;
+}
+
 /** How a host sees the network. */
 export interface NetworkFacts {
   /** The IP addresses of the host names in its `bind`. */

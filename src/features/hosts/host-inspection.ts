@@ -5,8 +5,8 @@ import { getMajority, type Topology } from "../../config/topology.ts";
 import { getHostConfigPath } from "../../render/systemd/host-layout.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { parseDeployedConfig } from "./deployed-config.ts";
-import { readHostFacts } from "./host-facts.ts";
-import type { HostProblem, InspectedHost } from "./preflight-checks.ts";
+import { readHostFacts, type InspectedHost } from "./host-facts.ts";
+import type { HostProblem } from "./preflight-checks.ts";
 import { SshSession } from "./ssh-session.ts";
 
 /** A command for a cluster on plain hosts that was started on a workstation. */

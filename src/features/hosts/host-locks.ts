@@ -1,5 +1,5 @@
 import { VedetteError } from "../../base/errors.ts";
-import { getHostUnitName } from "../../config/settings/host-settings.ts";
+import { AGENT_KEY_FILE, getHostUnitName } from "../../config/settings/host-settings.ts";
 import { getMajority } from "../../config/topology.ts";
 import { getLauncherPath } from "../../render/systemd/host-layout.ts";
 import type { ConnectedHost } from "./host-inspection.ts";
@@ -64,10 +64,13 @@ export async function withClusterLease<T>(
   const agentUnit = getHostUnitName(cluster, "agent");
   const listening = hosts.filter(({ facts }) => facts.listeners.some(({ unit }) => unit === agentUnit));
   for (const { session, facts, deployed } of listening) {
-    // An interrupted deployment may have left agents on different ports.
+    // An interrupted deployment may have left agents with different ports or keys.
     const isAvailable = (name: string) =>
       listening.some(
-        (host) => host.name === name && host.facts.listeners.some(({ port }) => port === deployed?.agentPort),
+        (host) =>
+          host.name === name &&
+          host.facts.contents[AGENT_KEY_FILE] === facts.contents[AGENT_KEY_FILE] &&
+          host.facts.listeners.some(({ port }) => port === deployed?.agentPort),
       );
     const names = deployed?.hosts.map(({ name }) => name) ?? [];
     const hasLauncher = facts.files.some(({ path }) => path === getLauncherPath(cluster));

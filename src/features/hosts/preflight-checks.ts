@@ -6,7 +6,7 @@ import {
   parseBindEntry,
 } from "../../config/names-and-addresses.ts";
 import { isWithin } from "../../config/rules/data-rules.ts";
-import { AGENT_KEY_FILE, getHostUnitName, LOCAL_HOST_FILE } from "../../config/settings/host-settings.ts";
+import { getHostUnitName, LOCAL_HOST_FILE } from "../../config/settings/host-settings.ts";
 import { getMajority, listAllNodes, type Topology } from "../../config/topology.ts";
 import {
   BUILDS_DIR,
@@ -15,20 +15,13 @@ import {
   listHostPackages,
   listHostPorts,
 } from "../../render/systemd/host-layout.ts";
-import type { HostFacts, NetworkFacts } from "./host-facts.ts";
+import type { HostFacts, InspectedHost, NetworkFacts } from "./host-facts.ts";
+import { getAgentKeyClusterId } from "./agent-key.ts";
 
 /** A reason not to provision. `message` names the host. */
 export interface HostProblem {
   message: string;
   next: string | null;
-}
-
-/** A host that was inspected. */
-export interface InspectedHost {
-  name: string;
-  facts: HostFacts;
-  /** The configuration that the host has now, or null if the cluster is new to it. */
-  deployed: Topology | null;
 }
 
 type Finding = [message: string, next: string];
@@ -267,11 +260,11 @@ export function checkHostGroup({ name: cluster }: Topology, hosts: readonly Insp
       message: `host ${ahead?.name}: its clock is at least ${formatDuration(Math.floor(skewMs / 1000) * 1000)} ahead of that of host ${behind?.name}, and the limit is ${formatDuration(MAX_CLOCK_SKEW_MS)}`,
       next: "synchronize the clocks, for example with `timedatectl set-ntp true`",
     });
-  const [first, ...others] = hosts.filter(({ facts }) => facts.contents[AGENT_KEY_FILE] !== undefined);
+  const [first, ...others] = hosts.filter((host) => getAgentKeyClusterId(host) !== null);
   for (const { name, facts } of others)
-    if (facts.contents[AGENT_KEY_FILE] !== first?.facts.contents[AGENT_KEY_FILE])
+    if (first !== undefined && getAgentKeyClusterId({ facts }) !== getAgentKeyClusterId(first))
       problems.push({
-        message: `host ${name}: it belongs to another cluster named ${cluster} than host ${first?.name}, because their agent keys differ`,
+        message: `host ${name}: it belongs to another cluster named ${cluster} than host ${first.name}, because their agent keys differ`,
         next: "run `vedette clean` with the vedette.yaml of the cluster that you no longer need",
       });
   return problems;
@@ -283,23 +276,29 @@ export function isRunningNodes(cluster: string, { listeners }: HostFacts): boole
   return listeners.some(({ unit }) => unit !== null && units.includes(unit));
 }
 
-/** Lists the edits that running nodes cannot apply, such as `redis-a port 6379 → 7000`. */
-export function listRestartOnlyChanges(before: Topology, after: Topology): string[] {
-  const [oldSettings, newSettings] = [listRestartOnlySettings(before), listRestartOnlySettings(after)];
+/**
+ * Lists the edits that running nodes cannot apply, such as `redis-a port 6379 → 7000`.
+ * @param hostName the host whose addresses are compared; another host with a new address may have been replaced
+ */
+export function listRestartOnlyChanges(before: Topology, after: Topology, hostName: string): string[] {
+  const oldSettings = listRestartOnlySettings(before, hostName);
+  const newSettings = listRestartOnlySettings(after, hostName);
   return [...newSettings].flatMap(([key, value]) => {
     const previous = oldSettings.get(key) ?? value;
     return previous === value ? [] : [`${key} ${previous} → ${value}`];
   });
 }
 
-function listRestartOnlySettings(topology: Topology): Map<string, string> {
+function listRestartOnlySettings(topology: Topology, hostName: string): Map<string, string> {
   const { security, agentPort, logs } = topology;
   return new Map([
     ...listAllNodes(topology).map(({ id, port }) => [`${id} port`, String(port)] as const),
-    ...topology.hosts.flatMap(({ name, address, bind }) => [
-      [`${name} address`, address] as const,
-      [`${name} bind`, bind.join(" ")] as const,
-    ]),
+    ...topology.hosts
+      .filter(({ name }) => name === hostName)
+      .flatMap(({ name, address, bind }) => [
+        [`${name} address`, address] as const,
+        [`${name} bind`, bind.join(" ")] as const,
+      ]),
     ["agentPort", String(agentPort)],
     ["security.auth", security.auth],
     ["security.passwordFile", security.password?.from === "file" ? "set" : "not set"],

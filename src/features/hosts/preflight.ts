@@ -1,12 +1,10 @@
-import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { VERSION } from "../../base/version.ts";
-import { AGENT_KEY_FILE } from "../../config/settings/host-settings.ts";
 import { getSecretFilePath } from "../../config/settings/security-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { ENVIRONMENT_FILE } from "../../render/systemd/host-layout.ts";
 import { parseDeployedConfig, readCopiedFile, renderDeployedConfig } from "./deployed-config.ts";
-import { readNetworkFacts } from "./host-facts.ts";
+import { readNetworkFacts, type InspectedHost } from "./host-facts.ts";
 import { inspectHost, type ConnectedHost } from "./host-inspection.ts";
 import { runOnAllHosts } from "./host-script.ts";
 import { hashText, planHostDeployment, type Deployment, type HostPlan } from "./plan-deployment.ts";
@@ -17,10 +15,11 @@ import {
   listReachabilityTargets,
   listRestartOnlyChanges,
   type HostProblem,
-  type InspectedHost,
 } from "./preflight-checks.ts";
 import type { SshSession } from "./ssh-session.ts";
 import { readLocalPackage, selectHostBuild, type HostBuild, type LocalPackage } from "./vedette-build.ts";
+import { selectAgentKey } from "./agent-key.ts";
+import { planMembershipChange, type MembershipChange } from "./plan-membership.ts";
 
 /** A host with the changes that it needs. */
 export interface PlannedHost extends ConnectedHost {
@@ -36,6 +35,7 @@ export interface Preflight {
   problems: HostProblem[];
   /** The edits that require stopping the running cluster. Empty if it is not running. */
   restartOnlyChanges: string[];
+  membership: MembershipChange;
 }
 
 /** The variables of the workstation that S3 backups need. A profile or a file name would mean nothing on a host. */
@@ -68,7 +68,8 @@ export async function runPreflight(topology: Topology, sessions: readonly SshSes
   const restartOnlyChanges = [
     ...new Set(running.flatMap((host) => listHostRestartOnlyChanges(deployment, host))),
   ];
-  return { deployment, localPackage, hosts, problems, restartOnlyChanges };
+  const membership = planMembershipChange(target.hosts, inspected);
+  return { deployment, localPackage, hosts, problems, restartOnlyChanges, membership };
 }
 
 /**
@@ -85,11 +86,12 @@ export function createDeployment(
   const copies = new Map(config.copies.map((copy) => [copy.target, readCopiedFile(copy, read)]));
   const findDeployed = (name: string) => hosts.map(({ facts }) => facts.contents[name]).find(Boolean);
   const s3Environment = env["AWS_ACCESS_KEY_ID"] ? renderS3Environment(env) : findDeployed(ENVIRONMENT_FILE);
+  const target = parseDeployedConfig(topology.name, config.text, copies);
   return {
-    topology: parseDeployedConfig(topology.name, config.text, copies),
+    topology: target,
     configText: config.text,
     copies,
-    agentKey: findDeployed(AGENT_KEY_FILE) ?? `${randomBytes(32).toString("hex")}\n`,
+    agentKey: selectAgentKey(hosts, planMembershipChange(target.hosts, hosts).removed),
     environment: topology.backup.s3 === null ? null : (s3Environment ?? null),
   };
 }
@@ -118,13 +120,13 @@ function renderS3Environment(env: NodeJS.ProcessEnv): string {
 
 function listHostRestartOnlyChanges(
   { topology, copies }: Deployment,
-  { deployed, facts }: InspectedHost,
+  { name, deployed, facts }: InspectedHost,
 ): string[] {
   const passwordFile = facts.files.find(({ path }) => path === getSecretFilePath(topology.security.password));
   const hasNewPassword =
     passwordFile !== undefined && passwordFile.sha256 !== hashText(copies.get(passwordFile.path) ?? "");
   return [
-    ...(deployed === null ? [] : listRestartOnlyChanges(deployed, topology)),
+    ...(deployed === null ? [] : listRestartOnlyChanges(deployed, topology, name)),
     ...(hasNewPassword ? ["the password in security.passwordFile"] : []),
   ];
 }

@@ -6,6 +6,7 @@ import { changeHost, formatCall, formatFileWrite, runOnAllHosts } from "./host-s
 import { changesClusterFiles, listUnitNames, type HostPlan } from "./plan-deployment.ts";
 import type { PlannedHost, Preflight } from "./preflight.ts";
 import { installBuild } from "./vedette-build.ts";
+import { listClusterMembers } from "./plan-membership.ts";
 
 type Report = (line: string) => void;
 
@@ -39,7 +40,13 @@ export async function deployFiles(
   };
   await withClusterLease(topology.name, hosts, async (isLeaseHeld) => {
     // An agent that restarts forgets the lease, so the others must keep it in the meantime.
-    const batches = isLeaseHeld ? outdated.map((host) => [host]) : [outdated];
+    // New hosts are last, so that they cannot form a majority while other hosts still have the old list.
+    const members = listClusterMembers(hosts);
+    const groups = [
+      outdated.filter((host) => members.includes(host)),
+      outdated.filter((host) => !members.includes(host)),
+    ];
+    const batches = isLeaseHeld ? groups.flat().map((host) => [host]) : groups;
     for (const batch of batches) await runOnAllHosts(batch, deploy).catch(throwWithResumeAdvice);
   });
 }

@@ -8,6 +8,8 @@ import { runDeployingCommand } from "./deploy-command.ts";
 import { selectCommandHost, stripClusterOptions } from "./forward-command.ts";
 import type { WorkstationInvocation } from "./host-inspection.ts";
 import { assertTransferableOptions, createHostTransferTarget } from "./host-transfers.ts";
+import { runRollingRebootCommand } from "./reboot-command.ts";
+import { runUpgradeToTargetCommand } from "./upgrade-target-command.ts";
 
 /**
  * Runs a command for a cluster on plain hosts from a workstation. Commands that change the hosts' files run here,
@@ -19,14 +21,21 @@ export async function runHostsCommand(
   invocation: WorkstationInvocation,
   argv: readonly string[],
 ): Promise<number> {
+  const { reboot, to, rollback } = invocation.options;
   const hostArgs = stripClusterOptions(argv);
   const command = findCommandName(hostArgs);
   const selectTarget = async () => createHostTransferTarget(invocation, await selectCommandHost(invocation));
   switch (command) {
     case "up":
+      return runDeployingCommand(invocation, hostArgs, true);
     case "restart":
+      return reboot === true
+        ? runRollingRebootCommand(invocation)
+        : runDeployingCommand(invocation, hostArgs);
     case "upgrade":
-      return runDeployingCommand(invocation, hostArgs);
+      return to !== undefined || rollback === true
+        ? runUpgradeToTargetCommand(invocation, hostArgs)
+        : runDeployingCommand(invocation, hostArgs);
     case "clean":
       return runHostsCleanCommand(invocation);
     case "adopt":

@@ -24,10 +24,10 @@ async function listen(server: Server): Promise<number> {
 }
 
 const connect = (port: number, key = KEY) =>
-  new AgentConnection({ hostName: "a", host: "127.0.0.1", port, key });
+  new AgentConnection({ hostName: "a", host: "127.0.0.1", port, getKey: () => key });
 
 async function serve(parts: object, silenceTimeoutMs = 10_000) {
-  return connect(await listen(createAgentServer(parts, KEY))).createProxy(silenceTimeoutMs);
+  return connect(await listen(createAgentServer(parts, () => KEY))).createProxy(silenceTimeoutMs);
 }
 
 describe("calls to an agent", () => {
@@ -82,7 +82,7 @@ describe("calls to an agent", () => {
 
   it("runs nothing for a client with another key or without one", async () => {
     let calls = 0;
-    const port = await listen(createAgentServer({ nodes: { inspect: async () => (calls += 1) } }, KEY));
+    const port = await listen(createAgentServer({ nodes: { inspect: async () => (calls += 1) } }, () => KEY));
     await expect(connect(port, randomBytes(32)).createProxy(10_000).nodes.inspect()).rejects.toThrow(
       HostUnreachableError,
     );

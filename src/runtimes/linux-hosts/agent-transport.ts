@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { json } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import type { ConnectionOptions } from "node:tls";
-import { describeError, getErrorCode, UsageError, VedetteError } from "../../base/errors.ts";
+import { describeError, getErrorCode, tryOrNull, UsageError, VedetteError } from "../../base/errors.ts";
 import { formatHostPort } from "../../config/names-and-addresses.ts";
 import { AGENT_KEY_FILE } from "../../config/settings/host-settings.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -35,7 +35,7 @@ export interface AgentEndpoint {
   hostName: string;
   host: string;
   port: number;
-  key: Buffer;
+  getKey: () => Buffer;
 }
 
 /** A host's agent did not reply. The call may or may not have taken effect. */
@@ -61,7 +61,7 @@ interface CallReply {
  * Reads the cluster's pre-shared key on this host.
  * @throws {UsageError} if the file is missing or malformed
  */
-export function readAgentKey({ baseDir }: Topology): Buffer {
+function readAgentKey({ baseDir }: Topology): Buffer {
   const file = join(baseDir, AGENT_KEY_FILE);
   const text = readText(file)?.trim() ?? "";
   if (/^[\da-f]{64}$/.test(text)) return Buffer.from(text, "hex");
@@ -70,11 +70,20 @@ export function readAgentKey({ baseDir }: Topology): Buffer {
   });
 }
 
+/**
+ * Returns a function that reads the current key, which `up` replaces when it removes a host. The function never throws.
+ * @throws {UsageError} if the file is missing or malformed now
+ */
+export function createAgentKeyReader(topology: Topology): () => Buffer {
+  let key = readAgentKey(topology);
+  return () => (key = tryOrNull(() => readAgentKey(topology)) ?? key);
+}
+
 /** Creates a server that exposes the methods of the objects in `parts`, which must be plain objects. */
-export function createAgentServer(parts: object, key: Buffer): Server {
+export function createAgentServer(parts: object, getKey: () => Buffer): Server {
   const options = {
     ...TLS_OPTIONS,
-    pskCallback: () => key,
+    pskCallback: getKey,
     handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
     requestTimeout: 0,
   };
@@ -129,7 +138,7 @@ export class AgentConnection {
   constructor(private readonly endpoint: AgentEndpoint) {
     const tls: ConnectionOptions = {
       ...TLS_OPTIONS,
-      pskCallback: () => ({ psk: endpoint.key, identity: "vedette" }),
+      pskCallback: () => ({ psk: endpoint.getKey(), identity: "vedette" }),
       checkServerIdentity: () => undefined, // there is no certificate: the key authenticates the server
     };
     // Close idle connections before the server does, so that no call is sent on a closing one.

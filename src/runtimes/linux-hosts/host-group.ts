@@ -2,7 +2,7 @@ import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
 import { getLocalConnectHost } from "../../config/names-and-addresses.ts";
 import { getMajority, type Topology } from "../../config/topology.ts";
 import type { AgentApi } from "./agent-api.ts";
-import { AgentConnection, HostUnreachableError, readAgentKey } from "./agent-transport.ts";
+import { AgentConnection, createAgentKeyReader, HostUnreachableError } from "./agent-transport.ts";
 
 /** How long an agent may be silent during a call that changes something, in ms. */
 const CALL_TIMEOUT_MS = 10_000;
@@ -152,5 +152,10 @@ function connectToAgent(topology: Topology, hostName: string): Pick<AgentConnect
   const { address = "", bind = [] } = topology.hosts.find(({ name }) => name === hostName) ?? {};
   // A host behind NAT may be unable to reach its own public address.
   const host = hostName === topology.localHost ? getLocalConnectHost(bind[0] ?? address) : address;
-  return new AgentConnection({ hostName, host, port: topology.agentPort, key: readAgentKey(topology) });
+  return new AgentConnection({
+    hostName,
+    host,
+    port: topology.agentPort,
+    getKey: createAgentKeyReader(topology),
+  });
 }
