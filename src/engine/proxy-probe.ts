@@ -1,7 +1,6 @@
 import { queryInfo, withConnection } from "../redis/connection.ts";
 import { getReplicationInfo, getServerInfo } from "../redis/info.ts";
 import type { Address } from "../cluster/snapshot.ts";
-import { isLoopback } from "../config/names-and-addresses.ts";
 import { getProxyClientHost } from "../config/settings/proxy-settings.ts";
 import { isOnLocalHost } from "../config/topology.ts";
 import { inspectAuxServices } from "../runtimes/aux-service-host.ts";
@@ -27,7 +26,9 @@ export async function listRunningProxyAddresses({ topology, runtime }: Context):
   return (await inspectAuxServices(runtime.auxServices)).flatMap((service) => {
     if (service.kind !== "proxy" || service.pid === null) return [];
     const host = getProxyClientHost(topology, service.hostName);
-    return isOnLocalHost(topology, service) || !isLoopback(host) ? [{ host, port }] : [];
+    const isReachable =
+      isOnLocalHost(topology, service) || topology.hosts.some(({ address }) => address === host);
+    return isReachable ? [{ host, port }] : [];
   });
 }
 

@@ -13,7 +13,9 @@ import { formatCaFetchCommand, formatPasswordExport } from "./snippets/snippet-h
 export async function runConnectInfoCommand({ io, options }: Invocation): Promise<number> {
   const client = options.client === undefined ? null : requireClientGuide(options.client);
   const ctx = openPasswordOptionalContext(io, options);
-  const info = await fetchConnectInfo(ctx);
+  // The hosts' copy of vedette.yaml has no `sshConfig`, so the workstation passes it for the download commands.
+  const sshConfig = process.env["VEDETTE_SSH_CONFIG"] ?? ctx.topology.sshConfig;
+  const info = await fetchConnectInfo({ ...ctx, topology: { ...ctx.topology, sshConfig } });
   if (options.json) {
     printJson(io, toConnectInfoJson(info, client));
     return 0;

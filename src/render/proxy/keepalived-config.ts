@@ -18,7 +18,7 @@ const DEAD_PROXY_CHECKS = 2;
 const NO_MASTER_CHECKS = 6;
 
 /**
- * Renders one host's keepalived configuration, or returns null without `proxy.virtualIp`. assets/keepalived-start.sh
+ * Renders one host's keepalived configuration, or returns null without `proxy.virtualIp`. assets/keepalived-configure.sh
  * replaces `@INTERFACE@`. See docs/decisions/proxy.md for the rationale.
  *
  * @throws {UsageError} if a host has no IPv4 address

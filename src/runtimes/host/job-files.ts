@@ -66,7 +66,8 @@ export class ConsoleJobFileStore {
     const child = spawnDetached("sh", ["-c", RUN_JOB_SCRIPT, `${file}.end`, process.execPath, ...args], {
       cwd: this.topology.baseDir,
       stdio: ["ignore", out, log],
-      env: { ...process.env, ...env },
+      // A workstation signals every process with its session marker, but a job must outlive the console.
+      env: { ...process.env, ...env, VEDETTE_SESSION: undefined },
     });
     closeSync(out);
     closeSync(log);
