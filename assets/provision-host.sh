@@ -268,6 +268,8 @@ prune_builds() {
 
 # kill_cluster NAME: kills a cluster's processes without a switchover or a save, and deletes its units.
 kill_cluster() {
+  # A killed keepalived would leave the virtual IP on the interface.
+  systemctl stop "vedette-keepalived@$1.service" 2>/dev/null || true
   rm -f "$unit_dir/multi-user.target.wants/vedette@$1.target" "$unit_dir"/vedette*@"$1".service "$unit_dir/vedette@$1.target"
   # Without its file, a unit has no ExecStop and is not restarted.
   systemctl daemon-reload

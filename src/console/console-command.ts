@@ -5,6 +5,7 @@ import { listHostAddresses } from "../runtimes/host-addresses.ts";
 import { getProcessIdentity } from "../state/process-identity.ts";
 import {
   CONSOLE_ID,
+  DEFAULT_CONSOLE_SETTINGS,
   getConsoleUrl,
   isLoginRequired,
   type ConsoleSettings,
@@ -16,9 +17,6 @@ import { createStopAbortSignal, type Io } from "../terminal/io.ts";
 import { openPasswordOptionalContext } from "../terminal/open-context.ts";
 import { openInBrowser } from "../terminal/open-in-browser.ts";
 import { inspectAuxServices } from "../runtimes/aux-service-host.ts";
-
-/** The listen address to use if the configuration has no console. */
-const DEFAULT_CONSOLE_SETTINGS: ConsoleSettings = { bind: "127.0.0.1", port: 6500 };
 
 /**
  * Implements `vedette console`: prints the URL of the cluster's running console and opens it in a browser. If

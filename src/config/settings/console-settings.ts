@@ -27,6 +27,9 @@ export const CONSOLE_SECTION = withOnRowInConfigShow(
   ),
 );
 
+/** The listen address of `vedette console` if the configuration has no console. */
+export const DEFAULT_CONSOLE_SETTINGS: ConsoleSettings = { bind: "127.0.0.1", port: 6500 };
+
 /** The process name of the web console. */
 export const CONSOLE_ID = "redis-console";
 

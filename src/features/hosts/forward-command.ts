@@ -134,6 +134,7 @@ export async function runOnHost(
   const variables = FORWARDED_VARIABLES.flatMap((name) =>
     process.env[name] ? [`${name}=${process.env[name]}`] : [],
   );
+  if (topology.sshConfig !== null) variables.push(`VEDETTE_SSH_CONFIG=${topology.sshConfig}`);
   const command = ["env", marker, `VEDETTE_FOR=${getCurrentUser()}`, ...variables, ...wrapper];
   const relay = session.hold("relaying signals", ["bash", "-c", SIGNAL_RELAY_SCRIPT, "bash", marker]);
   // A terminal merges stderr into stdout, so request one only if neither is redirected.

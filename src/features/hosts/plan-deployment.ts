@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { posix } from "node:path";
 import { AGENT_KEY_FILE, getHostUnitName, LOCAL_HOST_FILE } from "../../config/settings/host-settings.ts";
 import type { Topology } from "../../config/topology.ts";
+import { KEEPALIVED_CONFIG_FILE } from "../../render/proxy/keepalived-config.ts";
 import {
   ENVIRONMENT_FILE,
   getHostConfigPath,
@@ -121,8 +122,9 @@ export function planHostDeployment(
     ({ port }) => port === facts.distributionRedis?.port,
   );
   const isManaged = (path: string) =>
-    path === getHostConfigPath(topology.name, ENVIRONMENT_FILE) ||
-    posix.dirname(path) === getHostConfigPath(topology.name, "files");
+    [ENVIRONMENT_FILE, KEEPALIVED_CONFIG_FILE].some(
+      (file) => path === getHostConfigPath(topology.name, file),
+    ) || posix.dirname(path) === getHostConfigPath(topology.name, "files");
   return {
     hostName,
     build,

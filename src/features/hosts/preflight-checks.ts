@@ -187,9 +187,12 @@ function* checkFreeSpace({ directories }: HostFacts, path: string): Generator<Fi
 
 function* checkAddresses(
   topology: Topology,
-  { name, facts }: InspectedHost,
+  { name, facts, deployed }: InspectedHost,
   network: NetworkFacts,
 ): Generator<Finding> {
+  const virtualIp = topology.proxy?.virtualIp ?? null;
+  if (virtualIp !== null && virtualIp !== deployed?.proxy?.virtualIp && facts.addresses.includes(virtualIp))
+    yield [`it already has the address ${virtualIp}`, "set proxy.virtualIp to an unused address"];
   const { address = "", bind = [] } = topology.hosts.find((host) => host.name === name) ?? {};
   if (isLoopback(address))
     yield [`its address is ${address}, which the other hosts cannot reach`, "set `address` in its entry"];

@@ -51,8 +51,10 @@ export async function deployFiles(
   });
 }
 
-function listDeployCalls({ name, agentPort }: Topology, plan: HostPlan): string[] {
+function listDeployCalls({ name, agentPort, proxy }: Topology, plan: HostPlan): string[] {
   const agentUnit = getHostUnitName(name, "agent");
+  const keepalivedUnit = getHostUnitName(name, "keepalived");
+  const isKeepalivedRunning = proxy?.virtualIp != null && !plan.startedUnits.includes(keepalivedUnit);
   const changedUnits = listUnitNames(plan.writtenFiles.map(({ path }) => path));
   return [
     formatCall("require_build", plan.build),
@@ -61,6 +63,8 @@ function listDeployCalls({ name, agentPort }: Topology, plan: HostPlan): string[
     formatCall("rm -f", ...plan.deletedFiles),
     formatCall("start_units", name, ...plan.startedUnits),
     formatCall("restart_idle_units", ...changedUnits.filter((unit) => !plan.startedUnits.includes(unit))),
+    // Unlike a restart, a reload leaves the virtual IP where it is.
+    ...(isKeepalivedRunning ? [formatCall("systemctl reload", keepalivedUnit)] : []),
     // Restart the agent last: its deployment ID tells the next run that everything before has been done.
     ...(plan.needsAgentRestart ? [formatCall("systemctl restart", agentUnit)] : []),
     formatCall("await_agent", agentUnit, agentPort),

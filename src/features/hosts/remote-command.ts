@@ -6,6 +6,7 @@ import {
 import { runHostsCleanCommand } from "./clean-hosts.ts";
 import { runDeployingCommand } from "./deploy-command.ts";
 import { selectCommandHost, stripClusterOptions } from "./forward-command.ts";
+import { serveConsoleOverSsh } from "./forward-console.ts";
 import type { WorkstationInvocation } from "./host-inspection.ts";
 import { assertTransferableOptions, createHostTransferTarget } from "./host-transfers.ts";
 import { runRollingRebootCommand } from "./reboot-command.ts";
@@ -36,6 +37,8 @@ export async function runHostsCommand(
       return to !== undefined || rollback === true
         ? runUpgradeToTargetCommand(invocation, hostArgs)
         : runDeployingCommand(invocation, hostArgs);
+    case "console":
+      return serveConsoleOverSsh(invocation);
     case "clean":
       return runHostsCleanCommand(invocation);
     case "adopt":

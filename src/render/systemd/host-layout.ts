@@ -1,6 +1,8 @@
 import { posix } from "node:path";
-import { listAuxServiceAddresses, listAuxServices, type AuxService } from "../../config/aux-services.ts";
+import { listAuxServices, type AuxService } from "../../config/aux-services.ts";
+import { listAuxListeners } from "../../config/rules/aux-service-rules.ts";
 import { isWithin } from "../../config/rules/data-rules.ts";
+import { CONSOLE_ID } from "../../config/settings/console-settings.ts";
 import { HOSTS_CONFIG_DIR } from "../../config/settings/host-settings.ts";
 import { listAllNodes, type Topology } from "../../config/topology.ts";
 
@@ -58,6 +60,12 @@ const AUX_SERVICE_PACKAGES: Record<AuxService["kind"], HostPackage | null> = {
   grafana: null,
 };
 
+/** keepalived's own unit is not masked: it may be in use, and it does not start without a configuration. */
+const VIRTUAL_IP_PACKAGES: HostPackage[] = [
+  { name: "keepalived", commands: ["keepalived"], units: [] },
+  { name: "curl", commands: ["curl"], units: [] },
+];
+
 /** Returns the auxiliary services that run on a host. */
 export function listHostAuxServices(topology: Topology, hostName: string): AuxService[] {
   return listAuxServices(topology).filter((service) => service.hostName === hostName);
@@ -67,6 +75,7 @@ export function listHostAuxServices(topology: Topology, hostName: string): AuxSe
 export function listHostPackages(topology: Topology, hostName: string): HostPackage[] {
   const services = listHostAuxServices(topology, hostName);
   const packages = services.flatMap(({ kind }) => AUX_SERVICE_PACKAGES[kind] ?? []);
+  if (topology.proxy?.virtualIp != null) packages.push(...VIRTUAL_IP_PACKAGES);
   return [...new Set([...(topology.binaries === null ? [REDIS_PACKAGE] : []), ...packages])];
 }
 
@@ -82,20 +91,19 @@ export interface HostPort {
 /** Returns the ports that a cluster uses on a host. */
 export function listHostPorts(topology: Topology, hostName: string): HostPort[] {
   const nodes = listAllNodes(topology).filter((node) => node.hostName === hostName);
-  const metricsPort = topology.monitoring?.supervisorPort;
+  // Each host's Prometheus scrapes all supervisors.
+  const scrapedPort = topology.monitoring?.prometheus == null ? null : topology.monitoring.supervisorPort;
   return [
     ...nodes.map(({ id, port }) => ({ port, user: id, isClusterPort: true })),
     { port: topology.agentPort, user: "the agent", isClusterPort: true },
-    ...(metricsPort === undefined
-      ? []
-      : [{ port: metricsPort, user: "the supervisor", isClusterPort: false }]),
-    ...listHostAuxServices(topology, hostName).flatMap((service) =>
-      listAuxServiceAddresses(topology, service).map(({ port }) => ({
+    // The console listens only while `vedette console` runs.
+    ...listAuxListeners(topology, hostName)
+      .filter(({ service }) => service !== CONSOLE_ID)
+      .map(({ service, port, key }) => ({
         port,
-        user: service.id,
-        isClusterPort: false,
+        user: `${service} (${key})`,
+        isClusterPort: port === scrapedPort,
       })),
-    ),
   ];
 }
 

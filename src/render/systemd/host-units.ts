@@ -2,6 +2,7 @@ import { shellQuote } from "../../base/shell-quote.ts";
 import type { AuxService } from "../../config/aux-services.ts";
 import { getHostUnitName } from "../../config/settings/host-settings.ts";
 import { getMaxClients, listAllNodes, type Topology } from "../../config/topology.ts";
+import { KEEPALIVED_CONFIG_FILE, renderKeepalivedConfig } from "../proxy/keepalived-config.ts";
 import {
   BUILDS_DIR,
   ENVIRONMENT_FILE,
@@ -125,7 +126,12 @@ export function renderHostUnits(context: HostUnitContext, deployment: string): H
   const buildDir = `${BUILDS_DIR}/${context.build}`;
   const agentUnit = getHostUnitName(name, "agent");
   const processes = listLaunchedProcesses(context);
-  const units = [agentUnit, ...processes.map(({ component }) => getHostUnitName(name, component))];
+  const hasVirtualIp = context.topology.proxy?.virtualIp != null;
+  const components = [
+    ...processes.map(({ component }) => component),
+    ...(hasVirtualIp ? ["keepalived"] : []),
+  ];
+  const units = [agentUnit, ...components.map((component) => getHostUnitName(name, component))];
   const renderProcess = ({ id, component, settings }: LaunchedProcess) => {
     const unit = getHostUnitName(name, component);
     const formatCommand = (action: string) =>
@@ -150,6 +156,7 @@ export function renderHostUnits(context: HostUnitContext, deployment: string): H
       "OOMScoreAdjust=-500",
     ]),
     ...processes.map(renderProcess),
+    ...renderKeepalivedFiles(context),
     createRootFile(`${UNIT_DIR}/${getHostTargetName(name)}`, "644", [
       GENERATED_NOTICE,
       "[Unit]",
@@ -158,6 +165,59 @@ export function renderHostUnits(context: HostUnitContext, deployment: string): H
       "",
       "[Install]",
       "WantedBy=multi-user.target",
+    ]),
+  ];
+}
+
+/**
+ * Renders the configuration and the unit of keepalived, or nothing without a virtual IP. It is the only process that
+ * runs as root, so the agent does not control it.
+ */
+function renderKeepalivedFiles({ topology, hostName, build }: HostUnitContext): HostFile[] {
+  const { name, hosts } = topology;
+  const host = hosts.find((each) => each.name === hostName);
+  const config = host === undefined ? null : renderKeepalivedConfig(topology, host);
+  if (config === null) return [];
+  const template = getHostConfigPath(name, KEEPALIVED_CONFIG_FILE);
+  const runtimeDir = `vedette-keepalived-${name}`;
+  const getRuntimePath = (file: string) => `/run/${runtimeDir}/${file}`;
+  const script = `${BUILDS_DIR}/${build}/assets/keepalived-configure.sh`;
+  const configure = formatUnitCommand("/bin/sh", script, template, getRuntimePath("keepalived.conf"));
+  const args = [
+    "--dont-fork",
+    "--log-console",
+    "--no-syslog",
+    "--vrrp",
+    `--use-file=${getRuntimePath("keepalived.conf")}`,
+    `--pid=${getRuntimePath("keepalived.pid")}`,
+    `--vrrp_pid=${getRuntimePath("vrrp.pid")}`,
+  ];
+  return [
+    { path: template, content: config, mode: "644", owner: "root:root" },
+    createRootFile(`${UNIT_DIR}/${getHostUnitName(name, "keepalived")}`, "644", [
+      GENERATED_NOTICE,
+      "[Unit]",
+      `Description=Vedette cluster ${name}: virtual IP`,
+      `PartOf=${getHostTargetName(name)}`,
+      "Wants=network-online.target",
+      "# At shutdown, hand over the address before the proxy stops.",
+      `After=network-online.target ${getHostUnitName(name, "proxy")}`,
+      "StartLimitIntervalSec=0",
+      "",
+      "[Service]",
+      `SyslogIdentifier=keepalived-${name}`,
+      `RuntimeDirectory=${runtimeDir}`,
+      `ExecStartPre=${configure}`,
+      `ExecStart=${formatUnitCommand("keepalived", ...args)}`,
+      `ExecReload=${configure}`,
+      `ExecReload=/bin/sh -c 'kill -HUP "$MAINPID"'`,
+      "Restart=always",
+      "RestartSec=1s",
+      ...STOP_SETTINGS,
+      ...HARDENING,
+      "# To manage the address, and to run the checks as an unprivileged user.",
+      "CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW CAP_SETUID CAP_SETGID CAP_KILL",
+      "RestrictAddressFamilies=AF_PACKET",
     ]),
   ];
 }
