@@ -30,9 +30,12 @@ import type { OwnedResource } from "../runtime.ts";
 // at runtime, but it opens that path for every line (`serverLogRaw`), so the link redirects a running node. All
 // writers and readers keep using `StatePaths.log`.
 
-/** Matches the name of every log that Vedette writes, with its rotated files. No other file is moved or deleted. */
+/**
+ * Matches the name of every log that Vedette writes, with its rotated files. No other file is moved or deleted. On plain
+ * hosts, a process's name ends with that of its host, so only the distribution's own logs are excluded.
+ */
 const LOG_FILE_NAME = new RegExp(
-  String.raw`^(?:redis-(?:exporter-)?(?:master|(?:slave-|sentinel-)?\d+)|redis-(?:proxy|console|prometheus|alertmanager|grafana)|` +
+  String.raw`^(?:redis-(?!(?:server|sentinel)\.)[a-z\d-]+|` +
     String.raw`supervisor|agent|archive|backup|prune|drill|lost-writes|certs-renew|pause|watchdog)\.log(?:\.\d+|\.tmp)?$`,
 );
 
