@@ -108,7 +108,11 @@ export class ConfigProblemCollector {
   hasError(...keys: string[]): boolean {
     return keys.some((key) =>
       [...this.#invalidKeys].some(
-        (invalid) => invalid === key || invalid.startsWith(`${key}.`) || key.startsWith(`${invalid}.`),
+        (invalid) =>
+          invalid === key ||
+          invalid.startsWith(`${key}.`) ||
+          invalid.startsWith(`${key}[`) ||
+          key.startsWith(`${invalid}.`),
       ),
     );
   }

@@ -45,6 +45,7 @@ export function listConfigKeys(path: readonly PropertyKey[]): string[] {
   for (const step of path) {
     schema = unwrapSchema(schema);
     if (schema instanceof z.ZodRecord) schema = schema.valueType;
+    else if (schema instanceof z.ZodArray) schema = schema.element;
     else if (schema instanceof z.ZodObject) schema = schema.shape[String(step)] ?? z.never();
     else return [];
   }

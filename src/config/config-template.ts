@@ -10,9 +10,39 @@ import { AUX_SERVICE_IMAGES, ENGINE_IMAGES, NODEJS_IMAGE } from "./settings/defa
  * @param secure whether to write `security: on`, which is not the default
  */
 export function renderConfigTemplate(schemaPath: string | null = null, secure = false): string {
-  const modeline = schemaPath === null ? "" : `# yaml-language-server: $schema=${schemaPath}\n`;
-  return modeline + (secure ? CONFIG_TEMPLATE.replace(/^security:$/m, "security: on") : CONFIG_TEMPLATE);
+  const template = secure ? CONFIG_TEMPLATE.replace(/^security:$/m, "security: on") : CONFIG_TEMPLATE;
+  return renderSchemaComment(schemaPath) + template;
 }
+
+/** Returns the configuration file that `vedette init --runtime hosts` writes. */
+export function renderHostsConfigTemplate(schemaPath: string | null): string {
+  return renderSchemaComment(schemaPath) + HOSTS_TEMPLATE;
+}
+
+function renderSchemaComment(schemaPath: string | null): string {
+  return schemaPath === null ? "" : `# yaml-language-server: $schema=${schemaPath}\n`;
+}
+
+const HOSTS_TEMPLATE = `# Vedette configuration for a Redis cluster on Linux hosts. See docs/guides/hosts.md, and
+# docs/reference/configuration.md for all keys. Authentication and TLS are on.
+
+# The name of the cluster. It is also the master name that clients use to query the Sentinels.
+name: mymaster
+
+# The SSH destinations of at least three hosts. Each runs one Sentinel and one data node. An entry can also be a
+# mapping, such as { ssh: admin@203.0.113.7, name: c, address: 10.0.0.7, zone: eu-west-1c, witness: true }.
+hosts:
+  - redis-a.example.com
+  - redis-b.example.com
+  - redis-c.example.com
+# The SSH configuration file for reaching the hosts. By default, ssh reads ~/.ssh/config.
+# sshConfig: ssh_config
+
+# The maxmemory of each node: 256mb (dev), 1gb (small), 4gb (medium) or 16gb (large).
+size: dev
+# Never evict keys. Omit this for a cache.
+# profile: store
+`;
 
 const CONFIG_TEMPLATE = `# Vedette configuration for one Redis cluster: a master, its replicas and the Sentinels.
 #

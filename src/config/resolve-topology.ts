@@ -58,7 +58,12 @@ import {
 import { tryOrNull } from "../base/errors.ts";
 import type { RawConfig } from "./config-schema.ts";
 import { resolveSecretPaths } from "./settings/security-settings.ts";
-import { ROOT_SECTION, RUNTIME_KINDS, type ClusterSettings } from "./settings/cluster-settings.ts";
+import {
+  DEFAULT_CLUSTER_NAME,
+  ROOT_SECTION,
+  RUNTIME_KINDS,
+  type ClusterSettings,
+} from "./settings/cluster-settings.ts";
 
 /**
  * Resolves the contents of a configuration file into a topology by applying defaults, sizes, profiles, units
@@ -94,7 +99,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 /** The defaults, secret locations and node names that differ between runtimes. */
 interface RuntimeConventions {
-  applyDefaults?: typeof applyKubernetesDefaults;
+  applyDefaults?: typeof applyHostsDefaults;
   resolveSecurity: typeof toPodSecuritySettings;
   listRedisIds: typeof listRedisNodeIds;
   listSentinelIds: typeof listSentinelIds;
@@ -144,7 +149,8 @@ class TopologyResolver {
     if (implied !== undefined)
       this.#values.addPresets({ runtime: implied }, { from: "derived", reason: "hosts is set" });
     const selected = runtime ?? RUNTIME_KINDS.find((kind) => kind === raw.runtime) ?? implied;
-    if (selected !== undefined) CONVENTIONS[selected].applyDefaults?.(raw.security, this.#values);
+    const name = typeof raw.name === "string" ? raw.name : DEFAULT_CLUSTER_NAME;
+    if (selected !== undefined) CONVENTIONS[selected].applyDefaults?.(raw.security, this.#values, name);
     this.#settings = ROOT_SECTION.read(raw, "", this.#values);
     if (runtime !== undefined && runtime !== this.#settings.runtime) {
       this.#settings.runtime = runtime;

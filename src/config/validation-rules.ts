@@ -6,6 +6,7 @@ import * as data from "./rules/data-rules.ts";
 import * as durability from "./rules/data-rules.ts";
 import * as docker from "./rules/docker-rules.ts";
 import * as failover from "./rules/failover-rules.ts";
+import * as hosts from "./rules/host-rules.ts";
 import * as kubernetes from "./rules/kubernetes-rules.ts";
 import * as logs from "./rules/log-rules.ts";
 import type { ValidationRuleContext, ValidationRule } from "./rules/validation-rule.ts";
@@ -13,8 +14,9 @@ import * as security from "./rules/security-rules.ts";
 import { checkZoneRedundancy } from "./rules/zone-rules.ts";
 
 const RUNTIME_RULES: Record<RuntimeKind, ValidationRule[]> = {
-  local: [],
+  local: [hosts.checkHostsAreUsed],
   docker: [
+    hosts.checkHostsAreUsed,
     docker.checkDockerClusterName,
     docker.checkContainerMemoryLimit,
     docker.checkNoDataDirInDocker,
@@ -22,12 +24,17 @@ const RUNTIME_RULES: Record<RuntimeKind, ValidationRule[]> = {
     docker.checkDockerProtectedMode,
   ],
   kubernetes: [
+    hosts.checkHostsAreUsed,
     kubernetes.checkKubernetesClusterName,
     kubernetes.checkNoHostSettingsOnKubernetes,
     kubernetes.checkKubernetesFeatureSupport,
-    kubernetes.checkKubernetesDownAfter,
   ],
-  hosts: [],
+  hosts: [
+    hosts.checkHostCount,
+    hosts.checkHostAddresses,
+    hosts.checkNoSingleHostSettings,
+    hosts.checkAgentPort,
+  ],
 };
 
 const RULES: ValidationRule[] = [
@@ -43,6 +50,7 @@ const RULES: ValidationRule[] = [
   failover.checkPromotableReplicas,
   failover.checkClientLimits,
   failover.checkMinDownAfter,
+  failover.checkDownAfterExceedsFenceDelay,
   failover.checkMinPingPeriod,
   failover.checkFailoverTimeoutLength,
   data.checkMinReplicasAttainable,
@@ -85,8 +93,11 @@ export function checkTopologyRules(resolved: ResolvedTopology, problems: ConfigP
     const origin = resolved.origins.get(key);
     return origin?.from === "file" ? origin.key : key;
   };
-  for (const rule of RULES)
+  const runRule = (rule: ValidationRule) =>
     rule(resolved.topology, { problems, oncePerKey: createOncePerKeyReporter(problems), getSourceKey });
+  runRule(hosts.checkHostNames);
+  // The other rules would report every conflict between two nodes with the same name.
+  if (resolved.topology.hosts.length === 0 || !problems.hasError("hosts")) RULES.forEach(runRule);
 }
 
 function checkRuntimeRules(topology: Topology, context: ValidationRuleContext): void {

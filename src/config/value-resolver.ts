@@ -16,6 +16,7 @@ export type SettingOrigin =
 export class ConfigValueResolver {
   readonly origins = new Map<string, SettingOrigin>();
   readonly #presets = new Map<string, { value: unknown; origin: SettingOrigin }>();
+  #absolutePaths: { keys: RegExp; reason: string } | null = null;
 
   constructor(
     private readonly baseDir: string,
@@ -27,6 +28,11 @@ export class ConfigValueResolver {
    */
   addPresets(presets: Record<string, unknown>, origin: SettingOrigin): void {
     for (const [key, value] of Object.entries(presets)) this.#presets.set(key, { value, origin });
+  }
+
+  /** Makes a relative path an error for the keys that match. */
+  requireAbsolutePaths(keys: RegExp, reason: string): void {
+    this.#absolutePaths = { keys, reason };
   }
 
   resolve<T>(
@@ -64,6 +70,8 @@ export class ConfigValueResolver {
 
   /** Resolves a path to an absolute one, relative to the configuration file's directory. */
   resolvePath(key: string, value: string | undefined, fallback: string): string {
+    if (value !== undefined && !path.isAbsolute(value) && this.#absolutePaths?.keys.test(key) === true)
+      this.problems.error(key, `must be absolute, because ${this.#absolutePaths.reason}`, { found: value });
     return path.resolve(this.baseDir, this.resolve(key, value, fallback));
   }
 

@@ -61,7 +61,7 @@ export function checkPortConflicts(
 }
 
 function hasPortConflict(a: ClusterNode, b: ClusterNode): boolean {
-  if (a.port !== b.port) return false;
+  if (a.port !== b.port || a.hostName !== b.hostName) return false;
   if (a.host === b.host) return true;
   const [bindsA, bindsB] = [a.bind.map(parseBindEntry), b.bind.map(parseBindEntry)];
   if (bindsA.some(isWildcardAddress) || bindsB.some(isWildcardAddress)) return true;
@@ -81,7 +81,7 @@ export function checkSocketConflicts(topology: Topology, { problems }: Validatio
       if (directive?.origin.from !== "file" || value === "" || value === "0") continue;
       const other = nodeByValue.get(value);
       nodeByValue.set(value, node);
-      if (other === undefined) continue;
+      if (other === undefined || other.hostName !== node.hostName) continue;
       problems.error(directive.origin.key, `has the same value for ${other.id} and ${node.id}`, {
         found: value,
         hint: "set a different value for each node under redis.nodes.NODE.config",
@@ -104,10 +104,13 @@ export function checkExposedNodesRequireAuth(
     const exposed = node.bind.find((address) => !isLoopback(parseBindEntry(address)));
     const key = getSourceKey(getNodeSettingKey(node, "bind"));
     if (exposed === undefined) continue;
-    oncePerKey.error(key, "exposes the nodes to other hosts without authentication", {
-      found: exposed,
-      hint: "set security: on, or bind to 127.0.0.1",
-    });
+    const message = "exposes the nodes to other hosts without authentication";
+    if (node.hostName === undefined)
+      oncePerKey.error(key, message, { found: exposed, hint: "set security: on, or bind to 127.0.0.1" });
+    else
+      oncePerKey.error("security", message, {
+        hint: "remove it, or set security: { tls: off } to disable only TLS",
+      });
   }
 }
 
@@ -125,7 +128,7 @@ export function checkWildcardAddresses(
   topology: Topology,
   { problems, oncePerKey, getSourceKey }: ValidationRuleContext,
 ): void {
-  if (problems.hasError("announce")) return;
+  if (problems.hasError("announce") || topology.hosts.length > 0) return; // see `checkHostAddresses`
   for (const node of listAllNodes(topology)) {
     if (!isWildcardAddress(node.host) || problems.hasError(getNodeSettingKey(node, "announce"))) continue;
     const key = getSourceKey(getNodeSettingKey(node, node.announceOrigin ? "announce" : "bind"));

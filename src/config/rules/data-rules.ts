@@ -72,8 +72,9 @@ export function checkDirectoryOverlap(
   const nodeByDataDir = new Map<string, string>();
   for (const node of topology.redis.nodes) {
     const key = getSourceKey(getNodeSettingKey(node, "dataDir"));
-    const other = nodeByDataDir.get(node.dataDir);
-    nodeByDataDir.set(node.dataDir, node.id);
+    const location = `${node.hostName ?? ""}:${node.dataDir}`;
+    const other = nodeByDataDir.get(location);
+    nodeByDataDir.set(location, node.id);
     if (other !== undefined) {
       const hint = "use a separate directory for each node, or they will corrupt each other's files";
       problems.error(key, `is the data directory of both ${other} and ${node.id}`, {

@@ -1,3 +1,4 @@
+import { RUNTIME_TRAITS } from "../runtime-traits.ts";
 import { getMinDownAfterMs } from "../settings/failover-profiles.ts";
 import { getSentinelMajority, type Topology } from "../topology.ts";
 import { formatDuration, parseSize } from "../../base/units.ts";
@@ -168,5 +169,20 @@ export function checkFailoverTimeoutLength(topology: Topology, { problems }: Val
   problems.info("sentinel.failoverTimeout", `a failed failover is not retried for ${retryDelay}`, {
     found: formatDuration(failoverTimeoutMs),
     hint: "consider the default of 10s",
+  });
+}
+
+/** How long a master takes to detect that it is partitioned, in ms (`check_isolation` in `assets/lib/isolation-fence.sh`). */
+const PARTITION_DETECTION_MS = 5_000;
+
+/** Gives advice if down-after is so short that a failover can complete before a partitioned master stops accepting writes. */
+export function checkDownAfterExceedsFenceDelay(
+  { runtime, sentinel }: Topology,
+  { problems, getSourceKey }: ValidationRuleContext,
+): void {
+  if (!RUNTIME_TRAITS[runtime].fencesIsolatedMaster || sentinel.downAfterMs >= PARTITION_DETECTION_MS) return;
+  const text = `a partitioned master accepts writes for up to ${formatDuration(PARTITION_DETECTION_MS)}, and a failover can complete sooner; those writes are dropped and saved for \`vedette lost-writes\``;
+  problems.info(getSourceKey("sentinel.downAfter"), text, {
+    hint: `use ${formatDuration(PARTITION_DETECTION_MS)} or more, so that the old master stops first`,
   });
 }

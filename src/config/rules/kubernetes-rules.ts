@@ -1,6 +1,5 @@
 import { isValidKubernetesPrefix } from "../settings/kubernetes-settings.ts";
 import { listAllNodes, type Topology } from "../topology.ts";
-import { formatDuration } from "../../base/units.ts";
 import { getNodeSettingKey, type ValidationRuleContext } from "./validation-rule.ts";
 
 /** Reports an error if the cluster name is not a valid prefix for Kubernetes object names. */
@@ -76,24 +75,4 @@ export function checkKubernetesFeatureSupport(
     });
   if (consoleSettings !== null)
     reportUnsupported("console", "remove it: run `vedette console` to serve the console locally");
-}
-
-/**
- * How long a master on Kubernetes takes to detect that it is partitioned, in ms (`check_isolation` in `assets/lib/isolation-fence.sh`).
- */
-const PARTITION_DETECTION_MS = 5_000;
-
-/**
- * Gives advice if down-after is so short that a failover on Kubernetes can complete before a partitioned
- * master stops accepting writes.
- */
-export function checkKubernetesDownAfter(
-  { sentinel }: Topology,
-  { problems, getSourceKey }: ValidationRuleContext,
-): void {
-  if (sentinel.downAfterMs >= PARTITION_DETECTION_MS) return;
-  const text = `a master on a partitioned Kubernetes node accepts writes for up to ${formatDuration(PARTITION_DETECTION_MS)}, and a failover can complete sooner; those writes are dropped and saved for \`vedette lost-writes\``;
-  problems.info(getSourceKey("sentinel.downAfter"), text, {
-    hint: `use ${formatDuration(PARTITION_DETECTION_MS)} or more, so that the old master stops first`,
-  });
 }

@@ -26,7 +26,7 @@ it.each([
   [["x", "x", "y"], "", ["zone x: 1 of 3 Sentinels would remain, but a failover requires 2"]],
   [["x", "x", "y witness", "y witness", "z witness"], "", ["zone x: no data node would remain"]],
   [["x", "x", "y", "y", "z"], "sentinel: { quorum: 4 }", ["zone x: 3 of 5", "zone y: 3 of 5"]],
-  [["x", "-"], "", ["zone x: 1 of 2", "host h1: 1 of 2"]],
+  [["x", "x", "-"], "sentinel: { quorum: 3 }", ["zone x: 1 of 3", "host h2: 2 of 3"]],
   [
     ["x", "y", "z witness"],
     "durability: fenced",
@@ -50,7 +50,9 @@ it.each([
 
 it("gives advice about failure domains only if a host has a zone", () => {
   const listAdvice = (zones: string[]) =>
-    parseHosts(zones).advice.filter(({ message }) => message.includes("would not survive"));
-  expect(listAdvice(["x", "y"])).toHaveLength(2);
-  expect(listAdvice(["-", "-"])).toEqual([]);
+    parseHosts(zones, "sentinel: { quorum: 3 }").advice.filter(({ message }) =>
+      message.includes("would not survive"),
+    );
+  expect(listAdvice(["x", "y", "z"])).toHaveLength(3);
+  expect(listAdvice(["-", "-", "-"])).toEqual([]);
 });

@@ -32,6 +32,8 @@ import { hostSchema, portSchema, zodRequirementError, enumSchema, stringSchema }
 
 export const RUNTIME_KINDS = ["local", "docker", "kubernetes", "hosts"] as const;
 
+export const DEFAULT_CLUSTER_NAME = "mymaster";
+
 const clusterNameSchema = () =>
   stringSchema(
     "at most 63 letters, digits, dots, dashes or underscores, not starting with a dot or dash",
@@ -50,7 +52,7 @@ function profilesSchema() {
 const KEYS = {
   name: keyWithDefault(
     clusterNameSchema,
-    "mymaster",
+    DEFAULT_CLUSTER_NAME,
     "The cluster name, which is also the Sentinel master name",
   ),
   naming: defineEnumKey(

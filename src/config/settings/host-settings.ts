@@ -36,7 +36,7 @@ export const AGENT_KEY_FILE = "agent.key";
 /** The default of `agentPort` is this much higher than `redis.port`, so that clusters on the same hosts differ. */
 export const AGENT_PORT_OFFSET = 10_000;
 
-const HOST_NAME_PATTERN = /^[a-z0-9](?:[a-z0-9-]{0,38}[a-z0-9])?$/;
+export const HOST_NAME_PATTERN = /^[a-z0-9](?:[a-z0-9-]{0,38}[a-z0-9])?$/;
 const SSH_DESTINATION_PATTERN =
   /^(?:ssh:\/\/(?:\w[\w.-]*@)?(\[[\da-f:]+\]|\w[\w.-]*)(?::\d{1,5})?|(?:\w[\w.-]*@)?(\w[\w.:-]*))$/i;
 
@@ -72,10 +72,11 @@ function hostsSchema() {
     },
     shapes.YAML_MAPPING_REQUIRED_ERROR,
   );
+  const entryMessage = shapes.zodRequirementError("be an SSH destination, or a mapping with the key ssh");
   const message = shapes.zodRequirementError(
     "be a list of SSH destinations, or of mappings with the key ssh",
   );
-  return z.array(z.union([destination, mapping], message), message).min(1, message);
+  return z.array(z.union([destination, mapping], entryMessage), message).min(1, message);
 }
 
 type HostEntry = z.infer<ReturnType<typeof hostsSchema>>[number];
@@ -136,11 +137,15 @@ export function formatHostFileCommand(
   return [...ssh, "sudo", "-u", "vedette", "cat", shellQuoteIfNeeded(file)].map(shellQuoteIfNeeded).join(" ");
 }
 
+/** Matches the keys whose values are paths on the hosts. All other paths refer to the workstation. */
+const HOST_PATH_KEYS = /^(?:stateDir|binaries|backup\.dir|logs\.dir|redis\.(?:nodes\..+\.)?dataDir)$/;
+
 /** Registers the defaults that differ on plain hosts. The nodes are reachable over the network, so security is on. */
-export function applyHostsDefaults(security: unknown, values: ConfigValueResolver): void {
+export function applyHostsDefaults(security: unknown, values: ConfigValueResolver, name: string): void {
+  values.requireAbsolutePaths(HOST_PATH_KEYS, "it is a path on the hosts");
   const presets = {
     stateDir: "/var/lib/vedette",
-    "backup.dir": "/var/backups/vedette",
+    "backup.dir": `/var/backups/vedette/${name}`,
     "proxy.bind": [],
     console: "off",
     ...MULTI_HOST_SENTINEL_PERIODS_MS,

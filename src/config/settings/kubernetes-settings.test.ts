@@ -63,7 +63,7 @@ it("warns if a failover can complete before a partitioned master stops accepting
       ({ message }) => message,
     );
   expect(listAdvice("failover: { detection: fast }").join()).toMatch(
-    /partitioned Kubernetes node accepts writes for up to 5s/,
+    /partitioned master accepts writes for up to 5s/,
   );
   expect(listAdvice("").join()).not.toMatch(/partitioned/);
 });
