@@ -1,4 +1,4 @@
-import { join, relative, resolve } from "node:path";
+import { basename, join, relative, resolve } from "node:path";
 import { compareRenderedFilesToDisk, writeChangedRenderedFiles } from "../engine/write-files.ts";
 import { renderLocalRuntimeConfigFiles } from "../render/local-config-files.ts";
 import type { RenderedFile } from "../render/monitoring/monitoring-files.ts";
@@ -11,7 +11,8 @@ import { readRunbooks, readStandaloneScript } from "../runtimes/host/package-fil
 import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateDirUsable } from "../state/state-marker.ts";
 import { assertStateDirNotHijackable } from "../runtimes/host/reserved-path.ts";
-import type { Topology, RuntimeKind } from "../config/topology.ts";
+import { renderHostUnits } from "../render/systemd/host-units.ts";
+import { isOnWorkstation, type Topology, type RuntimeKind } from "../config/topology.ts";
 import type { Invocation } from "../terminal/command.ts";
 import { createUnsupportedOnKubernetesError } from "../features/kubernetes/pod-exec.ts";
 import { loadTopologyFromOptions } from "../terminal/open-context.ts";
@@ -30,12 +31,29 @@ const RENDERERS: Record<RuntimeKind, (topology: Topology, invocation: Invocation
   local: writeLocalFiles,
   docker: writeComposeFiles,
   kubernetes: printManifest,
-  hosts: writeLocalFiles,
+  hosts: writeHostFiles,
 };
 
 async function writeLocalFiles(topology: Topology, invocation: Invocation): Promise<void> {
   assertNoKubernetesOptions(topology, invocation);
   writeFiles(join(topology.baseDir, "config"), await renderLocalRuntimeConfigFiles(topology), invocation);
+}
+
+/** Writes the nodes' configuration and each host's units for review. Only `vedette up` installs them. */
+async function writeHostFiles(topology: Topology, invocation: Invocation): Promise<void> {
+  assertNoKubernetesOptions(topology, invocation);
+  const units = topology.hosts.flatMap(({ name }) =>
+    renderHostUnits({ topology, hostName: name, build: "BUILD" }, "DEPLOYMENT").map(({ path, content }) => ({
+      path: join("hosts", name, basename(path)),
+      content,
+    })),
+  );
+  const files = [...(await renderLocalRuntimeConfigFiles(topology)), ...units];
+  writeFiles(join(topology.baseDir, "config"), files, invocation);
+  if (isOnWorkstation(topology))
+    invocation.io.log(
+      "These files are for review: `vedette up` detects each address that vedette.yaml does not set.",
+    );
 }
 
 /** Writes the Compose files next to the configuration file, where users run `docker compose`. */

@@ -6,6 +6,7 @@ import { VERSION } from "../base/version.ts";
 import { VedetteError } from "../base/errors.ts";
 import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
+import { isOnWorkstation } from "../config/topology.ts";
 import { findOnPath, getEnvWithBinariesPath } from "../runtimes/host/binaries.ts";
 import { loadTopologyWithRuntime } from "../terminal/open-runtime.ts";
 
@@ -25,7 +26,7 @@ export async function runVersionCommand(invocation: Invocation): Promise<number>
   const { io, options } = invocation;
   const { image, env } = findRedisSource(invocation);
   const [redisServer, redisCli] =
-    image === null
+    env !== null
       ? await Promise.all([detectBinaryVersion("redis-server", env), detectBinaryVersion("redis-cli", env)])
       : [null, null];
   if (options.json) {
@@ -48,13 +49,20 @@ export async function runVersionCommand(invocation: Invocation): Promise<number>
  * Returns the cluster's image, or the environment in which to look for its binaries. Falls back to PATH if the
  * configuration is unusable, because bug reports need this command most in that case.
  */
-function findRedisSource({ io, options }: Invocation): { image: string | null; env: NodeJS.ProcessEnv } {
+function findRedisSource({ io, options }: Invocation): {
+  image: string | null;
+  env: NodeJS.ProcessEnv | null;
+} {
   try {
     const { topology } = loadTopologyWithRuntime(options.file ?? null, options.runtime, (line) =>
       io.log(line),
     );
+    if (isOnWorkstation(topology)) {
+      io.log(`to see the versions on a host, run \`sudo vedette-${topology.name} version\` there`);
+      return { image: null, env: null };
+    }
     return RUNTIME_TRAITS[topology.runtime].usesImages
-      ? { image: topology.images.redis, env: process.env }
+      ? { image: topology.images.redis, env: null }
       : { image: null, env: getEnvWithBinariesPath(topology) };
   } catch (error) {
     if (!(error instanceof VedetteError) || error instanceof MustRunAsClusterOwnerError) throw error;

@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
 import { UsageError } from "../base/errors.ts";
-import type { Topology } from "./topology.ts";
+import { isOnWorkstation, type Topology } from "./topology.ts";
 
 const ROOT_UID = 0;
 
@@ -20,7 +20,9 @@ export interface PathOwnership {
  * Returns the directories whose owners must be trusted. These include `baseDir`, because relative paths are
  * resolved against it.
  */
-export function listOwnerCheckedDirectories({ baseDir, stateDir }: Topology): Omit<PathOwnership, "uid">[] {
+export function listOwnerCheckedDirectories(topology: Topology): Omit<PathOwnership, "uid">[] {
+  const { baseDir, stateDir } = topology;
+  if (isOnWorkstation(topology)) return [{ path: baseDir, role: "topology" }];
   return [
     { path: baseDir, role: "topology" },
     { path: stateDir, role: "state" },

@@ -191,6 +191,11 @@ export function formatHostSuffix(topology: Topology, id: NodeId): string {
   return hostName === undefined ? "" : ` on host ${hostName}`;
 }
 
+/** Returns true if the cluster runs on plain hosts and this process does not. The cluster's paths then refer to the hosts. */
+export function isOnWorkstation({ hosts, localHost }: Topology): boolean {
+  return hosts.length > 0 && localHost === null;
+}
+
 /** Returns whether a node is configured to be hidden from Sentinel clients (`replica-announced no`). */
 export function isHiddenNode(topology: Topology, id: NodeId): boolean {
   return topology.redis.nodes.some((node) => node.id === id && node.hidden);

@@ -9,7 +9,12 @@ import { getStatePaths } from "../state/state-paths.ts";
 import { assertStateFormatSupported, readStateDirMarker } from "../state/state-marker.ts";
 import { assertStateDirNotHijackable } from "../runtimes/host/reserved-path.ts";
 import { POD_NAMESPACE_ENV, loadTopology } from "../config/load-topology.ts";
-import type { ResolvedTopology, RuntimeKind, Topology } from "../config/topology.ts";
+import {
+  isOnWorkstation,
+  type ResolvedTopology,
+  type RuntimeKind,
+  type Topology,
+} from "../config/topology.ts";
 import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 import { RUNTIME_KINDS } from "../config/settings/cluster-settings.ts";
 
@@ -51,6 +56,7 @@ export function loadTopologyWithRuntime(
   const requested = requestedName === undefined ? undefined : parseRuntimeKind(requestedName);
   const resolved = loadTopology(file, process.cwd(), requested);
   const { topology } = resolved;
+  if (isOnWorkstation(topology)) return resolved;
   const paths = getStatePaths(topology);
   assertStateFormatSupported(topology, paths);
   const startedWith = readStateDirMarker(paths)?.runtime;

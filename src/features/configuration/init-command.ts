@@ -3,7 +3,9 @@ import { dirname, relative, resolve } from "node:path";
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import { createFileIfAbsent, writePublicFileAtomic } from "../../engine/write-files.ts";
 import { resolvePackageFile } from "../../runtimes/host/package-files.ts";
-import { renderConfigTemplate } from "../../config/config-template.ts";
+import { renderConfigTemplate, renderHostsConfigTemplate } from "../../config/config-template.ts";
+import type { RuntimeKind } from "../../config/topology.ts";
+import { parseRuntimeKind } from "../../terminal/open-runtime.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import type { Io } from "../../terminal/io.ts";
 import type { CliOptions } from "../../terminal/options.ts";
@@ -16,6 +18,14 @@ const SECURITY_CHOICES = {
   off: "anyone on this host, without a password (security: off)",
   on: "clients with a password, over TLS; passwords and certificates are generated (security: on)",
 } as const;
+
+/** Whether a runtime needs its own template, because the full one sets keys that `hosts` replaces. */
+const NEEDS_HOST_LIST: Record<RuntimeKind, boolean> = {
+  local: false,
+  docker: false,
+  kubernetes: false,
+  hosts: true,
+};
 
 /** Implements `vedette init`: writes a commented configuration file with every default value. */
 export async function runInitCommand({ io, options }: Invocation): Promise<number> {
@@ -32,15 +42,31 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
       next: "overwrite it with --force, or choose a different path with --out FILE",
     });
   if (!options.force && existsSync(file)) throw createExistsError(); // fail before prompting
+  const write = (text: string) => {
+    if (options.force) writePublicFileAtomic(file, text);
+    else if (!createFileIfAbsent(file, text)) throw createExistsError();
+  };
+  const flag = displayPath === "vedette.yaml" ? "" : ` -f ${displayPath}`;
+  if (options.runtime !== undefined && NEEDS_HOST_LIST[parseRuntimeKind(options.runtime)]) {
+    if ((options.security ?? "on") !== "on")
+      throw new UsageError(
+        `reading --security ${options.security}: nodes on several hosts require authentication`,
+        {
+          next: "omit --security",
+        },
+      );
+    write(renderHostsConfigTemplate(getRelativeSchemaPath(directory)));
+    io.out(
+      `wrote ${displayPath}. Enter your hosts, then run: vedette up --dry-run${flag} && vedette up${flag}`,
+    );
+    return 0;
+  }
   const security = await resolveSecurityChoice(io, options);
   if (security === null) {
     io.log("nothing was written");
     return 1;
   }
-  const text = renderConfigTemplate(getRelativeSchemaPath(directory), security === "on");
-  if (options.force) writePublicFileAtomic(file, text);
-  else if (!createFileIfAbsent(file, text)) throw createExistsError();
-  const flag = displayPath === "vedette.yaml" ? "" : ` -f ${displayPath}`;
+  write(renderConfigTemplate(getRelativeSchemaPath(directory), security === "on"));
   io.out(
     `wrote ${displayPath} with the default value of every key${security === "on" ? ", except security: on" : ""}. Edit it, then run: vedette validate${flag} && vedette up${flag}`,
   );

@@ -14,7 +14,7 @@ import {
 import { checkUserCertificates } from "../../runtimes/host/certificate-files.ts";
 import { readSecrets } from "../../runtimes/host/cluster-secrets.ts";
 import { loadTopologyWithProblems, formatDisplayPath } from "../../config/load-topology.ts";
-import type { ResolvedTopology, Topology } from "../../config/topology.ts";
+import { isOnWorkstation, type ResolvedTopology, type Topology } from "../../config/topology.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import {
   formatConfigProblem,
@@ -88,9 +88,10 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
     ];
   }
   // Certificates that are stored in the cluster cannot be read from this host.
-  const certProblems = RUNTIME_TRAITS[topology.runtime].runsCommandsInCluster
-    ? []
-    : await checkUserCertificates(topology, Date.now());
+  const certProblems =
+    RUNTIME_TRAITS[topology.runtime].runsCommandsInCluster && topology.localHost === null
+      ? []
+      : await checkUserCertificates(topology, Date.now());
   const problems = certProblems.map(({ part, file, reason, next, blocksStart }): ConfigProblem => {
     const message = `${file}: ${reason}`;
     return {
@@ -100,6 +101,14 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
       hint: next,
     };
   });
+  if (isOnWorkstation(topology) && topology.binaries !== null) {
+    const message =
+      "the configuration was not tested on a real server, because these binaries are on the hosts";
+    return [
+      ...problems,
+      { ...locateKey("binaries"), level: "info", message, hint: "`vedette up` tests it there" },
+    ];
+  }
   let sandbox: ConfigValidationSandbox;
   try {
     sandbox = await openValidationSandbox(topology);

@@ -34,6 +34,7 @@ import type { CliOptions } from "../../terminal/options.ts";
  */
 export async function runServiceInstallCommand({ io, options }: Invocation): Promise<number> {
   const { topology, owner } = openForService(options);
+  assertNotOnHosts(topology, "install", "run `vedette up`, which installs them on every host");
   const user = options.user === true;
   const unit = getSystemdUnitName(topology);
   const text = renderSystemdUnit(topology, {
@@ -64,6 +65,11 @@ export async function runServiceInstallCommand({ io, options }: Invocation): Pro
 /** Implements `vedette service uninstall`: disables and deletes the cluster's system unit or user unit. */
 export async function runServiceUninstallCommand(invocation: Invocation): Promise<number> {
   const { topology } = openForService(invocation.options);
+  assertNotOnHosts(
+    topology,
+    "uninstall",
+    "run `vedette down` to keep the cluster from starting at boot, or `vedette clean` to delete it",
+  );
   const locations = [
     { directory: SYSTEM_UNIT_DIR, user: false },
     { directory: getUserUnitDir(), user: true },
@@ -85,6 +91,14 @@ export async function runServiceUninstallCommand(invocation: Invocation): Promis
         ? noUnitText
         : `deleted ${deleted.join(" and ")}\nNo process was stopped and no data was deleted. To stop the cluster, run \`vedette down\`.${sudoNote}`,
   });
+}
+
+function assertNotOnHosts({ hosts, name }: Topology, action: string, next: string): void {
+  if (hosts.length > 0)
+    throw new UsageError(
+      `\`vedette service ${action}\` does not apply with hosts: cluster ${name} always runs in systemd units`,
+      { next },
+    );
 }
 
 /**
