@@ -338,7 +338,16 @@ export class PartitionFault {
   }
 
   async revert(): Promise<void> {
-    await this.withConnection(this.getPartitionAccess(), (redis) => this.unlock(redis));
+    const unlockWith = (access: ConnectionCredentials) =>
+      this.withConnection(access, (redis) => this.unlock(redis));
+    try {
+      await unlockWith(this.getPartitionAccess());
+    } catch (error) {
+      if (!(error instanceof RedisError && error.kind === "closed")) throw error;
+      // A supervisor has demoted the replaced master, which closes all client connections. The commands may or
+      // may not have run, so either password may be valid.
+      await unlockWith(this.ctx.access).catch(() => unlockWith(this.getPartitionAccess()));
+    }
     this.active = false;
     await this.ctx.runtime.control.markPartitioned?.(this.node.id, false);
   }
