@@ -17,6 +17,7 @@ import { HostGroup } from "../runtimes/linux-hosts/host-group.ts";
 import { StateReplica } from "../runtimes/linux-hosts/state-replica.ts";
 import { getLockHolder } from "../state/file-locks.ts";
 import { deleteOldUploads, UPLOAD_RETENTION_MS } from "../runtimes/work-dir.ts";
+import { ensureLogDir } from "../state/log-files.ts";
 import { getStatePaths } from "../state/state-paths.ts";
 import { createFileWriter, createProcessLogger, writeToStdout } from "../terminal/process-logger.ts";
 
@@ -53,6 +54,7 @@ async function runAgent(args: string[]): Promise<never> {
       errors.reportOnce(`${action}: ${describeError(error)}`);
     }
   };
+  runLoggingErrors("creating the log directory", () => ensureLogDir(paths.logs));
   runLoggingErrors("restoring the shared files", () => replica.restoreFiles());
   setInterval(
     () => runLoggingErrors("releasing expired locks", () => locks.releaseExpired()),
