@@ -66,6 +66,15 @@ it.each<[string, ClusterFixture, RegExp]>([
       .sentinelDown("redis-sentinel-3", { pid: 17 }),
     /was sent the failover request/,
   ],
+  [
+    "the host of the Sentinel that received the request is unreachable",
+    createClusterBuilder()
+      .master("redis-master")
+      .replica("redis-slave-1")
+      .sentinels(2)
+      .sentinelDown("redis-sentinel-3", { isProcessUnknown: true }),
+    /was sent the failover request/,
+  ],
 ])("waits while %s", (_, fixture, reason) => {
   expect(evaluate(fixture)).toEqual({ do: "wait", reason: expect.stringMatching(reason) });
 });

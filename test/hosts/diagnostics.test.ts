@@ -1,0 +1,98 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import type { StatusJson } from "../../src/cluster/status-json.ts";
+import { getHostUnitName } from "../../src/config/settings/host-settings.ts";
+import { getHostConfigPath, getHostTargetName } from "../../src/render/systemd/host-layout.ts";
+import { HostsCluster } from "../support/hosts-cluster.ts";
+import {
+  CAN_INJECT_FAULTS,
+  controlHost,
+  HAS_HOSTS,
+  HOST_NAMES,
+  restoreHosts,
+  runScriptOnHost,
+} from "../support/test-hosts.ts";
+import { unpackArchive } from "../support/unpack-archive.ts";
+
+describe.runIf(HAS_HOSTS)("diagnostics and drills", () => {
+  const cluster = new HostsCluster();
+  const [observer = "", , other = ""] = HOST_NAMES;
+  const target = getHostTargetName(cluster.name);
+
+  beforeAll(() => cluster.create());
+  beforeEach(() => cluster.waitUntilHealthy());
+  afterAll(() => cluster.destroy());
+
+  async function getStatus(host = observer): Promise<StatusJson> {
+    return JSON.parse((await cluster.runOn(host, "status", "--json")).out) as StatusJson;
+  }
+
+  async function stopUnit(component: string): Promise<void> {
+    onTestFinished(async () => void (await runScriptOnHost(other, `systemctl start ${target}`)));
+    await runScriptOnHost(other, `systemctl stop ${getHostUnitName(cluster.name, component)}`);
+  }
+
+  it("reports the memory use of the processes on every host", async () => {
+    const { processes } = JSON.parse(await cluster.vedette("ps", "--json")) as {
+      processes: { hostName: string; rssBytes: number | null }[];
+    };
+    expect(new Set(processes.map(({ hostName }) => hostName))).toEqual(new Set(HOST_NAMES));
+    expect(processes.filter(({ rssBytes }) => rssBytes === null)).toEqual([]);
+  });
+
+  it("reports another host whose target is disabled", async () => {
+    onTestFinished(async () => void (await runScriptOnHost(other, `systemctl enable ${target}`)));
+    await runScriptOnHost(other, `systemctl disable ${target}`);
+    const { findings } = JSON.parse((await cluster.run("doctor", "--json")).out) as StatusJson;
+    expect(findings.filter(({ severity }) => severity !== "info")).toMatchObject([
+      { code: "UNITS_DISABLED", message: `${target} is disabled on host ${other}` },
+    ]);
+  });
+
+  it("advises systemctl start for a unit that was stopped", async () => {
+    await stopUnit("sentinel");
+    const action = `on host ${other}, run sudo systemctl start ${getHostUnitName(cluster.name, "sentinel")}`;
+    expect((await getStatus()).findings).toContainEqual(
+      expect.objectContaining({ code: "SENTINEL_DOWN", action }),
+    );
+  });
+
+  it("distinguishes a stopped agent from a lost host", async () => {
+    await stopUnit("agent");
+    const { hosts, writes } = await getStatus();
+    expect(hosts.map(({ state }) => state)).toEqual(["up", "up", "agent-down"]);
+    expect(writes.ok).toBe(true);
+  });
+
+  it.runIf(CAN_INJECT_FAULTS)("reports a partition correctly on both sides", async () => {
+    onTestFinished(() => restoreHosts());
+    await controlHost("cut", other);
+    const [outside, inside] = await Promise.all([getStatus(observer), getStatus(other)]);
+    expect(outside.hosts.map(({ state }) => state)).toEqual(["up", "up", "unreachable"]);
+    expect(inside.findings.map(({ code }) => code)).toEqual(["HOST_ISOLATED"]);
+    expect(inside.writes.ok).toBeNull();
+  });
+
+  it("puts every host's files into the support bundle, without the agent key", async () => {
+    const archive = join(cluster.dir, "bundle.tar.gz");
+    await cluster.vedette("support-bundle", "--output", archive);
+    const files = unpackArchive(archive, cluster.dir);
+    const key = await runScriptOnHost(other, `cat ${getHostConfigPath(cluster.name, "agent.key")}`);
+    for (const host of HOST_NAMES) expect([...files.keys()]).toContain(`hosts/${host}/host.json`);
+    expect([...files].filter(([, text]) => text.includes(key)).map(([name]) => name)).toEqual([]);
+  });
+
+  it("passes every drill that applies", async () => {
+    const report = join(cluster.dir, "drills.json");
+    await cluster.vedette("drill", "all", "--yes", "--json", report);
+    const { scenarios } = JSON.parse(readFileSync(report, "utf8")) as {
+      scenarios: { id: string; ok: boolean | null }[];
+    };
+    expect(scenarios.filter(({ ok }) => ok !== true).map(({ id }) => id)).toEqual([
+      "unplugged",
+      "disk-full",
+      "restore",
+    ]);
+  });
+});
