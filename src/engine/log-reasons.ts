@@ -54,6 +54,7 @@ async function addAuxServiceExitReason(
 ): Promise<AuxServiceStatus> {
   if (
     status.pid !== null ||
+    status.state === "unknown" ||
     !status.shouldRun ||
     (status.unavailableReason ?? status.portConflict) !== null ||
     status.crashLoop
