@@ -1,5 +1,5 @@
 /** @module-tag extended */
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
@@ -170,4 +170,19 @@ it("deletes only the AOF files that were preserved during a switchover at shutdo
   await waitForConvergence();
   expect(readdirSync(heldDir)).toEqual(["earlier"]);
   expect(await runOn(otherHosts[0]!, "lost-writes")).toContain("no lost writes");
+});
+
+it("restores a lost cluster's backup that was copied to one host of a new cluster", async () => {
+  await setOrder("survivor");
+  await createBackup("a");
+  const copy = join(hosts.dir, "copy");
+  cpSync(getBackupDir(hosts.getTopology("c")), copy, { recursive: true });
+  await Promise.all(hosts.names.map((name) => hosts.wipe(name)));
+  await Promise.all(hosts.names.map((name) => hosts.boot(name)));
+  cpSync(copy, getBackupDir(hosts.getTopology("b")), { recursive: true });
+  await runOn("a", "up");
+  await runOn("c", "backup", "import", "shop", "--yes");
+  await runOn("a", "restore", "latest", "--yes");
+  await runOn("b", "restore", "--commit", "--yes");
+  expect(await getOnEveryNode("order")).toEqual(["survivor", "survivor", "survivor"]);
 });

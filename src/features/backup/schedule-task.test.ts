@@ -63,6 +63,18 @@ it("postpones a backup during every phase of a restore, and starts it afterward"
   expect(commands).toEqual(["backup", "backup prune --apply --yes"]);
 });
 
+it("runs a backup once if the supervisors of two hosts find it due", async () => {
+  const { schedule, runtime, records, commands } = setUpDueBackup("");
+  const { update } = runtime.store;
+  const startedElsewhere = { lastDueAt: 1, at: 1, running: true, attempts: 1, error: null };
+  runtime.store.update = (record, change) => {
+    records.set("run/backup", startedElsewhere);
+    return update(record, change);
+  };
+  await schedule.run(snapshot);
+  expect([commands, records.get("run/backup")]).toEqual([[], startedElsewhere]);
+});
+
 it("records a backup as successful even if pruning fails", async () => {
   const { records, commands } = await runDueBackup("prune");
   expect(commands).toEqual(["backup", "backup prune --apply --yes"]);

@@ -9,6 +9,7 @@ import {
   planUseNewPasswords,
 } from "./plan-secret-rotation.ts";
 import type { Step } from "../../engine/steps.ts";
+import { parseTestTopology } from "../../../test/support/topology-text.ts";
 
 const { topology } = parseTopology("security: { auth: acl }", "/srv/vedette.yaml", "vedette.yaml");
 const NODES = [...topology.redis.nodes, ...topology.sentinel.nodes].map(({ id }) => id);
@@ -52,5 +53,12 @@ it("reloads the proxy instead of restarting it, so that its clients stay connect
     { do: "reload-aux-service", node: "redis-proxy" },
     { do: "stop", node: "redis-exporter-master" },
     { do: "start-aux-service", node: "redis-exporter-master" },
+  ]);
+});
+
+it("never stops the supervisors on plain hosts, because the command may be killed before it starts them", () => {
+  const onHosts = parseTestTopology("hosts: [a, b, c]\n").topology;
+  expect(planSecretConsumerRestart(onHosts, { auxServices: [], supervisor: false })).toEqual([
+    { do: "restart-outdated-supervisors" },
   ]);
 });
