@@ -3,8 +3,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { pollUntil } from "../../src/base/clock.ts";
+import { pollUntil, systemClock } from "../../src/base/clock.ts";
 import { getBackupDir } from "../../src/config/topology.ts";
+import { LOCK_TTL_MS } from "../../src/runtimes/linux-hosts/agent-locks.ts";
 import type { LostWrites } from "../../src/state/lost-writes-store.ts";
 import { HostsCluster } from "../support/hosts-cluster.ts";
 import {
@@ -44,6 +45,7 @@ describe.runIf(CAN_INJECT_FAULTS)("backups, lost writes and secrets", () => {
     await controlHost("stop", host);
     await controlHost("start", host);
     await runOnHost(host, "systemctl", "is-system-running", "--wait");
+    await systemClock.sleep(LOCK_TTL_MS); // allow-sleep: the locks of the command must expire
   }
 
   beforeAll(() => cluster.create());

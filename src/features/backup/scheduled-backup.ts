@@ -10,9 +10,10 @@ import type { Context } from "../../engine/context.ts";
  * that started it may have exited.
  */
 export async function recordScheduledBackupSuccess({ runtime }: Context): Promise<void> {
-  const record = await runtime.store.read(getScheduledRunRecord("backup"));
-  if (record !== null)
-    await runtime.store.write(getScheduledRunRecord("backup"), { ...record, running: false, error: null });
+  await runtime.store.update(
+    getScheduledRunRecord("backup"),
+    (record) => record && { ...record, running: false, error: null },
+  );
 }
 
 /**

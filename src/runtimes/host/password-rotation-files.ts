@@ -24,7 +24,7 @@ export function requirePasswordFile(topology: Topology, user: AclUser): string {
     throw new UsageError(
       `rotating the password of ${topology.name}: the hosts have read-only copies of security.passwordFile, which Vedette cannot change`,
       {
-        next: "change that file on the workstation and run `vedette up`; the old password then stops working at once",
+        next: "change that file on the workstation and run `vedette restart --all-at-once`, which causes downtime",
       },
     );
   const file = getSecretFilePath(password);

@@ -156,7 +156,9 @@ export class HostsClusterStore extends FileClusterStore {
       if (waitedMs >= getTimeoutMs(holder))
         throw new VedetteError(
           `starting ${target.name}: ${describeHolder(holder)} is in progress on cluster ${this.topology.name}`,
-          { next: "wait for it to finish, or stop it; only one can run at a time" },
+          {
+            next: `wait for it to finish, or stop it; if it was killed or its host failed, its lock expires after ${LOCK_TTL_MS / 1000} s`,
+          },
         );
       if (waitedMs >= WAIT_NOTICE_DELAY_MS && !isReported) {
         isReported = true;
