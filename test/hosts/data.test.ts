@@ -123,7 +123,7 @@ describe.runIf(CAN_INJECT_FAULTS)("backups, lost writes and secrets", () => {
 
   it("continues scheduled backups and the archive while the master's host is off", async () => {
     cluster.configure(
-      'backup: { schedule: "0 2 1 1 *", jitter: 0s, pointInTime: true, archiveInterval: 10s }',
+      'backup: { schedule: "0 2 1 1 *", jitter: 1s, pointInTime: true, archiveInterval: 10s }',
     );
     await cluster.vedette("up", "--yes");
     const lost = await cluster.getMasterHost();
