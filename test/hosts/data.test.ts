@@ -175,7 +175,7 @@ describe.runIf(HAS_HOSTS && SPARE_HOST !== undefined)("adoption", () => {
   async function startOldDeployment(): Promise<string> {
     const [address = ""] = (await runScriptOnHost(spare, "hostname -I")).split(" ");
     const run = (unit: string) => `systemd-run --unit old-${unit} --collect --same-dir redis-server`;
-    const options = "--requirepass old-secret --masterauth old-secret";
+    const options = "--requirepass old-secret --masterauth old-secret --maxmemory 64mb";
     await runScriptOnHost(
       spare,
       `command -v redis-server || { systemctl mask redis-server; apt-get install --yes redis-server; }
@@ -191,7 +191,7 @@ describe.runIf(HAS_HOSTS && SPARE_HOST !== undefined)("adoption", () => {
   const stopOldDeployment = () =>
     runOnHost(spare, "systemctl", "stop", "old-sentinel", "old-replica", "old-master");
 
-  beforeAll(() => cluster.create("security: { tls: off }"));
+  beforeAll(() => cluster.create("security: { tls: off }\nprofile: store"));
   afterAll(async () => {
     await stopOldDeployment();
     await cluster.destroy();

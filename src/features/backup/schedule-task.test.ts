@@ -65,7 +65,7 @@ it("postpones a backup during every phase of a restore, and starts it afterward"
 
 it("runs a backup once if the supervisors of two hosts find it due", async () => {
   const { schedule, runtime, records, commands } = setUpDueBackup("");
-  const { update } = runtime.store;
+  const update = runtime.store.update.bind(runtime.store);
   const startedElsewhere = { lastDueAt: 1, at: 1, running: true, attempts: 1, error: null };
   runtime.store.update = (record, change) => {
     records.set("run/backup", startedElsewhere);
