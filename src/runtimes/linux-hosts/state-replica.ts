@@ -9,6 +9,7 @@ import { appendToHistoryFile, parseHistoryLine, readHistoryFile } from "../../st
 import { readJson, readText, replaceFile, replaceJson } from "../../state/state-files.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import type {
+  AgentApi,
   HistoryCursor,
   PublishOptions,
   ReplicaApi,
@@ -19,6 +20,7 @@ import {
   describeHostErrors,
   listHostValues,
   type HostAgent,
+  settleHostCall,
   type HostGroup,
   type HostResult,
 } from "./host-group.ts";
@@ -90,7 +92,12 @@ export class StateReplica implements ReplicaApi {
       return { path, version, writer: this.group.local.name, content };
     });
     await this.receive(entries, synced);
-    const sending = this.group.observe((api) => api.replica.receive(entries, synced), this.group.peers);
+    const send = (api: AgentApi) => api.replica.receive(entries, synced);
+    // An agent is silent while it syncs files, which can take seconds for whole directories.
+    const sending =
+      replacedDirs.length > 0
+        ? Promise.all(this.group.peers.map(({ name, api }) => settleHostCall(name, send(api))))
+        : this.group.observe(send, this.group.peers);
     if (synced) this.assertMajority("saving the cluster state", await sending);
   }
 
