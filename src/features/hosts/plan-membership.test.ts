@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
-import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import { toStatusJson } from "../../cluster/status-json.ts";
 import { selectAgentKey } from "./agent-key.ts";
+import { parseDeployedConfig } from "./deployed-config.ts";
 import { parseHostFacts, type InspectedHost } from "./host-facts.ts";
 import {
   checkRemovalSafe,
@@ -22,7 +22,7 @@ function parseHosts(list: string, settings = "") {
     address: `10.0.${text.includes("'") ? 1 : 0}.${text.charCodeAt(0)}`,
     witness: text.includes("*"),
   }));
-  return parseTestTopology(`hosts: ${JSON.stringify(hosts)}\n${settings}`).topology;
+  return parseDeployedConfig("mymaster", `hosts: ${JSON.stringify(hosts)}\n${settings}`);
 }
 
 /** @param list the hosts in its copy of the configuration, or null for a new machine */
