@@ -1,0 +1,174 @@
+import { describe, expect, it } from "vitest";
+import { createHostFacts, createTestDeployment } from "../../../test/support/host-facts.ts";
+import type { HostFacts, NetworkFacts } from "./host-facts.ts";
+import {
+  checkHost,
+  checkHostGroup,
+  listReachabilityTargets,
+  listRestartOnlyChanges,
+  type InspectedHost,
+} from "./preflight-checks.ts";
+
+const { topology } = createTestDeployment();
+const parse = (yaml: string, hosts?: string) => createTestDeployment(yaml, hosts).topology;
+const formatContent = (name: string, text: string) =>
+  `content ${name} ${Buffer.from(text).toString("base64")}`;
+
+function check(
+  facts: HostFacts,
+  {
+    target = topology,
+    deployed = null as InspectedHost["deployed"],
+    network = {} as Partial<NetworkFacts>,
+  } = {},
+): string[] {
+  const problems = checkHost(
+    target,
+    { name: "a", facts, deployed },
+    { resolved: {}, blocked: [], ...network },
+  );
+  return problems.map(({ message }) => message);
+}
+
+describe("checkHost", () => {
+  it.each([
+    ["a new host", []],
+    ["the cluster's own listeners", ["listener 10.0.0.1:6379 vedette-redis@shop.service redis-server"]],
+    [
+      "an unused Redis of the distribution",
+      ["distribution-redis 6379 unused", "listener [::1]:6379 redis-server.service redis-server"],
+    ],
+    [
+      "a used Redis on another port",
+      ["distribution-redis 6390 used", "listener 127.0.0.1:6390 redis-server.service redis-server"],
+    ],
+    [
+      "another cluster with its own resources",
+      ["resource cart port 7000", "resource cart state /var/lib/vedette/shop2"],
+    ],
+    ["an empty mount point", ["directory root empty 4000000 /var/lib/vedette/shop"]],
+  ])("accepts %s", (_, lines) => {
+    expect(check(createHostFacts(...lines))).toEqual([]);
+  });
+
+  it.each([
+    [
+      ["os ubuntu 22.04", "redis-offered 6.0.16"],
+      "ubuntu 22.04 offers Redis 6.0.16, but 7.0 or later is required",
+    ],
+    [["redis-installed 6.2.1"], "debian 12 has Redis 6.2.1"],
+    [["listener *:26379 - java"], "port 26379, which redis-sentinel-a needs, is in use by java"],
+    [["listener *:6379 vedette-redis@myshop.service redis-server"], "is in use by another Redis"],
+    [["distribution-redis 6379 used"], "belongs to another Redis (redis-server.service)"],
+    [["resource cart port 9121"], "(monitoring.exporters.port) needs, belongs to cluster cart"],
+    [["resource cart backup /var/backups/vedette"], "overlaps /var/backups/vedette of cluster cart"],
+    [["directory redis used 4000000 /var/lib/vedette/shop"], "already contains files, and belongs to redis"],
+    [["directory - empty 1024 /opt/vedette"], "/opt/vedette has 1mb of free space"],
+  ])("names the host and the problem for %j", (lines, expected) => {
+    const messages = check(createHostFacts(...lines));
+    expect(messages).toEqual([expect.stringContaining(expected)]);
+    expect(messages[0]).toMatch(/^host a: /);
+  });
+
+  it("trusts the release of the OS while apt has no package lists", () => {
+    const withoutLists = (os: string) => ({
+      ...createHostFacts(os),
+      redis: { installed: null, offered: null },
+    });
+    expect(check(withoutLists("os ubuntu 24.04"))).toEqual([]);
+    expect(check(withoutLists("os debian 11"))).toEqual([
+      expect.stringContaining("debian 11 is not supported"),
+    ]);
+  });
+
+  it("reports all problems of a host at once", () => {
+    const facts = { ...createHostFacts("os alpine 3.20", "listener *:6379 - nc"), tools: ["tar"] };
+    expect(check(facts)).toEqual([
+      expect.stringContaining("lacks systemd"),
+      expect.stringContaining("has no apt"),
+      expect.stringContaining("in use by nc"),
+    ]);
+  });
+
+  it("requires bind if the address is not one of the host's", () => {
+    const checkEntry = (entry: string) => check(createHostFacts(), { target: parse("", `[${entry}, b, c]`) });
+    expect(checkEntry("{ ssh: a, address: 203.0.113.7 }")).toEqual([
+      expect.stringContaining("cannot listen on 203.0.113.7"),
+    ]);
+    expect(checkEntry("{ ssh: a, address: 203.0.113.7, bind: 10.0.0.1 }")).toEqual([]);
+  });
+
+  it("rejects an address that the host resolves to loopback", () => {
+    const target = parse("", "[{ ssh: a, address: a.example.com }, b, c]");
+    const network = { resolved: { "a.example.com": ["127.0.1.1"] } };
+    expect(check(createHostFacts(), { target, network })).toEqual([expect.stringContaining("to 127.0.1.1")]);
+  });
+
+  it("lists the blocked ports of another host in one problem", () => {
+    const blocked = [26379, 6379].map((port) => ({ address: "10.0.0.2", port, reason: "timeout" }));
+    expect(check(createHostFacts(), { network: { blocked } })).toEqual([
+      "host a: it cannot reach host b at 10.0.0.2 on port 6379, 26379 (timeout)",
+    ]);
+  });
+
+  it("accepts a replaced host, but not a cluster of the same name with other hosts", () => {
+    expect(check(createHostFacts(), { deployed: parse("", "[a, b, x]") })).toEqual([]);
+    expect(check(createHostFacts(), { deployed: parse("", "[a, x, y]") })).toEqual([
+      expect.stringContaining("with other hosts (a, x, y)"),
+    ]);
+  });
+
+  it("rejects a host that was deployed under another name", () => {
+    expect(check(createHostFacts(formatContent("this-host", "b\n")), { deployed: topology })).toEqual([
+      expect.stringContaining("it is host b"),
+    ]);
+  });
+
+  it("rejects a new data directory for an existing node", () => {
+    expect(
+      check(createHostFacts(), { target: parse("redis: { dataDir: /data }"), deployed: topology }),
+    ).toEqual([expect.stringContaining("would leave the data behind")]);
+  });
+});
+
+describe("checkHostGroup", () => {
+  const checkPair = (first: string, second: string) =>
+    checkHostGroup(topology, [
+      { name: "a", facts: createHostFacts(first), deployed: null },
+      { name: "b", facts: createHostFacts(second), deployed: null },
+    ]).map(({ message }) => message);
+
+  it("reports clock skew only if the duration of the inspection cannot explain it", () => {
+    expect(checkPair("time 1000", "time 3100")).toEqual([]);
+    expect(checkPair("time 1000", "time 9000")).toEqual([
+      expect.stringMatching(/^host b: .* 7s ahead of that of host a/),
+    ]);
+  });
+
+  it("rejects hosts with different agent keys", () => {
+    expect(checkPair(formatContent("agent.key", "1"), formatContent("agent.key", "1"))).toEqual([]);
+    expect(checkPair(formatContent("agent.key", "1"), formatContent("agent.key", "2"))).toHaveLength(1);
+  });
+});
+
+it("checks reachability only for hosts and ports that the cluster does not use yet", () => {
+  const facts = createHostFacts();
+  const a = { name: "a", facts, deployed: topology };
+  const hosts = [a, { ...a, name: "b" }, { name: "c", facts, deployed: null }];
+  expect(listReachabilityTargets(topology, a, hosts)).toEqual(
+    [6379, 26379, 16379].map((port) => ({ address: "10.0.0.3", port })),
+  );
+});
+
+it.each([
+  ["sentinel: { port: 5000 }", "redis-sentinel-a port 26379 → 5000"],
+  ["security: { tls: off }", "security.tls on → off"],
+  ["security: { auth: password }", "security.auth acl → password"],
+  ["agentPort: 5000", "agentPort 16379 → 5000"],
+])("requires a full restart for %s", (yaml, change) => {
+  expect(listRestartOnlyChanges(topology, parse(yaml))).toContain(change);
+});
+
+it("requires no full restart for a directive or another host", () => {
+  expect(listRestartOnlyChanges(topology, parse("size: small", "[a, b, c, d]"))).toEqual([]);
+});

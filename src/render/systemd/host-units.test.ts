@@ -1,0 +1,61 @@
+import { basename } from "node:path";
+import { expect, it } from "vitest";
+import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { renderHostUnits } from "./host-units.ts";
+
+/** Returns the text of a host's units by component. Host w is a witness. */
+function render(hostName: string, yaml = ""): Record<string, string> {
+  const { topology } = parseTestTopology(`name: shop\nhosts: [a, b, { ssh: w, witness: true }]\n${yaml}`);
+  const files = renderHostUnits({ topology, hostName, build: "v1" }, "id");
+  return Object.fromEntries(
+    files.map(({ path, content }) => [basename(path).replaceAll(/^vedette-|@.*/g, ""), content]),
+  );
+}
+
+const getSetting = (unit: string | undefined, key: string) =>
+  new RegExp(`^${key}=(.*)$`, "m").exec(unit ?? "")?.[1];
+
+it("runs no data node on a witness", () => {
+  expect(Object.keys(render("w"))).toEqual([
+    "agent",
+    "supervisor",
+    "sentinel-exporter",
+    "sentinel",
+    "vedette",
+  ]);
+});
+
+it("stops the data node before all other units of the cluster and before the network", () => {
+  const after = getSetting(render("a", "proxy: on")["redis"], "After")?.split(" ");
+  const others = ["agent", "supervisor", "sentinel", "proxy"].map((each) => `vedette-${each}@shop.service`);
+  expect(after).toEqual(expect.arrayContaining(["network-online.target", ...others]));
+});
+
+it("restarts every service forever, unprivileged, and never because another service restarts", () => {
+  const { vedette: _target, ...services } = render("a");
+  expect(Object.keys(services)).toHaveLength(6);
+  for (const unit of Object.values(services)) {
+    for (const line of ["Restart=always", "StartLimitIntervalSec=0", "User=vedette", "ProtectSystem=strict"])
+      expect(unit.split("\n")).toContain(line);
+    expect(unit).not.toMatch(/^(?:Requires|BindsTo|PartOf)=.*\.service/m);
+  }
+});
+
+it("lets the children of the supervisor outlive it, but not those of a node", () => {
+  const { supervisor, redis } = render("a");
+  expect([getSetting(supervisor, "KillMode"), getSetting(redis, "KillMode")]).toEqual(["process", "mixed"]);
+});
+
+it("makes only the cluster's directories writable, and does not require the backup directory", () => {
+  const { redis } = render("a", 'redis: { dataDir: "/mnt/100% ssd" }\nlogs: { dir: /var/log/shop }');
+  expect(getSetting(redis, "ReadWritePaths")).toBe(
+    '"/var/lib/vedette/shop" "/mnt/100%% ssd/redis-a" "-/var/backups/vedette/shop" "/var/log/shop"',
+  );
+  expect(getSetting(redis, "RequiresMountsFor")).not.toContain("backups");
+});
+
+it("allows more open files than maxclients", () => {
+  expect(getSetting(render("a", "redis: { config: { maxclients: 100000 } }")["redis"], "LimitNOFILE")).toBe(
+    "101024",
+  );
+});

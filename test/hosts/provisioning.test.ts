@@ -1,0 +1,143 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { pollUntil } from "../../src/base/clock.ts";
+import { resolvePackageFile } from "../../src/runtimes/host/package-files.ts";
+import { HostsCluster } from "../support/hosts-cluster.ts";
+import { HAS_HOSTS, HOST_NAMES, runOnHost, runScriptOnHost, SSH_CONFIG } from "../support/test-hosts.ts";
+import { WaitTimeoutError } from "../support/wait-timeout.ts";
+
+const [FIRST = "", SECOND = "", THIRD = ""] = HOST_NAMES;
+const OTHER_PORTS = "redis: { port: 7000 }\nsentinel: { port: 27000 }\n";
+
+/** Lists every provisioned file with its inode and modification time, and every unit with its process. */
+function readProvisionedState(): Promise<string[]> {
+  const script = `find /etc/vedette /opt/vedette /usr/local/bin /etc/systemd/system -type f -printf '%p %i %T@\\n' 2>/dev/null | sort
+    ls /var/lib/vedette 2>/dev/null || true
+    systemctl show --property Id,MainPID 'vedette-*' | grep . | paste - - | sort`;
+  return Promise.all(HOST_NAMES.map((host) => runScriptOnHost(host, script)));
+}
+
+function readDataNodePids({ name }: HostsCluster): Promise<string[]> {
+  const script = `systemctl show --property MainPID --value vedette-redis@${name}.service`;
+  return Promise.all(HOST_NAMES.map((host) => runScriptOnHost(host, script)));
+}
+
+/** Starts a command on the workstation, and kills it once it has printed `text`. */
+async function killAfterOutput(cluster: HostsCluster, args: string[], text: string): Promise<void> {
+  const child = spawn(process.execPath, [resolvePackageFile("dist/vedette.js"), ...args], {
+    cwd: cluster.dir,
+  });
+  for (const stream of [child.stdout, child.stderr])
+    stream.on("data", (chunk) => String(chunk).includes(text) && child.kill("SIGKILL"));
+  await once(child, "exit");
+  expect(child.signalCode).toBe("SIGKILL");
+}
+
+describe.runIf(HAS_HOSTS)("provisioning", () => {
+  const cluster = new HostsCluster();
+  const other = new HostsCluster("other");
+
+  beforeAll(() => cluster.create());
+  beforeEach(() => cluster.configure());
+  afterAll(async () => {
+    other.configure(OTHER_PORTS);
+    await other.destroy();
+    cluster.configure();
+    await cluster.destroy();
+  });
+
+  it("changes nothing in a second up", async () => {
+    await cluster.vedette("up");
+    const before = await readProvisionedState();
+    expect(before[0]).toContain("vedette-redis@test.service");
+    await cluster.vedette("up");
+    expect(await readProvisionedState()).toEqual(before);
+  });
+
+  it("reports the problems of all hosts at once, and changes nothing", async () => {
+    const hosts = [
+      FIRST,
+      { ssh: SECOND, address: "192.0.2.7" },
+      { ssh: FIRST, name: "twin" },
+      "nowhere.invalid",
+    ];
+    other.configure(`hosts: ${JSON.stringify(hosts)}`);
+    const before = await readProvisionedState();
+    const { code, err } = await other.run("up");
+    expect(code).toBe(1);
+    expect(err).toMatch(new RegExp(`host ${FIRST}: port 6379, .* belongs to cluster test`));
+    expect(err).toContain(`host ${SECOND}: it cannot listen on 192.0.2.7`);
+    expect(err).toContain(`host twin: it is the same machine as host ${FIRST}`);
+    expect(err).toContain("host nowhere: unreachable over SSH");
+    expect(await readProvisionedState()).toEqual(before);
+  });
+
+  it("refuses a host whose key is unknown", async () => {
+    const sshConfig = join(other.dir, "ssh_config");
+    writeFileSync(
+      sshConfig,
+      `UserKnownHostsFile /dev/null\nStrictHostKeyChecking yes\nInclude ${SSH_CONFIG}\n`,
+    );
+    other.configure(`sshConfig: ${sshConfig}`);
+    expect((await other.run("up")).err).toContain(`host ${THIRD}: its SSH host key is unknown`);
+  });
+
+  it.each([
+    ["needs a full restart", "security: { tls: off }", "vedette restart --all-at-once"],
+    ["Redis rejects", "redis: { config: { maxmemory-policy: no-such-policy } }", "maxmemory-policy"],
+  ])("does not deploy an edit that %s", async (_, yaml, expected) => {
+    const before = await readProvisionedState();
+    cluster.configure(yaml);
+    const { code, err } = await cluster.run("up");
+    expect([code, err]).toEqual([2, expect.stringContaining(expected)]);
+    expect(await readProvisionedState()).toEqual(before);
+  });
+
+  it("continues an interrupted up without restarting a data node", async () => {
+    const pids = await readDataNodePids(cluster);
+    cluster.configure("redis: { config: { timeout: 777 } }");
+    await killAfterOutput(cluster, ["up"], `${SECOND}: deploying`);
+    await cluster.vedette("up");
+    expect(
+      await cluster.vedette("connect", cluster.getNode(THIRD), "--", "CONFIG", "GET", "timeout"),
+    ).toContain("777");
+    expect(await readDataNodePids(cluster)).toEqual(pids);
+  });
+
+  it("ends a command that follows the logs when the workstation is gone", async () => {
+    await killAfterOutput(cluster, ["logs", "--follow"], "redis-");
+    const isGone = async () => {
+      const results = await Promise.all(
+        HOST_NAMES.map((host) => runOnHost(host, "pgrep", "-f", "vedette.js .* logs --follo[w]")),
+      );
+      return results.every(({ code }) => code === 1);
+    };
+    if (!(await pollUntil(isGone, { timeoutMs: 60_000, intervalMs: 500 })))
+      throw new WaitTimeoutError("`vedette logs --follow` is still running on a host");
+  });
+
+  it("creates, changes and deletes a second cluster without affecting the first", async () => {
+    const pids = await readDataNodePids(cluster);
+    const value = `it's "$HOME" \\ ; *`;
+    other.configure(OTHER_PORTS);
+    await killAfterOutput(other, ["up"], "deploying");
+    await other.vedette("up");
+    await other.vedette("connect-master", "--", "SET", "key", value);
+    expect(await cluster.vedette("connect-master", "--", "EXISTS", "key")).toBe("0");
+
+    other.configure("redis: { port: 7001 }\nsentinel: { port: 27001 }\nsecurity: { tls: off }");
+    await other.vedette("restart", "--all-at-once", "--yes");
+    expect(await other.vedette("connect-master", "--", "GET", "key")).toBe(value);
+
+    await runScriptOnHost(FIRST, "touch /var/backups/vedette/other/kept");
+    onTestFinished(async () => void (await runOnHost(FIRST, "rm", "/var/backups/vedette/other/kept")));
+    await other.vedette("clean", "--yes");
+    expect((await readProvisionedState()).join()).not.toContain("other");
+    expect(await runScriptOnHost(FIRST, "ls /var/backups/vedette/other")).toBe("kept");
+    expect(await readDataNodePids(cluster)).toEqual(pids);
+    await cluster.waitUntilHealthy();
+  });
+});
