@@ -213,6 +213,13 @@ write_file() {
   sync "${1%/*}"
 }
 
+# validate_config DIR BUILD: prints the result of `vedette validate --json` for a staged configuration, and deletes it.
+validate_config() {
+  result=$(as_vedette env -i "PATH=$PATH" "$builds_dir/$2/node" "$builds_dir/$2/dist/vedette.js" validate --json -f "$1/vedette.yaml") || true
+  rm -rf "$1"
+  [ -n "$result" ] && echo "$result"
+}
+
 # start_units NAME UNIT...: loads the unit files, and starts the units that are not active. Never restarts a server.
 start_units() {
   target=vedette@$1.target

@@ -14,7 +14,7 @@ import { withProvisioningLock } from "./host-locks.ts";
 import { describeHostPlan } from "./plan-deployment.ts";
 import type { HostProblem } from "./preflight-checks.ts";
 import { runPreflight, type Preflight } from "./preflight.ts";
-import { deployFiles, installSoftware, removeLeftovers } from "./provision.ts";
+import { deployFiles, installSoftware, removeLeftovers, validateOnHost } from "./provision.ts";
 import type { SshSession } from "./ssh-session.ts";
 import {
   confirmHostRemoval,
@@ -55,6 +55,7 @@ export async function runDeployingCommand(
     const mustStop = preflight.restartOnlyChanges.length > 0;
     if (mustStop && !(await confirmFullRestart(invocation, preflight))) return 1;
     await installSoftware(preflight, report);
+    await validateOnHost(preflight);
     assertLocked();
     await uninstallRemovedHosts(preflight, removal, report);
     // The running nodes accept only the deployed addresses and credentials, so stop them before replacing those.
@@ -62,11 +63,7 @@ export async function runDeployingCommand(
     if (downCode !== 0) return downCode;
     await deployFiles(preflight, report);
     assertLocked();
-    const code = await runOnHost(
-      invocation,
-      session,
-      mustStop ? [...argv.filter((word) => word !== "--all-at-once"), "--yes"] : argv,
-    );
+    const code = await runOnHost(invocation, session, argv);
     if (code === 0) await removeLeftovers(preflight);
     return lockOutLostHosts(invocation, session, removal, code);
   });
@@ -122,8 +119,13 @@ async function requirePreflight(
   if (changes === "") return preflight;
   if (options.allAtOnce !== true || options.excludeHost !== undefined)
     throw new UsageError(
-      `deploying vedette.yaml: the running cluster can apply these changes only by restarting all hosts' nodes at once: ${changes}; nothing was changed`,
-      { next: APPLY_BY_RESTART_ADVICE },
+      `deploying vedette.yaml: the running cluster can apply these changes only by restarting all nodes at once: ${changes}; nothing was changed`,
+      {
+        next:
+          options.allAtOnce === true
+            ? "bring all hosts back, and omit --exclude-host"
+            : APPLY_BY_RESTART_ADVICE,
+      },
     );
   parseRestartRequest(invocation); // reject invalid arguments before the cluster is stopped
   return preflight;
@@ -156,14 +158,17 @@ async function showPlan(
     return runOnHost(invocation, selectSession(preflight), argv);
   const { restartOnlyChanges } = preflight;
   const { steps: removalSteps, costs } = await planHostRemoval(invocation, preflight);
-  if (options.json === true) {
-    printJson(io, { schema: 1, cluster: topology.name, hosts, restartOnlyChanges, removalSteps, costs });
-    return 0;
-  }
-  if (restartOnlyChanges.length > 0) io.out(`stop all nodes, to apply: ${restartOnlyChanges.join(", ")}`);
-  for (const line of [...removalSteps, ...costs.map((cost) => `warning: ${cost}`)]) io.out(line);
-  for (const { name, changes } of hosts)
-    io.out([`host ${name}`, ...(changes.length === 0 ? ["no changes"] : changes)].join("\n  "));
-  io.out("All checks passed. The steps for the nodes are planned after these changes.");
+  const output = [
+    ...(restartOnlyChanges.length > 0 ? [`stop all nodes, to apply: ${restartOnlyChanges.join(", ")}`] : []),
+    ...removalSteps,
+    ...costs.map((cost) => `warning: ${cost}`),
+    ...hosts.map(({ name, changes }) =>
+      [`host ${name}`, ...(changes.length === 0 ? ["no changes"] : changes)].join("\n  "),
+    ),
+    "All checks passed. The steps for the nodes are planned after these changes.",
+  ].join("\n");
+  const plan = { hosts, restartOnlyChanges, removalSteps, costs, output };
+  if (options.json === true) printJson(io, { schema: 1, cluster: topology.name, ...plan });
+  else io.out(output);
   return 0;
 }

@@ -22,7 +22,7 @@ const PREFERRED_HOST_GRACE_MS = 150;
 const AGENT_GRACE_MS = 3_000;
 
 /** Prints the state of the agent's unit and then the configuration, or nothing if the cluster is not deployed. */
-const PROBE_SCRIPT = '[ -x "$1" ] || exit 0; systemctl is-active "$2"; cat "$3"';
+const PROBE_SCRIPT = '[ -x "$1" ] || exit 0; echo "agent: $(systemctl is-active "$2")"; cat "$3"';
 
 /**
  * Sends each signal that is named on stdin to the processes of one command, which it finds by their environment. sshd
@@ -81,12 +81,13 @@ async function findDeployedHost(topology: Topology, sessions: readonly SshSessio
           signal: controller.signal,
         },
       );
-      if (output === "")
+      const [, agentState, configText] = /^agent: (\w*)\n(.*)/ms.exec(output) ?? [];
+      if (configText === undefined)
         throw new VedetteError(`host ${session.host.name}: cluster ${name} is not deployed on it`, {
           next: "run `vedette up`",
         });
-      const hasAgent = output.startsWith("active\n");
-      replies[index] = { session, hasAgent, configText: output.slice(output.indexOf("\n") + 1) };
+      const hasAgent = agentState === "active";
+      replies[index] = { session, hasAgent, configText };
       if (hasAgent && index === 0) resolve();
       else setTimeout(resolve, hasAgent ? PREFERRED_HOST_GRACE_MS : AGENT_GRACE_MS).unref();
     };

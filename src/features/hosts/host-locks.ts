@@ -42,7 +42,7 @@ export async function withProvisioningLock<T>(
         () => report(`waiting for the lock on host ${session.host.name}`),
         WAIT_NOTICE_DELAY_MS,
       );
-      await lock.ready.finally(() => clearTimeout(notice));
+      await lock.waitForLine("locked").finally(() => clearTimeout(notice));
     }
     return await work(assertLocked);
   } finally {
@@ -52,7 +52,8 @@ export async function withProvisioningLock<T>(
 
 /**
  * Runs `work` while a process on one host holds the cluster's operation lease, so that no operation has its
- * configuration or agents replaced. Without a majority of running agents, no operation can be in progress.
+ * configuration or agents replaced. If no operation holds the lease but the agents cannot grant it either, runs
+ * `work` without it: a deployment is the only way to repair a wrong address, and `clean` must work on a full disk.
  *
  * @param work receives true if the lease is held
  */
@@ -87,8 +88,7 @@ export async function withClusterLease<T>(
       ...exclusions,
     ]);
     try {
-      await lease.ready;
-      return await work(true);
+      if ((await lease.waitForLine("locked", "unavailable")) === "locked") return await work(true);
     } finally {
       await lease.release();
     }

@@ -27,6 +27,8 @@ export interface HostProblem {
 type Finding = [message: string, next: string];
 
 const REQUIRED_TOOLS = ["systemd", "bash", "flock", "ip", "setpriv", "ss", "tar"];
+/** Each unit has its own version of these directories. */
+const PRIVATE_DIRS = ["/tmp", "/var/tmp", "/dev"];
 const MIN_REDIS_MAJOR = 7;
 /** The first releases that offer Redis 7.0. apt cannot tell while its package lists are empty. */
 const MIN_OS_VERSIONS: Record<string, number> = { debian: 12, ubuntu: 24.04 };
@@ -147,7 +149,12 @@ function* checkDirectories(topology: Topology, { name, facts, deployed }: Inspec
   for (const { kind, path } of listHostDirectories(topology, name)) {
     const found = facts.directories.find((each) => each.path === path);
     const claim = others.find(({ value }) => isWithin(path, value) || isWithin(value, path));
-    if (claim !== undefined)
+    if (PRIVATE_DIRS.some((dir) => isWithin(path, dir)))
+      yield [
+        `the ${kind} directory ${path} is temporary, and the units cannot see it`,
+        `use a directory outside ${PRIVATE_DIRS.join(", ")}`,
+      ];
+    else if (claim !== undefined)
       yield [
         `the ${kind} directory ${path} overlaps ${claim.value} of cluster ${claim.cluster}`,
         "give each cluster its own directories in vedette.yaml",
@@ -194,6 +201,9 @@ function* checkAddresses(
   if (virtualIp !== null && virtualIp !== deployed?.proxy?.virtualIp && facts.addresses.includes(virtualIp))
     yield [`it already has the address ${virtualIp}`, "set proxy.virtualIp to an unused address"];
   const { address = "", bind = [] } = topology.hosts.find((host) => host.name === name) ?? {};
+  const twin = topology.hosts.find((host) => host.address === address && host.name < name);
+  if (twin !== undefined)
+    yield [`its address ${address} is also that of host ${twin.name}`, "set `address` in both entries"];
   if (isLoopback(address))
     yield [`its address is ${address}, which the other hosts cannot reach`, "set `address` in its entry"];
   // Redis skips an unavailable address that starts with a dash.

@@ -1,9 +1,12 @@
-import { VedetteError } from "../../base/errors.ts";
+import { UsageError, VedetteError } from "../../base/errors.ts";
+import { formatConfigProblem, type ConfigProblem } from "../../config/config-problems.ts";
 import { getHostUnitName } from "../../config/settings/host-settings.ts";
 import type { Topology } from "../../config/topology.ts";
+import { getHostConfigPath } from "../../render/systemd/host-layout.ts";
+import type { HostFile } from "../../render/systemd/host-units.ts";
 import { withClusterLease } from "./host-locks.ts";
-import { changeHost, formatCall, formatFileWrite, runOnAllHosts } from "./host-script.ts";
-import { changesClusterFiles, listUnitNames, type HostPlan } from "./plan-deployment.ts";
+import { changeHost, formatCall, formatFileWrite, runHostScript, runOnAllHosts } from "./host-script.ts";
+import { changesClusterFiles, listUnitNames, renderHostFiles, type HostPlan } from "./plan-deployment.ts";
 import type { PlannedHost, Preflight } from "./preflight.ts";
 import { installBuild } from "./vedette-build.ts";
 import { listClusterMembers } from "./plan-membership.ts";
@@ -25,6 +28,36 @@ export async function installSoftware({ hosts, localPackage }: Preflight, report
     report(`${name}: installing Vedette ${build.name}`);
     await installBuild(session, localPackage, build);
   }).catch(throwWithResumeAdvice);
+}
+
+/**
+ * Tests a changed configuration with the Redis of one host, in a temporary directory. A running cluster then never
+ * gets files that its own commands would reject.
+ *
+ * @throws {UsageError} with the problems that `vedette validate` reports
+ */
+export async function validateOnHost({ hosts, deployment }: Preflight): Promise<void> {
+  const { name: cluster } = deployment.topology;
+  const [configDir, stagingDir] = [getHostConfigPath(cluster), `/run/vedette-${cluster}.staging`];
+  const isConfigFile = ({ path }: HostFile) => path.startsWith(`${configDir}/`);
+  const host = hosts.find(({ deployed, plan }) => deployed !== null && plan.writtenFiles.some(isConfigFile));
+  if (host === undefined) return;
+  const stage = (text: string) => text.replaceAll(`${configDir}/`, `${stagingDir}/`);
+  const configText = stage(deployment.configText);
+  const { files } = renderHostFiles({ ...deployment, configText }, host.name, host.plan.build);
+  const output = await runHostScript(host.session, "testing the configuration", [
+    ...files.filter(isConfigFile).map((file) => formatFileWrite({ ...file, path: stage(file.path) })),
+    formatCall("validate_config", stagingDir, host.plan.build),
+  ]);
+  const { problems } = JSON.parse(output.slice(output.indexOf("{"))) as { problems: ConfigProblem[] };
+  // The positions refer to the host's copy of the file.
+  const errors = problems
+    .filter(({ level }) => level === "error")
+    .map((problem) => `  ${formatConfigProblem({ ...problem, file: "vedette.yaml", line: null })}`);
+  if (errors.length > 0)
+    throw new UsageError(
+      `host ${host.name} rejects the configuration, which was not deployed\n${errors.join("\n")}`,
+    );
 }
 
 /** Writes the cluster's files, starts its units and restarts outdated agents. Never restarts a node. */
@@ -60,13 +93,13 @@ function listDeployCalls({ name, agentPort, proxy }: Topology, plan: HostPlan): 
     formatCall("require_build", plan.build),
     ...plan.directories.map((path) => formatCall("create_directory", path)),
     ...plan.writtenFiles.map(formatFileWrite),
-    formatCall("rm -f", ...plan.deletedFiles),
+    formatCall("rm", "-f", ...plan.deletedFiles),
     formatCall("start_units", name, ...plan.startedUnits),
     formatCall("restart_idle_units", ...changedUnits.filter((unit) => !plan.startedUnits.includes(unit))),
     // Unlike a restart, a reload leaves the virtual IP where it is.
     ...(isKeepalivedRunning ? [formatCall("systemctl reload", keepalivedUnit)] : []),
     // Restart the agent last: its deployment ID tells the next run that everything before has been done.
-    ...(plan.needsAgentRestart ? [formatCall("systemctl restart", agentUnit)] : []),
+    ...(plan.needsAgentRestart ? [formatCall("systemctl", "restart", agentUnit)] : []),
     formatCall("await_agent", agentUnit, agentPort),
   ];
 }

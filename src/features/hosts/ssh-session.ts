@@ -39,8 +39,8 @@ const AS_ROOT_SCRIPT =
 
 /** A command on a host that runs for as long as this process sends heartbeats to its standard input. */
 export interface HeldCommand {
-  /** Resolves when the command has printed something, and rejects if it exits before that. */
-  ready: Promise<void>;
+  /** Returns the first line of output that is one of `expected`. Rejects if the command exits before that. */
+  waitForLine(...expected: string[]): Promise<string>;
   isRunning(): boolean;
   send(line: string): void;
   /** Closes the command's standard input, and waits briefly for it to exit. */
@@ -95,13 +95,21 @@ export class SshSession {
     const { stdin, stdout, stderr } = getPipes(child);
     const heartbeat = setInterval(() => stdin.write("\n"), HEARTBEAT_INTERVAL_MS);
     const exited = Promise.all([waitForSsh(child), text(stderr)]).finally(() => clearInterval(heartbeat));
-    const ready = new Promise<void>((resolve, reject) => {
-      stdout.on("data", () => resolve());
-      exited.then(([code, errors]) => reject(this.createError(action, code, errors)), reject);
-    });
-    ready.catch(() => {}); // the caller need not wait for it
+    exited.catch(() => {}); // the caller need not wait for it
+    let output = "";
+    stdout.on("data", (chunk) => (output += String(chunk)));
     return {
-      ready,
+      // A login script may print other lines first.
+      waitForLine: (...expected) =>
+        new Promise((resolve, reject) => {
+          const check = () => {
+            const line = output.split("\n").find((each) => expected.includes(each));
+            if (line !== undefined) resolve(line);
+          };
+          stdout.on("data", check);
+          check();
+          exited.then(([code, errors]) => reject(this.createError(action, code, errors)), reject);
+        }),
       isRunning: () => child.exitCode === null && child.signalCode === null,
       send: (line) => void stdin.write(`${line}\n`),
       async release() {
