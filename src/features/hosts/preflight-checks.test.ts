@@ -1,12 +1,11 @@
 import { describe, expect, it } from "vitest";
 import { createHostFacts, createTestDeployment } from "../../../test/support/host-facts.ts";
-import type { HostFacts, NetworkFacts } from "./host-facts.ts";
+import type { HostFacts, InspectedHost, NetworkFacts } from "./host-facts.ts";
 import {
   checkHost,
   checkHostGroup,
   listReachabilityTargets,
   listRestartOnlyChanges,
-  type InspectedHost,
 } from "./preflight-checks.ts";
 
 const { topology } = createTestDeployment();
@@ -14,13 +13,15 @@ const parse = (yaml: string, hosts?: string) => createTestDeployment(yaml, hosts
 const formatContent = (name: string, text: string) =>
   `content ${name} ${Buffer.from(text).toString("base64")}`;
 
+interface CheckOptions {
+  target?: typeof topology;
+  deployed?: InspectedHost["deployed"];
+  network?: Partial<NetworkFacts>;
+}
+
 function check(
   facts: HostFacts,
-  {
-    target = topology,
-    deployed = null as InspectedHost["deployed"],
-    network = {} as Partial<NetworkFacts>,
-  } = {},
+  { target = topology, deployed = null, network }: CheckOptions = {},
 ): string[] {
   const problems = checkHost(
     target,
@@ -166,9 +167,9 @@ it.each([
   ["security: { auth: password }", "security.auth acl → password"],
   ["agentPort: 5000", "agentPort 16379 → 5000"],
 ])("requires a full restart for %s", (yaml, change) => {
-  expect(listRestartOnlyChanges(topology, parse(yaml))).toContain(change);
+  expect(listRestartOnlyChanges(topology, parse(yaml), "a")).toContain(change);
 });
 
 it("requires no full restart for a directive or another host", () => {
-  expect(listRestartOnlyChanges(topology, parse("size: small", "[a, b, c, d]"))).toEqual([]);
+  expect(listRestartOnlyChanges(topology, parse("size: small", "[a, b, c, d]"), "a")).toEqual([]);
 });

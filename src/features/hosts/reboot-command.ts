@@ -92,7 +92,7 @@ async function rebootHost(
   const bootId = await readBootId();
   const drain = session.hold("preparing the reboot", buildPhaseCommand(cluster, "drain"));
   try {
-    await drain.ready;
+    await drain.waitForLine("drained");
     report(`${name}: rebooting`);
     const code = await waitForSsh(session.spawn(["systemctl", "reboot"], "ignore"));
     // The shutdown may close the connection before the command returns.
