@@ -4,7 +4,8 @@ import { renderLocalRuntimeConfigFiles } from "../render/local-config-files.ts";
 import type { RenderedFile } from "../render/monitoring/monitoring-files.ts";
 import { renderDockerFiles } from "../render/compose/docker-config-files.ts";
 import { renderClusterManifest } from "../runtimes/kubernetes/deploy.ts";
-import { UsageError } from "../base/errors.ts";
+import { UsageError, VedetteError } from "../base/errors.ts";
+import { isIpAddress } from "../config/names-and-addresses.ts";
 import { ComposeProject } from "../runtimes/docker/compose-project.ts";
 import { ensureSecrets, readSecrets } from "../runtimes/host/cluster-secrets.ts";
 import { readRunbooks, readStandaloneScript } from "../runtimes/host/package-files.ts";
@@ -40,8 +41,9 @@ async function writeLocalFiles(topology: Topology, invocation: Invocation): Prom
 }
 
 /** Writes the nodes' configuration and each host's units for review. Only `vedette up` installs them. */
-async function writeHostFiles(topology: Topology, invocation: Invocation): Promise<void> {
-  assertNoKubernetesOptions(topology, invocation);
+async function writeHostFiles(configured: Topology, invocation: Invocation): Promise<void> {
+  assertNoKubernetesOptions(configured, invocation);
+  const topology = await resolveHostAddresses(configured, invocation);
   const units = topology.hosts.flatMap(({ name }) =>
     renderHostUnits({ topology, hostName: name, build: "BUILD" }, "DEPLOYMENT").map(({ path, content }) => ({
       path: join("hosts", name, basename(path)),
@@ -50,10 +52,20 @@ async function writeHostFiles(topology: Topology, invocation: Invocation): Promi
   );
   const files = [...(await renderLocalRuntimeConfigFiles(topology)), ...units];
   writeFiles(join(topology.baseDir, "config"), files, invocation);
-  if (isOnWorkstation(topology))
+}
+
+/** Prometheus and HAProxy match the addresses that the nodes announce, which may differ from the SSH host names. */
+async function resolveHostAddresses(topology: Topology, invocation: Invocation): Promise<Topology> {
+  if (!isOnWorkstation(topology) || topology.hosts.every(({ address }) => isIpAddress(address)))
+    return topology;
+  const { fetchDeployedAddresses } = await import("../features/hosts/forward-command.ts");
+  return fetchDeployedAddresses({ ...invocation, topology }).catch((error: unknown) => {
+    if (!(error instanceof VedetteError)) throw error;
     invocation.io.log(
-      "These files are for review: `vedette up` detects each address that vedette.yaml does not set.",
+      `warning: no reachable host has cluster ${topology.name}, so the files contain SSH host names instead of the addresses that \`vedette up\` detects; run \`vedette render\` again after it`,
     );
+    return topology;
+  });
 }
 
 /** Writes the Compose files next to the configuration file, where users run `docker compose`. */

@@ -32,6 +32,8 @@ export interface WriterTarget {
   replicas: number;
   /** The directory on the hosts that contains `secrets/` and `tls/`. */
   stateDir: string;
+  /** The `HOST:PORT` of a proxy, to which the clients connect instead. */
+  proxy?: string;
 }
 
 export function getWriterTarget({
@@ -143,9 +145,10 @@ export class HostWriters {
   }
 
   private async runClient(host: string): Promise<void> {
-    const { masterName, sentinels, replicas, stateDir } = this.target;
+    const { masterName, sentinels, replicas, stateDir, proxy = "" } = this.target;
     const env = [
       `PASSWORD_FILE=${stateDir}/secrets/app`,
+      `PROXY=${proxy}`,
       `CA_FILE=${stateDir}/tls/ca.crt`,
       `FIRST_NUMBER=${this.runCount++ * NUMBERS_PER_RUN}`,
       "WAIT_MS=200", // a replica may sync the write to disk first

@@ -3,7 +3,8 @@
 // if the client's machine fails.
 //
 // Arguments: CLUSTER KEY REPLICAS SENTINEL... (each HOST:PORT). A write is confirmed when REPLICAS replicas have it.
-// The client authenticates if PASSWORD_FILE exists, and uses TLS if CA_FILE exists.
+// The client authenticates if PASSWORD_FILE exists, and uses TLS if CA_FILE exists. If PROXY (HOST:PORT) is set, the
+// client connects to it instead of asking the Sentinels.
 import { existsSync, readFileSync } from "node:fs";
 import { connect as connectPlain } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
@@ -85,7 +86,7 @@ async function subscribe(sentinel) {
 
 /** Connects to the current master. Keeps using the same Sentinel until it fails, as client libraries do. */
 async function connectToMaster() {
-  const address = announced;
+  const address = process.env.PROXY || announced;
   announced = null;
   if (address !== null) return open(address);
   const sentinel = await open(sentinels[0]).catch(() => null);

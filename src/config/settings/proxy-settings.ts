@@ -83,7 +83,7 @@ export function getProxyHost({ bind }: Pick<ProxySettings, "bind">): string {
 }
 
 /**
- * Returns the addresses that a proxy listens on.
+ * Returns the addresses that a proxy listens on. A configuration that is rendered on a workstation uses loopback.
  * @param hostName selects the proxy on plain hosts; default: this host's
  */
 export function listProxyBindAddresses(
@@ -91,7 +91,9 @@ export function listProxyBindAddresses(
   hostName = localHost,
 ): string[] {
   if (proxy === null) return [];
-  return proxy.bind.length > 0 ? proxy.bind : (hosts.find(({ name }) => name === hostName)?.bind ?? []);
+  return proxy.bind.length > 0
+    ? proxy.bind
+    : (hosts.find(({ name }) => name === hostName)?.bind ?? [LOOPBACK]);
 }
 
 /**

@@ -4,7 +4,7 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { VedetteError } from "../../base/errors.ts";
 import { getHostUnitName } from "../../config/settings/host-settings.ts";
-import type { Topology } from "../../config/topology.ts";
+import { mapNodes, type Topology } from "../../config/topology.ts";
 import { getHostConfigPath, getLauncherPath } from "../../render/systemd/host-layout.ts";
 import { getCurrentUser } from "../../terminal/current-user.ts";
 import { parseDeployedConfig, renderDeployedConfig } from "./deployed-config.ts";
@@ -60,6 +60,24 @@ export async function selectCommandHost(invocation: WorkstationInvocation): Prom
       `warning: vedette.yaml differs from the configuration on host ${session.host.name}, which this command uses; run \`vedette up\` to deploy it`,
     );
   return session;
+}
+
+/**
+ * Returns the topology with the addresses that `vedette up` has detected for hosts that set none.
+ * @throws {VedetteError} if no reachable host has the cluster
+ */
+export async function fetchDeployedAddresses(invocation: WorkstationInvocation): Promise<Topology> {
+  const { topology } = invocation;
+  const { configText } = await findDeployedHost(topology, openHostSessions(invocation));
+  const addresses = new Map(
+    parseDeployedConfig(topology.name, configText).hosts.map(({ name, address }) => [name, address]),
+  );
+  const text = renderDeployedConfig(topology, readFileSync(topology.file ?? "", "utf8"), addresses).text;
+  const { hosts } = parseDeployedConfig(topology.name, text);
+  return mapNodes({ ...topology, hosts }, (node) => {
+    const { address = node.host, bind = node.bind } = hosts.find(({ name }) => name === node.hostName) ?? {};
+    return { ...node, bind, host: address, connectAddress: { host: address, port: node.port } };
+  });
 }
 
 async function findDeployedHost(topology: Topology, sessions: readonly SshSession[]): Promise<ProbedHost> {

@@ -207,6 +207,7 @@ function renderFrontends(topology: Topology, proxy: ProxySettings, layout: Proxy
   // `transparent` binds an address that the host does not have yet. Without privileges, it uses IP_FREEBIND.
   const needsVirtualIpBind =
     proxy.virtualIp !== null &&
+    topology.localHost !== null &&
     !bind.map(parseBindEntry).some((address) => ["*", "0.0.0.0"].includes(address));
   const listClientBindLines = (port: number, tls: string) => [
     ...listBindLines(bind, port, tls),
