@@ -57,35 +57,20 @@ describe.runIf(CAN_INJECT_FAULTS && SPARE_HOST !== undefined)("membership and ro
     }
   }
 
-  it("adds a host, refuses to remove it while it has the master, and then uninstalls it", async () => {
-    setHosts(first, second, third, spare);
-    await cluster.vedette("up");
-    await expectNoStaleEntries();
-    await ensureMasterOn(spare);
-    const oldKey = await readAgentKey(spare);
-
-    setHosts(first, second, third);
-    const refusal = await cluster.run("up", "--yes");
-    expect(refusal.err).toContain(`${cluster.getNode(spare)} is the master; nothing was changed`);
-    await cluster.vedette("switchover", "--to", cluster.getNode(first), "--yes");
-    expect((await cluster.run("up")).err).toContain("cannot ask for confirmation");
-    await runWithoutLoss("up");
-
-    await expectNoStaleEntries();
-    expect(await readAgentKey(first)).not.toBe(oldKey);
-    const leftovers = await runScriptOnHost(spare, `find ${stateDir} /etc/systemd/system -type f`);
-    expect(leftovers).toContain("/data/appendonlydir/");
-    expect(leftovers).not.toMatch(/secrets\/|\.key$|(?:redis|sentinel)\.conf|vedette-.*\.service/m);
-  });
-
-  it("rebuilds a wiped host under the same name and address", async () => {
+  it("reboots every host without losing a write, but not while a replica is down", async () => {
     await ensureMasterOn(first);
-    const { lost } = await measureWritesOnHosts(cluster, async () => {
-      await controlHost("wipe", third);
-      await cluster.vedette("up");
-    }, [first]);
+    const readBootIds = () => readOnEachHost("cat /proc/sys/kernel/random/boot_id");
+    const before = await readBootIds();
+    await cluster.vedette("stop", cluster.getNode(third));
+    expect((await cluster.run("restart", "--reboot", "--yes")).code).toBe(1);
+    expect(await readBootIds()).toEqual(before);
+
+    await cluster.vedette("up");
+    const { lost } = await measureWritesOnHosts(cluster, () =>
+      cluster.vedette("restart", "--reboot", "--yes"),
+    );
     expect(lost).toEqual([]);
-    await expectNoStaleEntries();
+    expect((await readBootIds()).filter((id) => before.includes(id))).toEqual([]);
   });
 
   it("replaces a dead host, and keeps it out when it returns", async () => {
@@ -121,20 +106,14 @@ describe.runIf(CAN_INJECT_FAULTS && SPARE_HOST !== undefined)("membership and ro
     await expectNoStaleEntries();
   });
 
-  it("applies a setting that needs a restart to every node", async () => {
-    cluster.configure("redis: { config: { tcp-backlog: 600 } }");
-    await runWithoutLoss("restart");
-    for (const { id } of cluster.topology.redis.nodes)
-      expect(await cluster.vedette("connect", id, "--", "CONFIG", "GET", "tcp-backlog")).toContain("600");
-    cluster.configure();
-    await cluster.vedette("restart", "--all-at-once", "--yes");
-  });
-
   it("upgrades to a directory only if every host has it, and rolls back", async () => {
     const dir = "/opt/redis-test";
-    // Another build ID of the same length makes the copy a different build.
-    const install = String.raw`mkdir -p ${dir}; cp /usr/bin/redis-cli ${dir}
-      sed 's/\([0-9a-z.]*\)-[0-9]\{10\}\x00/\1-1111111111\x00/g' /usr/bin/redis-server >${dir}/redis-server; chmod 755 ${dir}/*`;
+    // A copy with another patch version stands in for a new release.
+    const version = /v=(\S+)/.exec(await runScriptOnHost(first, "redis-server --version"))?.[1] ?? "";
+    const next = version.replace(/\d$/, (digit) => String((Number(digit) + 1) % 10));
+    const install = `mkdir -p ${dir}; cp /usr/bin/redis-cli ${dir}
+      LC_ALL=C sed 's/${version.replaceAll(".", "[.]")}/${next}/g' /usr/bin/redis-server >${dir}/redis-server
+      chmod 755 ${dir}/*`;
     const listServers = () =>
       readOnEachHost(`readlink /proc/$(cut -d' ' -f1 ${stateDir}/run/redis-sentinel-*.pid)/exe`);
     await runScriptOnHost(third, `rm -rf ${dir}`);
@@ -152,19 +131,43 @@ describe.runIf(CAN_INJECT_FAULTS && SPARE_HOST !== undefined)("membership and ro
     expect(await listServers()).toEqual(cluster.hosts.map(() => expect.stringMatching(/^\/usr\/bin\//)));
   });
 
-  it("reboots every host without losing a write, but not while a replica is down", async () => {
-    await ensureMasterOn(first);
-    const readBootIds = () => readOnEachHost("cat /proc/sys/kernel/random/boot_id");
-    const before = await readBootIds();
-    await cluster.vedette("stop", cluster.getNode(third));
-    expect((await cluster.run("restart", "--reboot", "--yes")).code).toBe(1);
-    expect(await readBootIds()).toEqual(before);
+  it("applies a setting that needs a restart to every node", async () => {
+    cluster.configure("redis: { config: { tcp-backlog: 600 } }");
+    await runWithoutLoss("restart");
+    for (const { id } of cluster.topology.redis.nodes)
+      expect(await cluster.vedette("connect", id, "--", "CONFIG", "GET", "tcp-backlog")).toContain("600");
+    cluster.configure();
+    await cluster.vedette("restart", "--all-at-once", "--yes");
+  });
 
-    await cluster.vedette("up");
-    const { lost } = await measureWritesOnHosts(cluster, () =>
-      cluster.vedette("restart", "--reboot", "--yes"),
-    );
+  it("rebuilds a wiped host under the same name and address", async () => {
+    await ensureMasterOn(first);
+    const { lost } = await measureWritesOnHosts(cluster, async () => {
+      await controlHost("wipe", third);
+      await cluster.vedette("up");
+    }, [first]);
     expect(lost).toEqual([]);
-    expect((await readBootIds()).filter((id) => before.includes(id))).toEqual([]);
+    await expectNoStaleEntries();
+  });
+
+  it("adds a host, refuses to remove it while it has the master, and then uninstalls it", async () => {
+    setHosts(first, second, third, spare);
+    await cluster.vedette("up");
+    await expectNoStaleEntries();
+    await ensureMasterOn(spare);
+    const oldKey = await readAgentKey(spare);
+
+    setHosts(first, second, third);
+    const refusal = await cluster.run("up", "--yes");
+    expect(refusal.err).toContain(`${cluster.getNode(spare)} is the master; nothing was changed`);
+    await cluster.vedette("switchover", "--to", cluster.getNode(first), "--yes");
+    expect((await cluster.run("up")).err).toContain("cannot ask for confirmation");
+    await runWithoutLoss("up");
+
+    await expectNoStaleEntries();
+    expect(await readAgentKey(first)).not.toBe(oldKey);
+    const leftovers = await runScriptOnHost(spare, `find ${stateDir} /etc/systemd/system -type f`);
+    expect(leftovers).toContain("/data/appendonlydir/");
+    expect(leftovers).not.toMatch(/secrets\/|\.key$|(?:redis|sentinel)\.conf|vedette-.*\.service/m);
   });
 });
