@@ -144,7 +144,7 @@ export async function lockOutLostHosts(
   return result;
 }
 
-/** Connects to a removed host. Its SSH destination may lead to another machine by now, such as its replacement. */
+/** Connects to a removed host. Its SSH destination may now lead to another machine, such as its replacement. */
 async function findRemovedHost(
   { deployment, hosts }: Preflight,
   host: ClusterHost,
