@@ -72,7 +72,9 @@ export async function getDownSteps(ctx: Context, force: boolean): Promise<Step[]
   if (!force) {
     if (ctx.runtime.isLocal)
       assertDataFilesExist(ctx.topology, snapshot, await ctx.runtime.nodeRecords.read());
-    const stopping = ctx.topology.redis.nodes.map(({ id }) => id);
+    const stopping = ctx.topology.redis.nodes
+      .map(({ id }) => id)
+      .filter((id) => !snapshot.excludedNodes?.has(id));
     await assertStopKeepsData(ctx, snapshot, stopping);
   }
   return planDown(ctx.topology, snapshot, await ctx.runtime.control.listOrphanedNodes(), force);

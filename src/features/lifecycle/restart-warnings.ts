@@ -7,6 +7,7 @@ import { formatBytes } from "../../base/units.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { getDirectiveValue, type NodeId, type RedisNode } from "../../config/topology.ts";
 import { LogReader } from "../../runtimes/logs/log-reader.ts";
+import { canBeRunning } from "../../cluster/host-status.ts";
 
 /**
  * Returns a warning if a changed `maxmemory` setting would make Redis evict keys, or null if all keys would
@@ -19,7 +20,7 @@ export async function getEvictionWarning(ctx: Context): Promise<string | null> {
   if (reportedMaster !== null && reportedMaster.node === null) return null;
   const master = nodes.find(({ role }) => role === "master");
   if (master === undefined) {
-    const isAnyRunning = nodes.some(({ pid }) => pid !== null);
+    const isAnyRunning = nodes.some(canBeRunning);
     return isAnyRunning
       ? "no master is responding, so it is unknown whether the data fits in the new maxmemory; Redis will evict keys that do not fit"
       : null;
