@@ -12,6 +12,7 @@ import { spawnOnHost } from "./test-hosts.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
 const RESTART_DELAY_MS = 1_000;
+const STOP_TIMEOUT_MS = 10_000;
 /** Each run of a client gets a range of this many numbers, so that no two writes are equal. */
 const NUMBERS_PER_RUN = 10_000_000;
 
@@ -112,7 +113,8 @@ export class HostWriters {
   async stop(): Promise<void> {
     this.isStopped = true;
     for (const child of this.children) child.stdin?.end();
-    await Promise.all(this.loops);
+    // A client on a host that hangs cannot exit.
+    await Promise.race([Promise.all(this.loops), delay(STOP_TIMEOUT_MS, null, { ref: false })]);
   }
 
   /** Returns the longest interval between two acknowledged writes, in ms. */
