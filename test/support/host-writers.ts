@@ -8,7 +8,7 @@ import { pollUntil } from "../../src/base/clock.ts";
 import { getMinReplicasToWrite } from "../../src/config/settings/durability.ts";
 import type { HostsCluster } from "./hosts-cluster.ts";
 import type { AcknowledgedWrite } from "./pod-writer.ts";
-import { spawnOnHost } from "./test-hosts.ts";
+import { isHostBusy, spawnOnHost } from "./test-hosts.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
 const RESTART_DELAY_MS = 1_000;
@@ -141,7 +141,7 @@ export class HostWriters {
 
   private async keepRunning(host: string): Promise<void> {
     while (!this.isStopped) {
-      await this.runClient(host);
+      if (!isHostBusy(host)) await this.runClient(host);
       if (!this.isStopped) await delay(RESTART_DELAY_MS);
     }
   }

@@ -9,6 +9,7 @@ import type { CliResult } from "./cli.ts";
 
 const { TEST_HOSTS = "", TEST_HOSTS_SSH_CONFIG = "", TEST_HOSTS_MACHINE = "" } = process.env;
 const names = TEST_HOSTS.split(/[\s,]+/).filter(Boolean);
+const busyHosts = new Set<string>();
 
 /** The absolute path of the SSH configuration that defines the hosts. */
 export const SSH_CONFIG = resolve(TEST_HOSTS_SSH_CONFIG);
@@ -30,7 +31,15 @@ export type HostAction = "stop" | "start" | "reboot" | "cut" | "heal" | "wipe";
  * @throws if the command fails
  */
 export async function controlHost(action: HostAction, ...hosts: string[]): Promise<void> {
-  requireSuccess(`${action} ${hosts.join(" ")}`, await collectResult(spawnFaultCommand(action, ...hosts)));
+  for (const host of hosts) busyHosts.add(host);
+  const result = await collectResult(spawnFaultCommand(action, ...hosts));
+  for (const host of hosts) busyHosts.delete(host);
+  requireSuccess(`${action} ${hosts.join(" ")}`, result);
+}
+
+/** Returns true while `controlHost` acts on a host. A command that starts then could keep the host from stopping. */
+export function isHostBusy(host: string): boolean {
+  return busyHosts.has(host);
 }
 
 /** Starts a command as root on a host. If there is a fault command, this also works while the host is cut off. */
