@@ -64,6 +64,8 @@ const HARDENING = [
   "ProtectKernelLogs=yes",
   "ProtectKernelModules=yes",
   "ProtectKernelTunables=yes",
+  // The sandbox mounts its own /proc. In a system container, that would show the boot ID of the container's host.
+  "BindReadOnlyPaths=/proc/sys/kernel/random/boot_id",
   "LockPersonality=yes",
   "RestrictAddressFamilies=AF_INET AF_INET6 AF_NETLINK AF_UNIX",
   "RestrictNamespaces=yes",
