@@ -103,8 +103,8 @@ export class HostsCluster {
   async waitUntilHealthy(timeoutMs = 120_000): Promise<void> {
     const observer = this.firstHost;
     const isHealthy = async () => {
-      const { code, out, err } = await this.runOn(observer, "health");
-      if (code !== 0 && (out + err).includes("lost-writes")) await this.collectLostWrites();
+      const { code, out } = await this.runOn(observer, "health");
+      if (code !== 0 && out.includes("WRITES_DROPPED")) await this.collectLostWrites();
       return code === 0;
     };
     if (await pollUntil(isHealthy, { timeoutMs, intervalMs: 500 })) return;
