@@ -99,7 +99,7 @@ print_redis() {
     return
   fi
   for name in redis valkey; do
-    if server=$(PATH=${1:-$PATH} && command -v "$name-cli" >/dev/null && command -v "$name-server"); then
+    if has_command "${1:+$1/}$name-cli" && server=$(command -v "${1:+$1/}$name-server"); then
       as_unprivileged "$server" --version 2>/dev/null | sed -n 's/.* v=\([0-9.]*\).*/redis-installed \1/p'
       return
     fi

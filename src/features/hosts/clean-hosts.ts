@@ -109,7 +109,7 @@ async function findClusterHosts(
   );
 }
 
-/** Uses the directories that the host has recorded, because the workstation's file may name others by now. */
+/** Uses the directories that the host has recorded, because the workstation's file may have changed since. */
 function planCleanup(cluster: string, { name, facts }: ConnectedHost): HostCleanup {
   const listPaths = (...kinds: string[]) =>
     facts.resources
