@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { beforeEach, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { OPEN_SECURITY } from "../../../test/support/security-fixtures.ts";
+import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import { UsageError } from "../../base/errors.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { SecretSource } from "../../config/settings/security-settings.ts";
@@ -117,4 +118,12 @@ it("gives a long-running process the new passwords, even if a file is deleted af
   expect([followed.passwords?.operator, followed.alternatePasswords]).toEqual([fresh, {}]);
   rmSync(join(stateDir, "secrets", "backup"));
   expect(followed.passwords?.operator).toBe(fresh);
+});
+
+it("refuses to rotate a supplied password file on plain hosts, but rotates the internal passwords", () => {
+  const { hosts } = parseTestTopology("hosts: [a, b, c]\n").topology;
+  const topology = { ...createTopology({ from: "file", path: join(stateDir, "supplied") }), hosts };
+  expect(() => createNextPasswordFiles(topology, ["application"], null)).toThrow("read-only copies");
+  createNextPasswordFiles(topology, ["operator"], null);
+  expect(existsSync(join(stateDir, "secrets", "operator.next"))).toBe(true);
 });
