@@ -1,4 +1,3 @@
-import { isIPv4 } from "node:net";
 import {
   defineAddressListKey,
   defineDurationKey,
@@ -7,7 +6,7 @@ import {
   definePortOrOffKey,
   type ConfigKeyValuePair,
 } from "../config-keys.ts";
-import { getLocalConnectHost, isLoopback, parseBindEntry } from "../names-and-addresses.ts";
+import { getLocalConnectHost, isIpv4, isLoopback, parseBindEntry } from "../names-and-addresses.ts";
 import {
   defineSection,
   withOnRowInConfigShow,
@@ -41,7 +40,7 @@ const KEYS = {
   /** The port of HAProxy's statistics page; null if it is off. */
   statsPort: definePortOrOffKey("off", "The port of the HAProxy statistics page, on 127.0.0.1"),
   virtualIp: defineOptionalKey(
-    () => stringSchema("an IPv4 address, such as 10.0.0.100", isIPv4),
+    () => stringSchema("an IPv4 address, such as 10.0.0.100", isIpv4),
     "none",
     "With hosts: an unused address in the hosts' network, which keepalived assigns to a host with a working proxy",
   ),

@@ -1,6 +1,5 @@
-import { isIPv4 } from "node:net";
 import { UsageError } from "../../base/errors.ts";
-import { isLoopback, isWildcardAddress, parseBindEntry } from "../../config/names-and-addresses.ts";
+import { isIpv4, isLoopback, isWildcardAddress, parseBindEntry } from "../../config/names-and-addresses.ts";
 import type { ClusterHost } from "../../config/settings/host-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { PROXY_READY_PATH } from "./haproxy-config.ts";
@@ -83,7 +82,7 @@ function getVirtualRouterId(virtualIp: string): number {
 function requireVrrpAddress({ name, address, bind }: ClusterHost): string {
   const addresses = bind.map(parseBindEntry);
   const found = [...(addresses.includes(address) ? [] : addresses), address].find(
-    (each) => isIPv4(each) && !isLoopback(each) && !isWildcardAddress(each),
+    (each) => isIpv4(each) && !isLoopback(each) && !isWildcardAddress(each),
   );
   if (found !== undefined) return found;
   throw new UsageError(
