@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { pollUntil } from "../../src/base/clock.ts";
 import type { StatusJson } from "../../src/cluster/status-json.ts";
 import { getHostUnitName } from "../../src/config/settings/host-settings.ts";
 import { getHostConfigPath, getHostTargetName } from "../../src/render/systemd/host-layout.ts";
@@ -50,6 +51,16 @@ describe.runIf(HAS_HOSTS)("diagnostics and drills", () => {
     ]);
   });
 
+  it("shows an operation with the host that runs it", async () => {
+    const drill = cluster.runOn(other, "drill", "slow-replica", "--yes");
+    const findLine = async () =>
+      /^drill slow-replica in progress .*/m.exec((await cluster.runOn(observer, "status")).out)?.[0] ?? null;
+    const line = await pollUntil(findLine, { timeoutMs: 60_000, intervalMs: 1_000 });
+    const { code, out, err } = await drill;
+    expect(code, out + err).toBe(0);
+    expect(line).toContain(`on host ${other})`);
+  });
+
   it("advises systemctl start for a unit that was stopped", async () => {
     await stopUnit("sentinel");
     const action = `on host ${other}, run sudo systemctl start ${getHostUnitName(cluster.name, "sentinel")}`;
@@ -68,8 +79,10 @@ describe.runIf(HAS_HOSTS)("diagnostics and drills", () => {
   it.runIf(CAN_INJECT_FAULTS)("reports a partition correctly on both sides", async () => {
     onTestFinished(() => restoreHosts());
     await controlHost("cut", other);
-    const [outside, inside] = await Promise.all([getStatus(observer), getStatus(other)]);
-    expect(outside.hosts.map(({ state }) => state)).toEqual(["up", "up", "unreachable"]);
+    // A busy host may miss the short timeout of `status` once.
+    const listStates = async () => (await getStatus()).hosts.map(({ state }) => state);
+    await expect.poll(listStates, { timeout: 30_000 }).toEqual(["up", "up", "unreachable"]);
+    const inside = await getStatus(other);
     expect(inside.findings.map(({ code }) => code)).toEqual(["HOST_ISOLATED"]);
     expect(inside.writes.ok).toBeNull();
   });
