@@ -168,7 +168,7 @@ function describeInconclusive({ node, reason }: RedisStatus | SentinelStatus): s
 }
 
 /**
- * Describes why this host cannot judge the cluster, or returns null if it can. If it gets no reply from a majority
+ * Describes why this host cannot evaluate the cluster, or returns null if it can. If it gets no reply from a majority
  * of the hosts, those may have elected another master, unless the data nodes rule that out.
  */
 export function describeIsolation(snapshot: Snapshot): string | null {

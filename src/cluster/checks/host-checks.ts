@@ -5,7 +5,7 @@ import { hasReplied, listUnreachableHosts, type UnreachableHost } from "../host-
 import { getUnreachableHostHint } from "./remediation-hints.ts";
 
 /**
- * Returns one finding if this host cannot see enough of the cluster to judge it. It replaces all other findings,
+ * Returns one finding if this host cannot see enough of the cluster to evaluate it. It replaces all other findings,
  * which would describe a cluster that may be healthy as broken.
  */
 export function checkHostIsolated({ snapshot }: SnapshotWithTopology): Finding | null {
