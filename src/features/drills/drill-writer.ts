@@ -200,9 +200,15 @@ export function createProxyDiscoveryStrategy(
     listAddresses: () => [proxy],
     getConnectOptions: (address, access) => ({ ...address, ...access }),
     identifyMaster: async (redis) => {
-      // The port identifies the node: each node has a unique port, on the host and in the container network.
+      // On one host, and in its container network, the port identifies the node.
       const port = Number(/^tcp_port:(\d+)/m.exec(String(await redis.call("INFO", "server")))?.[1]);
-      const node = nodes.find((each) => each.port === port);
+      const candidates = nodes.filter((each) => each.port === port);
+      // On plain hosts, all nodes use the same port, and each announces its host's address.
+      const announced =
+        candidates.length > 1 ? await redis.call("CONFIG", "GET", "replica-announce-ip") : null;
+      const node = Array.isArray(announced)
+        ? candidates.find(({ host }) => host === announced[1])
+        : candidates[0];
       return node === undefined ? proxy : { host: node.host, port: node.port };
     },
     receivesSwitchEvents: false,
