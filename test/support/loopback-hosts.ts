@@ -186,8 +186,11 @@ export class LoopbackHosts {
   private install(name: string): void {
     const dir = this.getHostDir(name);
     mkdirSync(dir, { mode: 0o700, recursive: true });
-    const backup = { dir: "backups", ...(this.settings["backup"] as object | undefined) };
-    writeFileSync(join(dir, "vedette.yaml"), stringify({ ...this.settings, stateDir: "state", backup }));
+    const backup = { dir: join(dir, "backups"), ...(this.settings["backup"] as object | undefined) };
+    writeFileSync(
+      join(dir, "vedette.yaml"),
+      stringify({ ...this.settings, stateDir: join(dir, "state"), backup }),
+    );
     writeFileSync(join(dir, LOCAL_HOST_FILE), `${name}\n`);
     writeFileSync(join(dir, AGENT_KEY_FILE), `${this.key}\n`);
     const topology = this.getTopology(name);
