@@ -1,10 +1,11 @@
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { InMemoryHosts } from "../../../test/support/in-memory-hosts.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
 import { readText, replaceFile } from "../../state/state-files.ts";
 import { WRITE_OUTAGE_RECORD as RECORD } from "../../state/state-records.ts";
+import { HostUnreachableError } from "./agent-transport.ts";
 import { mergeHostEvents } from "./hosts-store.ts";
 
 const NAMES = ["a", "b", "c"];
@@ -31,6 +32,16 @@ describe("replicated state records", () => {
     const hosts = new InMemoryHosts();
     hosts.isolate("a");
     await expect(hosts.openStore("a").write(RECORD, { since: 1 })).rejects.toThrow("host b is unreachable");
+  });
+
+  it("completes a synced write although both other hosts miss the short timeout", async () => {
+    const hosts = new InMemoryHosts();
+    for (const name of ["b", "c"])
+      vi.spyOn(hosts.getAgent(name).replica, "receive").mockRejectedValueOnce(
+        new HostUnreachableError(name, "timeout"),
+      );
+    await hosts.openStore("a").write(RECORD, { since: 1 });
+    expect(await readEverywhere(hosts)).toEqual([{ since: 1 }, { since: 1 }, { since: 1 }]);
   });
 
   it("does not bring a deleted record back from a host that missed the deletion", async () => {

@@ -93,12 +93,9 @@ export class StateReplica implements ReplicaApi {
     });
     await this.receive(entries, synced);
     const send = (api: AgentApi) => api.replica.receive(entries, synced);
-    // An agent is silent while it syncs files, which can take seconds for whole directories.
-    const sending =
-      replacedDirs.length > 0
-        ? Promise.all(this.group.peers.map(({ name, api }) => settleHostCall(name, send(api))))
-        : this.group.observe(send, this.group.peers);
-    if (synced) this.assertMajority("saving the cluster state", await sending);
+    if (!synced) return void this.group.observe(send, this.group.peers);
+    // Every host needs the secrets before its nodes are configured.
+    await this.callPeers("saving the cluster state", send, replacedDirs.length > 0 ? "all" : "majority");
   }
 
   /** Stores the entries that are newer than this host's. */
@@ -114,7 +111,11 @@ export class StateReplica implements ReplicaApi {
 
   /** Fetches all newer state, which includes every earlier synced write. Throws without a majority of the hosts. */
   async refresh(): Promise<void> {
-    this.assertMajority("reading the cluster state", await this.pull());
+    await this.callPeers(
+      "reading the cluster state",
+      (api, peer) => this.pullFrom(peer, api.replica),
+      "majority",
+    );
   }
 
   /**
@@ -206,10 +207,35 @@ export class StateReplica implements ReplicaApi {
     else if (readText(file) !== content) replaceFile(file, content, synced);
   }
 
-  private assertMajority(action: string, peerResults: readonly HostResult<void>[]): void {
-    if (listHostValues(peerResults).length + 1 >= this.group.majority) return;
-    throw new VedetteError(`${action}: ${describeHostErrors(peerResults)}`, {
-      next: `bring back at least ${this.group.majority} hosts, which are a majority`,
+  /**
+   * Calls the other hosts, and throws unless they and this host form a majority. An agent is silent while it syncs
+   * files, so a host that timed out gets a second, longer attempt if `waitFor` needs it.
+   */
+  private async callPeers(
+    action: string,
+    call: (api: AgentApi, peer: string) => Promise<void>,
+    waitFor: "all" | "majority",
+  ): Promise<void> {
+    const { peers, majority } = this.group;
+    const hasMajority = (results: readonly HostResult<void>[]) =>
+      listHostValues(results).length + 1 >= majority;
+    const first = await Promise.all(
+      peers.map((peer) =>
+        settleHostCall(
+          peer.name,
+          peer.callQuickly((api) => call(api, peer.name)),
+        ),
+      ),
+    );
+    if (waitFor === "majority" && hasMajority(first)) return;
+    const retry = async (result: HostResult<void>) =>
+      "value" in result
+        ? result
+        : settleHostCall(result.hostName, call(this.group.get(result.hostName).api, result.hostName));
+    const results = await Promise.all(first.map(retry));
+    if (hasMajority(results)) return;
+    throw new VedetteError(`${action}: ${describeHostErrors(results)}`, {
+      next: `bring back at least ${majority} hosts, which are a majority`,
     });
   }
 }
