@@ -19,6 +19,8 @@ die() {
   exit 1
 }
 
+# Unlike `echo` in dash, this does not expand `\n`, with which any user could forge a fact through a process's name.
+print_line() { printf '%s\n' "$1"; }
 has_command() { command -v "$1" >/dev/null; }
 as_vedette() { setpriv --reuid vedette --regid vedette --clear-groups --no-new-privs "$@"; }
 as_unprivileged() { setpriv --reuid 65534 --regid 65534 --clear-groups --no-new-privs "$@"; }
@@ -46,8 +48,10 @@ print_system() {
 print_listeners() {
   ss -Hltnp 2>/dev/null | while read -r _ _ _ address _ users; do
     pid=${users#*pid=} program=${users#*\"}
-    unit=$(sed -n 's|.*/\([^/]*\.service\).*|\1|p' "/proc/${pid%%,*}/cgroup" 2>/dev/null | tail -n 1)
-    echo "listener $address ${unit:--} ${program%%\"*}"
+    pid=${pid%%,*}
+    case $pid in *[!0-9]*) pid=0 ;; esac # the process's name contains "pid="
+    unit=$(sed -n 's|.*/\([^/]*\.service\).*|\1|p' "/proc/$pid/cgroup" 2>/dev/null | tail -n 1)
+    print_line "listener $address ${unit:--} ${program%%\"*}"
   done
 }
 
@@ -77,7 +81,7 @@ print_directory() {
     owner=$(stat -L -c %U "$1")
     [ -d "$1" ] && [ -z "$(find -H "$1" -mindepth 1 -maxdepth 1 ! -name lost+found -print -quit)" ] || content=used
   fi
-  echo "directory $owner $content $(df -Pk "$existing" | awk 'NR == 2 { print $4 }') $1"
+  print_line "directory $owner $content $(df -Pk "$existing" | awk 'NR == 2 { print $4 }') $1"
 }
 
 # print_package PACKAGE COMMAND...: prints the package if one of its commands exists, unless dpkg was interrupted.
@@ -121,7 +125,7 @@ print_distribution_redis() {
   fi
   # An RDB file without keys has about 90 bytes.
   [ -z "$(find /var/lib/redis -type f -size +100c -print -quit 2>/dev/null)" ] || usage=used
-  echo "distribution-redis ${port:-6379} $usage"
+  print_line "distribution-redis ${port:-6379} $usage"
 }
 
 print_resolved() { echo "resolved $1 $(getent ahosts "$1" | awk '!seen[$1]++ { printf "%s ", $1 }')"; }
@@ -138,6 +142,7 @@ print_blocked() {
 
 # lock_host: waits for the scripts of other clusters, and for a script that has outlived its SSH connection.
 lock_host() {
+  (umask 077 && true >>/run/vedette-host.lock) # any user who can read the file can lock it
   exec 9>/run/vedette-host.lock
   flock --wait 600 9 || die 'another provisioning script has been running on this host for 10 minutes'
 }
@@ -186,11 +191,16 @@ finish_build() {
 
 require_build() { [ -x "$builds_dir/$1/node" ] || die "$builds_dir/$1 was deleted by another command in the meantime"; }
 
+# is_controlled_by_vedette DIR: succeeds if the user `vedette` owns or can write to a directory or one of its parents.
+is_controlled_by_vedette() {
+  as_vedette test -w "$1" || as_vedette test -O "$1" || { [ "$1" != / ] && is_controlled_by_vedette "$(dirname "$1")"; }
+}
+
 # create_directory PATH: creates a directory for the user `vedette`, or gives it an empty one, such as a mount point.
 create_directory() {
   parent=$(dirname "$1")
   while [ ! -e "$parent" ]; do parent=$(dirname "$parent"); done
-  if as_vedette test -w "$parent"; then
+  if is_controlled_by_vedette "$parent"; then
     (umask 077 && as_vedette mkdir -p "$1")
   else
     mkdir -p "$1"
@@ -265,7 +275,7 @@ is_build_used() {
 
 prune_builds() {
   for build in "$builds_dir"/*; do
-    [ -d "$build" ] || continue
+    [ -f "$build/dist/agent.js" ] || continue # keep the administrator's directories, such as `binaries`
     # Rename it first, so that a partly deleted build does not look installed.
     is_build_used "$build" || mv -T "$build" "$builds_dir/.deleted-$$-${build##*/}"
   done
