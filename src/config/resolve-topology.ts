@@ -58,12 +58,7 @@ import {
 import { tryOrNull } from "../base/errors.ts";
 import type { RawConfig } from "./config-schema.ts";
 import { resolveSecretPaths } from "./settings/security-settings.ts";
-import {
-  DEFAULT_CLUSTER_NAME,
-  ROOT_SECTION,
-  RUNTIME_KINDS,
-  type ClusterSettings,
-} from "./settings/cluster-settings.ts";
+import { ROOT_SECTION, RUNTIME_KINDS, type ClusterSettings } from "./settings/cluster-settings.ts";
 
 /**
  * Resolves the contents of a configuration file into a topology by applying defaults, sizes, profiles, units
@@ -149,8 +144,7 @@ class TopologyResolver {
     if (implied !== undefined)
       this.#values.addPresets({ runtime: implied }, { from: "derived", reason: "hosts is set" });
     const selected = runtime ?? RUNTIME_KINDS.find((kind) => kind === raw.runtime) ?? implied;
-    const name = typeof raw.name === "string" ? raw.name : DEFAULT_CLUSTER_NAME;
-    if (selected !== undefined) CONVENTIONS[selected].applyDefaults?.(raw.security, this.#values, name);
+    if (selected !== undefined) CONVENTIONS[selected].applyDefaults?.(raw.security, this.#values);
     this.#settings = ROOT_SECTION.read(raw, "", this.#values);
     if (runtime !== undefined && runtime !== this.#settings.runtime) {
       this.#settings.runtime = runtime;

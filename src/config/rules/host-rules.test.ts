@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { listTopologyProblems, parseTestTopology } from "../../../test/support/topology-text.ts";
 import { renderHostsConfigTemplate } from "../config-template.ts";
+import { getBackupDir } from "../topology.ts";
 
 const HOSTS = "hosts: [a, b, c]\n";
 
@@ -131,6 +132,8 @@ describe("the rules for hosts", () => {
   });
 
   it("gives each cluster its own backup directory", () => {
-    expect(parseTestTopology(`name: shop\n${HOSTS}`).topology.backup.dir).toBe("/var/backups/vedette/shop");
+    expect(getBackupDir(parseTestTopology(`name: shop\n${HOSTS}`).topology)).toBe(
+      "/var/backups/vedette/shop",
+    );
   });
 });

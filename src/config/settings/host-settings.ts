@@ -141,11 +141,11 @@ export function formatHostFileCommand(
 const HOST_PATH_KEYS = /^(?:stateDir|binaries|backup\.dir|logs\.dir|redis\.(?:nodes\..+\.)?dataDir)$/;
 
 /** Registers the defaults that differ on plain hosts. The nodes are reachable over the network, so security is on. */
-export function applyHostsDefaults(security: unknown, values: ConfigValueResolver, name: string): void {
+export function applyHostsDefaults(security: unknown, values: ConfigValueResolver): void {
   values.requireAbsolutePaths(HOST_PATH_KEYS, "it is a path on the hosts");
   const presets = {
     stateDir: "/var/lib/vedette",
-    "backup.dir": `/var/backups/vedette/${name}`,
+    "backup.dir": "/var/backups/vedette",
     "proxy.bind": [],
     console: "off",
     ...MULTI_HOST_SENTINEL_PERIODS_MS,

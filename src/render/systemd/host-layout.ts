@@ -4,7 +4,7 @@ import { listAuxListeners } from "../../config/rules/aux-service-rules.ts";
 import { isWithin } from "../../config/rules/data-rules.ts";
 import { CONSOLE_ID } from "../../config/settings/console-settings.ts";
 import { HOSTS_CONFIG_DIR } from "../../config/settings/host-settings.ts";
-import { listAllNodes, type Topology } from "../../config/topology.ts";
+import { getBackupDir, listAllNodes, type Topology } from "../../config/topology.ts";
 
 // The paths, ports and packages that a cluster uses on one plain host. assets/provision-host.sh uses the same paths.
 
@@ -115,11 +115,11 @@ export interface HostDirectory {
 
 /** Returns the directories that a cluster uses on a host, without those inside the state directory. */
 export function listHostDirectories(topology: Topology, hostName: string): HostDirectory[] {
-  const { stateDir, redis, backup, logs } = topology;
+  const { stateDir, redis, logs } = topology;
   const dataDirs = redis.nodes.filter((node) => node.hostName === hostName).map(({ dataDir }) => dataDir);
   const others: HostDirectory[] = [
     ...dataDirs.map((path) => ({ kind: "data" as const, path })),
-    { kind: "backup", path: backup.dir },
+    { kind: "backup", path: getBackupDir(topology) },
     ...(logs.dir === null ? [] : [{ kind: "logs" as const, path: logs.dir }]),
   ];
   return [{ kind: "state", path: stateDir }, ...others.filter(({ path }) => !isWithin(path, stateDir))];
