@@ -125,6 +125,19 @@ describe("checkHost", () => {
     ]);
   });
 
+  it.each([
+    ["redis: { dataDir: /opt/vedette/data }", "/opt/vedette/data/redis-a overlaps /opt/vedette"],
+    ["stateDir: /etc/vedette", "/etc/vedette/shop overlaps /etc/vedette"],
+    ["logs: { dir: /usr/local }", "/usr/local overlaps /usr/local/bin"],
+    ["stateDir: /data\nbackup: { dir: /data }", "state directory /data/shop would contain the backups"],
+    [
+      "redis: { nodes: { redis-a: { dataDir: /data } } }\nbackup: { dir: /data/backups }",
+      "data directory /data would contain the backups",
+    ],
+  ])("rejects the directories in %j", (yaml, expected) => {
+    expect(check(createHostFacts(), { target: parse(yaml) })).toEqual([expect.stringContaining(expected)]);
+  });
+
   it("rejects a new data directory for an existing node", () => {
     expect(
       check(createHostFacts(), { target: parse("redis: { dataDir: /data }"), deployed: topology }),

@@ -6,14 +6,15 @@ import {
   parseBindEntry,
 } from "../../config/names-and-addresses.ts";
 import { isWithin } from "../../config/rules/data-rules.ts";
-import { getHostUnitName, LOCAL_HOST_FILE } from "../../config/settings/host-settings.ts";
-import { getMajority, listAllNodes, type Topology } from "../../config/topology.ts";
+import { getHostUnitName, HOSTS_CONFIG_DIR, LOCAL_HOST_FILE } from "../../config/settings/host-settings.ts";
+import { getBackupDir, getMajority, listAllNodes, type Topology } from "../../config/topology.ts";
 import {
   BUILDS_DIR,
   HOST_USER,
   listHostDirectories,
   listHostPackages,
   listHostPorts,
+  UNIT_DIR,
 } from "../../render/systemd/host-layout.ts";
 import type { HostFacts, InspectedHost, NetworkFacts } from "./host-facts.ts";
 import { getAgentKeyClusterId } from "./agent-key.ts";
@@ -29,6 +30,8 @@ type Finding = [message: string, next: string];
 const REQUIRED_TOOLS = ["systemd", "bash", "flock", "ip", "setpriv", "ss", "tar"];
 /** Each unit has its own version of these directories. */
 const PRIVATE_DIRS = ["/tmp", "/var/tmp", "/dev"];
+/** Root runs the files in these directories, and provisioning deletes files in them. */
+const ROOT_DIRS = [BUILDS_DIR, HOSTS_CONFIG_DIR, UNIT_DIR, "/usr/local/bin", "/usr/local/sbin"];
 const MIN_REDIS_MAJOR = 7;
 /** The first releases that offer Redis 7.0. apt cannot tell while its package lists are empty. */
 const MIN_OS_VERSIONS: Record<string, number> = { debian: 12, ubuntu: 24.04 };
@@ -148,11 +151,23 @@ function* checkDirectories(topology: Topology, { name, facts, deployed }: Inspec
   const others = facts.resources.filter(({ cluster, kind }) => cluster !== topology.name && kind !== "port");
   for (const { kind, path } of listHostDirectories(topology, name)) {
     const found = facts.directories.find((each) => each.path === path);
-    const claim = others.find(({ value }) => isWithin(path, value) || isWithin(value, path));
+    const isOverlapping = (other: string) => isWithin(path, other) || isWithin(other, path);
+    const claim = others.find(({ value }) => isOverlapping(value));
+    const rootDir = ROOT_DIRS.find(isOverlapping);
     if (PRIVATE_DIRS.some((dir) => isWithin(path, dir)))
       yield [
         `the ${kind} directory ${path} is temporary, and the units cannot see it`,
         `use a directory outside ${PRIVATE_DIRS.join(", ")}`,
+      ];
+    else if (rootDir !== undefined)
+      yield [
+        `the ${kind} directory ${path} overlaps ${rootDir}, which only root may write to`,
+        "use a dedicated directory, for example in /var/lib or /srv",
+      ];
+    else if (kind !== "backup" && isWithin(getBackupDir(topology), path))
+      yield [
+        `the ${kind} directory ${path} would contain the backups, and \`vedette clean\` deletes it`,
+        "set backup.dir to another directory",
       ];
     else if (claim !== undefined)
       yield [
