@@ -32,6 +32,7 @@ export const LOCAL_HOST_FILE = "this-host";
 
 /** The file next to a host's `vedette.yaml` that contains the agents' pre-shared key: 32 bytes in hexadecimal. */
 export const AGENT_KEY_FILE = "agent.key";
+export const AGENT_KEY_PATTERN = /^[\da-f]{64}$/;
 
 /** The default of `agentPort` is this much higher than `redis.port`, so that clusters on the same hosts differ. */
 export const AGENT_PORT_OFFSET = 10_000;

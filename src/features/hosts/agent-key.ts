@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { AGENT_KEY_FILE, type ClusterHost } from "../../config/settings/host-settings.ts";
+import { AGENT_KEY_FILE, AGENT_KEY_PATTERN, type ClusterHost } from "../../config/settings/host-settings.ts";
 import { listClusterMembers } from "./plan-membership.ts";
 import type { InspectedHost } from "./host-facts.ts";
 
@@ -7,9 +7,15 @@ const KEY_DIGITS = 64;
 /** A replaced key keeps this many hexadecimal digits, which identify the cluster. The other 192 bits are secret. */
 const CLUSTER_ID_DIGITS = 16;
 
-/** Returns the part of a host's agent key that identifies its cluster, or null if the host has no key. */
-export function getAgentKeyClusterId({ facts }: Pick<InspectedHost, "facts">): string | null {
-  return facts.contents[AGENT_KEY_FILE]?.slice(0, CLUSTER_ID_DIGITS) ?? null;
+/** Returns the text of a host's key file, or null if it is missing or damaged. */
+function getAgentKey({ facts }: Pick<InspectedHost, "facts">): string | null {
+  const text = facts.contents[AGENT_KEY_FILE] ?? "";
+  return AGENT_KEY_PATTERN.test(text.trim()) ? text : null;
+}
+
+/** Returns the part of a host's agent key that identifies its cluster, or null if the host has no valid key. */
+export function getAgentKeyClusterId(host: Pick<InspectedHost, "facts">): string | null {
+  return getAgentKey(host)?.slice(0, CLUSTER_ID_DIGITS) ?? null;
 }
 
 /**
@@ -21,7 +27,7 @@ export function selectAgentKey(hosts: readonly InspectedHost[], removed: readonl
     removed.some(({ name, address }) => name === host.name && address === host.address);
   const keys = listClusterMembers(hosts)
     .filter(({ deployed }) => deployed?.hosts.some(isRemoved) === false)
-    .flatMap(({ facts }) => facts.contents[AGENT_KEY_FILE] ?? []);
+    .flatMap((host) => getAgentKey(host) ?? []);
   // A host that was excluded from the last replacement has an old key, and is in the minority.
   const countHosts = (key: string) => keys.filter((each) => each === key).length;
   const [current] = keys.toSorted((a, b) => countHosts(b) - countHosts(a));

@@ -88,6 +88,12 @@ describe("selectAgentKey", () => {
     expect(key).not.toBe(OLD_KEY);
   });
 
+  it("does not copy a damaged key to the other hosts", () => {
+    expect(selectKey("a b", createHost("a", "a b", OLD_KEY.slice(0, 20)), createHost("b", "a b"))).toBe(
+      OLD_KEY,
+    );
+  });
+
   it("continues an interrupted removal with the key that it has deployed", () => {
     expect(selectKey("a b", createHost("a", "a b c"), createHost("b", "a b", NEW_KEY))).toBe(NEW_KEY);
   });

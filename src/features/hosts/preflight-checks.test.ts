@@ -13,6 +13,8 @@ const parse = (yaml: string, hosts?: string) => createTestDeployment(yaml, hosts
 const formatContent = (name: string, text: string) =>
   `content ${name} ${Buffer.from(text).toString("base64")}`;
 
+const formatKey = (digit: string) => formatContent("agent.key", digit.repeat(64));
+
 interface CheckOptions {
   target?: typeof topology;
   deployed?: InspectedHost["deployed"];
@@ -159,9 +161,13 @@ describe("checkHostGroup", () => {
     ]);
   });
 
+  it("accepts a damaged agent key, which up replaces", () => {
+    expect(checkPair(formatKey("1"), formatKey("x"))).toEqual([]);
+  });
+
   it("rejects hosts with different agent keys", () => {
-    expect(checkPair(formatContent("agent.key", "1"), formatContent("agent.key", "1"))).toEqual([]);
-    expect(checkPair(formatContent("agent.key", "1"), formatContent("agent.key", "2"))).toHaveLength(1);
+    expect(checkPair(formatKey("1"), formatKey("1"))).toEqual([]);
+    expect(checkPair(formatKey("1"), formatKey("2"))).toHaveLength(1);
   });
 });
 

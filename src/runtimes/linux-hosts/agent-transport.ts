@@ -7,7 +7,7 @@ import { pipeline } from "node:stream/promises";
 import type { ConnectionOptions } from "node:tls";
 import { describeError, getErrorCode, tryOrNull, UsageError, VedetteError } from "../../base/errors.ts";
 import { formatHostPort } from "../../config/names-and-addresses.ts";
-import { AGENT_KEY_FILE } from "../../config/settings/host-settings.ts";
+import { AGENT_KEY_FILE, AGENT_KEY_PATTERN } from "../../config/settings/host-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { readText } from "../../state/state-files.ts";
 import type { AgentApi } from "./agent-api.ts";
@@ -64,7 +64,7 @@ interface CallReply {
 function readAgentKey({ baseDir }: Topology): Buffer {
   const file = join(baseDir, AGENT_KEY_FILE);
   const text = readText(file)?.trim() ?? "";
-  if (/^[\da-f]{64}$/.test(text)) return Buffer.from(text, "hex");
+  if (AGENT_KEY_PATTERN.test(text)) return Buffer.from(text, "hex");
   throw new UsageError(`reading ${file}: the file is missing or does not contain a key`, {
     next: "run `vedette up` from a workstation to install it again",
   });
