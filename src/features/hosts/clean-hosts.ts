@@ -12,7 +12,7 @@ import {
 import { withClusterLease, withProvisioningLock } from "./host-locks.ts";
 import { changeHost, formatCall, runOnAllHosts } from "./host-script.ts";
 import { listUnitNames } from "./plan-deployment.ts";
-import { checkIdentity } from "./preflight-checks.ts";
+import { checkCleanup } from "./preflight-checks.ts";
 import type { SshSession } from "./ssh-session.ts";
 
 /** What `clean` deletes on one host. */
@@ -27,7 +27,7 @@ interface HostCleanup {
 /** Implements `vedette clean` on a workstation: deletes the cluster from its hosts. Keeps backups and packages. */
 export async function runHostsCleanCommand(invocation: WorkstationInvocation): Promise<number> {
   const { io, options, topology } = invocation;
-  const { connected, problems } = await connectToHosts(openHostSessions(invocation));
+  const { connected, problems } = await connectToHosts(openHostSessions(invocation, "any"));
   if (problems.length > 0)
     throw createHostProblemsError(
       topology,
@@ -85,25 +85,15 @@ const cleanHostsOperation: Operation<
   },
 };
 
-/** Returns the hosts that have any file of the cluster. Throws if one has another cluster of the same name. */
+/** Returns the hosts that have any file of the cluster. Throws if they do not match `vedette.yaml`. */
 async function findClusterHosts(
   { topology }: WorkstationInvocation,
   sessions: readonly SshSession[],
 ): Promise<ConnectedHost[]> {
   const hosts = await runOnAllHosts(sessions, (session) => inspectHost(session, topology));
-  const problems = hosts.flatMap((host) =>
-    [...checkIdentity(topology, host)].map(([message]) => ({
-      message: `host ${host.name}: ${message}`,
-      next: null,
-    })),
-  );
+  const problems = checkCleanup(topology, hosts);
   if (problems.length > 0)
-    throw createHostProblemsError(
-      topology,
-      `deleting cluster ${topology.name} failed`,
-      problems,
-      `use the \`hosts\` from ${getHostConfigPath(topology.name, "vedette.yaml")} on that host`,
-    );
+    throw createHostProblemsError(topology, `deleting cluster ${topology.name} failed`, problems);
   return hosts.filter(({ facts }) =>
     facts.files.some(({ path }) => path.startsWith(`${getHostConfigPath(topology.name)}/`)),
   );

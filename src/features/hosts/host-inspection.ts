@@ -21,9 +21,14 @@ export interface ConnectedHost extends InspectedHost {
 
 /**
  * Returns a session for each host that `--exclude-host` does not name. Does not connect yet.
- * @throws {UsageError} if an excluded name is unknown, or no majority remains
+ *
+ * @param needs how many of the hosts must remain
+ * @throws {UsageError} if an excluded name is unknown, or too few hosts remain
  */
-export function openHostSessions({ topology, options }: WorkstationInvocation): SshSession[] {
+export function openHostSessions(
+  { topology, options }: WorkstationInvocation,
+  needs: "majority" | "any" = "majority",
+): SshSession[] {
   const { hosts, sshConfig } = topology;
   const isIncluded = ({ name }: ClusterHost) => options.excludeHost?.includes(name) !== true;
   const unknown = options.excludeHost?.find((name) => !hosts.some((host) => host.name === name));
@@ -31,7 +36,7 @@ export function openHostSessions({ topology, options }: WorkstationInvocation): 
     throw new UsageError(`excluding host ${unknown}: cluster ${topology.name} has no host with that name`, {
       next: `use one of these hosts: ${hosts.map(({ name }) => name).join(", ")}`,
     });
-  if (hosts.filter(isIncluded).length < getMajority(hosts.length))
+  if (needs === "majority" && hosts.filter(isIncluded).length < getMajority(hosts.length))
     throw new UsageError(
       `excluding ${options.excludeHost?.join(", ")}: no majority of the hosts would remain`,
       {

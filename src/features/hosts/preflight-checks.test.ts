@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import { createHostFacts, createTestDeployment } from "../../../test/support/host-facts.ts";
 import type { HostFacts, InspectedHost, NetworkFacts } from "./host-facts.ts";
 import {
+  checkCleanup,
   checkHost,
   checkHostGroup,
   listReachabilityTargets,
@@ -168,6 +169,32 @@ describe("checkHostGroup", () => {
   it("rejects hosts with different agent keys", () => {
     expect(checkPair(formatKey("1"), formatKey("1"))).toEqual([]);
     expect(checkPair(formatKey("1"), formatKey("2"))).toHaveLength(1);
+  });
+});
+
+describe("checkCleanup", () => {
+  const createHost = (name: string, hosts = "[a, b, c]", key = "1") => ({
+    name,
+    facts: createHostFacts(formatKey(key)),
+    deployed: parse("", hosts),
+  });
+  const listMessages = (...hosts: InspectedHost[]) =>
+    checkCleanup(topology, hosts).map(({ message }) => message);
+
+  it("accepts a host that missed the removal of another host", () => {
+    expect(listMessages(createHost("a", "[a, b, c, d]"), createHost("b"), createHost("c"))).toEqual([]);
+  });
+
+  it("rejects a host of another cluster that has the same name and host names", () => {
+    expect(listMessages(createHost("a"), createHost("b"), createHost("c", "[a, b, c]", "2"))).toEqual([
+      expect.stringContaining("host c: it belongs to another cluster"),
+    ]);
+  });
+
+  it("rejects a file that lacks one of the cluster's hosts", () => {
+    expect(listMessages(...["a", "b", "c"].map((name) => createHost(name, "[a, b, c, d]")))).toEqual([
+      expect.stringContaining("host d: it belongs to the cluster, but vedette.yaml does not list it"),
+    ]);
   });
 });
 

@@ -10,6 +10,7 @@ import { getHostUnitName, HOSTS_CONFIG_DIR, LOCAL_HOST_FILE } from "../../config
 import { getBackupDir, getMajority, listAllNodes, type Topology } from "../../config/topology.ts";
 import {
   BUILDS_DIR,
+  getHostConfigPath,
   HOST_USER,
   listHostDirectories,
   listHostPackages,
@@ -92,10 +93,7 @@ function* checkSystem(topology: Topology, { name, facts }: InspectedHost): Gener
 }
 
 /** Checks that a cluster of the same name on the host is this cluster, and that the host keeps its name and data. */
-export function* checkIdentity(
-  topology: Topology,
-  { name, facts, deployed }: InspectedHost,
-): Generator<Finding> {
+function* checkIdentity(topology: Topology, { name, facts, deployed }: InspectedHost): Generator<Finding> {
   if (deployed === null) return;
   const deployedNames = deployed.hosts.map((host) => host.name);
   const kept = deployedNames.filter((each) => topology.hosts.some((host) => host.name === each));
@@ -278,7 +276,7 @@ export function listReachabilityTargets(
 }
 
 /** Checks the hosts against each other. */
-export function checkHostGroup({ name: cluster }: Topology, hosts: readonly InspectedHost[]): HostProblem[] {
+export function checkHostGroup(topology: Topology, hosts: readonly InspectedHost[]): HostProblem[] {
   const problems: HostProblem[] = [];
   const [behind] = hosts.toSorted((a, b) => a.facts.clockOffset.max - b.facts.clockOffset.max);
   const [ahead] = hosts.toSorted((a, b) => b.facts.clockOffset.min - a.facts.clockOffset.min);
@@ -288,14 +286,40 @@ export function checkHostGroup({ name: cluster }: Topology, hosts: readonly Insp
       message: `host ${ahead?.name}: its clock is at least ${formatDuration(Math.floor(skewMs / 1000) * 1000)} ahead of that of host ${behind?.name}, and the limit is ${formatDuration(MAX_CLOCK_SKEW_MS)}`,
       next: "synchronize the clocks, for example with `timedatectl set-ntp true`",
     });
+  return [...problems, ...checkSameCluster(topology, hosts)];
+}
+
+/** Two clusters can have the same name and the same host names, as with db1.staging and db1.production. */
+function checkSameCluster({ name: cluster }: Topology, hosts: readonly InspectedHost[]): HostProblem[] {
   const [first, ...others] = hosts.filter((host) => getAgentKeyClusterId(host) !== null);
-  for (const { name, facts } of others)
-    if (first !== undefined && getAgentKeyClusterId({ facts }) !== getAgentKeyClusterId(first))
-      problems.push({
-        message: `host ${name}: it belongs to another cluster named ${cluster} than host ${first.name}, because their agent keys differ`,
-        next: "run `vedette clean` with the vedette.yaml of the cluster that you no longer need",
-      });
-  return problems;
+  if (first === undefined) return [];
+  return others
+    .filter((host) => getAgentKeyClusterId(host) !== getAgentKeyClusterId(first))
+    .map(({ name }) => ({
+      message: `host ${name}: it belongs to another cluster named ${cluster} than host ${first.name}, because their agent keys differ`,
+      next: "check the entries in `hosts`; to delete one of the clusters, run `vedette clean` with --exclude-host for each host of the other one",
+    }));
+}
+
+/** Checks that `clean` would delete one cluster, and would not leave some of its hosts running unnoticed. */
+export function checkCleanup(topology: Topology, hosts: readonly InspectedHost[]): HostProblem[] {
+  const next = `use the \`hosts\` from ${getHostConfigPath(topology.name, "vedette.yaml")} on that host`;
+  const problems = hosts.flatMap((host) =>
+    [...checkIdentity(topology, host)].map(([message]) => ({
+      message: `host ${host.name}: ${message}`,
+      next,
+    })),
+  );
+  const deployed = hosts.flatMap((host) => host.deployed ?? []);
+  const hasHost = (list: Topology, name: string) => list.hosts.some((host) => host.name === name);
+  // A host that missed a removal still lists the removed host, so count only those in every copy.
+  const omitted = (deployed[0]?.hosts ?? [])
+    .filter(({ name }) => !hasHost(topology, name) && deployed.every((copy) => hasHost(copy, name)))
+    .map(({ name, ssh }) => ({
+      message: `host ${name}: it belongs to the cluster, but vedette.yaml does not list it`,
+      next: `add { ssh: ${ssh}, name: ${name} } to \`hosts\`; if it is lost, also add --exclude-host ${name}`,
+    }));
+  return problems.length > 0 ? problems : [...checkSameCluster(topology, hosts), ...omitted];
 }
 
 /** Returns true if a node or a Sentinel of the cluster listens on the host. */
