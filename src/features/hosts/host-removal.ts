@@ -12,7 +12,9 @@ import { withClusterLease } from "./host-locks.ts";
 import { changeHost, formatCall } from "./host-script.ts";
 import {
   checkRemovalSafe,
+  checkSingleHostChange,
   getRemovalWriteWarning,
+  isRemovalStarted,
   listClusterMembers,
   type MembershipStatus,
 } from "./plan-membership.ts";
@@ -171,7 +173,8 @@ async function assertRemovalSafe(
   const { membership, deployment, hosts } = preflight;
   const [member] = listClusterMembers(hosts);
   const isRemoving = membership.removed.length + membership.newWitnesses.length > 0;
-  if (!isRemoving || membership.isStarted || member === undefined) return null;
+  if (!isRemoving || isRemovalStarted(membership, lost) || member === undefined) return null;
+  throwIfChangeRefused(deployment.topology.name, checkSingleHostChange({ ...membership, isStarted: false }));
   const status = await readStatus(member.session, deployment.topology.name);
   throwIfChangeRefused(deployment.topology.name, checkRemovalSafe(membership, lost, status));
   return status;

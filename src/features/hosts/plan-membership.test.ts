@@ -9,6 +9,7 @@ import {
   checkSingleHostChange,
   getRemovalWriteWarning,
   hasMembershipChange,
+  isRemovalStarted,
   planMembershipChange,
 } from "./plan-membership.ts";
 
@@ -123,6 +124,12 @@ describe("the checks before a removal", () => {
 
   it.each(["b c", "a* b c", "a' b c"])("refuses to remove the master with the edit %s", (after) => {
     expect(checkRemovalSafe(planEdit("a b c", after), [], healthy)?.reason).toBe("redis-a is the master");
+  });
+
+  it("are not skipped for an outdated file that matches a host which missed an addition", () => {
+    const hosts = [createHost("a", "a b c d"), createHost("b", "a b c d"), createHost("c", "a b c")];
+    const change = planMembershipChange(parseHosts("a b c").hosts, hosts);
+    expect([isRemovalStarted(change, []), isRemovalStarted(change, ["d"])]).toEqual([false, true]);
   });
 
   it("refuses while there is no master", () => {

@@ -94,6 +94,20 @@ export function checkSingleHostChange({
 }
 
 /**
+ * Returns true if an interrupted `up` has already checked a removal. That `up` uninstalls the removed hosts before it
+ * deploys the new list. If one is still installed, the list instead comes from an outdated file, and matches a host
+ * that missed an addition.
+ *
+ * @param uninstalled the names of the removed hosts that are unreachable or no longer have the cluster
+ */
+export function isRemovalStarted(
+  { removed, isStarted }: MembershipChange,
+  uninstalled: readonly string[],
+): boolean {
+  return isStarted && removed.every(({ name }) => uninstalled.includes(name));
+}
+
+/**
  * Checks that the cluster can do without the removed hosts and the data nodes of new witnesses.
  * @param unreachable the names of the removed hosts that cannot be stopped over SSH
  */
