@@ -1,13 +1,18 @@
 import { randomBytes } from "node:crypto";
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { get } from "node:https";
-import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
+import { createConnection, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { systemClock } from "../../base/clock.ts";
 import { UsageError } from "../../base/errors.ts";
-import { AgentConnection, createAgentServer, HostUnreachableError } from "./agent-transport.ts";
+import {
+  AgentConnection,
+  createAgentServer,
+  HostUnreachableError,
+  MAX_PENDING_HANDSHAKES,
+} from "./agent-transport.ts";
 import { HostAgent } from "./host-group.ts";
 
 const KEY = randomBytes(32);
@@ -92,6 +97,27 @@ describe("calls to an agent", () => {
     );
     expect(error).toBeInstanceOf(Error);
     expect(calls).toBe(0);
+  });
+
+  it("keeps serving old and new callers while unauthenticated clients hold idle connections", async () => {
+    const calls = new EventEmitter();
+    const reply = once(calls, "reply");
+    const inspect = () => {
+      calls.emit("call");
+      return reply;
+    };
+    const server = createAgentServer({ nodes: { inspect } }, () => KEY);
+    server.maxConnections = MAX_PENDING_HANDSHAKES + 10;
+    const port = await listen(server);
+    const earlierCall = connect(port).createProxy(10_000).nodes.inspect();
+    await once(calls, "call");
+    const idle = Array.from({ length: server.maxConnections }, () =>
+      createConnection(port, "127.0.0.1").on("error", () => {}),
+    );
+    await Promise.all(idle.map((socket) => once(socket, "connect")));
+    const laterCall = connect(port).createProxy(10_000).nodes.inspect();
+    calls.emit("reply");
+    expect(await Promise.all([earlierCall, laterCall])).toEqual([[], []]);
   });
 
   it("waits for a slow call while the agent responds", async () => {

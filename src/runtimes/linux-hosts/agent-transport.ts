@@ -1,10 +1,10 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Agent, createServer, request, type Server } from "node:https";
 import { join } from "node:path";
-import { Readable } from "node:stream";
+import { Readable, type Duplex } from "node:stream";
 import { json } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import type { ConnectionOptions } from "node:tls";
+import type { ConnectionOptions, TLSSocket } from "node:tls";
 import { describeError, getErrorCode, tryOrNull, UsageError, VedetteError } from "../../base/errors.ts";
 import { formatHostPort } from "../../config/names-and-addresses.ts";
 import { AGENT_KEY_FILE, AGENT_KEY_PATTERN } from "../../config/settings/host-settings.ts";
@@ -26,8 +26,9 @@ const KEEPALIVE_INTERVAL_MS = 250;
 const ARGS_HEADER = "vedette-args";
 const STREAM_TYPE = "application/octet-stream";
 
-/** Limits what unauthenticated clients can occupy. */
 const MAX_CONNECTIONS = 1024;
+/** Limits what unauthenticated clients can occupy. */
+export const MAX_PENDING_HANDSHAKES = 256;
 const HANDSHAKE_TIMEOUT_MS = 5_000;
 
 /** The address and key of an agent. */
@@ -92,7 +93,28 @@ export function createAgentServer(parts: object, getKey: () => Buffer): Server {
   });
   server.maxConnections = MAX_CONNECTIONS;
   server.keepAliveTimeout = 60_000;
+  limitPendingHandshakes(server);
   return server;
+}
+
+/** Closes the oldest unauthenticated connection at the limit, so that idle ones cannot lock the other hosts out. */
+function limitPendingHandshakes(server: Server): void {
+  const pending = new Map<string, Duplex>();
+  const getPeer = (socket: Duplex) => {
+    const { remoteAddress, remotePort } = socket as TLSSocket;
+    return `${remoteAddress} ${remotePort}`;
+  };
+  server.on("secureConnection", (socket) => pending.delete(getPeer(socket)));
+  server.on("connection", (socket) => {
+    const peer = getPeer(socket);
+    pending.set(peer, socket);
+    socket.once("close", () => pending.delete(peer));
+    for (const [oldestPeer, oldest] of pending) {
+      if (pending.size <= MAX_PENDING_HANDSHAKES) break;
+      pending.delete(oldestPeer);
+      oldest.destroy();
+    }
+  });
 }
 
 async function handleCall(parts: object, call: IncomingMessage, response: ServerResponse): Promise<void> {
