@@ -57,7 +57,7 @@ export interface PublishOptions {
 export interface ReplicaApi {
   publish(files: Record<string, string | null>, options: PublishOptions): Promise<void>;
   refresh(): Promise<void>;
-  synchronize(): Promise<void>;
+  synchronize(hostNames: readonly string[]): Promise<void>;
   receive(entries: readonly SharedFileEntry[], synced: boolean): Promise<void>;
   getSummary(): Promise<{ stamps: SharedFileStamp[]; history: HistoryCursor }>;
   getEntries(paths: readonly string[]): Promise<SharedFileEntry[]>;

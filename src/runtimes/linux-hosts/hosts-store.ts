@@ -62,7 +62,8 @@ export class HostsClusterStore extends FileClusterStore {
     const getTimeoutMs = (holder: LockRecord) =>
       holder.kind === "repair" ? REPAIR_WAIT_TIMEOUT_MS : COMMAND_WAIT_MS;
     const lease = await this.acquire({ name, kind }, "all", getTimeoutMs, wait);
-    return releaseOnFailure(lease, this.group.local.api.replica.synchronize());
+    const hostNames = this.group.members.map((host) => host.name);
+    return releaseOnFailure(lease, this.group.local.api.replica.synchronize(hostNames));
   }
 
   override async acquireLock(task: ExclusiveTask): Promise<Lock> {

@@ -105,6 +105,19 @@ describe("replicated secrets", () => {
     expect(readText(getSecretFile(hosts, "b"))).toBe("first\n");
   });
 
+  it("waits for the only host that has the secrets after a majority was wiped", async () => {
+    const hosts = await createHostsWithSecret();
+    for (const name of ["a", "b"]) {
+      rmSync(hosts.getPaths(name).root, { recursive: true });
+      hosts.restartAgent(name);
+    }
+    vi.spyOn(hosts.getAgent("c").replica, "getSummary").mockRejectedValueOnce(
+      new HostUnreachableError("c", "timeout"),
+    );
+    await (await hosts.openStore("a").acquireLease("up", "change")).release();
+    expect(readText(getSecretFile(hosts, "a"))).toBe("first\n");
+  });
+
   it("gives a wiped host the existing secrets before an operation", async () => {
     const hosts = await createHostsWithSecret();
     rmSync(hosts.getPaths("a").root, { recursive: true });

@@ -121,9 +121,15 @@ export class StateReplica implements ReplicaApi {
   /**
    * Runs `refresh`, and discards changes to shared files that were never published. Call it only while holding the
    * operation lease, because another holder may be about to publish.
+   *
+   * @param hostNames the hosts that are not excluded; all of them must reply if a majority has no state
    */
-  async synchronize(): Promise<void> {
+  async synchronize(hostNames: readonly string[]): Promise<void> {
     await this.refresh();
+    // The majority may consist of reinstalled hosts. Their new passwords would replace those on the other hosts.
+    if (this.entries.size === 0)
+      for (const { name, api } of this.group.peers)
+        if (hostNames.includes(name)) await this.pullFrom(name, api.replica);
     this.restoreFiles();
   }
 
