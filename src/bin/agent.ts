@@ -1,9 +1,7 @@
-import { once } from "node:events";
 import { parseArgs } from "node:util";
 import { systemClock } from "../base/clock.ts";
 import { describeError, UsageError } from "../base/errors.ts";
 import { loadTopology } from "../config/load-topology.ts";
-import { parseBindEntry } from "../config/names-and-addresses.ts";
 import { getBackupDir, type Topology } from "../config/topology.ts";
 import { ErrorDeduplicator } from "../engine/supervisor-task.ts";
 import { createHostBackupFiles } from "../features/backup/store/host-backup-files.ts";
@@ -11,7 +9,11 @@ import { collectOwnSupportFiles } from "../features/diagnostics/support-bundle/c
 import type { AgentApi } from "../runtimes/linux-hosts/agent-api.ts";
 import { AgentLocks } from "../runtimes/linux-hosts/agent-locks.ts";
 import { createAgentService } from "../runtimes/linux-hosts/agent-service.ts";
-import { createAgentKeyReader, createAgentServer } from "../runtimes/linux-hosts/agent-transport.ts";
+import {
+  createAgentKeyReader,
+  createAgentServer,
+  listenOnBindEntry,
+} from "../runtimes/linux-hosts/agent-transport.ts";
 import { DrillFaultReverter } from "../runtimes/linux-hosts/drill-fault-reverter.ts";
 import { HostGroup } from "../runtimes/linux-hosts/host-group.ts";
 import { StateReplica } from "../runtimes/linux-hosts/state-replica.ts";
@@ -70,10 +72,9 @@ async function runAgent(args: string[]): Promise<never> {
   const backups = createHostBackupFiles(getBackupDir(topology));
   const service = addDiagnostics(topology, createAgentService(topology, locks, replica, backups));
   const addresses = topology.hosts.find(({ name }) => name === topology.localHost)?.bind ?? [];
-  for (const address of addresses.map(parseBindEntry)) {
-    const host = { "*": "0.0.0.0", "::*": "::" }[address] ?? address;
+  for (const address of addresses) {
     const server = createAgentServer(service, createAgentKeyReader(topology));
-    await once(server.listen({ host, port: topology.agentPort, ipv6Only: true }), "listening");
+    await listenOnBindEntry(server, address, topology.agentPort);
   }
   log(`listening on ${addresses.join(", ")}, port ${topology.agentPort}`);
   for (;;) {

@@ -11,6 +11,7 @@ import {
   AgentConnection,
   createAgentServer,
   HostUnreachableError,
+  listenOnBindEntry,
   MAX_PENDING_HANDSHAKES,
 } from "./agent-transport.ts";
 import { HostAgent } from "./host-group.ts";
@@ -132,4 +133,15 @@ describe("calls to an agent", () => {
     for (let attempt = 0; attempt < 5; attempt += 1) await expect(inspect()).rejects.toThrow("timeout after");
     expect(connections).toBeLessThanOrEqual(2);
   });
+});
+
+it("skips an unavailable bind address only if it starts with a dash", async () => {
+  const listenOn = (entry: string) =>
+    listenOnBindEntry(
+      createAgentServer({}, () => KEY),
+      entry,
+      0,
+    );
+  await expect(listenOn("-198.51.100.77")).resolves.toBeUndefined();
+  await expect(listenOn("198.51.100.77")).rejects.toThrow("EADDRNOTAVAIL");
 });

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Agent, createServer, request, type Server } from "node:https";
 import { join } from "node:path";
@@ -6,7 +7,7 @@ import { json } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import type { ConnectionOptions, TLSSocket } from "node:tls";
 import { describeError, getErrorCode, tryOrNull, UsageError, VedetteError } from "../../base/errors.ts";
-import { formatHostPort } from "../../config/names-and-addresses.ts";
+import { formatHostPort, parseBindEntry } from "../../config/names-and-addresses.ts";
 import { AGENT_KEY_FILE, AGENT_KEY_PATTERN } from "../../config/settings/host-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { readText } from "../../state/state-files.ts";
@@ -95,6 +96,18 @@ export function createAgentServer(parts: object, getKey: () => Buffer): Server {
   server.keepAliveTimeout = 60_000;
   limitPendingHandshakes(server);
   return server;
+}
+
+/** Listens on an entry of `bind`. Like Redis, it skips an unavailable address that starts with a dash. */
+export async function listenOnBindEntry(server: Server, entry: string, port: number): Promise<void> {
+  const address = parseBindEntry(entry);
+  const host = { "*": "0.0.0.0", "::*": "::" }[address] ?? address;
+  try {
+    await once(server.listen({ host, port, ipv6Only: true }), "listening");
+  } catch (error) {
+    const isUnavailable = ["EADDRNOTAVAIL", "EAFNOSUPPORT"].includes(getErrorCode(error) ?? "");
+    if (!isUnavailable || !entry.startsWith("-")) throw error;
+  }
 }
 
 /** Closes the oldest unauthenticated connection at the limit, so that idle ones cannot lock the other hosts out. */
