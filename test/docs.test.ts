@@ -235,7 +235,7 @@ describe("references in Vedette's messages", () => {
       const isKnownCommand =
         COMMANDS.some(({ usage }) => usage.split(" ")[0] === first) || first === "complete";
       const usedOptions = [...rest.matchAll(/--[a-z-]+/g)].map(([option]) => option);
-      const known = `${listOptions(first)} --yes --runtime --file`;
+      const known = `${listOptions(first)} --yes --runtime --file --exclude-host`;
       return isKnownCommand && usedOptions.every((option) => known.split(/[ ,]+/).includes(option))
         ? []
         : [call];
