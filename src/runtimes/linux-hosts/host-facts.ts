@@ -9,7 +9,7 @@ import { computeFreeMemory } from "../../base/free-memory.ts";
 import { VERSION } from "../../base/version.ts";
 import { isOnLocalHost, type Topology } from "../../config/topology.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
-import { collectHostDiagnostics } from "../host/kernel-settings.ts";
+import { collectHostDiagnostics } from "../kernel-settings.ts";
 import { resolvePackageFile } from "../host/package-files.ts";
 import { findLiveProcess } from "../local/pid-files.ts";
 import { getProcessUsage } from "../local/process-usage.ts";
