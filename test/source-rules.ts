@@ -302,10 +302,10 @@ export function checkNoDirectOutput(source: ParsedSource): string[] {
 
 /**
  * Reports CLI code that prompts for confirmation itself. The operation defines the prompt, so that the CLI,
- * console and library all share it.
+ * console and library all share it. The commands that provision plain hosts are exempt: only the CLI offers them.
  */
 export function checkNoPromptInCli(source: ParsedSource): string[] {
-  if (/^src\/terminal\/(run-operation|io)\.ts$/.test(source.path)) return [];
+  if (/^src\/(terminal\/(run-operation|io)\.ts$|features\/hosts\/)/.test(source.path)) return [];
   const violations: string[] = [];
   walk(source.tree, (node) => {
     if (

@@ -6,6 +6,7 @@ import { getBackupDir, type Topology } from "../config/topology.ts";
 import { ErrorDeduplicator } from "../engine/supervisor-task.ts";
 import { createHostBackupFiles } from "../features/backup/store/host-backup-files.ts";
 import { collectOwnSupportFiles } from "../features/diagnostics/support-bundle/collect-cluster-hosts.ts";
+import { readAvailableSecrets } from "../runtimes/host/cluster-secrets.ts";
 import type { AgentApi } from "../runtimes/linux-hosts/agent-api.ts";
 import { AgentLocks } from "../runtimes/linux-hosts/agent-locks.ts";
 import { createAgentService } from "../runtimes/linux-hosts/agent-service.ts";
@@ -95,10 +96,11 @@ function addDiagnostics(topology: Topology, service: Omit<AgentApi, "support">):
     faults.revertAbandoned(reportRevert).catch((error: unknown) => reportRevert("reading the lock", error));
   }, LOCK_CHECK_INTERVAL_MS);
   const collectSupportFiles = async () =>
-    collectOwnSupportFiles(topology, [
-      ...(await service.nodes.inspect()),
-      ...(await service.auxServices.inspect()),
-    ]);
+    collectOwnSupportFiles(
+      topology,
+      readAvailableSecrets(topology, () => {}),
+      [...(await service.nodes.inspect()), ...(await service.auxServices.inspect())],
+    );
   return { ...service, ...faults.createTrackedParts(), support: { collectSupportFiles } };
 }
 

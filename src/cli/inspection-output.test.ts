@@ -141,6 +141,7 @@ describe("vedette ps output", () => {
     expect(processes[0]).toEqual({
       node: "redis-master",
       kind: "redis",
+      hostName: null,
       ports: [6379],
       pid: 701,
       state: "running",

@@ -94,6 +94,8 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 /** The defaults, secret locations and node names that differ between runtimes. */
 interface RuntimeConventions {
+  /** Set if the `hosts` key determines the nodes. */
+  usesHostList?: true;
   applyDefaults?: typeof applyHostsDefaults;
   resolveSecurity: typeof toPodSecuritySettings;
   listRedisIds: typeof listRedisNodeIds;
@@ -115,7 +117,7 @@ const CONVENTIONS: Record<RuntimeKind, RuntimeConventions> = {
     listRedisIds: (replicas) => listPodNodeIds("redis", replicas + 1),
     listSentinelIds: (count) => listPodNodeIds("sentinel", count),
   },
-  hosts: { ...DEFAULT_CONVENTIONS, applyDefaults: applyHostsDefaults },
+  hosts: { ...DEFAULT_CONVENTIONS, usesHostList: true, applyDefaults: applyHostsDefaults },
 };
 
 class TopologyResolver {
@@ -152,7 +154,7 @@ class TopologyResolver {
       this.#values.origins.set("runtime", { from: "derived", reason });
     }
     this.#stateDir = path.join(this.#settings.stateDir, this.#settings.name);
-    this.#hosts = selected === "hosts" ? this.#settings.hosts : [];
+    this.#hosts = CONVENTIONS[this.#settings.runtime].usesHostList ? this.#settings.hosts : [];
     if (this.#hosts.length > 0) {
       const replicas = Math.max(0, this.#listHostsOf("redis").length - 1);
       const counts = { "redis.replicas": replicas, "sentinel.count": this.#hosts.length };

@@ -16,6 +16,8 @@ import {
 } from "./host-inspection.ts";
 import { HEARTBEAT_TIMEOUT_S, SSH_FAILURE_CODE, waitForSsh, type SshSession } from "./ssh-session.ts";
 
+const STDERR_FD = 2;
+
 /** How long to wait for an earlier host in the list after another one has replied, in ms. */
 const PREFERRED_HOST_GRACE_MS = 150;
 /** How long to wait for a host whose agent runs after one without an agent has replied, in ms. */
@@ -161,7 +163,7 @@ export async function runOnHost(
   const output = rewriteLine === undefined || terminalArgs.length > 0 ? "inherit" : "pipe";
   const child = session.spawn(
     [...command, getLauncherPath(topology.name), ...argv],
-    ["inherit", isPreparation ? process.stderr : output, output],
+    ["inherit", isPreparation ? STDERR_FD : output, output],
     [...terminalArgs, ...sshArgs],
   );
   const relays = [

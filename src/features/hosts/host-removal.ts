@@ -5,12 +5,12 @@ import { getHostNodeId, LOCAL_HOST_FILE, type ClusterHost } from "../../config/s
 import { createImpactConfirmationPrompt } from "../../engine/operation.ts";
 import { getLauncherPath } from "../../render/systemd/host-layout.ts";
 import { confirmAction } from "../../terminal/io.ts";
-import { getAgentKeyClusterId } from "./agent-key.ts";
 import { runOnHost } from "./forward-command.ts";
 import { inspectHost, type ConnectedHost, type WorkstationInvocation } from "./host-inspection.ts";
 import { withClusterLease } from "./host-locks.ts";
 import { changeHost, formatCall } from "./host-script.ts";
 import {
+  getAgentKeyClusterId,
   checkRemovalSafe,
   checkSingleHostChange,
   getRemovalWriteWarning,

@@ -1,7 +1,7 @@
 import { formatList, type OperationRefusal } from "../../cluster/cluster-view.ts";
 import { formatHostNames } from "../../cluster/host-status.ts";
 import type { StatusJson } from "../../cluster/status-json.ts";
-import { getHostNodeId, type ClusterHost } from "../../config/settings/host-settings.ts";
+import { AGENT_KEY_FILE, AGENT_KEY_PATTERN, getHostNodeId, type ClusterHost } from "../../config/settings/host-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { InspectedHost } from "./host-facts.ts";
 
@@ -155,4 +155,18 @@ export function getRemovalWriteWarning(
 
 function listLeavingDataNodes({ removed, newWitnesses }: MembershipChange): string[] {
   return [...removed, ...newWitnesses].map(({ name }) => getHostNodeId("redis", name));
+}
+
+/** A replaced agent key keeps this many hexadecimal digits, which identify the cluster. The other 192 bits are secret. */
+const CLUSTER_ID_DIGITS = 16;
+
+/** Returns the text of a host's key file, or null if it is missing or damaged. */
+export function getAgentKey({ facts }: Pick<InspectedHost, "facts">): string | null {
+  const text = facts.contents[AGENT_KEY_FILE] ?? "";
+  return AGENT_KEY_PATTERN.test(text.trim()) ? text : null;
+}
+
+/** Returns the part of a host's agent key that identifies its cluster, or null if the host has no valid key. */
+export function getAgentKeyClusterId(host: Pick<InspectedHost, "facts">): string | null {
+  return getAgentKey(host)?.slice(0, CLUSTER_ID_DIGITS) ?? null;
 }

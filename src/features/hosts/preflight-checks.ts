@@ -18,7 +18,7 @@ import {
   UNIT_DIR,
 } from "../../render/systemd/host-layout.ts";
 import type { HostFacts, InspectedHost, NetworkFacts } from "./host-facts.ts";
-import { getAgentKeyClusterId } from "./agent-key.ts";
+import { getAgentKeyClusterId } from "./plan-membership.ts";
 
 /** A reason not to provision. `message` names the host. */
 export interface HostProblem {

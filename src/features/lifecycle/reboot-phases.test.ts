@@ -10,7 +10,7 @@ function buildCluster(names: readonly string[], localHost: string | null = null)
   const builder = createClusterBuilder().master("redis-b", { connectedReplicas: names.length - 1 });
   for (const name of names.filter((each) => each !== "b")) builder.replica(`redis-${name}`);
   for (const name of names) builder.sentinel(`redis-sentinel-${name}`);
-  const { hosts } = parseTestTopology(`hosts: [${names.join()}]`).topology;
+  const { hosts } = parseTestTopology("hosts: [a, b, c]").topology;
   const placed = mapNodes(builder.topology, (node) => ({ ...node, hostName: node.id.slice(-1) }));
   return { topology: { ...placed, hosts, localHost }, snapshot: builder.snapshot };
 }
@@ -24,7 +24,7 @@ it("reboots the master's host last", () => {
   });
 });
 
-it("warns that writes fail if two hosts reboot in turn", () => {
+it("warns that writes fail if the master has only one replica", () => {
   const { topology, snapshot } = buildCluster(["a", "b"]);
   expect(planRollingReboot(topology, snapshot).costs).toContainEqual(
     expect.stringContaining("rejects writes"),

@@ -122,6 +122,7 @@ describe("calls to an agent", () => {
   });
 
   it("waits for a slow call while the agent responds", async () => {
+    // allow-sleep: the call must outlast the timeout
     const api = await serve({ nodes: { inspect: () => systemClock.sleep(2_500).then(() => []) } }, 2_000);
     expect(await api.nodes.inspect()).toEqual([]);
   });

@@ -1,7 +1,7 @@
-import { readdirSync, existsSync } from "node:fs";
+import { readdirSync, existsSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import type { Clock } from "../../base/clock.ts";
-import { VedetteError } from "../../base/errors.ts";
+import { tryOrNull, VedetteError } from "../../base/errors.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import type { Topology } from "../../config/topology.ts";
 import type {
@@ -29,6 +29,8 @@ import { HostsLock, type HostsLockTarget } from "./hosts-lock.ts";
 
 /** The directories in the state directory whose files all hosts need. */
 const SECRET_DIRS = ["secrets", "tls"];
+
+const LOCK_RETRY_INTERVAL_MS = 100;
 
 /** How long a command waits for another one, in ms. If that one was killed, its lock expires within this time. */
 const COMMAND_WAIT_MS = LOCK_TTL_MS + LEASE_TIMEOUT_MS;
@@ -168,7 +170,7 @@ export class HostsClusterStore extends FileClusterStore {
         isReported = true;
         onWait?.(describeHolder(holder));
       }
-      await clock.sleep(100, signal);
+      await clock.sleep(LOCK_RETRY_INTERVAL_MS, signal);
       signal?.throwIfAborted();
     }
   }
@@ -216,6 +218,7 @@ function describeHolder({ name, remoteHolder }: LockRecord): string {
 
 /** Exits immediately, because another process may get the lock. systemd restarts a supervisor. */
 function exitWithError({ message, next }: VedetteError): never {
-  process.stderr.write(`vedette: ${message}\n  ${next}\n`);
+  // A buffered write would be lost. The write fails if the workstation's connection is gone.
+  tryOrNull(() => writeSync(2, `vedette: ${message}\n  ${next}\n`));
   process.exit(1);
 }

@@ -3,7 +3,7 @@ import { describeError } from "../../../base/errors.ts";
 import type { NodeProcess, Snapshot } from "../../../cluster/snapshot.ts";
 import type { Topology } from "../../../config/topology.ts";
 import type { Context } from "../../../engine/context.ts";
-import { readAvailableSecrets } from "../../../runtimes/host/cluster-secrets.ts";
+import type { Secrets } from "../../../runtimes/credentials.ts";
 import type { HostInspector, HostSupportFiles } from "../../../runtimes/host-inspector.ts";
 import {
   collectOrReportMissing,
@@ -63,6 +63,7 @@ async function fetchHostFiles(
  */
 export async function collectOwnSupportFiles(
   topology: Topology,
+  secrets: Secrets,
   processes: readonly NodeProcess[],
 ): Promise<HostSupportFiles> {
   const units = `vedette*@${topology.name}.*`;
@@ -85,11 +86,7 @@ export async function collectOwnSupportFiles(
     ),
     collectStateFiles(topology.stateDir),
   ]);
-  const known = collectSecretsToRedact(
-    topology,
-    readAvailableSecrets(topology, () => {}),
-    process.env,
-  );
+  const known = collectSecretsToRedact(topology, secrets, process.env);
   return {
     files: files.map((file) => ({ ...file, content: file.content.toString() })),
     missing,
