@@ -1,7 +1,12 @@
 import { formatList, type OperationRefusal } from "../../cluster/cluster-view.ts";
 import { formatHostNames } from "../../cluster/host-status.ts";
 import type { StatusJson } from "../../cluster/status-json.ts";
-import { AGENT_KEY_FILE, AGENT_KEY_PATTERN, getHostNodeId, type ClusterHost } from "../../config/settings/host-settings.ts";
+import {
+  AGENT_KEY_FILE,
+  AGENT_KEY_PATTERN,
+  getHostNodeId,
+  type ClusterHost,
+} from "../../config/settings/host-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { InspectedHost } from "./host-facts.ts";
 

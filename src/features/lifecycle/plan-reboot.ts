@@ -1,5 +1,5 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
-import { findNode, getSentinelMajority, type Topology } from "../../config/topology.ts";
+import { findNode, type Topology } from "../../config/topology.ts";
 import { planRollingRestart } from "./plan-restart.ts";
 
 /** The plan of a rolling reboot. */
@@ -18,9 +18,5 @@ export function planRollingReboot(topology: Topology, snapshot: Snapshot): Reboo
   const others = topology.hosts.map(({ name }) => name).filter((name) => name !== masterHost);
   const dataNodes = topology.redis.nodes.map(({ id }) => id);
   const { costs } = planRollingRestart(topology, snapshot, dataNodes);
-  const majorityCosts =
-    others.length >= getSentinelMajority(topology)
-      ? []
-      : ["the master rejects writes while a host is down, because no majority of the Sentinels remains"];
-  return { order: [...others, masterHost], masterHost, costs: [...costs, ...majorityCosts] };
+  return { order: [...others, masterHost], masterHost, costs };
 }

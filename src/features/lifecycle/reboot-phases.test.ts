@@ -24,10 +24,10 @@ it("reboots the master's host last", () => {
   });
 });
 
-it("warns that writes fail if the master has only one replica", () => {
+it("warns that no failover is possible if the master has only one replica", () => {
   const { topology, snapshot } = buildCluster(["a", "b"]);
   expect(planRollingReboot(topology, snapshot).costs).toContainEqual(
-    expect.stringContaining("rejects writes"),
+    expect.stringContaining("a failover is not possible"),
   );
 });
 
