@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { createHostFacts, createTestDeployment } from "../../../test/support/host-facts.ts";
+import { parseDeployedConfig } from "./deployed-config.ts";
 import type { HostFacts, InspectedHost, NetworkFacts } from "./host-facts.ts";
 import {
   checkCleanup,
@@ -120,6 +121,13 @@ describe("checkHost", () => {
     expect(check(createHostFacts(), { deployed: parse("", "[a, x, y]") })).toEqual([
       expect.stringContaining("with other hosts (a, x, y)"),
     ]);
+  });
+
+  it("reports a damaged configuration, instead of another cluster", () => {
+    const [facts, deployed] = [createHostFacts(), parseDeployedConfig("shop", "{{{")];
+    const expected = "host a: its /etc/vedette/shop/vedette.yaml is damaged";
+    expect(check(facts, { deployed })).toEqual([expect.stringContaining(expected)]);
+    expect(checkCleanup(topology, [{ name: "a", facts, deployed }])[0]?.message).toContain(expected);
   });
 
   it("rejects a host that was deployed under another name", () => {

@@ -46,6 +46,7 @@ const MAX_CLOCK_SKEW_MS = 2_000;
  * @param topology the configuration to deploy
  */
 export function checkHost(topology: Topology, host: InspectedHost, network: NetworkFacts): HostProblem[] {
+  if (hasUnreadableConfig(host)) return [createUnreadableConfigProblem(topology, host)];
   return [
     ...checkSystem(topology, host),
     ...checkIdentity(topology, host),
@@ -53,6 +54,17 @@ export function checkHost(topology: Topology, host: InspectedHost, network: Netw
     ...checkDirectories(topology, host),
     ...checkAddresses(topology, host, network),
   ].map(([message, next]) => ({ message: `host ${host.name}: ${message}`, next }));
+}
+
+function hasUnreadableConfig({ deployed }: InspectedHost): boolean {
+  return deployed?.hosts.length === 0;
+}
+
+function createUnreadableConfigProblem(topology: Topology, { name }: InspectedHost): HostProblem {
+  return {
+    message: `host ${name}: its ${getHostConfigPath(topology.name, "vedette.yaml")} is damaged, or needs another version of Vedette`,
+    next: "copy that file from another host, or use the version that deployed it",
+  };
 }
 
 function* checkSystem(topology: Topology, { name, facts }: InspectedHost): Generator<Finding> {
@@ -303,6 +315,8 @@ function checkSameCluster({ name: cluster }: Topology, hosts: readonly Inspected
 
 /** Checks that `clean` would delete one cluster, and would not leave some of its hosts running unnoticed. */
 export function checkCleanup(topology: Topology, hosts: readonly InspectedHost[]): HostProblem[] {
+  const unreadable = hosts.filter(hasUnreadableConfig);
+  if (unreadable.length > 0) return unreadable.map((host) => createUnreadableConfigProblem(topology, host));
   const next = `use the \`hosts\` from ${getHostConfigPath(topology.name, "vedette.yaml")} on that host`;
   const problems = hosts.flatMap((host) =>
     [...checkIdentity(topology, host)].map(([message]) => ({
