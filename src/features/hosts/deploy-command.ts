@@ -1,6 +1,5 @@
 import { UsageError } from "../../base/errors.ts";
 import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
-import { getMajority } from "../../config/topology.ts";
 import { confirmAction, printJson } from "../../terminal/io.ts";
 import { parseRestartRequest } from "../lifecycle/restart-command.ts";
 import { runOnHost } from "./forward-command.ts";
@@ -14,7 +13,13 @@ import { withProvisioningLock } from "./host-locks.ts";
 import { describeHostPlan } from "./plan-deployment.ts";
 import type { HostProblem } from "./preflight-checks.ts";
 import { runPreflight, type Preflight } from "./preflight.ts";
-import { deployFiles, installSoftware, removeLeftovers, validateOnHost } from "./provision.ts";
+import {
+  deployFiles,
+  FIRST_DEPLOYMENT_CHANGES,
+  installSoftware,
+  removeLeftovers,
+  validateOnHost,
+} from "./provision.ts";
 import type { SshSession } from "./ssh-session.ts";
 import {
   confirmHostRemoval,
@@ -23,7 +28,12 @@ import {
   throwIfChangeRefused,
   uninstallRemovedHosts,
 } from "./host-removal.ts";
-import { checkSingleHostChange, hasMembershipChange, listClusterMembers } from "./plan-membership.ts";
+import {
+  checkSingleHostChange,
+  getExclusionAdvice,
+  hasMembershipChange,
+  listClusterMembers,
+} from "./plan-membership.ts";
 
 /**
  * Implements `up`, `restart` and `upgrade` on a workstation: checks and provisions the hosts, and then runs the
@@ -92,17 +102,17 @@ async function requirePreflight(
         next: "make it reachable, or remove it from vedette.yaml",
       })),
   ];
-  const canExclude = deployedHosts.length > 0 && connected.length >= getMajority(topology.hosts.length);
-  const advice =
-    connectionProblems.length > 0 && canExclude
-      ? "to continue without an unreachable host, add --exclude-host NAME; if it is lost, remove it from vedette.yaml"
-      : null;
+  const advice = getExclusionAdvice(
+    topology.hosts,
+    connected.map(({ host }) => host),
+    deployedHosts,
+  );
   if (problems.length > 0)
     throw createHostProblemsError(
       topology,
       `checking the hosts of ${topology.name} failed`,
       problems,
-      advice,
+      connectionProblems.length > 0 ? advice : null,
     );
   const changes = preflight.restartOnlyChanges.join(", ");
   if (hasMembershipChange(preflight.membership) && (!mayChangeHosts || changes !== ""))
@@ -153,7 +163,10 @@ async function showPlan(
   argv: readonly string[],
 ): Promise<number> {
   const { io, options, topology } = invocation;
-  const hosts = preflight.hosts.map(({ name, plan }) => ({ name, changes: describeHostPlan(plan) }));
+  const hosts = preflight.hosts.map(({ name, plan, deployed }) => ({
+    name,
+    changes: [...(deployed === null ? FIRST_DEPLOYMENT_CHANGES : []), ...describeHostPlan(plan)],
+  }));
   if (hosts.every(({ changes }) => changes.length === 0))
     return runOnHost(invocation, selectSession(preflight), argv);
   const { restartOnlyChanges } = preflight;

@@ -7,6 +7,7 @@ import { parseHostFacts, type InspectedHost } from "./host-facts.ts";
 import {
   checkRemovalSafe,
   checkSingleHostChange,
+  getExclusionAdvice,
   getRemovalWriteWarning,
   hasMembershipChange,
   isRemovalStarted,
@@ -149,5 +150,24 @@ describe("the checks before a removal", () => {
     expect(getRemovalWriteWarning(topology, change, getStatus(buildCluster()))).toContain(
       "0 replicas remain",
     );
+  });
+});
+
+describe("getExclusionAdvice", () => {
+  const getAdvice = (configured: string, connected: string, members: string) => {
+    const parse = (list: string) => list.split(" ").map((name) => ({ name }));
+    return getExclusionAdvice(parse(configured), parse(connected), parse(members));
+  };
+
+  it("names every member that is not connected", () => {
+    expect(getAdvice("a b c d e", "a b c", "a b c d e")).toContain("add --exclude-host d --exclude-host e;");
+  });
+
+  it.each([
+    ["a host that has not joined", "a b x", "a b"],
+    ["the loss of a majority", "a b c", "a"],
+    ["hosts that are all connected", "a b c", "a b c"],
+  ])("gives no advice for %s", (_, configured, connected) => {
+    expect(getAdvice(configured, connected, "a b c")).toBeNull();
   });
 });

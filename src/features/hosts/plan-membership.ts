@@ -7,7 +7,7 @@ import {
   getHostNodeId,
   type ClusterHost,
 } from "../../config/settings/host-settings.ts";
-import type { Topology } from "../../config/topology.ts";
+import { getMajority, type Topology } from "../../config/topology.ts";
 import type { InspectedHost } from "./host-facts.ts";
 
 /** A host of the new list, with the configuration that it has now. */
@@ -174,4 +174,24 @@ export function getAgentKey({ facts }: Pick<InspectedHost, "facts">): string | n
 /** Returns the part of a host's agent key that identifies its cluster, or null if the host has no valid key. */
 export function getAgentKeyClusterId(host: Pick<InspectedHost, "facts">): string | null {
   return getAgentKey(host)?.slice(0, CLUSTER_ID_DIGITS) ?? null;
+}
+
+/**
+ * Returns the advice to continue without the hosts that are not connected. Returns null if `--exclude-host` would be
+ * refused: no majority is connected, or one of these hosts has not joined the cluster, such as a mistyped one.
+ *
+ * @param members the hosts in the deployed configuration
+ */
+export function getExclusionAdvice(
+  configured: readonly Pick<ClusterHost, "name">[],
+  connected: readonly Pick<ClusterHost, "name">[],
+  members: readonly Pick<ClusterHost, "name">[],
+): string | null {
+  const missing = configured
+    .map(({ name }) => name)
+    .filter((name) => !connected.some((host) => host.name === name));
+  const areMembers = missing.every((name) => members.some((host) => host.name === name));
+  if (missing.length === 0 || !areMembers || connected.length < getMajority(configured.length)) return null;
+  const flags = missing.map((name) => `--exclude-host ${name}`).join(" ");
+  return `to continue without ${formatHostNames(missing)}, add ${flags}; if a host is lost for good, remove it from vedette.yaml`;
 }

@@ -13,6 +13,12 @@ import { listClusterMembers } from "./plan-membership.ts";
 
 type Report = (line: string) => void;
 
+/** Describes the changes that `installSoftware` makes in addition to the plan on a host without the cluster. */
+export const FIRST_DEPLOYMENT_CHANGES = [
+  "create the user vedette, if it does not exist",
+  "set vm.overcommit_memory to 1, if it is 0",
+];
+
 /** Installs the user, the packages and Vedette on all hosts. Does not affect a running cluster. */
 export async function installSoftware({ hosts, localPackage }: Preflight, report: Report): Promise<void> {
   await runOnAllHosts(hosts, async ({ name, session, plan, build, deployed }) => {
