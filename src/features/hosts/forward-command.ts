@@ -14,6 +14,7 @@ import {
   toHostProblem,
   type WorkstationInvocation,
 } from "./host-inspection.ts";
+import type { HostProblem } from "./preflight-checks.ts";
 import { HEARTBEAT_TIMEOUT_S, SSH_FAILURE_CODE, waitForSsh, type SshSession } from "./ssh-session.ts";
 
 const STDERR_FD = 2;
@@ -45,14 +46,16 @@ interface ProbedHost {
 }
 
 /**
- * Selects the host that runs a command: the first one in `hosts` that replies promptly and has the cluster. Warns if
- * its configuration differs from the workstation's.
+ * Selects the host that runs a command: the first one in `hosts` that replies promptly and has the cluster. Warns about
+ * the earlier hosts that failed, which may mean a changed host key, and if the configuration differs from the
+ * workstation's.
  *
  * @throws {VedetteError} that lists the reason for each host, if there is none
  */
 export async function selectCommandHost(invocation: WorkstationInvocation): Promise<SshSession> {
   const { io, topology } = invocation;
-  const { session, configText } = await findDeployedHost(topology, openHostSessions(invocation));
+  const { session, configText, skipped } = await findDeployedHost(topology, openHostSessions(invocation));
+  for (const { message } of skipped) io.log(`warning: ${message}; using host ${session.host.name} instead`);
   const deployed = parseDeployedConfig(topology.name, configText);
   const addresses = new Map(deployed.hosts.map(({ name, address }) => [name, address]));
   if (
@@ -82,7 +85,11 @@ export async function fetchDeployedAddresses(invocation: WorkstationInvocation):
   });
 }
 
-async function findDeployedHost(topology: Topology, sessions: readonly SshSession[]): Promise<ProbedHost> {
+/** @returns the selected host, and the problems of the earlier hosts that had failed by then */
+async function findDeployedHost(
+  topology: Topology,
+  sessions: readonly SshSession[],
+): Promise<ProbedHost & { skipped: HostProblem[] }> {
   const { name } = topology;
   const args = [
     getLauncherPath(name),
@@ -118,7 +125,11 @@ async function findDeployedHost(topology: Topology, sessions: readonly SshSessio
   });
   controller.abort();
   const selected = replies.find((reply) => reply?.hasAgent === true) ?? replies.find(Boolean);
-  if (selected !== undefined) return selected;
+  if (selected !== undefined)
+    return {
+      ...selected,
+      skipped: errors.slice(0, replies.indexOf(selected)).filter(Boolean).map(toHostProblem),
+    };
   throw createHostProblemsError(
     topology,
     `no host of cluster ${name} can run the command`,
