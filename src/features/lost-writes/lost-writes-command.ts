@@ -273,15 +273,18 @@ function renderLostWrites(
       ...(entry.uncertainCount > 0
         ? [`  ${entry.to} may already have received the first ${entry.uncertainCount} of these writes`]
         : []),
-      ...(entry.incompleteReason === null ? [] : [`  not all writes were saved: ${entry.incompleteReason}`]),
+      ...(entry.incompleteReason === null
+        ? []
+        : [`  ${entry.commands === null ? "no" : "not all"} writes were saved: ${entry.incompleteReason}`]),
       ...(rows.length === 0 ? [] : renderTable(columns, rows).map((line) => `  ${line}`)),
       ...(hiddenCount > 0
         ? [`  and ${hiddenCount} more; run \`vedette lost-writes ${entry.id}\` to list them`]
         : []),
     ].join("\n");
   });
-  const next =
-    "run `vedette lost-writes --apply` to replay the writes whose keys are unchanged since the failover,\nor `vedette lost-writes --delete` to delete the saved writes";
+  const next = entries.some(({ entry }) => entry.commands !== null)
+    ? "run `vedette lost-writes --apply` to replay the writes whose keys are unchanged since the failover,\nor `vedette lost-writes --delete` to delete the saved writes"
+    : "no writes can be replayed; run `vedette lost-writes --delete` to clear the WRITES_DROPPED warning";
   return `${blocks.join("\n\n")}\n\n${next}`;
 }
 
