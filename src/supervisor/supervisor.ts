@@ -157,7 +157,9 @@ export class Supervisor {
 
   /** Runs the supervision loop until `signal` aborts or the supervisor loses its lock. */
   async run(signal: AbortSignal): Promise<void> {
-    this.recordEvent({ kind: "supervisor", cause: "started" });
+    const { localHost } = this.ctx.topology;
+    const hostSuffix = localHost === null ? "" : ` on host ${localHost}`;
+    this.recordEvent({ kind: "supervisor", cause: `started${hostSuffix}` });
     while (!signal.aborted && this.environment.holdsLock()) {
       await this.runPass();
       await this.passSleep.sleep(PASS_INTERVAL_MS, signal);
@@ -165,7 +167,7 @@ export class Supervisor {
     this.failoverListener.close();
     this.taskRunner.stop();
     this.leadTaskRunner?.stop();
-    if (this.environment.holdsLock()) this.recordEvent({ kind: "supervisor", cause: "stopped" });
+    if (this.environment.holdsLock()) this.recordEvent({ kind: "supervisor", cause: `stopped${hostSuffix}` });
   }
 
   /** Starts the next pass early because a node's process changed. */
