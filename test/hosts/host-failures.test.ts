@@ -25,6 +25,7 @@ function useCluster(yaml: string): void {
   beforeEach(async () => {
     await restoreHosts();
     await cluster.waitUntilHealthy();
+    await cluster.collectLostWrites(); // a report about the previous test's fault must not count for this one
     masterHost = await cluster.getMasterHost();
     replicaHosts = cluster.hosts.filter((host) => host !== masterHost) as [string, string];
   });
@@ -57,7 +58,9 @@ describe.runIf(CAN_INJECT_FAULTS)("host failures with the default durability", (
   });
 
   it("loses no confirmed write when the master's host stays off until after the failover", async () => {
+    const earlierReports = cluster.lostWrites.length;
     await expectSafeWrites((writers) => cutPower([masterHost], untilFailover(writers)));
+    expect(await cluster.hasReportedLostWrites(Infinity, earlierReports)).toBe(true);
   });
 
   it("switches over, and neither loses nor reports a write, when the master's host reboots", async () => {
