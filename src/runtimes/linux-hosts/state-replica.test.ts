@@ -44,6 +44,17 @@ describe("replicated state records", () => {
     expect(await readEverywhere(hosts)).toEqual([{ since: 1 }, { since: 1 }, { since: 1 }]);
   });
 
+  it("applies a write from an outdated host that equals that host's old value", async () => {
+    const hosts = new InMemoryHosts();
+    await hosts.openStore("a").write(RECORD, { since: 1 });
+    hosts.isolate("c");
+    await hosts.openStore("a").write(RECORD, { since: 2 });
+    hosts.isolate();
+    hosts.advance(1_000);
+    await hosts.openStore("c").write(RECORD, { since: 1 });
+    expect(await readEverywhere(hosts)).toEqual([{ since: 1 }, { since: 1 }, { since: 1 }]);
+  });
+
   it("does not bring a deleted record back from a host that missed the deletion", async () => {
     const hosts = new InMemoryHosts();
     await hosts.openStore("a").write(RECORD, { since: 1 });

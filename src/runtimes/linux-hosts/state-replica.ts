@@ -87,7 +87,8 @@ export class StateReplica implements ReplicaApi {
     const contents = { ...Object.fromEntries(replaced.map((path) => [path, null])), ...files };
     const entries = Object.entries(contents).map(([path, content]): SharedFileEntry => {
       const known = this.entries.get(path);
-      if (known?.content === content) return known;
+      // Only a directory is synchronized first. Otherwise `known` may be outdated, and this write must supersede it.
+      if (replacedDirs.length > 0 && known?.content === content) return known;
       const version = Math.max(this.clock.now(), (known?.version ?? 0) + 1);
       return { path, version, writer: this.group.local.name, content };
     });
