@@ -377,7 +377,13 @@ function createWaitError(message: string, last: Snapshot | null): Error {
     : new WaitTimeoutError(message);
 }
 
+const DEFAULT_SENTINEL_PORTS = { first: 26_379, last: 26_381 };
+
 /** Reserves `count` consecutive free ports for as long as this test file runs, and returns the first. */
 export async function reserveTestPorts(count: number): Promise<number> {
-  return (await reservePorts(count, Date.now())).first;
+  for (;;) {
+    const { first } = await reservePorts(count, Date.now());
+    // A test that keeps the Sentinels' default ports would get an invalid configuration.
+    if (first > DEFAULT_SENTINEL_PORTS.last || first + count <= DEFAULT_SENTINEL_PORTS.first) return first;
+  }
 }
