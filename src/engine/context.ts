@@ -247,6 +247,14 @@ export async function withLease<T>(
 }
 
 /**
+ * Returns the kind of lease with which the supervisor completes an operation. On plain hosts, only a repair gets the
+ * lease while a host is unreachable, and that may be the host on which the operation ran.
+ */
+export function getRecoveryLeaseKind({ hosts }: Topology): OperationKind {
+  return hosts.length === 0 ? "change" : "repair";
+}
+
+/**
  * Runs `work` while holding the lock for a task that may run concurrently with operations. Throws an error
  * that names the holder if the lock is taken.
  */

@@ -4,6 +4,7 @@ import { listConvergenceIssues } from "../../src/cluster/convergence.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import { queryNode, requireNode, withNodeConnection } from "../../src/engine/context.ts";
 import { observeCluster } from "../../src/engine/observe-cluster.ts";
+import { SWITCHOVER_RECORD } from "../../src/features/failover/switchover/switchover-record.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import { LoopbackHosts } from "../support/loopback-hosts.ts";
 import { WaitTimeoutError } from "../support/wait-timeout.ts";
@@ -101,4 +102,28 @@ itExtended("keeps a stopped node stopped across a reboot of its host", async () 
   expect(nodes.find(({ node }) => node === "redis-c")).toMatchObject({ state: "down", shouldRun: false });
   expect(await hosts.run("b", "start", "redis-c")).toMatchObject({ code: 0 });
   await waitForConvergence("a");
+});
+
+itExtended("rolls back an interrupted switchover while the host that ran it is lost", async () => {
+  const ctx = hosts.openContext("a");
+  const { store } = ctx.runtime;
+  await hosts.kill("c");
+  await queryNode(ctx, "redis-b", "CONFIG", "SET", "replica-priority", "1");
+  await store.write(SWITCHOVER_RECORD, {
+    from: "redis-a",
+    to: "redis-b",
+    epoch: 0,
+    reason: null,
+    startedAt: Date.now(),
+    state: "running",
+    requestedSentinel: null,
+    changed: [{ node: "redis-b", name: "replica-priority", previous: "100" }],
+    moved: null,
+  });
+  const isUndone = async () => (await store.read(SWITCHOVER_RECORD))?.state === "undone";
+  expect(await pollUntil(isUndone, { timeoutMs: 60_000, intervalMs: 500 })).toBe(true);
+  expect(await queryNode(ctx, "redis-b", "CONFIG", "GET", "replica-priority")).toEqual([
+    "replica-priority",
+    "100",
+  ]);
 });

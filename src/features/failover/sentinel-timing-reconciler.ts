@@ -1,7 +1,7 @@
 import { isSentinelClockSetBack } from "../../cluster/checks/sentinel-checks.ts";
 import type { SentinelStatus, Snapshot, FailoverPauseStatus } from "../../cluster/snapshot.ts";
 import { VedetteError, describeError } from "../../base/errors.ts";
-import { withLease, type ObservingContext } from "../../engine/context.ts";
+import { getRecoveryLeaseKind, withLease, type ObservingContext } from "../../engine/context.ts";
 import { applySentinelTiming } from "../../engine/actions/sentinel-periods.ts";
 import {
   getDesiredSentinelTiming,
@@ -113,8 +113,7 @@ export async function reconcileFailoverPause(ctx: ObservingContext): Promise<Fai
   if (activePause !== null) return activePause;
   if ((await runtime.store.getOperation()) !== null) return null;
   try {
-    // On plain hosts, only a repair gets the lease while a host is unreachable, and the pause must end then too.
-    const kind = ctx.topology.hosts.length === 0 ? "change" : "repair";
+    const kind = getRecoveryLeaseKind(ctx.topology);
     await withLease(ctx, "resume", kind, () => endExpiredFailoverPause(ctx, "supervisor"));
   } catch (error) {
     ctx.report(`could not end the expired failover pause yet: ${describeError(error)}`, {

@@ -3,6 +3,7 @@ import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import { findNode, type NodeId } from "../../../config/topology.ts";
 import {
+  getRecoveryLeaseKind,
   requireNode,
   withLease,
   withNodeConnection,
@@ -72,7 +73,7 @@ export async function concludeAbandonedSwitchover(
 ): Promise<string | null> {
   const abandoned = await ctx.runtime.store.read(SWITCHOVER_RECORD);
   if (abandoned?.state !== "running" || evaluateSwitchover(abandoned, snapshot).do === "wait") return null;
-  return withLease(ctx, "switchover recovery", "change", async () => {
+  return withLease(ctx, "switchover recovery", getRecoveryLeaseKind(ctx.topology), async () => {
     const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
     if (record?.state !== "running" || record.startedAt !== abandoned.startedAt) return null;
     const outcome = await tryConcludeSwitchover(ctx, record, await observeCluster(ctx));
