@@ -33,6 +33,7 @@ print_system() {
   # shellcheck source=/dev/null
   (. /etc/os-release && echo "os ${ID:-unknown} ${VERSION_ID:-}") || true
   echo "machine $(uname -m)"
+  getent passwd vedette | awk -F: '{ print "user-shell", $7 == "" ? "/bin/sh" : $7 }'
   echo "ssh-connection ${SSH_CONNECTION:-}"
   [ ! -d /run/systemd/system ] || echo 'tool systemd'
   for tool in apt-get bash flock ip setpriv ss tar; do ! has_command "$tool" || echo "tool $tool"; done

@@ -17,6 +17,8 @@ export interface HostFacts {
   addresses: string[];
   tools: string[];
   groups: string[];
+  /** The login shell of the user `vedette`, or null if there is no such user. */
+  userShell: string | null;
   /** The needed packages that are installed. */
   packages: string[];
   /** The names of the directories in /opt/vedette. */
@@ -97,6 +99,7 @@ export function parseHostFacts(output: string, sentAt: number, receivedAt: numbe
     addresses: listValues("address"),
     tools: listValues("tool"),
     groups: listValues("group"),
+    userShell: getValue("user-shell"),
     packages: listValues("package"),
     builds: listValues("build"),
     release: release === undefined ? null : { version: release[0] ?? "", node: release.slice(1).join(" ") },

@@ -99,6 +99,11 @@ function* checkSystem(topology: Topology, { name, facts }: InspectedHost): Gener
       `${system} is not supported: apt offers no Redis`,
       `${supported}, or install Redis and set \`binaries\``,
     ];
+  if (facts.userShell !== null && !/\/(?:nologin|false)$/.test(facts.userShell))
+    yield [
+      `the existing user vedette can log in (${facts.userShell}), and would own the cluster's data and passwords`,
+      "rename that account, or disable its login: usermod --shell /usr/sbin/nologin vedette",
+    ];
   const { group } = topology.logs;
   if (group !== null && !facts.groups.includes(String(group)))
     yield [`logs.group ${group} does not exist`, "create the group with `groupadd`"];
