@@ -62,7 +62,7 @@ describe("checkHost", () => {
       ["os ubuntu 22.04", "redis-offered 6.0.16"],
       "ubuntu 22.04 offers Redis 6.0.16, but 7.0 or later is required",
     ],
-    [["user-shell /bin/bash"], "the existing user vedette can log in"],
+    [["user-shell /bin/bash"], "the existing user `vedette` can log in"],
     [["redis-installed 6.2.1"], "debian 12 has Redis 6.2.1"],
     [["listener *:26379 - java"], "port 26379, which redis-sentinel-a needs, is in use by java"],
     [["listener *:6379 vedette-redis@myshop.service redis-server"], "is in use by another Redis"],

@@ -101,7 +101,7 @@ function* checkSystem(topology: Topology, { name, facts }: InspectedHost): Gener
     ];
   if (facts.userShell !== null && !/\/(?:nologin|false)$/.test(facts.userShell))
     yield [
-      `the existing user vedette can log in (${facts.userShell}), and would own the cluster's data and passwords`,
+      `the existing user \`vedette\` can log in (${facts.userShell}), and would own the cluster's data and passwords`,
       "rename that account, or disable its login: usermod --shell /usr/sbin/nologin vedette",
     ];
   const { group } = topology.logs;
