@@ -1,5 +1,5 @@
-# The supervisor image for clusters that run with Docker Compose alone. See docs/guides/docker.md for its features and limits.
-# On Kubernetes, you can use this image as `kubernetes.vedetteImage` (docs/guides/kubernetes.md).
+# The Vedette image. On Kubernetes, it runs the supervisor and prepares every pod (docs/guides/kubernetes.md). Its entrypoint is
+# the supervisor for clusters that run with Docker Compose alone (docs/guides/docker.md):
 #
 #   docker build -t vedette-supervisor:local .
 #   docker compose --profile supervisor up -d
@@ -15,7 +15,7 @@ FROM node:24.22.3-bookworm-slim
 COPY --from=build /vedette/package.json /vedette/package.json
 COPY --from=build /vedette/dist /vedette/dist
 COPY --from=build /vedette/assets /vedette/assets
-RUN mkdir /cluster /state && chown node:node /state
+RUN mkdir /cluster /state && chown node:node /state && ln -s /vedette/dist/vedette.js /usr/local/bin/vedette
 USER node
 WORKDIR /cluster
 VOLUME /state

@@ -64,7 +64,7 @@ const ATTACK_TESTS = [
   "test/docker/secured.test.ts",
 ];
 
-const UNIT_TESTS = ["src/**/*.test.ts", "test/*.test.ts", "test/docs/*.test.ts"];
+const UNIT_TESTS = ["src/**/*.test.ts", "test/*.test.ts", "test/{chart,docs}/*.test.ts"];
 const INTEGRATION_TESTS = "test/integration/**/*.test.ts";
 const DOCKER_TESTS = "test/docker/**/*.test.ts";
 

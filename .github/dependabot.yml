@@ -10,10 +10,9 @@ updates:
       minor-and-patch:
         update-types: [minor, patch]
     ignore:
-      # These describe the oldest supported Node.js and Kubernetes versions.
+      # These types describe the oldest supported Node.js version.
       - dependency-name: "@types/node"
         update-types: [version-update:semver-major]
-      - dependency-name: kubernetes-models-1.19
 
   - package-ecosystem: github-actions
     directory: /

@@ -1,87 +1,281 @@
-# Default values. See docs/guides/kubernetes.md for a description of the resulting cluster.
+# README.md and values.schema.json are generated from this file. A comment that starts with `--` documents a value.
 
-# Overrides the cluster name, which defaults to the release name. It is used in the names of the Kubernetes objects
-# and as the master name that clients pass to the Sentinels.
+# -- Has no effect in this chart. A parent chart can use it as the `condition` of its dependency.
+enabled: true
+
+global:
+  # -- The registry of all images. Takes precedence over each image's `registry`.
+  imageRegistry: ""
+  # -- Pull Secrets in addition to `imagePullSecrets`, as names or as `{ name: NAME }`.
+  imagePullSecrets: []
+  # -- The StorageClass to use if `persistence.storageClass` is empty.
+  defaultStorageClass: ""
+
+# -- Names the cluster RELEASE-NAMEOVERRIDE. By default, the cluster has the name of the release, or RELEASE-CHART in a
+# subchart. The name is the prefix of all objects, and the master name that clients pass to the Sentinels.
+nameOverride: ""
+# -- The complete name of the cluster: at most 41 lowercase letters, digits and dashes.
 fullnameOverride: ""
 
-# The server to run: redis or valkey.
+# The Vedette image runs the supervisor, and prepares each pod in an init container.
+vedette:
+  image:
+    # -- The registry of the Vedette image.
+    registry: ""
+    # -- Required, because no image is published yet. See "Install" in README.md.
+    repository: ""
+    # -- Defaults to the chart's `appVersion`.
+    tag: ""
+    # -- Pins the image, in the form `sha256:HASH`.
+    digest: ""
+    # -- The pull policy of the Vedette image.
+    pullPolicy: IfNotPresent
+
+# -- The server to run: `redis` or `valkey`.
 engine: redis
-# Defaults to the engine's official image. The tag must be a fixed version.
 image:
+  # -- The registry of the server image.
   registry: ""
+  # -- Defaults to the engine's official image. Debian-based and Alpine-based images work.
   repository: ""
+  # -- A fixed version, such as `7.4.12-alpine`. Defaults to the version that this chart was tested with.
   tag: ""
+  # -- Pins the image, in the form `sha256:HASH`.
+  digest: ""
+  # -- The pull policy of the server image.
+  pullPolicy: IfNotPresent
+# -- Secrets for pulling images from a private registry, as names or as `{ name: NAME }`.
+imagePullSecrets: []
 
-replica:
-  # Number of replicas, in addition to the initial master. The Sentinels decide which node is master later.
-  replicas: 3
-  persistence:
-    # Volume size and storage class of each data node. Kubernetes does not allow changing either later.
-    size: 8Gi
-    storageClass: ""
-
-sentinel:
-  replicas: 3
-  # Defaults: a majority of the Sentinels for quorum, and 5000 for downAfterMilliseconds.
-  quorum:
-  downAfterMilliseconds:
-
-# Memory preset for each data node: dev (256mb), small (1gb), medium (4gb) or large (16gb).
+# -- Sets `maxmemory` of each data node: `dev` (256mb), `small` (1gb), `medium` (4gb) or `large` (16gb).
 size: dev
-# Resource requests and limits of each data node. Overrides the values derived from size.
-resources: {}
+
+# -- Any other settings of `vedette.yaml`, such as `{ durability: confirmed, redis: { config: { maxmemory: 2gb } } }`.
+config: {}
+# -- Used by `vedette up`, which passes the text of its `vedette.yaml`. Do not set it.
+configFile: ""
 
 auth:
+  # -- Requires clients to authenticate. Changing it requires `helm uninstall` and `helm install`.
   enabled: true
-  # An existing Secret with a password for each of these users: app, operator, replication, sentinel, exporter and
-  # backup. If empty, the chart generates the passwords and keeps them. Required with Argo CD, which would otherwise
-  # generate new passwords every time it renders the chart.
-  usersExistingSecret: ""
-
-# To enable TLS for all connections, name a Secret with ca.crt, tls.crt and tls.key, such as one from cert-manager.
-# Enabling or disabling TLS requires helm uninstall followed by helm install, as does changing auth.enabled.
-tls:
+  # -- `acl` creates the user `app` for applications, and one user for each internal purpose. `password` uses one shared
+  # password and no user name.
+  mode: acl
+  # -- An existing Secret with the passwords. Its keys are `app`, `operator`, `replication`, `sentinel`, `exporter` and
+  # `backup`, or only `password` in that mode. If empty, the chart generates the passwords and keeps them. Required with
+  # Argo CD, which would generate new passwords every time it renders the chart.
   existingSecret: ""
 
-# If enabled, only client pods with the label RELEASE-client: "true" can connect to the nodes. Requires a network
-# plugin that enforces network policies.
-networkPolicy:
-  enabled: false
+tls:
+  # -- A Secret with `ca.crt`, `tls.crt` and `tls.key`, which enables TLS for all connections. Enabling or disabling TLS
+  # requires `helm uninstall` and `helm install`.
+  existingSecret: ""
 
-# Runs an exporter sidecar for each node, and creates a PodMonitor, alerts and inhibition rules for the Prometheus
-# Operator, and dashboards for Grafana.
-metrics:
-  enabled: false
-  # Same format as monitoring.alerts in vedette.yaml: { RedisLowHitRate: off, RedisMemoryHigh: { threshold: 0.8, for: 10m } }
-  alerts: {}
-  # The base URL at which you publish docs/runbooks. By default, alerts link to their description in Prometheus.
-  runbooks: ""
-  # The exporter image. Defaults to the official image.
-  image: ""
+persistence:
+  # -- If false, all pods use `emptyDir` volumes. Suitable for a cache: the data is lost if all data pods are deleted.
+  enabled: true
+  # -- The StorageClass of all volumes. Defaults to the Kubernetes default.
+  storageClass: ""
 
-# Any other vedette.yaml settings, in the format of that file. Run `vedette init` for a commented example.
-config: {}
-#  durability: fenced
-#  redis: { config: { maxmemory-policy: allkeys-lru } }
+# The data nodes. The Sentinels decide which of them is the master, so these values apply to all of them.
+replica:
+  # -- The number of replicas, in addition to the master.
+  replicas: 2
+  persistence:
+    # -- The volume size of each data node. Kubernetes does not allow changing it later.
+    size: 8Gi
+  # -- Requests and limits. By default, a node requests 100m CPU and `maxmemory`, and is limited to 2 CPUs and twice
+  # `maxmemory` plus 128Mi.
+  resources: {}
+  # -- Merged with the top-level `podLabels`.
+  podLabels: {}
+  # -- Merged with the top-level `podAnnotations`.
+  podAnnotations: {}
+  # -- Replaces the top-level `nodeSelector`.
+  nodeSelector: {}
+  # -- Replaces the top-level `tolerations`.
+  tolerations: []
+  # -- Replaces the top-level `affinity`.
+  affinity: {}
+  # -- Additional containers.
+  sidecars: []
+  # -- Additional volumes.
+  extraVolumes: []
+  # -- Additional volume mounts of the server's container.
+  extraVolumeMounts: []
 
-# The Vedette bundle is too large for a Helm release. Either set vedette.image to an image that contains it (run
-# `docker build .` in a checkout), or apply it separately from the chart:
-#   vedette render --bundle | kubectl apply --server-side -f -
-vedette:
-  image: ""
-  # The Node.js image that runs the bundle if vedette.image is empty.
-  nodeImage: ""
-  # A Secret with environment variables for the supervisor pod, such as credentials for the backup bucket.
+sentinel:
+  # -- The number of Sentinels.
+  replicas: 3
+  # -- How many Sentinels must agree that the master is down. Defaults to a majority.
+  quorum:
+  # -- How long the master must be unreachable before a failover. Defaults to 5000.
+  downAfterMilliseconds:
+  persistence:
+    # -- The volume size of each Sentinel, which writes only a few kilobytes.
+    size: 1Gi
+  # -- Requests and limits.
+  resources:
+    requests: { cpu: 50m, memory: 32Mi }
+    limits: { cpu: 500m, memory: 128Mi }
+  # -- Merged with the top-level `podLabels`.
+  podLabels: {}
+  # -- Merged with the top-level `podAnnotations`.
+  podAnnotations: {}
+  # -- Replaces the top-level `nodeSelector`.
+  nodeSelector: {}
+  # -- Replaces the top-level `tolerations`.
+  tolerations: []
+  # -- Replaces the top-level `affinity`.
+  affinity: {}
+  # -- Additional containers.
+  sidecars: []
+  # -- Additional volumes.
+  extraVolumes: []
+  # -- Additional volume mounts of the Sentinel's container.
+  extraVolumeMounts: []
+
+# The supervisor speeds up failovers, records the history, runs backups and executes `vedette` commands.
+supervisor:
+  # -- A Secret with environment variables, such as the credentials of the backup bucket.
   environmentSecret: ""
-  # Size of the supervisor's volume, on which backups are created and stored. Default: 8Gi.
-  storage: ""
+  persistence:
+    # -- The size of the volume for the history and backups. A restore needs space for several copies of the data.
+    size: 8Gi
+  # -- Requests and limits. By default, the supervisor requests 50m CPU and 128Mi. It is limited to 1 CPU and to the
+  # memory limit of a data node (at least 640Mi), because it verifies a backup by loading it.
+  resources: {}
+  # -- Merged with the top-level `podLabels`.
+  podLabels: {}
+  # -- Merged with the top-level `podAnnotations`.
+  podAnnotations: {}
+  # -- Replaces the top-level `nodeSelector`.
+  nodeSelector: {}
+  # -- Replaces the top-level `tolerations`.
+  tolerations: []
+  # -- Replaces the top-level `affinity`.
+  affinity: {}
+  # -- Additional containers.
+  sidecars: []
+  # -- Additional volumes.
+  extraVolumes: []
+  # -- Additional volume mounts of the supervisor's container.
+  extraVolumeMounts: []
 
-# Labels to add to all objects.
+roleLabeler:
+  # -- Requests and limits of the role labeler, which updates the master Service while the supervisor is unavailable.
+  resources:
+    requests: { cpu: 10m, memory: 96Mi }
+    limits: { cpu: 500m, memory: 256Mi }
+
+initContainers:
+  # -- Requests and limits of the init containers and of the `helm test` pod.
+  resources:
+    requests: { cpu: 50m, memory: 32Mi }
+    limits: { cpu: "1", memory: 256Mi }
+
+# The Services NAME-master and NAME-replicas. The Sentinels announce cluster IP addresses, so their Service is always
+# internal.
+service:
+  # -- `ClusterIP`, `NodePort` or `LoadBalancer`. The last two require `auth.enabled`.
+  type: ClusterIP
+  # -- Annotations of both Services, such as the settings of a cloud load balancer.
+  annotations: {}
+  # -- The client address ranges that a load balancer admits.
+  loadBalancerSourceRanges: []
+
+networkPolicy:
+  # -- Admits only pods in the same namespace with the label `NAME-client: "true"`, and the peers below. Requires a network
+  # plugin that enforces network policies.
+  enabled: false
+  # -- Additional NetworkPolicy peers that may connect to Redis and Sentinel, such as
+  # `[{ namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: shop } } }]`.
+  clients: []
+  # -- The NetworkPolicy peers that may read metrics. Required if `metrics.enabled` is set too.
+  metricsClients: []
+
+metrics:
+  # -- Adds an exporter to each node's pod, and creates Grafana dashboards. If the Prometheus Operator is installed, also
+  # creates a PodMonitor, alerts and inhibition rules.
+  enabled: false
+  # -- The same as `monitoring.alerts` in `vedette.yaml`, such as
+  # `{ RedisLowHitRate: off, RedisMemoryHigh: { threshold: 0.8, for: 10m } }`.
+  alerts: {}
+  # -- The base URL at which you publish `docs/runbooks`. By default, alerts link to their description in Prometheus.
+  runbooks: ""
+  # -- The port of the exporters.
+  exporterPort: 9121
+  # -- The port of the supervisor's metrics.
+  supervisorPort: 9120
+  image:
+    # -- The registry of the exporter image.
+    registry: ""
+    # -- The exporter image, which must contain a shell.
+    repository: oliver006/redis_exporter
+    # -- The tag of the exporter image.
+    tag: v1.67.0-alpine
+    # -- Pins the image, in the form `sha256:HASH`.
+    digest: ""
+    # -- The pull policy of the exporter image.
+    pullPolicy: IfNotPresent
+  # -- Requests and limits of each exporter.
+  resources:
+    requests: { cpu: 10m, memory: 32Mi }
+    limits: { cpu: 250m, memory: 64Mi }
+
+podDisruptionBudget:
+  # -- Limits evictions to one data node and one Sentinel at a time.
+  enabled: true
+  # -- `AlwaysAllow` lets a drain evict a pod that is not ready. With `IfHealthyBudget`, such a pod can block the drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+
+serviceAccount:
+  # -- Creates one ServiceAccount each for the nodes, the supervisor and the role labeler.
+  create: true
+  # -- The name of the supervisor's ServiceAccount. If `create` is false, it is required, and all pods use it.
+  name: ""
+  # -- Annotations of the supervisor's ServiceAccount.
+  annotations: {}
+
+rbac:
+  # -- Creates the Roles and RoleBindings.
+  create: true
+
+# -- Labels of all objects and pods.
 commonLabels: {}
+# -- Annotations of all objects.
+commonAnnotations: {}
+# -- Labels of all pods.
+podLabels: {}
+# -- Annotations of all pods.
+podAnnotations: {}
 
-# Standard Kubernetes pod settings, applied to all pods.
-imagePullSecrets: []
+# -- The security context of all pods. Any user ID works. On OpenShift, which assigns them, the chart omits `runAsUser`,
+# `runAsGroup` and `fsGroup`.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 999
+  runAsGroup: 999
+  fsGroup: 999
+  # Otherwise every pod start would set the group of all data files.
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+# -- The security context of all containers except `sidecars`.
+containerSecurityContext:
+  allowPrivilegeEscalation: false
+  capabilities: { drop: [ALL] }
+  readOnlyRootFilesystem: true
+
+# -- `soft` prefers a separate Kubernetes node for each data node and for each Sentinel, and `hard` requires it. Both
+# prefer separate zones.
+podAntiAffinity: soft
+# -- The affinity of all pods. If it contains `podAntiAffinity`, that replaces the rules from the value above.
+affinity: {}
+# -- The node selector of all pods.
 nodeSelector: {}
+# -- The tolerations of all pods.
 tolerations: []
+# -- Topology spread constraints of all pods. `labelSelector` defaults to the pods of the same kind.
 topologySpreadConstraints: []
+# -- The PriorityClass of all pods.
 priorityClassName: ""

@@ -1,45 +1,33 @@
-{{- /* Generated from src/render/kubernetes. To regenerate, run: npx vitest run --project unit chart -u. */}}
-{{- $v := include "vedette.values" . | fromJson }}
-{{- if $v.networkPolicy }}
----
-apiVersion: "networking.k8s.io/v1"
-kind: "NetworkPolicy"
+{{- if .Values.networkPolicy.enabled }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
 metadata:
-  name: "{{ $v.name }}-ingress"
-  labels:
-    {{- with $v.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
-    app.kubernetes.io/name: "vedette"
-    app.kubernetes.io/instance: "{{ $v.name }}"
-    app.kubernetes.io/managed-by: "{{ $.Release.Service }}"
+  {{- include "vedette.metadata" (dict "root" . "suffix" "ingress") | nindent 2 }}
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: "vedette"
-      app.kubernetes.io/instance: "{{ $v.name }}"
-  policyTypes:
-    - "Ingress"
+      {{- include "vedette.selectorLabels" (dict "root" .) | nindent 6 }}
+  policyTypes: [Ingress]
   ingress:
     - from:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/name: "vedette"
-              app.kubernetes.io/instance: "{{ $v.name }}"
+              {{- include "vedette.selectorLabels" (dict "root" .) | nindent 14 }}
     - from:
         - podSelector:
             matchLabels:
-              {{ $v.name }}-client: "true"
+              {{ include "vedette.fullname" . }}-client: "true"
+        {{- with .Values.networkPolicy.clients }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
       ports:
-        - port: {{ toJson $v.redis.port }}
-          protocol: "TCP"
-        - port: {{ toJson $v.sentinel.port }}
-          protocol: "TCP"
-    {{- if $v.metrics }}
-    - ports:
-        - port: 9121
-          protocol: "TCP"
-        - port: 9120
-          protocol: "TCP"
+        - { port: {{ include "vedette.port" (dict "root" . "component" "redis") }}, protocol: TCP }
+        - { port: {{ include "vedette.port" (dict "root" . "component" "sentinel") }}, protocol: TCP }
+    {{- if .Values.metrics.enabled }}
+    - from:
+        {{- toYaml .Values.networkPolicy.metricsClients | nindent 8 }}
+      ports:
+        - { port: {{ int .Values.metrics.exporterPort }}, protocol: TCP }
+        - { port: {{ int .Values.metrics.supervisorPort }}, protocol: TCP }
     {{- end }}
 {{- end }}

@@ -25,7 +25,7 @@ const OBSERVE_INTERVAL_MS = 2_000;
 /**
  * Runs the role labeler on Kubernetes. It updates the pod labels that route clients to the master when the
  * supervisor cannot, for example because the supervisor's Kubernetes node is lost. See
- * `render/kubernetes/supervisor-objects.ts` for the rationale.
+ * chart/templates/role-labeler.yaml for the rationale.
  */
 async function main(namespace: string): Promise<void> {
   const { topology } = loadTopology(join(POD_STATE_DIR, TOPOLOGY_FILE), POD_STATE_DIR, "kubernetes");

@@ -263,12 +263,7 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
   {
     usage: "render",
     summary: "write the generated configuration files to config/ for review",
-    options: [
-      ["-o, --out <dir>", "output directory (default config)"],
-      ["--bundle", "on Kubernetes: render only the Vedette bundle, which the Helm chart omits"],
-      ["--kube-version <version>", "on Kubernetes: target this Kubernetes version (default: a current one)"],
-      DRY_RUN_OPTION,
-    ],
+    options: [["-o, --out <dir>", "output directory (default config)"], DRY_RUN_OPTION],
     load: async () => (await import("./render-command.ts")).runRenderCommand,
   },
   {

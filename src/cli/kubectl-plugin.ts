@@ -4,9 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
 import { describeError, UsageError, VedetteError } from "../base/errors.ts";
-import { CLUSTER_NAME_LABEL, formatComponentSelector } from "../render/kubernetes/object-helpers.ts";
+import {
+  CLUSTER_NAME_LABEL,
+  formatComponentSelector,
+  SUPERVISOR_COMPONENT,
+} from "../render/kubernetes/object-helpers.ts";
 import { TOPOLOGY_FILE } from "../render/kubernetes/pod-paths.ts";
-import { SUPERVISOR_COMPONENT } from "../render/kubernetes/supervisor-objects.ts";
 import { readDeployedConfig } from "../runtimes/kubernetes/deployment-checks.ts";
 import { Kubectl } from "../runtimes/kubernetes/kubectl.ts";
 import type { Io } from "../terminal/io.ts";

@@ -36,13 +36,11 @@ const RENDERERS: Record<RuntimeKind, (topology: Topology, invocation: Invocation
 };
 
 async function writeLocalFiles(topology: Topology, invocation: Invocation): Promise<void> {
-  assertNoKubernetesOptions(topology, invocation);
   writeFiles(join(topology.baseDir, "config"), await renderLocalRuntimeConfigFiles(topology), invocation);
 }
 
 /** Writes the nodes' configuration and each host's units for review. Only `vedette up` installs them. */
 async function writeHostFiles(configured: Topology, invocation: Invocation): Promise<void> {
-  assertNoKubernetesOptions(configured, invocation);
   const topology = await resolveHostAddresses(configured, invocation);
   const units = topology.hosts.flatMap(({ name }) =>
     renderHostUnits({ topology, hostName: name, build: "BUILD" }, "DEPLOYMENT").map(({ path, content }) => ({
@@ -71,7 +69,6 @@ async function resolveHostAddresses(topology: Topology, invocation: Invocation):
 /** Writes the Compose files next to the configuration file, where users run `docker compose`. */
 async function writeComposeFiles(topology: Topology, invocation: Invocation): Promise<void> {
   const { io, options } = invocation;
-  assertNoKubernetesOptions(topology, invocation);
   const script = readStandaloneScript("node-start.sh");
   const dir = toComposePath(relative(topology.baseDir, join(topology.stateDir, "docker")));
   const passwordFile = getMountedPasswordPath(topology, dir);
@@ -93,32 +90,12 @@ async function printManifest(topology: Topology, { io, options }: Invocation): P
       "render --out",
       "redirect the manifest to a file instead: `vedette render >FILE`",
     );
-  io.out(
-    await renderClusterManifest(
-      topology,
-      options.bundle === true,
-      parseKubeMinorVersion(options.kubeVersion),
-    ),
-  );
+  io.out(await renderClusterManifest(topology));
   const secret = topology.security.tls?.secret;
-  if (secret !== undefined && secret.from !== "user" && options.bundle !== true)
+  if (secret !== undefined && secret.from !== "user")
     io.log(
       `the pods will wait for the Secret ${secret.name}, which only \`vedette up\` creates; set kubernetes.tlsSecret to use your own Secret`,
     );
-}
-
-function assertNoKubernetesOptions(topology: Topology, { options }: Invocation): void {
-  if (options.kubeVersion !== undefined)
-    throw new UsageError(
-      `rendering ${topology.name} for Kubernetes ${options.kubeVersion}: the cluster does not use the kubernetes runtime`,
-      {
-        next: "add --runtime kubernetes",
-      },
-    );
-  if (options.bundle === true)
-    throw new UsageError(`rendering the bundle of ${topology.name}: the bundle is only used on Kubernetes`, {
-      next: "run `vedette render --bundle --runtime kubernetes`",
-    });
 }
 
 /** Writes the files that changed, or only compares them with `--dry-run`, and prints the status of each. */
@@ -132,22 +109,6 @@ function writeFiles(defaultDirectory: string, files: RenderedFile[], { io, optio
   const changedCount = written.filter(({ status }) => status !== "unchanged").length;
   if (options.dryRun)
     io.log(changedCount === 0 ? "no files would be written" : `files that would be written: ${changedCount}`);
-}
-
-/**
- * Returns the minor version from a Kubernetes version such as `v1.30.2` or `1.30`.
- * @throws UsageError if the version is invalid or older than 1.20
- */
-function parseKubeMinorVersion(version: string | undefined): number | undefined {
-  if (version === undefined) return undefined;
-  const minor = Number(/^v?1\.(\d+)(?:$|[.+-])/.exec(version)?.[1]);
-  if (minor >= 20) return minor;
-  throw new UsageError(
-    `reading --kube-version ${version}: the value must be a Kubernetes version, 1.20 or later`,
-    {
-      next: "run `kubectl version` to see the server version",
-    },
-  );
 }
 
 /**

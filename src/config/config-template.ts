@@ -1,4 +1,4 @@
-import { AUX_SERVICE_IMAGES, ENGINE_IMAGES, NODEJS_IMAGE } from "./settings/default-images.ts";
+import { AUX_SERVICE_IMAGES, ENGINE_IMAGES } from "./settings/default-images.ts";
 
 /**
  * Returns the configuration file that `vedette init` writes, with every key, its default and a description.
@@ -339,16 +339,16 @@ kubernetes:
   # The kubectl context and namespace. The defaults are the current context and its namespace.
   # context: production
   # namespace: data
+  # When this is off, pods use ephemeral volumes, and the data is lost if all data pods are deleted.
+  persistence: on
   # The StorageClass of all volumes. By default, the Kubernetes default StorageClass is used.
   # storageClass: fast-ssd
   # The volume size of each data node.
   storage: 8Gi
   # The volume size of the supervisor pod, where backups are created and stored.
   supervisorStorage: 8Gi
-  # The Node.js image that runs Vedette. The Vedette code is deployed with the cluster's Kubernetes objects.
-  # image: ${NODEJS_IMAGE}
-  # Alternatively, an image that already contains Vedette.
-  # vedetteImage: registry.example/vedette:1
+  # The Vedette image. Required, because no image is published yet: build it with \`docker build\` in a clone.
+  # vedetteImage: registry.example/vedette:0.1.0
   # Existing Secrets with the passwords, the TLS certificate, and environment variables for the supervisor pod
   # (such as S3 credentials).
   # usersSecret: redis-users
@@ -360,8 +360,8 @@ kubernetes:
   networkPolicy: off
   # Additional labels for all objects.
   # labels: { team: shop }
-  # Additional fields for the spec of all pods.
-  # pods: { nodeSelector: { disk: fast }, tolerations: [{ key: redis, operator: Exists }], imagePullSecrets: [{ name: registry }] }
+  # Additional values for the Helm chart, which chart/README.md lists.
+  # values: { nodeSelector: { disk: fast }, podAntiAffinity: hard, imagePullSecrets: [registry] }
 
 # The data nodes (the master and its replicas).
 redis:

@@ -28,6 +28,7 @@ const RUNTIME_RULES: Record<RuntimeKind, ValidationRule[]> = {
     kubernetes.checkKubernetesClusterName,
     kubernetes.checkNoHostSettingsOnKubernetes,
     kubernetes.checkKubernetesFeatureSupport,
+    kubernetes.checkChartValues,
   ],
   hosts: [
     hosts.checkHostCount,

@@ -47,9 +47,6 @@ export interface CliOptions {
   events?: boolean;
   section?: string;
   out?: string;
-  /** Used by `render`. */
-  bundle?: boolean;
-  kubeVersion?: string;
   allowScripts?: boolean;
   /** Used by `init`. */
   security?: string;

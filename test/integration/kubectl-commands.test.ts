@@ -1,8 +1,9 @@
 import { chmodSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { delimiter, join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 import { expect, it } from "vitest";
 import { runVedetteWithEnv } from "../support/cli.ts";
+import { HELM_BINARY } from "../support/kubernetes-cluster.ts";
 
 /**
  * Tests CLI commands that reach a Kubernetes cluster only through `kubectl`, using a fake one.
@@ -46,18 +47,34 @@ it("suggests checking the kubectl context when the Kubernetes API is unreachable
   expect(result.err).toContain("kubectl config get-contexts");
 });
 
-it("renders manifests for any configuration with --runtime kubernetes, without contacting Kubernetes", () => {
+/** Runs `vedette render --runtime kubernetes` for a configuration, without access to Kubernetes. */
+function runRender(yaml: string) {
   const dir = mkdtempSync(join(tmpdir(), "vedette-kubectl-"));
-  writeFileSync(join(dir, "vedette.yaml"), "name: cache\n");
-  const { code, out } = runVedetteWithEnv(
-    { KUBECONFIG: "/nowhere" },
-    dir,
-    "render",
-    "--runtime",
-    "kubernetes",
+  writeFileSync(join(dir, "vedette.yaml"), `name: cache\n${yaml}\n`);
+  const PATH = `${process.env["PATH"]}${delimiter}${dirname(HELM_BINARY ?? "")}`;
+  return runVedetteWithEnv({ KUBECONFIG: "/nowhere", PATH }, dir, "render", "--runtime", "kubernetes");
+}
+
+it.skipIf(HELM_BINARY === undefined)("renders the chart with kubernetes.values, and without Secrets", () => {
+  const { code, out } = runRender(
+    "kubernetes: { vedetteImage: 'host:5000/vedette:1', values: { replica: { podLabels: { tier: data } } } }",
   );
   expect(code).toBe(0);
   expect(out).toMatch(/^kind: StatefulSet\nmetadata:\n {2}name: cache-redis$/m);
+  expect(out).toContain("image: host:5000/vedette:1");
+  expect(out).toContain("tier: data");
+  expect(out).not.toMatch(/^kind: Secret$|^ {2}namespace:|managed-by: Helm/m);
+});
+
+it.skipIf(HELM_BINARY === undefined).each([
+  ["", /kubernetes.vedetteImage is not set[^]*docker build/],
+  ["kubernetes: { vedetteImage: 'vedette:1', values: { podLabel: {} } }", /'podLabel' not allowed/],
+  [
+    "kubernetes: { values: { replica: { replicas: 1 } } }",
+    /vedette.yaml:2.*values.replica.replicas[^]*redis.replicas/,
+  ],
+])("refuses to render with the configuration %j", (yaml, message) => {
+  expect(runRender(yaml)).toMatchObject({ code: 2, out: "", err: expect.stringMatching(message) });
 });
 
 it("deletes nothing without confirmation or --yes", () => {
@@ -154,7 +171,7 @@ it.each([["upgrade", "--to", "valkey/valkey:9.1", "--yes"], ["up"]])(
 );
 
 it.each([
-  ["1.20", "Error from server: error dialing backend: dial tcp 10.0.0.1:10250: i/o timeout"],
+  ["1.29", "Error from server: error dialing backend: dial tcp 10.0.0.1:10250: i/o timeout"],
   [
     "1.34",
     "error: Internal error occurred: error sending request: dial tcp 10.0.0.1:10250: no route to host",

@@ -37,8 +37,7 @@ beforeAll(async () => {
   await applySecret("my-users", { ...Object.fromEntries(passwords), app: APP_PASSWORD });
   const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY } = BUCKET === null ? {} : process.env;
   await applySecret("bucket", { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY });
-  const { serverVersion } = JSON.parse(await cluster.kubectl("version", "-o", "json"));
-  manifest = await cluster.vedette("render", "--kube-version", `1.${serverVersion.minor}`);
+  manifest = await cluster.vedette("render");
   await cluster.apply(manifest);
   await cluster.waitUntilHealthy();
 });

@@ -69,7 +69,7 @@ function spawnCliSync(
     env: getUserEnv(),
     ...options,
     encoding: "utf8",
-    maxBuffer: 64 * 1024 * 1024, // large enough for `vedette render --bundle`
+    maxBuffer: 64 * 1024 * 1024,
   });
   return { code: result.status, out: result.stdout, err: result.stderr };
 }

@@ -14,7 +14,7 @@ import type {
 } from "../../src/cluster/snapshot.ts";
 import { evaluateAvailability, planWriteProbe, type Availability } from "../../src/cluster/availability.ts";
 import type { Directive, RedisNode, SentinelNode, Topology } from "../../src/config/topology.ts";
-import { AUX_SERVICE_IMAGES, ENGINE_IMAGES, NODEJS_IMAGE } from "../../src/config/settings/default-images.ts";
+import { AUX_SERVICE_IMAGES, ENGINE_IMAGES } from "../../src/config/settings/default-images.ts";
 
 /**
  * Returns an empty builder for topology and snapshot fixtures, for example
@@ -201,7 +201,7 @@ class ClusterBuilder {
         storageClass: null,
         storage: "8Gi",
         supervisorStorage: "8Gi",
-        image: NODEJS_IMAGE,
+        persistence: true,
         vedetteImage: null,
         usersSecret: null,
         tlsSecret: null,
@@ -209,7 +209,7 @@ class ClusterBuilder {
         resources: null,
         networkPolicy: false,
         labels: {},
-        pods: null,
+        values: {},
       },
       file: null,
       baseDir: "/srv/app",

@@ -16,6 +16,13 @@ import { listAllNodes, type ClusterNode, type Topology } from "../../src/config/
  */
 export const NODE_CONTROL_COMMAND = process.env["TEST_KUBERNETES_MACHINE"];
 
+/** The Vedette image of this checkout, as `REPOSITORY:TAG`. The Kubernetes nodes must be able to pull it. */
+export function getVedetteImage(): string {
+  const image = process.env["TEST_KUBERNETES_IMAGE"];
+  if (image === undefined) throw new Error("TEST_KUBERNETES_IMAGE is not set; see CONTRIBUTING.md");
+  return image;
+}
+
 /**
  * The Helm binary on the PATH, or else the one that `make test` installed (scripts/bootstrap.sh). Undefined
  * if there is none.
@@ -74,8 +81,8 @@ export class KubernetesCluster {
   readonly lostWriteCounts: (number | null)[] = [];
 
   /**
-   * Creates the namespace and the configuration file without starting the cluster. On Kubernetes 1.23 and
-   * later, the namespace enforces the restricted Pod Security Standard.
+   * Creates the namespace and the configuration file without starting the cluster. The namespace
+   * enforces the restricted Pod Security Standard.
    */
   async create(yaml = ""): Promise<void> {
     await this.kubectl("create", "namespace", this.namespace);
@@ -95,7 +102,7 @@ export class KubernetesCluster {
    * @param kubernetesYaml additional keys under `kubernetes`, with a leading comma
    */
   configure(yaml: string, kubernetesYaml = ""): void {
-    const kubernetesSection = `kubernetes: { namespace: ${this.namespace}, storage: 1Gi${kubernetesYaml} }`;
+    const kubernetesSection = `kubernetes: { namespace: ${this.namespace}, vedetteImage: "${getVedetteImage()}", storage: 1Gi${kubernetesYaml} }`;
     writeFileSync(this.file, `name: cache\nruntime: kubernetes\n${kubernetesSection}\n${yaml}`);
   }
 
@@ -109,6 +116,22 @@ export class KubernetesCluster {
 
   helm(...args: string[]): Promise<string> {
     return execForOutput(HELM_BINARY ?? "helm", ["--namespace", this.namespace, ...args]);
+  }
+
+  /** Runs `helm install` or `helm upgrade` for the release `cache`, with the test image and small volumes. */
+  deployChart(command: "install" | "upgrade", values: object = {}, ...args: string[]): Promise<string> {
+    const [repository, tag] = getVedetteImage().split(/:(?!.*\/)/);
+    const file = join(this.dir, "values.json");
+    writeFileSync(file, JSON.stringify({ vedette: { image: { repository, tag } }, ...values }));
+    return this.helm(
+      command,
+      "cache",
+      "./chart",
+      "--values",
+      file,
+      "--set=replica.persistence.size=1Gi",
+      ...args,
+    );
   }
 
   vedette(...args: string[]): Promise<string> {

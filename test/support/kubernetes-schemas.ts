@@ -1,18 +1,10 @@
-import { PROMETHEUS_OPERATOR_RESOURCES } from "../../src/render/kubernetes/kubernetes-monitoring.ts";
+import { PROMETHEUS_OPERATOR_RESOURCES } from "../../src/render/kubernetes/object-helpers.ts";
 
 /**
- * Validates objects against the published schemas of Kubernetes versions. The schema packages have one model
- * per kind, which validates known fields but ignores unknown ones, as Kubernetes did before 1.25. This module
+ * Validates objects against the published Kubernetes schemas. The schema packages have one model
+ * per kind, which validates known fields but ignores unknown ones. This module
  * detects unknown fields by tracking which fields the model reads.
  */
-
-/**
- * The schema package for Kubernetes 1.19. The oldest supported version accepts everything that this earlier
- * version does.
- */
-export const KUBERNETES_1_19_MODELS = "kubernetes-models-1.19";
-/** The schema package for Kubernetes 1.34 or later. */
-export const KUBERNETES_LATEST_MODELS = "kubernetes-models";
 
 /**
  * The schema package for the Prometheus Operator's custom resources, which are not part of any Kubernetes
@@ -32,16 +24,16 @@ interface ObjectToValidate {
 }
 
 /**
- * Validates a Kubernetes object against a schema package. Returns one line per error, with the object and the
+ * Validates a Kubernetes object against its schema. Returns one line per error, with the object and the
  * field.
  */
-export async function findSchemaErrors(modelsPackage: string, object: ObjectToValidate): Promise<string[]> {
+export async function findSchemaErrors(object: ObjectToValidate): Promise<string[]> {
   const { apiVersion, kind, metadata } = object;
   const label = `${kind} ${metadata.name}`;
   const path =
     apiVersion in PROMETHEUS_OPERATOR_RESOURCES
       ? `${PROMETHEUS_OPERATOR_MODELS}/${apiVersion}`
-      : `${modelsPackage}/${apiVersion}`;
+      : `kubernetes-models/${apiVersion}`;
   const models = (await import(path).catch(() => ({}))) as Record<string, new (data: object) => Model>;
   const ModelClass = models[kind];
   if (ModelClass === undefined) return [`${label}: unknown kind ${kind} in ${apiVersion}`];

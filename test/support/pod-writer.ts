@@ -3,13 +3,14 @@ import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { pollUntil } from "../../src/base/clock.ts";
-import { RESTRICTED_SECURITY_CONTEXT } from "../../src/render/kubernetes/pod-template.ts";
 import { getMinReplicasToWrite } from "../../src/config/settings/durability.ts";
 import { controlKubernetesNode, type KubernetesCluster } from "./kubernetes-cluster.ts";
 
 /** The container security context that the `restricted` Pod Security Standard requires. */
 export const POD_SECURITY_CONTEXT = {
-  ...RESTRICTED_SECURITY_CONTEXT,
+  allowPrivilegeEscalation: false,
+  capabilities: { drop: ["ALL"] },
+  readOnlyRootFilesystem: true,
   runAsNonRoot: true,
   runAsUser: 999,
   seccompProfile: { type: "RuntimeDefault" },
@@ -30,7 +31,7 @@ export async function createClientPods(cluster: KubernetesCluster): Promise<void
   ];
   const container = {
     name: "writer",
-    image: cluster.topology.kubernetes.image,
+    image: cluster.topology.kubernetes.vedetteImage,
     command: ["sleep", "86400"],
     // A pod without a CPU request gets 2 of 1024 shares. While other pods started, it stalled for 1 to 2 s,
     // which was mistaken for a cluster outage.

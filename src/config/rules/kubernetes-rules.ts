@@ -6,10 +6,14 @@ import { getNodeSettingKey, type ValidationRuleContext } from "./validation-rule
 
 export function checkKubernetesClusterName({ name }: Topology, { problems }: ValidationRuleContext): void {
   if (isValidKubernetesPrefix(name)) return;
-  problems.error("name", "must be at most 41 lowercase letters, digits and dashes on Kubernetes", {
-    found: name,
-    hint: "pod and Service names are derived from it",
-  });
+  problems.error(
+    "name",
+    "must be at most 41 lowercase letters, digits and dashes on Kubernetes, and start with a letter",
+    {
+      found: name,
+      hint: "pod and Service names are derived from it",
+    },
+  );
 }
 
 /**
@@ -24,6 +28,7 @@ const HOST_ONLY_KEYS: Record<string, string> = {
   "logs.group": "collect the logs of the containers instead",
   "logs.mode": "collect the logs of the containers instead",
   "monitoring.metricsBind": "each pod serves its metrics at its own address",
+  "monitoring.timeScale": "the alert rules are written for your own Prometheus",
   binaries: "the binaries come from images.redis",
   bind: "Kubernetes assigns each node its own address",
   announce: "Kubernetes assigns each node its own address",
@@ -47,6 +52,54 @@ export function checkNoHostSettingsOnKubernetes(
   for (const [key, alternative] of [...Object.entries(HOST_ONLY_KEYS), ...perNodeKeys])
     if (problems.positions.keys.has(key))
       problems.error(key, "does not apply on Kubernetes", { hint: `remove it: ${alternative}` });
+}
+
+/** The chart values that `vedette up` sets or that have no effect with it, each with the key to use instead. */
+export const RESERVED_CHART_VALUES: Readonly<Record<string, string>> = {
+  nameOverride: "name",
+  fullnameOverride: "name",
+  config: "the top-level keys",
+  configFile: "the top-level keys",
+  size: "size",
+  engine: "docker.engine",
+  ...reserveImageValues("image", "images.redis"),
+  ...reserveImageValues("vedette.image", "kubernetes.vedetteImage"),
+  ...reserveImageValues("metrics.image", "images.exporter"),
+  "global.imageRegistry": "images and kubernetes.vedetteImage",
+  auth: "security.auth and kubernetes.usersSecret",
+  tls: "security.tls and kubernetes.tlsSecret",
+  persistence: "kubernetes.persistence and kubernetes.storageClass",
+  "replica.replicas": "redis.replicas",
+  "replica.persistence": "kubernetes.storage",
+  "replica.resources": "kubernetes.resources",
+  "sentinel.replicas": "sentinel.count",
+  "sentinel.quorum": "sentinel.quorum",
+  "sentinel.downAfterMilliseconds": "sentinel.downAfter",
+  "supervisor.environmentSecret": "kubernetes.environmentSecret",
+  "supervisor.persistence": "kubernetes.supervisorStorage",
+  "networkPolicy.enabled": "kubernetes.networkPolicy",
+  commonLabels: "kubernetes.labels",
+  "metrics.enabled": "monitoring",
+  "metrics.alerts": "monitoring.alerts",
+  "metrics.runbooks": "monitoring.runbooks",
+  "metrics.exporterPort": "monitoring.exporters.port",
+  "metrics.supervisorPort": "monitoring.supervisor.port",
+};
+
+function reserveImageValues(path: string, key: string): Record<string, string> {
+  return Object.fromEntries(
+    ["registry", "repository", "tag", "digest"].map((part) => [`${path}.${part}`, key]),
+  );
+}
+
+/** Reports an error for each entry of `kubernetes.values` that would contradict another key of the file. */
+export function checkChartValues({ kubernetes }: Topology, { problems }: ValidationRuleContext): void {
+  const getChild = (parent: unknown, key: string) => (parent as Record<string, unknown> | null)?.[key];
+  for (const [path, alternative] of Object.entries(RESERVED_CHART_VALUES))
+    if (path.split(".").reduce(getChild, kubernetes.values) !== undefined)
+      problems.error(`kubernetes.values.${path}`, "is derived from other keys of this file", {
+        hint: `use ${alternative} instead`,
+      });
 }
 
 /** Reports an error for each feature that is not supported on Kubernetes, instead of ignoring it. */

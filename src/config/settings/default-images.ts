@@ -1,6 +1,6 @@
 /**
- * The default container images. The Compose file, the Helm chart and the configuration template are generated
- * from this definition, and a unit test checks the Dockerfile against it.
+ * The default container images. The Compose file and the configuration template are generated from this
+ * definition, and tests check the Helm chart and the Dockerfile against it.
  *
  * Tags are pinned, because a moving tag would replace the servers of a running cluster. Update them together
  * with the minimum versions that `vedette doctor` checks.

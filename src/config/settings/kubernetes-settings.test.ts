@@ -19,7 +19,7 @@ function listErrors(text: string): string[] {
 it("names nodes after their pods and gives all data nodes the same port", () => {
   const { redis, sentinel } = loadYaml(KUBERNETES);
   expect(redis.nodes.map(({ id, host, port }) => [id, host, port])).toEqual(
-    [0, 1, 2, 3].map((n) => [`redis-${n}`, `cache-redis-${n}`, 6379]),
+    [0, 1, 2].map((n) => [`redis-${n}`, `cache-redis-${n}`, 6379]),
   );
   expect(sentinel.nodes.map(({ id }) => id)).toEqual(["sentinel-0", "sentinel-1", "sentinel-2"]);
 });
@@ -68,13 +68,15 @@ it("warns if a failover can complete before a partitioned master stops accepting
   expect(listAdvice("").join()).not.toMatch(/partitioned/);
 });
 
-it("accepts custom labels and scheduling fields, but rejects reserved labels and other pod fields", () => {
+it("accepts custom labels and chart values, but rejects reserved labels and values that other keys determine", () => {
   const { kubernetes } = loadYaml(
-    `${KUBERNETES}kubernetes: { labels: { team: shop }, pods: { priorityClassName: high } }\n`,
+    `${KUBERNETES}kubernetes: { labels: { team: shop }, values: { priorityClassName: high } }\n`,
   );
-  expect(kubernetes).toMatchObject({ labels: { team: "shop" }, pods: { priorityClassName: "high" } });
+  expect(kubernetes).toMatchObject({ labels: { team: "shop" }, values: { priorityClassName: "high" } });
   const getErrorText = (text: string) => listErrors(`${KUBERNETES}kubernetes: ${text}\n`).join("\n");
-  expect(getErrorText("{ pods: { containers: [] } }")).toMatch(/containers: is not a known key/);
+  expect(getErrorText("{ values: { image: { tag: latest } } }")).toMatch(
+    /values.image.tag: is derived.*images.redis/,
+  );
   expect(getErrorText("{ labels: { vedette.io/role: master } }")).toMatch(
     /labels: .*that Vedette uses in pod selectors/,
   );

@@ -1,5 +1,4 @@
 import * as z from "zod";
-import { NODEJS_IMAGE } from "./default-images.ts";
 import { MULTI_HOST_SENTINEL_PERIODS_MS } from "./failover-profiles.ts";
 import {
   defineOnOffKey,
@@ -20,7 +19,10 @@ const OBJECT_NAME = /^[a-z0-9][a-z0-9.-]{0,252}$/;
 const QUANTITY = /^[1-9]\d*(?:\.\d+)?[KMGT]i?$/;
 
 const imageSchema = () =>
-  stringSchema(`an image name with a tag, such as ${NODEJS_IMAGE}`, /^[^\s:]+(?::\d+\/[^\s:]+)?:[\w.-]+$/);
+  stringSchema(
+    "an image name with a tag, such as registry.example/vedette:0.1.0",
+    /^[^\s:]+(?::\d+\/[^\s:]+)?:[\w.-]+(?:@sha256:[0-9a-f]{64})?$/,
+  );
 
 const quantitySchema = () => stringSchema("a Kubernetes quantity, such as 8Gi", QUANTITY);
 
@@ -63,27 +65,6 @@ function resourcesSchema() {
   );
 }
 
-function podSchedulingSchema() {
-  const listSchema = (description: string) =>
-    z
-      .array(z.record(z.string(), z.unknown()), zodRequirementError("be a list of mappings"))
-      .describe(description)
-      .optional();
-  return z.strictObject(
-    {
-      nodeSelector: z
-        .record(z.string(), z.string(), YAML_MAPPING_REQUIRED_ERROR)
-        .describe("The labels that a Kubernetes node must have to run the pods")
-        .optional(),
-      tolerations: listSchema("The taints that the pods tolerate"),
-      topologySpreadConstraints: listSchema("How the pods are spread across zones or other topology domains"),
-      imagePullSecrets: listSchema("The Secrets for pulling images from a private registry"),
-      priorityClassName: z.string().describe("The PriorityClass of the pods").optional(),
-    },
-    YAML_MAPPING_REQUIRED_ERROR,
-  );
-}
-
 const formatJson = (value: unknown) => (value === null ? "none" : JSON.stringify(value));
 
 const KEYS = {
@@ -97,6 +78,10 @@ const KEYS = {
     "the context's namespace",
     "The namespace to deploy to",
   ),
+  persistence: defineOnOffKey(
+    "on",
+    "Store data on persistent volumes; if off, the data is lost when all data pods are deleted",
+  ),
   storageClass: defineOptionalKey(
     () => stringSchema("the name of a StorageClass", OBJECT_NAME),
     "the default StorageClass",
@@ -108,11 +93,10 @@ const KEYS = {
     "8Gi",
     "The volume size of the supervisor pod, where backups are created and stored",
   ),
-  image: keyWithDefault(imageSchema, NODEJS_IMAGE, "The Node.js image that runs Vedette"),
   vedetteImage: defineOptionalKey(
     imageSchema,
-    "none (Vedette is deployed with the Kubernetes objects)",
-    "An image that contains Vedette, built from its Dockerfile, to use instead of kubernetes.image",
+    "none (required, because no image is published yet)",
+    "The Vedette image, built from its Dockerfile",
   ),
   usersSecret: defineOptionalKey(secretNameSchema, "generated", "An existing Secret with the passwords"),
   tlsSecret: defineOptionalKey(
@@ -140,7 +124,12 @@ const KEYS = {
     "off",
     'Allow only pods with the label NAME-client: "true" to connect to the nodes',
   ),
-  pods: defineNullableKey(podSchedulingSchema, "Additional fields for the spec of all pods", formatJson),
+  values: definePlainValueKey<Record<string, unknown>>(
+    () => z.record(z.string(), z.unknown(), YAML_MAPPING_REQUIRED_ERROR),
+    {},
+    "Additional values for the Helm chart, such as nodeSelector or podAnnotations",
+    formatJson,
+  ),
 };
 
 /** The settings for running a cluster on Kubernetes. The top-level `images` and `resources` also apply. */
@@ -153,10 +142,11 @@ export const KUBERNETES_SECTION: ConfigKey<KubernetesSettings> = defineSection(
 
 /**
  * Returns whether a cluster name is a valid prefix for Kubernetes object names. A StatefulSet's name
- * may have 52 characters, because it is part of a pod label, and the longest suffix is `-supervisor`.
+ * may have 52 characters, because it is part of a pod label, and the longest suffix is `-supervisor`. A
+ * Service's name must start with a letter.
  */
 export function isValidKubernetesPrefix(cluster: string): boolean {
-  return DNS_LABEL.test(cluster) && cluster.length <= 41;
+  return /^[a-z](?:[a-z0-9-]{0,39}[a-z0-9])?$/.test(cluster);
 }
 
 /**
@@ -187,8 +177,9 @@ export function getKubernetesServiceHost(
 
 /**
  * Applies the defaults for Kubernetes. ACL authentication is on because every pod can reach the network, and
- * monitoring is off because Kubernetes clusters usually have their own. Also disables the console and
- * shortens the Sentinel periods.
+ * monitoring is off because Kubernetes clusters usually have their own. Three data nodes fit on three
+ * Kubernetes nodes, so that each of those can be drained. Also disables the console and shortens the Sentinel
+ * periods.
  */
 export function applyKubernetesDefaults(security: unknown, values: ConfigValueResolver): void {
   const monitoringDefaults = {
@@ -200,6 +191,7 @@ export function applyKubernetesDefaults(security: unknown, values: ConfigValueRe
     ...monitoringDefaults,
     ...MULTI_HOST_SENTINEL_PERIODS_MS,
     console: "off",
+    "redis.replicas": 2,
     ...(security == null && { "security.auth": "acl" }),
   };
   values.addPresets(presets, { from: "derived", reason: "runtime kubernetes" });

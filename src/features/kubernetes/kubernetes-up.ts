@@ -8,7 +8,7 @@ import {
   recordRollbackImage,
   type DeployedImages,
 } from "../../runtimes/kubernetes/deployment-checks.ts";
-import { deployToKubernetes } from "../../runtimes/kubernetes/deploy.ts";
+import { deployToKubernetes, renderDeployableObjects } from "../../runtimes/kubernetes/deploy.ts";
 import { runInSupervisorPod, succeedsInSupervisorPod } from "../../runtimes/kubernetes/supervisor-pod.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
@@ -43,6 +43,8 @@ export async function startOnKubernetes(
   const images = await getDeployedImages(topology);
   const pods = images?.podCount ?? 0;
   await assertRollingUpdatePossible(topology, images?.podCount ?? null);
+  if (images !== null) checkImageChange(topology, images, topology.images.redis);
+  const objects = await renderDeployableObjects(topology);
   await prepareImageUpgrade({ topology, report }, images, isRollback);
   if (pods > topology.redis.nodes.length) {
     await moveMasterToRetainedNode(topology, report);
@@ -51,7 +53,7 @@ export async function startOnKubernetes(
     report("removing surplus pods");
     await removeSurplusPods(topology, pods);
   }
-  await deployToKubernetes(topology, report, () => startStoppedNodes(topology, report));
+  await deployToKubernetes(topology, objects, report, () => startStoppedNodes(topology, report));
   report("waiting for all nodes to join the cluster");
   await succeedsInSupervisorPod(topology, "health", "--serving", "--wait", KUBERNETES_STARTUP_TIMEOUT);
   const hasQuorum = () => succeedsInSupervisorPod(topology, "sentinel-status");
@@ -75,8 +77,7 @@ async function startStoppedNodes(topology: Topology, report: (line: string) => v
 }
 
 /**
- * Prepares an image change: checks compatibility, makes the first node the master, and records the rollback
- * image.
+ * Prepares an image change: makes the first node the master, and records the rollback image.
  *
  * Kubernetes replaces pods from last to first. With the first pod as master, no replica runs an older version
  * than its master during an upgrade. During a rollback, a replica that cannot load the master's data halts
@@ -87,7 +88,6 @@ async function prepareImageUpgrade(
   images: DeployedImages | null,
   isRollback: boolean,
 ): Promise<void> {
-  if (images !== null) checkImageChange(topology, images, topology.images.redis);
   if (images?.isRolledOut !== true || images.current === topology.images.redis) return;
   const [{ id }] = topology.redis.nodes;
   const action = `switching over to ${id} before the upgrade`;

@@ -1,6 +1,6 @@
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import { POD_SECRET_UPLOADS_DIR, POD_UPLOADS_DIR } from "../../render/kubernetes/pod-paths.ts";
-import { ROLE_LABELER_COMPONENT, SUPERVISOR_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
+import { ROLE_LABELER_COMPONENT, SUPERVISOR_COMPONENT } from "../../render/kubernetes/object-helpers.ts";
 import { Kubectl, HOST_UNREACHABLE_HINT } from "../../runtimes/kubernetes/kubectl.ts";
 import { buildPodExecArgs, getSupervisorPodName } from "../../runtimes/kubernetes/supervisor-pod.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";

@@ -86,7 +86,7 @@ async function serveConsoleViaPortForward({
     onStdout: onListening,
     onStderr: (text) => io.log(text),
   });
-  // Start the port forward only once the console listens. Since 1.23, kubectl exits on the first connection
+  // Start the port forward only once the console listens. kubectl exits on the first connection
   // that the pod refuses, such as one from a browser tab that is still open.
   const forwarding = Promise.race([listening, serving]).then(async (url) => {
     if (url === undefined || controller.signal.aborted) return;

@@ -1,21 +1,12 @@
-import { createHash } from "node:crypto";
 import { basename } from "node:path";
 import type { ObjectMeta } from "kubernetes-types/meta/v1.d.ts";
-import type {
-  ConfigMap,
-  PersistentVolumeClaim,
-  Service,
-  ServicePort,
-  ServiceSpec,
-  Container,
-} from "kubernetes-types/core/v1.d.ts";
 import { stringify } from "yaml";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { getSecretFilePath } from "../../config/settings/security-settings.ts";
 import { ACL_USERS } from "../../config/acl-users.ts";
 
-/** Labels, metadata and builders shared by all Kubernetes objects of a cluster. */
+/** The names and labels of a cluster's Kubernetes objects. They must match the Helm chart. */
 
 /** The fields that every object sent to the Kubernetes API has. */
 export interface KubernetesObject {
@@ -29,6 +20,24 @@ export interface KubernetesObject {
  * no supervisor runs).
  */
 export type PodComponent = "redis" | "sentinel" | "supervisor" | "role-labeler";
+
+/**
+ * The name of the supervisor's pod and container. Commands also run in this pod, so no other client needs
+ * access to the nodes or their passwords.
+ */
+export const SUPERVISOR_COMPONENT = "supervisor";
+
+/** The name of the role labeler's Deployment and container. See chart/templates/role-labeler.yaml. */
+export const ROLE_LABELER_COMPONENT = "role-labeler";
+
+/** The name suffix of the ConfigMap with the cluster's state records, which the supervisor creates. */
+export const STATE_CONFIG_MAP_SUFFIX = "state";
+
+/** The Prometheus Operator's resources in the chart, by API version. Not every Kubernetes cluster has them. */
+export const PROMETHEUS_OPERATOR_RESOURCES: Readonly<Record<string, readonly string[]>> = {
+  "monitoring.coreos.com/v1": ["podmonitor", "prometheusrule"],
+  "monitoring.coreos.com/v1alpha1": ["alertmanagerconfig"],
+};
 
 const NAME_LABEL = "app.kubernetes.io/name";
 /** The label whose value is the cluster name. */
@@ -45,7 +54,7 @@ export function formatComponentSelector(component: PodComponent): string {
  * is `vedette`, not `redis`, so that a Redis chart's release with the same name is not mistaken for this
  * cluster.
  */
-export function getSelectorLabels({ name }: Topology, component?: PodComponent): Record<string, string> {
+function getSelectorLabels({ name }: Topology, component?: PodComponent): Record<string, string> {
   return {
     [NAME_LABEL]: "vedette",
     [CLUSTER_NAME_LABEL]: name,
@@ -60,15 +69,7 @@ export function formatLabelSelector(topology: Topology, component?: PodComponent
 }
 
 /**
- * Returns the standard labels plus the custom ones from `kubernetes.labels`. Custom labels can change, so do
- * not use the result in a selector.
- */
-export function getObjectLabels(topology: Topology, component?: PodComponent): Record<string, string> {
-  return { ...topology.kubernetes.labels, ...getSelectorLabels(topology, component) };
-}
-
-/**
- * Builds the name and labels of a Kubernetes object.
+ * Builds the name and labels of an object that Vedette creates outside the chart.
  *
  * @param suffix the suffix after the cluster name; empty for an object that represents the whole cluster
  */
@@ -79,42 +80,10 @@ export function buildObjectMetadata(
 ): ObjectMeta {
   return {
     name: getKubernetesObjectName(topology.name, suffix),
-    labels: { ...getObjectLabels(topology, component), "app.kubernetes.io/managed-by": "vedette" },
-  };
-}
-
-/** Builds a Service object. */
-export function buildService(meta: ObjectMeta, spec: ServiceSpec): Service {
-  return { apiVersion: "v1", kind: "Service", metadata: meta, spec };
-}
-
-/** Builds a ConfigMap object. */
-export function buildConfigMap(meta: ObjectMeta, content: Pick<ConfigMap, "data" | "binaryData">): ConfigMap {
-  return { apiVersion: "v1", kind: "ConfigMap", metadata: meta, ...content };
-}
-
-/** Builds the port list of a Service that has a single port, with the same target port. */
-export function buildServicePorts(name: string, port: number): ServicePort[] {
-  return [{ name, port, targetPort: port, protocol: "TCP" }];
-}
-
-/** Builds the volume claim template for the pods of a StatefulSet. */
-export function buildVolumeClaim(
-  topology: Topology,
-  component: PodComponent,
-  name: string,
-  storage: string,
-): PersistentVolumeClaim {
-  const { storageClass } = topology.kubernetes;
-  return {
-    // Kubernetes adds `apiVersion` and `kind`, so GitOps tools would report drift if they were omitted.
-    apiVersion: "v1",
-    kind: "PersistentVolumeClaim",
-    metadata: { name, labels: getSelectorLabels(topology, component) },
-    spec: {
-      accessModes: ["ReadWriteOnce"],
-      ...(storageClass !== null && { storageClassName: storageClass }),
-      resources: { requests: { storage } },
+    labels: {
+      ...topology.kubernetes.labels,
+      ...getSelectorLabels(topology, component),
+      "app.kubernetes.io/managed-by": "vedette",
     },
   };
 }
@@ -131,14 +100,6 @@ export function getUsersSecretName({ name, kubernetes }: Topology): string {
 export const ROLE_LABEL = "vedette.io/role";
 
 /**
- * Returns a short hash of the texts. Used as a pod annotation, it makes Kubernetes replace the pod when one
- * of them changes.
- */
-export function computeFingerprint(...texts: readonly string[]): string {
-  return createHash("sha256").update(texts.join("\0")).digest("hex").slice(0, 16);
-}
-
-/**
  * Returns the keys of the password Secret. They match the names of the password files in a state directory.
  */
 export function listPasswordSecretKeys({ security }: Pick<Topology, "security">): string[] {
@@ -148,18 +109,6 @@ export function listPasswordSecretKeys({ security }: Pick<Topology, "security">)
   return auth === "password"
     ? [applicationKey]
     : [applicationKey, ...ACL_USERS.filter((user) => user !== "application")];
-}
-
-/** The name of the port on which the supervisor serves metrics. */
-export const METRICS_PORT_NAME = "metrics";
-
-/**
- * Builds the metrics port of the supervisor's container, which exports metrics for the whole cluster. Returns
- * no port if monitoring is disabled.
- */
-export function buildMetricsPort({ monitoring }: Topology): Pick<Container, "ports"> {
-  if (monitoring === null) return {};
-  return { ports: [{ name: METRICS_PORT_NAME, containerPort: monitoring.supervisorPort, protocol: "TCP" }] };
 }
 
 /** Formats objects as multi-document YAML for `kubectl apply`. */

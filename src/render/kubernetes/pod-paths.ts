@@ -1,16 +1,13 @@
 import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../config/container-view.ts";
 
-/** Paths inside the containers of a pod. */
+/** Paths inside the containers of a pod. The Helm chart mounts its volumes at these paths. */
 
-/**
- * The directory with the Vedette bundle and the scripts that start and stop nodes. A Vedette image uses the
- * same path.
- */
-export const POD_BUNDLE_DIR = "/vedette";
-/** The path at which the init container mounts the bundle volume in order to fill it. */
-export const POD_INIT_BUNDLE_DIR = "/shared";
-/** The directory with the packed parts of the Vedette bundle and the configuration file. */
-export const POD_BUNDLE_PARTS_DIR = "/parts";
+/** The directory of Vedette in its image. The container of a node has only the `assets` subdirectory. */
+export const POD_VEDETTE_DIR = "/vedette";
+/** The volume to which the init container copies the shell scripts. */
+export const POD_INIT_SCRIPTS_DIR = "/scripts";
+/** The ConfigMap with the configuration file. */
+export const POD_CONFIG_DIR = "/config";
 /** The directory with one password file per user. */
 export const POD_SECRETS_DIR = "/secrets";
 /**

@@ -158,23 +158,23 @@ export function renderPrometheusRules(topology: Topology, monitoring: Monitoring
           ),
         ],
       },
-      {
-        name: "vedette-test",
-        rules: [
-          {
-            alert: TEST_ALERT_NAME,
-            expr: 'vedette_test_alert{job="vedette"} == 1',
-            labels: { severity: "info" },
-            annotations: {
-              summary: "test alert for {{ $labels.cluster }}: alert delivery works",
-              description: "An operator ran `vedette alerts --test`. No action is required.",
-              runbook_url: getRunbookUrl(monitoring, TEST_ALERT_NAME),
-            },
-          },
-        ],
-      },
+      { name: "vedette-test", rules: [buildTestAlertRule(monitoring)] },
     ],
   });
+}
+
+/** Returns the rule that fires after `vedette alerts --test`. */
+export function buildTestAlertRule(monitoring: MonitoringSettings) {
+  return {
+    alert: TEST_ALERT_NAME,
+    expr: 'vedette_test_alert{job="vedette"} == 1',
+    labels: { severity: "info" },
+    annotations: {
+      summary: "test alert for {{ $labels.cluster }}: alert delivery works",
+      description: "An operator ran `vedette alerts --test`. No action is required.",
+      runbook_url: getRunbookUrl(monitoring, TEST_ALERT_NAME),
+    },
+  };
 }
 
 /**

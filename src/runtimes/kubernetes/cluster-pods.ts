@@ -7,8 +7,8 @@ import {
   ROLE_LABEL,
   getUsersSecretName,
   formatLabelSelector,
+  SUPERVISOR_COMPONENT,
 } from "../../render/kubernetes/object-helpers.ts";
-import { SUPERVISOR_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
 import { probeConnect } from "../host/port-probes.ts";
 import { KubernetesApi, type PodShell } from "./kubernetes-api.ts";
 

@@ -10,17 +10,23 @@ const UNSCHEDULED_POD = {
   status: { conditions: [{ type: "PodScheduled", status: "False", message: "Insufficient memory" }] },
 };
 
-/** Waits on a fake clock for the rollout of three pods, of which `countReady` returns the ready ones. */
-function startRollout(countReady: (elapsedMs: number) => number, pods: object[] = []) {
+/** Waits on a fake clock for a rollout. `run` replaces kubectl, and also receives the elapsed time. */
+function waitOnFakeClock(run: (args: readonly string[], elapsedMs: number) => Promise<string>) {
   let time = 0;
   const clock = { now: () => time, monotonic: () => time, sleep: async (ms: number) => void (time += ms) };
-  const run = async () => {
-    const status = { replicas: 3, readyReplicas: countReady(time) };
-    return JSON.stringify({ items: [{ kind: "StatefulSet", spec: { replicas: 3 }, status }, ...pods] });
-  };
-  const operation = { topology: parseTestTopology("name: shop").topology, action: "deploying shop", run };
+  const { topology } = parseTestTopology("name: shop");
+  const operation = { topology, action: "deploying shop", run: (args: readonly string[]) => run(args, time) };
   const reports: string[] = [];
-  return { finished: waitForPodRollout(operation, (line) => reports.push(line), clock), reports, clock };
+  const finished = waitForPodRollout(operation, (line) => reports.push(line), null, clock);
+  return { finished, reports, clock };
+}
+
+/** Waits for the rollout of three pods, of which `countReady` returns the ready ones. */
+function startRollout(countReady: (elapsedMs: number) => number, pods: object[] = []) {
+  return waitOnFakeClock(async (_, elapsedMs) => {
+    const status = { replicas: 3, readyReplicas: countReady(elapsedMs) };
+    return JSON.stringify({ items: [{ kind: "StatefulSet", spec: { replicas: 3 }, status }, ...pods] });
+  });
 }
 
 it("fails with the pod's problem after five minutes without progress, and reports the problem once", async () => {
@@ -45,4 +51,23 @@ it("waits longer than five minutes while more pods become ready", async () => {
   const { finished, clock } = startRollout((elapsedMs) => Math.floor(elapsedMs / (4 * MINUTE_MS)));
   await finished;
   expect(clock.now()).toBe(12 * MINUTE_MS);
+});
+
+it("reports why Kubernetes refuses to create the pods", async () => {
+  const createEvent = (name: string, ageMs: number, reason: string) => ({
+    involvedObject: { kind: "StatefulSet", name },
+    lastTimestamp: new Date(Date.now() - ageMs).toISOString(),
+    message: `create Pod ${name}-0 failed error: pods "${name}-0" is forbidden: ${reason}`,
+  });
+  const events = [
+    createEvent("shop-redis", MINUTE_MS, "an earlier reason"),
+    createEvent("shop-redis", 0, "exceeded quota: compute"),
+    createEvent("other-redis", 0, "another workload"),
+  ];
+  const set = { kind: "StatefulSet", metadata: { name: "shop-redis" }, spec: { replicas: 3 } };
+  const run = async (args: readonly string[]) =>
+    JSON.stringify({ items: args[1] === "events" ? events : [set] });
+  await expect(waitOnFakeClock(run).finished).rejects.toThrow(
+    "0 of 3 pods are ready; shop-redis: Kubernetes refuses to create a pod or claim: exceeded quota: compute",
+  );
 });

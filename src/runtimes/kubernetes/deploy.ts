@@ -1,31 +1,22 @@
-import { createHash } from "node:crypto";
-import { readFileSync, readdirSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { buffer } from "node:stream/consumers";
-import { gzipSync } from "node:zlib";
-import { pack } from "tar-stream";
+import type { ConfigMap, EventList } from "kubernetes-types/core/v1.d.ts";
 import { pollUntil, systemClock, type Clock } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
-import { PROMETHEUS_OPERATOR_RESOURCES } from "../../render/kubernetes/kubernetes-monitoring.ts";
-import {
-  buildKubernetesObjects,
-  BUNDLE_CONFIG_MAP_COUNT,
-  type VedetteBundle,
-} from "../../render/kubernetes/kubernetes-objects.ts";
 import {
   formatManifest,
+  PROMETHEUS_OPERATOR_RESOURCES,
   formatLabelSelector,
   type KubernetesObject,
+  STATE_CONFIG_MAP_SUFFIX,
+  SUPERVISOR_COMPONENT,
 } from "../../render/kubernetes/object-helpers.ts";
 import { BOOTSTRAP_DEADLINE_FILE } from "../../render/kubernetes/pod-paths.ts";
-import { STATE_CONFIG_MAP_SUFFIX, SUPERVISOR_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
-import { readStandaloneScript, resolvePackageFile } from "../host/package-files.ts";
-import { getNonHelmStatefulSet } from "./deployment-checks.ts";
+import { assertStorageUnchanged, getNonHelmStatefulSet } from "./deployment-checks.ts";
 import { KUBECTL_APPLY_ARGS, diffKubernetesObjects, formatObjectRef, KubectlOperation } from "./kubectl.ts";
 import { ensureTlsSecret, ensureUsersSecret } from "./kubernetes-secrets.ts";
-import { computeRolloutStatus, type RolloutStatus } from "./rollout.ts";
+import { renderChart } from "./render-chart.ts";
+import { computeRolloutStatus, describeCreateFailures, type RolloutStatus } from "./rollout.ts";
 
 /**
  * Deploys a cluster on Kubernetes from outside by applying the objects that the topology describes.
@@ -33,49 +24,21 @@ import { computeRolloutStatus, type RolloutStatus } from "./rollout.ts";
  * switches over before it stops.
  */
 
-async function renderObjects(
-  topology: Topology,
-  pdbApiVersion: string,
-  extraFiles: Record<string, string> = {},
-): Promise<KubernetesObject[]> {
-  const bundle = await packVedetteBundle(topology.kubernetes.vedetteImage !== null);
-  return buildKubernetesObjects(topology, readConfigText(topology), bundle, pdbApiVersion, extraFiles);
-}
-
-/** Renders the objects with the API versions that the target Kubernetes cluster supports. */
-async function renderSupportedObjects(
-  operation: KubectlOperation,
-  extraFiles?: Record<string, string>,
-): Promise<KubernetesObject[]> {
-  const versions = (await operation.run(["api-versions"])).split("\n");
-  const objects = await renderObjects(
-    operation.topology,
-    versions.includes(PDB_API_VERSION) ? PDB_API_VERSION : LEGACY_PDB_API_VERSION,
-    extraFiles,
-  );
-  return objects.filter(
-    ({ apiVersion }) => !(apiVersion in PROMETHEUS_OPERATOR_RESOURCES) || versions.includes(apiVersion),
-  );
-}
-
-/** The API version of PodDisruptionBudget since Kubernetes 1.21. */
-const PDB_API_VERSION = "policy/v1";
-const LEGACY_PDB_API_VERSION = "policy/v1beta1";
-
 /**
- * Renders the manifest of all objects except the password Secret, for users who apply it themselves.
+ * Renders the objects to deploy, with the optional ones that the Kubernetes cluster supports. Changes nothing.
  *
- * @param bundleOnly render only the ConfigMaps with the Vedette bundle, which are too large for a Helm
- *   release
- * @param minor the minor version of the target Kubernetes cluster, such as 20 for 1.20
+ * @throws {VedetteError} if the chart refuses the configuration, or the volumes of a StatefulSet would change
  */
-export async function renderClusterManifest(
-  topology: Topology,
-  bundleOnly: boolean,
-  minor = Infinity,
-): Promise<string> {
-  const objects = await renderObjects(topology, minor < 21 ? LEGACY_PDB_API_VERSION : PDB_API_VERSION);
-  return formatManifest(bundleOnly ? objects.filter((each) => "binaryData" in each) : objects);
+export async function renderDeployableObjects(topology: Topology): Promise<KubernetesObject[]> {
+  const operation = new KubectlOperation(topology, `deploying cluster ${topology.name}`);
+  const objects = await renderChart(topology, (await operation.run(["api-versions"])).trim().split("\n"));
+  await assertStorageUnchanged(operation, objects);
+  return objects;
+}
+
+/** Renders the manifest of all objects except the Secrets, for users who apply it themselves. */
+export async function renderClusterManifest(topology: Topology): Promise<string> {
+  return formatManifest(await renderChart(topology, Object.keys(PROMETHEUS_OPERATOR_RESOURCES)));
 }
 
 /** The components in shutdown order. */
@@ -88,44 +51,46 @@ const WORKLOAD_KINDS = "statefulsets,deployments";
  * Applies the cluster's objects, waits for the rollout, and deletes obsolete objects. Validate the change
  * with `getDeployedImages` and `assertRollingUpdatePossible` first.
  *
+ * @param rendered the result of `renderDeployableObjects`
  * @param report receives progress messages
  * @param onSupervisorReady runs once the supervisor's pod is ready, and does what the other pods need to
  *   become ready
  */
 export async function deployToKubernetes(
   topology: Topology,
+  rendered: readonly KubernetesObject[],
   report: (line: string) => void,
   onSupervisorReady: () => Promise<void>,
 ): Promise<void> {
   const operation = new KubectlOperation(topology, `deploying cluster ${topology.name}`);
-  const objects = await renderSupportedObjects(operation, await buildBootstrapFiles(operation));
+  const objects = await addBootstrapDeadline(operation, rendered);
   await ensureUsersSecret(operation);
   await ensureTlsSecret(operation, objects);
   report(`applying ${objects.length} Kubernetes objects`);
   await operation.apply(objects);
   report("waiting for the pods: new pods start in parallel, and changed pods are replaced one at a time");
-  const supervisorStatusArgs = [
-    "rollout",
-    "status",
-    `statefulset/${getKubernetesObjectName(topology.name, SUPERVISOR_COMPONENT)}`,
-  ];
-  await Promise.all([
-    waitForPodRollout(operation, report),
-    operation
-      .run([...supervisorStatusArgs, `--timeout=${ROLLOUT_STALL_TIMEOUT_MS}ms`])
-      .then(onSupervisorReady),
-  ]);
+  await waitForPodRollout(operation, report, onSupervisorReady);
   const obsolete = await findObsoleteObjects(operation, objects);
   if (obsolete.length > 0) await operation.run(["delete", ...obsolete]);
 }
 
 /**
- * Returns the bootstrap file if the cluster has no data volumes yet. There is then no data, so the first
- * master need not wait for all other nodes to confirm that. One of them might never be scheduled.
+ * Adds the bootstrap file to the ConfigMap if the cluster has no data volumes or data pods yet. There is then no
+ * data, so the first master need not wait for all other nodes to confirm that. One of them might never be
+ * scheduled.
  */
-async function buildBootstrapFiles(operation: KubectlOperation): Promise<Record<string, string>> {
-  if ((await operation.listNames("persistentvolumeclaims", "redis")).length > 0) return {};
-  return { [BOOTSTRAP_DEADLINE_FILE]: `${Math.ceil((Date.now() + BOOTSTRAP_PERIOD_MS) / 1000)}\n` };
+async function addBootstrapDeadline(
+  operation: KubectlOperation,
+  objects: readonly KubernetesObject[],
+): Promise<readonly KubernetesObject[]> {
+  if ((await operation.listNames("persistentvolumeclaims,pods", "redis")).length > 0) return objects;
+  const configMap = `configmap/${getKubernetesObjectName(operation.topology.name, "topology")}`;
+  const deadline = { [BOOTSTRAP_DEADLINE_FILE]: `${Math.ceil((Date.now() + BOOTSTRAP_PERIOD_MS) / 1000)}\n` };
+  return objects.map((object) =>
+    formatObjectRef(object) === configMap
+      ? { ...object, data: { ...(object as ConfigMap).data, ...deadline } }
+      : object,
+  );
 }
 
 /**
@@ -136,13 +101,19 @@ const BOOTSTRAP_PERIOD_MS = 5 * 60_000;
 
 /**
  * Returns the deployed objects that the topology no longer includes: Services of removed nodes (their volumes
- * are kept), a network policy, and Prometheus resources.
+ * are kept), and the optional objects that were disabled.
  */
 async function findObsoleteObjects(
   operation: KubectlOperation,
   objects: readonly KubernetesObject[],
 ): Promise<string[]> {
-  const kinds = ["service", "configmap", "networkpolicy", ...(await listPrometheusKinds(operation))].join();
+  const kinds = [
+    "service",
+    "configmap",
+    "networkpolicy",
+    "poddisruptionbudget",
+    ...(await listPrometheusKinds(operation)),
+  ].join();
   const deployed = await operation.listNames(kinds);
   const desired = new Set(objects.map(formatObjectRef));
   desired.add(`configmap/${getKubernetesObjectName(operation.topology.name, STATE_CONFIG_MAP_SUFFIX)}`);
@@ -162,16 +133,27 @@ const ROLLOUT_STALL_TIMEOUT_MS = 5 * 60_000;
 /**
  * Waits until all pods are up to date and ready, and reports what delays them.
  *
+ * @param onSupervisorReady runs once, as soon as the supervisor's pod is up to date and ready
  * @throws {VedetteError} if the number of ready pods does not change for `ROLLOUT_STALL_TIMEOUT_MS`
  */
 export async function waitForPodRollout(
   operation: Pick<KubectlOperation, "topology" | "action" | "run">,
   report: (line: string) => void,
+  onSupervisorReady: (() => Promise<void>) | null = null,
   clock: Clock = systemClock,
 ): Promise<void> {
   const { topology, action } = operation;
+  const supervisorName = getKubernetesObjectName(topology.name, SUPERVISOR_COMPONENT);
+  let pendingCallback = onSupervisorReady;
   const reported = new Set<string>();
-  let rollout: RolloutStatus = { done: false, ready: 0, desired: 0, problems: [], outdated: [] };
+  let rollout: RolloutStatus = {
+    done: false,
+    ready: 0,
+    desired: 0,
+    problems: [],
+    outdated: [],
+    incomplete: [],
+  };
   const checkRollout = async () => {
     const output = await operation.run([
       "get",
@@ -181,9 +163,15 @@ export async function waitForPodRollout(
       "-o",
       "json",
     ]);
-    rollout = computeRolloutStatus(
-      (JSON.parse(output) as { items: Parameters<typeof computeRolloutStatus>[0] }).items,
-    );
+    const { items } = JSON.parse(output) as { items: Parameters<typeof computeRolloutStatus>[0] };
+    const supervisor = items.filter(({ metadata }) => metadata?.name === supervisorName);
+    if (pendingCallback !== null && computeRolloutStatus(supervisor).done) {
+      await pendingCallback();
+      pendingCallback = null;
+    }
+    rollout = computeRolloutStatus(items);
+    if (rollout.incomplete.length > 0)
+      rollout.problems.push(...(await listCreateFailures(operation, rollout)));
     for (const problem of rollout.problems) if (!reported.has(problem)) report(problem);
     for (const problem of rollout.problems) reported.add(problem);
     if (rollout.outdated.length > 0)
@@ -200,6 +188,19 @@ export async function waitForPodRollout(
       next: `run \`kubectl describe pods -l ${formatLabelSelector(topology)}\`; the pods start automatically once the problem is fixed`,
     },
   );
+}
+
+/** Returns why Kubernetes refuses to create pods or claims, for example because of a ResourceQuota. */
+async function listCreateFailures(
+  operation: Pick<KubectlOperation, "run">,
+  { incomplete }: RolloutStatus,
+): Promise<string[]> {
+  const args = ["get", "events", "--field-selector=reason=FailedCreate", "-o", "json"];
+  // The user may lack the permission to list events.
+  const output = await operation.run(args).catch(() => null);
+  return output === null
+    ? []
+    : describeCreateFailures((JSON.parse(output) as EventList).items, incomplete, Date.now());
 }
 
 /**
@@ -243,7 +244,7 @@ export async function previewDeployChanges(topology: Topology): Promise<string[]
     topology,
     `comparing the configuration of ${topology.name} with the deployed cluster`,
   );
-  const objects = await renderSupportedObjects(operation);
+  const objects = await renderDeployableObjects(topology);
   const [current, planned, obsolete] = await Promise.all([
     operation.run(["get", "--ignore-not-found", "-o", "json", "-f", "-"], formatManifest(objects)),
     operation.run([...KUBECTL_APPLY_ARGS, "--dry-run=server", "-o", "json"], formatManifest(objects)),
@@ -303,51 +304,4 @@ export async function deleteClusterObjects(topology: Topology): Promise<{ kind: 
   ]);
   // kubectl prints lines such as `statefulset.apps/NAME`, or "No resources found".
   return [...output.matchAll(/^(\w+)\S*\/(\S+)$/gm)].map(([, kind = "", name = ""]) => ({ kind, name }));
-}
-
-function readConfigText({ file, name }: Topology): string {
-  if (file === null) return `name: ${name}\nruntime: kubernetes\n`;
-  const text = readFileSync(file, "utf8");
-  if (/^\s*include:/m.test(text))
-    throw new VedetteError(
-      `sending ${file} to Kubernetes: it uses \`include\`, but the included files are not available in pods`,
-      {
-        next: "copy the directives from the included files into this file",
-      },
-    );
-  return text;
-}
-
-/** Pods need neither the library entry points nor source maps. */
-const EXCLUDED_FILE_PATTERN = /^(?:index\.c?js|library-.*|types)$|\.map$/;
-
-/**
- * Packs this Vedette installation into a bundle for the pods. The same files always produce the same archive.
- *
- * @param isInImage true if an image already contains Vedette, in which case the bundle has no parts
- */
-async function packVedetteBundle(isInImage: boolean): Promise<VedetteBundle> {
-  const root = dirname(resolvePackageFile("package.json"));
-  const files = ["dist", "assets", "assets/lib"].flatMap((dir) =>
-    readdirSync(join(root, dir), { withFileTypes: true })
-      .flatMap((entry) => (entry.isDirectory() ? [] : [entry.name]))
-      .filter((name) => !EXCLUDED_FILE_PATTERN.test(name))
-      .sort()
-      .map((name) => join(dir, name)),
-  );
-  const archive = pack();
-  const packed = buffer(archive);
-  for (const name of ["package.json", ...files])
-    archive.entry({ name, mode: 0o644, mtime: new Date(0) }, readFileSync(join(root, name)));
-  archive.finalize();
-  const bytes = gzipSync(await packed, { level: 9 });
-  const partBytes = Math.ceil(bytes.length / BUNDLE_CONFIG_MAP_COUNT);
-  const parts = Array.from({ length: isInImage ? 0 : BUNDLE_CONFIG_MAP_COUNT }, (_, part) =>
-    bytes.subarray(part * partBytes, (part + 1) * partBytes).toString("base64"),
-  );
-  return {
-    parts,
-    id: createHash("sha256").update(bytes).digest("hex").slice(0, 16),
-    scripts: ["node-start.sh", "node-runner.sh"].map((name) => readStandaloneScript(name)),
-  };
 }

@@ -1,6 +1,7 @@
+import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import { expect, it } from "vitest";
 import { parseTopology } from "../../config/load-topology.ts";
-import { findRollingUpdateBlocker, findStorageChangeBlocker } from "./deployment-checks.ts";
+import { findRollingUpdateBlocker, findStorageChange } from "./deployment-checks.ts";
 
 const parseYamlTopology = (yaml: string) =>
   parseTopology(`name: cache\n${yaml}`, "/srv/vedette.yaml", "vedette.yaml", "kubernetes").topology;
@@ -20,10 +21,23 @@ it.each([
   );
 });
 
-it("names the storage setting that would change", () => {
-  const getReason = (yaml: string) =>
-    findStorageChangeBlocker(parseYamlTopology(""), parseYamlTopology(yaml))?.[0];
-  expect(getReason("kubernetes: { storage: 8Gi }")).toBeUndefined();
-  expect(getReason("kubernetes: { storage: 20Gi }")).toContain("kubernetes.storage: 8Gi");
-  expect(getReason("kubernetes: { storageClass: fast }")).toContain("kubernetes.storageClass: none");
+const createStatefulSet = (storage: string | null, storageClassName?: string) =>
+  ({
+    metadata: { name: "cache-redis" },
+    spec: {
+      volumeClaimTemplates: storage && [{ spec: { storageClassName, resources: { requests: { storage } } } }],
+    },
+  }) as unknown as StatefulSet;
+
+it.each([
+  [createStatefulSet("1.5Gi"), null],
+  [createStatefulSet("20Gi"), "20Gi on the default StorageClass"],
+  [createStatefulSet("1536M"), "1536M on the default StorageClass"],
+  [createStatefulSet("1536Mi", "fast"), "1536Mi on fast"],
+  [createStatefulSet(null), "ephemeral storage"],
+])("describes how the volumes of a StatefulSet would change (%#)", (desired, expected) => {
+  expect(findStorageChange([createStatefulSet("1536Mi")], [desired])).toBe(
+    expected &&
+      `the volumes of cache-redis would change from 1536Mi on the default StorageClass to ${expected}`,
+  );
 });

@@ -1,5 +1,6 @@
-import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
+import type { StatefulSet, StatefulSetList } from "kubernetes-types/apps/v1.d.ts";
 import { tryOrNull, createRefusalError, VedetteError } from "../../base/errors.ts";
+import { formatLabelSelector, type KubernetesObject } from "../../render/kubernetes/object-helpers.ts";
 import { POD_STATE_DIR, TOPOLOGY_FILE } from "../../render/kubernetes/pod-paths.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import { parseTopology } from "../../config/load-topology.ts";
@@ -61,9 +62,7 @@ export async function assertRollingUpdatePossible(
     "name",
   ];
   const isRunning = podCount === null ? (await kubectl.run(action, getFirstPodArgs)) !== "" : podCount > 0;
-  const refusal =
-    (podCount === null ? null : findStorageChangeBlocker(deployed, topology)) ??
-    findRollingUpdateBlocker(deployed, topology, isRunning);
+  const refusal = findRollingUpdateBlocker(deployed, topology, isRunning);
   if (refusal === null) return;
   const [reason, next] = refusal;
   throw createRefusalError(`${action}: ${reason}`, next);
@@ -104,19 +103,59 @@ export function findRollingUpdateBlocker(
   return [`security.auth (currently ${auth}) cannot be changed while the cluster is running`, next];
 }
 
-const STORAGE_KEYS = ["storage", "storageClass", "supervisorStorage"] as const;
-
 /**
- * Returns the reason and the remediation if a storage setting has changed, which a StatefulSet does not
- * allow. Otherwise returns null.
+ * Checks that the objects keep the volume claim templates of the deployed StatefulSets, which Kubernetes does
+ * not allow to change.
+ *
+ * @throws {VedetteError} if they do not
  */
-export function findStorageChangeBlocker(deployed: Topology, desired: Topology): [string, string] | null {
-  const changedKey = STORAGE_KEYS.find((key) => deployed.kubernetes[key] !== desired.kubernetes[key]);
-  if (changedKey === undefined) return null;
-  return [
-    `the volumes were created with kubernetes.${changedKey}: ${deployed.kubernetes[changedKey] ?? "none"}, and Kubernetes does not allow changing this in a StatefulSet`,
-    `revert the change. To grow an existing volume, edit its PersistentVolumeClaim (\`kubectl edit pvc\`). To apply the setting to future volumes, run \`kubectl delete statefulset --cascade=orphan -l app.kubernetes.io/instance=${deployed.name}\`, which keeps all pods running, then \`vedette up\` with no other change`,
-  ];
+export async function assertStorageUnchanged(
+  operation: KubectlOperation,
+  objects: readonly KubernetesObject[],
+): Promise<void> {
+  const { topology, action } = operation;
+  const output = await operation.run([
+    "get",
+    "statefulsets",
+    "-l",
+    formatLabelSelector(topology),
+    "-o",
+    "json",
+  ]);
+  const desired = objects.filter(({ kind }) => kind === "StatefulSet") as StatefulSet[];
+  const change = findStorageChange((JSON.parse(output) as StatefulSetList).items, desired);
+  if (change === null) return;
+  throw createRefusalError(
+    `${action}: ${change}, and Kubernetes does not allow this in a StatefulSet`,
+    `revert the change. To grow an existing volume, edit its PersistentVolumeClaim (\`kubectl edit pvc\`). To apply the setting to future volumes, run \`kubectl delete statefulset --cascade=orphan -l app.kubernetes.io/instance=${topology.name}\`, which keeps all pods running, then \`vedette up\` with no other change`,
+  );
+}
+
+/** Describes the first difference between the volumes of the deployed and the desired StatefulSets, if any. */
+export function findStorageChange(
+  deployed: readonly StatefulSet[],
+  desired: readonly StatefulSet[],
+): string | null {
+  for (const { metadata, spec } of desired) {
+    const current = deployed.find((each) => each.metadata?.name === metadata?.name);
+    if (current === undefined) continue;
+    const [from, to] = [describeVolumes(current.spec), describeVolumes(spec)];
+    if (from.id !== to.id)
+      return `the volumes of ${metadata?.name} would change from ${from.text} to ${to.text}`;
+  }
+  return null;
+}
+
+function describeVolumes(spec: StatefulSet["spec"]): { id: string; text: string } {
+  const claim = spec?.volumeClaimTemplates?.[0]?.spec;
+  if (claim === undefined) return { id: "", text: "ephemeral storage" };
+  const size = claim.resources?.requests?.["storage"] ?? "";
+  const storageClass = claim.storageClassName ?? "the default StorageClass";
+  // Kubernetes normalizes quantities, for example 1.5Gi to 1536Mi.
+  const [, amount = "", prefix = "", binary] = /^([\d.]+)([kKMGT]?)(i)?$/.exec(size) ?? [];
+  const bytes =
+    Number(amount) * (binary ? 1024 : 1000) ** ["", "K", "M", "G", "T"].indexOf(prefix.toUpperCase());
+  return { id: `${Math.round(bytes)} ${storageClass}`, text: `${size} on ${storageClass}` };
 }
 
 /**
@@ -142,7 +181,6 @@ export async function removeSurplusPods(
   const surplusPods = Array.from({ length: podCount }, (_, index) => `${set}-${index}`).slice(
     redis.nodes.length,
   );
-  // In kubectl 1.20, `kubectl wait --for=delete` fails for a pod that is already gone.
   await kubectl.run(action, ["delete", "pod", "--ignore-not-found", "--timeout=5m", ...surplusPods]);
 }
 
@@ -159,7 +197,7 @@ export interface DeployedImages {
 
 /**
  * The annotation with the previous image. It is on the StatefulSet rather than in a state record, because the
- * supervisor's pod uses the nodes' image and does not start with a broken one.
+ * supervisor's pod needs the nodes' image and does not start with a broken one.
  */
 const PREVIOUS_IMAGE_ANNOTATION = "vedette.io/previous-image";
 

@@ -225,8 +225,8 @@ function waitForExit(child: ReturnType<typeof spawn>, action: string): Promise<n
 }
 
 /**
- * Matches the Kubernetes errors for a pod whose host is unreachable. The second one occurs since kubectl uses
- * WebSockets (1.30).
+ * Matches the Kubernetes errors for a pod whose host is unreachable. kubectl prints the second one
+ * since 1.30.
  */
 const HOST_UNREACHABLE_PATTERN = /error dialing backend|Internal error occurred: error sending request/i;
 

@@ -145,7 +145,7 @@ export class KubernetesApi {
 
 /**
  * A `ContainerShell` that takes the script's standard input as an extra argument. The script must know the
- * input's length, because EOF cannot be signaled before version 5 of the exec protocol (Kubernetes 1.29). Do
+ * input's length, because EOF needs version 5 of the exec protocol, which is off by default before 1.30. Do
  * not pass secrets in `args`, which Kubernetes logs.
  */
 export type PodShell = (

@@ -1,8 +1,7 @@
 import { text } from "node:stream/consumers";
 import { pollUntil } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
-import { POD_NODE, POD_BUNDLE_DIR } from "../../render/kubernetes/pod-paths.ts";
-import { POD_UID_ENV_VAR } from "../../render/kubernetes/supervisor-objects.ts";
+import { POD_NODE, POD_VEDETTE_DIR } from "../../render/kubernetes/pod-paths.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
 import {
@@ -71,7 +70,7 @@ const FAULT_SIGNALS: Partial<Record<ProcessFault, string>> = { kill: "KILL", han
 /** The signal that makes the supervisor restart within its process. */
 export const SUPERVISOR_RESTART_SIGNAL = "SIGUSR2";
 
-const NODE_RUNNER = `sh ${POD_BUNDLE_DIR}/assets/node-runner.sh ${POD_NODE}`;
+const NODE_RUNNER = `sh ${POD_VEDETTE_DIR}/assets/node-runner.sh ${POD_NODE}`;
 
 /** Stops the server in a pod and keeps it stopped. */
 const STOP_SCRIPT = `${NODE_RUNNER} stop "$1" "$2"`;
@@ -141,7 +140,7 @@ export function createKubernetesRuntime(
     effectiveConfig,
     passwords: createPodPasswordRotator(cluster),
     certificates: createCertificateManager(cluster),
-    // The supervisor's pod uses the nodes' image, so its binaries are the nodes' binaries.
+    // An init container copies the binaries from the nodes' image (assets/copy-server.sh).
     binaries: createLocalBinaryProvider(cluster, async (id) => pods.getImage(id)),
     backupHosts: null,
     accessMigration: null,
@@ -152,7 +151,7 @@ export function createKubernetesRuntime(
 
 function openPodCluster(host: ControlHostState, namespace: string): PodCluster {
   const { topology, secrets, paths, clock } = host;
-  const podUid = process.env[POD_UID_ENV_VAR.name] ?? "";
+  const podUid = process.env["VEDETTE_POD"] ?? "";
   const store = new KubernetesClusterStore(topology, paths, clock, new KubernetesApi(namespace), podUid);
   const pods = new ClusterPods(topology, namespace);
   return {

@@ -6,8 +6,11 @@ import { pollUntil, type Clock } from "../../base/clock.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import { createRefusalError } from "../../base/errors.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
-import { buildObjectMetadata } from "../../render/kubernetes/object-helpers.ts";
-import { STATE_CONFIG_MAP_SUFFIX, SUPERVISOR_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
+import {
+  buildObjectMetadata,
+  STATE_CONFIG_MAP_SUFFIX,
+  SUPERVISOR_COMPONENT,
+} from "../../render/kubernetes/object-helpers.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { Lease, LeaseWaitOptions, StateRecord } from "../../state/cluster-store.ts";

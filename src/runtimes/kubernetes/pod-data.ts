@@ -2,7 +2,7 @@ import { createReadStream, createWriteStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import { POD_DATA, POD_NODE, POD_BUNDLE_DIR } from "../../render/kubernetes/pod-paths.ts";
+import { POD_DATA, POD_NODE, POD_VEDETTE_DIR } from "../../render/kubernetes/pod-paths.ts";
 import type { ClusterNode, NodeId } from "../../config/topology.ts";
 import type { DataDiskUsage, FileToInstall, NodeDataFileManager } from "../node-data.ts";
 import type { PodShell } from "./kubernetes-api.ts";
@@ -70,7 +70,7 @@ export function createPodDataFileManager(pods: ClusterPods): NodeDataFileManager
 }
 
 /** Prints the PID if the node's process is running, and nothing otherwise. */
-const PRINT_PID_SCRIPT = `sh ${POD_BUNDLE_DIR}/assets/node-runner.sh ${POD_NODE} pid`;
+const PRINT_PID_SCRIPT = `sh ${POD_VEDETTE_DIR}/assets/node-runner.sh ${POD_NODE} pid`;
 
 /**
  * Writes exactly `$2` bytes of input to a file. The length is needed because EOF cannot be signaled; see

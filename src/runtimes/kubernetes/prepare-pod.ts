@@ -1,12 +1,12 @@
-import { copyFileSync, readdirSync } from "node:fs";
+import { cpSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { renderContainerNodeConf } from "../../render/compose/docker-config-files.ts";
 import {
   BOOTSTRAP_DEADLINE_FILE,
   POD_NODE,
-  POD_BUNDLE_PARTS_DIR,
+  POD_CONFIG_DIR,
   POD_SECRETS_DIR,
-  POD_INIT_BUNDLE_DIR,
+  POD_INIT_SCRIPTS_DIR,
   POD_STATE_DIR,
   TOPOLOGY_FILE,
 } from "../../render/kubernetes/pod-paths.ts";
@@ -35,28 +35,29 @@ import { getStatePaths } from "../../state/state-paths.ts";
 import { parseSentinelOnDiskState } from "../node-records.ts";
 import { hasOutdatedAddresses, rewriteNodeAddresses, withAddressComments } from "../address-rewrite.ts";
 import { getManagedPasswordFile } from "../host/password-rotation-files.ts";
+import { resolvePackageFile } from "../host/package-files.ts";
 import { readSecrets } from "../host/cluster-secrets.ts";
 import { buildUpdatedWorkingConfig, buildWorkingConfigTemplate } from "../working-config.ts";
 
 /**
- * Runs in each pod's init container. Installs the configuration file, the passwords and, for a node, its
- * Redis or Sentinel configuration. Preserves what the server has rewritten.
+ * Runs in each pod's init container. Installs the configuration file, the passwords, the shell scripts and,
+ * for a node, its Redis or Sentinel configuration. Preserves what the server has rewritten.
  *
  * @param podName the pod's name
  */
 export function preparePod(podName: string): void {
   createPrivateDir(POD_STATE_DIR);
   const file = join(POD_STATE_DIR, TOPOLOGY_FILE);
-  replaceFile(file, readText(join(POD_BUNDLE_PARTS_DIR, TOPOLOGY_FILE)) ?? "");
+  replaceFile(file, readText(join(POD_CONFIG_DIR, TOPOLOGY_FILE)) ?? "");
   const { topology } = loadUntrustedTopology(file, POD_STATE_DIR, "kubernetes");
   assertStateFormatSupported(topology, getStatePaths(topology));
   copyMountedPasswordsToStateDir(topology);
+  cpSync(resolvePackageFile("assets"), POD_INIT_SCRIPTS_DIR, { recursive: true });
   const node = listAllNodes(topology).find(
     ({ id }) => getKubernetesObjectName(topology.name, id) === podName,
   );
   if (node !== undefined) return prepareNode(topology, node);
   createPrivateDir(getStatePaths(topology).logs);
-  copyFileSync(process.execPath, join(POD_INIT_BUNDLE_DIR, "node"));
 }
 
 /**
@@ -108,7 +109,7 @@ function prepareNode(topology: Topology, node: ClusterNode): void {
   replaceFile(join(POD_NODE, "secret"), secrets.passwords?.operator ?? "");
   replaceFile(
     join(POD_NODE, BOOTSTRAP_DEADLINE_FILE),
-    readText(join(POD_BUNDLE_PARTS_DIR, BOOTSTRAP_DEADLINE_FILE)) ?? "",
+    readText(join(POD_CONFIG_DIR, BOOTSTRAP_DEADLINE_FILE)) ?? "",
   );
 }
 

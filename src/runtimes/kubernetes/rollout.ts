@@ -1,5 +1,5 @@
 import type { Deployment, StatefulSet } from "kubernetes-types/apps/v1.d.ts";
-import type { ContainerStatus, Pod } from "kubernetes-types/core/v1.d.ts";
+import type { ContainerStatus, Event, Pod } from "kubernetes-types/core/v1.d.ts";
 
 /** The rollout status of a cluster's pods. */
 export interface RolloutStatus {
@@ -18,6 +18,8 @@ export interface RolloutStatus {
    * them is safe.
    */
   outdated: string[];
+  /** The names of the StatefulSets and Deployments that have fewer pods than desired. */
+  incomplete: string[];
 }
 
 /**
@@ -36,7 +38,9 @@ export function computeRolloutStatus(items: readonly (StatefulSet | Deployment |
     const isUpdated = status?.updatedReplicas === desired || hasNoPendingUpdate(workload);
     const [ready, existing] = [status?.readyReplicas ?? 0, status?.replicas ?? 0];
     return {
+      name: metadata?.name ?? "",
       desired,
+      existing,
       ready,
       done: isObserved && isUpdated && ready === desired && existing === desired,
     };
@@ -50,6 +54,7 @@ export function computeRolloutStatus(items: readonly (StatefulSet | Deployment |
       const problem = findPodProblem(pod);
       return problem === null ? [] : [`${pod.metadata?.name}: ${problem}`];
     }),
+    incomplete: counts.filter(({ existing, desired }) => existing < desired).map(({ name }) => name),
     outdated: pods.flatMap((pod) => {
       const { name = "", labels = {}, ownerReferences = [] } = pod.metadata ?? {};
       const set = sets.find(({ metadata }) => ownerReferences.some((owner) => owner.name === metadata?.name));
@@ -57,6 +62,39 @@ export function computeRolloutStatus(items: readonly (StatefulSet | Deployment |
       return isOld && findPodProblem(pod) !== null ? [name] : [];
     }),
   };
+}
+
+/** How long a `FailedCreate` event counts as current, in ms. Kubernetes repeats it with a growing delay. */
+const CREATE_FAILURE_MAX_AGE_MS = 10 * 60_000;
+
+/**
+ * Returns the latest reason why each workload could not create a pod or claim, prefixed with its name.
+ *
+ * @param events the `FailedCreate` events of the namespace
+ * @param workloads the names of StatefulSets and Deployments
+ * @param now Unix ms
+ */
+export function describeCreateFailures(
+  events: readonly Event[],
+  workloads: readonly string[],
+  now: number,
+): string[] {
+  const getTime = ({ lastTimestamp }: Event) => Date.parse(lastTimestamp ?? "");
+  const newestFirst = events
+    .filter((event) => now - getTime(event) < CREATE_FAILURE_MAX_AGE_MS)
+    .toSorted((a, b) => getTime(b) - getTime(a));
+  return workloads.flatMap((workload) => {
+    // The events of a Deployment belong to its ReplicaSet, whose name has a hash as its suffix.
+    const event = newestFirst.find(
+      ({ involvedObject: { kind, name = "" } }) =>
+        (kind === "ReplicaSet" ? name.replace(/-\w+$/, "") : name) === workload,
+    );
+    // Omit the object's name, which is random for the pods of a Deployment.
+    const reason = event?.message?.replace(/^.*? is forbidden: /, "");
+    return reason === undefined
+      ? []
+      : [`${workload}: Kubernetes refuses to create a pod or claim: ${reason}`];
+  });
 }
 
 /**
@@ -88,5 +126,8 @@ function findPodProblem({ status }: Pod): string | null {
   });
   if (stuck === undefined) return null;
   const { reason = "", message } = stuck.state?.waiting ?? {};
-  return /Image/.test(reason) ? `cannot pull image ${stuck.image}` : `${stuck.name}: ${message ?? reason}`;
+  if (/Image/.test(reason)) return `cannot pull image ${stuck.image}`;
+  // The termination message is the end of the container's log, whereas `message` only describes the backoff.
+  const lastLine = stuck.lastState?.terminated?.message?.trim().split("\n").at(-1);
+  return `${stuck.name}: ${lastLine ?? message ?? reason}`;
 }

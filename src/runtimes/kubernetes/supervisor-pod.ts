@@ -1,5 +1,5 @@
-import { POD_BUNDLE_DIR, POD_STATE_DIR, TOPOLOGY_FILE } from "../../render/kubernetes/pod-paths.ts";
-import { SUPERVISOR_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
+import { POD_VEDETTE_DIR, POD_STATE_DIR, TOPOLOGY_FILE } from "../../render/kubernetes/pod-paths.ts";
+import { SUPERVISOR_COMPONENT } from "../../render/kubernetes/object-helpers.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import { Kubectl, type KubectlResult } from "./kubectl.ts";
@@ -49,7 +49,7 @@ export function buildPodExecArgs(
   wrapper: readonly string[] = [],
   { name, container } = { name: getSupervisorPodName(topology), container: SUPERVISOR_COMPONENT },
 ): string[] {
-  const command = [`${POD_BUNDLE_DIR}/node`, `${POD_BUNDLE_DIR}/dist/vedette.js`];
+  const command = ["node", `${POD_VEDETTE_DIR}/dist/vedette.js`];
   const clusterArgs = ["-f", `${POD_STATE_DIR}/${TOPOLOGY_FILE}`, "--runtime", "kubernetes"];
   const targetArgs = [name, "--container", container, "--", ...wrapper];
   return ["exec", "--stdin", ...terminalArgs, ...targetArgs, ...command, ...clusterArgs, ...argv];

@@ -1,0 +1,650 @@
+# Generated from src/render/monitoring. To regenerate: make test-unit ARGS="test/chart -u"
+recordingRules:
+  - record: redis:is_master
+    expr: |-
+      max by (cluster, instance) (redis_instance_info{job="redis", role="master"})
+      or max by (cluster, instance) (redis_instance_info{job="redis", role="slave"}) * 0
+  - record: redis:node_up
+    expr: |-
+      redis_up{job=~"redis|redis-sentinel"}
+      or (up{job=~"redis|redis-sentinel"} == 0) + on (cluster, instance) group_left ()
+        max by (cluster, instance) (label_replace(vedette_node_up{job="vedette"}, "instance", "$1", "node", "(.+)"))
+      or (up{job=~"redis|redis-sentinel"} == 0 and scrape_duration_seconds{job=~"redis|redis-sentinel"} > 4.5)
+  - record: cluster:redis_write_failure:info
+    expr: |-
+      group by (cluster, namespace, node, cause) (vedette_write_failure{job="vedette"}
+      or label_replace((label_replace(irate(redis_errors_total{job="redis", err="OOM"}[1m]) > 0, "cause", "maxmemory", "", ""))
+      and on (cluster, instance) redis:is_master == 1, "node", "$1", "instance", "(.+)")
+      or ((label_replace((label_replace(redis_memory_used_bytes{job="redis"} - redis_mem_not_counted_for_eviction_bytes > (redis_memory_max_bytes > 0) and on (cluster, instance) redis_instance_info{maxmemory_policy="noeviction"}, "cause", "maxmemory", "", "")
+      or label_replace(irate(redis_errors_total{job="redis", err="NOREPLICAS"}[1m]) > 0, "cause", "min-replicas", "", "")
+      or label_replace(irate(redis_errors_total{job="redis", err="MISCONF"}[1m]) > 0 or redis_aof_last_write_status{job="redis"} == 0, "cause", "persistence", "", ""))
+      and on (cluster, instance) redis:is_master == 1, "node", "$1", "instance", "(.+)")
+      or label_replace(group by (cluster, namespace) (up{job="redis"})
+      unless on (cluster) redis:is_master == 1
+      unless on (cluster) (up{job="redis"} == 0 and on (cluster) redis_sentinel_master_status{job="redis-sentinel"} == 1)
+      unless on (cluster) vedette_available{job="vedette", check="writes"} == 1, "cause", "no-master", "", ""))
+      unless on (cluster) vedette_available{job="vedette", check="writes"}))
+  - record: cluster:redis_masters:count
+    expr: sum by (cluster) (redis:is_master)
+  - record: cluster:redis_replicas:desired
+    expr: |-
+      (sum by (cluster) (max by (cluster, node) (vedette_node_desired_up{job="vedette", kind="redis"}))
+        or count by (cluster) (up{job="redis"})) - 1
+  - record: cluster:redis_sentinels:desired
+    expr: |-
+      (sum by (cluster) (max by (cluster, node) (vedette_node_desired_up{job="vedette", kind="sentinel"}))
+        or count by (cluster) (up{job="redis-sentinel"}))
+  - record: redis:replication_lag_bytes
+    expr: |-
+      clamp_min(redis_master_repl_offset{job="redis"} - on (cluster, instance) group_right ()
+        redis_connected_slave_offset_bytes{job="redis"}, 0)
+  - record: redis:replication_lag_seconds
+    expr: redis_connected_slave_lag_seconds{job="redis"}
+  - record: redis:memory_used:ratio
+    expr: redis_memory_used_bytes{job="redis"} / (redis_memory_max_bytes{job="redis"} > 0)
+  - record: redis:keyspace_lookups:rate5m
+    expr: rate(redis_keyspace_hits_total{job="redis"}[5m]) + rate(redis_keyspace_misses_total{job="redis"}[5m])
+  - record: redis:keyspace_hits:ratio_rate5m
+    expr: rate(redis_keyspace_hits_total{job="redis"}[5m]) / (redis:keyspace_lookups:rate5m > 0)
+  - record: cluster:redis_keyspace_hits:ratio_rate5m
+    expr: sum by (cluster) (rate(redis_keyspace_hits_total{job="redis"}[5m])) / (sum by (cluster) (redis:keyspace_lookups:rate5m) > 0)
+  - record: redis:client_commands:rate1m
+    expr: |-
+      (rate(redis_commands_processed_total{job="redis"}[1m]) and on (cluster, instance) redis:is_master == 1)
+      or (sum by (cluster, instance, job) (rate(redis_commands_total{job="redis", cmd!~"append|bitfield|bitop|blmove|blmpop|blpop|brpop|brpoplpush|bzmpop|bzpopmax|bzpopmin|copy|decr|decrby|del|expire|expireat|flushall|flushdb|function\\|delete|function\\|flush|function\\|load|function\\|restore|geoadd|georadius|georadiusbymember|geosearchstore|getdel|getex|getset|hdel|hincrby|hincrbyfloat|hmset|hset|hsetnx|incr|incrby|incrbyfloat|linsert|lmove|lmpop|lpop|lpush|lpushx|lrem|lset|ltrim|migrate|move|mset|msetnx|persist|pexpire|pexpireat|pfadd|pfdebug|pfmerge|psetex|rename|renamenx|restore|restore-asking|rpop|rpoplpush|rpush|rpushx|sadd|sdiffstore|set|setbit|setex|setnx|setrange|sinterstore|smove|sort|spop|srem|sunionstore|swapdb|unlink|xack|xadd|xautoclaim|xclaim|xdel|xgroup\\|create|xgroup\\|createconsumer|xgroup\\|delconsumer|xgroup\\|destroy|xgroup\\|setid|xreadgroup|xsetid|xtrim|zadd|zdiffstore|zincrby|zinterstore|zmpop|zpopmax|zpopmin|zrangestore|zrem|zremrangebylex|zremrangebyrank|zremrangebyscore|zunionstore|multi|exec|select|ping|replconf|replconf\\|getack|publish|spublish|script\\|flush"}[1m]))
+        and on (cluster, instance) redis:is_master == 0)
+  - record: cluster:redis_client_commands:rate1m
+    expr: sum by (cluster) (redis:client_commands:rate1m)
+alerts:
+  - rule:
+      alert: RedisWritesFailing
+      expr: group by (cluster, namespace) (cluster:redis_write_failure:info)
+      for: 10s
+      labels:
+        severity: critical
+      annotations:
+        summary: 'Writes to {{ $labels.cluster }} are failing{{ with printf "cluster:redis_write_failure:info{cluster=%q}" $labels.cluster | query }}{{ $node := . | first | label "node" }}{{ $cause := . | first | label "cause" }}: {{ if eq $cause "no-master" }}no node is master{{ end }}{{ if eq $cause "down" }}the master {{ $node }} is down{{ end }}{{ if eq $cause "unresponsive" }}the master {{ $node }} is not responding{{ end }}{{ if eq $cause "maxmemory" }}{{ $node }} has reached maxmemory{{ range printf "redis_memory_max_bytes{cluster=%q, instance=%q} > 0" $labels.cluster $node | query }} ({{ .Value | humanize1024 }}B){{ end }}{{ end }}{{ if eq $cause "min-replicas" }}{{ $node }} has fewer replicas in sync than min-replicas-to-write requires{{ end }}{{ if eq $cause "persistence" }}{{ $node }} cannot write to disk{{ end }}{{ if eq $cause "read-only" }}{{ $node }} has become a replica{{ end }}{{ if eq $cause "loading" }}{{ $node }} is still loading its data set{{ end }}{{ if eq $cause "busy" }}{{ $node }} is busy running a script{{ end }}{{ end }}'
+        description: The master rejects writes or does not respond, and no failover has restored them. Run `vedette status` to see the cause and how to fix it.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisWritesFailing"
+  - rule:
+      alert: RedisNoMaster
+      expr: |-
+        group by (cluster, namespace) (up{job="redis"})
+        unless on (cluster) redis:is_master == 1
+        unless on (cluster) (up{job="redis"} == 0 and on (cluster) redis_sentinel_master_status{job="redis-sentinel"} == 1)
+        unless on (cluster) vedette_available{job="vedette", check="writes"} == 1
+      for: 30s
+      labels:
+        severity: critical
+      annotations:
+        summary: "{{ $labels.cluster }} has no master and does not accept writes"
+        description: No reachable node reports the master role, and the Sentinels have not promoted a replica. Run `vedette status` to see what prevents the failover.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisNoMaster"
+  - rule:
+      alert: RedisMultipleMasters
+      expr: count by (cluster, namespace) (redis_instance_info{job="redis", role="master"}) > 1
+      for: 30s
+      labels:
+        severity: critical
+      annotations:
+        summary: "{{ $labels.cluster }} has {{ $value }} masters: writes to all but one of them will be lost"
+        description: More than one node has reported the master role for longer than a failover takes. The Sentinels demote the old master as soon as they can reach it. Run `vedette sentinel-status`.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisMultipleMasters"
+  - rule:
+      alert: RedisSentinelQuorumLost
+      expr: |-
+        max by (cluster, namespace) (redis_sentinel_master_ckquorum_status{job="redis-sentinel"}) == 0
+        or (sum by (cluster, namespace) (redis:node_up{job="redis-sentinel"}) < ${majority}
+          unless on (cluster) redis_sentinel_master_ckquorum_status{job="redis-sentinel"} == 1)
+      for: 30s
+      labels:
+        severity: critical
+      annotations:
+        summary: "failover of {{ $labels.cluster }} is unavailable: the Sentinels have lost quorum"
+        description: Too few Sentinels can reach each other. The master keeps serving clients, but if it fails, the Sentinels cannot promote a replica. Run `vedette status` to see which Sentinels to start or restart.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisSentinelQuorumLost"
+  - rule:
+      alert: RedisSentinelsDisagree
+      expr: count by (cluster) (count by (cluster, master_address) (redis_sentinel_master_status{job="redis-sentinel"})) > 1
+      for: 30s
+      labels:
+        severity: critical
+      annotations:
+        summary: the Sentinels of {{ $labels.cluster }} report {{ $value }} different masters
+        description: Clients that query different Sentinels write to different nodes. This is normal for a short time during a master change. If it persists, run `vedette sentinel-status`.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisSentinelsDisagree"
+  - rule:
+      alert: RedisPersistenceFailing
+      expr: |-
+        redis_rdb_last_bgsave_status{job="redis"} == 0
+        or redis_aof_last_write_status{job="redis"} == 0
+        or redis_aof_last_bgrewrite_status{job="redis"} == 0
+      for: 30s
+      labels:
+        severity: critical
+        node: "{{ $labels.instance }}"
+      annotations:
+        summary: "{{ $labels.instance }} of {{ $labels.cluster }} cannot write to disk"
+        description: The last RDB save, AOF rewrite or AOF write failed, so a restart would lose the data that was not persisted. A master rejects writes after a failed AOF write and, by default, after a failed RDB save, but not after a failed AOF rewrite. Check for a full disk, then run `vedette logs NODE`.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisPersistenceFailing"
+  - rule:
+      alert: RedisHostDown
+      expr: |-
+        group by (cluster, namespace, host) (up{job="vedette", host!=""} == 0
+        and on (cluster, host) redis:node_up{job="redis-sentinel"} == 0)
+      for: 45s
+      labels:
+        severity: warning
+      annotations:
+        summary: host {{ $labels.host }} of {{ $labels.cluster }} is not responding
+        description: The host is down or cut off from the network. If it ran the master, a replica should have been promoted. Run `vedette status`, and bring the host back or replace it before a second host fails.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisHostDown"
+  - rule:
+      alert: RedisNodeDown
+      expr: |-
+        redis:node_up{job="redis"} == 0
+        unless on (cluster, instance) label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")
+      for: 1m
+      labels:
+        severity: warning
+        node: "{{ $labels.instance }}"
+      annotations:
+        summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding"
+        description: The node is down, frozen or unreachable. If the node was the master, a replica should have been promoted. Run `vedette status`. The supervisor keeps trying to restart a node that exits repeatedly; run `vedette start NODE` to retry immediately.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisNodeDown"
+  - rule:
+      alert: RedisSentinelDown
+      expr: |-
+        redis:node_up{job="redis-sentinel"} == 0
+        unless on (cluster, instance) label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")
+      for: 1m
+      labels:
+        severity: warning
+        node: "{{ $labels.instance }}"
+      annotations:
+        summary: "{{ $labels.instance }} of {{ $labels.cluster }} is not responding"
+        description: One fewer Sentinel is available for the failover quorum. Run `vedette start NODE`, or `vedette restart NODE` if it is frozen, before a second Sentinel fails.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisSentinelDown"
+  - rule:
+      alert: RedisExporterDown
+      expr: |-
+        up{job=~"redis|redis-sentinel"} == 0 unless on (cluster, instance) redis:node_up == 0
+        unless on (cluster, host) up{job="vedette", host!=""} == 0
+      for: 1m
+      labels:
+        severity: warning
+      annotations:
+        summary: the exporter of {{ $labels.instance }} ({{ $labels.cluster }}) is not responding
+        description: The node's metrics are missing until its exporter is back. Check `vedette ps`, and run `vedette up` to start the missing processes.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisExporterDown"
+  - rule:
+      alert: RedisReplicaLinkDown
+      expr: redis_master_link_up{job="redis"} == 0
+      for: 1m
+      labels:
+        severity: warning
+        node: "{{ $labels.instance }}"
+      annotations:
+        summary: replica {{ $labels.instance }} of {{ $labels.cluster }} is disconnected from its master
+        description: The replica serves stale data and cannot be promoted. Run `vedette logs NODE` to see why it does not sync. Common causes are a wrong password, a network problem, a full disk, or a replication backlog on the master that is too small.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisReplicaLinkDown"
+    requiresReplicas: true
+  - rule:
+      alert: RedisReplicasMissing
+      expr: |-
+        (redis_connected_slaves{job="redis"} < on (cluster) group_left () cluster:redis_replicas:desired)
+        and on (cluster, instance) redis:is_master == 1
+      for: 2m
+      labels:
+        severity: warning
+      annotations:
+        summary: the master of {{ $labels.cluster }} has only {{ $value }} connected replicas
+        description: Fewer replicas are connected to the master than should be running. A disconnected replica has no measurable lag, so this alert fires instead of the replication lag alert.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisReplicasMissing"
+    requiresReplicas: true
+  - rule:
+      alert: RedisReplicationLag
+      expr: redis:replication_lag_bytes > ${threshold}
+      for: 2m
+      labels:
+        severity: warning
+        node: "{{ $labels.replica }}"
+      annotations:
+        summary: "{{ $labels.replica }} of {{ $labels.cluster }} is {{ $value | humanize1024 }}B behind its master"
+        description: If the master fails now, this much data could be lost. Writes arrive faster than the network or the replica's disk can handle them.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisReplicationLag"
+    threshold: 10000000
+    requiresReplicas: true
+  - rule:
+      alert: RedisReplicaUnresponsive
+      expr: redis:replication_lag_seconds > ${threshold}
+      for: 1m
+      labels:
+        severity: warning
+        node: "{{ $labels.replica }}"
+      annotations:
+        summary: "{{ $labels.replica }} of {{ $labels.cluster }} has not acknowledged replication for {{ $value | humanizeDuration }}"
+        description: The replica is connected but sends no acknowledgments. Either it is blocked (swapping, a slow disk, a long-running script) or the network is dropping packets.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisReplicaUnresponsive"
+    threshold: 10
+    requiresReplicas: true
+  - rule:
+      alert: RedisFullResyncs
+      expr: increase(redis_replica_resyncs_full{job="redis"}[15m]) > ${threshold} * ${replicas}
+      for: 0ms
+      labels:
+        severity: warning
+      annotations:
+        summary: replicas of {{ $labels.instance }} ({{ $labels.cluster }}) repeatedly need a full resync
+        description: Replicas lose their connection to the master, and the writes they missed are no longer in the replication backlog. Increase `repl-backlog-size`. If the log mentions the output buffer limit, also increase `client-output-buffer-limit replica`.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisFullResyncs"
+    threshold: 2
+    requiresReplicas: true
+  - rule:
+      alert: RedisReplicaLinkFlapping
+      expr: increase(redis_replica_partial_resync_accepted{job="redis"}[15m]) > ${threshold} * ${replicas}
+      for: 0ms
+      labels:
+        severity: warning
+      annotations:
+        summary: replicas of {{ $labels.instance }} ({{ $labels.cluster }}) repeatedly lose their replication link
+        description: The replicas catch up each time, so status checks show no problem, but a failover during a disconnect loses writes. The network or a host is failing intermittently. The replicas' logs show when the link was lost.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisReplicaLinkFlapping"
+    threshold: 2
+    requiresReplicas: true
+  - rule:
+      alert: RedisSentinelPeersLost
+      expr: |-
+        redis_sentinel_master_ok_sentinels{job="redis-sentinel"}
+        < on (cluster) group_left () cluster:redis_sentinels:desired
+      for: 2m
+      labels:
+        severity: warning
+      annotations:
+        summary: "{{ $labels.instance }} of {{ $labels.cluster }} can reach only {{ $value }} Sentinels"
+        description: The count includes this Sentinel. The other Sentinels are down, or this one cannot reach them. Run `vedette sentinel-status`.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisSentinelPeersLost"
+  - rule:
+      alert: RedisMemoryHigh
+      expr: redis:memory_used:ratio > ${threshold}
+      for: 5m
+      labels:
+        severity: warning
+      annotations:
+        summary: "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxmemory"
+        description: At maxmemory, the node evicts keys or rejects writes, depending on `maxmemory-policy`. Increase `maxmemory`, shorten TTLs, or run `vedette info NODE` to find out what is growing.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisMemoryHigh"
+    threshold: 0.9
+  - rule:
+      alert: RedisEvicting
+      expr: rate(redis_evicted_keys_total{job="redis"}[5m]) > 0
+      for: 5m
+      labels:
+        severity: warning
+      annotations:
+        summary: "{{ $labels.instance }} of {{ $labels.cluster }} is evicting {{ $value | humanize }} keys per second"
+        description: "The node has reached maxmemory and is evicting keys. For a data store, this is data loss. For a cache, it is expected: disable this alert with `monitoring.alerts.RedisEvicting: off`."
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisEvicting"
+  - rule:
+      alert: RedisLowHitRate
+      expr: redis:keyspace_hits:ratio_rate5m < ${threshold} and redis:keyspace_lookups:rate5m > 10
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: "{{ $labels.instance }} of {{ $labels.cluster }} has a hit rate of {{ $value | humanizePercentage }}"
+        description: If this is a cache, it is too small, or the requested keys expire too early or were never stored. The alert is ignored at 10 or fewer lookups per second.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisLowHitRate"
+    threshold: 0.8
+  - rule:
+      alert: RedisClientsHigh
+      expr: |-
+        max by (cluster, instance) (redis_connected_clients{job="redis"})
+        / max by (cluster, instance) (redis_config_maxclients{job="redis"} or label_replace(vedette_max_clients{job="vedette"}, "instance", "$1", "node", "(.+)")) > ${threshold}
+      for: 5m
+      labels:
+        severity: warning
+      annotations:
+        summary: "{{ $labels.instance }} of {{ $labels.cluster }} is using {{ $value | humanizePercentage }} of maxclients"
+        description: At maxclients, the node rejects new connections, including those from Sentinels. A client may be leaking connections, or connection pools may be too large.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisClientsHigh"
+    threshold: 0.8
+  - rule:
+      alert: RedisClientsRejected
+      expr: increase(redis_rejected_connections_total{job="redis"}[5m]) > 0
+      for: 0ms
+      labels:
+        severity: warning
+      annotations:
+        summary: "{{ $labels.instance }} of {{ $labels.cluster }} is rejecting connections"
+        description: The node has reached maxclients. Run `CLIENT LIST` to see which clients hold the connections. While no connection slot is free, the exporter is also rejected, and RedisNodeDown fires instead.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisClientsRejected"
+  - rule:
+      alert: RedisFailoverHappened
+      expr: |-
+        max by (cluster) (sum by (cluster, host) (increase(vedette_failovers_total{job="vedette"}[10m]))) > 0
+        or max by (cluster) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="failover"}) < 600
+        or (max by (cluster) (changes(redis_sentinel_master_config_epoch{job="redis-sentinel"}[10m])) > 0
+          or count by (cluster) (count by (cluster, master_address) (count_over_time(redis_sentinel_master_status{job="redis-sentinel"}[10m]))) > 1)
+          unless on (cluster) up{job="vedette"} == 1
+      for: 30s
+      labels:
+        severity: info
+      annotations:
+        summary: "{{ $labels.cluster }} had an unplanned failover"
+        description: The previous master failed and the Sentinels promoted a replica. No action is needed to restore service. Run `vedette history` to find the cause.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisFailoverHappened"
+  - rule:
+      alert: RedisFailoverStorm
+      expr: round(max by (cluster) (sum by (cluster, host) (increase(vedette_failovers_total{job="vedette"}[1h])))) >= ${threshold}
+      for: 0ms
+      labels:
+        severity: critical
+      annotations:
+        summary: "{{ $labels.cluster }} has failed over {{ $value }} times"
+        description: Each failover briefly interrupts clients and can lose writes. The hosts may be overloaded, the network may be unstable, or the Sentinel down-after timeout may be too short for this environment.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisFailoverStorm"
+    threshold: 3
+  - rule:
+      alert: RedisNodeRestarted
+      expr: |-
+        redis_uptime_in_seconds < 300
+        and redis_uptime_in_seconds < max_over_time(redis_uptime_in_seconds[1h])
+      for: 0ms
+      labels:
+        severity: info
+      annotations:
+        summary: "{{ $labels.instance }} of {{ $labels.cluster }} was restarted"
+        description: The node's process exited and was started again. Run `vedette history` to see why it exited and what started it.
+        runbook_url: "{{ $externalURL }}/alerts?search=RedisNodeRestarted"
+  - rule:
+      alert: VedetteWritesDropped
+      expr: max by (cluster, node) (vedette_findings{job="vedette", code="WRITES_DROPPED"}) > 0
+      for: 0ms
+      labels:
+        severity: warning
+      annotations:
+        summary: "{{ $labels.cluster }}: a failover dropped writes that {{ $labels.node }} had acknowledged"
+        description: The old master accepted writes that never reached the new master. Run `vedette lost-writes` to see whether they were saved and can be replayed.
+        runbook_url: "{{ $externalURL }}/alerts?search=VedetteWritesDropped"
+  - rule:
+      alert: VedetteKeyCountDrop
+      expr: max by (cluster) (vedette_findings{job="vedette", severity="warning", code="KEY_COUNT_DROP"}) > 0
+      for: 0ms
+      labels:
+        severity: warning
+      annotations:
+        summary: "{{ $labels.cluster }}: the key count has dropped sharply since the last backup"
+        description: Most keys were deleted before they expired. Likely causes are a `FLUSHALL`, a script, or an application that connected to the wrong server. The backup that contains the keys is pinned until an operator releases it. Run `vedette status` to see its name.
+        runbook_url: "{{ $externalURL }}/alerts?search=VedetteKeyCountDrop"
+  - rule:
+      alert: VedetteBackupFailed
+      expr: max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|PRUNE_FAILED|ARCHIVE_BEHIND|DRILL_FAILED"}) > 0
+      for: 1m
+      labels:
+        severity: warning
+      annotations:
+        summary: "{{ $labels.cluster }}: a backup, pruning, archiving or a restore drill is failing"
+        description: A restore now could lose more data than planned. Run `vedette status` to see the cause. Run `vedette backup` to create a backup now, or `vedette backup archive` to update the archive.
+        runbook_url: "{{ $externalURL }}/alerts?search=VedetteBackupFailed"
+  - rule:
+      alert: VedetteBackupOld
+      expr: |-
+        time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"}) > 2 * max by (cluster) (vedette_backup_period_seconds{job="vedette"})
+        or time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"}) > ${threshold} unless on (cluster) max by (cluster) (vedette_backup_period_seconds{job="vedette"})
+        or max by (cluster) (max_over_time(up{job="vedette"}[1h] offset ${threshold}s)) unless on (cluster) max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"})
+      for: 5m
+      labels:
+        severity: warning
+      annotations:
+        summary: "{{ $labels.cluster }} has no recent successful backup"
+        description: The last backup is older than two schedule periods, or there is no schedule and no recent manual backup. Data that is deleted by mistake cannot be recovered from replicas, because they delete it too. Run `vedette backup` to create a backup now, and set `backup.schedule` in `vedette.yaml` for regular backups.
+        runbook_url: "{{ $externalURL }}/alerts?search=VedetteBackupOld"
+    threshold: 604800
+    cacheExpr: time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"}) > 2 * max by (cluster) (vedette_backup_period_seconds{job="vedette"})
+  - rule:
+      alert: VedetteMemoryLow
+      expr: |-
+        min by (cluster, host) (vedette_host_memory_available_bytes{job="vedette"}
+          / vedette_host_memory_total_bytes{job="vedette"}) < ${threshold}
+      for: 5m
+      labels:
+        severity: warning
+      annotations:
+        summary: the host {{ with $labels.host }}{{ . }} {{ end }}of {{ $labels.cluster }} has only {{ $value | humanizePercentage }} of its memory available
+        description: When memory runs out, saves fail and then the kernel kills the largest process, which is often the master. Run `vedette ps` to see the memory usage of each process. The cause may be a process outside the cluster.
+        runbook_url: "{{ $externalURL }}/alerts?search=VedetteMemoryLow"
+    threshold: 0.1
+  - rule:
+      alert: VedetteCertificateExpires
+      expr: max by (cluster, node) (vedette_findings{job="vedette", code="CERTIFICATE_EXPIRES"}) > 0
+      for: 1m
+      labels:
+        severity: warning
+      annotations:
+        summary: the certificate of {{ $labels.node }} in {{ $labels.cluster }} expires soon
+        description: After it expires, clients, replicas and Sentinels can no longer connect. Run `vedette certs renew` to renew the certificates while the cluster is running.
+        runbook_url: "{{ $externalURL }}/alerts?search=VedetteCertificateExpires"
+  - rule:
+      alert: VedetteAlertsUndelivered
+      expr: max by (cluster) (vedette_findings{job="vedette", code="ALERTS_UNDELIVERED"}) > 0
+      for: 0ms
+      labels:
+        severity: warning
+      annotations:
+        summary: alerts for {{ $labels.cluster }} are not reaching all receivers
+        description: Alertmanager could not deliver a notification. Run `vedette status` to see the receiver and the error, and `vedette alerts --test` to test all receivers.
+        runbook_url: "{{ $externalURL }}/alerts?search=VedetteAlertsUndelivered"
+  - rule:
+      alert: VedetteSupervisorDown
+      expr: up{job="vedette"} == 0
+      for: 1m
+      labels:
+        severity: warning
+      annotations:
+        summary: the supervisor of {{ $labels.cluster }}{{ with $labels.host }} on {{ . }}{{ end }} is not responding
+        description: The cluster keeps running and Sentinel still performs failovers with its own timing, but processes that exit are not restarted. Run `vedette up` to start the supervisor.
+        runbook_url: "{{ $externalURL }}/alerts?search=VedetteSupervisorDown"
+  - rule:
+      alert: VedetteFindingError
+      expr: max by (cluster, namespace, code, node) (vedette_findings{job="vedette", severity="error"}) > 0
+      for: 2m
+      labels:
+        severity: critical
+      annotations:
+        summary: "{{ $labels.cluster }}: {{ $labels.code }} {{ $labels.node }}"
+        description: The supervisor reports a finding with severity error. Run `vedette status` to see the details and how to fix it.
+        runbook_url: "{{ $externalURL }}/alerts?search=VedetteFindingError"
+  - rule:
+      alert: VedetteNodeStopped
+      expr: max by (cluster, node) (vedette_node_desired_up{job="vedette"}) == 0
+      for: 1m
+      labels:
+        severity: info
+      annotations:
+        summary: "{{ $labels.node }} in {{ $labels.cluster }} was stopped by an operator"
+        description: This alert does not page. The node stays stopped until you run `vedette start NODE` or `vedette up`. Until then, the cluster tolerates fewer failures.
+        runbook_url: "{{ $externalURL }}/alerts?search=VedetteNodeStopped"
+  - rule:
+      alert: VedetteMasterMoved
+      expr: max by (cluster, from, to) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="switchover"}) < 600
+      for: 0ms
+      labels:
+        severity: info
+      annotations:
+        summary: an operator moved the master of {{ $labels.cluster }} from {{ $labels.from }} to {{ $labels.to }}
+        description: An operator ran a switchover or stopped the master node. Run `vedette history` to see all master changes and who requested them.
+        runbook_url: "{{ $externalURL }}/alerts?search=VedetteMasterMoved"
+testAlert:
+  alert: VedetteTest
+  expr: vedette_test_alert{job="vedette"} == 1
+  labels:
+    severity: info
+  annotations:
+    summary: "test alert for {{ $labels.cluster }}: alert delivery works"
+    description: An operator ran `vedette alerts --test`. No action is required.
+    runbook_url: "{{ $externalURL }}/alerts?search=VedetteTest"
+inhibitRules:
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisWritesFailing
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisNoMaster|RedisSentinelQuorumLost|RedisPersistenceFailing|RedisMemoryHigh
+    equal:
+      - cluster
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisWritesFailing|RedisNoMaster
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisHostDown|RedisNodeDown|RedisReplicaLinkDown|RedisReplicasMissing|RedisReplicationLag|RedisReplicaUnresponsive|RedisSentinelDown|RedisSentinelPeersLost|RedisExporterDown|VedetteSupervisorDown
+    equal:
+      - cluster
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisWritesFailing|RedisNoMaster
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: VedetteFindingError
+      - name: code
+        matchType: =~
+        value: NODE_UNREACHABLE|NODE_CRASH_LOOP|MASTER_DOWN|NO_QUORUM|NO_MASTER|SENTINELS_UNRESPONSIVE|SAVE_FAILING|AOF_FAILING|ALL_DOWN|NOT_STARTED|MASTER_IS_REPLICA|MASTER_FENCED|TOO_FEW_REPLICAS|NODE_LOADING|MEMORY_HIGH|TRACKING_TABLE_LARGE
+    equal:
+      - cluster
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisSentinelQuorumLost
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisSentinelDown
+    equal:
+      - cluster
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisSentinelQuorumLost
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: VedetteFindingError
+      - name: code
+        matchType: =~
+        value: NO_QUORUM|NO_MASTER|SENTINELS_UNRESPONSIVE
+    equal:
+      - cluster
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisSentinelQuorumLost|RedisSentinelDown
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisSentinelPeersLost
+    equal:
+      - cluster
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisHostDown
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisNodeDown|RedisSentinelDown|VedetteSupervisorDown
+    equal:
+      - cluster
+      - host
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisHostDown|RedisWritesFailing|RedisNoMaster
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: VedetteFindingError
+      - name: code
+        matchType: =~
+        value: HOST_UNREACHABLE
+    equal:
+      - cluster
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisNodeDown|RedisSentinelDown
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: VedetteFindingError
+      - name: code
+        matchType: =~
+        value: NODE_UNREACHABLE|NODE_CRASH_LOOP|MASTER_DOWN|NODE_AUTH|SENTINEL_AUTH|CLIENT_LIMIT_REACHED
+    equal:
+      - cluster
+      - node
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisNodeDown
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisReplicationLag|RedisReplicaUnresponsive
+    equal:
+      - cluster
+      - node
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisNodeDown|RedisReplicaLinkDown
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisReplicasMissing
+    equal:
+      - cluster
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisPersistenceFailing
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: VedetteFindingError
+      - name: code
+        matchType: =~
+        value: SAVE_FAILING|AOF_FAILING
+    equal:
+      - cluster
+      - node
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisPersistenceFailing
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisReplicaLinkDown
+    equal:
+      - cluster
+      - node
+  - sourceMatch:
+      - name: alertname
+        matchType: =~
+        value: RedisMultipleMasters
+    targetMatch:
+      - name: alertname
+        matchType: =~
+        value: VedetteFindingError
+      - name: code
+        matchType: =~
+        value: TWO_MASTERS|STALE_MASTER
+    equal:
+      - cluster

@@ -1,0 +1,115 @@
+{{/*
+The `vedette.yaml` that all pods read, and the values that are derived from it.
+*/}}
+
+{{/* The text of `vedette.yaml`. Empty values are omitted, so that Vedette's defaults apply. */}}
+{{- define "vedette.configFile" -}}
+{{- with .Values }}
+{{- if .configFile }}
+{{- .configFile }}
+{{- else }}
+{{- $settings := dict
+  "name" (include "vedette.fullname" $)
+  "runtime" "kubernetes"
+  "size" .size
+  "docker.engine" .engine
+  "images.redis" (include "vedette.serverImage" $ | splitList "@" | first)
+  "redis.replicas" .replica.replicas
+  "sentinel.count" .sentinel.replicas
+  "sentinel.quorum" .sentinel.quorum
+  "sentinel.downAfter" (and .sentinel.downAfterMilliseconds (printf "%dms" (int .sentinel.downAfterMilliseconds)))
+  "security.auth" (ternary .auth.mode "off" .auth.enabled)
+  "security.tls" (and .tls.existingSecret "on")
+  "kubernetes.usersSecret" .auth.existingSecret
+  "kubernetes.tlsSecret" .tls.existingSecret
+  "kubernetes.labels" .commonLabels
+  "kubernetes.persistence" (ternary "on" "off" .persistence.enabled)
+}}
+{{- if .metrics.enabled }}
+{{- $_ := merge $settings (dict
+  "monitoring.alerts" .metrics.alerts
+  "monitoring.runbooks" .metrics.runbooks
+  "monitoring.exporters.port" .metrics.exporterPort
+  "monitoring.supervisor.port" .metrics.supervisorPort
+) }}
+{{- end }}
+{{- $file := deepCopy .config }}
+{{- range $path, $value := $settings }}
+{{- if not (has (toJson $value) (list "null" `""` "{}")) }}
+{{- range splitList "." $path | reverse }}
+{{- $value = dict . $value }}
+{{- end }}
+{{- $file = mergeOverwrite $file (deepCopy $value) }}
+{{- end }}
+{{- end }}
+{{- toYaml $file }}
+{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* A hash of the settings that the servers read at startup. Other settings replace only the supervisor's pod. */}}
+{{- define "vedette.serverConfigChecksum" -}}
+{{- $file := include "vedette.configFile" . | fromYaml }}
+{{- with $file.Error }}
+{{- fail (printf "configFile: Helm cannot parse vedette.yaml: %s" .) }}
+{{- end }}
+{{- $settings := omit $file "backup" "kubernetes" "logs" "lostWrites" "monitoring" "production" "slo" "supervisor" }}
+{{- $pointInTime := dig "pointInTime" false ($file.backup | default dict) }}
+{{- list $settings $pointInTime | toJson | sha256sum }}
+{{- end }}
+
+{{/* The `maxmemory` of a data node in bytes, or 0 if it is unlimited. */}}
+{{- define "vedette.maxmemory" -}}
+{{- $preset := get (dict "dev" "256mb" "small" "1gb" "medium" "4gb" "large" "16gb") .Values.size }}
+{{- include "vedette.toBytes" (dig "redis" "config" "maxmemory" $preset .Values.config) }}
+{{- end }}
+
+{{/* The requests and limits of a data node. A fork for a save can double the memory use. */}}
+{{- define "vedette.redisResources" -}}
+{{- $mebibytes := div (include "vedette.maxmemory" . | add 1048575) 1048576 }}
+{{- if .Values.replica.resources }}
+{{- toYaml .Values.replica.resources }}
+{{- else -}}
+requests:
+  cpu: 100m
+  memory: {{ $mebibytes | default 128 }}Mi
+limits:
+  cpu: "2"
+  {{- if $mebibytes }}
+  memory: {{ mul $mebibytes 2 | add 128 }}Mi
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The requests and limits of the supervisor, which must be able to load a backup. */}}
+{{- define "vedette.supervisorResources" -}}
+{{- if .Values.supervisor.resources }}
+{{- toYaml .Values.supervisor.resources }}
+{{- else -}}
+requests:
+  cpu: 50m
+  memory: 128Mi
+limits:
+  cpu: "1"
+  {{- with include "vedette.redisResources" . | fromYaml | dig "limits" "memory" "" }}
+  memory: {{ div (include "vedette.toBytes" .) 1048576 | max 640 }}Mi
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/*
+The end of the bootstrap period (Unix seconds), during which the first master does not wait for the other nodes to confirm
+that they have no data. Set only on an install that can query Kubernetes and finds no volume of a data node.
+*/}}
+{{- define "vedette.bootstrapDeadline" -}}
+{{- if and .Release.IsInstall (lookup "v1" "ServiceAccount" .Release.Namespace "default") }}
+{{- $prefix := printf "data-%s-redis-" (include "vedette.fullname" .) }}
+{{- $hasVolume := false }}
+{{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
+{{- $hasVolume = or $hasVolume (hasPrefix $prefix .metadata.name) }}
+{{- end }}
+{{- if not $hasVolume }}
+{{- now | unixEpoch | add 300 }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,62 @@
+{{/*
+Returns the changes to an existing cluster that cannot work, as a JSON list of messages. These checks need `lookup`, so they
+do not run for `helm rollback`, `helm template` or Argo CD.
+*/}}
+{{- define "vedette.upgradeErrors" -}}
+{{- $name := include "vedette.fullname" . }}
+{{- $namespace := .Release.Namespace }}
+{{- $deployed := lookup "v1" "ConfigMap" $namespace (printf "%s-topology" $name) | dig "data" "vedette.yaml" "" | fromYaml }}
+{{- $desired := include "vedette.configFile" . | fromYaml }}
+{{- $podCount := lookup "apps/v1" "StatefulSet" $namespace (printf "%s-redis" $name) | dig "spec" "replicas" 0 | int }}
+{{- $errors := list }}
+
+{{- if $deployed }}
+{{- range $component, $default := dict "redis" 6379 "sentinel" 26379 }}
+{{- $port := dig $component "port" $default $deployed | int }}
+{{- if ne $port (dig $component "port" $default $desired | int) }}
+{{- $errors = append $errors (printf "config.%s.port: the nodes have stored each other's addresses with port %d. To use other ports, install a new release and migrate to it with `vedette adopt`" $component $port) }}
+{{- end }}
+{{- end }}
+
+{{- $replicas := dig "redis" "replicas" 2 $deployed | int }}
+{{- if and (not $podCount) (gt $replicas (int .Values.replica.replicas)) }}
+{{- $errors = append $errors (printf "replica.replicas: the master of the existing cluster may be one of the nodes that would be removed. Install with %d replicas first, then run `helm upgrade`. To start over without the existing data, run `vedette clean`" $replicas) }}
+{{- end }}
+
+{{- range $key, $value := dict "auth" "auth" "tls" "tls.existingSecret" }}
+{{- if and $podCount (ne (dig "security" $key "" $deployed | toString) (dig "security" $key "" $desired | toString)) }}
+{{- $errors = append $errors (printf "%s: a rolling update cannot change this setting, because the new pods could not communicate with the old ones. Run `helm uninstall`, then `helm install`; volumes and passwords are kept" $value) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- range $component, $section := dict "redis" "replica" "sentinel" "sentinel" "supervisor" "supervisor" }}
+{{- with lookup "apps/v1" "StatefulSet" $namespace (printf "%s-%s" $name $component) }}
+{{- $claim := dig "spec" "volumeClaimTemplates" (list dict) . | first }}
+{{- $size := dig "spec" "resources" "requests" "storage" "0" $claim }}
+{{- $class := $.Values.persistence.storageClass | default $.Values.global.defaultStorageClass }}
+{{- $value := "" }}
+{{- if ne (not (empty $claim)) $.Values.persistence.enabled }}
+{{- $value = "persistence.enabled" }}
+{{- else if and $claim (ne (dig "spec" "storageClassName" "" $claim) $class) }}
+{{- $value = "persistence.storageClass" }}
+{{- else if and $claim (ne (include "vedette.toBytes" $size) (include "vedette.toBytes" (get $.Values $section).persistence.size)) }}
+{{- $value = printf "%s.persistence.size" $section }}
+{{- end }}
+{{- with $value }}
+{{- $errors = append $errors (printf "%s: Kubernetes does not allow changes to the volumes of a StatefulSet. Revert this value. To expand a volume, run `kubectl edit pvc`" .) | uniq }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* The surplus pods terminate together with the last remaining pod, so their master could switch over to one of them. */}}
+{{- if gt $podCount (add1 .Values.replica.replicas | int) }}
+{{- range untilStep 1 $podCount 1 }}
+{{- if eq (lookup "v1" "Pod" $namespace (printf "%s-redis-%d" $name .) | dig "metadata" "labels" "vedette.io/role" "") "master" }}
+{{- $errors = append $errors (printf "replica.replicas: redis-%d is the master and could switch over to a pod that is being removed. First run `kubectl vedette -n %s --cluster %s switchover --to redis-0`" . $namespace $name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- toJson $errors }}
+{{- end }}

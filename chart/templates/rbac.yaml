@@ -1,0 +1,72 @@
+{{- if .Values.rbac.create }}
+{{- $name := include "vedette.fullname" . }}
+{{- $dataPods := include "vedette.podNames" (dict "root" . "component" "redis") | fromJsonArray }}
+{{- $nodePods := include "vedette.podNames" (dict "root" . "component" "sentinel") | fromJsonArray | concat $dataPods }}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  {{- include "vedette.metadata" (dict "root" . "suffix" "supervisor" "component" "supervisor") | nindent 2 }}
+rules:
+  # Kubernetes cannot restrict `list` and `watch` by label.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [get, list, watch]
+  - apiGroups: [""]
+    resources: [pods]
+    resourceNames: {{ toJson $nodePods }}
+    verbs: [delete, patch]
+  - apiGroups: [""]
+    resources: [pods/log]
+    resourceNames: {{ toJson $nodePods }}
+    verbs: [get]
+  # The required verb depends on the Kubernetes version.
+  - apiGroups: [""]
+    resources: [pods/exec]
+    resourceNames: {{ toJson $nodePods }}
+    verbs: [get, create]
+  # `vedette rotate password` stores the new passwords.
+  - apiGroups: [""]
+    resources: [secrets]
+    resourceNames: [{{ include "vedette.usersSecretName" . | quote }}]
+    verbs: [patch]
+  # The supervisor creates the next two objects itself, because a GitOps tool must not own them.
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    resourceNames: [{{ $name }}-supervisor]
+    verbs: [get, create, update]
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [{{ $name }}-state]
+    verbs: [create, patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  {{- include "vedette.metadata" (dict "root" . "suffix" "role-labeler" "component" "role-labeler") | nindent 2 }}
+rules:
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list]
+  - apiGroups: [""]
+    resources: [pods]
+    resourceNames: {{ toJson $dataPods }}
+    verbs: [patch]
+  - apiGroups: [""]
+    resources: [pods/log]
+    resourceNames: {{ toJson $nodePods }}
+    verbs: [get]
+{{- range list "supervisor" "role-labeler" }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  {{- include "vedette.metadata" (dict "root" $ "suffix" . "component" .) | nindent 2 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {{ $name }}-{{ . }}
+subjects:
+  - kind: ServiceAccount
+    name: {{ include "vedette.serviceAccountName" (dict "root" $ "component" .) | quote }}
+{{- end }}
+{{- end }}

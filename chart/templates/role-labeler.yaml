@@ -1,0 +1,45 @@
+{{- /*
+The role labeler keeps the master Service up to date while the supervisor's Kubernetes node is lost. That node may also have
+run the master, and Kubernetes starts no new supervisor while the old one might still be running. The role labeler is
+stateless and makes no decisions, so two of its pods can safely run at the same time.
+*/}}
+{{- $values := merge (pick .Values.supervisor "podLabels" "podAnnotations" "nodeSelector" "tolerations") .Values.roleLabeler }}
+{{- $pod := dict "root" . "component" "role-labeler" "values" $values "avoid" "supervisor" }}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  {{- include "vedette.metadata" (merge (dict "suffix" "role-labeler") $pod) | nindent 2 }}
+spec:
+  replicas: 1
+  selector:
+    matchLabels:
+      {{- include "vedette.selectorLabels" $pod | nindent 6 }}
+  template:
+    metadata:
+      {{- include "vedette.podMetadata" (merge (dict "checksum" (include "vedette.configFile" . | sha256sum)) $pod) | nindent 6 }}
+    spec:
+      {{- include "vedette.podSettings" $pod | nindent 6 }}
+      {{- include "vedette.podPlacement" $pod | nindent 6 }}
+      automountServiceAccountToken: true
+      enableServiceLinks: true
+      terminationGracePeriodSeconds: 1
+      initContainers:
+        {{- include "vedette.prepareContainer" $pod | nindent 8 }}
+      containers:
+        - name: role-labeler
+          {{- include "vedette.containerSettings" (dict "root" . "image" "vedette" "resources" $values.resources) | nindent 10 }}
+          workingDir: /state
+          command: [node, --max-semi-space-size=1, /vedette/dist/role-labeler.js]
+          env:
+            - { name: HOME, value: /state }
+            - name: VEDETTE_NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+          volumeMounts:
+            - { name: state, mountPath: /state }
+            - { name: secrets, mountPath: /secrets, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
+            {{- include "vedette.tlsMount" . | nindent 12 }}
+      volumes:
+        {{- include "vedette.volumes" $pod | nindent 8 }}
+        - name: state
+          emptyDir: {}

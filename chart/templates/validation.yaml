@@ -1,0 +1,48 @@
+{{- /*
+Refuses values that cannot work, and reports all of them at once. values.schema.json checks each value by itself. This
+template renders no objects.
+*/}}
+{{- $name := include "vedette.fullname" . }}
+{{- $errors := list }}
+
+{{- if not .Values.vedette.image.repository }}
+{{- $errors = append $errors (printf "vedette.image.repository: no Vedette image is published yet. In a clone of Vedette, run `docker build -t REGISTRY/vedette:%[1]s .` and `docker push REGISTRY/vedette:%[1]s`, then set this value to REGISTRY/vedette" .Chart.AppVersion) }}
+{{- end }}
+
+{{- /* A StatefulSet's name may have 52 characters, and a Service's name must start with a letter. */}}
+{{- if not (regexMatch "^[a-z]([a-z0-9-]{0,39}[a-z0-9])?$" $name) }}
+{{- $errors = append $errors (printf "fullnameOverride: the cluster name %s must start with a letter and consist of at most 41 lowercase letters, digits and dashes. Set this value, or use another release name" $name) }}
+{{- end }}
+
+{{- if gt (int .Values.sentinel.quorum) (int .Values.sentinel.replicas) }}
+{{- $errors = append $errors (printf "sentinel.quorum: %d Sentinels can never reach a quorum of %d" (int .Values.sentinel.replicas) (int .Values.sentinel.quorum)) }}
+{{- end }}
+
+{{- if and (ne .Values.service.type "ClusterIP") (not .Values.auth.enabled) }}
+{{- $errors = append $errors (printf "service.type: %s would expose Redis outside Kubernetes without authentication. Set auth.enabled" .Values.service.type) }}
+{{- end }}
+
+{{- if and .Values.service.loadBalancerSourceRanges (ne .Values.service.type "LoadBalancer") }}
+{{- $errors = append $errors "service.loadBalancerSourceRanges: this value requires service.type LoadBalancer" }}
+{{- end }}
+
+{{- if and .Values.networkPolicy.enabled .Values.metrics.enabled (not .Values.networkPolicy.metricsClients) }}
+{{- $errors = append $errors "networkPolicy.metricsClients: the network policy would block Prometheus. List its namespace, such as [{ namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: monitoring } } }]" }}
+{{- end }}
+
+{{- if not (or .Values.serviceAccount.create .Values.serviceAccount.name) }}
+{{- $errors = append $errors "serviceAccount.name: this value is required if serviceAccount.create is false" }}
+{{- end }}
+
+{{- with include "vedette.redisResources" . | fromYaml | dig "limits" "memory" "" }}
+{{- $maxmemory := include "vedette.maxmemory" $ | int64 }}
+{{- if le (include "vedette.toBytes" . | int64) $maxmemory }}
+{{- $errors = append $errors (printf "replica.resources.limits.memory: %v is not above maxmemory (%dMi), so Kubernetes would kill a full node. Raise the limit, or lower size or config.redis.config.maxmemory" . (div $maxmemory 1048576)) }}
+{{- end }}
+{{- end }}
+
+{{- $errors = concat $errors (include "vedette.upgradeErrors" . | fromJsonArray) }}
+
+{{- with $errors }}
+{{- fail (printf "\n\nInvalid values; nothing was changed:\n\n- %s" (join "\n- " .)) }}
+{{- end }}

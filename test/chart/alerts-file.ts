@@ -1,0 +1,59 @@
+import { stringify } from "yaml";
+import { ALERT_DEFAULTS, ALERT_NAMES } from "../../src/config/settings/alert-defaults.ts";
+import type { MonitoringSettings } from "../../src/config/settings/monitoring-settings.ts";
+import { ALERT_TEMPLATES, REPLICATION_ALERTS } from "../../src/render/monitoring/alert-rules.ts";
+import { INHIBIT_RULES, type InhibitRule } from "../../src/render/monitoring/inhibit-rules.ts";
+import {
+  buildTestAlertRule,
+  getRunbookUrl,
+  toPrometheusAlertRule,
+} from "../../src/render/monitoring/prometheus-config.ts";
+import { buildRecordingRules } from "../../src/render/monitoring/recording-rules.ts";
+import { createPromqlRangeWindows, formatPromDuration } from "../../src/render/monitoring/rule-timing.ts";
+
+/**
+ * Renders chart/files/alerts.yaml: the rules of all runtimes, with placeholders for the numbers that
+ * chart/templates/prometheusrule.yaml fills in.
+ */
+export function renderAlertsFile(monitoring: MonitoringSettings): string {
+  const alerts = ALERT_NAMES.map((alert) => {
+    const { expr: buildExpr, ...template } = ALERT_TEMPLATES[alert];
+    const { severity, forMs, threshold } = ALERT_DEFAULTS[alert];
+    const [expr = "", cacheExpr] = [true, false].map((retainsKeys) =>
+      buildExpr({
+        ...createPromqlRangeWindows(monitoring),
+        threshold: placeholder("threshold"),
+        thresholdDuration: `${String(placeholder("threshold"))}s`,
+        replicas: placeholder("replicas"),
+        majority: placeholder("majority"),
+        retainsKeys,
+      }),
+    );
+    const rule = { alert, expr, severity, for: formatPromDuration(forMs), ...template };
+    return {
+      rule: toPrometheusAlertRule(rule, getRunbookUrl(monitoring, alert)),
+      ...(threshold != null && { threshold }),
+      ...(cacheExpr !== expr && { cacheExpr }),
+      ...(REPLICATION_ALERTS.has(alert) && { requiresReplicas: true }),
+    };
+  });
+  const content = {
+    recordingRules: buildRecordingRules(monitoring).map(({ record, expr }) => ({ record, expr })),
+    alerts,
+    testAlert: buildTestAlertRule(monitoring),
+    inhibitRules: INHIBIT_RULES.map(({ source, target, equal }) => ({
+      sourceMatch: toMatchers(source),
+      targetMatch: toMatchers(target),
+      equal,
+    })),
+  };
+  const notice = '# Generated from src/render/monitoring. To regenerate: make test-unit ARGS="test/chart -u"';
+  return `${notice}\n${stringify(content, { lineWidth: 0, aliasDuplicateObjects: false })}`;
+}
+
+/** The rules only interpolate these numbers, so a string can take their place. */
+const placeholder = (name: string) => `\${${name}}` as never;
+
+function toMatchers(patterns: InhibitRule["source"]) {
+  return Object.entries(patterns).map(([name, value]) => ({ name, matchType: "=~", value }));
+}

@@ -1,0 +1,59 @@
+import { beforeAll, describe, expect, it } from "vitest";
+import { ROLE_LABEL } from "../../src/render/kubernetes/object-helpers.ts";
+import { findObject, HELM_SKIP_REASON, renderTemplates, type RenderedObject } from "../support/helm.ts";
+
+/** Tests the templates that look up existing objects. */
+
+const createObject = (kind: string, name: string, labels = {}): RenderedObject => ({
+  apiVersion: "v1",
+  kind,
+  metadata: { name, labels },
+});
+
+describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster", () => {
+  let deployed: RenderedObject[];
+  beforeAll(async () => {
+    deployed = await renderTemplates({});
+  });
+
+  it("keeps existing passwords and generates missing ones", async () => {
+    const app = Buffer.from("kept").toString("base64");
+    const existing = [{ ...createObject("Secret", "cache-users"), data: { app } }];
+    const { data } = findObject(await renderTemplates({}, { existing }), "Secret", "cache-users");
+    expect(data?.["app"]).toBe(app);
+    expect(Buffer.from(data?.["operator"] ?? "", "base64").toString()).toMatch(/^\w{32}$/);
+  });
+
+  it.each([
+    ["data-other-redis-0", true],
+    ["data-cache-redis-2", false],
+  ])("with the volume %s, treats the cluster as new: %s", async (volume, isNew) => {
+    const existing = [
+      createObject("ServiceAccount", "default"),
+      createObject("PersistentVolumeClaim", volume),
+    ];
+    const { data } = findObject(await renderTemplates({}, { existing }), "ConfigMap", "cache-topology");
+    expect(Number(data?.["bootstrap"] ?? 0) > Date.now() / 1000).toBe(isNew);
+  });
+
+  it.each([
+    ["redis-1", { replica: { replicas: 1 } }, /redis-1 is the master.*switchover --to redis-0/],
+    ["redis-0", { replica: { replicas: 1 } }, /^accepted$/],
+    ["redis-2", { replica: { replicas: 3, persistence: { size: "8192Mi" } } }, /^accepted$/],
+    ["redis-0", { tls: { existingSecret: "custom-tls" } }, /tls.existingSecret: .*helm uninstall/],
+    ["redis-0", { auth: { enabled: false } }, /auth: .*helm uninstall/],
+    ["redis-0", { config: { sentinel: { port: 27_000 } } }, /config.sentinel.port: .* port 26379/],
+    ["redis-0", { replica: { persistence: { size: "20Gi" } } }, /replica.persistence.size: .*edit pvc/],
+    ["redis-0", { persistence: { enabled: false } }, /persistence.enabled: /],
+    [null, { replica: { replicas: 1 } }, /replica.replicas: .*with 2 replicas first/],
+    [null, { auth: { enabled: false }, replica: { persistence: { size: "20Gi" } } }, /^accepted$/],
+  ])("refuses only unsafe changes with %s as master: %j", async (master, values, expected) => {
+    // Without a master, the release was uninstalled.
+    const kinds = master === null ? ["ConfigMap"] : ["ConfigMap", "StatefulSet"];
+    const existing = [
+      ...deployed.filter(({ kind }) => kinds.includes(kind)),
+      createObject("Pod", `cache-${master}`, { [ROLE_LABEL]: "master" }),
+    ];
+    expect(await renderTemplates(values, { existing }).then(() => "accepted", String)).toMatch(expected);
+  });
+});

@@ -1,0 +1,56 @@
+import { expect, it } from "vitest";
+import { parse } from "yaml";
+import { RESERVED_CHART_VALUES } from "../../src/config/rules/kubernetes-rules.ts";
+import { buildChartValues } from "../../src/render/kubernetes/chart-values.ts";
+import { renderDashboards } from "../../src/render/monitoring/dashboards/dashboard-json.ts";
+import { formatCode, renderTable } from "../docs/markdown-builders.ts";
+import { readRepoFile } from "../repo-files.ts";
+import { parseTestTopology } from "../support/topology-text.ts";
+import { renderAlertsFile } from "./alerts-file.ts";
+import { readChartValues } from "./values-file.ts";
+import { buildValuesSchema } from "./values-schema.ts";
+
+/** The templates are maintained by hand. To regenerate the other files: make test-unit ARGS="test/chart -u" */
+
+const { topology } = parseTestTopology(
+  "runtime: kubernetes\nmonitoring: on\nkubernetes: { vedetteImage: 'vedette:1' }",
+);
+
+it("has the same chart version and appVersion as package.json", () => {
+  const { version } = JSON.parse(readRepoFile("package.json")) as { version: string };
+  expect(parse(readRepoFile("chart/Chart.yaml"))).toMatchObject({ version, appVersion: version });
+});
+
+it("generates values.schema.json from values.yaml and the configuration schema", async () => {
+  const text = `${JSON.stringify(buildValuesSchema(), null, 2)}\n`;
+  await expect(text).toMatchFileSnapshot("../../chart/values.schema.json");
+});
+
+it("generates the table in README.md from values.yaml", async () => {
+  const rows = readChartValues().map(({ path, defaultValue, description }) => {
+    const json = JSON.stringify(defaultValue);
+    return [formatCode(path), json.length > 30 ? "see `values.yaml`" : formatCode(json), description];
+  });
+  const [introduction] = readRepoFile("chart/README.md").split(/(?<=-->\n)/);
+  const text = `${introduction}\n${renderTable(["Value", "Default", "Description"], rows)}\n`;
+  await expect(text).toMatchFileSnapshot("../../chart/README.md");
+});
+
+it("has the same alerts and dashboards as the other runtimes", async () => {
+  await expect(renderAlertsFile(topology.monitoring!)).toMatchFileSnapshot("../../chart/files/alerts.yaml");
+  for (const { file, json } of renderDashboards())
+    await expect(`${JSON.stringify(JSON.parse(json))}\n`).toMatchFileSnapshot(
+      `../../chart/files/dashboards/${file}`,
+    );
+});
+
+it("refuses every value in kubernetes.values that `vedette up` would override", () => {
+  const listUnreserved = (value: unknown, path: string): string[] => {
+    if (path in RESERVED_CHART_VALUES) return [];
+    if (typeof value !== "object" || value === null) return [path];
+    return Object.entries(value).flatMap(([key, child]) =>
+      listUnreserved(child, path ? `${path}.${key}` : key),
+    );
+  };
+  expect(listUnreserved(buildChartValues(topology, ""), "")).toEqual([]);
+});

@@ -1,0 +1,97 @@
+import { createConfigJsonSchema } from "../../src/config/config-schema.ts";
+import { RESERVED_POD_LABELS } from "../../src/config/settings/kubernetes-settings.ts";
+import { readChartValues } from "./values-file.ts";
+
+interface JsonSchema {
+  [key: string]: unknown;
+  properties?: Record<string, JsonSchema>;
+  anyOf?: JsonSchema[];
+}
+
+/**
+ * Returns chart/values.schema.json. Each value has the type of its default, unless `listConstraints` restricts it
+ * further. Unknown values are refused, except under `global`, which all charts of a release share.
+ */
+export function buildValuesSchema(): JsonSchema {
+  const { properties = {}, $defs } = removeLookaheadPatterns(createConfigJsonSchema());
+  const constraints = listConstraints(properties);
+  const root = createObjectSchema({});
+  for (const { path, description, defaultValue } of readChartValues()) {
+    const keys = path.split(".");
+    const parent = keys.slice(0, -1).reduce<JsonSchema>((schema, key) => {
+      const child = key === "global" ? { type: "object" } : createObjectSchema({});
+      return ((schema.properties ??= {})[key] ??= child);
+    }, root);
+    const type = Array.isArray(defaultValue) ? "array" : typeof defaultValue;
+    const constraint = constraints.find(([pattern]) => pattern.test(path))?.[1];
+    (parent.properties ??= {})[keys.at(-1) ?? ""] = { ...(constraint ?? { type }), description };
+  }
+  return { $schema: "http://json-schema.org/draft-07/schema#", ...root, $defs };
+}
+
+/** Returns the schemas of the values whose path matches a pattern, given the schemas of the `vedette.yaml` keys. */
+function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonSchema][] {
+  const getKey = (section: string, key: string) => getProperties(configKeys[section])[key] ?? {};
+  const orEmpty = (schema: JsonSchema) => ({ anyOf: [{ const: "" }, schema] });
+  const stringMap = { type: "object", additionalProperties: { type: "string" } };
+  const quantities = { type: "object", additionalProperties: { type: ["string", "number"] } };
+  return [
+    [/^engine$/, { enum: ["redis", "valkey"] }],
+    [/^size$/, configKeys["size"] ?? {}],
+    [/^config$/, buildConfigSchema(configKeys)],
+    [/^auth\.mode$/, { enum: ["acl", "password"] }],
+    [/^replica\.replicas$/, getKey("redis", "replicas")],
+    [/^sentinel\.replicas$/, getKey("sentinel", "count")],
+    [/^sentinel\.(?:quorum|downAfterMilliseconds)$/, { type: ["integer", "null"], minimum: 1 }],
+    [/^service\.type$/, { enum: ["ClusterIP", "NodePort", "LoadBalancer"] }],
+    [/^metrics\.alerts$/, getKey("monitoring", "alerts")],
+    [/^metrics\.runbooks$/, orEmpty(getKey("monitoring", "runbooks"))],
+    [/^podAntiAffinity$/, { enum: ["soft", "hard"] }],
+    [/\.unhealthyPodEvictionPolicy$/, { enum: ["AlwaysAllow", "IfHealthyBudget"] }],
+    [/\.pullPolicy$/, { enum: ["Always", "IfNotPresent", "Never"] }],
+    [/\.tag$/, { type: "string", pattern: "^[\\w.-]*$" }],
+    [/\.digest$/, { type: "string", pattern: "^(sha256:[0-9a-f]{64})?$" }],
+    [/\.repository$/, { type: "string", pattern: "^([^\\s:@]+(:\\d+/[^\\s:@]+)?)?$" }],
+    [/\.persistence\.size$/, getKey("kubernetes", "storage")],
+    [/\.resources$/, createObjectSchema({ requests: quantities, limits: quantities })],
+    [/Port$/, { type: "integer", minimum: 1024, maximum: 65_535 }],
+    [/Secret$/, orEmpty(getKey("kubernetes", "usersSecret"))],
+    [/Labels$/, { ...stringMap, propertyNames: { not: { pattern: RESERVED_POD_LABELS.source } } }],
+    [/(?:annotations|nodeSelector)$/i, stringMap],
+    [
+      /(?:tolerations|sidecars|extraVolumes|extraVolumeMounts|topologySpreadConstraints|clients)$/i,
+      { type: "array", items: { type: "object" } },
+    ],
+  ];
+}
+
+/** The keys of `vedette.yaml` that have their own chart value, or do not apply on Kubernetes. */
+const EXCLUDED_CONFIG_KEYS = `name naming runtime binaries images resources docker size stateDir bind announce
+  proxy console kubernetes monitoring hosts sshConfig agentPort`.split(/\s+/);
+
+function buildConfigSchema(configKeys: Record<string, JsonSchema>): JsonSchema {
+  const omit = (properties: Record<string, JsonSchema>, names: string[]) =>
+    Object.fromEntries(Object.entries(properties).filter(([name]) => !names.includes(name)));
+  const { redis, sentinel, security } = configKeys;
+  return createObjectSchema({
+    ...omit(configKeys, EXCLUDED_CONFIG_KEYS),
+    redis: createObjectSchema(omit(getProperties(redis), ["replicas", "dataDir"])),
+    sentinel: createObjectSchema(omit(getProperties(sentinel), ["count", "quorum", "downAfter"])),
+    security: createObjectSchema({ application: getProperties(security)["application"] ?? {} }),
+  });
+}
+
+/** Returns the keys of a section, which may also be written as null, `on` or `off`. */
+function getProperties(section: JsonSchema = {}): Record<string, JsonSchema> {
+  return section.properties ?? Object.assign({}, ...(section.anyOf ?? []).map((each) => getProperties(each)));
+}
+
+function createObjectSchema(properties: Record<string, JsonSchema>): JsonSchema {
+  return { type: "object", properties, additionalProperties: false };
+}
+
+/** Helm validates with Go's regular expressions, which do not support negative lookahead. */
+function removeLookaheadPatterns(schema: object): JsonSchema {
+  const isLookahead = (key: string, value: unknown) => key === "pattern" && String(value).includes("(?!");
+  return JSON.parse(JSON.stringify(schema, (key, value) => (isLookahead(key, value) ? undefined : value)));
+}
