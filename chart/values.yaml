@@ -172,7 +172,7 @@ initContainers:
   # -- Requests and limits of the init containers and of the `helm test` pod.
   resources:
     requests: { cpu: 50m, memory: 32Mi }
-    limits: { cpu: "1", memory: 256Mi }
+    limits: { cpu: 500m, memory: 256Mi }
 
 # The Services NAME-master and NAME-replicas. The Sentinels announce cluster IP addresses, so their Service is always
 # internal.

@@ -44,8 +44,8 @@ upstream build as [VERSION_OUTDATED](findings.md#version_outdated). Distribution
 | Node.js | ${packageJson.engines.node.replace(">=", "")} | 20 (all tests), 22 (unit tests and a smoke test) | Vedette itself. Containers use \`${NODEJS_IMAGE}\`. |
 | Docker Engine | ${MIN_DOCKER_VERSION} | 20.10 | The [Docker runtime](../guides/docker.md). |
 | Docker Compose | - | 1.29 | The Docker runtime. Vedette finds \`docker compose\` or \`docker-compose\`. |
-| Kubernetes | ${/\d+\.\d+/.exec(kubeVersion)?.[0]} | 1.34 | The [Kubernetes runtime](../guides/kubernetes.md), with kubectl and Helm 3.14 or later. |
-| Helm | - | ${readBootstrapVersion("kubernetes-helm")} | The Helm chart. |
+| Kubernetes | ${/\d+\.\d+/.exec(kubeVersion)?.[0]} | 1.34 | The [Kubernetes runtime](../guides/kubernetes.md), with kubectl. |
+| Helm | 3.14 | ${readBootstrapVersion("kubernetes-helm")} | The Kubernetes runtime. |
 
 ## Proxy and monitoring
 
