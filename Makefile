@@ -202,6 +202,7 @@ test-unit: | ready-test ## Development: Run the unit tests, which start no serve
 test-integration: | ready-test ## Development: Run the integration tests against real Redis processes
 	@TEST_ALL=$(ALL) $(vitest) --project integration $(ARGS)
 test-kubernetes: | ready-build ## Development: Run the Kubernetes tests in a dedicated namespace of the current kubectl context
+	@[ -n "$$TEST_KUBERNETES_IMAGE" ] || { echo 'TEST_KUBERNETES_IMAGE is not set. Run `docker build -t IMAGE .` and `docker push IMAGE`, then `make test-kubernetes TEST_KUBERNETES_IMAGE=IMAGE`.' >&2; exit 2; }
 	@$(vitest) --project kubernetes $(ARGS)
 test-hosts: | ready-build ## Development: Run the tests on the Linux hosts in TEST_HOSTS (see CONTRIBUTING.md)
 	@$(vitest) --project hosts $(ARGS)

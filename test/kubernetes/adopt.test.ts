@@ -1,21 +1,29 @@
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { expect, it } from "vitest";
 import { runVedetteWithEnv } from "../support/cli.ts";
-import { retryUntilResolved, KubernetesCluster } from "../support/kubernetes-cluster.ts";
-import { createClientPods, PodWriter, POD_SECURITY_CONTEXT } from "../support/pod-writer.ts";
+import { retryUntilResolved } from "../support/kubernetes-cluster.ts";
+import { createClientPods, PodWriter, POD_RESOURCES, POD_SECURITY_CONTEXT } from "../support/pod-writer.ts";
+import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
 
 /**
  * Tests the migration from Bitnami's chart that `docs/guides/kubernetes.md` describes. Bitnami's images are
  * unavailable, so the test creates equivalent pods.
  */
 
-const cluster = new KubernetesCluster();
+const cluster = useKubernetesCluster(async () => {
+  await cluster.apply(JSON.stringify(createBitnamiManifests()));
+  await cluster.vedette("up");
+  await createClientPods(cluster);
+  await retryUntilResolved(async () =>
+    expect(await runOnOldPod(0, 26379, "INFO", "sentinel")).toContain("slaves=2,sentinels=3"),
+  );
+});
 const PASSWORD = "ancient";
 const getPodHostname = (pod: string) => `${pod}.shop-headless.${cluster.namespace}.svc.cluster.local`;
 
 const SERVER_SCRIPT = `exec redis-server --dir /tmp --requirepass ${PASSWORD} --masterauth ${PASSWORD} --replica-announce-ip ${getPodHostname("$POD")} \\
   $([ "$POD" = shop-node-0 ] || echo --replicaof ${getPodHostname("shop-node-0")} 6379)`;
 
-const SENTINEL_SCRIPT = `until getent hosts ${getPodHostname("shop-node-0")}; do sleep 1; done
+const SENTINEL_SCRIPT = `until redis-cli -h ${getPodHostname("shop-node-0")} PING; do sleep 1; done
 cat >/tmp/sentinel.conf <<END
 dir /tmp
 requirepass ${PASSWORD}
@@ -40,6 +48,7 @@ function createBitnamiManifests(): object {
       image,
       command: ["sh", "-c", script],
       env: [{ name: "POD", valueFrom: { fieldRef: { fieldPath: "metadata.name" } } }],
+      resources: POD_RESOURCES,
       securityContext: { ...POD_SECURITY_CONTEXT, readOnlyRootFilesystem: false },
     }),
   );
@@ -47,8 +56,9 @@ function createBitnamiManifests(): object {
   const statefulSet = {
     serviceName: "shop-headless",
     replicas: 3,
+    podManagementPolicy: "Parallel",
     selector: { matchLabels: labels },
-    template: { metadata: { labels }, spec: { containers } },
+    template: { metadata: { labels }, spec: { containers, terminationGracePeriodSeconds: 5 } },
   };
   const items = [
     { apiVersion: "v1", kind: "Service", metadata: { name: "shop-headless" }, spec: service },
@@ -64,17 +74,6 @@ function runOnOldPod(pod: number, port: number, ...command: string[]): Promise<s
 
 const queryOldSentinelMaster = async (pod: number) =>
   (await runOnOldPod(pod, 26379, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "cache")).split("\n")[0];
-
-beforeAll(async () => {
-  await cluster.create("redis: { replicas: 2 }\n");
-  await cluster.apply(JSON.stringify(createBitnamiManifests()));
-  await cluster.vedette("up");
-  await createClientPods(cluster);
-  await retryUntilResolved(async () =>
-    expect(await runOnOldPod(0, 26379, "INFO", "sentinel")).toContain("slaves=2,sentinels=3"),
-  );
-});
-afterAll(() => cluster.destroy());
 
 it("adopts a Bitnami chart release, and the old Sentinels direct clients to the new master", async () => {
   await runOnOldPod(0, 6379, "SET", "from", "before");

@@ -1,29 +1,26 @@
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { Address } from "../../src/cluster/snapshot.ts";
 import { runVedetteSync, spawnVedette } from "../support/cli.ts";
-import { retryUntilResolved, KubernetesCluster, execForOutput } from "../support/kubernetes-cluster.ts";
+import { retryUntilResolved, execForOutput } from "../support/kubernetes-cluster.ts";
 import { reserveTestPorts } from "../support/live-cluster.ts";
 import { createClientPods, measureWritesDuring } from "../support/pod-writer.ts";
+import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
 
 /**
- * Tests a cluster with ACL users and TLS in the current kubectl context (`make test-kubernetes`). Changes
- * nothing outside the test namespace.
+ * Tests a cluster that `vedette up` has deployed with ACL users, TLS and monitoring. Changes nothing outside
+ * the test namespace.
  */
 
-const cluster = new KubernetesCluster();
 const NEXT_IMAGE = "redis:8.8.0";
-const MONITORED_CONFIG = "security: on\nredis: { config: { maxmemory: 300mb } }\nmonitoring: on\n";
 
-beforeAll(async () => {
-  await cluster.create("security: on\n");
+const cluster = useKubernetesCluster(async () => {
+  cluster.configure("security: on\nmonitoring: on\n");
   await cluster.vedette("up");
   await createClientPods(cluster);
 });
-beforeEach(() => cluster.waitUntilHealthy());
-afterAll(() => cluster.destroy());
 
 /**
  * Runs `work` while a client writes. Asserts that no write is lost and that writes resume before the
@@ -37,14 +34,11 @@ async function expectGracefulSwitchover(work: () => Promise<unknown>): Promise<v
   expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
 }
 
-async function ensureMonitored(): Promise<void> {
-  if (readFileSync(cluster.file, "utf8").includes(MONITORED_CONFIG)) return;
-  cluster.configure(MONITORED_CONFIG);
-  await cluster.vedette("up");
-  await cluster.waitUntilHealthy();
-}
-
 describe("cluster on Kubernetes", () => {
+  it("reports no pending changes after `vedette up`", async () => {
+    expect(await cluster.vedette("up", "--dry-run")).toMatch(/^no changes/);
+  });
+
   it("loses no writes when the master's pod is deleted, as in a node drain", async () => {
     const oldMaster = await cluster.getMaster();
     const listAnnouncedHosts = async () => {
@@ -80,7 +74,7 @@ describe("cluster on Kubernetes", () => {
     const evict = (node: string) => {
       const name = `cache-${node}`;
       const path = `/api/v1/namespaces/${cluster.namespace}/pods/${name}/eviction`;
-      const eviction = { apiVersion: "policy/v1beta1", kind: "Eviction", metadata: { name } };
+      const eviction = { apiVersion: "policy/v1", kind: "Eviction", metadata: { name } };
       return execForOutput("kubectl", ["create", "--raw", path, "-f", "-"], JSON.stringify(eviction));
     };
     const master = await cluster.getMaster();
@@ -140,14 +134,7 @@ describe("cluster on Kubernetes", () => {
     expect(await cluster.getPodIp(await cluster.getMaster())).toBe(next);
   });
 
-  it("applies a changed setting with a rolling restart and loses no writes", async () => {
-    cluster.configure(MONITORED_CONFIG);
-    await expectGracefulSwitchover(() => cluster.vedette("up"));
-    expect(await cluster.vedette("info", "redis-2")).toMatch(/300/);
-  });
-
-  it("exposes metrics to an existing Prometheus, also after a password rotation", async () => {
-    await ensureMonitored();
+  it("exposes metrics, and fails over immediately, also after a password rotation", async () => {
     const fetchMetrics = async (pod: string, port: number) => {
       const script = `fetch("http://${await cluster.getPodIp(pod)}:${port}/metrics").then(async (response) => console.log(await response.text()))`;
       return cluster.kubectl("exec", "daemonset/writer", "--", "node", "-e", script);
@@ -155,27 +142,29 @@ describe("cluster on Kubernetes", () => {
     expect(await fetchMetrics("redis-1", 9121)).toMatch(/^redis_up 1$/m);
     expect(await fetchMetrics("sentinel-0", 9121)).toMatch(/^redis_sentinel_masters 1$/m);
     expect(await fetchMetrics("supervisor-0", 9120)).toMatch(/^vedette_/m);
-    await cluster.vedette("rotate", "password", "--yes");
-    // Kubernetes updates the Secret in the pod and restarts the exporter.
-    const isExporterAuthenticated = async () => /^redis_up 1$/m.test(await fetchMetrics("redis-1", 9121));
-    expect(
-      await pollUntil(async () => !(await isExporterAuthenticated()), {
-        timeoutMs: 60_000,
-        intervalMs: 1_000,
-      }),
-    ).toBe(true);
-    expect(await pollUntil(isExporterAuthenticated, { timeoutMs: 240_000, intervalMs: 2_000 })).toBe(true);
-    if (!(await cluster.kubectl("api-versions")).includes("monitoring.coreos.com/v1")) return;
-    expect(await cluster.kubectl("get", "podmonitor,prometheusrule", "-o", "name")).toMatch(
-      /podmonitor[^]*cache-pods[^]*prometheusrule[^]*cache-rules/,
-    );
-  });
+    if ((await cluster.kubectl("api-versions")).includes("monitoring.coreos.com/v1"))
+      expect(await cluster.kubectl("get", "podmonitor,prometheusrule", "-o", "name")).toMatch(
+        /podmonitor[^]*cache-pods[^]*prometheusrule[^]*cache-rules/,
+      );
 
-  it("replaces a killed master and passes the kill drill", async () => {
-    await cluster.vedette("drill", "kill", "--yes");
-    // Shows that the supervisor uses the passwords that the previous test rotated.
-    expect(await cluster.vedette("history")).toContain("failover started immediately");
-    await cluster.waitUntilHealthy();
+    const getExporterPassword = () => cluster.getField("secret/cache-users", ".data.exporter");
+    const oldPassword = await getExporterPassword();
+    await cluster.vedette("rotate", "password", "--yes");
+    expect(await getExporterPassword()).not.toBe(oldPassword);
+    await cluster.refreshMountedSecrets();
+
+    const countImmediateFailovers = async () =>
+      (await cluster.vedette("history")).split("failover started immediately").length;
+    const before = await countImmediateFailovers();
+    expect(await cluster.vedette("drill", "kill", "--yes")).toContain("1 of 1 drill passed");
+    expect(await countImmediateFailovers()).toBeGreaterThan(before);
+
+    // The liveness probe restarts the exporter, which then reads its new password.
+    await retryUntilResolved(async () => {
+      const path = '.status.containerStatuses[?(@.name=="exporter")].restartCount';
+      expect(await cluster.getField("pod/cache-redis-1", path)).not.toBe("0");
+      expect(await fetchMetrics("redis-1", 9121)).toMatch(/^redis_up 1$/m);
+    });
   });
 
   it("recovers with one master and all confirmed writes when all pods are deleted at once", async () => {
@@ -194,7 +183,7 @@ describe("cluster on Kubernetes", () => {
     expect(longestGapMs).toBeLessThan(
       (await cluster.getLastContainerStart()) - startedAt + cluster.topology.slo.writeGapMs,
     );
-    expect(await cluster.vedette("test-replication")).toContain("redis-3");
+    expect(await cluster.vedette("test-replication")).toContain("redis-2");
   });
 
   it("forwards the console to a local port until the command exits", async () => {
@@ -235,7 +224,7 @@ describe("cluster on Kubernetes", () => {
 
   it("upgrades the master last, and checks RDB compatibility before a rollback", async () => {
     const before = cluster.topology.images.redis;
-    if ((await cluster.getMaster()) === "redis-0") await cluster.vedette("switchover", "--yes");
+    if ((await cluster.getMaster()) === "redis-0") await cluster.ensureMaster("redis-1");
     expect(runVedetteSync(cluster.dir, "upgrade", "--to", NEXT_IMAGE).code).toBe(2); // requires confirmation
     expect(cluster.topology.images.redis).toBe(before);
     const first = await cluster.getMaster();

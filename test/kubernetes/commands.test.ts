@@ -1,26 +1,22 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { runVedetteSync, runVedetteAsync } from "../support/cli.ts";
-import { retryUntilResolved, KubernetesCluster, execForOutput } from "../support/kubernetes-cluster.ts";
+import { retryUntilResolved, execForOutput } from "../support/kubernetes-cluster.ts";
 import { StandaloneServer } from "../support/standalone-server.ts";
 import { createClientPods, measureWritesDuring } from "../support/pod-writer.ts";
+import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
 
 /**
  * Tests the commands that an operator runs from a workstation against a cluster in the current kubectl
  * context.
  */
 
-const cluster = new KubernetesCluster();
-const runOnMaster = (...command: string[]) => cluster.vedette("connect-master", "--", ...command);
-
-beforeAll(async () => {
-  await cluster.create();
+const cluster = useKubernetesCluster(async () => {
   await cluster.vedette("up");
   await createClientPods(cluster);
 });
-beforeEach(() => cluster.waitUntilHealthy());
-afterAll(() => cluster.destroy());
+const runOnMaster = (...command: string[]) => cluster.vedette("connect-master", "--", ...command);
 
 it("runs logs and doctor, and rejects commands that are unsupported on Kubernetes", async () => {
   expect(await cluster.vedette("logs", "redis-1")).toContain("MASTER <-> REPLICA sync");
@@ -77,6 +73,7 @@ it("reads a password file and a dump from the workstation", async () => {
   expect(rotated.code, rotated.err).toBe(0);
   expect(atob(await cluster.getField("secret/cache-users", ".data.app"))).toBe(password);
   await cluster.vedette("rotate", "--commit", "--yes");
+  await cluster.refreshMountedSecrets(); // for the clients of later tests
   const server = await StandaloneServer.start();
   onTestFinished(() => server.stop());
   await server.call("SET", "from", "a laptop");
@@ -139,33 +136,27 @@ it("refuses to restart while a node is stopped, and restarts the master without 
   expect(await cluster.getMaster()).not.toBe(master);
 });
 
-it("moves the master to a remaining node on scale-down, and the Sentinels forget the removed nodes", async () => {
-  if ((await cluster.getMaster()) !== "redis-3")
-    await retryUntilResolved(() => cluster.vedette("switchover", "--to", "redis-3", "--yes"), 60_000);
-  cluster.configure("redis: { replicas: 1 }\n");
+it("restores a backup", async () => {
+  await runOnMaster("SET", "kept", "before");
+  await cluster.vedette("backup");
+  await runOnMaster("SET", "kept", "after");
+  await cluster.vedette("restore", "latest", "--yes");
+  await cluster.vedette("restore", "--commit", "--yes");
+  expect(await runOnMaster("GET", "kept")).toBe("before");
+});
+
+it("removes the master's node and applies a changed setting without losing writes", async () => {
+  await cluster.ensureMaster("redis-2");
+  cluster.configure("redis: { replicas: 1, config: { maxmemory: 300mb } }\n");
+  const reportsBefore = cluster.lostWriteCounts.length;
   let stderr = "";
   const { lost, longestGapMs } = await measureWritesDuring(cluster, async () => {
     const up = await runVedetteAsync(cluster.dir, "up");
     expect(up.code, (stderr = up.err)).toBe(0);
   });
   expect([lost, stderr]).toEqual([0, expect.stringMatching(/switching over to redis-[01], which remains/)]);
+  expect(cluster.lostWriteCounts.slice(reportsBefore)).toEqual([]);
   expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
-  expect(await cluster.vedette("status")).not.toContain("redis-3");
-});
-
-it("restores a backup, and keeps the data across a down and up that disables authentication", async () => {
-  await runOnMaster("SET", "kept", "before");
-  await cluster.vedette("backup");
-  await runOnMaster("SET", "kept", "after");
-  await cluster.vedette("restore", "latest", "--yes");
-  await cluster.vedette("restore", "--commit", "--yes");
-  const replicas = cluster.topology.redis.nodes.length - 1;
-  cluster.configure(`redis: { replicas: ${replicas} }\nsecurity: { auth: off }\n`);
-  expect(runVedetteSync(cluster.dir, "up")).toMatchObject({
-    code: 1,
-    err: expect.stringContaining("vedette down"),
-  });
-  expect(JSON.parse(await cluster.vedette("down", "--json"))).toMatchObject({ state: "down" });
-  await cluster.vedette("up");
-  expect(await cluster.kubectl("exec", "cache-redis-0", "--", "redis-cli", "GET", "kept")).toBe("before");
+  expect(await cluster.vedette("status")).not.toContain("redis-2"); // the Sentinels have forgotten it
+  expect(await runOnMaster("CONFIG", "GET", "maxmemory")).toContain(String(300 * 1024 ** 2));
 });

@@ -1,14 +1,20 @@
 import { randomBytes } from "node:crypto";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { expect, it } from "vitest";
+import {
+  issueCertificate,
+  createCertificateAuthority,
+} from "../../src/certificates/certificate-authority.ts";
+import type { PemKeyPair } from "../../src/certificates/pem.ts";
+import { CONTAINER_TLS_FILES } from "../../src/config/container-view.ts";
+import { listAllNodes } from "../../src/config/topology.ts";
 import { listPasswordSecretKeys } from "../../src/render/kubernetes/object-helpers.ts";
-import { KubernetesCluster, execForOutput } from "../support/kubernetes-cluster.ts";
+import { execForOutput, retryUntilResolved } from "../support/kubernetes-cluster.ts";
+import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
 
 /**
- * Tests a GitOps deployment (Argo CD, Flux): only the GitOps tool changes the objects, and the Secrets
- * already exist. Uses Valkey for additional coverage.
+ * Tests a GitOps deployment (Argo CD, Flux): only the GitOps tool changes the objects, and other tools,
+ * such as cert-manager, provide the Secrets. Uses Valkey for additional coverage.
  */
-
-const cluster = new KubernetesCluster();
 
 /**
  * The URL (`https://HOST/BUCKET`) of an S3 bucket that pods can reach and tests may write to. Requires
@@ -19,16 +25,37 @@ const BUCKET = URL.parse(process.env["TEST_KUBERNETES_BUCKET"] ?? "");
 const APP_PASSWORD = randomBytes(16).toString("hex");
 let manifest = "";
 
+const STARTED_AT = Math.floor(Date.now() / 1000) * 1000;
+const getValidityPeriod = (days: number) => ({
+  notBefore: STARTED_AT - 60_000,
+  notAfter: STARTED_AT + days * 86_400_000,
+});
+let ca: PemKeyPair;
+
 function applySecret(name: string, stringData: Record<string, string | undefined>): Promise<void> {
   return cluster.apply(JSON.stringify({ apiVersion: "v1", kind: "Secret", metadata: { name }, stringData }));
 }
 
-beforeAll(async () => {
+/** Issues a certificate that is valid for `days` days, stores it in the TLS Secret, and returns it as PEM. */
+async function createTestCertificate(days: number): Promise<string> {
+  const hosts = ["localhost", "127.0.0.1", "cache-master", "cache-replicas", "cache-sentinel"];
+  const { cert, key } = await issueCertificate(ca, { name: "cache", hosts, ...getValidityPeriod(days) });
+  await applySecret("my-tls", { "ca.crt": ca.cert, "tls.crt": cert, "tls.key": key });
+  return cert.trim();
+}
+
+/** Returns the distinct expiry times (ms since the epoch) of the certificates that the nodes present. */
+async function listServedExpiries(): Promise<number[]> {
+  const output = await cluster.vedette("certs", "show", "--json");
+  const { certificates } = JSON.parse(output) as { certificates: { servedUntil: string | null }[] };
+  return [...new Set(certificates.flatMap(({ servedUntil }) => servedUntil ?? []).map(Date.parse))];
+}
+
+const cluster = useKubernetesCluster(async () => {
   const s3 = `{ url: "s3:/${BUCKET?.pathname}/${cluster.namespace}", endpoint: "${BUCKET?.origin}" }`;
-  await cluster.create();
   cluster.configure(
-    `docker: { engine: valkey }\nredis: { replicas: 2 }\n${BUCKET === null ? "" : `backup: { s3: ${s3} }\n`}`,
-    ", usersSecret: my-users, environmentSecret: bucket",
+    `docker: { engine: valkey }\nsecurity: on\n${BUCKET === null ? "" : `backup: { s3: ${s3} }\n`}`,
+    ", usersSecret: my-users, tlsSecret: my-tls, environmentSecret: bucket",
   );
   const passwords = listPasswordSecretKeys(cluster.topology).map((key) => [
     key,
@@ -37,16 +64,19 @@ beforeAll(async () => {
   await applySecret("my-users", { ...Object.fromEntries(passwords), app: APP_PASSWORD });
   const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY } = BUCKET === null ? {} : process.env;
   await applySecret("bucket", { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY });
+  ca = await createCertificateAuthority({ name: "an issuer", ...getValidityPeriod(365) });
+  await createTestCertificate(90);
   manifest = await cluster.vedette("render");
   await cluster.apply(manifest);
-  await cluster.waitUntilHealthy();
 });
-afterAll(() => cluster.destroy());
 
 it("runs the output of `render` with the existing passwords, and does not drift from it after a failover", async () => {
   const appCliArgs = [
     "valkey-cli",
     "--no-auth-warning",
+    "--tls",
+    "--cacert",
+    CONTAINER_TLS_FILES.ca,
     "--user",
     "app",
     "--pass",
@@ -62,6 +92,23 @@ it("runs the output of `render` with the existing passwords, and does not drift 
   const diff = ["--namespace", cluster.namespace, "diff", "--server-side", "-f", "-"];
   expect(await execForOutput("kubectl", diff, manifest)).toBe("");
   expect(await cluster.kubectl("get", "secrets", "-o", "name")).not.toContain("cache-users");
+});
+
+it("reloads a renewed certificate from an externally managed Secret without changing the master", async () => {
+  expect(await listServedExpiries()).toEqual([getValidityPeriod(90).notAfter]);
+  const master = await cluster.getMaster();
+  const renewed = await createTestCertificate(120);
+  await cluster.refreshMountedSecrets();
+  for (const { id } of listAllNodes(cluster.topology)) {
+    const readMountedCert = () =>
+      cluster.kubectl("exec", `cache-${id}`, "--", "cat", CONTAINER_TLS_FILES.cert);
+    await retryUntilResolved(async () => expect(await readMountedCert()).toBe(renewed));
+  }
+  await cluster.kubectl("delete", "pod", "cache-supervisor-0"); // the supervisor checks at startup, then hourly
+  await retryUntilResolved(async () => {
+    expect(await listServedExpiries()).toEqual([getValidityPeriod(120).notAfter]);
+    expect(await cluster.getMaster()).toBe(master);
+  });
 });
 
 it.runIf(BUCKET !== null)("restores a backup from S3 after the supervisor's volume is lost", async () => {

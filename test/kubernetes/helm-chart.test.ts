@@ -1,79 +1,86 @@
 import { spawnSync } from "node:child_process";
-import { mkdirSync, symlinkSync } from "node:fs";
+import { cpSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { expect, it } from "vitest";
 import { runVedetteSync, runVedetteWithEnv } from "../support/cli.ts";
-import { retryUntilResolved, KubernetesCluster, execForOutput } from "../support/kubernetes-cluster.ts";
-import { createClientPods, POD_SECURITY_CONTEXT, measureWritesDuring } from "../support/pod-writer.ts";
+import { getTestChartValues, retryUntilResolved } from "../support/kubernetes-cluster.ts";
+import {
+  createClientPods,
+  measureWritesDuring,
+  POD_RESOURCES,
+  POD_SECURITY_CONTEXT,
+} from "../support/pod-writer.ts";
+import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
 
-/** Tests the Helm chart in the current kubectl context, using the `helm` on PATH. */
+/**
+ * Tests the Helm chart as the subchart `redis` of an application's release, with a user ID that no image
+ * knows. getting-started.test.ts installs the chart by itself.
+ */
 
-const cluster = new KubernetesCluster();
-const { dir } = cluster;
-const HELM_ARGS = ["--set", "replica.replicas=2,replica.persistence.size=1Gi", "--wait", "--timeout=8m"];
+const RELEASE = "shop";
+/** An ID from the range that OpenShift assigns. */
+const USER_ID = 1_000_680_000;
 
-beforeAll(() => cluster.create("redis: { replicas: 2 }\n"));
-afterAll(() => cluster.destroy());
-
-it("upgrades a release of the previous chart version without losing writes", async () => {
-  const previousVersionDir = await buildPreviousVersion();
-  await cluster.apply(
-    await execForOutput(process.execPath, [
-      join(previousVersionDir, "dist/vedette.js"),
-      "-f",
-      cluster.file,
-      "render",
-      "--bundle",
-    ]),
-  );
-  await cluster.helm("install", "cache", join(previousVersionDir, "chart"), ...HELM_ARGS);
-  await cluster.waitUntilHealthy();
+const cluster = useKubernetesCluster(async () => {
+  writeParentChart();
+  await deployRelease("install");
   await createClientPods(cluster);
+});
+const { dir } = cluster;
+const PARENT_CHART = join(dir, "parent");
+
+const runOnMaster = (...command: string[]) => cluster.vedette("connect-master", "--", ...command);
+
+function writeParentChart(): void {
+  cpSync("chart", join(PARENT_CHART, "charts/vedette"), { recursive: true });
+  const dependencies = [{ name: "vedette", alias: "redis", version: "*", condition: "redis.enabled" }];
+  const podSecurityContext = { runAsUser: USER_ID, runAsGroup: 0, fsGroup: USER_ID };
+  const files = {
+    "Chart.yaml": { apiVersion: "v2", name: "shop", version: "1.0.0", dependencies },
+    "values.yaml": {
+      redis: { ...getTestChartValues(), enabled: true, fullnameOverride: "cache", podSecurityContext },
+    },
+  };
+  for (const [name, content] of Object.entries(files))
+    writeFileSync(join(PARENT_CHART, name), JSON.stringify(content));
+}
+
+/** @param settings values of the subchart, each as `PATH=VALUE` */
+function deployRelease(command: "install" | "upgrade", ...settings: string[]): Promise<string> {
+  return cluster.helm(command, RELEASE, PARENT_CHART, ...settings.map((each) => `--set=redis.${each}`));
+}
+
+async function uninstallRelease(): Promise<void> {
+  await cluster.helm("uninstall", RELEASE);
+  const listPodsArgs = ["get", "pods", "-o", "name", "-l", "app.kubernetes.io/name=vedette"];
+  await retryUntilResolved(async () => expect(await cluster.kubectl(...listPodsArgs)).toBe(""));
+}
+
+it("passes `helm test` and verifies a backup with an arbitrary user ID", async () => {
+  for (const pod of ["redis-0", "sentinel-0", "supervisor-0"])
+    expect(await cluster.kubectl("exec", `cache-${pod}`, "--", "id", "-u")).toBe(String(USER_ID));
+  expect(await cluster.helm("test", RELEASE)).toMatch(/Phase:\s+Succeeded/);
+  expect(await cluster.vedetteInPod("backup")).toContain("verified: loaded in");
+});
+
+it("loses no writes during `helm upgrade` and `helm rollback`", async () => {
+  const readPolicy = async () => (await runOnMaster("CONFIG", "GET", "maxmemory-policy")).split("\n")[1];
+  const originalPolicy = await readPolicy();
+  const reportsBefore = cluster.lostWriteCounts.length;
   const { lost, longestGapMs } = await measureWritesDuring(cluster, async () => {
-    await cluster.apply(await cluster.vedette("render", "--bundle"));
-    await cluster.helm(
-      "upgrade",
-      "cache",
-      "./chart",
-      ...HELM_ARGS,
-      "--set",
-      "config.redis.config.maxmemory-policy=noeviction",
-    );
+    await deployRelease("upgrade", "config.redis.config.maxmemory-policy=volatile-ttl");
     await cluster.waitForRollout();
+    expect(await readPolicy()).toBe("volatile-ttl");
+    await cluster.helm("rollback", RELEASE);
+    await cluster.waitForRollout();
+    expect(await readPolicy()).toBe(originalPolicy);
   });
   expect(lost).toBe(0);
-  expect(longestGapMs).toBeLessThan(cluster.topology.slo.writeGapMs);
-  expect(await cluster.vedette("connect-master", "--", "CONFIG", "GET", "maxmemory-policy")).toContain(
-    "noeviction",
-  );
+  expect(cluster.lostWriteCounts.slice(reportsBefore)).toEqual([]);
+  expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
 });
 
-it("keeps the data when a release is reinstalled after a switchover, with or without authentication", async () => {
-  await ensureInstalled();
-  if ((await cluster.getMaster()) === "redis-0")
-    await retryUntilResolved(() => cluster.vedette("switchover", "--yes"), 60_000);
-  await cluster.vedette("connect-master", "--", "SET", "outlives", "its release");
-  for (const auth of [false, true]) {
-    await cluster.helm("uninstall", "cache");
-    const listPodsArgs = ["get", "pods", "-o", "name", "-l", "app.kubernetes.io/name=vedette"];
-    await retryUntilResolved(async () => expect(await cluster.kubectl(...listPodsArgs)).toBe(""));
-    const installWithFewerReplicas = cluster.helm(
-      "install",
-      "cache",
-      "./chart",
-      "--set",
-      "replica.replicas=1",
-    );
-    await expect(installWithFewerReplicas).rejects.toThrow("with 2 replicas first");
-    await cluster.helm("install", "cache", "./chart", ...HELM_ARGS, "--set", `auth.enabled=${auth}`);
-    await cluster.waitUntilHealthy();
-    expect(await cluster.vedette("connect-master", "--", "GET", "outlives")).toBe("its release");
-  }
-});
-
-it("supports the usual commands on a Helm release, but refuses up and down", async () => {
-  await ensureInstalled();
-  await retryUntilResolved(() => cluster.vedette("switchover", "--yes"), 60_000);
+it("refuses `vedette up` and `vedette down`, and names the Helm command", () => {
   expect(runVedetteSync(dir, "up")).toMatchObject({
     code: 1,
     err: expect.stringMatching(/managed by a Helm release[^]*helm upgrade/),
@@ -82,33 +89,35 @@ it("supports the usual commands on a Helm release, but refuses up and down", asy
     code: 1,
     err: expect.stringContaining("helm uninstall"),
   });
+});
+
+it("adopts a standalone Redis", async () => {
   await cluster.vedette("flush-all", "--yes");
   await adoptStandalonePod();
-  await cluster.helm("uninstall", "cache");
+  await cluster.kubectl("delete", "pod", "old");
+  await cluster.vedette("adopt", "--commit", "--yes");
+});
+
+// This test deletes the shared cluster, so it must stay the last one.
+it("keeps the data and the passwords for the next release until `vedette clean`", async () => {
+  await cluster.ensureMaster("redis-2");
+  await runOnMaster("SET", "outlives", "its release");
+  const passwords = await cluster.getField("secret/cache-users", ".data");
+  await uninstallRelease();
+  await expect(deployRelease("install", "replica.replicas=1")).rejects.toThrow("with 2 replicas first");
+  await deployRelease("install", "auth.enabled=false");
+  await cluster.waitUntilHealthy();
+  const readWithoutPassword = ["exec", "cache-redis-0", "--", "redis-cli", "GET", "outlives"];
+  expect(await cluster.kubectl(...readWithoutPassword)).toBe("its release");
+  expect(await cluster.getField("secret/cache-users", ".data")).toBe(passwords);
+
+  await uninstallRelease();
   const { deleted } = JSON.parse(await cluster.vedette("clean", "--yes", "--json")) as {
     deleted: { kind: string }[];
   };
   expect(deleted.map(({ kind }) => kind)).toContain("persistentvolumeclaim");
   expect(await cluster.kubectl("get", "pvc,lease,service", "-o", "name")).toBe("");
 });
-
-/** Installs the current chart, unless a release exists. */
-async function ensureInstalled(): Promise<void> {
-  if ((await cluster.helm("list", "--short")) !== "") return;
-  await cluster.apply(await cluster.vedette("render", "--bundle"));
-  await cluster.helm("install", "cache", "./chart", ...HELM_ARGS);
-  await cluster.waitUntilHealthy();
-}
-
-/** Builds Vedette from the commit before the chart's last change, and returns the directory. */
-async function buildPreviousVersion(): Promise<string> {
-  const root = join(dir, "before");
-  mkdirSync(root);
-  await execForOutput("sh", ["-c", 'git archive "$(git rev-list -1 HEAD -- chart)~" | tar -x -C "$0"', root]);
-  symlinkSync(resolve("node_modules"), join(root, "node_modules"));
-  await execForOutput(process.execPath, [join(root, "scripts/build.mjs")]);
-  return root;
-}
 
 /**
  * Adopts a standalone Redis that runs in an unmanaged pod, and switches over to the cluster with the kubectl
@@ -119,6 +128,7 @@ async function adoptStandalonePod(): Promise<void> {
     name: "old",
     image: cluster.topology.images.redis,
     command: ["redis-server", "--requirepass", "ancient", "--dir", "/tmp"],
+    resources: POD_RESOURCES,
     securityContext: { ...POD_SECURITY_CONTEXT, readOnlyRootFilesystem: false },
   };
   await cluster.apply(

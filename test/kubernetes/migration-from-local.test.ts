@@ -30,7 +30,7 @@ it.runIf(TEST_HOST_ADDRESS !== undefined)(
     onTestFinished(() => source.destroy());
     const target = new KubernetesCluster();
     onTestFinished(() => target.destroy());
-    await target.create("redis: { replicas: 2 }\n");
+    await target.create();
     await target.vedette("up");
     await source.up({ supervisor: true });
 

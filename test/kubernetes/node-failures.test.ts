@@ -1,27 +1,22 @@
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { runVedetteAsync } from "../support/cli.ts";
 import {
   controlKubernetesNode,
   retryUntilResolved,
-  KubernetesCluster,
   NODE_CONTROL_COMMAND,
 } from "../support/kubernetes-cluster.ts";
 import { createClientPods, PodWriter, measureWritesInNodeOutage } from "../support/pod-writer.ts";
+import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
 
 /**
  * Tests drains, power loss and network partitions of Kubernetes nodes. Runs only if `TEST_KUBERNETES_MACHINE`
  * specifies how to cause these faults.
  */
 describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", () => {
-  const cluster = new KubernetesCluster();
-
-  beforeAll(async () => {
-    await cluster.create();
+  const cluster = useKubernetesCluster(async () => {
     await cluster.vedette("up");
     await createClientPods(cluster);
   });
-  beforeEach(() => cluster.waitUntilHealthy());
-  afterAll(() => cluster.destroy());
 
   it("switches over when the master's Kubernetes node is drained, even if the supervisor and a Sentinel are evicted too", async () => {
     const { kubernetesNode } = await cluster.placeMaster("with the supervisor");
@@ -52,42 +47,6 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", (
     );
     expect(confirmedLost).toBe(0);
     expect(longestGapMs).toBeLessThan(cluster.topology.slo.writeGapMs);
-  });
-
-  it("stops writes on a master whose Kubernetes node is partitioned, and rejoins it as a replica", async () => {
-    // Prefer a master that shares its Kubernetes node with a replica, because that replica would still
-    // satisfy `min-replicas-to-write`.
-    const nodes = cluster.topology.redis.nodes.map(({ id }) => id);
-    const machines = await Promise.all(nodes.map((id) => cluster.getKubernetesNode(id)));
-    const oldMaster = nodes.find((_, index) => machines.indexOf(machines[index]!) !== index) ?? nodes[0]!;
-    if ((await cluster.getMaster()) !== oldMaster)
-      await retryUntilResolved(() => cluster.vedette("switchover", "--to", oldMaster, "--yes"));
-    const machine = await cluster.getKubernetesNode(oldMaster);
-    const partitionedWriter = await PodWriter.start(cluster, `=${machine}`);
-    const initialMaster = partitionedWriter.writes[0]?.master;
-    const getPodUid = () => cluster.getField(`pod/cache-${oldMaster}`, ".metadata.uid");
-    const uidBefore = await getPodUid();
-    let replacedAt = 0;
-    const majorityResult = await measureWritesInNodeOutage(cluster, machine, "cut", async ({ writes }) => {
-      replacedAt = writes.find(({ master }) => master !== initialMaster)?.at ?? 0;
-    });
-    await partitionedWriter.waitForWrites(true);
-    const { confirmedLost, lost } = await partitionedWriter.stopAndVerify();
-    expect([majorityResult.confirmedLost, confirmedLost]).toEqual([0, 0]);
-    expect(majorityResult.longestGapMs).toBeLessThan(cluster.topology.slo.writeGapMs);
-    expect(partitionedWriter.writes.findLast(({ master }) => master === initialMaster)?.at).toBeLessThan(
-      replacedAt,
-    );
-
-    // The writes that the old master accepted before it detected the partition must be recorded as lost
-    // writes.
-    expect(lost).toBeGreaterThan(0);
-    await retryUntilResolved(async () => {
-      await cluster.waitUntilHealthy();
-      expect(cluster.lostWriteCounts.at(-1)).toBeGreaterThanOrEqual(lost);
-    }, 30_000);
-    expect(await cluster.getMaster()).not.toBe(oldMaster);
-    expect(await getPodUid()).toBe(uidBefore); // the pod was not replaced during the partition
   });
 
   it.each(["first", "last"])(
@@ -139,5 +98,42 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", (
     await cluster.waitUntilHealthy();
     expect(await cluster.vedette("status")).not.toContain("can evict any key");
     await retryUntilResolved(() => cluster.vedette("switchover", "--yes"), 60_000);
+  });
+
+  it("stops writes on a master whose Kubernetes node is partitioned, and rejoins it as a replica", async () => {
+    // Prefer a master that shares its Kubernetes node with a replica, because that replica would still
+    // satisfy `min-replicas-to-write`. On three Kubernetes nodes, that takes a fourth data node.
+    cluster.configure("redis: { replicas: 3 }\n");
+    await cluster.vedette("up");
+    const nodes = cluster.topology.redis.nodes.map(({ id }) => id);
+    const machines = await Promise.all(nodes.map((id) => cluster.getKubernetesNode(id)));
+    const oldMaster = nodes.find((_, index) => machines.indexOf(machines[index]!) !== index) ?? nodes[0]!;
+    await cluster.ensureMaster(oldMaster);
+    const machine = await cluster.getKubernetesNode(oldMaster);
+    const partitionedWriter = await PodWriter.start(cluster, `=${machine}`);
+    const initialMaster = partitionedWriter.writes[0]?.master;
+    const getPodUid = () => cluster.getField(`pod/cache-${oldMaster}`, ".metadata.uid");
+    const uidBefore = await getPodUid();
+    let replacedAt = 0;
+    const majorityResult = await measureWritesInNodeOutage(cluster, machine, "cut", async ({ writes }) => {
+      replacedAt = writes.find(({ master }) => master !== initialMaster)?.at ?? 0;
+    });
+    await partitionedWriter.waitForWrites(true);
+    const { confirmedLost, lost } = await partitionedWriter.stopAndVerify();
+    expect([majorityResult.confirmedLost, confirmedLost]).toEqual([0, 0]);
+    expect(majorityResult.longestGapMs).toBeLessThan(cluster.topology.slo.writeGapMs);
+    expect(partitionedWriter.writes.findLast(({ master }) => master === initialMaster)?.at).toBeLessThan(
+      replacedAt,
+    );
+
+    // The writes that the old master accepted before it detected the partition must be recorded as lost
+    // writes.
+    expect(lost).toBeGreaterThan(0);
+    await retryUntilResolved(async () => {
+      await cluster.waitUntilHealthy();
+      expect(cluster.lostWriteCounts.at(-1)).toBeGreaterThanOrEqual(lost);
+    }, 30_000);
+    expect(await cluster.getMaster()).not.toBe(oldMaster);
+    expect(await getPodUid()).toBe(uidBefore); // the pod was not replaced during the partition
   });
 });

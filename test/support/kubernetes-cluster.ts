@@ -23,6 +23,22 @@ export function getVedetteImage(): string {
   return image;
 }
 
+/** Replaces the default Redis image, for example with an Alpine-based one. Has the form `REPOSITORY:TAG`. */
+const SERVER_IMAGE = process.env["TEST_KUBERNETES_SERVER_IMAGE"];
+
+/** Returns the chart values that select the test images and small volumes. */
+export function getTestChartValues(): object {
+  const splitImage = (image: string) => {
+    const [repository, tag] = image.split(/:(?!.*\/)/);
+    return { repository, tag };
+  };
+  return {
+    vedette: { image: splitImage(getVedetteImage()) },
+    ...(SERVER_IMAGE !== undefined && { image: splitImage(SERVER_IMAGE) }),
+    replica: { persistence: { size: "1Gi" } },
+  };
+}
+
 /**
  * The Helm binary on the PATH, or else the one that `make test` installed (scripts/bootstrap.sh). Undefined
  * if there is none.
@@ -69,9 +85,32 @@ export async function retryUntilResolved(work: () => Promise<unknown>, timeoutMs
   if ((await pollUntil(attempt, { timeoutMs, intervalMs: 1_000 })) === null) await work();
 }
 
+/**
+ * The policies of a typical shared Kubernetes cluster. The LimitRange sets no defaults, so the quota refuses
+ * every container that lacks a request or a limit.
+ */
+const NAMESPACE_POLICIES = [
+  {
+    apiVersion: "v1",
+    kind: "ResourceQuota",
+    metadata: { name: "compute" },
+    spec: {
+      hard: { "requests.cpu": "8", "requests.memory": "16Gi", "limits.cpu": "48", "limits.memory": "32Gi" },
+    },
+  },
+  {
+    apiVersion: "v1",
+    kind: "LimitRange",
+    metadata: { name: "volumes" },
+    spec: { limits: [{ type: "PersistentVolumeClaim", min: { storage: "1Gi" } }] },
+  },
+];
+
+const generateNamespaceName = () => `vedette-test-${randomBytes(4).toString("hex")}`;
+
 /** A test cluster named `cache`, deployed in its own namespace of the current kubectl context. */
 export class KubernetesCluster {
-  readonly namespace = `vedette-test-${randomBytes(4).toString("hex")}`;
+  namespace = generateNamespaceName();
   readonly dir = mkdtempSync(join(tmpdir(), "vedette-kubernetes-"));
   readonly file = join(this.dir, "vedette.yaml");
   /**
@@ -82,18 +121,26 @@ export class KubernetesCluster {
 
   /**
    * Creates the namespace and the configuration file without starting the cluster. The namespace
-   * enforces the restricted Pod Security Standard.
+   * enforces the restricted Pod Security Standard, a ResourceQuota and a LimitRange.
    */
   async create(yaml = ""): Promise<void> {
     await this.kubectl("create", "namespace", this.namespace);
     await this.kubectl("label", "namespace", this.namespace, "pod-security.kubernetes.io/enforce=restricted");
+    await this.apply(JSON.stringify({ apiVersion: "v1", kind: "List", items: NAMESPACE_POLICIES }));
     this.configure(yaml);
   }
 
-  async destroy(): Promise<void> {
+  /** Deletes the namespace, and selects a new one for the next `create`. */
+  async reset(): Promise<void> {
     // Do not wait: a failed test can leave a Kubernetes node down, which then never confirms the deletion of
     // its pods.
     await this.kubectl("delete", "namespace", this.namespace, "--wait=false", "--ignore-not-found");
+    this.namespace = generateNamespaceName();
+    this.lostWriteCounts.length = 0;
+  }
+
+  async destroy(): Promise<void> {
+    await this.reset();
     rmSync(this.dir, { recursive: true, force: true });
   }
 
@@ -103,7 +150,9 @@ export class KubernetesCluster {
    */
   configure(yaml: string, kubernetesYaml = ""): void {
     const kubernetesSection = `kubernetes: { namespace: ${this.namespace}, vedetteImage: "${getVedetteImage()}", storage: 1Gi${kubernetesYaml} }`;
-    writeFileSync(this.file, `name: cache\nruntime: kubernetes\n${kubernetesSection}\n${yaml}`);
+    const keepsImage = SERVER_IMAGE === undefined || /\b(?:images|engine):/.test(yaml);
+    const images = keepsImage ? "" : `images: { redis: "${SERVER_IMAGE}" }\n`;
+    writeFileSync(this.file, `name: cache\nruntime: kubernetes\n${kubernetesSection}\n${images}${yaml}`);
   }
 
   get topology(): Topology {
@@ -118,20 +167,19 @@ export class KubernetesCluster {
     return execForOutput(HELM_BINARY ?? "helm", ["--namespace", this.namespace, ...args]);
   }
 
-  /** Runs `helm install` or `helm upgrade` for the release `cache`, with the test image and small volumes. */
+  /** Runs `helm install` or `helm upgrade` for the release `cache`, with the test images and small volumes. */
   deployChart(command: "install" | "upgrade", values: object = {}, ...args: string[]): Promise<string> {
-    const [repository, tag] = getVedetteImage().split(/:(?!.*\/)/);
-    const file = join(this.dir, "values.json");
-    writeFileSync(file, JSON.stringify({ vedette: { image: { repository, tag } }, ...values }));
-    return this.helm(
-      command,
-      "cache",
-      "./chart",
-      "--values",
-      file,
-      "--set=replica.persistence.size=1Gi",
-      ...args,
-    );
+    const valuesArgs = [getTestChartValues(), values].map((content, index) => {
+      const file = join(this.dir, `values-${index}.json`);
+      writeFileSync(file, JSON.stringify(content));
+      return `--values=${file}`;
+    });
+    return this.helm(command, "cache", "./chart", ...valuesArgs, ...args);
+  }
+
+  /** Runs a command as a user without the CLI does. */
+  vedetteInPod(...args: string[]): Promise<string> {
+    return this.kubectl("exec", "cache-supervisor-0", "--", "vedette", ...args);
   }
 
   vedette(...args: string[]): Promise<string> {
@@ -220,6 +268,18 @@ export class KubernetesCluster {
     await this.waitUntilHealthy();
   }
 
+  /** Makes `node` the master, unless it already is. */
+  async ensureMaster(node: string): Promise<void> {
+    if ((await this.getMaster()) === node) return;
+    // Retry, because the Sentinels must first poll a node that has just restarted.
+    await retryUntilResolved(() => this.vedette("switchover", "--to", node, "--yes"), 60_000);
+  }
+
+  /** Makes the kubelets update the mounted Secrets now instead of within 90 s. Any change to a pod does that. */
+  async refreshMountedSecrets(): Promise<void> {
+    await this.kubectl("annotate", "pods", "--all", "--overwrite", `refreshed-at=${Date.now()}`);
+  }
+
   /** Sends a signal to the Redis server process of a data node. */
   async signalServer(node: string, name: "KILL" | "STOP"): Promise<void> {
     const script = `read -r pid _ <${CONTAINER_PID_FILE} && kill -${name} "$pid"`;
@@ -238,8 +298,7 @@ export class KubernetesCluster {
     const [pvc, pod] = [`pvc/${volume}-cache-${node}`, `pod/cache-${node}`];
     const oldUid = await this.getField(pvc, ".metadata.uid");
     await this.kubectl("delete", pvc, "--wait=false");
-    // Older Kubernetes versions create a PVC only together with a pod, and the first replacement pod still
-    // finds the old PVC. Delete the pod until the PVC is recreated.
+    // The first replacement pod can still find the old PVC, so delete the pod until the PVC is recreated.
     await retryUntilResolved(async () => {
       if ((await this.getField(pvc, ".metadata.uid").catch(() => oldUid)) !== oldUid) return;
       await this.kubectl("delete", pod, "--force", "--grace-period=0", "--wait=false");
@@ -259,9 +318,7 @@ export class KubernetesCluster {
     for (const node of [currentMaster, ...this.topology.redis.nodes.map(({ id }) => id)]) {
       const kubernetesNode = await this.getKubernetesNode(node);
       if ((kubernetesNode === supervisorNode) === (placement === "apart")) continue;
-      // Retry, because the Sentinels must first poll a node that has just restarted.
-      if (node !== currentMaster)
-        await retryUntilResolved(() => this.vedette("switchover", "--to", node, "--yes"), 60_000);
+      await this.ensureMaster(node);
       return { node, kubernetesNode };
     }
     throw new Error(`no data node matches the placement "${placement}"`);

@@ -17,6 +17,15 @@ export const POD_SECURITY_CONTEXT = {
 };
 
 /**
+ * The requests and limits of a test's own containers, which the namespace's ResourceQuota requires. With a
+ * lower CPU request, a client stalled for 1 to 2 s while other pods started, which looked like an outage.
+ */
+export const POD_RESOURCES = {
+  requests: { cpu: "100m", memory: "32Mi" },
+  limits: { cpu: "1", memory: "256Mi" },
+};
+
+/**
  * Creates a DaemonSet of idle client pods and waits for its rollout. As DaemonSet pods, they survive cluster
  * changes and node drains.
  */
@@ -33,9 +42,7 @@ export async function createClientPods(cluster: KubernetesCluster): Promise<void
     name: "writer",
     image: cluster.topology.kubernetes.vedetteImage,
     command: ["sleep", "86400"],
-    // A pod without a CPU request gets 2 of 1024 shares. While other pods started, it stalled for 1 to 2 s,
-    // which was mistaken for a cluster outage.
-    resources: { requests: { cpu: "100m" } },
+    resources: POD_RESOURCES,
     securityContext: POD_SECURITY_CONTEXT,
     volumeMounts: volumes.map(({ name }) => ({ name, mountPath: `/${name}` })),
   };

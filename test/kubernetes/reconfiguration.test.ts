@@ -1,0 +1,76 @@
+import { expect, it } from "vitest";
+import { runVedetteSync } from "../support/cli.ts";
+import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
+
+/** Tests the changes that `vedette up` cannot apply with a rolling update. */
+
+const NO_AUTH_CONFIG = "security: { auth: off }\n";
+const ACL_CONFIG = "security: { auth: acl }\n";
+
+const cluster = useKubernetesCluster(async () => {
+  cluster.configure(NO_AUTH_CONFIG, ", networkPolicy: on");
+  await cluster.vedette("up");
+  await cluster.vedette("connect-master", "--", "SET", "kept", "1");
+});
+
+const listPendingChanges = async () =>
+  (JSON.parse(await cluster.vedette("up", "--dry-run", "--json")) as { changes: string[] }).changes;
+
+const isBootstrapping = async () =>
+  (await cluster.getField("configmap/cache-topology", ".data.bootstrap")) !== "";
+
+function expectUpToRefuse(message: string): void {
+  expect(runVedetteSync(cluster.dir, "up")).toMatchObject({ code: 1, err: expect.stringContaining(message) });
+}
+
+it("keeps the master and the data across a down and up that enables ACL users and recreates the Services", async () => {
+  expect(await isBootstrapping()).toBe(true);
+  await cluster.ensureMaster("redis-1");
+  await cluster.vedette("backup");
+  expect(await cluster.vedette("backup", "list")).not.toContain("OTHER CLUSTER");
+  cluster.configure(ACL_CONFIG);
+  expectUpToRefuse("vedette down");
+
+  const getServiceAddress = () => cluster.getField("service/cache-redis-1", ".spec.clusterIP");
+  const oldAddress = await getServiceAddress();
+  await cluster.kubectl("delete", "services", "--all");
+  expect(JSON.parse(await cluster.vedette("down", "--json"))).toMatchObject({ state: "down" });
+  cluster.configure("redis: { replicas: 1 }\n");
+  expectUpToRefuse("redis.replicas: 2 first");
+
+  cluster.configure(ACL_CONFIG);
+  expect(await listPendingChanges()).toEqual(
+    expect.arrayContaining([
+      "statefulset/cache-redis changed",
+      expect.stringMatching(/^networkpolicy.* deleted$/),
+    ]),
+  );
+  await cluster.vedette("up");
+  await cluster.waitUntilHealthy();
+  expect(await listPendingChanges()).toEqual([]);
+  expect(await isBootstrapping()).toBe(false);
+  expect(await getServiceAddress()).not.toBe(oldAddress);
+  expect(await cluster.getMaster()).toBe("redis-1");
+  expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("1");
+  expect(cluster.lostWriteCounts).toEqual([]);
+  expect(await cluster.kubectl("exec", "cache-redis-0", "--", "redis-cli", "PING")).toContain("NOAUTH");
+  // New Services may mean a copied namespace, whose backups belong to the original.
+  expect(await cluster.vedette("backup", "list")).toContain("OTHER CLUSTER");
+});
+
+it("applies a new volume size only after the StatefulSets are deleted with --cascade=orphan", async () => {
+  cluster.configure(`security: { auth: ${cluster.topology.security.auth} }\n`, ", supervisorStorage: 2Gi");
+  expectUpToRefuse("--cascade=orphan");
+  await cluster.kubectl(
+    "delete",
+    "statefulset",
+    "--cascade=orphan",
+    "-l",
+    "app.kubernetes.io/instance=cache",
+  );
+  await cluster.vedette("up");
+  expect(
+    await cluster.getField("statefulset/cache-supervisor", ".spec.volumeClaimTemplates[0]..storage"),
+  ).toBe("2Gi");
+  expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("1");
+});
