@@ -7,19 +7,17 @@ import { observeWithoutLogs } from "../engine/observe-cluster.ts";
 import { SentinelSubscription } from "../features/history/sentinel-subscription.ts";
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import { POD_STATE_DIR, TOPOLOGY_FILE } from "../render/kubernetes/pod-paths.ts";
-import { ClusterPods, computeRoleLabels } from "../runtimes/kubernetes/cluster-pods.ts";
+import { ClusterPods } from "../runtimes/kubernetes/cluster-pods.ts";
 import { copyMountedPasswordsToStateDir } from "../runtimes/kubernetes/prepare-pod.ts";
 import { readSecrets } from "../runtimes/host/cluster-secrets.ts";
 import { createWatchOnlyRuntime } from "../runtimes/watch/watch-only-runtime.ts";
 import { FailoverPropagator } from "../features/failover/crash/failover-propagator.ts";
+import { RoleLabelUpdater } from "../features/kubernetes/role-label-updater.ts";
 import { loadTopology } from "../config/load-topology.ts";
 import { findNodeByAddress, type NodeId } from "../config/topology.ts";
 import { createProcessLogger } from "../terminal/process-logger.ts";
 
-/**
- * The interval between observations, in ms. The supervisor reacts faster, so a change that it has not handled
- * within one interval is left to the role labeler.
- */
+/** The interval between observations, in ms. A failover does not wait for one. */
 const OBSERVE_INTERVAL_MS = 2_000;
 
 /**
@@ -32,22 +30,21 @@ async function main(namespace: string): Promise<void> {
   const log = createProcessLogger("role-labeler", topology);
   const pods = new ClusterPods(topology, namespace);
   const pool = new ConnectionPool(() => {});
-  let standby: StandbyPropagator | undefined;
-  let [previousRoles, lastError] = ["", ""];
+  const openContext = (): ObservingContext => {
+    copyMountedPasswordsToStateDir(topology);
+    const secrets = readSecrets(topology);
+    return { ...createContext(topology, createWatchOnlyRuntime(topology, secrets), secrets, log), pool };
+  };
+  const ctx = openContext();
+  const [labels, standby] = [new RoleLabelUpdater(ctx, pods), new StandbyPropagator(ctx)];
+  let lastError = "";
   for (;;) {
     try {
-      copyMountedPasswordsToStateDir(topology); // the passwords may have been rotated
-      const secrets = readSecrets(topology);
-      const ctx = {
-        ...createContext(topology, createWatchOnlyRuntime(topology, secrets), secrets, log),
-        pool,
-      };
+      Object.assign(ctx, openContext()); // the passwords may have been rotated
       const snapshot = await observeWithoutLogs(ctx);
-      const roles = JSON.stringify(computeRoleLabels(snapshot));
-      // If no master is visible, the role labeler itself may be partitioned.
-      if (snapshot.master !== null && roles === previousRoles) await pods.syncRoleLabels(snapshot);
-      (standby ??= new StandbyPropagator(ctx)).update(ctx, snapshot, await pods.listNodesOnSupervisorHost());
-      [previousRoles, lastError] = [roles, ""];
+      standby.update(snapshot, await pods.listNodesOnSupervisorHost());
+      await labels.applySnapshot(snapshot);
+      lastError = "";
     } catch (error) {
       const message = describeError(error);
       if (message !== lastError) log(message, { level: "warn", err: error });
@@ -69,7 +66,7 @@ class StandbyPropagator {
   private snapshot: Snapshot | null = null;
   private colocatedNodes: NodeId[] = [];
 
-  constructor(private readonly ctx: ObservingContext) {
+  constructor(ctx: ObservingContext) {
     const { topology } = ctx;
     const propagator = new FailoverPropagator(ctx, {
       getLastSnapshot: () => this.snapshot,
@@ -93,8 +90,7 @@ class StandbyPropagator {
     );
   }
 
-  update({ access }: ObservingContext, snapshot: Snapshot, colocatedNodes: NodeId[]): void {
-    this.ctx.access = access;
+  update(snapshot: Snapshot, colocatedNodes: NodeId[]): void {
     this.snapshot = snapshot;
     this.colocatedNodes = colocatedNodes;
     for (const subscription of this.subscriptions) subscription.updateFromSnapshot(snapshot);

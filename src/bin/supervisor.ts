@@ -43,6 +43,7 @@ import { PeriodicAofArchiver } from "../features/backup/archive-task.ts";
 import { CertificateRenewalTask } from "../features/security/certificate-renewal-task.ts";
 import { AlertDeliveryFailureMonitor } from "../features/monitoring/alert-delivery-task.ts";
 import { KeyCountDropMonitor } from "../features/backup/key-count-task.ts";
+import { RoleLabelUpdater } from "../features/kubernetes/role-label-updater.ts";
 import { LostWritesExtractionTask } from "../features/lost-writes/lost-writes-task.ts";
 import { listScheduledJobs, ScheduledJobLauncher } from "../features/backup/schedule-task.ts";
 import { startPrometheusMetricsPublisher } from "../features/monitoring/metrics-task.ts";
@@ -120,7 +121,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
         (availability) => publisher?.metrics.recordAvailability(availability),
       ),
       ...(runtime.control === null ? [] : createMaintenanceTasks({ ...ctx, runtime }, runtime)),
-      ...(isKubernetesRuntime(runtime) ? [createRoleLabelTask(runtime.pods)] : []),
+      ...(isKubernetesRuntime(runtime) ? [createRoleLabelTask(new RoleLabelUpdater(ctx, runtime.pods))] : []),
     ];
     const tasks = [
       ...(publisher?.tasks ?? []),

@@ -157,7 +157,7 @@ export function isInconclusive(server: RedisStatus | SentinelStatus): boolean {
 }
 
 /** Returns true if the node is known to have no Redis server. */
-function isStopped(node: RedisStatus): boolean {
+export function isStopped(node: RedisStatus): boolean {
   // A watch-only runtime knows no processes, so every node behind a broken network appears to be down.
   const isGuess = node.queryFailure === "network" && !node.shouldRun;
   return (node.state === "down" || node.state === "waiting") && !isGuess && !isInconclusive(node);

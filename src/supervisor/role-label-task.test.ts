@@ -14,12 +14,12 @@ afterEach(() => void vi.useRealTimers());
 function setUpTask(delayMs: number, failingEpoch: number | null = null) {
   const requestedEpochs: Snapshot["epoch"][] = [];
   const lines: string[] = [];
-  const labelRoles = async ({ epoch }: Snapshot) => {
+  const applySnapshot = async ({ epoch }: Snapshot) => {
     requestedEpochs.push(epoch);
     await new Promise((resolve) => setTimeout(resolve, delayMs));
     if (epoch === failingEpoch) throw new Error("the API is unavailable");
   };
-  const task = createRoleLabelTask({ labelRoles });
+  const task = createRoleLabelTask({ applySnapshot, close: () => {} });
   const runner = new SupervisorTaskRunner(
     { clock: systemClock, report: (line) => lines.push(line) },
     [task],

@@ -1,8 +1,11 @@
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { SupervisorTask } from "../engine/supervisor-task.ts";
+import type { RoleLabelUpdater } from "../features/kubernetes/role-label-updater.ts";
 
 /** Creates the task that labels each pod with its role, which the Kubernetes Services select on. */
-export function createRoleLabelTask(pods: { labelRoles(snapshot: Snapshot): Promise<void> }): SupervisorTask {
+export function createRoleLabelTask(
+  updater: Pick<RoleLabelUpdater, "applySnapshot" | "close">,
+): SupervisorTask {
   let pending: Snapshot | null = null;
   return {
     name: "role-labels",
@@ -13,10 +16,11 @@ export function createRoleLabelTask(pods: { labelRoles(snapshot: Snapshot): Prom
       while (pending !== null && !signal.aborted) {
         const snapshot = pending;
         pending = null;
-        await pods.labelRoles(snapshot).catch((error: unknown) => {
+        await updater.applySnapshot(snapshot).catch((error: unknown) => {
           if (pending === null) throw error; // otherwise the newer snapshot retries at once
         });
       }
     },
+    close: () => updater.close(),
   };
 }

@@ -189,7 +189,7 @@ function isInMinority(topology: Topology, { sentinels }: Snapshot): boolean {
  * Queries the Sentinels and returns as soon as a majority agrees, so that a hung Sentinel causes no delay.
  * Returns null without a majority.
  */
-async function queryMajorityDecision(
+export async function queryMajorityDecision(
   topology: Topology,
   options: ObserveOptions,
 ): Promise<SentinelMajorityMaster | null> {

@@ -1,6 +1,7 @@
 import type { Pod, ContainerState } from "kubernetes-types/core/v1.d.ts";
 import { getErrorCode } from "../../base/errors.ts";
-import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
+import type { RoleLabels } from "../../cluster/role-labels.ts";
+import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import { listAllNodes, findNode, type NodeId, type Topology } from "../../config/topology.ts";
 import {
@@ -10,7 +11,7 @@ import {
   SUPERVISOR_COMPONENT,
 } from "../../render/kubernetes/object-helpers.ts";
 import { probeConnect } from "../host/port-probes.ts";
-import { KubernetesApi, type PodShell } from "./kubernetes-api.ts";
+import { KubernetesApi, nullOnHttpStatus, type PodShell } from "./kubernetes-api.ts";
 
 /** The timeout of a label update, in ms. It is short, because a new master's label waits for that update. */
 const LABEL_TIMEOUT_MS = 2_000;
@@ -18,8 +19,6 @@ const LABEL_TIMEOUT_MS = 2_000;
 /** Observes and manages the pods of a cluster's nodes through the Kubernetes API. */
 export class ClusterPods {
   private readonly api: KubernetesApi;
-  /** The current role label of each node's pod. A new pod has none. */
-  private readonly roleLabels = new Map<NodeId, string | null>();
 
   /**
    * How often each node's server was observed to exit while its container kept running. The count
@@ -72,7 +71,6 @@ export class ClusterPods {
     return Promise.all(
       listAllNodes(this.topology).map(async ({ id, port }) => {
         const pod = pods.get(this.getPodName(id)) ?? null;
-        this.roleLabels.set(id, pod?.metadata?.labels?.[ROLE_LABEL] ?? null);
         const container = { ...getPodProcessStatus(id, pod), shouldRun: desired[id] !== false };
         if (container.pid === null) return container;
         // A terminating pod loses its network before Kubernetes reports it, and then no longer refuses
@@ -141,30 +139,30 @@ export class ClusterPods {
     return /(?<=: waits: ).*$/m.exec(lastLine)?.[0] ?? null;
   }
 
-  /**
-   * Updates the role labels so that the Services `NAME-master` and `NAME-replicas` route to the right pods.
-   * Clients of these Services find a new master a few hundred milliseconds later than Sentinel clients.
-   */
-  async labelRoles(snapshot: Snapshot): Promise<void> {
-    for (const [node, role] of computeRoleLabels(snapshot)) {
-      if (this.roleLabels.get(node) === role) continue;
-      const action = `labeling the pod of ${node}`;
-      const body = { metadata: { labels: { [ROLE_LABEL]: role } } };
-      const request = { method: "PATCH", body, action, timeoutMs: LABEL_TIMEOUT_MS } as const;
-      await this.api.text(`pods/${this.getPodName(node)}`, request);
-      this.roleLabels.set(node, role);
-    }
+  /** Returns the role label of each data node that has a pod. `fresh` bypasses the cached pod list. */
+  async listRoleLabels({ fresh = false } = {}): Promise<RoleLabels> {
+    if (fresh) this.invalidateListCache();
+    const pods = await this.listPods();
+    return new Map(
+      this.topology.redis.nodes.flatMap(({ id }) => {
+        const pod = pods.get(this.getPodName(id));
+        return pod === undefined ? [] : [[id, pod.metadata?.labels?.[ROLE_LABEL] ?? null] as const];
+      }),
+    );
   }
 
-  /**
-   * Reloads the pods' role labels and then updates them. Use it if the caller does not otherwise inspect the
-   * pods.
-   */
-  async syncRoleLabels(snapshot: Snapshot): Promise<void> {
-    const pods = await this.listPods();
-    for (const { node } of snapshot.nodes)
-      this.roleLabels.set(node, pods.get(this.getPodName(node))?.metadata?.labels?.[ROLE_LABEL] ?? null);
-    await this.labelRoles(snapshot);
+  /** Sets the role label of a node's pod, or removes it if `role` is null. Does nothing if the pod is gone. */
+  async setRoleLabel(id: NodeId, role: string | null): Promise<void> {
+    const action = `labeling the pod of ${id}`;
+    const body = { metadata: { labels: { [ROLE_LABEL]: role } } };
+    await this.api
+      .text(`pods/${this.getPodName(id)}`, { method: "PATCH", body, action, timeoutMs: LABEL_TIMEOUT_MS })
+      .catch(nullOnHttpStatus(404));
+    this.invalidateListCache();
+  }
+
+  private invalidateListCache(): void {
+    if (this.listCache !== null) this.listCache = {};
   }
 
   /** Deletes a node's pod, as a drain would. Kubernetes creates a replacement. */
@@ -223,18 +221,6 @@ export class ClusterPods {
   private getContainerName(id: NodeId): string {
     return findNode(this.topology, id)?.kind ?? "";
   }
-}
-
-/**
- * Returns the desired role label of each node's pod. The master comes last, so that the old master loses its
- * label first and clients never reach two masters.
- */
-export function computeRoleLabels({ master, nodes }: Snapshot): [NodeId, "master" | "replica" | null][] {
-  const roles = nodes.map(({ node, state, role, link }): [NodeId, "master" | "replica" | null] => {
-    if (node === master?.node) return [node, role === "master" && state === "up" ? "master" : null];
-    return [node, role === "replica" && link === "up" ? "replica" : null];
-  });
-  return roles.toSorted(([, a], [, b]) => Number(a === "master") - Number(b === "master"));
 }
 
 /**
