@@ -4,6 +4,7 @@ import { Readable, type Writable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { isDeepStrictEqual } from "node:util";
+import type { ConfigMap } from "kubernetes-types/core/v1.d.ts";
 import { getErrorCode, VedetteError } from "../../base/errors.ts";
 import {
   formatManifest,
@@ -11,6 +12,7 @@ import {
   type KubernetesObject,
   type PodComponent,
 } from "../../render/kubernetes/object-helpers.ts";
+import { BOOTSTRAP_DEADLINE_FILE } from "../../render/kubernetes/pod-paths.ts";
 import type { KubernetesSettings } from "../../config/settings/kubernetes-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 
@@ -286,8 +288,12 @@ function parseObjects(output: string): KubernetesObject[] {
   return parsed.items ?? [parsed];
 }
 
-/** Returns an object without the status and metadata that Kubernetes maintains. */
+/**
+ * Returns an object without the status and metadata that Kubernetes maintains. Also omits the bootstrap
+ * deadline, which only the first deployment has and which expires by itself.
+ */
 function getDesiredFields(object: KubernetesObject): object {
   const { labels, annotations } = object.metadata;
-  return { ...object, metadata: { labels, annotations }, status: null };
+  const { [BOOTSTRAP_DEADLINE_FILE]: _, ...data } = (object as ConfigMap).data ?? {};
+  return { ...object, data, metadata: { labels, annotations }, status: null };
 }
