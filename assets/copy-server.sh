@@ -2,14 +2,16 @@
 # Copies the Redis or Valkey binaries out of their container image, so that they run in the Vedette image. Runs in an init
 # container of the supervisor's pod.
 #
-#   sh copy-server.sh DIR
+#   sh copy-server.sh DIR MODULE_LIST
+#
+# MODULE_LIST is a file with the absolute path of one module per line. Each module is copied to DIR/modules/PATH.
 #
 # The two images can have different C libraries (glibc or musl), so DIR/bin/NAME is a wrapper that runs the copy with its own
 # dynamic loader and libraries. DIR must have the same path in both containers.
 set -eu
 
-dir=$1
-rm -rf "${dir:?}/bin" "${dir:?}/lib" "${dir:?}/libexec"
+dir=$1 module_list=$2
+rm -rf "${dir:?}/bin" "${dir:?}/lib" "${dir:?}/libexec" "${dir:?}/modules"
 mkdir "$dir/bin" "$dir/lib" "$dir/libexec"
 
 # copy_libraries FILE: copies the shared libraries of FILE to DIR/lib. Sets `loader` to the copy of its dynamic loader, or
@@ -38,3 +40,14 @@ for program in server cli benchmark check-rdb check-aof; do
   printf '#!/bin/sh\nexec %s "$@"\n' "${loader:+$loader --library-path $dir/lib }$copy" >"$dir/bin/redis-$program"
   chmod 755 "$dir/bin/redis-$program"
 done
+
+while IFS= read -r module; do
+  # The supervisor's pod must start even without the module, so that commands can report why the nodes do not.
+  if [ ! -f "$module" ]; then
+    echo "the image does not contain the module $module; if it is on a volume, add that to supervisor.extraVolumeMounts" >&2
+    continue
+  fi
+  mkdir -p "$dir/modules${module%/*}"
+  cp -L "$module" "$dir/modules$module"
+  copy_libraries "$module"
+done <"$module_list"

@@ -27,10 +27,10 @@ spec:
       terminationGracePeriodSeconds: 10
       initContainers:
         {{- include "vedette.prepareContainer" $pod | nindent 8 }}
-        # Backups are verified with the same server version that the nodes run.
+        # Backups are verified with the same server version and modules that the nodes run.
         - name: copy-server
           {{- include "vedette.containerSettings" (dict "root" . "image" "server" "resources" .Values.initContainers.resources) | nindent 10 }}
-          command: [sh, /scripts/copy-server.sh, /server]
+          command: [sh, /scripts/copy-server.sh, /server, /scripts/modules.txt]
           volumeMounts:
             - { name: scripts, mountPath: /scripts, readOnly: true }
             - { name: server, mountPath: /server }

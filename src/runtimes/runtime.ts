@@ -60,6 +60,8 @@ export interface BinaryInvocation {
   tlsArgs: string[];
   /** Returns the address at which the binary reaches a node. */
   getAddress(node: Pick<ClusterNode, "host" | "port" | "connectAddress">): { host: string; port: number };
+  /** Returns the path at which the binary finds a module of the nodes. Absent if the paths are the same. */
+  getModulePath?(nodePath: string): string;
 }
 
 /**

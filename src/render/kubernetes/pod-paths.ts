@@ -6,6 +6,10 @@ import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../config/container-v
 export const POD_VEDETTE_DIR = "/vedette";
 /** The volume to which the init container copies the shell scripts. */
 export const POD_INIT_SCRIPTS_DIR = "/scripts";
+/** The list of the modules that assets/copy-server.sh copies out of the server's image. */
+export const POD_MODULE_LIST = `${POD_INIT_SCRIPTS_DIR}/modules.txt`;
+/** The directory in the supervisor's pod that has the copy of each module under its original path. */
+export const POD_MODULES_DIR = "/server/modules";
 /** The ConfigMap with the configuration file. */
 export const POD_CONFIG_DIR = "/config";
 /** The directory with one password file per user. */

@@ -14,7 +14,6 @@ import {
 import { isIpAddress } from "../../config/names-and-addresses.ts";
 import type { UserPasswords, AclUser } from "../../config/acl-users.ts";
 import { readTemporaryConfigOverrides } from "../temporary-overrides.ts";
-import { createLocalBinaryProvider } from "../local/local-binaries.ts";
 import { ContainerLogMirrors } from "../logs/log-mirrors.ts";
 import { ContainerNodeConfigFiles, type NodeDiskAccess } from "../node-files.ts";
 import {
@@ -60,6 +59,7 @@ import { readSecrets } from "../host/cluster-secrets.ts";
 import { writeStateDirMarker } from "../../state/state-marker.ts";
 import { KubernetesApi } from "./kubernetes-api.ts";
 import { KubernetesClusterStore } from "./kubernetes-store.ts";
+import { createPodBinaryProvider } from "./pod-binaries.ts";
 import { createPodDiskAccess, createPodDataFileManager } from "./pod-data.ts";
 import { ClusterPods, isConnectionRefused } from "./cluster-pods.ts";
 import { CONTAINER_PID_FILE, formatRestartHold, isRestartHoldActive } from "../../render/node-start-env.ts";
@@ -140,8 +140,7 @@ export function createKubernetesRuntime(
     effectiveConfig,
     passwords: createPodPasswordRotator(cluster),
     certificates: createCertificateManager(cluster),
-    // An init container copies the binaries from the nodes' image (assets/copy-server.sh).
-    binaries: createLocalBinaryProvider(cluster, async (id) => pods.getImage(id)),
+    binaries: createPodBinaryProvider(cluster, async (id) => pods.getImage(id)),
     backupHosts: null,
     accessMigration: null,
     resources: null,

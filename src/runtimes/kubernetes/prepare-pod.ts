@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { renderContainerNodeConf } from "../../render/compose/docker-config-files.ts";
 import {
   BOOTSTRAP_DEADLINE_FILE,
+  POD_MODULE_LIST,
   POD_NODE,
   POD_CONFIG_DIR,
   POD_SECRETS_DIR,
@@ -37,6 +38,7 @@ import { hasOutdatedAddresses, rewriteNodeAddresses, withAddressComments } from 
 import { getManagedPasswordFile } from "../host/password-rotation-files.ts";
 import { resolvePackageFile } from "../host/package-files.ts";
 import { readSecrets } from "../host/cluster-secrets.ts";
+import { formatModuleList } from "./pod-binaries.ts";
 import { buildUpdatedWorkingConfig, buildWorkingConfigTemplate } from "../working-config.ts";
 
 /**
@@ -58,6 +60,7 @@ export function preparePod(podName: string): void {
   );
   if (node !== undefined) return prepareNode(topology, node);
   createPrivateDir(getStatePaths(topology).logs);
+  replaceFile(POD_MODULE_LIST, formatModuleList(topology));
 }
 
 /**

@@ -3,6 +3,7 @@ import { createCommandTable } from "../../../../test/support/command-table.ts";
 import { parseRedisConf } from "../../../config/conf-parser.ts";
 import {
   createScratchExitError,
+  withModulePaths,
   InsufficientMemoryError,
   IncompatibleSettingsError,
   DataLoadRejectedError,
@@ -96,4 +97,14 @@ it("disables a command under its configured name too, and keeps the names of wri
   const configured = parseRedisConf("rename-command EVAL run\nrename-command SET put");
   const settings = restrictToAofCommands(configured, createCommandTable(), []);
   expect(settings.filter(({ args }) => args[1] !== "").map(({ args }) => args)).toEqual([["SET", "put"]]);
+});
+
+it("loads each module from the path at which the binary finds it", () => {
+  const buildSettings = (module: string) => [
+    { name: "loadmodule", args: [module, "/argument"] },
+    { name: "a.file", args: ["/a.so"] },
+  ];
+  const getModulePath = (path: string) => `/copy${path}`;
+  expect(withModulePaths(buildSettings("/a.so"), { getModulePath })).toEqual(buildSettings("/copy/a.so"));
+  expect(withModulePaths(buildSettings("/a.so"), {})).toEqual(buildSettings("/a.so"));
 });

@@ -18,6 +18,7 @@ import { connect, type RedisConnection } from "../../../redis/connection.ts";
 import { formatConfLine } from "../../../render/redis/conf-syntax.ts";
 import { describeExitReason } from "../../../runtimes/logs/log-errors.ts";
 import { parseLogLine } from "../../../runtimes/logs/log-lines.ts";
+import type { BinaryInvocation } from "../../../runtimes/runtime.ts";
 import { selectSharedDataLoadingSettings } from "../restore/load-settings.ts";
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 
@@ -87,7 +88,7 @@ export async function withScratchServer<T>(
   const settings = await restrictForAof(
     ctx,
     options,
-    options.settings ?? selectSharedDataLoadingSettings(nodes),
+    withModulePaths(options.settings ?? selectSharedDataLoadingSettings(nodes), binary),
   );
   const conf = join(dir, "scratch.conf");
   // Use a configuration file, because a command line is world-readable and module arguments may be secret.
@@ -113,6 +114,18 @@ export async function withScratchServer<T>(
 }
 
 const SOCKET = "scratch.sock";
+
+/** Returns the settings with each module at the path where `binary` finds it. */
+export function withModulePaths(
+  settings: readonly ConfLine[],
+  binary: Pick<BinaryInvocation, "getModulePath">,
+): ConfLine[] {
+  return settings.map((line) => {
+    if (line.name !== "loadmodule") return line;
+    const [path = "", ...moduleArgs] = line.args;
+    return { ...line, args: [binary.getModulePath?.(path) ?? path, ...moduleArgs] };
+  });
+}
 
 /**
  * Returns settings that allow only the commands that an AOF needs, because an AOF is untrusted input. Gets
