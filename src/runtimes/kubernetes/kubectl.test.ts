@@ -21,3 +21,10 @@ it("lists created and changed objects and ignores fields that Kubernetes maintai
   expect(diffKubernetesObjects(JSON.stringify(createStatefulSet("a", 1)), planned)).toHaveLength(2);
   expect(diffKubernetesObjects("", planned)).toHaveLength(3);
 });
+
+it("ignores the bootstrap deadline of the first deployment, but no other change to the ConfigMap", () => {
+  const toJson = (data: object) => JSON.stringify({ kind: "ConfigMap", metadata: { name: "a" }, data });
+  const current = toJson({ "vedette.yaml": "old", bootstrap: "1" });
+  expect(diffKubernetesObjects(current, toJson({ "vedette.yaml": "old" }))).toEqual([]);
+  expect(diffKubernetesObjects(current, toJson({ "vedette.yaml": "new" }))).toEqual(["configmap/a changed"]);
+});
