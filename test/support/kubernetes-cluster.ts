@@ -230,8 +230,11 @@ export class KubernetesCluster {
     return this.getField("endpoints/cache-master", ".subsets[*].addresses[*].ip");
   }
 
+  /** Returns the master's name. Retries, because `status` fails while a node is slow to reply. */
   async getMaster(): Promise<string> {
-    return (JSON.parse(await this.vedette("status", "--json")) as { master: { node: string } }).master.node;
+    let output = "";
+    await retryUntilResolved(async () => (output = await this.vedette("status", "--json")), 60_000);
+    return (JSON.parse(output) as { master: { node: string } }).master.node;
   }
 
   /**
