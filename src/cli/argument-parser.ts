@@ -1,6 +1,7 @@
 import { Command, Help, Option, type CommanderError } from "commander";
 import { UsageError } from "../base/errors.ts";
 import { COMMANDS } from "./commands.ts";
+import { assertCommandWorksHere } from "./pod-refusals.ts";
 import type { CliCommandSpec, Invocation, CommandHandler } from "../terminal/command.ts";
 import type { Io } from "../terminal/io.ts";
 import type { CliOptions } from "../terminal/options.ts";
@@ -99,9 +100,11 @@ function addCommand(
   for (const [flags, description] of spec.options ?? []) command.option(flags, description);
   for (const flag of spec.hiddenFlags ?? []) command.addOption(new Option(flag).hideHelp());
   command.action(async () => {
+    const options = command.optsWithGlobals<CliOptions>();
+    await assertCommandWorksHere(spec.usage.replace(/ [<[].*/, ""), options);
     const run = await spec.load();
     const args = command.processedArgs.flat().filter(isString);
-    await dispatch(run, { io, args, options: command.optsWithGlobals<CliOptions>(), passthroughArgs });
+    await dispatch(run, { io, args, options, passthroughArgs });
   });
 }
 
