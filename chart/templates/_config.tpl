@@ -22,6 +22,7 @@ The `vedette.yaml` that all pods read, and the values that are derived from it.
   "security.tls" (and .tls.existingSecret "on")
   "kubernetes.usersSecret" .auth.existingSecret
   "kubernetes.tlsSecret" .tls.existingSecret
+  "kubernetes.helmRelease" $.Release.Name
   "kubernetes.labels" .commonLabels
   "kubernetes.persistence" (ternary "on" "off" .persistence.enabled)
 }}

@@ -35,6 +35,7 @@ import {
   checkUnfinishedPasswordRotation,
 } from "./checks/unfinished-operation-checks.ts";
 import { canBeRunning } from "./host-status.ts";
+import { adaptAdvice } from "./runtime-advice.ts";
 import type { Snapshot } from "./snapshot.ts";
 import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } from "./cluster-view.ts";
 
@@ -46,6 +47,10 @@ import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } fro
  * gets no finding about its replication link.
  */
 export function evaluateFindings(topology: Topology, snapshot: Snapshot): Finding[] {
+  return runChecks(topology, snapshot).map((finding) => adaptAdvice(topology, finding));
+}
+
+function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
   const view = createSnapshotWithTopology(topology, snapshot);
   const addressMismatch = checkAddressMismatch(view);
   if (addressMismatch !== null) return [addressMismatch];

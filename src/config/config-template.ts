@@ -362,6 +362,8 @@ kubernetes:
   # labels: { team: shop }
   # Additional values for the Helm chart, which chart/README.md lists.
   # values: { nodeSelector: { disk: fast }, podAntiAffinity: hard, imagePullSecrets: [registry] }
+  # Only the Helm chart sets this key, so that advice refers to its release instead of this file.
+  # helmRelease: cache
 
 # The data nodes (the master and its replicas).
 redis:

@@ -80,15 +80,19 @@ it("loses no writes during `helm upgrade` and `helm rollback`", async () => {
   expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
 });
 
-it("refuses `vedette up` and `vedette down`, and names the Helm command", () => {
+it("refuses `vedette up` and `vedette down`, and advises Helm instead", async () => {
   expect(runVedetteSync(dir, "up")).toMatchObject({
     code: 1,
-    err: expect.stringMatching(/managed by a Helm release[^]*helm upgrade/),
+    err: expect.stringMatching(/managed by a Helm release[^]*helm upgrade shop/),
   });
   expect(runVedetteSync(dir, "down")).toMatchObject({
     code: 1,
-    err: expect.stringContaining("helm uninstall"),
+    err: expect.stringContaining("helm uninstall shop"),
   });
+  await expect(cluster.vedetteInPod("down")).rejects.toThrow("cannot run inside a pod");
+  const checklist = runVedetteSync(dir, "doctor", "--production", "--json").out;
+  expect(checklist).toContain("set metrics.enabled: true in the Helm values, then run helm upgrade shop");
+  expect(checklist).not.toMatch(/vedette up|vedette\.yaml/);
 });
 
 it("adopts a standalone Redis", async () => {

@@ -209,6 +209,7 @@ class ClusterBuilder {
         resources: null,
         networkPolicy: false,
         labels: {},
+        helmRelease: null,
         values: {},
       },
       file: null,

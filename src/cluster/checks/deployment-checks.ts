@@ -117,7 +117,7 @@ const getRelocationHint = (node = "") =>
 /**
  * Reports a host that runs so many data nodes that its loss or isolation would stop or lose writes.
  *
- * Kubernetes spreads pods only as far as there are hosts: with the default four nodes on three hosts, two
+ * Kubernetes spreads pods only as far as there are hosts: with four nodes on three hosts, two
  * share a host.
  */
 function checkDataNodePlacement({

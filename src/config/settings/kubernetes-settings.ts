@@ -124,6 +124,11 @@ const KEYS = {
     "off",
     'Allow only pods with the label NAME-client: "true" to connect to the nodes',
   ),
+  helmRelease: defineOptionalKey(
+    () => stringSchema("the name of a Helm release", OBJECT_NAME),
+    "none",
+    "The Helm release that manages the cluster, which advice refers to; only the chart sets this key",
+  ),
   values: definePlainValueKey<Record<string, unknown>>(
     () => z.record(z.string(), z.unknown(), YAML_MAPPING_REQUIRED_ERROR),
     {},

@@ -257,8 +257,9 @@ export async function previewDeployChanges(topology: Topology): Promise<string[]
 export async function scaleClusterToZero(topology: Topology): Promise<void> {
   const action = `stopping cluster ${topology.name}`;
   const operation = new KubectlOperation(topology, action);
-  const next = `run \`helm uninstall ${topology.name}\`, which deletes the pods but keeps the volumes and passwords for the next \`helm install\``;
-  await getNonHelmStatefulSet(operation, next);
+  const getNextStep = (release: string) =>
+    `run \`helm uninstall ${release}\`, which deletes the pods but keeps the volumes and passwords for the next \`helm install\``;
+  await getNonHelmStatefulSet(operation, getNextStep);
   const sets = await operation.listNames(WORKLOAD_KINDS);
   if (sets.length === 0)
     throw new VedetteError(`${action}: no cluster with that name exists in this namespace`, {
@@ -287,9 +288,9 @@ const SCALE_DOWN_TIMEOUT_MS = 20 * 60_000;
 /** Deletes all objects of a cluster, including the volumes with its data. Returns the deleted objects. */
 export async function deleteClusterObjects(topology: Topology): Promise<{ kind: string; name: string }[]> {
   const operation = new KubectlOperation(topology, `deleting cluster ${topology.name}`);
-  const next =
-    "run `helm uninstall` first, then `vedette clean` to delete the remaining objects, such as volumes";
-  await getNonHelmStatefulSet(operation, next);
+  const getNextStep = (release: string) =>
+    `run \`helm uninstall ${release}\` first, then \`vedette clean\` to delete the remaining objects, such as volumes`;
+  await getNonHelmStatefulSet(operation, getNextStep);
   const managedKinds =
     "statefulset,deployment,poddisruptionbudget,networkpolicy,service,configmap,lease,secret,rolebinding,role,serviceaccount,persistentvolumeclaim";
   const kinds = [managedKinds, ...(await listPrometheusKinds(operation))].join();

@@ -12,16 +12,20 @@ import { computeRolloutStatus } from "./rollout.ts";
  * Returns the StatefulSet of the data nodes, or null if there is none. Throws if a Helm release manages the
  * cluster, because Helm and Vedette would undo each other's changes.
  *
- * @param next the next step to suggest in that error
+ * @param getNextStep returns the next step to suggest in that error, given the name of the release
  */
 export async function getNonHelmStatefulSet(
   operation: KubectlOperation,
-  next: string,
+  getNextStep: (release: string) => string,
 ): Promise<StatefulSet | null> {
   const name = getKubernetesObjectName(operation.topology.name, "redis");
   const set = (await operation.find("statefulset", name)) as StatefulSet | null;
   if (set?.metadata?.labels?.["app.kubernetes.io/managed-by"] !== "Helm") return set;
-  throw new VedetteError(`${operation.action}: the cluster is managed by a Helm release`, { next });
+  // Argo CD renders the chart without creating a release, so the annotation can be missing.
+  const release = set.metadata.annotations?.["meta.helm.sh/release-name"] ?? operation.topology.name;
+  throw new VedetteError(`${operation.action}: the cluster is managed by a Helm release`, {
+    next: getNextStep(release),
+  });
 }
 
 /** Returns the configuration file that a cluster's pods use, or "" if none is deployed. */
@@ -210,7 +214,8 @@ export async function getDeployedImages(topology: Topology): Promise<DeployedIma
   const operation = new KubectlOperation(topology, `deploying cluster ${topology.name}`);
   const set = await getNonHelmStatefulSet(
     operation,
-    `apply changes with \`helm upgrade ${topology.name} CHART\``,
+    (release) =>
+      `apply changes with \`helm upgrade ${release} CHART\`; to start a stopped node, run \`vedette start NODE\``,
   );
   if (set === null) return null;
   const { done, desired } = computeRolloutStatus([set]);

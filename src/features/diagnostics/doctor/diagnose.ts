@@ -7,6 +7,7 @@ import {
   type Finding,
 } from "../../../cluster/finding.ts";
 import { evaluateFindings, shouldReportFinding } from "../../../cluster/evaluate-findings.ts";
+import { adaptAdvice } from "../../../cluster/runtime-advice.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { diagnoseAccess, diagnoseAclUsers } from "./doctor-access-checks.ts";
 import { diagnoseBackups, diagnoseMissingDataFiles } from "./doctor-backup-checks.ts";
@@ -46,7 +47,7 @@ export function diagnoseCluster(
   const baseFindings = evaluateFindings(topology, snapshot);
   if (baseFindings.some(({ code, node }) => node === null && BLOCKING_CODES.has(code)))
     return baseFindings.map((finding) => withCause(ctx, finding));
-  const doctorFindings = runDoctorChecks(ctx);
+  const doctorFindings = runDoctorChecks(ctx).map((diagnosis) => adaptAdvice(topology, diagnosis));
   const withCauses = baseFindings
     .filter((finding) => !doctorFindings.some((each) => isCauseOf(each, finding)))
     .map((finding) => withCause(ctx, finding));

@@ -9,6 +9,7 @@ import { getRunbookBaseUrl } from "../../../render/monitoring/prometheus-config.
 import { RUNTIME_TRAITS } from "../../../config/runtime-traits.ts";
 import { listAlertChannels } from "../../../config/settings/monitoring-settings.ts";
 import type { ClusterDiagnostics, NodeAuthExposure } from "../../../cluster/diagnostic-data.ts";
+import { adaptAdvice } from "../../../cluster/runtime-advice.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { formatList } from "../../../cluster/cluster-view.ts";
 import { formatTimeAgo, formatCoarseDuration, isRecent } from "./relative-time.ts";
@@ -60,7 +61,7 @@ export function evaluateProductionChecklist(inputs: ChecklistInputs): Production
     item,
     title,
     ...(isNoNodeReachable && ITEMS_REQUIRING_NODES.has(item) ? NO_NODE_REACHABLE : check(inputs)),
-  }));
+  })).map((item) => adaptAdvice(inputs.topology, item));
 }
 
 /** The checklist items that cannot be evaluated unless a data node replies. */
