@@ -43,6 +43,10 @@ redis: { nodes: { redis-b: { config: { maxclients: 500 } } } }
     expect(copy.security.tls).not.toBeNull();
   });
 
+  it.each(["", "security: off"])("requires authentication on Kubernetes with the setting %j", (setting) => {
+    expect(loadSandbox(`name: cache\nruntime: kubernetes\n${setting}\n`).security.auth).toBe("acl");
+  });
+
   it("runs as local processes regardless of the cluster's runtime", () => {
     const copy = loadSandbox(
       "runtime: docker\nresources: { memory: 2gb }\ndocker: { subnet: 172.31.7.0/24 }\nsize: dev\n",

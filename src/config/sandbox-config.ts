@@ -1,6 +1,7 @@
 import { isMap, parseDocument } from "yaml";
 import { ALERT_NAMES, ALERT_DEFAULTS, type AlertName } from "./settings/alert-defaults.ts";
 import { listRedisNodeIds, listSentinelIds } from "./names-and-addresses.ts";
+import { RUNTIME_TRAITS } from "./runtime-traits.ts";
 import type { Topology } from "./topology.ts";
 import type { MonitoringSettings } from "./settings/monitoring-settings.ts";
 import { listProxyPorts } from "./settings/proxy-settings.ts";
@@ -64,6 +65,7 @@ export function renderSandboxConfig(
     "images",
     "resources",
     "docker",
+    "kubernetes",
     "logs.dir",
     "logs.group",
     "logs.mode",
@@ -78,7 +80,7 @@ export function renderSandboxConfig(
       for (const name of EXTERNAL_DIRECTIVES[part]) deleteKey([part, "nodes", id, "config", name]);
     }
   }
-  if (topology.hosts.length > 0) replaceHostDefaults();
+  if (RUNTIME_TRAITS[topology.runtime].runsCommandsInCluster) replaceRuntimeDefaults();
   const sentinelPort = firstPort + topology.redis.nodes.length;
   setKey(["name"], topology.name);
   setKey(["runtime"], "local");
@@ -108,13 +110,14 @@ export function renderSandboxConfig(
   if (password?.from === "file") setKey(["security", "passwordFile"], password.path);
   return document.toString();
 
-  /** Sets the values that `hosts` implies, and gives the per-node settings the names of the copy's nodes. */
-  function replaceHostDefaults(): void {
+  /** Sets the values that the runtime implies, and gives the per-node settings the names of the copy's nodes. */
+  function replaceRuntimeDefaults(): void {
     const { redis, sentinel, security } = topology;
     setKey(["naming"], "numbered");
     setKey(["redis", "replicas"], redis.nodes.length - 1);
     setKey(["sentinel", "count"], sentinel.nodes.length);
-    setKey(["security", "auth"], security.auth);
+    // On Kubernetes, the read-only role can reach every loopback port of the pod in which the copy runs.
+    setKey(["security", "auth"], security.auth === "off" ? "acl" : security.auth);
     setKey(["security", "tls"], security.tls === null ? "off" : "on");
     const newIds = {
       redis: listRedisNodeIds(redis.nodes.length - 1, "numbered"),
