@@ -77,3 +77,14 @@ function isInheritable(fd: number): boolean {
   const flags = /^flags:\s*(\d+)/m.exec(tryReadText(`/proc/self/fdinfo/${fd}`) ?? "")?.[1];
   return flags !== undefined && (Number.parseInt(flags, 8) & O_CLOEXEC) === 0;
 }
+
+/**
+ * Limits the console's memory use. Its pages are small, but V8 would keep as much memory as it can.
+ * Optimizing code that runs once a second costs more than it saves.
+ */
+export const CONSOLE_NODE_FLAGS = [
+  "--max-old-space-size=64",
+  "--max-semi-space-size=1",
+  "--optimize-for-size",
+  "--no-opt",
+];

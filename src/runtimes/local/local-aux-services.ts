@@ -51,6 +51,7 @@ import {
   getAuxServiceStatuses,
   type AuxServiceFingerprint,
 } from "../host/aux-service-fingerprints.ts";
+import { CONSOLE_NODE_FLAGS } from "../host/detached-process.ts";
 import { AuxServicePortChecker } from "../host/aux-service-ports.ts";
 import {
   getAlertmanagerPassword,
@@ -319,17 +320,6 @@ class LocalAuxServices implements AuxServiceHost {
     return join(this.paths.root, kind);
   }
 }
-
-/**
- * Limits the console's memory use. Its pages are small, but V8 would keep as much memory as it can.
- * Optimizing code that runs once a second costs more than it saves.
- */
-const CONSOLE_NODE_FLAGS = [
-  "--max-old-space-size=64",
-  "--max-semi-space-size=1",
-  "--optimize-for-size",
-  "--no-opt",
-];
 
 /** Returns the command that runs the console, which is part of Vedette, with the current Node.js binary. */
 function getConsoleCommand({ file, baseDir }: Topology): { path: string; args: string[] } {
