@@ -142,8 +142,8 @@ supervisor:
   persistence:
     # -- The size of the volume for the history and backups. A restore needs space for several copies of the data.
     size: 8Gi
-  # -- Requests and limits. By default, the supervisor requests 50m CPU and 128Mi. It is limited to 1 CPU and to the
-  # memory limit of a data node (at least 640Mi), because it verifies a backup by loading it.
+  # -- Requests and limits. By default, the supervisor requests 50m CPU and 128Mi (224Mi with the console). It is
+  # limited to 1 CPU and to the memory limit of a data node (at least 640Mi), because it verifies a backup by loading it.
   resources: {}
   # -- Merged with the top-level `podLabels`.
   podLabels: {}
@@ -184,6 +184,31 @@ service:
   # -- The client address ranges that a load balancer admits.
   loadBalancerSourceRanges: []
 
+# The web console as the Service NAME-console. It runs in the supervisor's container and uses about 100Mi of
+# `supervisor.resources`. `vedette console` works without it.
+console:
+  # -- Creates the Service. Every page requires the password, which also allows actions such as a switchover.
+  enabled: false
+  # -- An existing Secret whose key `password` has at least 16 characters. If empty, the chart generates the Secret
+  # NAME-console and keeps it. Required with Argo CD.
+  existingSecret: ""
+  service:
+    # -- The port of the Service. It serves plain HTTP, so its type is always `ClusterIP`.
+    port: 80
+    # -- Annotations of the Service.
+    annotations: {}
+  ingress:
+    # -- Creates an Ingress that terminates TLS.
+    enabled: false
+    # -- The IngressClass. Defaults to the Kubernetes default.
+    className: ""
+    # -- Required. The console needs a host name of its own, because it cannot be served under a path.
+    host: ""
+    # -- The Secret with the certificate for `host`. If empty, the ingress controller selects the certificate.
+    tlsSecret: ""
+    # -- Annotations of the Ingress, such as the issuer for cert-manager.
+    annotations: {}
+
 networkPolicy:
   # -- Admits only pods in the same namespace with the label `NAME-client: "true"`, and the peers below. Requires a network
   # plugin that enforces network policies.
@@ -193,6 +218,9 @@ networkPolicy:
   clients: []
   # -- The NetworkPolicy peers that may read metrics. Required if `metrics.enabled` is set too.
   metricsClients: []
+  # -- The NetworkPolicy peers that may open the console, such as the ingress controller. Required if `console.enabled` is
+  # set too.
+  consoleClients: []
 
 metrics:
   # -- Adds an exporter to each node's pod, and creates Grafana dashboards. If the Prometheus Operator is installed, also
@@ -238,7 +266,7 @@ serviceAccount:
   annotations: {}
 
 rbac:
-  # -- Creates the Roles and RoleBindings.
+  # -- Creates the Roles and RoleBindings of the pods, and the read-only Role NAME-viewer for you to bind.
   create: true
 
 # -- Labels of all objects and pods.

@@ -26,6 +26,8 @@ const programs = {
   console: "src/bin/console.ts",
   pod: "src/bin/pod.ts",
   "role-labeler": "src/bin/role-labeler.ts",
+  "console-service": "src/bin/console-service.ts",
+  viewer: "src/bin/viewer.ts",
 };
 
 // Some bundled packages are CommonJS. They use require() for built-in modules and __filename for unique temporary file

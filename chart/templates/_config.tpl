@@ -89,7 +89,7 @@ limits:
 {{- else -}}
 requests:
   cpu: 50m
-  memory: 128Mi
+  memory: {{ ternary 224 128 .Values.console.enabled }}Mi
 limits:
   cpu: "1"
   {{- with include "vedette.redisResources" . | fromYaml | dig "limits" "memory" "" }}

@@ -79,6 +79,10 @@ annotations:
 {{- .Values.auth.existingSecret | default (printf "%s-users" (include "vedette.fullname" .)) }}
 {{- end }}
 
+{{- define "vedette.consoleSecretName" -}}
+{{- .Values.console.existingSecret | default (printf "%s-console" (include "vedette.fullname" .)) }}
+{{- end }}
+
 {{/* The key in the password Secret that a `user` authenticates with. The user `app` can be renamed in `config`. */}}
 {{- define "vedette.passwordKey" -}}
 {{- if eq .root.Values.auth.mode "password" -}}

@@ -30,4 +30,10 @@ spec:
         - { port: {{ int .Values.metrics.exporterPort }}, protocol: TCP }
         - { port: {{ int .Values.metrics.supervisorPort }}, protocol: TCP }
     {{- end }}
+    {{- if .Values.console.enabled }}
+    - from:
+        {{- toYaml .Values.networkPolicy.consoleClients | nindent 8 }}
+      ports:
+        - { port: 6480, protocol: TCP }
+    {{- end }}
 {{- end }}

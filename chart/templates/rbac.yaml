@@ -55,6 +55,34 @@ rules:
     resources: [pods/log]
     resourceNames: {{ toJson $nodePods }}
     verbs: [get]
+---
+# Allows `vedette status`, `vedette history` and a read-only console. The chart does not bind it.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  {{- include "vedette.metadata" (dict "root" . "suffix" "viewer") | nindent 2 }}
+rules:
+  # The supervisor serves the read-only commands on a loopback port. The required verb depends on the Kubernetes version.
+  - apiGroups: [""]
+    resources: [pods/portforward]
+    resourceNames: [{{ $name }}-supervisor-0]
+    verbs: [get, create]
+  - apiGroups: [""]
+    resources: [pods]
+    resourceNames: [{{ $name }}-supervisor-0]
+    verbs: [get]
+  # `kubectl vedette` reads the configuration.
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [{{ $name }}-topology]
+    verbs: [get]
+  # The CLI finds the cluster, and explains why its pods cannot start.
+  - apiGroups: [""]
+    resources: [pods, events]
+    verbs: [list]
+  - apiGroups: [apps]
+    resources: [statefulsets, deployments]
+    verbs: [list]
 {{- range list "supervisor" "role-labeler" }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

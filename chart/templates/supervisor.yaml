@@ -48,13 +48,21 @@ spec:
             # Distinguishes this pod from its predecessor with the same name.
             - name: VEDETTE_POD
               valueFrom: { fieldRef: { fieldPath: metadata.uid } }
+            {{- if .Values.console.enabled }}
+            - { name: VEDETTE_CONSOLE_PASSWORD_FILE, value: /run/vedette-console/password }
+            {{- end }}
           {{- with $values.environmentSecret }}
           envFrom:
             - secretRef: { name: {{ quote . }} }
           {{- end }}
-          {{- if .Values.metrics.enabled }}
+          {{- if or .Values.metrics.enabled .Values.console.enabled }}
           ports:
+            {{- if .Values.metrics.enabled }}
             - { name: metrics, containerPort: {{ int .Values.metrics.supervisorPort }}, protocol: TCP }
+            {{- end }}
+            {{- if .Values.console.enabled }}
+            - { name: console, containerPort: 6480, protocol: TCP }
+            {{- end }}
           {{- end }}
           # The probe writes to a file that the supervisor truncates every few seconds. It fails long after the Lease has
           # expired, so a supervisor that is only slow would already have exited.
@@ -71,6 +79,9 @@ spec:
             - { name: server, mountPath: /server, readOnly: true }
             - { name: tmp, mountPath: /tmp }
             {{- include "vedette.tlsMount" . | nindent 12 }}
+            {{- if .Values.console.enabled }}
+            - { name: console, mountPath: /run/vedette-console, readOnly: true }
+            {{- end }}
             {{- with $values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -81,6 +92,15 @@ spec:
         {{- include "vedette.volumes" $pod | nindent 8 }}
         - name: server
           emptyDir: {}
+        {{- if .Values.console.enabled }}
+        - name: console
+          secret:
+            secretName: {{ include "vedette.consoleSecretName" . | quote }}
+            items: [{ key: password, path: password }]
+            defaultMode: 288 # 0440
+            # Without the Secret, the console logs an error and does not start. The supervisor must start anyway.
+            optional: true
+        {{- end }}
         {{- if not .Values.persistence.enabled }}
         - name: state
           emptyDir: {}

@@ -30,6 +30,27 @@ template renders no objects.
 {{- $errors = append $errors "networkPolicy.metricsClients: the network policy would block Prometheus. List its namespace, such as [{ namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: monitoring } } }]" }}
 {{- end }}
 
+{{- if and .Values.networkPolicy.enabled .Values.console.enabled (not .Values.networkPolicy.consoleClients) }}
+{{- $errors = append $errors "networkPolicy.consoleClients: the network policy would block the console. List the namespace of the ingress controller, such as [{ namespaceSelector: { matchLabels: { kubernetes.io/metadata.name: ingress-nginx } } }]" }}
+{{- end }}
+
+{{- if and .Values.console.ingress.enabled (not .Values.console.enabled) }}
+{{- $errors = append $errors "console.ingress.enabled: this value requires console.enabled" }}
+{{- end }}
+
+{{- if and .Values.console.ingress.enabled (not .Values.console.ingress.host) }}
+{{- $errors = append $errors "console.ingress.host: this value is required, because an Ingress without a host would receive the requests for all host names" }}
+{{- end }}
+
+{{- if and .Values.console.enabled (eq (include "vedette.consoleSecretName" .) (include "vedette.usersSecretName" .)) }}
+{{- $errors = append $errors "console.existingSecret: the console needs a Secret of its own, because applications read the Secret with the Redis passwords" }}
+{{- end }}
+
+{{- /* The console's Service, the viewer port and `vedette console` use these ports of the supervisor's pod. */}}
+{{- if and .Values.metrics.enabled (has (int .Values.metrics.supervisorPort) (list 6480 6490 6500)) }}
+{{- $errors = append $errors "metrics.supervisorPort: the ports 6480, 6490 and 6500 are reserved in the supervisor's pod" }}
+{{- end }}
+
 {{- if not (or .Values.serviceAccount.create .Values.serviceAccount.name) }}
 {{- $errors = append $errors "serviceAccount.name: this value is required if serviceAccount.create is false" }}
 {{- end }}

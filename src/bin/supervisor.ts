@@ -6,6 +6,7 @@ import { canControlNodes, createContext, type Context, type ObservingContext } f
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import { tryAcquireLock, isLockAcquired } from "../state/file-locks.ts";
 import { startPodHousekeeping } from "../runtimes/kubernetes/pod-housekeeping.ts";
+import { startPodServices } from "../runtimes/kubernetes/pod-services.ts";
 import {
   createReloadingSecrets,
   readMountedSecrets,
@@ -195,6 +196,7 @@ async function acquireSupervisorLease(runtime: KubernetesRuntime): Promise<void>
   if (releaseLease === null) {
     const log = logToStdout;
     startPodHousekeeping(log);
+    startPodServices(log);
     const stopRenewal = new AbortController();
     const renewal = (await retryUntilSuccess(() => runtime.store.takeOver(log), log))
       .keepRenewed(stopRenewal.signal)

@@ -9,7 +9,7 @@ import { statusResponseSchema } from "./openapi.ts";
 import { VedetteError } from "../base/errors.ts";
 import { listSwitchoverImpacts } from "../features/failover/switchover/switchover.ts";
 import type { ConsoleJobCliArgs, ConsoleJobPreview } from "./jobs.ts";
-import { MAX_SESSIONS } from "./console-auth.ts";
+import { MAX_SESSIONS, type ConsoleExposure } from "./console-auth.ts";
 import type { LogFields } from "../base/reporter.ts";
 
 const { topology, snapshot } = buildDefaultCluster();
@@ -41,10 +41,12 @@ function createApp(
   bind = "127.0.0.1",
   auth: "off" | "acl" = "off",
   overrides: Partial<ConsolePageModelProvider> = {},
+  exposure: ConsoleExposure = "direct",
 ) {
   const view = buildPageModel({ topology, snapshot });
   const deps = {
     settings: { bind, port: 6500 },
+    exposure,
     tls: null,
     password: () => password,
     linkToken: () => `link-${password}`,
@@ -485,3 +487,35 @@ it("logs at most 20 failed logins per minute", async () => {
   await app.request(`${ORIGIN}/share/guess`);
   expect(logEntries).toHaveLength(21);
 });
+
+it.each([
+  ["port-forward", "127.0.0.1", [302, 401, 401, 200, 200, 200]],
+  ["viewer", "127.0.0.1", [302, 401, 401, 200, 200, 200]],
+  ["service", "0.0.0.0", [302, 401, 401, 401, 401, 200]],
+] as const)("requires a login with exposure %s, even if Redis does not", async (exposure, bind, expected) => {
+  const app = createApp(bind, "off", {}, exposure);
+  const paths = ["/", "/api/memory", "/live/all", "/readiness", "/primary/redis-master", "/liveness"];
+  const codes = await Promise.all(paths.map(async (path) => (await app.request(`${ORIGIN}${path}`)).status));
+  expect(codes).toEqual(expected);
+});
+
+it.each([
+  ["service", "https://redis.example.com", 303, true],
+  ["service", "http://redis.example.com", 303, false],
+  ["service", "https://attacker.example.com", 403, false],
+  ["direct", "https://redis.example.com", 403, false],
+] as const)(
+  "with exposure %s, answers a proxied login from %s with %i",
+  async (exposure, origin, code, isSecure) => {
+    const response = await createApp("0.0.0.0", "acl", {}, exposure).request(
+      "http://redis.example.com/login",
+      {
+        method: "POST",
+        body: new URLSearchParams({ name: "Anna", password }),
+        headers: { origin },
+      },
+    );
+    expect(response.status).toBe(code);
+    expect(/; Secure/.test(response.headers.get("set-cookie") ?? "")).toBe(isSecure);
+  },
+);

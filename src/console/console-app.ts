@@ -8,15 +8,18 @@ import { secureHeaders } from "hono/secure-headers";
 import type { ContentfulStatusCode } from "hono/utils/http-status";
 import { describeError } from "../base/errors.ts";
 import type { Context } from "../engine/context.ts";
-import {
-  isLoginRequired,
-  isConsoleOnLoopback,
-  type ConsoleSettings,
-} from "../config/settings/console-settings.ts";
+import { isConsoleOnLoopback, type ConsoleSettings } from "../config/settings/console-settings.ts";
 import { isLoopback } from "../config/names-and-addresses.ts";
 import { isClusterProbePath, registerApiRoutes, INVALID_MONTH_MESSAGE } from "./api-routes.ts";
 import { renderFindingHelpPage, renderMemoryPage } from "./static-pages.ts";
-import { registerAuthRoutes, installAuthMiddleware, isPublicPath, SessionStore } from "./console-auth.ts";
+import {
+  registerAuthRoutes,
+  installAuthMiddleware,
+  isPublicPath,
+  requiresLogin,
+  SessionStore,
+  type ConsoleExposure,
+} from "./console-auth.ts";
 import { renderStaticConsolePage } from "../html/html.ts";
 import { limitConcurrency, CONSOLE_LIMITS, SseStreamServer } from "./console-limits.ts";
 import { renderConsoleReportPage } from "../features/history/monthly-report-page.ts";
@@ -32,9 +35,10 @@ import { logRequestErrors } from "./console-log.ts";
 /** The dependencies of the console. The caller supplies them because they depend on the runtime. */
 export interface ConsoleDependencies {
   settings: ConsoleSettings;
+  exposure: ConsoleExposure;
   /**
    * Returns the PEM certificate and key, and is called repeatedly to pick up renewals. Null for plain HTTP,
-   * which is served only on this host.
+   * which is served only on this host or behind a Kubernetes Service.
    */
   tls: (() => { cert: string; key: string }) | null;
   /**
@@ -67,7 +71,7 @@ export function createConsoleApp(
   const sessions = new SessionStore(topology.name, deps.settings.port, deps.password, deps.linkToken, () =>
     ctx.clock.now(),
   );
-  const needsLogin = isLoginRequired(deps.settings, topology.security);
+  const needsLogin = requiresLogin(deps, topology);
   const isAuthorized = (request: Request) => !needsLogin || sessions.find(request) !== null;
   const canRunJobs = (request: Request) => sessions.find(request)?.role !== "viewer";
   const streams = new SseStreamServer(isAuthorized);
@@ -101,10 +105,13 @@ export function createConsoleApp(
     request.set("frame", { cluster: topology.name, masthead });
     return next();
   });
-  app.use(csrf(), bodyLimit({ maxSize: MAX_FORM_BYTES }));
-  installAuthMiddleware(app, needsLogin, sessions);
+  app.use(
+    csrf(deps.exposure === "service" ? { origin: isOwnOrigin } : {}),
+    bodyLimit({ maxSize: MAX_FORM_BYTES }),
+  );
+  if (needsLogin) installAuthMiddleware(app, deps.exposure, sessions);
   limitReads(app);
-  registerAuthRoutes(app, ctx, sessions);
+  registerAuthRoutes(app, ctx, deps.exposure, sessions);
   registerPageRoutes(app, topology, watcher, streams, canRunJobs);
   app.get("/memory", async (request) => request.html(renderMemoryPage(await watcher.getKeyPrefixes())));
   app.get("/finding/:code", (request) => {
@@ -138,6 +145,12 @@ export function createConsoleApp(
         ),
   );
   return app;
+}
+
+/** Also accepts the HTTPS origin of a plain HTTP request, because an Ingress terminates TLS and keeps the host. */
+function isOwnOrigin(origin: string, request: Request): boolean {
+  const url = new URL(request.req.url);
+  return origin === url.origin || origin === `https://${url.host}`;
 }
 
 /** Limits expensive reads. Health checks and the login page are exempt, so that readers cannot crowd them out. */

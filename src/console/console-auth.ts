@@ -5,17 +5,27 @@ import { html } from "hono/html";
 import type { Clock } from "../base/clock.ts";
 import { HOUR_MS } from "../base/units.ts";
 import type { Context } from "../engine/context.ts";
-import { renderStaticConsolePage } from "../html/html.ts";
+import { isLoginRequired, type ConsoleSettings } from "../config/settings/console-settings.ts";
+import type { Topology } from "../config/topology.ts";
+import { renderStaticConsolePage, type Html } from "../html/html.ts";
 import { sanitizeInputLine } from "./jobs.ts";
 import { LoginLog } from "./console-log.ts";
 import { isSameSecret } from "../base/secret-comparison.ts";
 
 /**
- * Paths that need no session: health checks, because load balancers and probes have no password, and the
- * login routes with their assets.
+ * How clients reach a console.
+ * - `direct`: at its listen address.
+ * - `port-forward`: through `kubectl port-forward`, which the read-only role allows for every port of the pod.
+ * - `viewer`: the same, but with only the read-only link.
+ * - `service`: through a Kubernetes Service, which any pod can reach, and possibly through an Ingress.
  */
-const PUBLIC_PATH_PATTERN =
-  /^\/(?:liveness|readiness|login|style\.css|(?:live|charts)\.js|favicon\.ico|(?:primary|replica|share)\/[^/]+)$/;
+export type ConsoleExposure = "direct" | "port-forward" | "viewer" | "service";
+
+/** The login routes with their assets, and the liveness check. They reveal nothing about the cluster's state. */
+const LOGIN_PATH_PATTERN = /^\/(?:liveness|login|style\.css|(?:live|charts)\.js|favicon\.ico|share\/[^/]+)$/;
+
+/** The health checks of the cluster. Load balancers and probes have no password. */
+const PROBE_PATH_PATTERN = /^\/(?:readiness|(?:primary|replica)\/[^/]+)$/;
 
 /** Key prefixes are application data, so the share link does not grant access to them. */
 const KEY_NAME_PATHS = new Set(["/memory", "/api/memory"]);
@@ -23,26 +33,34 @@ const KEY_NAME_PATHS = new Set(["/memory", "/api/memory"]);
 const WRONG_PASSWORD_MESSAGE = "Incorrect password.";
 const SESSION_EXPIRED_MESSAGE = "Your session has expired; log in again, or open a new read-only link.";
 
-/** Returns true if the path is served without a session in every configuration. */
+/** Returns true for the paths that need no session. Behind a Service, the cluster's health checks need one too. */
 export function isPublicPath(path: string): boolean {
-  return PUBLIC_PATH_PATTERN.test(path);
+  return LOGIN_PATH_PATTERN.test(path) || PROBE_PATH_PATTERN.test(path);
+}
+
+/** Returns true if viewing the console requires a login. */
+export function requiresLogin(
+  { settings, exposure }: { settings: ConsoleSettings; exposure: ConsoleExposure },
+  { security }: Pick<Topology, "security">,
+): boolean {
+  return exposure !== "direct" || isLoginRequired(settings, security);
 }
 
 /**
- * Installs the authentication middleware. If a login is required, it denies every path that is not public:
- * pages contain client names, log lines and command output, and a new route is protected by default.
+ * Installs the authentication middleware, which denies every path that is not public: pages contain client names,
+ * log lines and command output, and a new route is protected by default.
  */
-export function installAuthMiddleware(app: Hono, isLoginRequired: boolean, sessions: SessionStore): void {
-  if (!isLoginRequired) return;
+export function installAuthMiddleware(app: Hono, exposure: ConsoleExposure, sessions: SessionStore): void {
   app.use(async (request, next) => {
     const { path, method } = request.req;
-    if (isPublicPath(path)) return next();
+    if (exposure === "service" ? LOGIN_PATH_PATTERN.test(path) : isPublicPath(path)) return next();
     const session = KEY_NAME_PATHS.has(path) ? getOperatorSession(request, sessions) : sessions.find(request);
     if (session !== null) return next();
     // A job form is submitted by a browser whose session has ended since the form was shown.
     if (method === "POST" && path.startsWith("/job/"))
       return request.redirect(`${getLoginUrl(path)}&expired`, 303);
-    if (method !== "GET" || /^\/(?:api|live)\/|^\/openapi/.test(path))
+    // A probe would follow a redirect to the login page, and count it as success.
+    if (method !== "GET" || PROBE_PATH_PATTERN.test(path) || /^\/(?:api|live)\/|^\/openapi/.test(path))
       return request.text("authentication required; log in at /login\n", 401);
     const { pathname, search } = new URL(request.req.url);
     return request.redirect(getLoginUrl(pathname + search));
@@ -58,13 +76,14 @@ export function getLoginUrl(path: string): string {
 export function registerAuthRoutes(
   app: Hono,
   { topology, clock, report }: Pick<Context, "topology" | "clock" | "report">,
+  exposure: ConsoleExposure,
   sessions: SessionStore,
 ): void {
   const throttle = new LoginThrottle(clock);
   const loginLog = new LoginLog({ clock, report });
   const respondWithLoginPage = (request: Request, returnPath: string, name: string, problem: string | null) =>
     request.html(
-      renderLoginPage(topology.name, returnPath, name, problem),
+      renderLoginPage(topology.name, exposure, returnPath, name, problem),
       problem === WRONG_PASSWORD_MESSAGE ? 401 : 200,
     );
   app.get("/login", (request) => {
@@ -143,7 +162,24 @@ function sanitizeUserName(input: unknown): string {
   return typeof input === "string" ? sanitizeInputLine(input, 60) : "";
 }
 
-function renderLoginPage(cluster: string, returnPath: string, name: string, problem: string | null) {
+const COMMAND_HINT = html`The cluster's owner can get the password by running <code>vedette console</code>.`;
+
+/** Where to get the password. */
+const LOGIN_HINTS: Record<ConsoleExposure, Html> = {
+  direct: COMMAND_HINT,
+  "port-forward": COMMAND_HINT,
+  viewer: html`This console is read-only and has no password. Open the link from
+    <code>vedette console</code>.`,
+  service: html`The cluster's owner can read the password from the console's Kubernetes Secret.`,
+};
+
+function renderLoginPage(
+  cluster: string,
+  exposure: ConsoleExposure,
+  returnPath: string,
+  name: string,
+  problem: string | null,
+) {
   return renderStaticConsolePage(
     `Log in to ${cluster}`,
     html`<form method="post" action="/login">
@@ -169,7 +205,7 @@ function renderLoginPage(cluster: string, returnPath: string, name: string, prob
       /></label>
       <input type="hidden" name="to" value="${returnPath}" />
       <button class="button primary">Log in</button>
-      <p>The cluster's owner can get the password by running <code>vedette console</code>.</p>
+      <p>${LOGIN_HINTS[exposure]}</p>
     </form>`,
   );
 }
@@ -188,7 +224,7 @@ const MAX_DELAYED_LOGINS = 50;
  * Delays the response to wrong passwords with exponential backoff.
  *
  * The correct password is always accepted immediately, so an attacker cannot lock users out. Parallel
- * guessing remains possible, but is harmless because the password has 144 random bits.
+ * guessing remains possible, but is harmless because a generated password has at least 144 random bits.
  */
 class LoginThrottle {
   private failureCount = 0;
@@ -290,7 +326,8 @@ export class SessionStore {
     setCookie(request, this.cookieName, id, {
       httpOnly: true,
       sameSite: "Strict",
-      secure: new URL(request.req.url).protocol === "https:",
+      // Behind a proxy that terminates TLS, only the origin of the login form shows that the browser uses HTTPS.
+      secure: [request.req.url, request.req.header("origin")].some((url) => url?.startsWith("https:")),
       maxAge: SESSION_TTL_MS[role] / 1_000,
     });
   }

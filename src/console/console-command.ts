@@ -1,3 +1,4 @@
+import { requiresLogin } from "./console-auth.ts";
 import { serveConsole } from "./console-server.ts";
 import { UsageError } from "../base/errors.ts";
 import { resetConsolePassword } from "../runtimes/host/aux-service-secrets.ts";
@@ -36,7 +37,6 @@ export async function runConsoleCommand({ io, options }: Invocation): Promise<nu
     ({ node, pid }) => node === CONSOLE_ID && pid !== null,
   );
   const identity = service?.pid == null ? null : getProcessIdentity(service.pid);
-  const needsLogin = isLoginRequired(settings, topology.security);
   if (options.port === undefined && service !== undefined && identity !== null) {
     const password = createConsoleDependencies(topology, settings).password();
     printConsoleAccess(
@@ -44,7 +44,7 @@ export async function runConsoleCommand({ io, options }: Invocation): Promise<nu
       service.url,
       settings,
       password,
-      needsLogin ? deriveShareLinkToken(password, identity) : null,
+      isLoginRequired(settings, topology.security) ? deriveShareLinkToken(password, identity) : null,
     );
     if (io.terminal) openInBrowser(service.url);
     return 0;
@@ -61,7 +61,7 @@ export async function runConsoleCommand({ io, options }: Invocation): Promise<nu
         url,
         settings,
         dependencies.password(),
-        needsLogin ? dependencies.linkToken() : null,
+        requiresLogin(dependencies, topology) ? dependencies.linkToken() : null,
       );
     else io.out(url);
     if (topology.localHost !== null)

@@ -22,6 +22,7 @@ import {
   isConsoleOnLoopback,
   type ConsoleSettings,
 } from "../config/settings/console-settings.ts";
+import { isInSupervisorPod } from "../config/load-topology.ts";
 import type { Topology } from "../config/topology.ts";
 import { getTlsFiles } from "../config/settings/security-settings.ts";
 import { captureCliOutput, buildCliArgs } from "../engine/cli-subprocess.ts";
@@ -37,6 +38,7 @@ export function createConsoleDependencies(
   const password = createPasswordGetter(topology);
   return {
     settings,
+    exposure: isInSupervisorPod() ? "port-forward" : "direct",
     tls: isConsoleOnLoopback(settings) ? null : () => readConsoleCertificate(topology),
     password,
     linkToken: () => deriveShareLinkToken(password(), getOwnProcessIdentity()),

@@ -51,6 +51,7 @@ export class SseStreamServer {
     if (this.openCount >= CONSOLE_LIMITS.streams)
       return respondAtLimit(request, CONSOLE_LIMITS.streams, "streams");
     this.openCount++;
+    request.header("x-accel-buffering", "no"); // keeps nginx from buffering the stream
     return streamSSE(request, async (stream) => {
       const disconnected = new AbortController();
       stream.onAbort(() => disconnected.abort());

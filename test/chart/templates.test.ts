@@ -24,6 +24,7 @@ import { findSchemaErrors } from "../support/kubernetes-schemas.ts";
 
 const DIGEST = `sha256:${"a".repeat(64)}`;
 const MONITORING_PEER = { namespaceSelector: { matchLabels: { team: "monitoring" } } };
+const INGRESS_PEER = { namespaceSelector: { matchLabels: { team: "ingress" } } };
 const SHOP_PEER = { namespaceSelector: { matchLabels: { team: "shop" } } };
 
 /** Chart values that enable the optional fields and objects. */
@@ -45,7 +46,17 @@ const ALL_OPTIONAL_VALUES = {
     annotations: { internal: "true" },
     loadBalancerSourceRanges: ["10.0.0.0/8"],
   },
-  networkPolicy: { enabled: true, clients: [SHOP_PEER], metricsClients: [MONITORING_PEER] },
+  networkPolicy: {
+    enabled: true,
+    clients: [SHOP_PEER],
+    metricsClients: [MONITORING_PEER],
+    consoleClients: [INGRESS_PEER],
+  },
+  console: {
+    enabled: true,
+    service: { port: 8080, annotations: { internal: "true" } },
+    ingress: { enabled: true, className: "nginx", host: "redis.example.com", tlsSecret: "site" },
+  },
   metrics: { enabled: true },
   serviceAccount: { annotations: { role: "backups" } },
   commonLabels: { team: "shop" },
@@ -276,7 +287,30 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
       { from: [{ podSelector: {} }] },
       { from: [{ podSelector: {} }, SHOP_PEER], ports: [{ port: 6379 }, { port: 26_379 }] },
       { from: [MONITORING_PEER], ports: [{ port: 9121 }, { port: 9120 }] },
+      { from: [INGRESS_PEER], ports: [{ port: 6480 }] },
     ]);
+  });
+
+  it("grants the viewer role only reads and a port forward to the supervisor", () => {
+    const { rules = [] } = findObject(defaults, "Role", "cache-viewer");
+    expect(rules.filter(({ verbs }) => verbs.some((verb) => !["get", "list"].includes(verb)))).toMatchObject([
+      { resources: ["pods/portforward"], resourceNames: ["cache-supervisor-0"] },
+    ]);
+    expect(rules.flatMap(({ resources }) => resources).join()).not.toMatch(/secrets|exec|log|\*/);
+  });
+
+  it("keeps the console's password, and leaves it to `vedette up` if that renders the chart", async () => {
+    const secret = findObject(customized, "Secret", "cache-console");
+    const text = "name: cache\nruntime: kubernetes\nkubernetes: { values: { console: { enabled: true } } }\n";
+    const valuesFromUp = buildChartValues(parseConfig(text), text);
+    const [upgraded, fromUp] = await Promise.all([
+      renderTemplates({ console: { enabled: true } }, { existing: [secret] }),
+      renderTemplates(valuesFromUp, { args: ["--set=console.enabled=true"] }),
+    ]);
+    expect(secret.data?.["password"]).toHaveLength(44);
+    expect(findObject(upgraded, "Secret", "cache-console").data).toEqual(secret.data);
+    expect(fromUp.filter(({ kind }) => kind === "Secret")).toEqual([]);
+    expect(JSON.stringify(getTemplate(fromUp, "supervisor"))).toContain('"secretName":"cache-console"');
   });
 
   it("replaces the data pods only for settings that the servers read", async () => {
@@ -345,6 +379,15 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
       /limits\.memory: 1Gi is not above/,
     ],
     [{ networkPolicy: { enabled: true }, metrics: { enabled: true } }, /networkPolicy\.metricsClients: /],
+    [{ networkPolicy: { enabled: true }, console: { enabled: true } }, /networkPolicy\.consoleClients: /],
+    [{ console: { ingress: { enabled: true } } }, /requires console\.enabled[^]*console\.ingress\.host: /],
+    [
+      {
+        console: { enabled: true, existingSecret: "cache-users" },
+        metrics: { enabled: true, supervisorPort: 6490 },
+      },
+      /console\.existingSecret: [^]*metrics\.supervisorPort: /,
+    ],
     [{ service: { type: "NodePort" }, auth: { enabled: false } }, /service\.type: .*without authentication/],
     [
       { sentinel: { quorum: 4 }, serviceAccount: { create: false } },

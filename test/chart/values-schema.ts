@@ -44,6 +44,8 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
     [/^sentinel\.replicas$/, getKey("sentinel", "count")],
     [/^sentinel\.(?:quorum|downAfterMilliseconds)$/, { type: ["integer", "null"], minimum: 1 }],
     [/^service\.type$/, { enum: ["ClusterIP", "NodePort", "LoadBalancer"] }],
+    [/^console\.service\.port$/, { type: "integer", minimum: 1, maximum: 65_535 }],
+    [/^console\.ingress\.host$/, { type: "string", pattern: "^([a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$" }],
     [/^metrics\.alerts$/, getKey("monitoring", "alerts")],
     [/^metrics\.runbooks$/, orEmpty(getKey("monitoring", "runbooks"))],
     [/^podAntiAffinity$/, { enum: ["soft", "hard"] }],

@@ -170,6 +170,40 @@ it.each([["upgrade", "--to", "valkey/valkey:9.1", "--yes"], ["up"]])(
   },
 );
 
+const ROLE_LABELER_POD = {
+  kind: "Pod",
+  metadata: { name: "cache-role-labeler-1" },
+  status: {
+    conditions: [{ type: "Ready", status: "True" }],
+    containerStatuses: [{ name: "role-labeler", state: { running: {} } }],
+  },
+};
+
+/** Returns a fake `kubectl` script that lists `pods`, and prints `stderr` for the supervisor's pod and `seen` for others. */
+const createFailingSupervisor = (stderr: string, pods: object[]) => `case "$*" in
+  *" get "*) echo '${JSON.stringify({ items: pods })}' ;;
+  *supervisor*) echo '${stderr}' >&2; exit 1 ;;
+  *) echo seen ;;
+esac`;
+
+it.each([
+  [["status"], [ROLE_LABELER_POD], { code: 0, out: "seen\n" }],
+  [["status"], [], { code: 1, out: "" }],
+  [["status", "--watch"], [ROLE_LABELER_POD], { code: 1, out: "" }],
+  [["switchover"], [ROLE_LABELER_POD], { code: 1, out: "" }],
+])("says why the supervisor's pod is Pending in %j, case %#", (args, otherPods, expected) => {
+  const supervisor = {
+    kind: "Pod",
+    metadata: { name: "cache-supervisor-0" },
+    status: { phase: "Pending", conditions: [{ type: "PodScheduled", status: "False", message: "no CPU" }] },
+  };
+  const stderr = "Error from server (BadRequest): pod cache-supervisor-0 does not have a host assigned";
+  const result = runWithFakeKubectl(createFailingSupervisor(stderr, [supervisor, ...otherPods]), ...args);
+  expect(result).toMatchObject(expected);
+  expect(result.err).toContain("cache-supervisor-0: cannot be scheduled: no CPU");
+  expect(result.err).not.toContain("Error from server");
+});
+
 it.each([
   ["1.29", "Error from server: error dialing backend: dial tcp 10.0.0.1:10250: i/o timeout"],
   [
@@ -179,10 +213,7 @@ it.each([
 ])(
   "observes from another Kubernetes node when Kubernetes %s cannot reach the supervisor's node",
   (_, stderr) => {
-    const result = runWithFakeKubectl(
-      `case "$*" in *supervisor*) echo '${stderr}' >&2; exit 1 ;; esac; echo seen`,
-      "status",
-    );
+    const result = runWithFakeKubectl(createFailingSupervisor(stderr, [ROLE_LABELER_POD]), "status");
     expect(result).toMatchObject({
       code: 0,
       out: "seen\n",

@@ -204,6 +204,7 @@ export function createFixtureConsole(topology: Topology, view: ConsolePageModel)
     { topology, clock: systemClock, report: () => {} },
     {
       settings: { bind: "127.0.0.1", port: 0 },
+      exposure: "direct" as const,
       tls: null,
       password: () => state.password,
       linkToken: () => "link",

@@ -127,5 +127,7 @@ export function checkKubernetesFeatureSupport(
       hint: "remove it: clients without Sentinel support can connect to the Service NAME-master",
     });
   if (consoleSettings !== null)
-    reportUnsupported("console", "remove it: run `vedette console` to serve the console locally");
+    problems.error("console", "does not apply on Kubernetes", {
+      hint: "remove it: run `vedette console`, or create a Service with kubernetes.values: { console: { enabled: true } }",
+    });
 }

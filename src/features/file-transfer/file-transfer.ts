@@ -95,8 +95,8 @@ export async function runWithFileTransfers(
       (result, transfer) => result.replaceAll(`${transfer.remoteDir}/`, join(transfer.localDir, "/")),
       text,
     );
+  await copier.createDirectories(transfers.map(({ remoteDir }) => remoteDir));
   try {
-    await copier.createDirectories(transfers.map(({ remoteDir }) => remoteDir));
     for (const transfer of transfers.filter(isInputFile)) await copier.upload(transfer);
   } catch (error) {
     await copier.remove(filesDir, secretsDir);

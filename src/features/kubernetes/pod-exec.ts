@@ -1,12 +1,18 @@
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import { POD_SECRET_UPLOADS_DIR, POD_UPLOADS_DIR } from "../../render/kubernetes/pod-paths.ts";
 import { ROLE_LABELER_COMPONENT, SUPERVISOR_COMPONENT } from "../../render/kubernetes/object-helpers.ts";
-import { Kubectl, HOST_UNREACHABLE_HINT } from "../../runtimes/kubernetes/kubectl.ts";
+import { Kubectl, HOST_UNREACHABLE_HINT, type ExecFailure } from "../../runtimes/kubernetes/kubectl.ts";
+import {
+  createSupervisorUnavailableError,
+  readPodAvailability,
+  type PodAvailability,
+} from "../../runtimes/kubernetes/pod-availability.ts";
 import { buildPodExecArgs, getSupervisorPodName } from "../../runtimes/kubernetes/supervisor-pod.ts";
-import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import type { Topology } from "../../config/topology.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import type { TransferTarget } from "../file-transfer/file-transfer.ts";
+import type { Io } from "../../terminal/io.ts";
+import { findCommandName, type TransferTarget } from "../file-transfer/file-transfer.ts";
+import { runAsViewer } from "./viewer-client.ts";
 
 /** A command for a Kubernetes cluster that was started outside the cluster, with the cluster's topology. */
 export interface OutOfClusterInvocation extends Invocation {
@@ -25,19 +31,21 @@ export function createUnsupportedOnKubernetesError(commandText: string, next: st
 
 /**
  * Runs a command in the supervisor's pod, attached to this process's input and output, and returns its exit
- * code. If the supervisor's Kubernetes node is unreachable, one-shot read-only commands run in the role
- * labeler's pod instead.
+ * code. For a user without `pods/exec`, read-only commands use the viewer port. If the supervisor is unavailable,
+ * one-shot commands that need no state run in the role labeler's pod instead.
  *
  * @param wrapper a wrapper command to run it with
  * @param rewriteLine rewrites each output line, so the output must be text. Not applied to stdout on a
  *   terminal, where the command prompts and draws.
+ * @throws {VedetteError} if no pod can run the command, with the reasons that Kubernetes reports
  */
 export async function runInSupervisorPod(
-  { io, topology }: OutOfClusterInvocation,
+  invocation: OutOfClusterInvocation,
   argv: readonly string[],
   wrapper: readonly string[] = [],
   rewriteLine?: (line: string) => string,
 ): Promise<number> {
+  const { io, topology, options } = invocation;
   const terminal = io.terminal && io.interactive ? ["--tty"] : [];
   const execInPod = (pod?: { name: string; container: string }) => {
     const args = buildPodExecArgs(topology, terminal, argv, wrapper, pod);
@@ -51,19 +59,51 @@ export async function runInSupervisorPod(
       onStdout,
     );
   };
-  const code = await execInPod();
-  if (code !== null) return code;
-  const unreachableMessage = "the Kubernetes node that runs the supervisor is not responding";
-  // these would not notice that the supervisor is back
-  const isLongRunning = argv.some((word) => /^(?:-[Fw]$|--(?:wait|watch|follow)\b)/.test(word));
-  if (isLongRunning || !STATELESS_COMMANDS.has(argv[0] ?? ""))
-    throw new VedetteError(unreachableMessage, { next: HOST_UNREACHABLE_HINT });
-  io.log(`${unreachableMessage}; running the command in the role labeler's pod instead:`);
-  const roleLabelerPod = {
-    name: `deployment/${getKubernetesObjectName(topology.name, ROLE_LABELER_COMPONENT)}`,
-    container: ROLE_LABELER_COMPONENT,
-  };
-  return (await execInPod(roleLabelerPod)) ?? 1;
+  const command = findCommandName(argv);
+  const result = await execInPod();
+  if (result === "forbidden" || typeof result === "number") {
+    const code = result === "forbidden" ? await runAsViewer(invocation, command) : result;
+    // The supervisor sees only that a node is not running. It cannot read the events that say why.
+    if (command === "status" && code === 1 && options.json !== true && options.watch === undefined)
+      printPodProblems(io, await readPodAvailability(topology).catch(() => null));
+    return code;
+  }
+  const availability = await readPodAvailability(topology);
+  const error = createExecError(topology, result, availability);
+  // These would not notice that the supervisor is back.
+  const isLongRunning = [options.wait, options.watch, options.follow].some((option) => option !== undefined);
+  const { roleLabelerPod } = availability;
+  if (roleLabelerPod === null || isLongRunning || !STATELESS_COMMANDS.has(command ?? "")) throw error;
+  io.log(`${error.message}\nrunning the command in the role labeler's pod instead:`);
+  const fallback = await execInPod({ name: roleLabelerPod, container: ROLE_LABELER_COMPONENT });
+  if (typeof fallback === "number") return fallback;
+  throw new VedetteError(`running the command in the role labeler's pod: ${FALLBACK_FAILURES[fallback]}`, {
+    next: error.next,
+  });
+}
+
+const FALLBACK_FAILURES: Record<ExecFailure, string> = {
+  forbidden: "you do not have the Kubernetes permission pods/exec for it",
+  "host-unreachable": "its Kubernetes node is not responding",
+  "not-running": "it has just stopped",
+};
+
+/** Creates the error for a command that could not start because the supervisor is unavailable. */
+export function createExecError(
+  topology: Topology,
+  failure: Exclude<ExecFailure, "forbidden">,
+  availability: PodAvailability,
+): VedetteError {
+  return failure === "not-running"
+    ? createSupervisorUnavailableError(topology, availability)
+    : new VedetteError("the Kubernetes node that runs the supervisor is not responding", {
+        next: HOST_UNREACHABLE_HINT,
+      });
+}
+
+function printPodProblems(io: Io, availability: PodAvailability | null): void {
+  if (availability !== null && availability.problems.length > 0)
+    io.log(["Kubernetes cannot start these pods:", ...availability.problems].join("\n  "));
 }
 
 /** Returns the supervisor's pod as the target of file transfers. The supervisor deletes leftover files. */

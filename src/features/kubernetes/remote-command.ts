@@ -1,8 +1,10 @@
-import { Kubectl } from "../../runtimes/kubernetes/kubectl.ts";
+import { Kubectl, parseExecFailure, type ExecFailure } from "../../runtimes/kubernetes/kubectl.ts";
+import { readPodAvailability } from "../../runtimes/kubernetes/pod-availability.ts";
 import { buildPodExecArgs, getSupervisorPodName } from "../../runtimes/kubernetes/supervisor-pod.ts";
 import { createStopAbortSignal } from "../../terminal/io.ts";
 import { openInBrowser } from "../../terminal/open-in-browser.ts";
 import {
+  createExecError,
   createPodTransferTarget,
   createUnsupportedOnKubernetesError,
   type OutOfClusterInvocation,
@@ -15,6 +17,7 @@ import {
   runKubernetesUpCommand,
   runKubernetesUpgradeCommand,
 } from "./lifecycle-commands.ts";
+import { serveViewerConsole } from "./viewer-client.ts";
 
 /**
  * Runs a command for a Kubernetes cluster whose nodes are not reachable from this host. Commands that create
@@ -55,13 +58,10 @@ export async function runKubernetesCommand(
 
 /**
  * Runs the console in the supervisor's pod until this command exits, and exposes it locally with
- * `kubectl port-forward`. The console is not reachable in any other way.
+ * `kubectl port-forward`. A user without `pods/exec` gets a read-only console.
  */
-async function serveConsoleViaPortForward({
-  io,
-  topology,
-  options,
-}: OutOfClusterInvocation): Promise<number> {
+async function serveConsoleViaPortForward(invocation: OutOfClusterInvocation): Promise<number> {
+  const { io, topology, options } = invocation;
   const port = options.port ?? String(CONSOLE_PORT);
   if (port === "0")
     throw createUnsupportedOnKubernetesError(
@@ -82,9 +82,14 @@ async function serveConsoleViaPortForward({
   );
   let onListening = (_url: string) => {};
   const listening = new Promise<string>((resolve) => (onListening = resolve));
+  const failures: ExecFailure[] = [];
   const serving = kubectl.runUntilAborted(activity, command, controller.signal, {
     onStdout: onListening,
-    onStderr: (text) => io.log(text),
+    onStderr: (line) => {
+      const failure = parseExecFailure(line);
+      if (failure === null) io.log(line);
+      else failures.push(failure);
+    },
   });
   // Start the port forward only once the console listens. kubectl exits on the first connection
   // that the pod refuses, such as one from a browser tab that is still open.
@@ -106,6 +111,11 @@ async function serveConsoleViaPortForward({
   });
   try {
     await Promise.race([serving, forwarding]);
+  } catch (error) {
+    const [failure] = failures;
+    if (failure === undefined) throw error;
+    if (failure === "forbidden") return await serveViewerConsole(invocation, port);
+    throw createExecError(topology, failure, await readPodAvailability(topology));
   } finally {
     controller.abort();
     await Promise.allSettled([serving, forwarding]);

@@ -3,7 +3,7 @@ import { ALERT_NAMES } from "../../config/settings/alert-defaults.ts";
 import { getDefaultMemoryLimit } from "../../config/settings/container-settings.ts";
 import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
 import { getDirectiveValue, getMaxMemory, type Topology } from "../../config/topology.ts";
-import { getUsersSecretName } from "./object-helpers.ts";
+import { getGeneratedConsoleSecretName, getUsersSecretName } from "./object-helpers.ts";
 
 /** The values of the Helm chart, as chart/values.yaml documents them. */
 type ChartValues = Record<string, unknown>;
@@ -16,6 +16,7 @@ type ChartValues = Record<string, unknown>;
  */
 export function buildChartValues(topology: Topology, configText: string): ChartValues {
   const { name, docker, images, kubernetes, monitoring, redis, security, sentinel } = topology;
+  const consoleSecret = getGeneratedConsoleSecretName(topology);
   return {
     fullnameOverride: name,
     configFile: configText,
@@ -42,6 +43,8 @@ export function buildChartValues(topology: Topology, configText: string): ChartV
       environmentSecret: kubernetes.environmentSecret ?? "",
       persistence: { size: kubernetes.supervisorStorage },
     },
+    // `helm template` cannot look up the Secret, so the chart would generate a new password every time.
+    ...(consoleSecret !== null && { console: { existingSecret: consoleSecret } }),
     networkPolicy: { enabled: kubernetes.networkPolicy },
     commonLabels: kubernetes.labels,
     ...(monitoring !== null && { metrics: buildMetricsValues(monitoring, images.exporter) }),

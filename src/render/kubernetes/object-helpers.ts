@@ -94,6 +94,15 @@ export function getUsersSecretName({ name, kubernetes }: Topology): string {
 }
 
 /**
+ * Returns the name of the Secret that `vedette up` generates for the console's Service, or null if `kubernetes.values`
+ * does not enable the console or names its own Secret.
+ */
+export function getGeneratedConsoleSecretName({ name, kubernetes }: Topology): string | null {
+  const { enabled, existingSecret } = (kubernetes.values["console"] ?? {}) as Record<string, unknown>;
+  return enabled === true && !existingSecret ? getKubernetesObjectName(name, "console") : null;
+}
+
+/**
  * The label that holds a data node's current role. The supervisor keeps it up to date, and Services select on
  * it.
  */

@@ -14,7 +14,7 @@ import {
 import { BOOTSTRAP_DEADLINE_FILE } from "../../render/kubernetes/pod-paths.ts";
 import { assertStorageUnchanged, getNonHelmStatefulSet } from "./deployment-checks.ts";
 import { KUBECTL_APPLY_ARGS, diffKubernetesObjects, formatObjectRef, KubectlOperation } from "./kubectl.ts";
-import { ensureTlsSecret, ensureUsersSecret } from "./kubernetes-secrets.ts";
+import { ensureConsoleSecret, ensureTlsSecret, ensureUsersSecret } from "./kubernetes-secrets.ts";
 import { renderChart } from "./render-chart.ts";
 import { computeRolloutStatus, describeCreateFailures, type RolloutStatus } from "./rollout.ts";
 
@@ -65,6 +65,7 @@ export async function deployToKubernetes(
   const operation = new KubectlOperation(topology, `deploying cluster ${topology.name}`);
   const objects = await addBootstrapDeadline(operation, rendered);
   await ensureUsersSecret(operation);
+  await ensureConsoleSecret(operation);
   await ensureTlsSecret(operation, objects);
   report(`applying ${objects.length} Kubernetes objects`);
   await operation.apply(objects);
@@ -110,6 +111,7 @@ async function findObsoleteObjects(
   const kinds = [
     "service",
     "configmap",
+    "ingress",
     "networkpolicy",
     "poddisruptionbudget",
     ...(await listPrometheusKinds(operation)),
@@ -292,7 +294,7 @@ export async function deleteClusterObjects(topology: Topology): Promise<{ kind: 
     `run \`helm uninstall ${release}\` first, then \`vedette clean\` to delete the remaining objects, such as volumes`;
   await getNonHelmStatefulSet(operation, getNextStep);
   const managedKinds =
-    "statefulset,deployment,poddisruptionbudget,networkpolicy,service,configmap,lease,secret,rolebinding,role,serviceaccount,persistentvolumeclaim";
+    "statefulset,deployment,poddisruptionbudget,networkpolicy,ingress,service,configmap,lease,secret,rolebinding,role,serviceaccount,persistentvolumeclaim";
   const kinds = [managedKinds, ...(await listPrometheusKinds(operation))].join();
   const output = await operation.run([
     "delete",

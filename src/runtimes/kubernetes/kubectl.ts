@@ -15,6 +15,7 @@ import {
 import { BOOTSTRAP_DEADLINE_FILE } from "../../render/kubernetes/pod-paths.ts";
 import type { KubernetesSettings } from "../../config/settings/kubernetes-settings.ts";
 import type { Topology } from "../../config/topology.ts";
+import { VIEWER_ROLE_HINT } from "./viewer-protocol.ts";
 
 export const KUBECTL_APPLY_ARGS = [
   "apply",
@@ -27,6 +28,8 @@ export const KUBECTL_APPLY_ARGS = [
 
 /** Matches the line that kubectl prints when a command in a pod exits with a nonzero code. */
 const POD_COMMAND_FAILED_PATTERN = /^command terminated with exit code \d+$/m;
+
+const KUBECTL_ERROR_PATTERN = /^(?:error|Error from server)/;
 
 export interface KubectlResult<Out> {
   code: number;
@@ -99,7 +102,7 @@ export class Kubectl {
 
   /**
    * Runs a kubectl command attached to this process's standard input and output. Returns its exit code, or
-   * null if the Kubernetes node that should run it is unreachable.
+   * the reason why `kubectl exec` could not start the command.
    *
    * @param onStderr receives each line of stderr
    * @param onStdout receives each line of stdout, which otherwise goes to this process's stdout
@@ -109,24 +112,23 @@ export class Kubectl {
     args: readonly string[],
     onStderr: (text: string) => void,
     onStdout?: (line: string) => void,
-  ): Promise<number | null> {
+  ): Promise<number | ExecFailure> {
     const child = this.spawn(args, ["inherit", onStdout === undefined ? "inherit" : "pipe", "pipe"]);
     if (child.stdout !== null && onStdout !== undefined)
       createInterface({ input: child.stdout }).on("line", onStdout);
     const lines = createInterface({ input: child.stderr ?? Readable.from([]) });
-    let isHostUnreachable = false;
+    let failure: ExecFailure | null = null;
     lines.on("line", (line) => {
       if (POD_COMMAND_FAILED_PATTERN.test(line)) return;
-      if (HOST_UNREACHABLE_PATTERN.test(line)) {
-        isHostUnreachable = true;
-        return;
-      }
+      const lineFailure = parseExecFailure(line);
+      failure ??= lineFailure;
+      if (lineFailure !== null) return;
       onStderr(line);
-      const { next } = findRemediation(/^(?:error|Error from server)/.test(line) ? line : "");
+      const { next } = findRemediation(KUBECTL_ERROR_PATTERN.test(line) ? line : "");
       if (next !== undefined) onStderr(`  ${next}`);
     });
     const code = await waitForExit(child, action);
-    return isHostUnreachable ? null : code;
+    return code === 0 ? code : (failure ?? code);
   }
 
   /**
@@ -232,6 +234,24 @@ function waitForExit(child: ReturnType<typeof spawn>, action: string): Promise<n
  */
 const HOST_UNREACHABLE_PATTERN = /error dialing backend|Internal error occurred: error sending request/i;
 
+const EXEC_FORBIDDEN_PATTERN = /cannot \w+ resource "pods\/exec"/;
+
+/** Matches the errors of the API server, the kubelet and containerd for a pod or container that is not running. */
+const NOT_RUNNING_PATTERN =
+  /(?:pods|namespaces) ".*" not found|does not have a host assigned|container not found|pod does not exist|in a completed pod|CONTAINER_EXITED|cannot exec in a (?:stopped|deleted)/;
+
+/** The reason why `kubectl exec` did not start a command. */
+export type ExecFailure = "forbidden" | "host-unreachable" | "not-running";
+
+/** Returns the failure that a line of kubectl's stderr reports, or null for any other line. */
+export function parseExecFailure(line: string): ExecFailure | null {
+  // A command in the pod can quote the same errors about another pod, but not with kubectl's prefix.
+  if (!KUBECTL_ERROR_PATTERN.test(line)) return null;
+  if (EXEC_FORBIDDEN_PATTERN.test(line)) return "forbidden";
+  if (HOST_UNREACHABLE_PATTERN.test(line)) return "host-unreachable";
+  return NOT_RUNNING_PATTERN.test(line) ? "not-running" : null;
+}
+
 /** The advice for an unreachable Kubernetes node. */
 export const HOST_UNREACHABLE_HINT =
   "clients and Sentinels keep working without that Kubernetes node. To identify it, run `kubectl get nodes` and `kubectl get pods -o wide`";
@@ -247,6 +267,11 @@ function findRemediation(stderr: string): { next?: string } {
     return {
       next: "check the current context with `kubectl config get-contexts`; to use another one, set kubernetes.context in vedette.yaml",
     };
+  if (EXEC_FORBIDDEN_PATTERN.test(stderr)) return { next: VIEWER_ROLE_HINT };
+  if (/cannot \w+ resource "pods\/portforward"/.test(stderr))
+    return { next: "ask your Kubernetes administrator to bind you to the cluster's Role NAME-viewer" };
+  if (/unable to listen on any of the requested ports/.test(stderr))
+    return { next: "use another port, for example `vedette console --port 6501`" };
   if (/forbidden/i.test(stderr))
     return {
       next: "request the permission from your Kubernetes administrator, or use a namespace that you have access to",

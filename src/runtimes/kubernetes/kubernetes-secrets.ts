@@ -9,6 +9,7 @@ import { VedetteError } from "../../base/errors.ts";
 import {
   listPasswordSecretKeys,
   buildObjectMetadata,
+  getGeneratedConsoleSecretName,
   getUsersSecretName,
   type KubernetesObject,
 } from "../../render/kubernetes/object-helpers.ts";
@@ -130,4 +131,13 @@ export async function ensureUsersSecret(operation: KubectlOperation): Promise<vo
     throw new VedetteError(`${action}: the Secret ${secret} has no password for ${missing.join(", ")}`, {
       next: `create the Secret with a password for each of ${keys.join(", ")}: kubectl create secret generic ${secret} --from-file=${keys[0]} ...`,
     });
+}
+
+/** Creates the Secret with the password of the console's Service, unless it exists or is not needed. */
+export async function ensureConsoleSecret(operation: KubectlOperation): Promise<void> {
+  const name = getGeneratedConsoleSecretName(operation.topology);
+  if (name === null || (await readSecretData(operation, name))?.["password"] !== undefined) return;
+  const metadata = buildObjectMetadata(operation.topology, "console");
+  const secret = { apiVersion: "v1", kind: "Secret", metadata, stringData: { password: generatePassword() } };
+  await operation.apply([secret]);
 }

@@ -98,6 +98,26 @@ export function describeCreateFailures(
 }
 
 /**
+ * Returns why pods cannot mount a volume, such as a missing Secret, prefixed with the pod's name. Only the events have
+ * this reason: the status of such a pod looks like a normal start.
+ */
+export function describeMountFailures(events: readonly Event[], pods: readonly Pod[]): string[] {
+  return pods.flatMap(({ metadata, status }) => {
+    // Kubernetes mounts all volumes before it starts the first init container.
+    const isWaitingForVolumes =
+      status?.initContainerStatuses?.[0]?.state?.waiting?.reason === "PodInitializing";
+    const event = events.findLast(
+      ({ reason, involvedObject }) =>
+        involvedObject.uid === metadata?.uid && (reason === "FailedMount" || reason === "FailedAttachVolume"),
+    );
+    const reason = event?.message?.replace(/^.*? failed for volume ".*?" : /, "");
+    return isWaitingForVolumes && reason !== undefined
+      ? [`${metadata?.name}: cannot mount a volume: ${reason}`]
+      : [];
+  });
+}
+
+/**
  * Returns true for a StatefulSet with no update in progress. Such a StatefulSet counts none of its pods as
  * updated.
  */
@@ -111,7 +131,7 @@ const REVISION_LABEL = "controller-revision-hash";
 /** The container wait reasons that are part of a normal start. */
 const NORMAL_WAIT_REASONS = new Set(["ContainerCreating", "PodInitializing"]);
 
-function findPodProblem({ status }: Pod): string | null {
+function findPodProblem({ metadata, status }: Pod): string | null {
   const unscheduled = status?.conditions?.find(
     (each) => each.type === "PodScheduled" && each.status === "False",
   );
@@ -120,14 +140,24 @@ function findPodProblem({ status }: Pod): string | null {
     ...(status?.initContainerStatuses ?? []),
     ...(status?.containerStatuses ?? []),
   ];
-  const stuck = containers.find(({ state }) => {
+  const stuck = containers.find(({ state, restartCount }) => {
+    // A crash-looping container alternates between the terminated and the waiting state.
+    if (state?.terminated !== undefined)
+      return state.terminated.exitCode !== 0 && restartCount > 0 && metadata?.deletionTimestamp === undefined;
     const reason = state?.waiting?.reason;
     return reason !== undefined && !NORMAL_WAIT_REASONS.has(reason);
   });
   if (stuck === undefined) return null;
-  const { reason = "", message } = stuck.state?.waiting ?? {};
+  const { reason = "", message } = stuck.state?.waiting ?? { reason: stuck.state?.terminated?.reason };
   if (/Image/.test(reason)) return `cannot pull image ${stuck.image}`;
   // The termination message is the end of the container's log, whereas `message` only describes the backoff.
-  const lastLine = stuck.lastState?.terminated?.message?.trim().split("\n").at(-1);
-  return `${stuck.name}: ${lastLine ?? message ?? reason}`;
+  const log = (stuck.state?.terminated ?? stuck.lastState?.terminated)?.message;
+  return `${stuck.name}: ${log === undefined ? (message ?? reason) : extractFinalError(log)}`;
+}
+
+/** Returns Vedette's error at the end of a log, which can span several lines, or else the last line. */
+function extractFinalError(log: string): string {
+  const lines = log.trim().split("\n");
+  const errorLines = lines.slice(lines.findLastIndex((line) => line.startsWith("vedette: ")));
+  return errorLines.join(" ").replace("vedette: ", "").replaceAll(/\s+/g, " ");
 }
