@@ -247,7 +247,8 @@ export type ExecFailure = "forbidden" | "host-unreachable" | "not-running";
 export function parseExecFailure(line: string): ExecFailure | null {
   // A command in the pod can quote the same errors about another pod, but not with kubectl's prefix.
   if (!KUBECTL_ERROR_PATTERN.test(line)) return null;
-  if (EXEC_FORBIDDEN_PATTERN.test(line)) return "forbidden";
+  // kubectl reads the pod before it runs the command.
+  if (EXEC_FORBIDDEN_PATTERN.test(line) || line.includes('cannot get resource "pods"')) return "forbidden";
   if (HOST_UNREACHABLE_PATTERN.test(line)) return "host-unreachable";
   return NOT_RUNNING_PATTERN.test(line) ? "not-running" : null;
 }

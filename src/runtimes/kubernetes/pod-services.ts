@@ -14,6 +14,9 @@ export const CONSOLE_PASSWORD_FILE_ENV = "VEDETTE_CONSOLE_PASSWORD_FILE";
 /** Each viewer is a Node.js process that counts toward the supervisor's memory limit. */
 export const MAX_VIEWERS = 4;
 
+/** Also counts the clients that have been answered but do not disconnect. */
+const MAX_CONNECTIONS = 64;
+
 /** The delay before the console is restarted after a failure, in ms. */
 const CONSOLE_RESTART_DELAY_MS = 10_000;
 
@@ -38,7 +41,7 @@ export function startPodServices(log: Reporter): void {
  */
 export function createViewerServer(nodeArgs: readonly string[]): Server {
   let running = 0;
-  return createServer((socket) => {
+  const server = createServer((socket) => {
     socket.on("error", () => {}); // `close` follows
     if (running >= MAX_VIEWERS) return refuseViewer(socket);
     running++;
@@ -52,6 +55,8 @@ export function createViewerServer(nodeArgs: readonly string[]): Server {
       child.kill();
     });
   });
+  server.maxConnections = MAX_CONNECTIONS;
+  return server;
 }
 
 function refuseViewer(socket: Socket): void {
