@@ -11,6 +11,7 @@ import { readAllTypes, writeAllTypes, type CommandClient } from "../support/all-
 import { runVedetteInProcess } from "../support/cli.ts";
 import { CURRENT_SERVERS, REDIS_8 } from "../support/current-servers.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
+import { listProcessesUsingDir } from "../support/processes.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 
 const TOPOLOGY = `redis: { port: BASE, replicas: 1 }\n${ONE_SENTINEL_YAML}security: { auth: acl }\n`;
@@ -66,6 +67,10 @@ for (const server of CURRENT_SERVERS)
       await runOnStore("restore", ...args, "--yes");
       await run(cluster, "restore", "--commit", "--yes");
       await cluster.runtime.supervisor.stop(5_000);
+      // The restore started the supervisor, whose first archive run outlives it and would block the next test's.
+      const isArchiveIdle = async () =>
+        !listProcessesUsingDir(cluster.dir).join().includes(" backup archive");
+      expect(await pollUntil(isArchiveIdle, { timeoutMs: 60_000 })).toBe(true);
       await cluster.waitForConvergence();
     }
 
