@@ -23,7 +23,7 @@ const getPodHostname = (pod: string) => `${pod}.shop-headless.${cluster.namespac
 const SERVER_SCRIPT = `exec redis-server --dir /tmp --requirepass ${PASSWORD} --masterauth ${PASSWORD} --replica-announce-ip ${getPodHostname("$POD")} \\
   $([ "$POD" = shop-node-0 ] || echo --replicaof ${getPodHostname("shop-node-0")} 6379)`;
 
-const SENTINEL_SCRIPT = `until redis-cli -h ${getPodHostname("shop-node-0")} PING; do sleep 1; done
+const SENTINEL_SCRIPT = `until redis-cli --no-auth-warning -a ${PASSWORD} -h ${getPodHostname("shop-node-0")} PING; do sleep 1; done
 cat >/tmp/sentinel.conf <<END
 dir /tmp
 requirepass ${PASSWORD}
