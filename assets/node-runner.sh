@@ -6,9 +6,10 @@
 #   sh node-runner.sh NODE_DIR stop TERM|KILL SECONDS
 #   sh node-runner.sh NODE_DIR hold "UNTIL REASON"
 #
-# serve      The container's main process. If the server exits by itself, the container exits too, and Kubernetes
-#            restarts it and reports the cause.
-# started    Succeeds if the server replies, even if it is loading or busy.
+# serve      The container's main process. If the server is killed or shuts down, the container exits too, and
+#            Kubernetes restarts it and reports the cause. If the server fails, the container keeps running, so that an
+#            operator can repair the node's files.
+# started    Succeeds if the server replies, even if it is loading or busy, or if it is not expected to run.
 # ready      Succeeds if the Redis node is a master, or a replica in sync. A rolling update replaces the next pod once
 #            this one is ready, so the node must have its data by then. `serve` runs this check itself and maintains the
 #            file `ready` for Kubernetes. A kubelet exec costs ten times as much as the check, and more than everything

@@ -87,6 +87,8 @@ render_template() {
 
 enable_listener_check
 acquire_pid_file
+# stop_server creates this file and then reads the PID file, so a stop cannot miss a retry that is just starting.
+if [ -n "${IN_POD:-}" ] && [ -e "$node_dir/stopped" ]; then exit 1; fi
 create_working_config
 # With an empty configuration the server would start as a master on the default port, without a password.
 if [ -e "$CONF" ] && [ ! -s "$CONF" ]; then

@@ -1,15 +1,17 @@
 # Runs and stops the server in a pod, and checks whether it has started and is ready.
 #
-# Reads: node_dir, KIND, PID_FILE, DATA_DIR, owner_pid, isolated_file, preserved_dir
+# Reads: node_dir, KIND, PID_FILE, WAIT_FILE, DATA_DIR, IN_POD, owner_pid, isolated_file, preserved_dir
 # Sets:  leaving_file
 
 stopped_file=$node_dir/stopped
+failed_file=$node_dir/failed
 ready_file=$node_dir/ready
 leaving_file=$node_dir/leaving
 
 # is_started: succeeds if the server replies to PING, even with a LOADING, BUSY or MASTERDOWN error.
 is_started() {
-  [ ! -e "$stopped_file" ] || return 0 # the server was stopped on purpose
+  # A new container would not help a server that is stopped or waiting, and would interrupt a repair.
+  if [ -e "$stopped_file" ] || [ -e "$failed_file" ] || [ -e "${WAIT_FILE:-}" ]; then return 0; fi
   case $(query_self PING) in PONG | LOADING* | BUSY* | MASTERDOWN*) ;; *) return 1 ;; esac
 }
 
@@ -45,19 +47,55 @@ clean_up_after_switchover() {
   rm -f "$node_dir/handed-over"
 }
 
-# run_server: runs node-start.sh and exits with the server's exit code. While the file `stopped` exists, it waits
-# instead, and then starts the server again.
+# should_retry_in_container EXIT_CODE: succeeds if the pod's container must outlive a server that exited with this code.
+# Repairs run in the container, which CrashLoopBackOff would take away. A killed server (137) needs no repair, and only
+# Kubernetes can report that it exceeded its memory limit.
+should_retry_in_container() { [ -n "${IN_POD:-}" ] && [ -z "$terminating" ] && [ "$1" -ne 0 ] && [ "$1" -ne 137 ]; }
+
+# wait_before_retry EXIT_CODE SECONDS: waits after a server has run for SECONDS and failed. The delay doubles from 1 s up
+# to 60 s, because a server that is loading looks alive to the Sentinels. As in Kubernetes, a run of ten minutes resets
+# it. `vedette start` ends the wait by deleting the file `failed`.
+# Sets `retry_delay`. src/runtimes/logs/log-errors.ts matches the log line.
+wait_before_retry() {
+  [ "$2" -lt 600 ] || retry_delay=1
+  rm -f "$ready_file"
+  true >"$failed_file"
+  log_message "the server is not running: it failed with exit code $1, and the next attempt is in $retry_delay s"
+  seconds_left=$retry_delay
+  while [ -z "$terminating" ] && [ ! -e "$stopped_file" ] && [ "$seconds_left" -gt 0 ]; do
+    sleep 1 &
+    wait $!
+    seconds_left=$((seconds_left - 1))
+    [ -e "$failed_file" ] || break
+  done
+  rm -f "$failed_file"
+  retry_delay=$((retry_delay < 30 ? retry_delay * 2 : 60))
+}
+
+# wait_while_stopped: waits until the file `stopped` is deleted or the runner is terminating.
+wait_while_stopped() {
+  [ -e "$stopped_file" ] || return 0
+  [ -z "${IN_POD:-}" ] || log_message 'the server is not running: it was stopped on request'
+  retry_delay=1
+  while [ -e "$stopped_file" ] && [ -z "$terminating" ]; do
+    sleep 0.2 &
+    wait $!
+  done
+}
+
+# run_server: runs node-start.sh and exits with the server's exit code. It starts the server again instead if it was
+# stopped on request, or if it failed in a pod.
 # Sets `server_pid`. The trap for SIGTERM and SIGINT sets `terminating`.
 run_server() {
-  terminating='' server_pid=''
+  terminating='' server_pid='' retry_delay=1
   rm -f "$leaving_file"
+  # These files outlive a container, and the next container assigns the same PIDs again.
+  [ -z "${IN_POD:-}" ] || rm -f "$PID_FILE" "$PID_FILE".* "$ready_file" "$failed_file"
   clean_up_after_switchover
   trap 'terminating=yes; [ -z "$server_pid" ] || { terminate_server "$server_pid" & }' TERM INT
   while :; do
-    while [ -e "$stopped_file" ] && [ -z "$terminating" ]; do
-      sleep 0.2 &
-      wait $!
-    done
+    wait_while_stopped
+    started_at=$(date +%s)
     [ -z "$terminating" ] || exit 0
     sh "${0%/*}/node-start.sh" "$node_dir" &
     server_pid=$!
@@ -67,7 +105,9 @@ run_server() {
     server_pid=''
     # Exit code 0 means that the server shut down on request and saved its data.
     if [ "$exit_code" -eq 0 ] && [ "$KIND" = redis ]; then : >"$node_dir/clean-stop"; fi
-    [ -e "$stopped_file" ] || exit "$exit_code"
+    [ ! -e "$stopped_file" ] || continue
+    should_retry_in_container "$exit_code" || exit "$exit_code"
+    wait_before_retry "$exit_code" $(($(date +%s) - started_at))
   done
 }
 

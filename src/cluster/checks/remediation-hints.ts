@@ -3,6 +3,7 @@ import { shellQuoteIfNeeded } from "../../base/shell-quote.ts";
 import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../config/container-view.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import { getHostUnitName } from "../../config/settings/host-settings.ts";
+import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import { formatHostSuffix, getDirectiveValue, type RedisNode, type Topology } from "../../config/topology.ts";
 import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { canSentinelsReplaceMaster } from "../failover-readiness.ts";
@@ -134,18 +135,17 @@ function getCorruptDataHint(view: SnapshotWithTopology, id: string, logError: st
  */
 function getFileRepairHint({ topology }: SnapshotWithTopology, node: RedisNode, logError: string): string {
   const dataDir = RUNTIME_TRAITS[topology.runtime].usesImages ? CONTAINER_DATA_DIR : node.dataDir;
-  const repairCommand = buildAofRepairCommand(topology, node, dataDir);
-  if (repairCommand === null || !node.appendOnly || /\bRDB\b|base/.test(logError))
+  if (!node.appendOnly || /\bRDB\b|base/.test(logError))
     return `run vedette restore latest, which keeps a copy of the corrupt data; if there is no backup, copy ${dataDir}${formatHostSuffix(topology, node.id)} before you attempt a repair`;
   // Try the manifest first, because older checkers mistake an incremental file with a key such as "file:1"
   // for a manifest.
   const fallback =
     "if it rejects the base file, as Valkey 9.1 does, pass it the last file that the manifest lists instead";
-  return `${repairCommand}, which truncates the AOF at the first unreadable command (${fallback}), then run vedette start ${node.id}`;
+  return `${buildAofRepairCommand(topology, node, dataDir)}, which truncates the AOF at the first unreadable command (${fallback}), then run vedette start ${node.id}`;
 }
 
-/** Returns the shell command that copies and repairs a node's AOF, or null if there is nowhere to run it. */
-function buildAofRepairCommand(topology: Topology, node: RedisNode, dataDir: string): string | null {
+/** Returns the shell command that copies and repairs a node's AOF. */
+function buildAofRepairCommand(topology: Topology, node: RedisNode, dataDir: string): string {
   const dir = `${dataDir}/${getDirectiveValue(node, "appenddirname") ?? "appendonlydir"}`;
   const manifest = `${dir}/${getDirectiveValue(node, "appendfilename") ?? "appendonly.aof"}.manifest`;
   const buildCommand = (binary: string) =>
@@ -160,9 +160,11 @@ function buildAofRepairCommand(topology: Topology, node: RedisNode, dataDir: str
       const command = buildCommand(getEngineBinaryName(topology.docker.engine, "redis-check-aof"));
       return `docker run --rm -it --volumes-from ${container} ${topology.images.redis} sh -c ${shellQuoteIfNeeded(command)}`;
     }
-    case "kubernetes":
-      // A pod whose server cannot start has no container in which to run the repair.
-      return null;
+    case "kubernetes": {
+      const pod = getKubernetesObjectName(topology.name, node.id);
+      const command = buildCommand(getEngineBinaryName(topology.docker.engine, "redis-check-aof"));
+      return `kubectl exec -it ${pod} -c redis -- sh -c ${shellQuoteIfNeeded(command)}`;
+    }
   }
 }
 

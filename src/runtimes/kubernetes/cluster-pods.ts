@@ -11,6 +11,8 @@ import {
   SUPERVISOR_COMPONENT,
 } from "../../render/kubernetes/object-helpers.ts";
 import { probeConnect } from "../host/port-probes.ts";
+import { isServerNotRunningLine } from "../logs/log-errors.ts";
+import { parseLogLine, type LogLine } from "../logs/log-lines.ts";
 import { KubernetesApi, nullOnHttpStatus, type PodShell } from "./kubernetes-api.ts";
 
 /** The timeout of a label update, in ms. It is short, because a new master's label waits for that update. */
@@ -85,7 +87,10 @@ export class ClusterPods {
         // Skip reading the log right after an exit: the node is not waiting yet, and its clients need a new
         // master quickly.
         const hasJustExited = Date.now() - (this.exitedAt.get(id) ?? 0) < RECENT_EXIT_MS;
-        const waitReason = hasJustExited ? null : await this.readWaitReason(id);
+        const lastLine = hasJustExited ? null : await this.readLastLogLine(id);
+        if (lastLine !== null && isServerNotRunningLine(lastLine))
+          return { ...stopped, reason: lastLine.message.replace(/^.*?: /, "") };
+        const waitReason = /(?<=^waits: ).*/.exec(lastLine?.message ?? "")?.[0] ?? null;
         if (waitReason === null && status.state !== "waiting")
           return { ...stopped, reason: "the server process exited" };
         return { ...status, state: "waiting", reason: waitReason };
@@ -128,15 +133,15 @@ export class ClusterPods {
     return cache.listed.pods;
   }
 
-  /** Returns the start script's wait reason from the pod's last log line, or null if that line has none. */
-  private async readWaitReason(id: NodeId): Promise<string | null> {
+  /** Returns the pod's last log line, which says why its server is not running. */
+  private async readLastLogLine(id: NodeId): Promise<LogLine> {
     const query = { container: this.getContainerName(id), tailLines: "1" };
     const action = `reading the log of ${id}`;
     // the pod may be gone
     const lastLine = await this.api
       .text(`pods/${this.getPodName(id)}/log`, { action, query })
       .catch(() => "");
-    return /(?<=: waits: ).*$/m.exec(lastLine)?.[0] ?? null;
+    return parseLogLine(id, lastLine.trimEnd(), null);
   }
 
   /** Returns the role label of each data node that has a pod. `fresh` bypasses the cached pod list. */

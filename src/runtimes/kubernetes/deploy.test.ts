@@ -71,3 +71,36 @@ it("reports why Kubernetes refuses to create the pods", async () => {
     "0 of 3 pods are ready; shop-redis: Kubernetes refuses to create a pod or claim: exceeded quota: compute",
   );
 });
+
+it("reports and replaces an outdated pod only if its log shows that the server has failed", async () => {
+  const prefix = "01 Jan 2026 00:00:00 vedette[redis-0]:";
+  const failure = `*** FATAL CONFIG FILE ERROR (Redis 7.4.2) ***
+Reading the configuration file, at line 9
+>>> 'hz many'
+argument couldn't be parsed into an integer
+${prefix} the server is not running: it failed with exit code 1, and the next attempt is in 8 s
+`;
+  const logs: Record<string, string> = {
+    "shop-redis-0": failure,
+    "shop-redis-1": `${failure}${prefix} waits: only 1 of 3 Sentinels are responding\n`,
+    "shop-redis-2": `${prefix} the server is not running: it was stopped on request\n`,
+  };
+  const running = { startedAt: new Date(0).toISOString() };
+  const pods = Object.keys(logs).map((name) => ({
+    kind: "Pod",
+    metadata: { name, ownerReferences: [{ name: "shop-redis" }] },
+    status: { containerStatuses: [{ name: "redis", ready: false, state: { running } }] },
+  }));
+  const set = { kind: "StatefulSet", metadata: { name: "shop-redis" }, status: { updateRevision: "new" } };
+  const deleted = new Set<string>();
+  const { finished, reports } = waitOnFakeClock(async ([verb, name = "", ...args]) => {
+    if (verb === "delete") for (const pod of args.filter((arg) => arg in logs)) deleted.add(pod);
+    if (verb === "logs") return logs[name] ?? "";
+    return JSON.stringify({ items: name === "events" ? [] : [set, ...pods] });
+  });
+  await expect(finished).rejects.toThrow("pods are ready");
+  expect(reports).toEqual([
+    "shop-redis-0: the server cannot start: 'hz many': argument couldn't be parsed into an integer",
+  ]);
+  expect([...deleted]).toEqual(["shop-redis-0"]);
+});

@@ -16,7 +16,13 @@ import { assertStorageUnchanged, getNonHelmStatefulSet } from "./deployment-chec
 import { KUBECTL_APPLY_ARGS, diffKubernetesObjects, formatObjectRef, KubectlOperation } from "./kubectl.ts";
 import { ensureConsoleSecret, ensureTlsSecret, ensureUsersSecret } from "./kubernetes-secrets.ts";
 import { renderChart } from "./render-chart.ts";
-import { computeRolloutStatus, describeCreateFailures, type RolloutStatus } from "./rollout.ts";
+import {
+  computeRolloutStatus,
+  describeCreateFailures,
+  describeServerFailure,
+  listUnreadyNodePods,
+  type RolloutStatus,
+} from "./rollout.ts";
 
 /**
  * Deploys a cluster on Kubernetes from outside by applying the objects that the topology describes.
@@ -171,7 +177,8 @@ export async function waitForPodRollout(
       await pendingCallback();
       pendingCallback = null;
     }
-    rollout = computeRolloutStatus(items);
+    const unready = listUnreadyNodePods(items, clock.now());
+    rollout = computeRolloutStatus(items, await readServerFailures(operation, unready));
     if (rollout.incomplete.length > 0)
       rollout.problems.push(...(await listCreateFailures(operation, rollout)));
     for (const problem of rollout.problems) if (!reported.has(problem)) report(problem);
@@ -190,6 +197,21 @@ export async function waitForPodRollout(
       next: `run \`kubectl describe pods -l ${formatLabelSelector(topology)}\`; the pods start automatically once the problem is fixed`,
     },
   );
+}
+
+/** Returns, by pod name, why the servers in these pods cannot start. Omits pods whose log shows no failure. */
+async function readServerFailures(
+  operation: Pick<KubectlOperation, "run">,
+  pods: readonly string[],
+): Promise<Map<string, string>> {
+  const failures = new Map<string, string>();
+  for (const pod of pods) {
+    // The pod may be gone, or the user may lack the permission to read logs.
+    const log = await operation.run(["logs", pod, "--tail=1000", "--request-timeout=5s"]).catch(() => "");
+    const failure = describeServerFailure(log);
+    if (failure !== null) failures.set(pod, failure);
+  }
+  return failures;
 }
 
 /** Returns why Kubernetes refuses to create pods or claims, for example because of a ResourceQuota. */

@@ -62,7 +62,7 @@ import { KubernetesClusterStore } from "./kubernetes-store.ts";
 import { createPodBinaryProvider } from "./pod-binaries.ts";
 import { createPodDiskAccess, createPodDataFileManager } from "./pod-data.ts";
 import { ClusterPods, isConnectionRefused } from "./cluster-pods.ts";
-import { CONTAINER_PID_FILE, formatRestartHold, isRestartHoldActive } from "../../render/node-start-env.ts";
+import { formatRestartHold, isRestartHoldActive } from "../../render/node-start-env.ts";
 
 /** The signal that each fault sends to the server's process. */
 const FAULT_SIGNALS: Partial<Record<ProcessFault, string>> = { kill: "KILL", hang: "STOP", continue: "CONT" };
@@ -230,14 +230,13 @@ function createNodeControl(
 ): NodeControl {
   return {
     /**
-     * Starts a node that was stopped explicitly and stays stopped until this call. Kubernetes itself restarts
-     * nodes that exit.
+     * Starts a node that was stopped explicitly, or retries a failed one without its delay. The pod itself
+     * restarts nodes that exit.
      */
     async start(id: NodeId, { force = false } = {}): Promise<StartResult> {
       const getPid = async () => (await nodes.inspect()).find(({ node }) => node === id)?.pid ?? null;
       const before = await getPid();
-      if (before !== null && !force) return { pid: before, alreadyRunning: true };
-      const script = `${force ? `echo now >${POD_NODE}/force; ` : ""}rm -f ${POD_NODE}/stopped`;
+      const script = `${force ? `echo now >${POD_NODE}/force; ` : ""}rm -f ${POD_NODE}/stopped ${POD_NODE}/failed`;
       await runInPod(pods, id, script, `starting ${id}`);
       const started = await pollUntil(getPid, {
         timeoutMs: START_TIMEOUT_MS,
@@ -284,7 +283,7 @@ function createNodeControl(
         throw new VedetteError(
           `injecting the ${fault} fault into ${id}: network faults are not supported on Kubernetes`,
         );
-      const script = `read -r pid _ <${CONTAINER_PID_FILE} && kill -${signal} "$pid"`;
+      const script = `kill -${signal} "$(${NODE_RUNNER} pid)"`;
       await runInPod(pods, id, script, `sending SIG${signal} to ${id}`);
     },
   };

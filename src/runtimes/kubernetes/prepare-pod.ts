@@ -15,7 +15,7 @@ import {
   buildTlsEnv,
   buildContainerStartEnv,
   renderShellVariables,
-  CONTAINER_RESTART_DELAY_SECONDS,
+  buildNodeRunnerEnv,
   getEngineBinaryName,
 } from "../../render/node-start-env.ts";
 import { VedetteError } from "../../base/errors.ts";
@@ -135,8 +135,8 @@ function renderPodStartEnv(topology: Topology, node: ClusterNode): string {
     REDIS_CLI: getEngineBinaryName(topology.docker.engine, "redis-cli"),
     ...(topology.security.auth === "acl" && { CLI_USER: "operator" }),
     ...(topology.security.tls !== null && buildTlsEnv(CONTAINER_TLS_FILES)),
-    RESTART_GRACE: CONTAINER_RESTART_DELAY_SECONDS,
+    ...buildNodeRunnerEnv(topology),
     TRUST_CONFIGURED_MASTER: "yes",
-    FAILOVER_PROPAGATE: topology.failover.propagate ? "on" : "off",
+    IN_POD: "yes",
   });
 }

@@ -1,5 +1,7 @@
 import type { Deployment, StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import type { ContainerStatus, Event, Pod } from "kubernetes-types/core/v1.d.ts";
+import { describeExitReason, isServerNotRunningLine } from "../logs/log-errors.ts";
+import { parseLogLine } from "../logs/log-lines.ts";
 
 /** The rollout status of a cluster's pods. */
 export interface RolloutStatus {
@@ -26,8 +28,14 @@ export interface RolloutStatus {
  * Computes the rollout status of a cluster's workloads.
  *
  * @param items the StatefulSets, Deployments and pods from `kubectl get -o json`
+ * @param serverFailures by pod name, why the server in a running container cannot start
  */
-export function computeRolloutStatus(items: readonly (StatefulSet | Deployment | Pod)[]): RolloutStatus {
+export function computeRolloutStatus(
+  items: readonly (StatefulSet | Deployment | Pod)[],
+  serverFailures: ReadonlyMap<string, string> = new Map(),
+): RolloutStatus {
+  const findProblem = (pod: Pod) =>
+    findPodProblem(pod) ?? serverFailures.get(pod.metadata?.name ?? "") ?? null;
   const sets = items.filter((each): each is StatefulSet => each.kind === "StatefulSet");
   const deployments = items.filter((each): each is Deployment => each.kind === "Deployment");
   const pods = items.filter((each): each is Pod => each.kind === "Pod");
@@ -51,7 +59,7 @@ export function computeRolloutStatus(items: readonly (StatefulSet | Deployment |
     ready: sum("ready"),
     desired: sum("desired"),
     problems: pods.flatMap((pod) => {
-      const problem = findPodProblem(pod);
+      const problem = findProblem(pod);
       return problem === null ? [] : [`${pod.metadata?.name}: ${problem}`];
     }),
     incomplete: counts.filter(({ existing, desired }) => existing < desired).map(({ name }) => name),
@@ -59,9 +67,43 @@ export function computeRolloutStatus(items: readonly (StatefulSet | Deployment |
       const { name = "", labels = {}, ownerReferences = [] } = pod.metadata ?? {};
       const set = sets.find(({ metadata }) => ownerReferences.some((owner) => owner.name === metadata?.name));
       const isOld = set !== undefined && labels[REVISION_LABEL] !== set.status?.updateRevision;
-      return isOld && findPodProblem(pod) !== null ? [name] : [];
+      return isOld && findProblem(pod) !== null ? [name] : [];
     }),
   };
+}
+
+/** How long a node's container may be unready before its log is worth reading, in ms. */
+const NORMAL_START_MS = 10_000;
+
+/**
+ * Returns the names of the nodes' pods whose server may have failed. Their container keeps running, so only
+ * the log shows a failure.
+ *
+ * @param now Unix ms
+ */
+export function listUnreadyNodePods(
+  items: readonly (StatefulSet | Deployment | Pod)[],
+  now: number,
+): string[] {
+  const isUnreadyServer = ({ name, ready, state }: ContainerStatus) =>
+    ["redis", "sentinel"].includes(name) &&
+    !ready &&
+    now - Date.parse(state?.running?.startedAt ?? "") > NORMAL_START_MS;
+  return items
+    .filter((each): each is Pod => each.kind === "Pod")
+    .filter(({ status }) => status?.containerStatuses?.some(isUnreadyServer))
+    .map(({ metadata }) => metadata?.name ?? "");
+}
+
+/** Returns why a pod's server cannot start, or null unless the end of its log shows a failed attempt. */
+export function describeServerFailure(log: string): string | null {
+  const lines = log
+    .trimEnd()
+    .split("\n")
+    .map((text) => parseLogLine("", text, null));
+  const last = lines.at(-1);
+  if (last === undefined || !isServerNotRunningLine(last) || !last.message.includes("failed")) return null;
+  return `the server cannot start: ${describeExitReason(lines) ?? "its log gives no reason"}`;
 }
 
 /** How long a `FailedCreate` event counts as current, in ms. Kubernetes repeats it with a growing delay. */

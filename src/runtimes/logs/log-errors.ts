@@ -14,6 +14,8 @@ const READY_PATTERN = /^(?:Ready to accept|Sentinel ID is)/;
 const FATAL_CONFIG_HEADER = "*** FATAL CONFIG FILE ERROR";
 /** Matches a fatal error of the start script, or of a Sentinel that has not logged its start yet. */
 const PRE_START_ERROR = /^(?:cannot |Sentinel (?:config file|needs config))/;
+/** Matches the lines that a pod logs while its container runs without a server (assets/lib/run-server.sh). */
+const SERVER_NOT_RUNNING = /^the server is not running: /;
 /** Matches common warnings that do not prevent a server from starting. */
 const HARMLESS_WARNING =
   /^(?:WARNING|Redis version|Configuration loaded|Server initialized|You requested maxclients|Received SIG|User requested|!!! |AOF .*loaded anyway|Revert incomplete)/;
@@ -60,7 +62,8 @@ export function describeExitReason(lines: readonly LogLine[]): string | null {
  * Finds the logged reason for an exit like `describeExitReason`, but returns the rejected configuration line
  * separately.
  */
-export function findLoggedExitReason(lines: readonly LogLine[]): LoggedExitReason | null {
+export function findLoggedExitReason(log: readonly LogLine[]): LoggedExitReason | null {
+  const lines = log.filter((line) => !isServerNotRunningLine(line));
   const last = lines.at(-1)?.message ?? "";
   if (PRE_START_ERROR.test(last)) return { message: shortenMessage(last), configLine: null };
   const startIndex = lines.findLastIndex(
@@ -71,6 +74,11 @@ export function findLoggedExitReason(lines: readonly LogLine[]): LoggedExitReaso
   if (fatalIndex > startIndex) return parseConfigError(processLines);
   const cause = findCrashMessage(processLines) ?? (startIndex === -1 ? null : findStartupError(processLines));
   return cause === null ? null : { message: shortenMessage(cause), configLine: null };
+}
+
+/** Returns true if a pod logged this line because its server has failed or was stopped. */
+export function isServerNotRunningLine({ message }: LogLine): boolean {
+  return SERVER_NOT_RUNNING.test(message);
 }
 
 /**
