@@ -2,7 +2,7 @@
 # Runs the server in a Kubernetes pod or a systemd unit. Also implements the pod's probes, and the switchover before the
 # pod or the unit stops.
 #
-#   sh node-runner.sh NODE_DIR serve|started|ready|switchover|pid
+#   sh node-runner.sh NODE_DIR serve|started|ready|switchover|pre-stop|pid
 #   sh node-runner.sh NODE_DIR stop TERM|KILL SECONDS
 #   sh node-runner.sh NODE_DIR hold "UNTIL REASON"
 #
@@ -14,9 +14,10 @@
 #            this one is ready, so the node must have its data by then. `serve` runs this check itself and maintains the
 #            file `ready` for Kubernetes. A kubelet exec costs ten times as much as the check, and more than everything
 #            else in an idle cluster.
-# switchover Switches over before a Kubernetes node is drained or the pod is replaced. A master pauses writes, waits for
-#            its replicas to catch up and requests a failover, so the new master has every acknowledged write. A failure
-#            costs a few seconds but no data: the node still stops, and the Sentinels fail over by themselves.
+# switchover Switches over before the node stops. A master pauses writes, waits for its replicas to catch up and
+#            requests a failover, so the new master has every acknowledged write. A failure costs a few seconds but no
+#            data: the node still stops, and the Sentinels fail over by themselves.
+# pre-stop   The preStop hook of a pod. Runs the switchover, and keeps terminating pods from being promoted.
 # pid        Prints the server's PID if it is running.
 # stop       Stops the server but keeps the container and its volume available, for example for a restore. The server
 #            starts again when the file `stopped` is deleted.
@@ -38,6 +39,7 @@ secret_file=$node_dir/secret
 . "${0%/*}/lib/run-server.sh"
 . "${0%/*}/lib/isolation-fence.sh"
 . "${0%/*}/lib/shutdown-switchover.sh"
+. "${0%/*}/lib/pod-termination.sh"
 
 query_timeout=3
 
@@ -52,4 +54,5 @@ case $2 in
   started) is_started ;;
   ready) check_ready ;;
   switchover) switch_over ;;
+  pre-stop) if [ "$KIND" = redis ]; then leave_cluster; else finish_leading_failover; fi ;;
 esac

@@ -69,13 +69,9 @@ spec:
             timeoutSeconds: 30
             failureThreshold: 5
           lifecycle:
-            {{- if $isRedis }}
             preStop:
               exec:
-                command: [sh, /vedette/assets/node-runner.sh, /data/vedette, switchover]
-            {{- else }}
-            {{- include "vedette.delayedStop" $ | nindent 12 }}
-            {{- end }}
+                command: [sh, /vedette/assets/node-runner.sh, /data/vedette, pre-stop]
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: scripts, mountPath: /vedette/assets, readOnly: true }

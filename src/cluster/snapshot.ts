@@ -46,6 +46,8 @@ export interface NodeProcess {
   hostName?: string;
   /** True if an administrator has stopped the process's systemd unit, so that Vedette cannot start it. */
   isUnitStopped?: boolean;
+  /** True if Kubernetes is terminating the process's pod. */
+  isTerminating?: boolean;
   /** True if the state is unknown because the operator excluded the host (`--exclude-host`). */
   isExcluded?: boolean;
 }

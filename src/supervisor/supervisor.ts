@@ -276,7 +276,7 @@ export class Supervisor {
         ? HEALTHY_OBSERVE_INTERVAL_MS
         : OBSERVE_INTERVAL_MS;
     await this.recordPositions(snapshot);
-    const due = await this.findDueRepairs(snapshot, startedAt, tilted);
+    const due = await this.findDueRepairs(snapshot, processes, startedAt, tilted);
     if (!isLead) return;
     // An operation may set its own priorities and periods, and reverts them itself.
     if (!tilted && snapshot.operation === null) await this.timing.reconcile(snapshot);
@@ -325,17 +325,20 @@ export class Supervisor {
 
   private async findDueRepairs(
     snapshot: Snapshot,
+    processes: readonly NodeProcess[],
     startedAt: number,
     tilted: boolean,
   ): Promise<SafeStartConfigRevert[]> {
     const { topology, runtime, clock } = this.ctx;
     const held = await listHeldFencedNodes(snapshot, runtime.holds);
+    // A terminating replica has set its priority to 0 on purpose.
+    const terminating = processes.filter(({ isTerminating }) => isTerminating).map(({ node }) => node);
     // Time during which the supervisor was suspended does not count toward a repair's delay.
     const before = tilted ? [] : this.pendingRepairs;
     const observation = { startedAt, finishedAt: clock.monotonic() };
     const { pending, due } = trackSafeStartConfigReverts(
       before,
-      findSafeStartConfigReverts(topology, snapshot, held),
+      findSafeStartConfigReverts(topology, snapshot, [...held, ...terminating]),
       observation,
     );
     this.pendingRepairs = pending;

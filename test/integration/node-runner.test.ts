@@ -6,6 +6,7 @@ import { promisify } from "node:util";
 import { afterEach, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { NodeId } from "../../src/config/topology.ts";
+import { itExtended } from "../support/extended-tests.ts";
 import type { LiveCluster } from "../support/live-cluster.ts";
 import { useHealthySharedCluster } from "../support/shared-cluster.ts";
 import { watchSentinels } from "../support/watch-sentinels.ts";
@@ -44,7 +45,7 @@ async function hangNodes(...nodes: NodeId[]): Promise<() => Promise<void>> {
 /** Runs a `node-runner.sh` subcommand for a node. Rejects if the script fails. */
 const runPodScript = (
   node: NodeId,
-  subcommand: "started" | "ready" | "switchover" | "hold",
+  subcommand: "started" | "ready" | "switchover" | "pre-stop" | "hold",
   ...args: string[]
 ) =>
   promisify(execFile)("sh", [
@@ -185,6 +186,26 @@ it("does not switch over when a replica shuts down", async () => {
   expect(await cluster.getMaster()).toBe(master);
 });
 
+itExtended(
+  "hands over only to a replica that is not terminating, and serves until there is one",
+  async () => {
+    const master = await cluster.getMaster();
+    const replicas = cluster.listDataNodeIds().filter((node) => node !== master);
+    const restorePriority = (node: NodeId) => cluster.call(node, "CONFIG", "SET", "replica-priority", "100");
+    onTestFinished(async () => void (await Promise.all(cluster.listDataNodeIds().map(restorePriority))));
+    await Promise.all(replicas.map((node) => runPodScript(node, "pre-stop")));
+    const hook = runPodScript(master, "pre-stop");
+    const hasExited = async () => hook.child.exitCode !== null;
+    expect(await pollUntil(hasExited, { timeoutMs: 3_000 })).toBeNull();
+    expect(await cluster.call(master, "SET", "while", "waiting")).toBe("OK");
+    const [replacement = ""] = replicas;
+    await restorePriority(replacement);
+    await hook;
+    expect(await getRole(replacement)).toBe("master");
+    expect(await cluster.call(replacement, "GET", "while")).toBe("waiting");
+  },
+);
+
 it("reports a replica as ready only when it is in sync with its master", async () => {
   const master = await cluster.getMaster();
   const replica = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
@@ -219,6 +240,31 @@ it("keeps running when the node is stopped intentionally, and exits when the nod
   await cluster.runtime.control.injectFault(node, "kill");
   expect(await exited).toEqual([137, null]);
 });
+
+itExtended(
+  "keeps a pod's container alive while its server fails, and starts the server after a repair",
+  async () => {
+    const master = await cluster.getMaster();
+    const node = cluster.listDataNodeIds().find((each) => each !== master) ?? "";
+    const dir = cluster.runtime.paths.redis(node);
+    await cluster.runtime.control.stop(node, "graceful", 20_000);
+    const conf = readFileSync(`${dir}/redis.conf`, "utf8");
+    writeFileSync(`${dir}/redis.conf`, `${conf}hz many\n`);
+    const log = openSync(`${dir}/pod.log`, "w");
+    const env = { ...process.env, IN_POD: "yes" };
+    const pod = spawn("sh", ["assets/node-runner.sh", dir, "serve"], { env, stdio: ["ignore", log, log] });
+    const exited = once(pod, "exit");
+    onTestFinished(() => void pod.kill());
+    const hasBackedOff = async () =>
+      readFileSync(`${dir}/pod.log`, "utf8").includes("next attempt is in 4 s");
+    expect(await pollUntil(hasBackedOff, { timeoutMs: 30_000, intervalMs: 50 })).toBe(true);
+    await runPodScript(node, "started"); // must pass, or Kubernetes would kill the container
+    writeFileSync(`${dir}/redis.conf`, conf);
+    expect(await pollUntil(async () => existsSync(`${dir}/ready`), { timeoutMs: 30_000 })).toBe(true);
+    await cluster.runtime.control.injectFault(node, "kill");
+    expect(await exited).toEqual([137, null]);
+  },
+);
 
 it.each(["vedette stop", "Kubernetes"])(
   "stops a node for %s, although it refuses to shut down while writing its first AOF",

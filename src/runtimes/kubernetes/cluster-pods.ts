@@ -277,6 +277,7 @@ export function getPodProcessStatus(node: NodeId, pod: Pod | null): NodeProcess 
     shouldRun: true,
     isInBackoff: false,
     ...(pod?.spec?.nodeName !== undefined && { hostName: pod.spec.nodeName }),
+    ...(pod?.metadata?.deletionTimestamp !== undefined && { isTerminating: true }),
   };
 }
 
@@ -291,6 +292,9 @@ function describeStopReason(
   );
   if (unscheduled !== undefined)
     return `the pod cannot be scheduled: ${unscheduled.message ?? unscheduled.reason}`;
+  const failedInit = pod.status?.initContainerStatuses?.find(({ ready }) => !ready);
+  const initError = (failedInit?.state?.terminated ?? failedInit?.lastState?.terminated)?.message;
+  if (initError !== undefined) return `its init container failed: ${initError.trim().split("\n").at(-1)}`;
   const terminated = state?.terminated ?? lastState?.terminated;
   const exitReason =
     terminated === undefined ? null : `${terminated.reason ?? "exited"} (exit code ${terminated.exitCode})`;
