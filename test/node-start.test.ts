@@ -19,6 +19,7 @@ import { getBootId, getProcessIdentity } from "../src/state/process-identity.ts"
 import { getStatePaths, type StatePaths } from "../src/state/state-paths.ts";
 import { renderStartEnv } from "../src/runtimes/local/start-files.ts";
 import { canSentinelsReplaceMaster } from "../src/cluster/failover-readiness.ts";
+import { isWaitingForRemovedMaster } from "../src/cluster/checks/remediation-hints.ts";
 import { classifyNodeError } from "../src/cluster/failure-cause.ts";
 import type { Snapshot } from "../src/cluster/snapshot.ts";
 import type { RedisNode, Topology } from "../src/config/topology.ts";
@@ -775,6 +776,40 @@ describe("a node without an append-only file", () => {
     writeNodeFile("redis-master", "clean-stop", "");
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
     expect(existsSync(join(paths.redis("redis-master"), "clean-stop"))).toBe(false);
+  });
+});
+
+describe("in a pod", () => {
+  const EPHEMERAL = { IN_POD: "yes", EPHEMERAL_STORAGE: "yes" };
+
+  /** Makes redis-slave-1 the master after a failover, and all other nodes empty. */
+  function loseAllData(): void {
+    wipeDataDir("redis-slave-1");
+    const view = { ...OTHER, epoch: 3 };
+    setSentinelViews(view, view, view);
+    for (const { id } of topology.redis.nodes) setInfoReply(id, EMPTY_REPLICA_INFO);
+  }
+
+  it("starts an empty master on ephemeral storage once all other nodes are empty too", async () => {
+    loseAllData();
+    expect(await startNode("redis-slave-1", EPHEMERAL)).toBe(FENCED_MASTER_ARGS);
+  });
+
+  it.each([
+    ["has data", [...EMPTY_REPLICA_INFO, "db0:keys=1,expires=0"], /redis-slave-2 has 1 keys/],
+    ["does not reply", [], /1 of 3 other nodes have not yet confirmed/],
+  ])("keeps an empty master on ephemeral storage waiting while another node %s", async (_, info, reason) => {
+    loseAllData();
+    setInfoReply("redis-slave-2", info);
+    expect(await startNode("redis-slave-1", EPHEMERAL)).toMatch(reason);
+  });
+
+  it("waits instead of replicating from a master that a scale-down has removed", async () => {
+    const removed = { masterPort: 7000, epoch: 1 };
+    writeRedisConf("redis-master", removed.masterPort);
+    setSentinelViews(removed, removed, removed);
+    const reason = await startNode("redis-master", { IN_POD: "yes" });
+    expect(isWaitingForRemovedMaster({ reason })).toBe(true);
   });
 });
 

@@ -678,7 +678,8 @@ finish_start() {
 #
 # Reads: node_dir, secret_file, clean_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY, REDIS_SERVER, CONF,
 #        WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE, EXTERNAL_MASTER,
-#        TRUST_CONFIGURED_MASTER, hold_reason, ignored_rdb_reason, loss_reason, and the results of poll_sentinels
+#        TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason, and the
+#        results of poll_sentinels
 # Sets:  server_pid and server_identity, for finish_start
 
 # State of wait_with_reason.
@@ -753,17 +754,30 @@ find_peer_with_data() {
   [ -n "$data_peer_address" ]
 }
 
+# is_cluster_node "HOST PORT": succeeds if that is the address of a Redis node of this cluster.
+is_cluster_node() {
+  case $REDIS_NODES$nl in *" $1$nl"*) ;; *) return 1 ;; esac
+}
+
 # is_trusted_master "HOST PORT": succeeds if this node may replicate from that address, which involves sending it the
 # password. The Sentinels' report is not enough: they treat any server that replicates from the master as a replica, and
 # may have promoted it.
 is_trusted_master() {
   [ -s "$secret_file" ] || return 0
-  case "$REDIS_NODES
-" in *" $1
-"*) return 0 ;; esac
+  if is_cluster_node "$1"; then return 0; fi
   # The external master of `vedette adopt` (EXTERNAL_MASTER) also has the cluster's users. A container does not receive EXTERNAL_MASTER.
   # With TRUST_CONFIGURED_MASTER, it trusts the master that it already replicated from.
   [ "$1" = "${EXTERNAL_MASTER:-}" ] || { [ -n "${TRUST_CONFIGURED_MASTER:-}" ] && [ "$1" = "$(read_configured_master)" ]; }
+}
+
+# is_master_removed: succeeds if the reported master is neither a node of this cluster nor running. Helm and GitOps tools
+# can remove the master's pod from a stopped cluster, and the remaining nodes may lack its last writes.
+is_master_removed() {
+  [ -n "${IN_POD:-}" ] && ! is_cluster_node "$reported_master" || return 1
+  [ "$master_down" = no ] || return 0
+  # Sentinels that have just started do not report it as down yet.
+  # shellcheck disable=SC2086 # a host and a port
+  is_trusted_master "$reported_master" && [ -z "$(query_server $reported_master PING </dev/null)" ]
 }
 
 # is_last_resort_master: succeeds if all Sentinels at the highest epoch report this node as master, and no other Redis
@@ -796,6 +810,8 @@ can_start_as_master() {
     return 1
   fi
   configured_master=$(read_configured_master)
+  # On a new ephemeral volume, `replicaof` comes from the template and says nothing about an earlier role.
+  if [ -n "${EPHEMERAL_STORAGE:-}" ] && [ ! -e "$node_dir/started" ]; then configured_master=''; fi
   # A Sentinel that is finishing a failover has seen this node as master, so an outdated `replicaof` in CONF does not
   # count.
   if [ -n "$configured_master" ] && [ "$failover_finishing" = no ]; then
@@ -812,7 +828,8 @@ can_start_as_master() {
       reason="its data directory is empty but $peer_with_data, and starting as master would erase the data on every replica; the Sentinels must promote a node that has the data"
     elif has_only_ignored_rdb; then
       reason=$ignored_rdb_reason
-    elif [ "$epoch" -gt 0 ]; then
+    elif [ "$epoch" -gt 0 ] && [ -z "${EPHEMERAL_STORAGE:-}" ]; then
+      # A persistent volume may come back, whereas ephemeral data is gone once all nodes are empty.
       reason="its data directory is empty, but config epoch $epoch shows that the cluster had data before"
     elif [ "$peer_replies" -lt "$peer_count" ]; then
       reason="its data directory is empty, and $((peer_count - peer_replies)) of $peer_count other nodes have not yet confirmed that they are empty too"
@@ -879,6 +896,8 @@ start_redis() {
       wait_with_reason "its start record $node_dir/started is empty or corrupt, so it cannot check whether the Sentinels have lost their state; if $reported_master has the newest data, delete that file or run vedette up --force-master with that node"
     elif [ -n "$min_epoch" ] && [ "$epoch" -lt "$min_epoch" ] && [ "$reported_master" != "$(read_configured_master)" ]; then
       wait_with_reason "the Sentinels are at config epoch $epoch, but this node has already seen epoch $min_epoch; the Sentinels have lost their state, and their view is older than this node's data"
+    elif is_master_removed; then
+      wait_with_reason "the master $reported_master is not running and is no longer a node of this cluster, and this node may lack its last writes; restore the previous number of replicas"
     elif ! is_trusted_master "$reported_master"; then
       wait_with_reason "the Sentinels report $reported_master as master, but that address is not a node of this cluster; replicating from it would disclose the password"
     elif [ "$reported_master" != "$ADDRESS" ]; then
@@ -1027,6 +1046,8 @@ render_template() {
 
 enable_listener_check
 acquire_pid_file
+# stop_server creates this file and then reads the PID file, so a stop cannot miss a retry that is just starting.
+if [ -n "${IN_POD:-}" ] && [ -e "$node_dir/stopped" ]; then exit 1; fi
 create_working_config
 # With an empty configuration the server would start as a master on the default port, without a password.
 if [ -e "$CONF" ] && [ ! -s "$CONF" ]; then

@@ -14,7 +14,13 @@ import {
   type SnapshotWithTopology,
 } from "../cluster-view.ts";
 import { findFailoverBlocker } from "../failover-readiness.ts";
-import { getHostRecoveryHint, getNodeExitHint, getSafeStartWaitHint } from "./remediation-hints.ts";
+import {
+  getHostRecoveryHint,
+  getNodeExitHint,
+  getSafeStartWaitHint,
+  isWaitingForRemovedMaster,
+  REMOVED_MASTER_HINT,
+} from "./remediation-hints.ts";
 import { getForcedFailoverCommand } from "./foreign-server-checks.ts";
 
 /** Checks that there is exactly one master, that the Sentinels report it, and that it accepts writes. */
@@ -62,8 +68,9 @@ function checkUnmanagedMaster(view: SnapshotWithTopology): Finding | null {
   const candidate = selectFailoverCandidate(view) ?? listConnectedReplicas(view)[0]?.node ?? null;
   return createFinding("MASTER_UNKNOWN", "error", null, {
     message: `the Sentinels report ${master.host}:${master.port} as master, which is not a node of this cluster`,
-    action:
-      candidate === null
+    action: view.snapshot.nodes.some(isWaitingForRemovedMaster)
+      ? REMOVED_MASTER_HINT
+      : candidate === null
         ? "vedette down, then vedette up --force-master NODE, where NODE is the node whose data you want to keep"
         : view.topology.security.auth === "off"
           ? `vedette switchover --to ${candidate}`

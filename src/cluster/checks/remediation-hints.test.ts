@@ -6,7 +6,11 @@ import { evaluateFindings } from "../evaluate-findings.ts";
  * Returns the suggested actions for a node that keeps exiting with this log error: first as a replica of a
  * healthy master, then as the only node.
  */
-function getActions(exitError: string, runtime: "local" | "docker" = "local", appendOnly = true) {
+function getActions(
+  exitError: string,
+  runtime: "local" | "docker" | "kubernetes" = "local",
+  appendOnly = true,
+) {
   const status = { ...createUnreachableStatus("down"), isInBackoff: true, logErrors: { exit: exitError } };
   const withHealthyMaster = createClusterBuilder()
     .master("redis-master")
@@ -66,6 +70,9 @@ describe("corrupt data", () => {
     );
     expect(getActions(CORRUPT_AOF, "docker")[1]).toMatch(
       /^docker run .* sh -c 'cp -a (\S+) \1\.damaged && redis-check-aof --fix /,
+    );
+    expect(getActions(CORRUPT_AOF, "kubernetes")[1]).toMatch(
+      /^kubectl exec -it \S+ -c redis -- sh -c 'cp -a (\S+) \1\.damaged && redis-check-aof --fix /,
     );
     expect(getActions(CORRUPT_AOF)[1]).toContain(
       "as Valkey 9.1 does, pass it the last file that the manifest lists",

@@ -236,6 +236,15 @@ function isHung(sentinel: SentinelStatus): boolean {
   );
 }
 
+/** The advice for a cluster whose master was removed by a scale-down. */
+export const REMOVED_MASTER_HINT =
+  "deploy the previous number of replicas, wait until the cluster is healthy, and then scale down again";
+
+/** Returns true if a node waits because of `is_master_removed` in assets/lib/start-redis.sh. */
+export function isWaitingForRemovedMaster({ reason }: Pick<RedisStatus, "reason">): boolean {
+  return reason?.includes("is no longer a node of this cluster") === true;
+}
+
 /**
  * Returns the suggested fix for a node that safe start is holding back. A plain `vedette start` would do
  * nothing, because its process is already running.
@@ -244,6 +253,7 @@ export function getSafeStartWaitHint(view: SnapshotWithTopology, { node, reason 
   const { quorum } = view.snapshot;
   if (quorum.reachable < quorum.needed)
     return `${getQuorumHint(view)}; the node continues starting automatically when the Sentinels respond`;
+  if (isWaitingForRemovedMaster({ reason })) return REMOVED_MASTER_HINT;
   // Forcing a master while one is up would create a second master. A failover gives the Sentinels an epoch
   // that every node trusts.
   if (view.masterUp) return "vedette sentinel-status; if the node keeps waiting, run vedette switchover";
