@@ -18,7 +18,7 @@ spec:
     {{- include "vedette.selectorLabels" $redis | nindent 4 }}
     vedette.io/role: {{ $role }}
   ports:
-    - { name: redis, port: {{ $port }}, targetPort: {{ $port }}, protocol: TCP }
+    - { name: redis, port: {{ $port }}, targetPort: redis, protocol: TCP }
 {{- end }}
 ---
 apiVersion: v1
@@ -30,7 +30,7 @@ spec:
     {{- include "vedette.selectorLabels" $sentinel | nindent 4 }}
   ports:
     {{- $port := include "vedette.port" $sentinel }}
-    - { name: sentinel, port: {{ $port }}, targetPort: {{ $port }}, protocol: TCP }
+    - { name: sentinel, port: {{ $port }}, targetPort: sentinel, protocol: TCP }
 ---
 # The headless Service that StatefulSets require.
 apiVersion: v1
@@ -61,6 +61,7 @@ spec:
   selector:
     statefulset.kubernetes.io/pod-name: {{ . }}
   ports:
-    - { name: {{ $nodes.component }}, port: {{ $port }}, targetPort: {{ $port }}, protocol: TCP }
+    # The port's name lets a new pod reach the old ones and detect that the port has changed.
+    - { name: {{ $nodes.component }}, port: {{ $port }}, targetPort: {{ $nodes.component }}, protocol: TCP }
 {{- end }}
 {{- end }}

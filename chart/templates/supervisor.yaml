@@ -11,6 +11,8 @@ metadata:
 spec:
   serviceName: {{ include "vedette.fullname" . }}-pods
   replicas: 1
+  # With the default policy, a rollback or a corrected value would not replace a pod that cannot start.
+  podManagementPolicy: Parallel
   selector:
     matchLabels:
       {{- include "vedette.selectorLabels" $pod | nindent 6 }}

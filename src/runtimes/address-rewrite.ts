@@ -62,6 +62,11 @@ export function hasOutdatedAddresses(topology: Topology, conf: string): boolean 
   });
 }
 
+/** Returns true if a configuration records the address of a node that is no longer in the topology. */
+export function hasRemovedNodes(topology: Topology, conf: string): boolean {
+  return parseAddressComments(conf).some(({ id }) => findNode(topology, id) === null);
+}
+
 /**
  * Returns the configuration with comments that record each node's current address. Its directives must
  * already use those addresses.

@@ -34,20 +34,32 @@ import {
 import { assertStateFormatSupported } from "../../state/state-marker.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { parseSentinelOnDiskState } from "../node-records.ts";
-import { hasOutdatedAddresses, rewriteNodeAddresses, withAddressComments } from "../address-rewrite.ts";
+import {
+  hasOutdatedAddresses,
+  hasRemovedNodes,
+  rewriteNodeAddresses,
+  withAddressComments,
+} from "../address-rewrite.ts";
 import { getManagedPasswordFile } from "../host/password-rotation-files.ts";
 import { resolvePackageFile } from "../host/package-files.ts";
 import { readSecrets } from "../host/cluster-secrets.ts";
 import { formatModuleList } from "./pod-binaries.ts";
 import { buildUpdatedWorkingConfig, buildWorkingConfigTemplate } from "../working-config.ts";
+import {
+  assertPeersCompatible,
+  findActiveMaster,
+  probeRunningPeers,
+  type RunningPeer,
+} from "./running-peers.ts";
 
 /**
  * Runs in each pod's init container. Installs the configuration file, the passwords, the shell scripts and,
  * for a node, its Redis or Sentinel configuration. Preserves what the server has rewritten.
  *
  * @param podName the pod's name
+ * @throws {VedetteError} if the configuration is invalid, or the pod could not communicate with the running nodes
  */
-export function preparePod(podName: string): void {
+export async function preparePod(podName: string): Promise<void> {
   createPrivateDir(POD_STATE_DIR);
   const file = join(POD_STATE_DIR, TOPOLOGY_FILE);
   replaceFile(file, readText(join(POD_CONFIG_DIR, TOPOLOGY_FILE)) ?? "");
@@ -58,7 +70,9 @@ export function preparePod(podName: string): void {
   const node = listAllNodes(topology).find(
     ({ id }) => getKubernetesObjectName(topology.name, id) === podName,
   );
-  if (node !== undefined) return prepareNode(topology, node);
+  const peers = await probeRunningPeers(topology, readSecrets(topology), node ?? null);
+  assertPeersCompatible(peers, node !== undefined);
+  if (node !== undefined) return prepareNode(topology, node, peers);
   createPrivateDir(getStatePaths(topology).logs);
   replaceFile(POD_MODULE_LIST, formatModuleList(topology));
 }
@@ -74,7 +88,7 @@ export function copyMountedPasswordsToStateDir(topology: Topology): void {
     replaceFileIfChanged(join(dir, name), readText(join(POD_SECRETS_DIR, name)) ?? "");
 }
 
-function prepareNode(topology: Topology, node: ClusterNode): void {
+function prepareNode(topology: Topology, node: ClusterNode, peers: readonly RunningPeer[]): void {
   const unresolved = listAllNodes(topology).find(({ host }) => !isIpAddress(host));
   // Kubernetes retries a pod that fails here, and then passes it the addresses of newer Services.
   if (unresolved !== undefined)
@@ -84,11 +98,14 @@ function prepareNode(topology: Topology, node: ClusterNode): void {
   const view = toInContainerTopology(topology);
   const containerNode = findNode(view, node.id) ?? node;
   const secrets = readSecrets(topology);
-  const [master] = topology.redis.nodes;
+  const isEphemeral = !topology.kubernetes.persistence;
+  // On ephemeral storage, every new Sentinel pod starts without state, and the first node may be a replica by now.
+  const master =
+    (isEphemeral && node.kind === "sentinel" ? findActiveMaster(peers) : null) ?? topology.redis.nodes[0];
   createPrivateDir(POD_NODE);
   const conf = join(POD_NODE, `${node.kind}.conf`);
   const copy = {
-    live: updateServiceAddresses(topology, readNonEmptyText(conf)),
+    live: updateServiceAddresses(topology, node, readNonEmptyText(conf)),
     appliedTemplate: readNonEmptyText(`${conf}.rendered`),
   };
   const template = buildWorkingConfigTemplate(
@@ -112,16 +129,23 @@ function prepareNode(topology: Topology, node: ClusterNode): void {
   replaceFile(join(POD_NODE, "secret"), secrets.passwords?.operator ?? "");
   replaceFile(
     join(POD_NODE, BOOTSTRAP_DEADLINE_FILE),
-    readText(join(POD_CONFIG_DIR, BOOTSTRAP_DEADLINE_FILE)) ?? "",
+    // An empty ephemeral volume does not show that the cluster is new.
+    isEphemeral ? "" : (readText(join(POD_CONFIG_DIR, BOOTSTRAP_DEADLINE_FILE)) ?? ""),
   );
 }
 
 /**
  * Updates the addresses on the node's disk if the Services were recreated, for example when a namespace is
- * restored from a backup.
+ * restored from a backup. Also makes a Sentinel forget the nodes that a scale-down has removed.
  */
-function updateServiceAddresses(topology: Topology, conf: string | null): string | null {
-  if (conf === null || !hasOutdatedAddresses(topology, conf)) return conf;
+function updateServiceAddresses(
+  topology: Topology,
+  { kind }: ClusterNode,
+  conf: string | null,
+): string | null {
+  if (conf === null) return null;
+  if (!hasOutdatedAddresses(topology, conf) && !(kind === "sentinel" && hasRemovedNodes(topology, conf)))
+    return conf;
   const startRecordPath = join(POD_NODE, "started");
   const rewritten = rewriteNodeAddresses(topology, { conf, startRecord: readText(startRecordPath) }, []);
   if (rewritten.startRecord !== null) replaceFile(startRecordPath, rewritten.startRecord);
@@ -138,5 +162,7 @@ function renderPodStartEnv(topology: Topology, node: ClusterNode): string {
     ...buildNodeRunnerEnv(topology),
     TRUST_CONFIGURED_MASTER: "yes",
     IN_POD: "yes",
+    SEPARATE_HOSTS: "yes",
+    ...(!topology.kubernetes.persistence && { EPHEMERAL_STORAGE: "yes" }),
   });
 }
