@@ -1,6 +1,7 @@
 {{/*
 Returns the changes to an existing cluster that cannot work, as a JSON list of messages. These checks need `lookup`, so they
-do not run for `helm rollback`, `helm template` or Argo CD.
+do not run for `helm rollback`, `helm template` or Argo CD. They only refuse earlier: without them, the affected pods wait
+or halt the rollout (src/runtimes/kubernetes/running-peers.ts, assets/lib/pod-termination.sh).
 */}}
 {{- define "vedette.upgradeErrors" -}}
 {{- $name := include "vedette.fullname" . }}
@@ -19,13 +20,13 @@ do not run for `helm rollback`, `helm template` or Argo CD.
 {{- end }}
 
 {{- $replicas := dig "redis" "replicas" 2 $deployed | int }}
-{{- if and (not $podCount) (gt $replicas (int .Values.replica.replicas)) }}
+{{- if and .Values.persistence.enabled (not $podCount) (gt $replicas (int .Values.replica.replicas)) }}
 {{- $errors = append $errors (printf "replica.replicas: the master of the existing cluster may be one of the nodes that would be removed. Install with %d replicas first, then run `helm upgrade`. To start over without the existing data, run `vedette clean`" $replicas) }}
 {{- end }}
 
 {{- range $key, $value := dict "auth" "auth" "tls" "tls.existingSecret" }}
 {{- if and $podCount (ne (dig "security" $key "" $deployed | toString) (dig "security" $key "" $desired | toString)) }}
-{{- $errors = append $errors (printf "%s: a rolling update cannot change this setting, because the new pods could not communicate with the old ones. Run `helm uninstall`, then `helm install`; volumes and passwords are kept" $value) }}
+{{- $errors = append $errors (printf "%s: a rolling update cannot change this setting, because the new pods could not communicate with the old ones. Run `helm uninstall`, then `helm install`; persistent volumes and passwords are kept" $value) }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -49,11 +50,11 @@ do not run for `helm rollback`, `helm template` or Argo CD.
 {{- end }}
 {{- end }}
 
-{{- /* The surplus pods terminate together with the last remaining pod, so their master could switch over to one of them. */}}
-{{- if gt $podCount (add1 .Values.replica.replicas | int) }}
+{{- /* All pods terminate at once, and a removed master waits only a minute for redis-0 to restart and resync. */}}
+{{- if and (gt $podCount 1) (eq (int .Values.replica.replicas) 0) }}
 {{- range untilStep 1 $podCount 1 }}
 {{- if eq (lookup "v1" "Pod" $namespace (printf "%s-redis-%d" $name .) | dig "metadata" "labels" "vedette.io/role" "") "master" }}
-{{- $errors = append $errors (printf "replica.replicas: redis-%d is the master and could switch over to a pod that is being removed. First run `kubectl vedette -n %s --cluster %s switchover --to redis-0`" . $namespace $name) }}
+{{- $errors = append $errors (printf "replica.replicas: redis-%d is the master, and no running replica would remain to take over. First run `kubectl vedette -n %s --cluster %s switchover --to redis-0`" . $namespace $name) }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -62,6 +62,12 @@ template renders no objects.
 {{- end }}
 {{- end }}
 
+{{- if not .Values.persistence.enabled }}
+{{- if or (ne (.Values.config.durability | default "async") "async") (contains `"store"` (toJson .Values.config.profile)) }}
+{{- $errors = append $errors "persistence.enabled: deleting the data pods would lose all data, despite config.durability or the profile `store`. Enable persistence, or remove that setting if the cluster is a cache" }}
+{{- end }}
+{{- end }}
+
 {{- $errors = concat $errors (include "vedette.upgradeErrors" . | fromJsonArray) }}
 
 {{- with $errors }}

@@ -5,6 +5,13 @@ import { ENGINE_IMAGES } from "./settings/default-images.ts";
 /** Invalid configurations: a label, the YAML text, and the prefix of each expected problem. */
 const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ["a scalar", "hello", ["vedette.yaml must be a mapping of keys"]],
+  ...["profile: store", "durability: fenced"].map((setting): (typeof INVALID_CONFIGS)[number] => [
+    `ephemeral storage with ${setting}`,
+    `runtime: kubernetes\nkubernetes:\n  persistence: off\n${setting}\n`,
+    [
+      `vedette.yaml:3:16 kubernetes.persistence: is off, so deleting the data pods loses all data despite ${setting}`,
+    ],
+  ]),
   ["a list", "- a", ["vedette.yaml must be a mapping of keys"]],
   ["broken YAML", "name: [a\n", ["vedette.yaml:2:1 invalid YAML"]],
   ["tabs", "redis:\n\tport: 1\n", ["vedette.yaml:2:1 invalid YAML"]],

@@ -29,6 +29,7 @@ const RUNTIME_RULES: Record<RuntimeKind, ValidationRule[]> = {
     kubernetes.checkNoHostSettingsOnKubernetes,
     kubernetes.checkKubernetesFeatureSupport,
     kubernetes.checkChartValues,
+    kubernetes.checkEphemeralStorage,
   ],
   hosts: [
     hosts.checkHostCount,

@@ -369,6 +369,8 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
   it.each([
     [{ vedette: {} }, /vedette\.image\.repository: .*docker build.*docker push/],
     [{ replica: { count: 3 } }, /replica.*count/],
+    [{ persistence: { enabled: false }, config: { profile: ["store"] } }, /persistence\.enabled: /],
+    [{ persistence: { enabled: false }, config: { durability: "fenced" } }, /persistence\.enabled: /],
     [{ config: { durabilty: "fenced" } }, /config.*durabilty/],
     [{ vedette: { image: { repository: "vedette:1" } } }, /vedette.image.repository/],
     [{ fullnameOverride: "a".repeat(42) }, /fullnameOverride: .*at most 41/],

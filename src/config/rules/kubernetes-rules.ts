@@ -131,3 +131,23 @@ export function checkKubernetesFeatureSupport(
       hint: "remove it: run `vedette console`, or create a Service with kubernetes.values: { console: { enabled: true } }",
     });
 }
+
+/** Reports an error if the cluster is configured to protect its data, but stores it on ephemeral volumes. */
+export function checkEphemeralStorage(
+  { kubernetes, durability, redis }: Topology,
+  { problems }: ValidationRuleContext,
+): void {
+  if (kubernetes.persistence) return;
+  const isStore = redis.nodes[0].directives.some(
+    ({ origin }) => origin.from === "profile" && origin.name === "store",
+  );
+  const setting = durability === "async" ? (isStore ? "profile: store" : null) : `durability: ${durability}`;
+  if (setting === null) return;
+  problems.error(
+    "kubernetes.persistence",
+    `is off, so deleting the data pods loses all data despite ${setting}`,
+    {
+      hint: `enable persistence, or remove ${setting} if the cluster is a cache`,
+    },
+  );
+}

@@ -3,7 +3,6 @@ import { pollUntil } from "../../base/clock.ts";
 import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import {
   assertRollingUpdatePossible,
-  removeSurplusPods,
   getDeployedImages,
   recordRollbackImage,
   type DeployedImages,
@@ -46,13 +45,9 @@ export async function startOnKubernetes(
   if (images !== null) checkImageChange(topology, images, topology.images.redis);
   const objects = await renderDeployableObjects(topology);
   await prepareImageUpgrade({ topology, report }, images, isRollback);
-  if (pods > topology.redis.nodes.length) {
-    await moveMasterToRetainedNode(topology, report);
-    // Remove surplus pods before the rolling update that every change causes. Otherwise the master could
-    // switch over to a pod that is about to be removed.
-    report("removing surplus pods");
-    await removeSurplusPods(topology, pods);
-  }
+  // All pods terminate at once, and a removed master waits only a minute for the first node to restart and resync.
+  if (pods > 1 && topology.redis.nodes.length === 1)
+    await moveMasterToFirstNode({ topology, report }, "it is the only node that remains");
   await deployToKubernetes(topology, objects, report, () => startStoppedNodes(topology, report));
   report("waiting for all nodes to join the cluster");
   await succeedsInSupervisorPod(topology, "health", "--serving", "--wait", KUBERNETES_STARTUP_TIMEOUT);
@@ -89,13 +84,7 @@ async function prepareImageUpgrade(
   isRollback: boolean,
 ): Promise<void> {
   if (images?.isRolledOut !== true || images.current === topology.images.redis) return;
-  const [{ id }] = topology.redis.nodes;
-  const action = `switching over to ${id} before the upgrade`;
-  const role = await runInSupervisorPod(topology, action, "connect", id, "--", "ROLE");
-  if (!role.startsWith("master")) {
-    report(`switching over to ${id}, because its pod is replaced last`);
-    await runInSupervisorPod(topology, action, "switchover", "--to", id, "--yes");
-  }
+  await moveMasterToFirstNode({ topology, report }, "its pod is replaced last");
   if (!isRollback) await recordRollbackImage(topology, images.current);
 }
 
@@ -131,19 +120,13 @@ function checkImageChange(
   return report;
 }
 
-/**
- * Moves the master role to a node that remains after scaling down. Surplus pods stop at the same time, so a
- * master among them could switch over to another pod that is being removed.
- */
-async function moveMasterToRetainedNode(topology: Topology, report: (line: string) => void): Promise<void> {
-  const { nodes } = topology.redis;
-  const action = "switching over to a node that remains after the scale-down";
-  const roles = await Promise.all(
-    nodes.map(({ id }) => runInSupervisorPod(topology, action, "connect", id, "--", "ROLE").catch(() => "")),
-  );
-  if (roles.some((role) => role.startsWith("master"))) return;
-  const { id } = nodes.find((_, index) => /\bconnected\b/.test(roles[index] ?? "")) ?? nodes[0];
-  report(`switching over to ${id}, which remains after the scale-down`);
+/** Switches over to the first node unless it is the master already. */
+async function moveMasterToFirstNode({ topology, report }: KubectlContext, reason: string): Promise<void> {
+  const [{ id }] = topology.redis.nodes;
+  const action = `switching over to ${id}`;
+  const role = await runInSupervisorPod(topology, action, "connect", id, "--", "ROLE");
+  if (role.startsWith("master")) return;
+  report(`${action}, because ${reason}`);
   await runInSupervisorPod(topology, action, "switchover", "--to", id, "--yes");
 }
 

@@ -92,7 +92,7 @@ export function runKubernetesRestartCommand(invocation: OutOfClusterInvocation):
   );
 }
 
-/** Implements `vedette down` on Kubernetes: stops all pods and keeps their volumes. */
+/** Implements `vedette down` on Kubernetes: stops all pods and keeps their persistent volumes. */
 export function runKubernetesDownCommand(invocation: OutOfClusterInvocation): Promise<number> {
   if (invocation.options.force === true)
     throw createUnsupportedOnKubernetesError(
@@ -100,7 +100,8 @@ export function runKubernetesDownCommand(invocation: OutOfClusterInvocation): Pr
       "omit --force: Kubernetes kills pods that do not exit within their grace period",
     );
   return runOperationInCli(invocation, createRemoteContext(invocation), stopPodsOperation, null, {
-    plan: () => "stop the supervisor, Sentinel and data node pods, and keep their volumes",
+    plan: ({ isPersistent }) =>
+      `stop the supervisor, Sentinel and data node pods, and ${isPersistent ? "keep their volumes" : "delete their data"}`,
     result: ({ retainedData }) =>
       `${invocation.topology.name} is down; ${retainedData}. To start it again, run \`vedette up\``,
   });

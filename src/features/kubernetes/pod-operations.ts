@@ -1,6 +1,7 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import { deleteClusterObjects, replacePods, scaleClusterToZero } from "../../runtimes/kubernetes/deploy.ts";
+import { hasPersistentVolumes } from "../../runtimes/kubernetes/deployment-checks.ts";
 import { tryRunInSupervisorPod } from "../../runtimes/kubernetes/supervisor-pod.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import { requireNode } from "../../engine/context.ts";
@@ -67,21 +68,27 @@ async function proposeRestart(topology: Topology, node: NodeId | null): Promise<
   return { plan: { strategy, order, switchoverFrom, costs, ...(asMaster && { asMaster }) }, question };
 }
 
-/** Stops all pods and keeps their volumes. */
+/** Stops all pods and keeps their persistent volumes. Asks first if the storage is ephemeral. */
 export const stopPodsOperation: Operation<
   null,
-  object,
+  { isPersistent: boolean },
   { state: "down"; seconds: number; retainedData: string },
   KubectlContext
 > = {
-  propose: async () => ({ plan: {}, question: null }),
-  run: async ({ topology }) => {
+  propose: async ({ topology }) => {
+    const isPersistent = await hasPersistentVolumes(topology);
+    const text = `${topology.name} uses ephemeral storage, so stopping its pods deletes all data, the history and any backups in the supervisor's pod.`;
+    return { plan: { isPersistent }, question: isPersistent ? null : { text, answer: "name" } };
+  },
+  run: async ({ topology }, _, { isPersistent }) => {
     const startedAt = performance.now();
     await scaleClusterToZero(topology);
     return {
       state: "down",
       seconds: secondsSince(startedAt),
-      retainedData: "the data is kept on its persistent volumes",
+      retainedData: isPersistent
+        ? "the data is kept on its persistent volumes"
+        : "its data was deleted, because the storage is ephemeral",
     };
   },
 };

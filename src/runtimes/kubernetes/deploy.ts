@@ -277,12 +277,12 @@ export async function previewDeployChanges(topology: Topology): Promise<string[]
   return [...diffKubernetesObjects(current, planned), ...obsolete.map((name) => `${name} deleted`)];
 }
 
-/** Stops all pods of a cluster. Their volumes are kept. */
+/** Stops all pods of a cluster. Their persistent volumes are kept. */
 export async function scaleClusterToZero(topology: Topology): Promise<void> {
   const action = `stopping cluster ${topology.name}`;
   const operation = new KubectlOperation(topology, action);
   const getNextStep = (release: string) =>
-    `run \`helm uninstall ${release}\`, which deletes the pods but keeps the volumes and passwords for the next \`helm install\``;
+    `run \`helm uninstall ${release}\`, which deletes the pods but keeps any persistent volumes and the passwords for the next \`helm install\``;
   await getNonHelmStatefulSet(operation, getNextStep);
   const sets = await operation.listNames(WORKLOAD_KINDS);
   if (sets.length === 0)

@@ -28,6 +28,17 @@ export async function getNonHelmStatefulSet(
   });
 }
 
+/**
+ * Returns false if the deployed data nodes use ephemeral storage, whatever the configuration file says now.
+ * Without their StatefulSet, returns the configured setting.
+ */
+export async function hasPersistentVolumes(topology: Topology): Promise<boolean> {
+  const operation = new KubectlOperation(topology, `checking the storage of ${topology.name}`);
+  const name = getKubernetesObjectName(topology.name, "redis");
+  const set = (await operation.find("statefulset", name)) as StatefulSet | null;
+  return set === null ? topology.kubernetes.persistence : set.spec?.volumeClaimTemplates?.[0] !== undefined;
+}
+
 /** Returns the configuration file that a cluster's pods use, or "" if none is deployed. */
 export function readDeployedConfig(kubectl: Kubectl, name: string): Promise<string> {
   const path = `jsonpath={.data.${TOPOLOGY_FILE.replace(".", "\\.")}}`;
@@ -98,8 +109,10 @@ export function findRollingUpdateBlocker(
       "keep the current ports (each node has its own address, so they cannot conflict), or deploy a cluster in another namespace and use it to adopt this one",
     ];
   if (!isRunning) return findScaleDownBlocker(deployed, desired);
-  const next =
-    "run `vedette down`, then `vedette up`; reads and writes stop for about a minute, and no data is lost";
+  const dataOutcome = deployed.kubernetes.persistence
+    ? "no data is lost"
+    : "all data is lost, because the storage is ephemeral";
+  const next = `run \`vedette down\`, then \`vedette up\`; reads and writes stop for about a minute, and ${dataOutcome}`;
   const { tls, auth } = deployed.security;
   if ((tls === null) !== (desired.security.tls === null))
     return [`TLS cannot be ${tls === null ? "enabled" : "disabled"} while the cluster is running`, next];
@@ -166,26 +179,15 @@ function describeVolumes(spec: StatefulSet["spec"]): { id: string; text: string 
  * Refuses to remove nodes from a stopped cluster. If the master were among them, the Sentinels would find no
  * synchronized replica to promote.
  */
-function findScaleDownBlocker({ redis: { nodes } }: Topology, desired: Topology): [string, string] | null {
-  if (desired.redis.nodes.length >= nodes.length) return null;
+function findScaleDownBlocker(
+  { redis: { nodes }, kubernetes }: Topology,
+  desired: Topology,
+): [string, string] | null {
+  if (!kubernetes.persistence || desired.redis.nodes.length >= nodes.length) return null;
   return [
     "cannot remove nodes while the cluster is down, because one of them may be the master",
     `run \`vedette up\` with redis.replicas: ${nodes.length - 1} first, then reduce the number of replicas`,
   ];
-}
-
-/** Deletes the data node pods that are no longer in the topology, and waits until they are gone. */
-export async function removeSurplusPods(
-  { name, kubernetes, redis }: Topology,
-  podCount: number,
-): Promise<void> {
-  const [kubectl, action] = [new Kubectl(kubernetes), `deleting the pods of nodes removed from ${name}`];
-  const set = getKubernetesObjectName(name, "redis");
-  await kubectl.run(action, ["scale", `--replicas=${redis.nodes.length}`, `statefulset/${set}`]);
-  const surplusPods = Array.from({ length: podCount }, (_, index) => `${set}-${index}`).slice(
-    redis.nodes.length,
-  );
-  await kubectl.run(action, ["delete", "pod", "--ignore-not-found", "--timeout=5m", ...surplusPods]);
 }
 
 export interface DeployedImages {
