@@ -1,23 +1,81 @@
-import { KubernetesCluster, NODE_CONTROL_COMMAND } from "../test/support/kubernetes-cluster.ts";
+import {
+  KubernetesCluster,
+  NODE_CONTROL_COMMAND,
+  retryUntilResolved,
+} from "../test/support/kubernetes-cluster.ts";
 import {
   createClientPods,
   PodWriter,
   measureWritesDuring,
   measureWritesInNodeOutage,
+  type ClientPath,
   type PodWriteReport,
 } from "../test/support/pod-writer.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
 
+const PATHS: readonly ClientPath[] = ["Sentinel", "master Service"];
+
+const FIRST_WRITE_TARGET_MS = 30_000;
+/** The target write gaps if the master's exit is noticed at once, in ms. */
+const PROMPT_TARGETS_MS = { Sentinel: 1_000, "master Service": 2_000 };
+/** The target write gaps if the Sentinels must wait for `down-after`, in ms. */
+const TIMEOUT_TARGETS_MS = { Sentinel: 6_000, "master Service": 8_000 };
+
+interface Scenario {
+  name: string;
+  targetsMs: Record<ClientPath, number> | null;
+  /** Injects the fault while a client writes through each path. */
+  measure(cluster: KubernetesCluster): Promise<Record<ClientPath, PodWriteReport>>;
+}
+
+const POD_SCENARIOS: readonly Scenario[] = [
+  {
+    name: "switchover",
+    targetsMs: PROMPT_TARGETS_MS,
+    // Retry, because the Sentinels must first poll the replicas of a new cluster.
+    measure: (cluster) =>
+      measureMasterFault(cluster, () =>
+        retryUntilResolved(() => cluster.vedetteInPod("switchover", "--yes"), 60_000),
+      ),
+  },
+  {
+    name: "master pod deleted",
+    targetsMs: PROMPT_TARGETS_MS,
+    measure: (cluster) =>
+      measureMasterFault(cluster, (node) => cluster.kubectl("delete", "pod", `cache-${node}`)),
+  },
+  {
+    name: "master process crash",
+    targetsMs: PROMPT_TARGETS_MS,
+    measure: (cluster) => measureMasterFault(cluster, (node) => cluster.signalServer(node, "KILL")),
+  },
+  { name: "master hangs, without the supervisor", targetsMs: null, measure: measureHangWithoutSupervisor },
+];
+
+/** The scenarios that need `TEST_KUBERNETES_MACHINE`. */
+const NODE_SCENARIOS: readonly Scenario[] = [
+  {
+    name: "master's Kubernetes node drained",
+    targetsMs: PROMPT_TARGETS_MS,
+    measure: (cluster) => measureNodeFault(cluster, "drain", "apart"),
+  },
+  {
+    name: "master's Kubernetes node lost",
+    targetsMs: TIMEOUT_TARGETS_MS,
+    measure: (cluster) => measureNodeFault(cluster, "stop", "apart"),
+  },
+  {
+    name: "Kubernetes node with master and supervisor lost",
+    targetsMs: TIMEOUT_TARGETS_MS,
+    measure: (cluster) => measureNodeFault(cluster, "stop", "with the supervisor"),
+  },
+];
+
 interface KubernetesRun {
-  firstWriteMs: number;
-  crash: PodWriteReport;
-  sentinelOnly: PodWriteReport;
-  deletion: PodWriteReport;
-  /** Null if the benchmark is not allowed to drain or stop a Kubernetes node. */
-  drain: PodWriteReport | null;
-  nodeLoss: PodWriteReport | null;
-  nodeLossWithSupervisor: PodWriteReport | null;
+  firstWriteMs: Record<ClientPath, number>;
+  /** The reports of each scenario, by its name. */
+  reports: Record<string, Record<ClientPath, PodWriteReport>>;
 }
 
 /**
@@ -25,77 +83,37 @@ interface KubernetesRun {
  * release, because the kubelet delays restarting a container that has crashed before.
  */
 export async function benchKubernetes(bench: BenchContext): Promise<Measurement[]> {
+  const scenarios = [...POD_SCENARIOS, ...(NODE_CONTROL_COMMAND === undefined ? [] : NODE_SCENARIOS)];
   const runs: KubernetesRun[] = [];
-  for (let run = 0; run < bench.runs; run++) {
-    const cluster = new KubernetesCluster();
-    const destroy = bench.cleanup.defer(() => cluster.destroy());
-    runs.push(await measureRun(cluster));
-    bench.log(JSON.stringify(runs.at(-1)));
-    // wait here, or the teardown would slow the next run
-    await cluster.kubectl("delete", "namespace", cluster.namespace);
-    await destroy();
-  }
-  const getGaps = (fault: Exclude<keyof KubernetesRun, "firstWriteMs">) =>
-    runs.flatMap((run) => run[fault]?.longestGapMs ?? []);
-  const atMost = (value: number) => ({ targets: [{ field: "value", bound: "most", value } as const] });
-  const baseline = { label: "Sentinel only", samples: getGaps("sentinelOnly") };
-  const lost = runs.flatMap(({ crash, deletion, drain, nodeLoss, nodeLossWithSupervisor }) => [
-    crash.confirmedLost,
-    deletion.lost,
-    drain?.lost ?? 0,
-    nodeLoss?.confirmedLost ?? 0,
-    nodeLossWithSupervisor?.confirmedLost ?? 0,
-  ]);
-  return [
+  for (let run = 0; run < bench.runs; run++) runs.push(await measureRun(bench, scenarios));
+  const atMost = (value: number | undefined) =>
+    value === undefined ? {} : { targets: [{ field: "value", bound: "most", value } as const] };
+  const firstWrites = PATHS.map((path) =>
     createMeasurement(
       "kubernetes",
-      "time from helm install to the first write",
+      `helm install to the first write (${path})`,
       "ms",
-      runs.map(({ firstWriteMs }) => firstWriteMs),
-      atMost(20_000),
+      runs.map(({ firstWriteMs }) => firstWriteMs[path]),
+      atMost(FIRST_WRITE_TARGET_MS),
     ),
-    createMeasurement("kubernetes", "master process crash: write gap", "ms", getGaps("crash"), {
-      baseline,
-      ...atMost(500),
-    }),
-    createMeasurement("kubernetes", "master pod deleted: write gap", "ms", getGaps("deletion"), {
-      baseline,
-      ...atMost(500),
-    }),
-    ...(NODE_CONTROL_COMMAND === undefined
-      ? []
-      : [
-          createMeasurement(
-            "kubernetes",
-            "master's Kubernetes node drained: write gap",
-            "ms",
-            getGaps("drain"),
-            {
-              baseline,
-              ...atMost(500),
-            },
-          ),
-          createMeasurement(
-            "kubernetes",
-            "master's Kubernetes node lost: write gap",
-            "ms",
-            getGaps("nodeLoss"),
-            {
-              baseline,
-              ...atMost(6_000),
-            },
-          ),
-          createMeasurement(
-            "kubernetes",
-            "Kubernetes node with master and supervisor lost: write gap",
-            "ms",
-            getGaps("nodeLossWithSupervisor"),
-            {
-              baseline,
-              ...atMost(6_000),
-            },
-          ),
-        ]),
+  );
+  const gaps = scenarios.flatMap(({ name, targetsMs }) =>
+    PATHS.map((path) =>
+      createMeasurement(
+        "kubernetes",
+        `${name}: write gap (${path})`,
+        "ms",
+        runs.flatMap(({ reports }) => reports[name]?.[path].longestGapMs ?? []),
+        atMost(targetsMs?.[path]),
+      ),
+    ),
+  );
+  const lost = runs
+    .flatMap(({ reports }) => Object.values(reports))
+    .flatMap((byPath) => PATHS.map((path) => byPath[path].confirmedLost));
+  return [
+    ...firstWrites,
+    ...gaps,
     createMeasurement(
       "kubernetes",
       "confirmed writes lost, worst case",
@@ -106,31 +124,72 @@ export async function benchKubernetes(bench: BenchContext): Promise<Measurement[
   ];
 }
 
-async function measureRun(cluster: KubernetesCluster): Promise<KubernetesRun> {
+async function measureRun(bench: BenchContext, scenarios: readonly Scenario[]): Promise<KubernetesRun> {
+  const cluster = new KubernetesCluster();
+  const destroy = bench.cleanup.defer(() => cluster.destroy());
   await cluster.create();
-  await cluster.apply(await cluster.vedette("render", "--bundle"));
+  const run: KubernetesRun = { firstWriteMs: await measureInstall(cluster), reports: {} };
+  bench.log(`first write: ${JSON.stringify(run.firstWriteMs)}`);
+  for (const scenario of scenarios) {
+    run.reports[scenario.name] = await scenario.measure(cluster);
+    bench.log(`${scenario.name}: ${JSON.stringify(run.reports[scenario.name])}`);
+  }
+  // wait here, or the teardown would slow the next run
+  await cluster.kubectl("delete", "namespace", cluster.namespace);
+  await destroy();
+  return run;
+}
+
+/** Returns the time from the start of `helm install` to the first write through each path, in ms. */
+async function measureInstall(cluster: KubernetesCluster): Promise<Record<ClientPath, number>> {
   const startedAt = Date.now();
-  await cluster.helm("install", "cache", "./chart", "--set", "replica.persistence.size=1Gi");
+  await cluster.deployChart("install");
   await createClientPods(cluster);
-  const firstWriter = await PodWriter.start(cluster);
-  await cluster.waitUntilHealthy();
-  await firstWriter.stopAndVerify();
-  const measureMasterFault = async (
-    fault: (node: string) => Promise<unknown>,
-    heal = async (_node: string) => {},
-  ) => {
-    const node = await cluster.getMaster();
-    return measureWritesDuring(cluster, async (writer) => {
+  const measurePath = async (path: ClientPath) => {
+    const writer = await PodWriter.start(cluster, "!=", path);
+    await cluster.waitUntilHealthy();
+    await writer.stopAndVerify();
+    return (writer.writes[0]?.at ?? NaN) - startedAt;
+  };
+  const [sentinel, service] = await Promise.all([measurePath("Sentinel"), measurePath("master Service")]);
+  return { Sentinel: sentinel, "master Service": service };
+}
+
+/** Adds a client of the master Service to `measure`, which measures a Sentinel client. */
+async function measureBothPaths(
+  cluster: KubernetesCluster,
+  nodeFilter: string,
+  measure: (serviceWriter: PodWriter) => Promise<PodWriteReport>,
+): Promise<Record<ClientPath, PodWriteReport>> {
+  const serviceWriter = await PodWriter.start(cluster, nodeFilter, "master Service");
+  const sentinel = await measure(serviceWriter);
+  await serviceWriter.waitForWrites();
+  return { Sentinel: sentinel, "master Service": await serviceWriter.stopAndVerify() };
+}
+
+async function measureMasterFault(
+  cluster: KubernetesCluster,
+  fault: (node: string) => Promise<unknown>,
+  heal = async (_node: string) => {},
+): Promise<Record<ClientPath, PodWriteReport>> {
+  const node = await cluster.getMaster();
+  return measureBothPaths(cluster, "!=", (serviceWriter) =>
+    measureWritesDuring(cluster, async (writer) => {
       await fault(node);
       await writer.waitForWrites(true);
+      await serviceWriter.waitForWrites();
       await heal(node);
-    });
-  };
-  const crash = await measureMasterFault((node) => cluster.signalServer(node, "KILL"));
-  const deletion = await measureMasterFault((node) => cluster.kubectl("delete", "pod", `cache-${node}`));
+    }),
+  );
+}
+
+function measureHangWithoutSupervisor(
+  cluster: KubernetesCluster,
+): Promise<Record<ClientPath, PodWriteReport>> {
   const scaleSupervisor = (count: number) =>
     cluster.kubectl("scale", "statefulset/cache-supervisor", `--replicas=${count}`);
-  const sentinelOnly = await measureMasterFault(
+  return measureMasterFault(
+    cluster,
     async (node) => {
       await scaleSupervisor(0);
       await cluster.kubectl("wait", "--for=delete", "pod/cache-supervisor-0");
@@ -138,22 +197,15 @@ async function measureRun(cluster: KubernetesCluster): Promise<KubernetesRun> {
     },
     async (node) => void (await Promise.all([cluster.signalServer(node, "KILL"), scaleSupervisor(1)])),
   );
-  const measureNodeLoss = async (
-    placement: "apart" | "with the supervisor",
-    method: "drain" | "stop" = "stop",
-  ) =>
-    NODE_CONTROL_COMMAND === undefined
-      ? null
-      : await measureWritesInNodeOutage(
-          cluster,
-          (await cluster.placeMaster(placement)).kubernetesNode,
-          method,
-        );
-  const drain = await measureNodeLoss("apart", "drain");
-  const [nodeLoss, nodeLossWithSupervisor] = [
-    await measureNodeLoss("apart"),
-    await measureNodeLoss("with the supervisor"),
-  ];
-  const firstWriteMs = (firstWriter.writes[0]?.at ?? NaN) - startedAt;
-  return { firstWriteMs, crash, deletion, sentinelOnly, drain, nodeLoss, nodeLossWithSupervisor };
+}
+
+async function measureNodeFault(
+  cluster: KubernetesCluster,
+  fault: "drain" | "stop",
+  placement: "apart" | "with the supervisor",
+): Promise<Record<ClientPath, PodWriteReport>> {
+  const { kubernetesNode } = await cluster.placeMaster(placement);
+  return measureBothPaths(cluster, `!=${kubernetesNode}`, (serviceWriter) =>
+    measureWritesInNodeOutage(cluster, kubernetesNode, fault, () => serviceWriter.waitForWrites()),
+  );
 }

@@ -68,6 +68,9 @@ export interface AcknowledgedWrite {
   confirmed: boolean;
 }
 
+/** How a client finds the master. */
+export type ClientPath = "Sentinel" | "master Service";
+
 /** The number of lost writes and the longest write gap that a `PodWriter` measured. */
 export interface PodWriteReport {
   /** The number of acknowledged writes that are missing on the master, confirmed or not. */
@@ -91,7 +94,11 @@ export class PodWriter {
    * Starts a writer and waits until its writes are confirmed.
    * @param nodeFilter selects the Kubernetes node of the client pod: `=NAME` or `!=NAME`
    */
-  static async start(cluster: KubernetesCluster, nodeFilter = "!="): Promise<PodWriter> {
+  static async start(
+    cluster: KubernetesCluster,
+    nodeFilter = "!=",
+    path: ClientPath = "Sentinel",
+  ): Promise<PodWriter> {
     const writer = new PodWriter(cluster);
     const { sentinel, redis } = cluster.topology;
     const pods = await cluster.kubectl(
@@ -103,10 +110,15 @@ export class PodWriter {
       "-o",
       "name",
     );
-    const sentinels = sentinel.nodes.map(
-      async ({ id, port }) => `${await cluster.getField(`service/cache-${id}`, ".spec.clusterIP")}:${port}`,
-    );
+    const getAddress = async (service: string, port: number) =>
+      `${await cluster.getField(`service/cache-${service}`, ".spec.clusterIP")}:${port}`;
+    const usesSentinel = path === "Sentinel";
+    const sentinels = usesSentinel ? sentinel.nodes.map(({ id, port }) => getAddress(id, port)) : [];
     const command = [
+      "env",
+      ...(usesSentinel
+        ? []
+        : [`PROXY=${await getAddress("master", redis.nodes[0].port)}`, "STAY_ON_READONLY=1"]),
       "node",
       "--input-type=module",
       "-e",

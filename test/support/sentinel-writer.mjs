@@ -4,7 +4,8 @@
 //
 // Arguments: CLUSTER KEY REPLICAS SENTINEL... (each HOST:PORT). A write is confirmed when REPLICAS replicas have it.
 // The client authenticates if PASSWORD_FILE exists, and uses TLS if CA_FILE exists. If PROXY (HOST:PORT) is set, the
-// client connects to it instead of asking the Sentinels.
+// client connects to it instead of asking the Sentinels. With STAY_ON_READONLY, it keeps its connection after a READONLY
+// error, as most clients without Sentinel support do.
 import { existsSync, readFileSync } from "node:fs";
 import { connect as connectPlain } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
@@ -112,9 +113,11 @@ for (let n = Number(FIRST_NUMBER); ; n++) {
     } finally {
       process.stdout.write(`${JSON.stringify(write)}\n`);
     }
-  } catch {
-    connection?.close();
-    connection = null;
+  } catch (error) {
+    if (!process.env.STAY_ON_READONLY || !error.message.startsWith("-READONLY")) {
+      connection?.close();
+      connection = null;
+    }
   }
   await delay(10);
 }
