@@ -466,6 +466,15 @@ describe("waiting at startup", () => {
       /^waits: only 1 of 3 Sentinels are responding; 2 are required/,
     ],
     [
+      "when the Sentinels reject its password",
+      () => {
+        setSentinelViews(SELF, SELF, SELF);
+        for (const { port } of topology.sentinel.nodes)
+          writeFileSync(join(stubDataDir, `${port}.sentinel`), "NOAUTH Authentication required.\n");
+      },
+      /^waits: the Sentinels reject this node's password$/,
+    ],
+    [
       "when its configuration has a quoted `slaveof` line",
       () => {
         setSentinelViews(SELF, SELF, SELF);

@@ -67,6 +67,7 @@ read_field() {
 #   failover_finishing  yes if a failover has promoted a replica and is waiting for it and its replicas
 #   master_down         yes if a Sentinel reports o_down, or a quorum reports s_down
 #   has_replicas        yes if a Sentinel knows a replica, which shows that a master has run before
+#   password_rejected   yes if a Sentinel rejected this node's password
 #   sentinel_hangs      yes from a timeout until all Sentinels reply again
 # shellcheck disable=SC2034 # node-runner.sh reads only some of the results
 poll_sentinels() {
@@ -77,6 +78,7 @@ poll_sentinels() {
     [ $? -lt 124 ] || sentinel_hangs=yes # timeout exits with 124, or 143 on BusyBox
   fi
   [ "$sentinel_hangs" = no ] || remaining=$(query_sentinels_in_parallel)
+  case $remaining in *NOAUTH*) password_rejected=yes ;; *) password_rejected=no ;; esac
   # Each Sentinel's output has its ID, the host and port that it gives to clients, and then the reply to SENTINEL
   # MASTER, with field names and values on alternate lines.
   reply_marker="${nl}name$nl$MASTER_NAME${nl}ip$nl"

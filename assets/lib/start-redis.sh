@@ -212,7 +212,9 @@ start_redis() {
     fi
     poll_sentinels
     min_epoch=$(read_min_epoch)
-    if [ "$reply_count" -lt "$MAJORITY" ]; then
+    if [ "$reply_count" -lt "$MAJORITY" ] && [ "$password_rejected" = yes ]; then
+      wait_with_reason "the Sentinels reject this node's password"
+    elif [ "$reply_count" -lt "$MAJORITY" ]; then
       wait_with_reason "only $reply_count of $SENTINEL_COUNT Sentinels are responding; $MAJORITY are required to identify the master"
     elif [ "$votes" -lt "$MAJORITY" ] && ! is_last_resort_master; then
       wait_with_reason "the Sentinels do not agree on the master yet (config epoch $epoch: $votes of $SENTINEL_COUNT report $reported_master)"

@@ -11,10 +11,12 @@ read only its own password and the CA certificate.
     - -c
     # The password is part of the address. With REDIS_PASSWORD, the exporter would send it to any `/scrape?target=`.
     - |
-      touch /tmp/started
       login=
       {{- if $all.auth.enabled }}
-      password=$(tr -d '\r\n' </run/exporter/password | od -An -v -tx1 | tr -d ' \n' | sed 's/../%&/g')
+      file=/run/exporter/active-password
+      [ -e "$file" ] || file=/run/exporter/password
+      tr -d '\r\n' <"$file" | sha256sum >/tmp/password.sha256
+      password=$(tr -d '\r\n' <"$file" | od -An -v -tx1 | tr -d ' \n' | sed 's/../%&/g')
       login="{{ eq $all.auth.mode "acl" | ternary "exporter" "" }}:$password@"
       {{- end }}
       export REDIS_ADDR="redis{{ if $all.tls.existingSecret }}s{{ end }}://${login}127.0.0.1:{{ include "vedette.port" . }}"
@@ -39,7 +41,11 @@ read only its own password and the CA certificate.
   # The exporter reads its password only at startup, so this probe restarts it after a rotation.
   livenessProbe:
     exec:
-      command: [sh, -c, "[ ! /run/exporter/password -nt /tmp/started ]"]
+      command:
+        - sh
+        - -c
+        - '[ ! -e "$0" ] || [ "$(sha256sum <"$0")" = "$(cat /tmp/password.sha256)" ]'
+        - /run/exporter/active-password
     periodSeconds: 60
     timeoutSeconds: 30
     failureThreshold: 1
@@ -60,10 +66,18 @@ read only its own password and the CA certificate.
     defaultMode: 288 # 0440
     sources:
       {{- if .Values.auth.enabled }}
+      {{- $key := include "vedette.passwordKey" (dict "root" . "user" "exporter") }}
+      # A missing key must not keep the server's pod from starting. The init container checks that one of them exists.
       - secret:
           name: {{ include "vedette.usersSecretName" . | quote }}
+          optional: true
           items:
-            - { key: {{ include "vedette.passwordKey" (dict "root" . "user" "exporter") }}, path: password }
+            - { key: {{ $key }}, path: password }
+      - secret:
+          name: {{ include "vedette.fullname" . }}-active-passwords
+          optional: true
+          items:
+            - { key: active-{{ $key }}, path: active-password }
       {{- end }}
       {{- with .Values.tls.existingSecret }}
       - secret:

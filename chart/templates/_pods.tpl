@@ -133,9 +133,11 @@ that the pod's process starts from, and copies the shell scripts out of the Vede
   configMap:
     name: {{ include "vedette.fullname" .root }}-topology
 - name: secrets
-  secret:
-    secretName: {{ include "vedette.usersSecretName" .root | quote }}
+  projected:
     defaultMode: 288 # 0440
+    sources:
+      - secret: { name: {{ include "vedette.usersSecretName" .root | quote }} }
+      - secret: { name: {{ include "vedette.fullname" .root }}-active-passwords }
 - name: scripts
   emptyDir: {}
 - name: tmp

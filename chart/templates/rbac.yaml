@@ -24,11 +24,11 @@ rules:
     resources: [pods/exec]
     resourceNames: {{ toJson $nodePods }}
     verbs: [get, create]
-  # `vedette rotate password` stores the new passwords.
+  # The supervisor compares the two password Secrets, and `vedette rotate password` updates them.
   - apiGroups: [""]
     resources: [secrets]
-    resourceNames: [{{ include "vedette.usersSecretName" . | quote }}]
-    verbs: [patch]
+    resourceNames: [{{ include "vedette.usersSecretName" . | quote }}, {{ $name }}-active-passwords]
+    verbs: [get, patch]
   # The supervisor creates the next two objects itself, because a GitOps tool must not own them.
   - apiGroups: [coordination.k8s.io]
     resources: [leases]

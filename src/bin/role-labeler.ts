@@ -8,7 +8,7 @@ import { SentinelSubscription } from "../features/history/sentinel-subscription.
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import { POD_STATE_DIR, TOPOLOGY_FILE } from "../render/kubernetes/pod-paths.ts";
 import { ClusterPods } from "../runtimes/kubernetes/cluster-pods.ts";
-import { copyMountedPasswordsToStateDir } from "../runtimes/kubernetes/prepare-pod.ts";
+import { copyMountedPasswordsToStateDir } from "../runtimes/kubernetes/password-secrets.ts";
 import { readSecrets } from "../runtimes/host/cluster-secrets.ts";
 import { createWatchOnlyRuntime } from "../runtimes/watch/watch-only-runtime.ts";
 import { FailoverPropagator } from "../features/failover/crash/failover-propagator.ts";

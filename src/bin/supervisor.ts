@@ -44,6 +44,7 @@ import { PeriodicAofArchiver } from "../features/backup/archive-task.ts";
 import { CertificateRenewalTask } from "../features/security/certificate-renewal-task.ts";
 import { AlertDeliveryFailureMonitor } from "../features/monitoring/alert-delivery-task.ts";
 import { KeyCountDropMonitor } from "../features/backup/key-count-task.ts";
+import { createPasswordSecretTask } from "../features/kubernetes/password-secret-task.ts";
 import { RoleLabelUpdater } from "../features/kubernetes/role-label-updater.ts";
 import { LostWritesExtractionTask } from "../features/lost-writes/lost-writes-task.ts";
 import { listScheduledJobs, ScheduledJobLauncher } from "../features/backup/schedule-task.ts";
@@ -122,7 +123,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
         (availability) => publisher?.metrics.recordAvailability(availability),
       ),
       ...(runtime.control === null ? [] : createMaintenanceTasks({ ...ctx, runtime }, runtime)),
-      ...(isKubernetesRuntime(runtime) ? [createRoleLabelTask(new RoleLabelUpdater(ctx, runtime.pods))] : []),
+      ...(isKubernetesRuntime(runtime) ? createKubernetesTasks(ctx, runtime) : []),
     ];
     const tasks = [
       ...(publisher?.tasks ?? []),
@@ -164,6 +165,13 @@ function createGuardTasks(ctx: ObservingContext, pool: ConnectionPool): Supervis
     new SentinelMemoryGuard(ctx, overloads),
     ...(canControlNodes(ctx) ? [new StuckNodeKiller(ctx, onNodesKilled)] : []),
     runawayScripts,
+  ];
+}
+
+function createKubernetesTasks(ctx: ObservingContext, runtime: KubernetesRuntime): SupervisorTask[] {
+  return [
+    createRoleLabelTask(new RoleLabelUpdater(ctx, runtime.pods)),
+    createPasswordSecretTask(runtime.passwordSecrets, ctx.clock),
   ];
 }
 

@@ -4,7 +4,7 @@ import { formatAdoptionWarnings } from "../features/adopt/adoption-report.ts";
 import { commitRotationOrRevocationOperation } from "../features/adopt/revoke-access.ts";
 import { rotatePasswordOperation } from "../features/security/password-rotation.ts";
 import { describeSecretSource } from "../config/settings/security-settings.ts";
-import type { Topology } from "../config/topology.ts";
+import type { Context } from "../engine/context.ts";
 import { runOperationInCli } from "../terminal/run-operation.ts";
 import type { Invocation } from "../terminal/command.ts";
 import { openContext } from "../terminal/open-context.ts";
@@ -18,16 +18,21 @@ export async function runRotatePasswordCommand(invocation: Invocation): Promise<
     throw new UsageError("rotate password does not accept --commit or --force", {
       next: "to complete a rotation, run vedette rotate --commit",
     });
+  if (options.fromSecret === true && (options.user !== undefined || options.from !== undefined))
+    throw new UsageError("rotate password --from-secret does not accept --user or --from", {
+      next: "omit them; the command rotates every password that has changed in the Secret",
+    });
   const reopen = () => openContext(io, options);
   const ctx = reopen();
   const request = {
+    fromSecret: options.fromSecret === true,
     users: typeof options.user === "string" ? options.user.split(",") : [],
     passwordFile: options.from === undefined ? null : resolve(options.from),
     reloadContext: reopen,
   };
   return runOperationInCli(invocation, ctx, rotatePasswordOperation, request, {
     plan: ({ steps }, colors) => renderPlanSteps("rotate password", steps, colors),
-    result: ({ state }) => describeRotationState(ctx.topology, state),
+    result: ({ state }) => describeRotationState(ctx, state),
   });
 }
 
@@ -43,14 +48,21 @@ export async function runRotateCommitCommand(invocation: Invocation): Promise<nu
   const request = { reloadContext: reopen, force: options.force === true };
   return runOperationInCli(invocation, ctx, commitRotationOrRevocationOperation, request, {
     result: (result) =>
-      [describeRotationState(ctx.topology, result.state), ...formatAdoptionWarnings(result)].join("\n"),
+      [describeRotationState(ctx, result.state), ...formatAdoptionWarnings(result)].join("\n"),
     hasFailed: ({ problems }) => problems.length > 0,
   });
 }
 
 /** Describes the state of a password rotation and what the user must do next. */
-function describeRotationState({ security }: Topology, state: "finished" | "waiting-for-clients"): string {
+function describeRotationState(
+  { topology, runtime }: Context,
+  state: "finished" | "waiting-for-clients",
+): string {
+  const source =
+    runtime.passwords.secret === undefined
+      ? describeSecretSource(topology.security.password)
+      : "in the password Secret";
   return state === "finished"
     ? "the new passwords are active everywhere, and the old ones are revoked"
-    : `the old and new passwords are both valid. Update every client to the new password (${describeSecretSource(security.password)}), then run: vedette rotate --commit`;
+    : `the old and new passwords are both valid. Update every client to the new password (${source}), then run: vedette rotate --commit`;
 }

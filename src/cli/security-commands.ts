@@ -30,6 +30,7 @@ export const SECURITY_COMMANDS = defineCommandGroup("Security", [
     options: [
       ["--user <names>", "users whose passwords to rotate (comma-separated)"],
       ["--from <file>", "read the new application password from this file instead of generating one"],
+      ["--from-secret", "on Kubernetes, switch to the passwords that another tool has put into the Secret"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],

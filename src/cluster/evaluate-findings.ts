@@ -11,6 +11,7 @@ import {
   checkScriptingDisabled,
   checkClusterWideAuthFailure,
   checkLegacyAccess,
+  checkPasswordSecret,
 } from "./checks/access-checks.ts";
 import { checkDeploymentBestPractices } from "./checks/deployment-checks.ts";
 import { checkApplicationOverload, checkClientCounts } from "./checks/application-load-checks.ts";
@@ -84,6 +85,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     ...checkLostWrites(view),
     restore,
     checkUnfinishedPasswordRotation(view),
+    checkPasswordSecret(view),
     checkLegacyAccess(view),
     checkUnappliedChanges(view),
     ...checkDeploymentBestPractices(view),

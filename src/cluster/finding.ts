@@ -198,6 +198,10 @@ export const STATUS_FINDINGS = {
     risk: "the old data uses disk space, and no other restore can start",
   },
   ROTATION_UNFINISHED: { group: "cluster", risk: "anyone who knows the old password can still authenticate" },
+  PASSWORD_SECRET_CHANGED: {
+    group: "cluster",
+    risk: "an application that reads its password from the Secret may fail to authenticate",
+  },
   LEGACY_ACCESS_OPEN: {
     group: "cluster",
     risk: "the previous access settings still work; if TLS was enabled, plaintext traffic can still be intercepted",

@@ -1,3 +1,4 @@
+import type { AclUser } from "../config/acl-users.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { TlsSettings } from "../config/settings/security-settings.ts";
 import type { AvailabilityHeartbeat } from "./recorded-availability.ts";
@@ -99,6 +100,16 @@ export interface PasswordRotationStatus {
   since: number | null;
 }
 
+/** How the Kubernetes password Secret differs from the passwords that the nodes accept. */
+export interface PasswordSecretChanges {
+  /** The name of the Secret. */
+  secret: string;
+  /** The users for which the Secret has a different, usable password. */
+  users: AclUser[];
+  /** One description for each key that is missing or unusable. */
+  problems: string[];
+}
+
 /** The alert receivers for which the most recent delivery attempt failed. */
 export interface AlertDeliveryFailures {
   /**
@@ -184,6 +195,8 @@ export interface RecordedOperationsAndIncidents {
   restore?: UncommittedRestoreStatus | null;
   /** Null or absent if no password rotation is in progress. */
   rotation?: PasswordRotationStatus | null;
+  /** Null or absent unless the Kubernetes password Secret differs from the active passwords. */
+  passwordSecret?: PasswordSecretChanges | null;
   /** Null or absent unless the application is blocked from running scripts. */
   scriptBlock?: ScriptingDisabledStatus | null;
   /** The last overload of each kind, however old. Null or absent if none was ever recorded. */

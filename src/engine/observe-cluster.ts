@@ -23,6 +23,7 @@ import {
   KEY_COUNT_BASELINE_RECORD,
   FAILOVER_PAUSE_RECORD,
   getScheduledRunRecord,
+  PASSWORD_SECRET_CHANGES_RECORD,
   SCRIPTS_DISABLED_RECORD,
   FAILED_ALERT_DELIVERIES_RECORD,
 } from "../state/state-records.ts";
@@ -168,6 +169,7 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     unappliedChanges: Promise.resolve(ctx.unapplied ?? null),
     restore: readRestoreStatus(ctx),
     rotation: readRotationStatus(ctx),
+    passwordSecret: runtime.store.read(PASSWORD_SECRET_CHANGES_RECORD),
     scriptBlock: runtime.store.read(SCRIPTS_DISABLED_RECORD),
     overloads: runtime.store.read(APPLICATION_OVERLOAD_RECORD),
     externalMaster: runtime.store.read(EXTERNAL_MASTER_RECORD),

@@ -1,4 +1,5 @@
 import type { OperationKind, SupervisorStatus } from "../cluster/snapshot.ts";
+import type { PasswordSecretChanges } from "../cluster/maintenance-status.ts";
 import type { ConfChange } from "../render/redis/conf-merge.ts";
 import type { ClusterNode, NodeId } from "../config/topology.ts";
 import type { AclUser } from "../config/acl-users.ts";
@@ -244,6 +245,16 @@ export interface PasswordRotator {
   /** Makes the next passwords current, and keeps the old ones as the previous passwords. */
   activateNext(users: readonly AclUser[]): Promise<void>;
   deletePrevious(users: readonly AclUser[]): Promise<void>;
+  /** Only Kubernetes has it. */
+  readonly secret?: PasswordSecret;
+}
+
+/** The Kubernetes Secret with the cluster's passwords, which other tools may change. */
+export interface PasswordSecret {
+  /** Compares the Secret with the passwords that the nodes accept. Returns null if they match. */
+  findChanges(): Promise<PasswordSecretChanges | null>;
+  /** Stores the passwords that the Secret has for these users as their next passwords. */
+  copyToNext(users: readonly AclUser[]): Promise<void>;
 }
 
 /** Reads and renews the cluster's TLS certificates. */

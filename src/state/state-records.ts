@@ -1,9 +1,11 @@
 import * as z from "zod";
+import { ACL_USERS } from "../config/acl-users.ts";
 import type {
   FindingDismissal,
   KeyCountBaseline,
   OverloadEvent,
   ScheduledTaskStatus,
+  PasswordSecretChanges,
   ScriptingDisabledStatus,
   AlertDeliveryFailures,
 } from "../cluster/maintenance-status.ts";
@@ -77,6 +79,12 @@ export const APP_USER_DATA_NODE_BLOCK_RECORD: StateRecord<AppUserBlockOnDataNode
 export const SCRIPTS_DISABLED_RECORD: StateRecord<ScriptingDisabledStatus> = {
   name: "run/scripts-disabled",
   schema: z.object({ since: z.number(), killedScripts: z.number() }),
+};
+
+/** The supervisor's latest comparison of the Kubernetes password Secret. Absent if it found no changes. */
+export const PASSWORD_SECRET_CHANGES_RECORD: StateRecord<PasswordSecretChanges> = {
+  name: "run/password-secret",
+  schema: z.object({ secret: z.string(), users: z.array(z.enum(ACL_USERS)), problems: z.array(z.string()) }),
 };
 
 /** The latest overload of each cause and node that the supervisor reported without restricting the application. */

@@ -78,6 +78,7 @@ export interface CliOptions {
   sandbox?: boolean;
   /** The source node of `backup --from NODE`. */
   from?: string;
+  fromSecret?: boolean;
   full?: boolean;
   cron?: boolean;
   undo?: boolean;

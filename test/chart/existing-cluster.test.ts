@@ -24,6 +24,12 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
     expect(Buffer.from(data?.["operator"] ?? "", "base64").toString()).toMatch(/^\w{32}$/);
   });
 
+  it("does not recreate a password Secret that has all keys", async () => {
+    const existing = [findObject(deployed, "Secret", "cache-users")];
+    const secrets = (await renderTemplates({}, { existing })).filter(({ kind }) => kind === "Secret");
+    expect(secrets.map(({ metadata }) => metadata.name)).toEqual(["cache-active-passwords"]);
+  });
+
   it.each([
     ["data-other-redis-0", true],
     ["data-cache-redis-2", false],

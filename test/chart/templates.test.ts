@@ -258,7 +258,11 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
       { name: "exporter-tmp", emptyDir: {} },
       {
         projected: {
-          sources: [{ secret: { items: [{ key: "exporter" }] } }, { secret: { items: [{ key: "ca.crt" }] } }],
+          sources: [
+            { secret: { items: [{ key: "exporter" }] } },
+            { secret: { items: [{ key: "active-exporter" }] } },
+            { secret: { items: [{ key: "ca.crt" }] } },
+          ],
         },
       },
     ]);
@@ -276,6 +280,28 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
       .spec!.containers[1]!.command![2]!.replaceAll(/\/tmp\/|\/run\/exporter\//g, `${dir}/`)
       .replace("/redis_exporter", "printenv REDIS_ADDR");
     expect(spawnSync("sh", ["-c", script], { encoding: "utf8" }).stdout).toBe(`${address}\n`);
+  });
+
+  it("restarts the exporter only if its active password differs from the one that it started with", async () => {
+    const objects = await renderTemplates({ metrics: { enabled: true } });
+    const { command, livenessProbe } = getTemplate(objects, "redis").spec!.containers[1]!;
+    const dir = createTempDir();
+    const run = (argv: string[]) => {
+      const args = argv.map((arg) => arg.replaceAll(/\/tmp\/|\/run\/exporter\//g, `${dir}/`));
+      return spawnSync(
+        "sh",
+        args.slice(1).map((arg) => arg.replace("/redis_exporter", "true")),
+      ).status;
+    };
+    const probeWith = (activePassword: string) => {
+      writeFileSync(join(dir, "active-password"), activePassword);
+      return run(livenessProbe!.exec!.command!);
+    };
+    writeFileSync(join(dir, "password"), "first\n");
+    run(command!);
+    expect([run(livenessProbe!.exec!.command!), probeWith("first"), probeWith("second")]).toEqual([0, 0, 1]);
+    run(command!);
+    expect(probeWith("second")).toBe(0);
   });
 
   it("restricts pod logs to the cluster's own pods, and every port to named peers", () => {

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
-import type { OldPortsAndUsersKeptOpen } from "../maintenance-status.ts";
+import type { OldPortsAndUsersKeptOpen, PasswordSecretChanges } from "../maintenance-status.ts";
 
 it("reports a single finding when all nodes and Sentinels reject the password", () => {
   const { topology, snapshot } = buildDefaultCluster();
@@ -57,4 +57,22 @@ it("reports errors when disabling legacy access was interrupted, but not while i
   ]);
   const running = buildDefaultCluster().operation("up", "change");
   expect(listAccessFindings({ isClosing: true }, running)).toEqual(["info LEGACY_ACCESS_OPEN"]);
+});
+
+it.each<[PasswordSecretChanges, RegExp, RegExp]>([
+  [
+    { secret: "own", users: ["operator"], problems: [] },
+    /^the Secret own has a new password/,
+    /^vedette rotate password --from-secret$/,
+  ],
+  [
+    { secret: "own", users: ["operator"], problems: ["the key app is missing or empty"] },
+    /^the Secret own is unusable: the key app is missing or empty$/,
+    /^correct the Secret own/,
+  ],
+])("names the password Secret and the repair for %j", (passwordSecret, message, action) => {
+  const { topology, snapshot } = buildDefaultCluster();
+  expect(evaluateFindings(topology, { ...snapshot, passwordSecret })).toContainEqual(
+    expect.objectContaining({ message: expect.stringMatching(message), action: expect.stringMatching(action) }),
+  );
 });

@@ -1,5 +1,6 @@
 import { createFinding, type Finding } from "../finding.ts";
-import type { SnapshotWithTopology } from "../cluster-view.ts";
+import { getAclUserName } from "../../config/acl-users.ts";
+import { formatList, type SnapshotWithTopology } from "../cluster-view.ts";
 import type { ForwardedOldNodeAddress } from "../maintenance-status.ts";
 
 /** Reports nodes and Sentinels that accept clients without a password although authentication is enabled. */
@@ -30,6 +31,26 @@ export function checkScriptingDisabled({
   return createFinding("SCRIPTS_DISABLED", "error", null, {
     message: `user ${topology.security.application.name} has been blocked from running scripts since ${new Date(since).toISOString()}: ${killedScripts} runaway scripts blocked data nodes within a few minutes`,
     action: "fix the script, then run vedette acl --allow-scripts",
+  });
+}
+
+/** Reports that another tool has changed the Kubernetes password Secret. The nodes still use the old passwords. */
+export function checkPasswordSecret({
+  topology: { name, security },
+  snapshot: { passwordSecret, rotation },
+}: SnapshotWithTopology): Finding | null {
+  if (!passwordSecret) return null;
+  const { secret, users, problems } = passwordSecret;
+  if (problems.length > 0)
+    return createFinding("PASSWORD_SECRET_CHANGED", "warning", null, {
+      message: `the Secret ${secret} is unusable: ${problems.join("; ")}`,
+      action: `correct the Secret ${secret}; the Secret ${name}-active-passwords has the passwords that the nodes accept`,
+    });
+  const names = users.map((user) => getAclUserName(user, security.application));
+  const owners = security.auth === "acl" ? ` for ${formatList(names)}` : "";
+  return createFinding("PASSWORD_SECRET_CHANGED", "warning", null, {
+    message: `the Secret ${secret} has ${users.length === 1 ? "a new password" : "new passwords"}${owners}, which the nodes do not accept yet`,
+    action: `${rotation ? "complete the current rotation with vedette rotate --commit, then run " : ""}vedette rotate password --from-secret`,
   });
 }
 

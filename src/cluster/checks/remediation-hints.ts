@@ -256,6 +256,8 @@ export function getSafeStartWaitHint(view: SnapshotWithTopology, { node, reason 
   if (isWaitingForRemovedMaster({ reason })) return REMOVED_MASTER_HINT;
   // Forcing a master while one is up would create a second master. A failover gives the Sentinels an epoch
   // that every node trusts.
+  if (/reject this node's password/.test(reason ?? ""))
+    return `vedette restart ${node}, to give it the current passwords`;
   if (view.masterUp) return "vedette sentinel-status; if the node keeps waiting, run vedette switchover";
   // An empty node that became master would erase the data on all other nodes.
   const forceHint = /data directory is empty/.test(reason ?? "")

@@ -54,6 +54,8 @@ export interface PasswordRotationRequest {
   users: readonly string[];
   /** The path of a file with the application's new password, or null to generate one. */
   passwordFile: string | null;
+  /** Takes the users and their new passwords from the Kubernetes password Secret, which another tool has changed. */
+  fromSecret?: boolean;
   reloadContext: PasswordRotationOptions["reloadContext"];
 }
 
@@ -62,8 +64,9 @@ export const rotatePasswordOperation: Operation<
   { users: AclUser[]; steps: Step[] },
   { state: PasswordRotationOutcome }
 > = {
-  propose: async (ctx, { users: userNames }, isShown) => {
-    const users = resolveUsersToRotate(ctx, userNames);
+  propose: async (ctx, { users: userNames, fromSecret = false }, isShown) => {
+    const users = fromSecret ? await listUsersChangedInSecret(ctx) : resolveUsersToRotate(ctx, userNames);
+    if (!fromSecret) await assertUnchangedInSecret(ctx, users);
     return { plan: { users, steps: isShown ? await planRotationStart(ctx, users) : [] }, question: null };
   },
   run: async (ctx, request, { users }) => ({ state: await rotatePasswords(ctx, users, request) }),
@@ -125,6 +128,42 @@ function resolveUsersToRotate({ topology }: Context, userNames: readonly string[
 }
 
 /**
+ * Returns the users for which another tool has put a new password into the Kubernetes password Secret.
+ * @throws if there are none, or a key of the Secret is unusable
+ */
+async function listUsersChangedInSecret({ topology, runtime }: Context): Promise<AclUser[]> {
+  const action = `rotating the passwords of ${topology.name}`;
+  const { secret } = runtime.passwords;
+  if (secret === undefined)
+    throw new UsageError(`${action}: --from-secret works only on Kubernetes`, {
+      next: "use --from FILE to set the application's password",
+    });
+  const changes = await secret.findChanges();
+  if (changes === null)
+    throw new VedetteError(`${action}: the nodes already accept the passwords in the Secret`);
+  if (changes.problems.length === 0) return changes.users;
+  throw new VedetteError(
+    `${action}: the Secret ${changes.secret} is unusable: ${changes.problems.join("; ")}`,
+    {
+      next: "correct the Secret, then run this command again",
+    },
+  );
+}
+
+/** Throws if a rotation would replace a password that another tool has put into the Kubernetes password Secret. */
+async function assertUnchangedInSecret(
+  { topology, runtime }: Context,
+  users: readonly AclUser[],
+): Promise<void> {
+  const changes = await runtime.passwords.secret?.findChanges();
+  if (changes?.users.some((user) => users.includes(user)) !== true) return;
+  throw new VedetteError(
+    `rotating the passwords of ${topology.name}: the Secret ${changes.secret} already has new passwords`,
+    { next: "run `vedette rotate password --from-secret` to switch to them" },
+  );
+}
+
+/**
  * Returns the steps that start a password rotation, without changing anything.
  * @throws if a rotation is already in progress, or a node is unreachable or rejects Vedette's password
  */
@@ -152,7 +191,7 @@ async function planRotationStart(ctx: Context, users: readonly AclUser[]): Promi
 async function rotatePasswords(
   ctx: Context,
   users: AclUser[],
-  { passwordFile, reloadContext }: PasswordRotationRequest,
+  { passwordFile, fromSecret = false, reloadContext }: PasswordRotationRequest,
 ): Promise<PasswordRotationOutcome> {
   if (passwordFile !== null && (users.length > 1 || users[0] !== "application"))
     throw new UsageError(
@@ -164,7 +203,7 @@ async function rotatePasswords(
   await planRotationStart(ctx, users);
   // Without the lease, a rotation on another host could replace the new passwords.
   const record = await withLease(ctx, OPERATION_NAME, "rotate", () =>
-    recordRotationStart(ctx, { users }, passwordFile),
+    recordRotationStart(ctx, { users }, { passwordFile, fromSecret }),
   );
   return continueRotation(record, { reloadContext, force: false }, users.includes("application"));
 }
@@ -172,10 +211,11 @@ async function rotatePasswords(
 async function recordRotationStart(
   ctx: Context,
   scope: Pick<PasswordRotationRecord, "users" | "endsAdoption">,
-  passwordFile: string | null,
+  { passwordFile, fromSecret }: Pick<PasswordRotationRequest, "passwordFile" | "fromSecret">,
 ): Promise<PasswordRotationRecord> {
   await planRotationStart(ctx, scope.users);
-  await ctx.runtime.passwords.generateNext(scope.users, passwordFile);
+  if (fromSecret === true) await ctx.runtime.passwords.secret?.copyToNext(scope.users);
+  else await ctx.runtime.passwords.generateNext(scope.users, passwordFile);
   const record: PasswordRotationRecord = { schema: 1, ...scope, phase: "accept", since: null };
   await ctx.runtime.store.write(PASSWORD_ROTATION_RECORD, record);
   return record;
@@ -183,7 +223,7 @@ async function recordRotationStart(
 
 /** Records the rotation of the internal passwords that ends an adoption, without changing any node. */
 export async function beginInternalPasswordRotation(ctx: Context): Promise<void> {
-  await recordRotationStart(ctx, { users: [...INTERNAL_USERS], endsAdoption: true }, null);
+  await recordRotationStart(ctx, { users: [...INTERNAL_USERS], endsAdoption: true }, { passwordFile: null });
 }
 
 /** Runs or resumes the rotation that `beginInternalPasswordRotation` has recorded. Acquires the operation lease. */

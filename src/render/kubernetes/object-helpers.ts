@@ -93,6 +93,11 @@ export function getUsersSecretName({ name, kubernetes }: Topology): string {
   return kubernetes.usersSecret ?? getKubernetesObjectName(name, "users");
 }
 
+/** Returns the name of the Secret in which the supervisor keeps the passwords that the nodes accept. */
+export function getActivePasswordsSecretName({ name }: Topology): string {
+  return getKubernetesObjectName(name, "active-passwords");
+}
+
 /**
  * Returns the name of the Secret that `vedette up` generates for the console's Service, or null if `kubernetes.values`
  * does not enable the console or names its own Secret.

@@ -12,7 +12,7 @@ export const POD_MODULE_LIST = `${POD_INIT_SCRIPTS_DIR}/modules.txt`;
 export const POD_MODULES_DIR = "/server/modules";
 /** The ConfigMap with the configuration file. */
 export const POD_CONFIG_DIR = "/config";
-/** The directory with one password file per user. */
+/** The directory with the keys of the password Secret and the active passwords. */
 export const POD_SECRETS_DIR = "/secrets";
 /**
  * Vedette's state directory. It is persistent in the supervisor's pod. Other pods keep it only until the node

@@ -37,11 +37,15 @@ export function requirePasswordFile(topology: Topology, user: AclUser): string {
   );
 }
 
-function getRotationFile(topology: Topology, user: AclUser, which: "next" | "previous"): string {
+/** Returns the path of the file that holds a user's next or previous password during a rotation. */
+export function getRotationFile(topology: Topology, user: AclUser, which: "next" | "previous"): string {
   return `${getManagedPasswordFile(topology, user)}.${which}`;
 }
 
-const stripNewline = (text: string) => text.replace(/\r?\n$/, "");
+/** Removes one trailing newline, which is not part of a password. */
+export function stripNewline(text: string): string {
+  return text.replace(/\r?\n$/, "");
+}
 
 /**
  * Creates the next password of each user, unless it already exists.
@@ -115,8 +119,12 @@ export function previewPromotedPasswordFiles(
  * by a rotation that never started.
  */
 export function readRotationPasswords(topology: Topology): Partial<UserPasswords> {
-  const isRotating = existsSync(getStatePaths(topology).rotation);
-  if (topology.security.auth === "off" || !isRotating) return {};
+  return existsSync(getStatePaths(topology).rotation) ? readRotationPasswordFiles(topology) : {};
+}
+
+/** Returns the next or previous passwords in the state directory, whether or not it records a rotation. */
+export function readRotationPasswordFiles(topology: Topology): Partial<UserPasswords> {
+  if (topology.security.auth === "off") return {};
   const entries = ACL_USERS.flatMap((user) => {
     const text =
       readText(getRotationFile(topology, user, "next")) ??

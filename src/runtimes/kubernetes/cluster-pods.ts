@@ -6,7 +6,6 @@ import { getKubernetesObjectName } from "../../config/settings/kubernetes-settin
 import { listAllNodes, findNode, type NodeId, type Topology } from "../../config/topology.ts";
 import {
   ROLE_LABEL,
-  getUsersSecretName,
   formatLabelSelector,
   SUPERVISOR_COMPONENT,
 } from "../../render/kubernetes/object-helpers.ts";
@@ -175,22 +174,6 @@ export class ClusterPods {
     await this.api.text(`pods/${this.getPodName(id)}`, {
       method: "DELETE",
       action: `deleting the pod of ${id}`,
-    });
-  }
-
-  /**
-   * Updates the password Secret that new pods start with. `files` maps file names to their content, or to
-   * null to delete the file.
-   */
-  async updatePasswordSecret(files: Readonly<Record<string, string | null>>): Promise<void> {
-    const data = Object.entries(files).map(([name, content]) => [
-      name,
-      content === null ? null : Buffer.from(content).toString("base64"),
-    ]);
-    await this.api.text(`secrets/${getUsersSecretName(this.topology)}`, {
-      method: "PATCH",
-      body: { data: Object.fromEntries(data) as object },
-      action: `updating the password Secret of ${this.topology.name}`,
     });
   }
 

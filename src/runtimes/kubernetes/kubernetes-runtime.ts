@@ -54,12 +54,12 @@ import type {
 import type { Secrets } from "../credentials.ts";
 import { listLogFiles } from "../../state/log-files.ts";
 import { readRecordedPositions, readDesiredState } from "../host/supervisor-records.ts";
-import { previewPromotedPasswordFiles } from "../host/password-rotation-files.ts";
 import { readSecrets } from "../host/cluster-secrets.ts";
 import { writeStateDirMarker } from "../../state/state-marker.ts";
 import { KubernetesApi } from "./kubernetes-api.ts";
 import { KubernetesClusterStore } from "./kubernetes-store.ts";
 import { createPodBinaryProvider } from "./pod-binaries.ts";
+import { PasswordSecrets } from "./password-secrets.ts";
 import { createPodDiskAccess, createPodDataFileManager } from "./pod-data.ts";
 import { ClusterPods, isConnectionRefused } from "./cluster-pods.ts";
 import { formatRestartHold, isRestartHoldActive } from "../../render/node-start-env.ts";
@@ -85,10 +85,11 @@ const START_TIMEOUT_MS = 5_000;
  */
 const HOLD_TIMEOUT_MS = 3_000;
 
-/** The Kubernetes runtime, with the pods and the store that the supervisor also uses directly. */
+/** The Kubernetes runtime, with the parts that the supervisor also uses directly. */
 export interface KubernetesRuntime extends SupervisableRuntime {
   readonly store: KubernetesClusterStore;
   readonly pods: ClusterPods;
+  readonly passwordSecrets: PasswordSecrets;
 }
 
 /** The supervisor's state and the access to the nodes' pods, which the parts of the runtime share. */
@@ -119,11 +120,13 @@ export function createKubernetesRuntime(
   const data = createPodDataFileManager(pods);
   const effectiveConfig = createEffectiveConfigReader(cluster, nodes, data);
   const holds = createRestartHolds(cluster);
+  const passwordSecrets = new PasswordSecrets(topology, new KubernetesApi(namespace), store);
   return {
     isLocal: false,
     autoRestarts: "always",
     paths,
     pods,
+    passwordSecrets,
     store,
     stateDirectory: createPodStateDirectory(cluster),
     supervisor: createPodSupervisorControl(cluster),
@@ -138,7 +141,7 @@ export function createKubernetesRuntime(
     logs: createNodeLogs(cluster),
     config: createNodeConfigManager(cluster),
     effectiveConfig,
-    passwords: createPodPasswordRotator(cluster),
+    passwords: createPodPasswordRotator(cluster, passwordSecrets),
     certificates: createCertificateManager(cluster),
     binaries: createPodBinaryProvider(cluster, async (id) => pods.getImage(id)),
     backupHosts: null,
@@ -388,16 +391,18 @@ function createNodeConfigManager({
   };
 }
 
-function createPodPasswordRotator(cluster: PodCluster): PasswordRotator {
+function createPodPasswordRotator(cluster: PodCluster, secret: PasswordSecrets): PasswordRotator {
   const { topology, pods, nodes } = cluster;
   const rotator = createPasswordRotator(cluster);
   return {
     ...rotator,
+    secret,
 
-    /** Updates the Secret first, so that this pod restarts with the new passwords if it exits in between. */
+    /** Updates the Secrets first, so that this pod restarts with the new passwords if it exits in between. */
     async activateNext(users: readonly AclUser[]): Promise<void> {
-      await pods.updatePasswordSecret(previewPromotedPasswordFiles(topology, users));
+      await secret.publishNext(users);
       await rotator.activateNext(users);
+      await secret.recordChanges();
       const { passwords } = readSecrets(topology);
       if (passwords === null) return;
       // The probes of nodes and Sentinels need the password, or Kubernetes would restart them every few
@@ -409,7 +414,7 @@ function createPodPasswordRotator(cluster: PodCluster): PasswordRotator {
 
     async deletePrevious(users: readonly AclUser[]): Promise<void> {
       await rotator.deletePrevious(users);
-      await pods.updatePasswordSecret(Object.fromEntries(users.map((user) => [`${user}.previous`, null])));
+      await secret.deletePrevious(users);
     },
   };
 }

@@ -1,4 +1,4 @@
-import { cpSync, readdirSync } from "node:fs";
+import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { renderContainerNodeConf } from "../../render/compose/docker-config-files.ts";
 import {
@@ -6,7 +6,6 @@ import {
   POD_MODULE_LIST,
   POD_NODE,
   POD_CONFIG_DIR,
-  POD_SECRETS_DIR,
   POD_INIT_SCRIPTS_DIR,
   POD_STATE_DIR,
   TOPOLOGY_FILE,
@@ -24,13 +23,7 @@ import { getKubernetesObjectName } from "../../config/settings/kubernetes-settin
 import { loadUntrustedTopology } from "../../config/load-topology.ts";
 import { listAllNodes, findNode, type ClusterNode, type Topology } from "../../config/topology.ts";
 import { isIpAddress } from "../../config/names-and-addresses.ts";
-import {
-  createPrivateDir,
-  readNonEmptyText,
-  readText,
-  replaceFile,
-  replaceFileIfChanged,
-} from "../../state/state-files.ts";
+import { createPrivateDir, readNonEmptyText, readText, replaceFile } from "../../state/state-files.ts";
 import { assertStateFormatSupported } from "../../state/state-marker.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { parseSentinelOnDiskState } from "../node-records.ts";
@@ -40,11 +33,12 @@ import {
   rewriteNodeAddresses,
   withAddressComments,
 } from "../address-rewrite.ts";
-import { getManagedPasswordFile } from "../host/password-rotation-files.ts";
+import { readRotationPasswordFiles } from "../host/password-rotation-files.ts";
 import { resolvePackageFile } from "../host/package-files.ts";
 import { readSecrets } from "../host/cluster-secrets.ts";
 import { formatModuleList } from "./pod-binaries.ts";
 import { buildUpdatedWorkingConfig, buildWorkingConfigTemplate } from "../working-config.ts";
+import { copyMountedPasswordsToStateDir } from "./password-secrets.ts";
 import {
   assertPeersCompatible,
   findActiveMaster,
@@ -77,17 +71,6 @@ export async function preparePod(podName: string): Promise<void> {
   replaceFile(POD_MODULE_LIST, formatModuleList(topology));
 }
 
-/**
- * Copies the passwords from the mounted Secret to the state directory. Both use one file per user, with the
- * same names.
- */
-export function copyMountedPasswordsToStateDir(topology: Topology): void {
-  const dir = join(getManagedPasswordFile(topology, "operator"), "..");
-  createPrivateDir(dir);
-  for (const name of readdirSync(POD_SECRETS_DIR).filter((each) => !each.startsWith(".")))
-    replaceFileIfChanged(join(dir, name), readText(join(POD_SECRETS_DIR, name)) ?? "");
-}
-
 function prepareNode(topology: Topology, node: ClusterNode, peers: readonly RunningPeer[]): void {
   const unresolved = listAllNodes(topology).find(({ host }) => !isIpAddress(host));
   // Kubernetes retries a pod that fails here, and then passes it the addresses of newer Services.
@@ -97,7 +80,8 @@ function prepareNode(topology: Topology, node: ClusterNode, peers: readonly Runn
     );
   const view = toInContainerTopology(topology);
   const containerNode = findNode(view, node.id) ?? node;
-  const secrets = readSecrets(topology);
+  // Only the supervisor's pod has the rotation record. The previous passwords are mounted until they are revoked.
+  const secrets = { ...readSecrets(topology), alternatePasswords: readRotationPasswordFiles(topology) };
   const isEphemeral = !topology.kubernetes.persistence;
   // On ephemeral storage, every new Sentinel pod starts without state, and the first node may be a replica by now.
   const master =

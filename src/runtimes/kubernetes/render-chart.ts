@@ -10,7 +10,7 @@ import type { KubernetesObject } from "../../render/kubernetes/object-helpers.ts
 import { resolvePackageFile } from "../host/package-files.ts";
 
 /**
- * Renders the Helm chart for a topology with `helm template`. The result has no Secrets and no namespace, and
+ * Renders the Helm chart for a topology with `helm template`. The result has no passwords and no namespace, and
  * is in creation order. It does not become a Helm release (docs/decisions/one-helm-chart.md).
  *
  * @param apiVersions the API versions that the Kubernetes cluster serves, which select the optional objects

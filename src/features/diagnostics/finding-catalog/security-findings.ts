@@ -71,6 +71,13 @@ export const SECURITY_FINDINGS = {
     meaning: "A password rotation is in progress, so both the old and the new passwords are valid.",
     action: "Update your clients to the new password, then run `vedette rotate --commit`.",
   },
+  PASSWORD_SECRET_CHANGED: {
+    severities: ["warning"],
+    meaning:
+      "On Kubernetes, the password Secret differs from the passwords that the nodes accept, or one of its keys is missing or unusable. The cluster keeps using the old passwords, also in new pods.",
+    action:
+      "Run `vedette rotate password --from-secret` to switch to the new passwords without downtime, or restore the Secret.",
+  },
   LEGACY_ACCESS_OPEN: {
     severities: ["info", "error"],
     meaning:
