@@ -73,6 +73,9 @@ it.each<[PasswordSecretChanges, RegExp, RegExp]>([
 ])("names the password Secret and the repair for %j", (passwordSecret, message, action) => {
   const { topology, snapshot } = buildDefaultCluster();
   expect(evaluateFindings(topology, { ...snapshot, passwordSecret })).toContainEqual(
-    expect.objectContaining({ message: expect.stringMatching(message), action: expect.stringMatching(action) }),
+    expect.objectContaining({
+      message: expect.stringMatching(message),
+      action: expect.stringMatching(action),
+    }),
   );
 });
