@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { parse } from "yaml";
-import { selectCluster, overrideKubeContext } from "./kubectl-plugin.ts";
+import { assertDeployedConfigValid, selectCluster, overrideKubeContext } from "./kubectl-plugin.ts";
 
 it("selects the only cluster in a namespace, or the one named by --cluster", () => {
   expect(selectCluster(["cache"], {})).toBe("cache");
@@ -29,4 +29,11 @@ it("uses the caller's kubectl context instead of the one in the configuration fi
     name: "cache",
     kubernetes: { context: "live" },
   });
+});
+
+it("names an invalid deployed configuration as the reason why pods cannot start", () => {
+  expect(() => assertDeployedConfigValid("cache", "name: cache")).not.toThrow();
+  expect(() =>
+    assertDeployedConfigValid("cache", "name: cache\nredis: { config: { replicaof: a 1 } }"),
+  ).toThrow(/new pods cannot start: vedette\.yaml:2:.*replicaof/);
 });

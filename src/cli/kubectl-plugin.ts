@@ -4,12 +4,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
 import { describeError, UsageError, VedetteError } from "../base/errors.ts";
+import { parseTopology } from "../config/load-topology.ts";
 import {
   CLUSTER_NAME_LABEL,
   formatComponentSelector,
   SUPERVISOR_COMPONENT,
 } from "../render/kubernetes/object-helpers.ts";
-import { TOPOLOGY_FILE } from "../render/kubernetes/pod-paths.ts";
+import { POD_STATE_DIR, TOPOLOGY_FILE } from "../render/kubernetes/pod-paths.ts";
 import { readDeployedConfig } from "../runtimes/kubernetes/deployment-checks.ts";
 import { Kubectl } from "../runtimes/kubernetes/kubectl.ts";
 import type { Io } from "../terminal/io.ts";
@@ -72,6 +73,7 @@ async function withClusterConfigFile(
     throw new VedetteError(`the copy of ${TOPOLOGY_FILE} for cluster ${name} is missing from Kubernetes`, {
       next: "run `vedette up` in the directory that contains the original file",
     });
+  assertDeployedConfigValid(name, text);
   const dir = mkdtempSync(join(tmpdir(), "kubectl-vedette-"));
   try {
     const file = join(dir, TOPOLOGY_FILE);
@@ -85,6 +87,24 @@ async function withClusterConfigFile(
     return code;
   } finally {
     rmSync(dir, { recursive: true, force: true });
+  }
+}
+
+/**
+ * Throws if the cluster's stored configuration is invalid. Helm cannot check all settings, so this is a common reason
+ * why pods do not start.
+ */
+export function assertDeployedConfigValid(name: string, text: string): void {
+  try {
+    parseTopology(text, join(POD_STATE_DIR, TOPOLOGY_FILE), TOPOLOGY_FILE, "kubernetes");
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    throw new UsageError(
+      `the deployed configuration of ${name} is invalid, so its new pods cannot start: ${error.message}`,
+      {
+        next: "correct the chart value `config`, and run `helm upgrade`. If the pods do start, install the cluster's version of this plugin",
+      },
+    );
   }
 }
 

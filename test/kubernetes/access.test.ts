@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import type { CliResult } from "../support/cli.ts";
+import { runVedetteAsync, type CliResult } from "../support/cli.ts";
 import { KubernetesCluster, retryUntilResolved } from "../support/kubernetes-cluster.ts";
 
 /** Tests the read-only role, the console's Service, the exporter's isolation, and `status` without a supervisor. */
@@ -182,7 +182,7 @@ describe("a cluster that cannot start", () => {
     [
       "an invalid configuration",
       { config: { redis: { config: { replicaof: "a 1" } } } },
-      /prepare: .*replicaof/,
+      /replicaof: is managed by Vedette/,
     ],
   ])("says in `status` that the cause is %s", async (_, values, reason) => {
     onTestFinished(() => cluster.reset());
@@ -190,10 +190,9 @@ describe("a cluster that cannot start", () => {
     const small = { replica: { replicas: 0 }, sentinel: { replicas: 1 }, persistence: { enabled: false } };
     await cluster.deployChart("install", { ...small, ...values });
     await expect.poll(() => runPlugin("viewer", "status").err, POLL).toMatch(reason);
-    expect(runPlugin("administrator", "status")).toMatchObject({
-      code: 1,
-      out: "",
-      err: expect.stringMatching(/^vedette: the supervisor of cache is not running/),
-    });
+    // Unlike the plugin, the CLI has its own valid configuration file.
+    const getError = async () => (await runVedetteAsync(cluster.dir, "status")).err;
+    await expect.poll(getError, POLL).toMatch(reason);
+    expect(await getError()).toMatch(/^vedette: the supervisor of cache is not running/);
   });
 });
