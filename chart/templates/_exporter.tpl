@@ -11,16 +11,29 @@ read only its own password and the CA certificate.
     - -c
     # The password is part of the address. With REDIS_PASSWORD, the exporter would send it to any `/scrape?target=`.
     - |
-      login=
+      {{- $scheme := empty $all.tls.existingSecret | ternary "redis" "rediss" }}
+      {{- $address := printf "127.0.0.1:%s" (include "vedette.port" .) }}
       {{- if $all.auth.enabled }}
-      file=/run/exporter/active-password
-      [ -e "$file" ] || file=/run/exporter/password
-      tr -d '\r\n' <"$file" | sha256sum >/tmp/password.sha256
-      password=$(tr -d '\r\n' <"$file" | od -An -v -tx1 | tr -d ' \n' | sed 's/../%&/g')
-      login="{{ eq $all.auth.mode "acl" | ternary "exporter" "" }}:$password@"
+      read_password() {
+        { cat /run/exporter/active-password 2>/dev/null || cat /run/exporter/password; } |
+          tr -d '\r\n' | od -An -v -tx1 | tr -d ' \n' | sed 's/../%&/g'
+      }
+      trap exit TERM
+      # The exporter reads its password only at startup, so restart it after a rotation. A restart of the container
+      # would make the pod unready, and so remove the master from its Service.
+      while :; do
+        password=$(read_password)
+        REDIS_ADDR="{{ $scheme }}://{{ eq $all.auth.mode "acl" | ternary "exporter" "" }}:$password@{{ $address }}" /redis_exporter "$@" &
+        exporter=$!
+        { while sleep 15 && [ "$(read_password)" = "$password" ]; do :; done; kill "$exporter"; } >/dev/null 2>&1 &
+        wait "$exporter"
+        exit_code=$?
+        kill $! 2>/dev/null
+        [ "$(read_password)" != "$password" ] || exit "$exit_code"
+      done
+      {{- else }}
+      REDIS_ADDR={{ $scheme }}://{{ $address }} exec /redis_exporter "$@"
       {{- end }}
-      export REDIS_ADDR="redis{{ if $all.tls.existingSecret }}s{{ end }}://${login}127.0.0.1:{{ include "vedette.port" . }}"
-      exec /redis_exporter "$@"
     - exporter
   args:
     - -web.listen-address=:{{ int $all.metrics.exporterPort }}
@@ -38,17 +51,6 @@ read only its own password and the CA certificate.
   {{- end }}
   ports:
     - { name: exporter, containerPort: {{ int $all.metrics.exporterPort }}, protocol: TCP }
-  # The exporter reads its password only at startup, so this probe restarts it after a rotation.
-  livenessProbe:
-    exec:
-      command:
-        - sh
-        - -c
-        - '[ ! -e "$0" ] || [ "$(sha256sum <"$0")" = "$(cat /tmp/password.sha256)" ]'
-        - /run/exporter/active-password
-    periodSeconds: 60
-    timeoutSeconds: 30
-    failureThreshold: 1
   volumeMounts:
     - { name: exporter-tmp, mountPath: /tmp }
     {{- if or $all.auth.enabled $all.tls.existingSecret }}

@@ -282,26 +282,23 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
     expect(spawnSync("sh", ["-c", script], { encoding: "utf8" }).stdout).toBe(`${address}\n`);
   });
 
-  it("restarts the exporter only if its active password differs from the one that it started with", async () => {
+  it("restarts the exporter within its container when the active password changes", async () => {
     const objects = await renderTemplates({ metrics: { enabled: true } });
-    const { command, livenessProbe } = getTemplate(objects, "redis").spec!.containers[1]!;
     const dir = createTempDir();
-    const run = (argv: string[]) => {
-      const args = argv.map((arg) => arg.replaceAll(/\/tmp\/|\/run\/exporter\//g, `${dir}/`));
-      return spawnSync(
-        "sh",
-        args.slice(1).map((arg) => arg.replace("/redis_exporter", "true")),
-      ).status;
-    };
-    const probeWith = (activePassword: string) => {
-      writeFileSync(join(dir, "active-password"), activePassword);
-      return run(livenessProbe!.exec!.command!);
-    };
-    writeFileSync(join(dir, "password"), "first\n");
-    run(command!);
-    expect([run(livenessProbe!.exec!.command!), probeWith("first"), probeWith("second")]).toEqual([0, 0, 1]);
-    run(command!);
-    expect(probeWith("second")).toBe(0);
+    writeFileSync(join(dir, "password"), "a");
+    // The first exporter rotates the password and keeps running. The second one fails.
+    writeFileSync(
+      join(dir, "exporter"),
+      `echo "$REDIS_ADDR"; cd ${dir}; [ ! -e active-password ] || exit 3; echo b >active-password; exec sleep 60`,
+    );
+    const script = getTemplate(objects, "redis")
+      .spec!.containers[1]!.command![2]!.replaceAll("/run/exporter/", `${dir}/`)
+      .replace("/redis_exporter", `sh ${dir}/exporter`)
+      .replace("sleep 15", "sleep 0.1");
+    expect(spawnSync("sh", ["-c", script], { encoding: "utf8", timeout: 30_000 })).toMatchObject({
+      status: 3,
+      stdout: "redis://exporter:%61@127.0.0.1:6379\nredis://exporter:%62@127.0.0.1:6379\n",
+    });
   });
 
   it("restricts pod logs to the cluster's own pods, and every port to named peers", () => {
@@ -335,7 +332,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
     ]);
     expect(secret.data?.["password"]).toHaveLength(44);
     expect(findObject(upgraded, "Secret", "cache-console").data).toEqual(secret.data);
-    expect(fromUp.filter(({ kind }) => kind === "Secret")).toEqual([]);
+    expect(fromUp.filter(({ kind, data }) => kind === "Secret" && data !== undefined)).toEqual([]);
     expect(JSON.stringify(getTemplate(fromUp, "supervisor"))).toContain('"secretName":"cache-console"');
   });
 

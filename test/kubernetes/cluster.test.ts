@@ -159,11 +159,10 @@ describe("cluster on Kubernetes", () => {
     expect(await cluster.vedette("drill", "kill", "--yes")).toContain("1 of 1 drill passed");
     expect(await countImmediateFailovers()).toBeGreaterThan(before);
 
-    // The liveness probe restarts the exporter, which then reads its new password.
+    // The exporter connects for each scrape, so it needs its new password.
     await retryUntilResolved(async () => {
-      const path = '.status.containerStatuses[?(@.name=="exporter")].restartCount';
-      expect(await cluster.getField("pod/cache-redis-1", path)).not.toBe("0");
-      expect(await fetchMetrics("redis-1", 9121)).toMatch(/^redis_up 1$/m);
+      for (const node of ["redis-0", "redis-1", "redis-2"])
+        expect(await fetchMetrics(node, 9121)).toMatch(/^redis_up 1$/m);
     });
   });
 

@@ -42,7 +42,7 @@ export async function renderDeployableObjects(topology: Topology): Promise<Kuber
   return objects;
 }
 
-/** Renders the manifest of all objects except the Secrets with passwords and certificates, for users who apply it themselves. */
+/** Renders the manifest of all objects without passwords or certificates, for users who apply it themselves. */
 export async function renderClusterManifest(topology: Topology): Promise<string> {
   return formatManifest(await renderChart(topology, Object.keys(PROMETHEUS_OPERATOR_RESOURCES)));
 }
