@@ -56,7 +56,8 @@ can_be_promoted() {
 # A replica then waits until the Sentinels know that. If they have promoted it in the meantime, it continues as a master.
 # A master keeps serving until it has a successor, which may be a pod that is being replaced, and then switches over.
 leave_cluster() {
-  [ "$(printf '%s\n' "$REDIS_NODES" | grep -c .)" -gt 1 ] || return 0
+  # A single node has no replica to wait for, but a scale-up may have added one since this pod started.
+  [ "$(printf '%s\n' "$REDIS_NODES" | grep -c .)" -gt 1 ] || { switch_over; return; }
   true >"$leaving_file"
   leaving_since=$(date +%s) majority_seen_at=0 is_withdrawn='' is_wait_logged=''
   while :; do
