@@ -1,4 +1,5 @@
 import type * as z from "zod";
+import { VedetteError } from "../base/errors.ts";
 import type { HistoryEvent } from "./history-file.ts";
 import type { OperationKind, RunningOperationStatus } from "../cluster/snapshot.ts";
 
@@ -43,9 +44,18 @@ export interface StateRecord<T> {
   critical?: { description: string; next: string };
 }
 
+/** No reachable host has a blob, and an unreachable or excluded host may have it. */
+export class BlobUnreachableError extends VedetteError {}
+
+/** A rejection handler that returns false for a `BlobUnreachableError`, and rethrows any other error. */
+export function ignoreUnreachableBlob(error: unknown): false {
+  if (error instanceof BlobUnreachableError) return false;
+  throw error;
+}
+
 /**
  * Binary data that is too large for a state record and may contain user data, such as the writes lost in a
- * failover.
+ * failover. On plain hosts, `exists`, `read` and `delete` can throw a `BlobUnreachableError`.
  */
 export interface StoredBlob {
   exists(): Promise<boolean>;

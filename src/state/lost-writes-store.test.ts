@@ -1,8 +1,10 @@
 import { Readable } from "node:stream";
 import { expect, it } from "vitest";
-import { createMemoryStore } from "../../test/support/memory-store.ts";
-import type { ClusterStore } from "./cluster-store.ts";
+import { createMemoryStore, createStoreWithUnreachableBlobs } from "../../test/support/memory-store.ts";
+import { BlobUnreachableError, type ClusterStore } from "./cluster-store.ts";
 import {
+  deleteLostWritesEntry,
+  isDivergenceHandled,
   saveLostWrites,
   markDivergenceHandled,
   getSavedReplicationStreamBlob,
@@ -49,4 +51,20 @@ it("keeps an old master's stream until its divergence point is marked as handled
   expect(await getSavedReplicationStreamBlob(store, divergence).exists()).toBe(true);
   await markDivergenceHandled(store, divergence);
   expect(await getSavedReplicationStreamBlob(store, divergence).exists()).toBe(false);
+});
+
+it("keeps an entry while its commands may be on an unreachable host, unless it has no commands", async () => {
+  const id = "20260101-000000-a";
+  const store = createStoreWithUnreachableBlobs(new Map([[`lost-writes/${id}`, {}]]));
+  await expect(deleteLostWritesEntry(store, { id, commands: 1 })).rejects.toThrow(BlobUnreachableError);
+  expect(await store.listRecords("lost-writes")).toEqual([id]);
+  await deleteLostWritesEntry(store, { id, commands: null });
+  expect(await store.listRecords("lost-writes")).toEqual([]);
+});
+
+it("marks a divergence point as handled while a host is unreachable", async () => {
+  const store = createStoreWithUnreachableBlobs();
+  const divergence = { epoch: 1, from: "a" } as DivergencePoint;
+  await markDivergenceHandled(store, divergence);
+  expect(await isDivergenceHandled(store, divergence)).toBe(true);
 });

@@ -1,7 +1,12 @@
 import * as z from "zod";
 import type { UnreadableLostWrites } from "../cluster/maintenance-status.ts";
 import { describeError } from "../base/errors.ts";
-import type { ClusterStore, StateRecord, StoredBlob } from "./cluster-store.ts";
+import {
+  ignoreUnreachableBlob,
+  type ClusterStore,
+  type StateRecord,
+  type StoredBlob,
+} from "./cluster-store.ts";
 
 /**
  * Two offset checkpoints of a master that enclose a position in its replication stream. `bytes` is the AOF
@@ -211,11 +216,19 @@ export async function readKeyDigests(store: ClusterStore, entry: LostWritesRef):
   return (await store.read(getKeyDigestsRecord(entry))) ?? {};
 }
 
-/** Deletes a lost-writes entry with its key digests and saved commands. */
-export async function deleteLostWritesEntry(store: ClusterStore, entry: LostWritesRef): Promise<void> {
+/**
+ * Deletes a lost-writes entry with its key digests and saved commands.
+ * @throws {BlobUnreachableError} if an unreachable host may have the commands; the entry then remains
+ */
+export async function deleteLostWritesEntry(
+  store: ClusterStore,
+  entry: Pick<LostWrites, "id" | "commands">,
+): Promise<void> {
+  // Delete the commands first, because nothing would refer to them without the entry.
+  const deletion = getLostCommandsBlob(store, entry).delete();
+  await (entry.commands === null ? deletion.catch(ignoreUnreachableBlob) : deletion);
   await store.write(getEntryRecord(entry), null);
   await store.write(getKeyDigestsRecord(entry), null);
-  await getLostCommandsBlob(store, entry).delete();
 }
 
 /** Returns the blob with an entry's commands. They are in AOF format, which `redis-cli --pipe` accepts. */
@@ -239,8 +252,8 @@ export async function markDivergenceHandled(store: ClusterStore, divergence: Div
     [...new Set(handled).add(getDivergenceKey(divergence))].slice(-MAX_DIVERGENCE_POINTS),
   );
   // Delete the stream last. A retry that found no stream would overwrite the saved entry with one that says
-  // nothing was saved.
-  await getSavedReplicationStreamBlob(store, divergence).delete();
+  // nothing was saved. Most failovers have no stream, so an unreachable host must not fail the collection.
+  await getSavedReplicationStreamBlob(store, divergence).delete().catch(ignoreUnreachableBlob);
 }
 
 /**

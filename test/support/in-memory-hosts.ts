@@ -1,10 +1,12 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { onTestFinished } from "vitest";
 import { systemClock, type Clock } from "../../src/base/clock.ts";
 import type { VedetteError } from "../../src/base/errors.ts";
 import type { Topology } from "../../src/config/topology.ts";
+import { FileClusterStore } from "../../src/runtimes/host/file-store.ts";
 import type { AgentApi } from "../../src/runtimes/linux-hosts/agent-api.ts";
 import { AgentLocks } from "../../src/runtimes/linux-hosts/agent-locks.ts";
 import { HostUnreachableError } from "../../src/runtimes/linux-hosts/agent-transport.ts";
@@ -15,7 +17,7 @@ import { getStatePaths, type StatePaths } from "../../src/state/state-paths.ts";
 import { parseTestTopology } from "./topology-text.ts";
 
 /**
- * The locks and state replicas of the hosts `a`, `b` and `c` in one process, with a network that a test can
+ * The locks, state replicas and blobs of the hosts `a`, `b` and `c` in one process, with a network that a test can
  * partition and a clock that it can advance. Create it inside a test.
  */
 export class InMemoryHosts {
@@ -78,12 +80,21 @@ export class InMemoryHosts {
     return { ...this.topology, localHost: name, stateDir: join(this.dir, name) };
   }
 
+  private getBlobs(hostName: string): AgentApi["blobs"] {
+    const store = new FileClusterStore(this.getTopology(hostName), this.getPaths(hostName), this.clock);
+    return {
+      exists: (name) => store.getBlob(name).exists(),
+      read: async (name) => Readable.from(store.getBlob(name).read()),
+      delete: (name) => store.getBlob(name).delete(),
+    };
+  }
+
   private openGroup(from: string, excluded: readonly string[] = []): HostGroup {
     const connect = (to: string) => {
-      const getPart = (_: object, part: "locks" | "replica") => {
+      const getPart = (_: object, part: "locks" | "replica" | "blobs") => {
         if (from !== to && (this.isolated.has(from) || this.isolated.has(to)))
           return new Proxy({}, { get: () => () => Promise.reject(new HostUnreachableError(to, "cut off")) });
-        return this.getAgent(to)[part];
+        return part === "blobs" ? this.getBlobs(to) : this.getAgent(to)[part];
       };
       return { createProxy: () => new Proxy({}, { get: getPart }) as AgentApi };
     };

@@ -1,7 +1,7 @@
 import { basename, dirname } from "node:path/posix";
 import { buffer } from "node:stream/consumers";
 import type { HistoryEvent } from "../../src/state/history-file.ts";
-import type { ClusterStore, StateRecord } from "../../src/state/cluster-store.ts";
+import { BlobUnreachableError, type ClusterStore, type StateRecord } from "../../src/state/cluster-store.ts";
 import { createFakeLease } from "./fake-lease.ts";
 
 /**
@@ -49,4 +49,15 @@ export function createMemoryStore(
     ...overrides,
   };
   return store;
+}
+
+const throwBlobUnreachable = (): never => {
+  throw new BlobUnreachableError("the blob may be on an unreachable host");
+};
+
+/** Creates an in-memory store in which every blob may be on an unreachable host. */
+export function createStoreWithUnreachableBlobs(records?: Map<string, unknown>): ClusterStore {
+  const reject = async () => throwBlobUnreachable();
+  const blob = { exists: reject, read: throwBlobUnreachable, write: async () => {}, delete: reject };
+  return createMemoryStore({ getBlob: () => blob }, records);
 }

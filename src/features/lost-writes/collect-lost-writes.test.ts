@@ -1,10 +1,24 @@
-import { expect, it, onTestFinished } from "vitest";
+import { Readable } from "node:stream";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { FakeRedis } from "../../../test/support/fake-redis.ts";
+import { createStoreWithUnreachableBlobs } from "../../../test/support/memory-store.ts";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import type { Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
-import type { DivergencePoint } from "../../state/lost-writes-store.ts";
-import { diagnoseMasterReplacement } from "./collect-lost-writes.ts";
+import { BlobUnreachableError } from "../../state/cluster-store.ts";
+import {
+  isDivergenceHandled,
+  readLostWrites,
+  saveLostWrites,
+  type DivergencePoint,
+} from "../../state/lost-writes-store.ts";
+import { collectLostWrites, diagnoseMasterReplacement } from "./collect-lost-writes.ts";
+import { findUnreplicatedTails, type UnreplicatedTail } from "./unreplicated-tail.ts";
+
+vi.mock("../../engine/observe-cluster.ts");
+vi.mock("./unreplicated-tail.ts");
 
 /** When the old master was last observed before the failover (Unix ms). */
 const OBSERVED_AT = 100_100;
@@ -33,4 +47,54 @@ it.each([800, 3_000])(
 
 it("reports a stall if the master has not restarted", async () => {
   expect(await diagnoseCause(OBSERVED_AT - 2_000)).toBe("the master stopped responding to the Sentinels");
+});
+
+describe("while a host is unreachable", () => {
+  const divergence = {
+    epoch: 1,
+    from: "redis-master",
+    to: "redis-slave-1",
+    at: OBSERVED_AT,
+    aofPosition: null,
+    checkpoints: null,
+    lastSharedCommands: [],
+    minLostChanges: 1,
+  } as unknown as DivergencePoint;
+
+  /** Returns the context of a cluster whose old master has preserved these files. */
+  async function createContext(files: UnreplicatedTail["files"]): Promise<Context> {
+    const server = await FakeRedis.start(() => []);
+    onTestFinished(() => server.stop());
+    const { topology, snapshot } = buildDefaultCluster();
+    vi.mocked(observeCluster).mockResolvedValue(snapshot);
+    const node = { ...topology.redis.nodes[0], connectAddress: server.address };
+    vi.mocked(findUnreplicatedTails).mockResolvedValue([
+      { node, divergence, files, preservedNames: [], prefix: "1.", didFullResync: true },
+    ]);
+    const runtime = {
+      store: createStoreWithUnreachableBlobs(),
+      data: { read: async () => Readable.from([]) },
+    };
+    return { topology, runtime, access: NO_CREDENTIALS, clock: { now: () => NOW } } as unknown as Context;
+  }
+
+  const MANIFEST = { name: "appendonly.aof.manifest", bytes: 0, modifiedAtMs: 0 };
+
+  it("does not report the writes of a master without AOF files as unrecoverable", async () => {
+    const ctx = await createContext([]);
+    await expect(collectLostWrites(ctx, "test")).rejects.toThrow(BlobUnreachableError);
+    expect(await readLostWrites(ctx.runtime.store)).toEqual([]);
+    expect(await isDivergenceHandled(ctx.runtime.store, divergence)).toBe(false);
+  });
+
+  it("collects from preserved AOF files, and keeps an expired entry that it cannot delete", async () => {
+    const ctx = await createContext([MANIFEST]);
+    const { store } = ctx.runtime;
+    await collectLostWrites(ctx, "test");
+    const [entry] = await readLostWrites(store);
+    expect(entry).toMatchObject({ node: "redis-master", epoch: 1 });
+    await saveLostWrites(store, { ...entry!, commands: 1, at: NOW - ctx.topology.lostWrites.keepMs - 1 });
+    await collectLostWrites(ctx, "test");
+    expect(await readLostWrites(store)).toMatchObject([{ commands: 1 }]);
+  });
 });

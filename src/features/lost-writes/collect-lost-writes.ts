@@ -13,6 +13,7 @@ import { parseLatencyLatest, parseSlowlog } from "../../redis/diagnostic-replies
 import { getPersistenceInfo, parseInfo, getServerInfo } from "../../redis/info.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 import { getTaskHardLinkDir } from "../../runtimes/node-data.ts";
+import { ignoreUnreachableBlob } from "../../state/cluster-store.ts";
 import {
   formatLostWritesId,
   getLostCommandsBlob,
@@ -168,7 +169,9 @@ async function locateUnreplicatedWrites(
   tail: UnreplicatedTail,
 ): Promise<{ increments: IncrementalAofFile[]; position: AofDivergencePosition | null }> {
   const stream = getSavedReplicationStreamBlob(ctx.runtime.store, tail.divergence);
-  if (await stream.exists()) {
+  // A preserved AOF has the same writes as a stream. Otherwise, wait for an unreachable host that may have the stream.
+  const hasAof = tail.node.appendOnly && tail.files.length > 0;
+  if (await (hasAof ? stream.exists().catch(ignoreUnreachableBlob) : stream.exists())) {
     const read = async () => stream.read();
     return { increments: [{ bytes: 0, read }], position: { fileIndex: 0, byteOffset: 0, db: 0 } };
   }
@@ -310,13 +313,17 @@ async function readSuccessorKeyStates(
   }
 }
 
-/** Deletes entries older than the retention period, and the oldest entries that exceed the size limit. */
+/**
+ * Deletes entries older than the retention period, and the oldest entries that exceed the size limit. An entry on an
+ * unreachable host remains until a later call.
+ */
 async function pruneLostWrites({ topology, runtime: { store }, clock }: Context): Promise<void> {
   const { maxBytes, keepMs } = topology.lostWrites;
   let bytes = 0;
   for (const entry of (await readLostWrites(store)).toReversed()) {
     bytes += entry.bytes;
-    if (bytes > maxBytes || entry.at < clock.now() - keepMs) await deleteLostWritesEntry(store, entry);
+    if (bytes > maxBytes || entry.at < clock.now() - keepMs)
+      await deleteLostWritesEntry(store, entry).catch(ignoreUnreachableBlob);
   }
 }
 

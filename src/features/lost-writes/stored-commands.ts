@@ -30,12 +30,9 @@ export async function assertLostWritesStored(
   { id }: Pick<LostWrites, "id">,
 ): Promise<void> {
   if (await getLostCommandsBlob(store, { id }).exists()) return;
-  throw new VedetteError(
-    `reading the lost writes ${id}: the saved writes no longer exist, or the host that has them is unreachable`,
-    {
-      next: `if \`vedette status\` still reports them and no host is unreachable, run \`vedette lost-writes ${id} --delete\``,
-    },
-  );
+  throw new VedetteError(`reading the lost writes ${id}: the saved writes no longer exist`, {
+    next: `if \`vedette status\` still reports them, run \`vedette lost-writes ${id} --delete\``,
+  });
 }
 
 /**

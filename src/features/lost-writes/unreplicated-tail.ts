@@ -1,4 +1,5 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
+import { ignoreUnreachableBlob } from "../../state/cluster-store.ts";
 import {
   isDivergenceSearchPending,
   isDivergenceHandled,
@@ -45,6 +46,8 @@ export function hasFullyResynced(
 /**
  * Finds the unreplicated tails that are ready to be collected: the node is up and has rejoined, so its
  * preserved data is final.
+ *
+ * @throws {BlobUnreachableError} if an unreachable host may have the last writes of a node without AOF
  */
 export async function findUnreplicatedTails(ctx: Context, snapshot: Snapshot): Promise<UnreplicatedTail[]> {
   const divergences = await readDivergencePoints(ctx.runtime.store);
@@ -106,8 +109,12 @@ async function hasUnreportedMemoryWrites(
   divergence: DivergencePoint,
 ): Promise<boolean> {
   if (await isDivergenceHandled(store, divergence)) return false;
+  const hasStream = getSavedReplicationStreamBlob(store, divergence).exists();
+  // These nodes normally have no stream, so an unreachable host must not block the collection of other failovers.
+  // The divergence point stays unhandled, and a later call checks it again.
+  const canSkip = node.appendOnly || divergence.didFullResync === false;
   return (
-    (await getSavedReplicationStreamBlob(store, divergence).exists()) ||
+    (await (canSkip ? hasStream.catch(ignoreUnreachableBlob) : hasStream)) ||
     (!node.appendOnly && divergence.minLostChanges > 0)
   );
 }

@@ -4,14 +4,15 @@ import type { Clock } from "../../base/clock.ts";
 import { tryOrNull, VedetteError } from "../../base/errors.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import type { Topology } from "../../config/topology.ts";
-import type {
-  ExclusiveTask,
-  HistoryReader,
-  Lease,
-  LeaseWaitOptions,
-  Lock,
-  StateRecord,
-  StoredBlob,
+import {
+  BlobUnreachableError,
+  type ExclusiveTask,
+  type HistoryReader,
+  type Lease,
+  type LeaseWaitOptions,
+  type Lock,
+  type StateRecord,
+  type StoredBlob,
 } from "../../state/cluster-store.ts";
 import type { LockRecord } from "../../state/file-locks.ts";
 import type { HistoryEvent } from "../../state/history-file.ts";
@@ -24,7 +25,7 @@ import {
   WAIT_NOTICE_DELAY_MS,
 } from "../host/file-store.ts";
 import { LOCK_TTL_MS } from "./agent-locks.ts";
-import type { HostGroup } from "./host-group.ts";
+import type { HostAgent, HostGroup } from "./host-group.ts";
 import { HostsLock, type HostsLockTarget } from "./hosts-lock.ts";
 
 /** The directories in the state directory whose files all hosts need. */
@@ -43,7 +44,7 @@ export class LockHeldError extends VedetteError {}
  * which replicates it (see `StateReplica`).
  */
 export class HostsClusterStore extends FileClusterStore {
-  /** @param onLockLost must stop this process's work; every operation can be interrupted at any point */
+  /** @param onLockLost must stop this process's work; an operation must be recoverable after an exit at any point */
   constructor(
     topology: Topology,
     paths: StatePaths,
@@ -107,28 +108,45 @@ export class HostsClusterStore extends FileClusterStore {
   /** A blob is too large to replicate. It stays on the host that wrote it, and the others read it from there. */
   override getBlob(name: string): StoredBlob {
     const local = super.getBlob(name);
-    const { group } = this;
-    const listHolders = async () => {
+    const { group, topology } = this;
+    const findPeerCopies = async () => {
       const results = await group.observe((api) => api.blobs.exists(name), group.peers);
-      return results.flatMap((result) =>
-        "value" in result && result.value ? [group.get(result.hostName)] : [],
+      const replies = results.filter((result) => "value" in result);
+      const checked = [group.local.name, ...replies.map(({ hostName }) => hostName)];
+      return {
+        holders: replies.filter(({ value }) => value).map(({ hostName }) => group.get(hostName)),
+        unchecked: topology.hosts.map((host) => host.name).filter((each) => !checked.includes(each)),
+      };
+    };
+    /** Returns the other hosts that have the blob. Throws if only an unreachable host can have it. */
+    const listHolders = async (hasLocalCopy: boolean) => {
+      const { holders, unchecked } = await findPeerCopies();
+      if (hasLocalCopy || holders.length > 0 || unchecked.length === 0) return holders;
+      throw new BlobUnreachableError(
+        `looking for ${name}: it may be on host ${unchecked.join(" or ")}, which is unreachable or excluded`,
+        {
+          next: "bring the host back; if it is lost for good, remove it from vedette.yaml and run `vedette up`",
+        },
       );
     };
+    const deleteOn = async (holders: readonly HostAgent[]) =>
+      void (await Promise.all(holders.map((host) => host.callQuickly((api) => api.blobs.delete(name)))));
     return {
-      exists: async () => (await local.exists()) || (await listHolders()).length > 0,
+      exists: async () => (await local.exists()) || (await listHolders(false)).length > 0,
       async *read() {
-        const [peer] = (await local.exists()) ? [] : await listHolders();
+        const [peer] = (await local.exists()) ? [] : await listHolders(false);
         yield* peer === undefined ? local.read() : await peer.api.blobs.read(name);
       },
       write: async (chunks, options) => {
         // Delete only the copies that this one replaces. Concurrent writers would otherwise delete each other's.
-        const outdated = await listHolders();
+        const { holders: outdated } = await findPeerCopies();
         await local.write(chunks, options);
-        await group.observe((api) => api.blobs.delete(name), outdated);
+        await deleteOn(outdated);
       },
       delete: async () => {
+        const hadLocalCopy = await local.exists();
         await local.delete();
-        await group.observe((api) => api.blobs.delete(name), group.peers);
+        await deleteOn(await listHolders(hadLocalCopy));
       },
     };
   }
