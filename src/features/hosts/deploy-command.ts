@@ -1,5 +1,6 @@
 import { UsageError } from "../../base/errors.ts";
 import { APPLY_BY_RESTART_ADVICE } from "../../config/drift-advice.ts";
+import { createImpactConfirmationPrompt } from "../../engine/operation.ts";
 import { confirmAction, printJson } from "../../terminal/io.ts";
 import { parseRestartRequest } from "../lifecycle/restart-command.ts";
 import { runOnHost } from "./forward-command.ts";
@@ -20,6 +21,7 @@ import {
   removeLeftovers,
   validateOnHost,
 } from "./provision.ts";
+import { getS3CredentialsWarning, listSettingChanges } from "./setting-changes.ts";
 import type { SshSession } from "./ssh-session.ts";
 import {
   confirmHostRemoval,
@@ -60,6 +62,8 @@ export async function runDeployingCommand(
   return withProvisioningLock(topology.name, connected, report, async (assertLocked) => {
     const preflight = await requirePreflight(invocation, connected, [], mayChangeHosts);
     const removal = await planHostRemoval(invocation, preflight);
+    for (const change of listSettingChanges(preflight.deployment, preflight.hosts)) report(change);
+    if (!(await confirmS3Credentials(invocation, preflight))) return 1;
     if (!(await confirmHostRemoval(invocation, removal))) return 1;
     const session = selectSession(preflight);
     const mustStop = preflight.restartOnlyChanges.length > 0;
@@ -148,6 +152,18 @@ function selectSession({ hosts }: Preflight): SshSession {
   return host.session;
 }
 
+/** Returns true without asking if the hosts keep their S3 credentials. */
+async function confirmS3Credentials(
+  { io, options, topology }: WorkstationInvocation,
+  { deployment, hosts }: Preflight,
+): Promise<boolean> {
+  const warning = getS3CredentialsWarning(deployment, hosts);
+  const question = createImpactConfirmationPrompt(warning === null ? [] : [warning], "Continue?");
+  if (question === null) return true;
+  if (options.yes === true && options.json !== true) io.log(`warning: ${warning}`);
+  return confirmAction(io, options.yes === true, question, topology.name);
+}
+
 function confirmFullRestart(
   { io, options, topology }: WorkstationInvocation,
   preflight: Preflight,
@@ -170,8 +186,12 @@ async function showPlan(
   if (hosts.every(({ changes }) => changes.length === 0))
     return runOnHost(invocation, selectSession(preflight), argv);
   const { restartOnlyChanges } = preflight;
-  const { steps: removalSteps, costs } = await planHostRemoval(invocation, preflight);
+  const { steps: removalSteps, costs: removalCosts } = await planHostRemoval(invocation, preflight);
+  const settingChanges = listSettingChanges(preflight.deployment, preflight.hosts);
+  const s3Warning = getS3CredentialsWarning(preflight.deployment, preflight.hosts);
+  const costs = s3Warning === null ? removalCosts : [...removalCosts, s3Warning];
   const output = [
+    ...settingChanges,
     ...(restartOnlyChanges.length > 0 ? [`stop all nodes, to apply: ${restartOnlyChanges.join(", ")}`] : []),
     ...removalSteps,
     ...costs.map((cost) => `warning: ${cost}`),
@@ -180,7 +200,7 @@ async function showPlan(
     ),
     "All checks passed. The steps for the nodes are planned after these changes.",
   ].join("\n");
-  const plan = { hosts, restartOnlyChanges, removalSteps, costs, output };
+  const plan = { hosts, settingChanges, restartOnlyChanges, removalSteps, costs, output };
   if (options.json === true) printJson(io, { schema: 1, cluster: topology.name, ...plan });
   else io.out(output);
   return 0;
