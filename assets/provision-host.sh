@@ -94,6 +94,12 @@ print_package() {
   for command in "$@"; do ! has_command "$command" || echo "package $package"; done
 }
 
+# print_used_unit UNIT: prints the unit if it runs or starts at boot.
+print_used_unit() {
+  ! systemctl show --property ActiveState --property UnitFileState "$1" 2>/dev/null |
+    grep -qxE 'ActiveState=(active|activating|reloading)|UnitFileState=enabled' || echo "used-unit $1"
+}
+
 print_group() { ! getent group "$1" >/dev/null || echo "group $1"; }
 
 # print_redis [DIRECTORY]: prints the version of the Redis in DIRECTORY or on PATH, or else the one that apt offers.

@@ -21,6 +21,8 @@ export interface HostFacts {
   userShell: string | null;
   /** The needed packages that are installed. */
   packages: string[];
+  /** The units that have the name of a needed package's unit, and that run or start at boot. */
+  usedUnits: string[];
   /** The names of the directories in /opt/vedette. */
   builds: string[];
   /** The Vedette that was installed from the .deb or the archive, with the path of its Node.js. */
@@ -74,9 +76,10 @@ export async function readHostFacts(session: SshSession, topology: Topology): Pr
     formatCall("print_redis", topology.binaries ?? ""),
     ...(topology.logs.group === null ? [] : [formatCall("print_group", topology.logs.group)]),
     ...directories.map((path) => formatCall("print_directory", path)),
-    ...listHostPackages(topology, name).map((each) =>
+    ...listHostPackages(topology, name).flatMap((each) => [
       formatCall("print_package", each.name, ...each.commands),
-    ),
+      ...each.units.map((unit) => formatCall("print_used_unit", unit)),
+    ]),
     "true",
   ]);
   return parseHostFacts(output, sentAt, Date.now());
@@ -101,6 +104,7 @@ export function parseHostFacts(output: string, sentAt: number, receivedAt: numbe
     groups: listValues("group"),
     userShell: getValue("user-shell"),
     packages: listValues("package"),
+    usedUnits: listValues("used-unit"),
     builds: listValues("build"),
     release: release === undefined ? null : { version: release[0] ?? "", node: release.slice(1).join(" ") },
     redis: { installed: getValue("redis-installed"), offered: getValue("redis-offered") },

@@ -52,6 +52,18 @@ describe.runIf(process.platform === "linux")("provision-host.sh", () => {
     expect([create("data"), create("own/data"), create("own/sub/data")]).toEqual(["chown\n", "", ""]);
   });
 
+  it.each([
+    ["active", "disabled", ["haproxy.service"]],
+    ["inactive", "enabled", ["haproxy.service"]],
+    ["inactive", "masked", []],
+    ["inactive", "", []],
+  ])("reports whether a unit in the states %j and %j is used", (activeState, fileState, expected) => {
+    const systemctl = `systemctl() { echo ActiveState=${activeState}; echo UnitFileState=${fileState}; }`;
+    expect(parseHostFacts(runScript(systemctl, "print_used_unit haproxy.service"), 0, 0).usedUnits).toEqual(
+      expected,
+    );
+  });
+
   it("prunes an unused build, but no other directory next to it", () => {
     const dir = createTree({ "v1/dist/agent.js": "", "redis/redis-server": "" });
     runScript(`builds_dir=${dir}`, "is_build_used() { false; }", "prune_builds");

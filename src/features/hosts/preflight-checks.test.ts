@@ -52,6 +52,7 @@ describe("checkHost", () => {
       "another cluster with its own resources",
       ["resource cart port 7000", "resource cart state /var/lib/vedette/shop2"],
     ],
+    ["a running unit of an installed package", ["package redis-server", "used-unit redis-server.service"]],
     ["an empty mount point", ["directory root empty 4000000 /var/lib/vedette/shop"]],
   ])("accepts %s", (_, lines) => {
     expect(check(createHostFacts(...lines))).toEqual([]);
@@ -63,6 +64,7 @@ describe("checkHost", () => {
       "ubuntu 22.04 offers Redis 6.0.16, but 7.0 or later is required",
     ],
     [["user-shell /bin/bash"], "the existing user `vedette` can log in"],
+    [["used-unit redis-server.service"], "installing the package redis-server would stop and mask it"],
     [["redis-installed 6.2.1"], "debian 12 has Redis 6.2.1"],
     [["listener *:26379 - java"], "port 26379, which redis-sentinel-a needs, is in use by java"],
     [["listener *:6379 vedette-redis@myshop.service redis-server"], "is in use by another Redis"],

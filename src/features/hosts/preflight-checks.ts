@@ -79,6 +79,12 @@ function* checkSystem(topology: Topology, { name, facts }: InspectedHost): Gener
       `${system} is not supported: it has no apt to install ${packages.map((each) => each.name).join(", ")}`,
       `${supported}, or install these programs yourself`,
     ];
+  for (const { name: packageName, units } of packages)
+    for (const unit of units.filter((each) => facts.usedUnits.includes(each)))
+      yield [
+        `${unit} runs or starts at boot, and installing the package ${packageName} would stop and mask it`,
+        "rename that unit, or link its programs into /usr/local/bin, so that the package is not needed",
+      ];
   const version = redis.installed ?? redis.offered;
   if (topology.binaries !== null && redis.installed === null)
     yield [
