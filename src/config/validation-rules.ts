@@ -36,6 +36,7 @@ const RUNTIME_RULES: Record<RuntimeKind, ValidationRule[]> = {
     hosts.checkHostAddresses,
     hosts.checkNoSingleHostSettings,
     hosts.checkAgentPort,
+    hosts.checkNoGlobInHostPaths,
   ],
 };
 

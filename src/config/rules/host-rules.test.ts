@@ -67,6 +67,8 @@ describe("the rules for hosts", () => {
     ["passwordEnv", `${HOSTS}security: { passwordEnv: X }`, /security.passwordEnv: does not apply/],
     ["no authentication", `${HOSTS}security: off`, /^vedette.yaml:2:11 security: exposes the nodes/],
     ["a relative stateDir", `${HOSTS}stateDir: .vedette`, /^vedette.yaml:2:11 stateDir: must be absolute/],
+    ["a glob in stateDir", `${HOSTS}stateDir: /srv/disk[1]`, /stateDir: must not contain/],
+    ["a glob in dataDir", `${HOSTS}redis: { dataDir: "/srv/*" }`, /redis.dataDir: must not contain/],
     [
       "a relative dataDir of a node",
       `${HOSTS}redis: { nodes: { redis-a: { dataDir: d } } }`,

@@ -11,6 +11,8 @@ const MIN_HOSTS = 3;
 /** Matches a data node's ID that looks like the ID of a Sentinel or an auxiliary service. */
 const RESERVED_NODE_ID = new RegExp(`^redis-(?:sentinel|${AUX_SERVICE_KINDS.join("|")})(?:-|$)`);
 
+const GLOB_CHARACTER = /[*?[\\]/;
+
 /** Reports an error if the file lists hosts but selects another runtime, which would ignore them. */
 export const checkHostsAreUsed: ValidationRule = ({ runtime }, { problems }) => {
   if (!["hosts", "runtime"].every((key) => problems.positions.keys.has(key))) return;
@@ -111,4 +113,18 @@ export const checkAgentPort: ValidationRule = (topology, { problems }) => {
   const details = { found, hint: "set agentPort to a free port" };
   if (found > 65_535) problems.error(key, "gives the agent a port above the maximum of 65535", details);
   else if (other !== undefined) problems.error(key, `gives the agent the same port as ${other}`, details);
+};
+
+/**
+ * Reports an error for a glob character in a state or data directory. The removal of a host passes these paths to
+ * `find -path`, which would then not match the data that it must keep.
+ */
+export const checkNoGlobInHostPaths: ValidationRule = ({ stateDir, redis }, { problems }) => {
+  const report = (key: string, found: string) =>
+    problems.error(key, "must not contain *, ?, [ or a backslash", { found, hint: "use another directory" });
+  if (GLOB_CHARACTER.test(stateDir)) return report("stateDir", stateDir);
+  const node = redis.nodes.find(({ dataDir }) => GLOB_CHARACTER.test(dataDir));
+  if (node === undefined) return;
+  const nodeKey = getNodeSettingKey(node, "dataDir");
+  report(problems.positions.keys.has(nodeKey) ? nodeKey : "redis.dataDir", node.dataDir);
 };
