@@ -1,15 +1,14 @@
-import { createWriteStream, mkdtempSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { createWriteStream, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import type { NodeId } from "../../config/topology.ts";
+import { MirrorDirectory } from "../logs/log-mirrors.ts";
 import type { RemoteLogFile } from "./agent-api.ts";
 import type { HostAgent } from "./host-group.ts";
 
 /** Mirrors the log files of other hosts to temporary files for log readers. They are deleted when this process exits. */
 export class RemoteLogMirrors {
-  private dir: string | null = null;
+  private readonly dir = new MirrorDirectory();
   /** The latest update of each log. Updates run in sequence, so that none appends the same bytes twice. */
   private readonly updates = new Map<string, Promise<string[]>>();
 
@@ -36,7 +35,7 @@ export class RemoteLogMirrors {
       chunks.unshift(start === 0 ? content : content.subarray(content.indexOf("\n") + 1)); // omit a partial line
       remainingBytes -= bytes;
     }
-    const file = join(this.getTempDir(), `${host.name}.${id}.tail`);
+    const file = this.dir.getPath(`${host.name}.${id}.tail`);
     writeFileSync(file, Buffer.concat(chunks), { mode: 0o600 });
     return file;
   }
@@ -47,7 +46,7 @@ export class RemoteLogMirrors {
   }
 
   private async updateMirror(host: HostAgent, id: NodeId, { identity, bytes, modifiedAtMs }: RemoteLogFile) {
-    const mirror = join(this.getTempDir(), `${host.name}.${id}.${identity}.log`);
+    const mirror = this.dir.getPath(`${host.name}.${id}.${identity}.log`);
     const mirroredBytes = statSync(mirror, { throwIfNoEntry: false })?.size ?? -1;
     if (mirroredBytes === bytes) return mirror;
     // A file that has shrunk was truncated by a rotation.
@@ -57,14 +56,5 @@ export class RemoteLogMirrors {
     // Readers skip logs that were last modified before the time that they search for.
     utimesSync(mirror, new Date(modifiedAtMs), new Date(modifiedAtMs));
     return mirror;
-  }
-
-  private getTempDir(): string {
-    if (this.dir === null) {
-      const dir = mkdtempSync(join(tmpdir(), "vedette-logs-"));
-      process.once("exit", () => rmSync(dir, { recursive: true, force: true }));
-      this.dir = dir;
-    }
-    return this.dir;
   }
 }

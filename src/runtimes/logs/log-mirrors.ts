@@ -15,11 +15,25 @@ interface Mirror {
  */
 type ReadLog = (node: NodeId, container: string, since: string) => Promise<string | null>;
 
+/** A temporary directory for copies of logs. It is created on first use, and deleted when this process exits. */
+export class MirrorDirectory {
+  private dir: string | null = null;
+
+  getPath(fileName: string): string {
+    if (this.dir === null) {
+      const dir = mkdtempSync(join(tmpdir(), "vedette-logs-"));
+      process.once("exit", () => rmSync(dir, { recursive: true, force: true }));
+      this.dir = dir;
+    }
+    return join(this.dir, fileName);
+  }
+}
+
 /**
  * Mirrors container logs to temporary files for log readers. The files are deleted when this process exits.
  */
 export class ContainerLogMirrors {
-  private dir: string | null = null;
+  private readonly dir = new MirrorDirectory();
   private readonly mirrors = new Map<string, Mirror>();
 
   constructor(private readonly read: ReadLog) {}
@@ -50,21 +64,12 @@ export class ContainerLogMirrors {
     const known = this.mirrors.get(container);
     if (known !== undefined) return known;
     const mirror = {
-      file: join(this.getTempDir(), `${node}.${container.slice(0, 12)}.log`),
+      file: this.dir.getPath(`${node}.${container.slice(0, 12)}.log`),
       lastTimestamp: "",
     };
     appendFileSync(mirror.file, "", { mode: 0o600 });
     this.mirrors.set(container, mirror);
     return mirror;
-  }
-
-  private getTempDir(): string {
-    if (this.dir === null) {
-      const dir = mkdtempSync(join(tmpdir(), "vedette-logs-"));
-      process.once("exit", () => rmSync(dir, { recursive: true, force: true }));
-      this.dir = dir;
-    }
-    return this.dir;
   }
 }
 
