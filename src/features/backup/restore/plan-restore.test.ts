@@ -8,6 +8,7 @@ import { planRdbInstallFiles, getStartupDataPath } from "./data-files.ts";
 import {
   batchReplicaStarts,
   computeRestoreEpoch,
+  listRestorePreviewSteps,
   selectRestoreTarget,
   planMoveDataAside,
   planRestoreRollback,
@@ -141,4 +142,22 @@ describe("restore plan", () => {
       "shorten-info-period",
     ]);
   });
+});
+
+it("lists each node's set-aside step once in the preview of a restore", () => {
+  const { topology, snapshot } = createCluster();
+  const steps = listRestorePreviewSteps(
+    planMoveDataAside(topology, snapshot, [], 1),
+    planInstallRestoredData(
+      topology,
+      topology.redis.nodes[0],
+      { version: "7.0.15", rdb: "/w/dump.rdb" },
+      { epoch: 1, stamp: 1 },
+    ),
+  );
+  expect(steps.flatMap((step) => (step.do === "set-aside" ? step.node : []))).toEqual([
+    "redis-master",
+    "redis-slave-1",
+  ]);
+  expect(steps).toContainEqual(expect.objectContaining({ do: "install-data" }));
 });

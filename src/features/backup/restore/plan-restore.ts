@@ -74,6 +74,14 @@ export function planInstallRestoredData(
 }
 
 /**
+ * Joins the steps of both phases for a preview. Omits the `set-aside` step of the installation, which finds files only
+ * when an interrupted restore is resumed.
+ */
+export function listRestorePreviewSteps(asideSteps: readonly Step[], installSteps: readonly Step[]): Step[] {
+  return [...asideSteps, ...installSteps.filter((step) => step.do !== "set-aside")];
+}
+
+/**
  * Plans moving the old data back. If the restore was interrupted while moving data aside, the files still in
  * place are part of the old data and are merged with it.
  */

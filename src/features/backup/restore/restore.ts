@@ -23,6 +23,7 @@ import {
   computeRestoreEpoch,
   selectRestoreTarget,
   planMoveDataAside,
+  listRestorePreviewSteps,
   planInstallRestoredData,
 } from "./plan-restore.ts";
 import { assertConfigDryRunPasses } from "../../configuration/dry-run/config-dry-run.ts";
@@ -139,15 +140,10 @@ export async function planRestore(
     force: (source.ignoredProblems ?? []).length > 0,
   };
   const droppedNodes = await ctx.runtime.control.listOrphanedNodes();
-  const steps = [
-    ...planMoveDataAside(ctx.topology, snapshot, droppedNodes, record.stamp),
-    ...planInstallRestoredData(
-      ctx.topology,
-      node,
-      { version: source.serverVersion, rdb: source.rdb },
-      record,
-    ),
-  ];
+  const steps = listRestorePreviewSteps(
+    planMoveDataAside(ctx.topology, snapshot, droppedNodes, record.stamp),
+    planInstallRestoredData(ctx.topology, node, { version: source.serverVersion, rdb: source.rdb }, record),
+  );
   return { record, steps };
 }
 
