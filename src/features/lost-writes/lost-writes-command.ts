@@ -30,6 +30,7 @@ import { parseKeyId } from "./key-states.ts";
 import {
   countReplayedWrites,
   deleteLostWritesOperation,
+  describeDeletedWrites,
   replayLostWritesOperation,
   type LostWritesReplayResult,
 } from "./replay-lost-writes.ts";
@@ -89,7 +90,9 @@ async function runSelectedAction(
   if (options.delete)
     return runOperationInCli(invocation, ctx, deleteLostWritesOperation, request, {
       result: ({ deleted, count }) =>
-        deleted.length === 0 ? "nothing was deleted" : `deleted ${count} saved writes`,
+        deleted.length === 0
+          ? "nothing was deleted"
+          : `deleted ${describeDeletedWrites(count, deleted.length)}`,
     });
   if (options.export !== undefined) return exportLostWrites(io, ctx, entries, resolve(options.export));
   const commandTable = entries.length === 0 ? null : await fetchCommandTable(ctx).catch(() => null);

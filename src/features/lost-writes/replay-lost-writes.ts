@@ -109,6 +109,13 @@ async function processInOrder(
   return results;
 }
 
+/** Describes what `--delete` deletes. Some entries, such as the report of a power cut, have no saved writes. */
+export function describeDeletedWrites(writeCount: number, entryCount: number): string {
+  return writeCount === 0
+    ? pluralize(entryCount, "lost-write report")
+    : `${pluralize(writeCount, "saved write")} from ${pluralize(entryCount, "failover")}`;
+}
+
 /** Permanently deletes the stored lost writes of the given entries. */
 export const deleteLostWritesOperation: Operation<
   { entries: readonly Pick<LostWrites, "id" | "commands">[] },
@@ -117,8 +124,7 @@ export const deleteLostWritesOperation: Operation<
 > = {
   propose: async (_, { entries }) => {
     const count = entries.reduce((sum, { commands }) => sum + (commands ?? 0), 0);
-    const subject = count === 0 ? "the lost-write records" : `the ${count} saved writes`;
-    const text = `Permanently delete ${subject} from ${pluralize(entries.length, "failover")}?`;
+    const text = `Permanently delete ${describeDeletedWrites(count, entries.length)}?`;
     return { plan: { count }, question: entries.length === 0 ? null : { text, answer: "yes" } };
   },
   run: async ({ runtime }, { entries }, { count }) => {
