@@ -275,8 +275,8 @@ function groupBlockedPorts({ hosts }: Topology, { blocked }: NetworkFacts) {
 }
 
 /**
- * Returns the ports of other hosts that a host must prove that it can reach. Ports that the running cluster already
- * uses are skipped, because `status` reports on them and a network fault must not block a repair.
+ * Returns the ports on other hosts to test from `source`. Only new hosts, addresses and ports are tested. Otherwise a
+ * network fault between existing hosts, which `status` reports, would keep `up` from repairing the cluster.
  */
 export function listReachabilityTargets(
   topology: Topology,

@@ -139,7 +139,10 @@ export class ReplicatedBackupStore implements BackupStore {
     }
   }
 
-  /** Returns the copies of one file, and the version for its next write. */
+  /**
+   * Finds the copies of one file on the reachable hosts. `version` is the version number to give the file or its
+   * tombstone in the next write: the current time (Unix ms), or higher if a copy or tombstone has a later one.
+   */
   private async scanFile(name: string): Promise<FileCopies & { reachable: BackupHost[]; version: number }> {
     const { reachable, files } = await this.scan([name, name + TOMBSTONE_SUFFIX]);
     const copies = files.get(name) ?? { valid: [], deleted: [], tombstones: [] };
