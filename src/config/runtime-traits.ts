@@ -26,6 +26,8 @@ interface RuntimeTraits {
   runsCommandsInCluster: boolean;
   /** A master detects a network partition and stops accepting writes, even with `min-replicas-to-write 0`. */
   fencesIsolatedMaster: boolean;
+  /** Systemd or the pod keeps restarting a server that has exited, until Vedette stops the node. */
+  retriesExitedServers: boolean;
 }
 
 /** The traits of each runtime. */
@@ -37,6 +39,7 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     spansHosts: false,
     runsCommandsInCluster: false,
     fencesIsolatedMaster: false,
+    retriesExitedServers: false,
   },
   docker: {
     usesImages: true,
@@ -45,6 +48,7 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     spansHosts: false,
     runsCommandsInCluster: false,
     fencesIsolatedMaster: false,
+    retriesExitedServers: false,
   },
   kubernetes: {
     usesImages: true,
@@ -53,6 +57,7 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     spansHosts: true,
     runsCommandsInCluster: true,
     fencesIsolatedMaster: true,
+    retriesExitedServers: true,
   },
   hosts: {
     usesImages: false,
@@ -61,5 +66,6 @@ export const RUNTIME_TRAITS: Record<ClusterSettings["runtime"], Readonly<Runtime
     spansHosts: true,
     runsCommandsInCluster: true,
     fencesIsolatedMaster: true,
+    retriesExitedServers: true,
   },
 };

@@ -53,19 +53,23 @@ describe("with persistent volumes", () => {
   const runInNode = (node: string, script: string) =>
     cluster.kubectl("exec", `cache-${node}`, "-c", "redis", "--", "sh", "-c", script);
 
-  it("keeps the container of a node with a corrupt AOF running, so that reinit repairs it", async () => {
+  it.each([
+    ["reinit", ["reinit", "redis-1", "--yes"]],
+    ["restore", ["restore", "latest", "--yes"]],
+  ])("keeps the container of a node with a corrupt AOF running, so that %s repairs it", async (_, repair) => {
     await cluster.ensureMaster("redis-0");
+    await cluster.vedetteInPod("backup");
     await runInNode("redis-1", 'for file in /data/appendonlydir/*.incr.aof; do echo garbage >>"$file"; done');
     await cluster.signalServer("redis-1", "KILL");
     await waitForStatus(cluster, /Bad file format[^]*vedette reinit redis-1/);
     const getRestarts = () =>
       cluster.getField("pod/cache-redis-1", ".status.containerStatuses[0].restartCount");
     const restarts = await getRestarts();
-    await cluster.vedetteInPod("reinit", "redis-1", "--yes");
+    await cluster.vedetteInPod(...repair);
+    if (repair[0] === "restore") await cluster.vedetteInPod("restore", "--commit", "--yes");
     await cluster.waitUntilHealthy();
     expect(await getRestarts()).toBe(restarts);
-    const zombies = await runInNode("redis-1", "grep -ls '^State:.Z' /proc/[0-9]*/status || true");
-    expect(zombies).toBe("");
+    expect(await runInNode("redis-1", "grep -ls '^State:.Z' /proc/[0-9]*/status || true")).toBe("");
   });
 
   it.each([

@@ -32,6 +32,17 @@ describe("shutdown plan", () => {
     ]);
   });
 
+  it.each([
+    ["local", false],
+    ["kubernetes", true],
+    ["hosts", true],
+  ] as const)("with the %s runtime, stops a node whose server has exited: %s", (runtime, isStopped) => {
+    const { topology, snapshot } = buildDefaultCluster();
+    const nodes = snapshot.nodes.map((node) => ({ ...node, pid: null, shouldRun: true }));
+    const steps = planDown({ ...topology, runtime }, { ...snapshot, nodes }, [], false);
+    expect(listStopSteps(steps).includes("stop redis-master")).toBe(isStopped);
+  });
+
   it("persists the data of each reachable node before stopping it, unless the stop is forced", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const [first, ...others] = snapshot.nodes;

@@ -1,4 +1,5 @@
 import type { RedisStatus, SentinelStatus, Snapshot } from "../../cluster/snapshot.ts";
+import { RUNTIME_TRAITS } from "../../config/runtime-traits.ts";
 import { isPersistenceDisabled, type NodeId, type Topology } from "../../config/topology.ts";
 import { listAuxServices } from "../../config/aux-services.ts";
 import type { Step } from "../../engine/steps.ts";
@@ -22,9 +23,9 @@ export function planDown(
   force: boolean,
 ): Step[] {
   const stop = (node: NodeId) => createStopStep(node, force ? "kill" : "graceful");
-  // On plain hosts, systemd restarts a node that has exited until the node is stopped.
+  const { retriesExitedServers } = RUNTIME_TRAITS[topology.runtime];
   const needsStop = ({ node, pid, shouldRun }: RedisStatus | SentinelStatus) =>
-    !snapshot.excludedNodes?.has(node) && (pid !== null || (shouldRun && topology.hosts.length > 0));
+    !snapshot.excludedNodes?.has(node) && (pid !== null || (shouldRun && retriesExitedServers));
   const running = new Set(
     [...snapshot.nodes, ...snapshot.sentinels].filter(needsStop).map((each) => each.node),
   );
