@@ -83,7 +83,7 @@ function prepareNode(topology: Topology, node: ClusterNode, peers: readonly Runn
   // Only the supervisor's pod has the rotation record. The previous passwords are mounted until they are revoked.
   const secrets = { ...readSecrets(topology), alternatePasswords: readRotationPasswordFiles(topology) };
   const isEphemeral = !topology.kubernetes.persistence;
-  // On ephemeral storage, every new Sentinel pod starts without state, and the first node may be a replica by now.
+  // On ephemeral storage, every new Sentinel pod starts without state, and the first node may have become a replica.
   const master =
     (isEphemeral && node.kind === "sentinel" ? findActiveMaster(peers) : null) ?? topology.redis.nodes[0];
   createPrivateDir(POD_NODE);
