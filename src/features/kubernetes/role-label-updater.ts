@@ -34,9 +34,9 @@ const INTERNAL_USERS: readonly string[] = ACL_USERS.filter((user) => user !== "a
 /**
  * Keeps the role labels of the data pods up to date. The supervisor and the role labeler each run one.
  *
- * It moves the master label as soon as a majority of the Sentinels reports a new master. That covers every way in
- * which the master changes, including the switchover of a terminating pod, which has no access to the Kubernetes
- * API. Snapshots correct everything else.
+ * It moves the master label as soon as a majority of the Sentinels reports a new master. That covers every kind of
+ * failover, including the switchover of a terminating pod, which has no access to the Kubernetes API. Snapshots
+ * correct everything else.
  */
 export class RoleLabelUpdater {
   private readonly subscriptions: readonly SentinelSubscription[];
