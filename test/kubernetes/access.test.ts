@@ -158,7 +158,7 @@ describe("a running cluster", () => {
     const setNodeSelector = async (nodeSelector: object | null) => {
       const patch = JSON.stringify({ spec: { template: { spec: { nodeSelector } } } });
       await cluster.kubectl("patch", "statefulset/cache-supervisor", "--patch", patch);
-      await cluster.kubectl("delete", "pod/cache-supervisor-0");
+      await cluster.kubectl("delete", "pod/cache-supervisor-0", "--ignore-not-found");
     };
     onTestFinished(() => setNodeSelector(null));
     await setNodeSelector({ missing: "label" });
