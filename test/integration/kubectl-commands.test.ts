@@ -184,6 +184,7 @@ const ROLE_LABELER_POD = {
 
 /** Returns a fake `kubectl` script that lists `pods`, and prints `stderr` for the supervisor's pod and `seen` for others. */
 const createFailingSupervisor = (stderr: string, pods: object[]) => `case "$*" in
+  *" get events "*) echo '{ "items": [] }' ;;
   *" get "*) echo '${JSON.stringify({ items: pods })}' ;;
   *supervisor*) echo '${stderr}' >&2; exit 1 ;;
   *) echo seen ;;
@@ -205,6 +206,14 @@ it.each([
   expect(result).toMatchObject(expected);
   expect(result.err).toContain("cache-supervisor-0: cannot be scheduled: no CPU");
   expect(result.err).not.toContain("Error from server");
+});
+
+it.each([
+  ["status", { code: 0, out: "seen\n" }],
+  ["switchover", { code: 1, out: "", err: expect.stringContaining("the command was killed") }],
+])("handles a supervisor that exits during %s", (command, expected) => {
+  const script = createFailingSupervisor("command terminated with exit code 137", [ROLE_LABELER_POD]);
+  expect(runWithFakeKubectl(script.replace("exit 1 ", "exit 137 "), command)).toMatchObject(expected);
 });
 
 it.each([

@@ -60,7 +60,15 @@ export async function runInSupervisorPod(
     );
   };
   const command = findCommandName(argv);
-  const result = await execInPod();
+  // A long-running command would not notice that the supervisor is back.
+  const isLongRunning = [options.wait, options.watch, options.follow].some((option) => option !== undefined);
+  const canUseRoleLabeler = STATELESS_COMMANDS.has(command ?? "") && !isLongRunning;
+  const outcome = await execInPod();
+  if (outcome === KILLED_EXIT_CODE && !canUseRoleLabeler)
+    throw new VedetteError("the command was killed: the supervisor's container exited or ran out of memory", {
+      next: "run `vedette status` to see the state of the cluster before you repeat the command",
+    });
+  const result = outcome === KILLED_EXIT_CODE ? "not-running" : outcome;
   if (result === "forbidden" || typeof result === "number") {
     const code = result === "forbidden" ? await runAsViewer(invocation, command) : result;
     // The supervisor sees only that a node is not running. It cannot read the events that say why.
@@ -70,10 +78,8 @@ export async function runInSupervisorPod(
   }
   const availability = await readPodAvailability(topology);
   const error = createExecError(topology, result, availability);
-  // These would not notice that the supervisor is back.
-  const isLongRunning = [options.wait, options.watch, options.follow].some((option) => option !== undefined);
   const { roleLabelerPod } = availability;
-  if (roleLabelerPod === null || isLongRunning || !STATELESS_COMMANDS.has(command ?? "")) throw error;
+  if (roleLabelerPod === null || !canUseRoleLabeler) throw error;
   io.log(`${error.message}\nrunning the command in the role labeler's pod instead:`);
   const fallback = await execInPod({ name: roleLabelerPod, container: ROLE_LABELER_COMPONENT });
   if (typeof fallback === "number") return fallback;
@@ -81,6 +87,9 @@ export async function runInSupervisorPod(
     next: error.next,
   });
 }
+
+/** The exit code after SIGKILL, which all commands in a container receive when its main process exits. */
+const KILLED_EXIT_CODE = 137;
 
 const FALLBACK_FAILURES: Record<ExecFailure, string> = {
   forbidden: "you do not have the Kubernetes permission pods/exec for it",

@@ -84,7 +84,7 @@ export function createSupervisorUnavailableError(
 }
 
 const NOT_DEPLOYED = "the cluster is not deployed in this namespace";
-const STOPPED = "the cluster is stopped";
+const STOPPED = "it is scaled to zero, as after `vedette down`";
 
 function findSupervisorProblem(cluster: string, workloads: Workloads, pods: readonly Pod[]): string | null {
   const name = getKubernetesObjectName(cluster, SUPERVISOR_COMPONENT);
