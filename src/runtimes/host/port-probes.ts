@@ -73,7 +73,8 @@ export function probeConnect(options: TcpNetConnectOpts): Promise<Error | null> 
   const socket = connect(options);
   return new Promise<Error | null>((resolve) => {
     socket.once("connect", () => resolve(null));
-    socket.once("timeout", () => resolve(new Error("the connection timed out")));
+    // Node.js runs timers before I/O callbacks. If this process has stalled, the result may already be waiting.
+    socket.once("timeout", () => setImmediate(() => resolve(new Error("the connection timed out"))));
     socket.once("error", resolve);
   }).finally(() => socket.destroy());
 }
