@@ -369,6 +369,7 @@ read_field() {
 #   failover_finishing  yes if a failover has promoted a replica and is waiting for it and its replicas
 #   master_down         yes if a Sentinel reports o_down, or a quorum reports s_down
 #   has_replicas        yes if a Sentinel knows a replica, which shows that a master has run before
+#   password_rejected   yes if a Sentinel rejected this node's password
 #   sentinel_hangs      yes from a timeout until all Sentinels reply again
 # shellcheck disable=SC2034 # node-runner.sh reads only some of the results
 poll_sentinels() {
@@ -379,6 +380,7 @@ poll_sentinels() {
     [ $? -lt 124 ] || sentinel_hangs=yes # timeout exits with 124, or 143 on BusyBox
   fi
   [ "$sentinel_hangs" = no ] || remaining=$(query_sentinels_in_parallel)
+  case $remaining in *NOAUTH*) password_rejected=yes ;; *) password_rejected=no ;; esac
   # Each Sentinel's output has its ID, the host and port that it gives to clients, and then the reply to SENTINEL
   # MASTER, with field names and values on alternate lines.
   reply_marker="${nl}name$nl$MASTER_NAME${nl}ip$nl"
@@ -888,7 +890,9 @@ start_redis() {
     fi
     poll_sentinels
     min_epoch=$(read_min_epoch)
-    if [ "$reply_count" -lt "$MAJORITY" ]; then
+    if [ "$reply_count" -lt "$MAJORITY" ] && [ "$password_rejected" = yes ]; then
+      wait_with_reason "the Sentinels reject this node's password"
+    elif [ "$reply_count" -lt "$MAJORITY" ]; then
       wait_with_reason "only $reply_count of $SENTINEL_COUNT Sentinels are responding; $MAJORITY are required to identify the master"
     elif [ "$votes" -lt "$MAJORITY" ] && ! is_last_resort_master; then
       wait_with_reason "the Sentinels do not agree on the master yet (config epoch $epoch: $votes of $SENTINEL_COUNT report $reported_master)"
