@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer, type AddressInfo, type Server } from "node:net";
-import { setImmediate } from "node:timers/promises";
+import { setImmediate as waitForImmediate } from "node:timers/promises";
 import { afterEach, describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import type { RedisNode } from "../../config/topology.ts";
@@ -98,7 +98,7 @@ describe("port conflicts", () => {
 });
 
 it("reports a refused connection even if this process stalls for longer than the timeout", async () => {
-  await setImmediate(); // the event loop runs the timers next
+  await waitForImmediate(); // the event loop runs the timers next
   const probe = probeConnect({ host: "127.0.0.1", port: 1, timeout: 10 });
   await new Promise((resolve) => process.nextTick(resolve)); // Node.js has now started to connect
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
