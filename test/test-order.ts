@@ -5,7 +5,7 @@
  */
 export const TEST_START_ORDER = [
   "test/node-start.test.ts",
-  "test/helm-chart.test.ts",
+  "test/chart/templates.test.ts",
   "test/integration/truthfulness.test.ts",
   "test/docker/compose.test.ts",
   "test/integration/drill.test.ts",

@@ -152,8 +152,8 @@ function selectSession({ hosts }: Preflight): SshSession {
   return host.session;
 }
 
-/** Returns true without asking if the hosts keep their S3 credentials. */
-async function confirmS3Credentials(
+/** Asks before a deployment replaces the hosts' S3 credentials. Returns true without asking if it keeps them. */
+export async function confirmS3Credentials(
   { io, options, topology }: WorkstationInvocation,
   { deployment, hosts }: Preflight,
 ): Promise<boolean> {

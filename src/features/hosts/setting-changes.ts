@@ -6,6 +6,8 @@ import type { InspectedHost } from "./host-facts.ts";
 import { hashText, type Deployment } from "./plan-deployment.ts";
 import { listClusterMembers } from "./plan-membership.ts";
 
+const HOST_LIST_KEY = "hosts";
+
 /**
  * Lists the settings and copied files that a deployment changes on the cluster's hosts, such as
  * `change size: "small" → "large"`. Secrets are redacted. Vedette cannot tell an edit from an outdated file that
@@ -42,7 +44,7 @@ function compareSettings(oldText: string, newText: string): string[] {
 /** Returns the values of a deployed `vedette.yaml` as JSON, by dotted key. Each host is one value, `hosts.NAME`. */
 function parseSettings(text: string): Map<string, string> {
   const flatten = (value: unknown, keys: string[]): [string, string][] => {
-    if (keys.join() === "hosts" && Array.isArray(value))
+    if (keys.join() === HOST_LIST_KEY && Array.isArray(value))
       return value.map((host: { name?: string } | null) => [`hosts.${host?.name}`, JSON.stringify(host)]);
     if (typeof value !== "object" || value === null || Array.isArray(value))
       return [[keys.join("."), JSON.stringify(value)]];

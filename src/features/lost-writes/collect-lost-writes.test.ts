@@ -1,11 +1,10 @@
 import { Readable } from "node:stream";
-import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { FakeRedis } from "../../../test/support/fake-redis.ts";
 import { createStoreWithUnreachableBlobs } from "../../../test/support/memory-store.ts";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
 import type { Context } from "../../engine/context.ts";
-import { observeCluster } from "../../engine/observe-cluster.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
 import { BlobUnreachableError } from "../../state/cluster-store.ts";
 import {
@@ -14,11 +13,8 @@ import {
   saveLostWrites,
   type DivergencePoint,
 } from "../../state/lost-writes-store.ts";
-import { collectLostWrites, diagnoseMasterReplacement } from "./collect-lost-writes.ts";
-import { findUnreplicatedTails, type UnreplicatedTail } from "./unreplicated-tail.ts";
-
-vi.mock("../../engine/observe-cluster.ts");
-vi.mock("./unreplicated-tail.ts");
+import { collectTail, diagnoseMasterReplacement, pruneLostWrites } from "./collect-lost-writes.ts";
+import type { UnreplicatedTail } from "./unreplicated-tail.ts";
 
 /** When the old master was last observed before the failover (Unix ms). */
 const OBSERVED_AT = 100_100;
@@ -61,40 +57,43 @@ describe("while a host is unreachable", () => {
     minLostChanges: 1,
   } as unknown as DivergencePoint;
 
-  /** Returns the context of a cluster whose old master has preserved these files. */
-  async function createContext(files: UnreplicatedTail["files"]): Promise<Context> {
+  /** Returns a cluster whose old master has preserved these files, and a function that collects them. */
+  async function createCluster(files: UnreplicatedTail["files"]) {
     const server = await FakeRedis.start(() => []);
     onTestFinished(() => server.stop());
     const { topology, snapshot } = buildDefaultCluster();
-    vi.mocked(observeCluster).mockResolvedValue(snapshot);
     const node = { ...topology.redis.nodes[0], connectAddress: server.address };
-    vi.mocked(findUnreplicatedTails).mockResolvedValue([
-      { node, divergence, files, preservedNames: [], prefix: "1.", didFullResync: true },
-    ]);
+    const tail = { node, divergence, files, preservedNames: [], prefix: "1.", didFullResync: true };
     const runtime = {
       store: createStoreWithUnreachableBlobs(),
       data: { read: async () => Readable.from([]) },
     };
-    return { topology, runtime, access: NO_CREDENTIALS, clock: { now: () => NOW } } as unknown as Context;
+    const ctx = {
+      topology,
+      runtime,
+      access: NO_CREDENTIALS,
+      clock: { now: () => NOW },
+    } as unknown as Context;
+    return { ctx, collect: () => collectTail(ctx, snapshot, tail, "test") };
   }
 
   const MANIFEST = { name: "appendonly.aof.manifest", bytes: 0, modifiedAtMs: 0 };
 
   it("does not report the writes of a master without AOF files as unrecoverable", async () => {
-    const ctx = await createContext([]);
-    await expect(collectLostWrites(ctx, "test")).rejects.toThrow(BlobUnreachableError);
+    const { ctx, collect } = await createCluster([]);
+    await expect(collect()).rejects.toThrow(BlobUnreachableError);
     expect(await readLostWrites(ctx.runtime.store)).toEqual([]);
     expect(await isDivergenceHandled(ctx.runtime.store, divergence)).toBe(false);
   });
 
   it("collects from preserved AOF files, and keeps an expired entry that it cannot delete", async () => {
-    const ctx = await createContext([MANIFEST]);
+    const { ctx, collect } = await createCluster([MANIFEST]);
     const { store } = ctx.runtime;
-    await collectLostWrites(ctx, "test");
+    await collect();
     const [entry] = await readLostWrites(store);
     expect(entry).toMatchObject({ node: "redis-master", epoch: 1 });
     await saveLostWrites(store, { ...entry!, commands: 1, at: NOW - ctx.topology.lostWrites.keepMs - 1 });
-    await collectLostWrites(ctx, "test");
+    await pruneLostWrites(ctx);
     expect(await readLostWrites(store)).toMatchObject([{ commands: 1 }]);
   });
 });

@@ -76,16 +76,27 @@ export async function collectLostWrites(ctx: Context, by: string): Promise<void>
       await ctx.runtime.data.unpinFiles(powerCut.node, LOST_WRITES_TASK, [powerCut.marker.name]);
       await recordInHistory(ctx, entry, by);
     }
-    for (const tail of await findUnreplicatedTails(ctx, snapshot)) {
-      const isNew = tail.didFullResync && !(await isAlreadyCollected(ctx, tail));
-      const entry = isNew ? await storeLostWrites(ctx, snapshot, tail) : null;
-      if (tail.preservedNames.length > 0)
-        await ctx.runtime.data.unpinFiles(tail.node.id, LOST_WRITES_TASK, tail.preservedNames);
-      await markDivergenceHandled(ctx.runtime.store, tail.divergence);
-      if (entry !== null) await recordInHistory(ctx, entry, by);
-    }
+    for (const tail of await findUnreplicatedTails(ctx, snapshot)) await collectTail(ctx, snapshot, tail, by);
   });
   await pruneLostWrites(ctx);
+}
+
+/**
+ * Stores the lost writes of one failover, and releases the old master's preserved files.
+ * @throws {BlobUnreachableError} if only an unreachable host can have the writes; a later call retries
+ */
+export async function collectTail(
+  ctx: Context,
+  snapshot: Snapshot,
+  tail: UnreplicatedTail,
+  by: string,
+): Promise<void> {
+  const isNew = tail.didFullResync && !(await isAlreadyCollected(ctx, tail));
+  const entry = isNew ? await storeLostWrites(ctx, snapshot, tail) : null;
+  if (tail.preservedNames.length > 0)
+    await ctx.runtime.data.unpinFiles(tail.node.id, LOST_WRITES_TASK, tail.preservedNames);
+  await markDivergenceHandled(ctx.runtime.store, tail.divergence);
+  if (entry !== null) await recordInHistory(ctx, entry, by);
 }
 
 /**
@@ -317,7 +328,7 @@ async function readSuccessorKeyStates(
  * Deletes entries older than the retention period, and the oldest entries that exceed the size limit. An entry on an
  * unreachable host remains until a later call.
  */
-async function pruneLostWrites({ topology, runtime: { store }, clock }: Context): Promise<void> {
+export async function pruneLostWrites({ topology, runtime: { store }, clock }: Context): Promise<void> {
   const { maxBytes, keepMs } = topology.lostWrites;
   let bytes = 0;
   for (const entry of (await readLostWrites(store)).toReversed()) {
