@@ -861,6 +861,12 @@ describe("a master whose host lost power", () => {
     expect(listMarkers()).toEqual(["power-cut.earlier-boot"]);
   });
 
+  it("leaves no marker in a pod, where nothing would delete it", async () => {
+    setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
+    expect(await startNode("redis-master", { ...ON_HOSTS, IN_POD: "yes" })).toBe(REPLICA_ARGS);
+    expect(listMarkers()).toEqual([]);
+  });
+
   it.each([
     ["it stopped cleanly", "clean-stop", ""],
     ["it syncs every write", "redis.conf", "appendonly yes\nappendfsync always\n"],

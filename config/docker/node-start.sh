@@ -445,7 +445,7 @@ is_confirmed_master() {
 # A Redis node's files: the records of its last start, the state of its data, and the preservation of its AOF.
 #
 # Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY,
-#        SEPARATE_HOSTS, boot_id, and the results of poll_sentinels
+#        SEPARATE_HOSTS, IN_POD, boot_id, and the results of poll_sentinels
 # Sets:  ignored_rdb_reason, loss_reason
 
 # read_configured_master: prints the "HOST PORT" of the last `replicaof` line in CONF. The output is empty if the node
@@ -550,9 +550,9 @@ may_have_lost_writes() {
 }
 
 # record_power_cut: leaves a marker for `vedette lost-writes` if this node was master when it lost its unsynced writes.
-# Fails if the marker cannot be written.
+# Fails if the marker cannot be written. Pods leave none, because only plain hosts collect the markers.
 record_power_cut() {
-  lost_unsynced_writes && [ -z "$(read_configured_master)" ] || return 0
+  [ -z "${IN_POD:-}" ] && lost_unsynced_writes && [ -z "$(read_configured_master)" ] || return 0
   power_cut_file=$DATA_DIR/held/lost-writes/power-cut.$last_boot_id
   mkdir -p "${power_cut_file%/*}" && true >"$power_cut_file" && sync "$power_cut_file"
 }
