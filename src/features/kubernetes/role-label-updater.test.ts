@@ -11,7 +11,13 @@ import { RoleLabelUpdater } from "./role-label-updater.ts";
 
 const cluster = createClusterBuilder().master("redis-0").replica("redis-1").sentinels(3);
 const SWITCH_MASTER = parseSentinelEvent("+switch-master", "cache 127.0.0.1 1 127.0.0.1 2");
-const CLIENTS = "id=1 name= user=app\nid=2 name= user=operator\nid=3 name=sentinel-1a2b-cmd user=default\n";
+const SUPERVISOR_ADDRESS = "10.0.0.7";
+const CLIENTS = [
+  "id=1 addr=10.0.0.70:4001 name= user=app",
+  "id=2 addr=10.0.0.8:4002 name= user=operator",
+  "id=3 addr=10.0.0.9:4003 name=sentinel-1a2b-cmd user=default",
+  `id=4 addr=${SUPERVISOR_ADDRESS}:4004 name= user=default`,
+].join("\n");
 
 /** Starts an updater for pods on which redis-0 has the master label, although the Sentinels report redis-1. */
 async function setUp(formerMasterRole = "slave") {
@@ -35,7 +41,11 @@ async function setUp(formerMasterRole = "slave") {
   );
   const updater = new RoleLabelUpdater(
     { ...createContext(topology, createFakeRuntime(), NO_SECRETS), clock },
-    { listRoleLabels: async () => new Map(labels), setRoleLabel },
+    {
+      listRoleLabels: async () => new Map(labels),
+      setRoleLabel,
+      getSupervisorAddress: async () => SUPERVISOR_ADDRESS,
+    },
   );
   onTestFinished(() => {
     updater.close();

@@ -47,7 +47,7 @@ export class RoleLabelUpdater {
 
   constructor(
     private readonly ctx: ObservingContext,
-    private readonly pods: Pick<ClusterPods, "listRoleLabels" | "setRoleLabel">,
+    private readonly pods: Pick<ClusterPods, "listRoleLabels" | "setRoleLabel" | "getSupervisorAddress">,
   ) {
     this.subscriptions = ctx.topology.sentinel.nodes.map(
       (node) =>
@@ -124,21 +124,32 @@ export class RoleLabelUpdater {
    * them, but they reconnect before the Service has moved, and would stay on a read-only replica.
    */
   private async disconnectClientsOfFormerMaster(node: NodeId): Promise<void> {
+    const supervisorAddress = await this.pods.getSupervisorAddress().catch(() => null);
     for (const delayMs of DISCONNECT_DELAYS_MS) {
       await this.ctx.clock.sleep(delayMs);
       // The node is down after a crash or a drain, and then has no clients.
-      await disconnectApplicationsFromReplica(this.ctx, node).catch(() => {});
+      await disconnectApplicationsFromReplica(this.ctx, node, supervisorAddress).catch(() => {});
     }
   }
 }
 
-/** Disconnects all clients except the Sentinels and the internal users. Does nothing unless the node is a replica. */
-function disconnectApplicationsFromReplica(ctx: ObservingContext, node: NodeId): Promise<void> {
+/**
+ * Disconnects all clients except the Sentinels and Vedette's own. Does nothing unless the node is a replica.
+ *
+ * @param supervisorAddress the IP address from which commands such as a backup connect. Without ACLs, they log in
+ *   as the same user as the applications.
+ */
+function disconnectApplicationsFromReplica(
+  ctx: ObservingContext,
+  node: NodeId,
+  supervisorAddress: string | null,
+): Promise<void> {
   return withNodeConnection(ctx, node, async (redis) => {
     const [role, clients] = await redis.callPipelined([["ROLE"], ["CLIENT", "LIST", "TYPE", "normal"]]);
     if (!Array.isArray(role) || role[0] !== "slave") return;
     const ids = parseClientList(clients)
       .filter(({ user = "", name = "" }) => !INTERNAL_USERS.includes(user) && !name.startsWith("sentinel-"))
+      .filter(({ addr = "" }) => addr.replaceAll(/^\[|]?:\d+$/g, "") !== supervisorAddress)
       .flatMap(({ id }) => id ?? []);
     if (ids.length > 0) await redis.callPipelined(ids.map((id) => ["CLIENT", "KILL", "ID", id]));
   });

@@ -122,6 +122,11 @@ export class ClusterPods {
       .filter((id) => getHost(id) === getHost(`${SUPERVISOR_COMPONENT}-0`));
   }
 
+  /** Returns the IP address of the supervisor's pod, or null if it has none. */
+  async getSupervisorAddress(): Promise<string | null> {
+    return (await this.listPods()).get(this.getPodName(`${SUPERVISOR_COMPONENT}-0`))?.status?.podIP ?? null;
+  }
+
   private async listPods(): Promise<Map<string | undefined, Pod>> {
     const [cache, at] = [this.listCache ?? {}, performance.now()];
     if (cache.listed !== undefined && at - cache.listed.at < POD_LIST_TTL_MS) return cache.listed.pods;
