@@ -336,6 +336,17 @@ describe("node findings", () => {
     expect(stopped.message).toContain("stopped manually");
   });
 
+  it.each([true, false])(
+    "says that the pod starts a down node on Kubernetes (supervisor running: %s)",
+    (running) => {
+      const { topology, snapshot } = withReplica(createUnreachableStatus("down")).supervisor({ running });
+      const findings = evaluateFindings({ ...topology, runtime: "kubernetes" }, snapshot);
+      expect(findings.find(({ code }) => code === "NODE_DOWN")?.message).toMatch(
+        /; its pod starts it automatically$/,
+      );
+    },
+  );
+
   it("reports a replica with a different version", () => {
     expect(listProblems(withReplica({ version: "7.2.4" }))).toEqual(["VERSION_MIX"]);
   });

@@ -133,18 +133,31 @@ function createNotRunningFinding(
   stoppedReason: string,
 ): Finding {
   const { node, reason, shouldRun } = status;
-  const { snapshot } = view;
   const reasonSuffix = formatReasonSuffix(
     shouldRun || status.isUnitStopped === true ? reason : stoppedReason,
   );
-  const willBeRestarted = shouldRun && getNodeSupervisor(snapshot, node).running && snapshot.pause === null;
+  const restart = shouldRun ? describeAutomaticRestart(view, node) : null;
   return createFinding(code, "warning", node, {
-    message: `${node} is not running${reasonSuffix}${willBeRestarted ? "; the supervisor will restart it" : ""}`,
+    message: `${node} is not running${reasonSuffix}${restart === null ? "" : `; ${restart}`}`,
     action:
       getHostRecoveryHint(view, status) ??
       getNodeExitHint(view, status) ??
-      (willBeRestarted ? `vedette logs ${node}` : shouldRun ? "vedette up" : `vedette start ${node}`),
+      (restart !== null ? `vedette logs ${node}` : shouldRun ? "vedette up" : `vedette start ${node}`),
   });
+}
+
+/** Says what restarts a node that has exited, or returns null if nothing does at present. */
+function describeAutomaticRestart({ topology, snapshot }: SnapshotWithTopology, node: NodeId): string | null {
+  switch (topology.runtime) {
+    case "kubernetes":
+      return "its pod starts it automatically";
+    case "local":
+    case "docker":
+    case "hosts":
+      return getNodeSupervisor(snapshot, node).running && snapshot.pause === null
+        ? "the supervisor will restart it"
+        : null;
+  }
 }
 
 type ProcessSummary = Pick<NodeProcess, "node" | "pid" | "reason" | "crashLoop">;

@@ -90,7 +90,7 @@ export const REPLICATION_FINDINGS = {
     meaning:
       "A data node other than the master is not running. The message says whether it was stopped on request or why it exited.",
     action:
-      "The supervisor restarts a node that crashed. Otherwise, run `vedette start NODE` or `vedette up`.",
+      "The supervisor restarts a node that crashed; on Kubernetes, its pod does. Otherwise, run `vedette start NODE` or `vedette up`.",
   },
   NODE_UNREACHABLE: {
     severities: ["error", "warning"],
