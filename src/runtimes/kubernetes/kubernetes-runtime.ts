@@ -398,6 +398,11 @@ function createPodPasswordRotator(cluster: PodCluster, secret: PasswordSecrets):
     ...rotator,
     secret,
 
+    async generateNext(users: readonly AclUser[], passwordFile: string | null): Promise<void> {
+      await secret.restoreNext(users);
+      await rotator.generateNext(users, passwordFile);
+    },
+
     /** Updates the Secrets first, so that this pod restarts with the new passwords if it exits in between. */
     async activateNext(users: readonly AclUser[]): Promise<void> {
       await secret.publishNext(users);

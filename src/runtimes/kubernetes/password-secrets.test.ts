@@ -109,6 +109,16 @@ describe("a rotation", () => {
     expect(Object.keys(active)).not.toContain("active-application.previous");
   });
 
+  it("restores a lost next password from the Secret, and keeps one that exists", async () => {
+    const { topology, users, secrets, recordRotation } = await setUpRunningCluster();
+    users["operator"] = "second";
+    await secrets.copyToNext(["operator"]);
+    recordRotation();
+    Object.assign(users, { operator: "third", app: "new" });
+    await secrets.restoreNext(["application", "operator", "backup"]);
+    expect(readSecrets(topology).alternatePasswords).toEqual({ application: "new", operator: "second" });
+  });
+
   it("keeps and reports a password that is put into the Secret in the meantime", async () => {
     const { topology, users, active, secrets, recordRotation } = await setUpRunningCluster();
     users["operator"] = "second";

@@ -112,6 +112,17 @@ export class PasswordSecrets implements PasswordSecret {
     }
   }
 
+  /**
+   * Copies the changed passwords of users that have no next password. A rotation from the Secret loses those with the
+   * supervisor's volume, and must not resume with generated passwords, which no application knows.
+   */
+  async restoreNext(users: readonly AclUser[]): Promise<void> {
+    const changed = (await this.findChanges())?.users ?? [];
+    await this.copyToNext(
+      users.filter((user) => changed.includes(user) && !existsSync(this.getNextFile(user))),
+    );
+  }
+
   /** Records the changes in the password Secret, which `vedette status` reports. */
   async recordChanges(): Promise<void> {
     const changes = await this.findChanges();
