@@ -519,3 +519,15 @@ it.each([
     expect(/; Secure/.test(response.headers.get("set-cookie") ?? "")).toBe(isSecure);
   },
 );
+
+it.each([
+  ["direct", true],
+  ["port-forward", false],
+  ["service", false],
+] as const)("with exposure %s, offers `up` in the Actions menu: %s", async (exposure, isOffered) => {
+  const app = createApp("127.0.0.1", "off", {}, exposure);
+  const cookie = getCookie(await post(app, "/login", { name: "Anna", password }));
+  const page = await (await app.request(`${ORIGIN}/jobs`, { headers: { cookie } })).text();
+  expect(page).toContain('href="/job/switchover"');
+  expect(page.includes('href="/job/up"')).toBe(isOffered);
+});

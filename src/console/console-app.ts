@@ -23,6 +23,7 @@ import {
 import { renderStaticConsolePage } from "../html/html.ts";
 import { limitConcurrency, CONSOLE_LIMITS, SseStreamServer } from "./console-limits.ts";
 import { renderConsoleReportPage } from "../features/history/monthly-report-page.ts";
+import { renderJobMenu } from "./job-pages.ts";
 import { registerJobRoutes } from "./job-routes.ts";
 import { registerPageRoutes } from "./page-routes.ts";
 import { registerAssetRoutes } from "./browser-assets.ts";
@@ -99,9 +100,11 @@ export function createConsoleApp(
       strictTransportSecurity: false,
     }),
   );
+  const jobMenu = renderJobMenu(deps.exposure !== "direct");
   app.use(contextStorage(), (request, next) => {
     const isLoggedIn = sessions.find(request)?.role === "operator";
-    const masthead = renderMasthead(topology.name, request.req.path, canRunJobs(request), isLoggedIn);
+    const menu = canRunJobs(request) ? jobMenu : null;
+    const masthead = renderMasthead(topology.name, request.req.path, menu, isLoggedIn);
     request.set("frame", { cluster: topology.name, masthead });
     return next();
   });

@@ -42,14 +42,21 @@ const JOB_STATE_LABELS: Record<ConsoleJobStatus["state"], string> = {
   interrupted: "Interrupted",
 };
 
-/** The menu of the actions that start a job. It is a native popover, so it needs no script. */
-export const JOB_MENU_HTML: Html = html`<button class="button" popovertarget="job-menu">Actions</button>
-  <nav class="job-menu" id="job-menu" popover aria-label="Actions">
-    ${Object.entries(JOB_DEFINITIONS).map(([name, { title, description, severity }]) =>
-      renderActionLink(`/job/${name}`, title, description, severity),
-    )}
-    ${renderActionLink("/jobs", "Job history", "Show recent jobs and their results.", null)}
-  </nav>`;
+/**
+ * Renders the menu of the actions that start a job. It is a native popover, so it needs no script.
+ *
+ * @param isInPod omits `up`, which cannot run in a Kubernetes pod
+ */
+export function renderJobMenu(isInPod: boolean): Html {
+  const jobs = Object.entries(JOB_DEFINITIONS).filter(([name]) => !(isInPod && name === "up"));
+  return html`<button class="button" popovertarget="job-menu">Actions</button>
+    <nav class="job-menu" id="job-menu" popover aria-label="Actions">
+      ${jobs.map(([name, { title, description, severity }]) =>
+        renderActionLink(`/job/${name}`, title, description, severity),
+      )}
+      ${renderActionLink("/jobs", "Job history", "Show recent jobs and their results.", null)}
+    </nav>`;
+}
 
 /**
  * Renders a link to the job that runs a finding's suggested command. Returns null if the console cannot run

@@ -1,7 +1,6 @@
 import { html, raw } from "hono/html";
 import { VERSION } from "../base/version.ts";
 import type { Html } from "../html/html.ts";
-import { JOB_MENU_HTML } from "./job-pages.ts";
 
 const SECTIONS = {
   "/": "Overview",
@@ -20,13 +19,13 @@ export function renderBrand(cluster: string): Html {
 /**
  * Renders the bar at the top of every page.
  * @param path the path of the current page
- * @param canRunJobs false for a read-only session
+ * @param jobMenu null for a read-only session
  * @param isLoggedIn true if the user logged in with the password
  */
 export function renderMasthead(
   cluster: string,
   path: string,
-  canRunJobs: boolean,
+  jobMenu: Html | null,
   isLoggedIn: boolean,
 ): Html {
   const currentSection = `/${path.split("/")[1]}`;
@@ -37,7 +36,7 @@ export function renderMasthead(
     ${renderBrand(cluster)}
     <nav class="tabs" aria-label="Pages">${links}</nav>
     <div class="tools">
-      ${renderLink("/report", "Report")}<a href="/wall">Wall</a>${canRunJobs ? JOB_MENU_HTML : null}
+      ${renderLink("/report", "Report")}<a href="/wall">Wall</a>${jobMenu}
       ${isLoggedIn ? html`<form method="post" action="/logout"><button>Log out</button></form>` : null}
     </div>
   </header>`;
