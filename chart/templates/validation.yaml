@@ -46,6 +46,15 @@ template renders no objects.
 {{- $errors = append $errors "console.existingSecret: the console needs a Secret of its own, because applications read the Secret with the Redis passwords" }}
 {{- end }}
 
+{{- /* The pods would refuse these directives too, but only after the password is stored in a ConfigMap that Helm keeps. */}}
+{{- $config := toRawJson .Values.config }}
+{{- range regexFindAll `(?i)"(requirepass|masterauth|auth-pass|sentinel-pass|tls-(client-)?key-file-pass)":` $config -1 | uniq }}
+{{- $errors = append $errors (printf "config: the directive %s would store a password in a ConfigMap. Remove it. To choose the passwords, set auth.existingSecret" (trimAll `":` .)) }}
+{{- end }}
+{{- if regexMatch `(?i)"user":\[?("[^"]*",)*"[^"]* >` $config }}
+{{- $errors = append $errors "config: the directive user would store a plaintext password in a ConfigMap. Replace >PASSWORD with #HASH, from: printf %s PASSWORD | sha256sum" }}
+{{- end }}
+
 {{- /* The console's Service, the viewer port and `vedette console` use these ports of the supervisor's pod. */}}
 {{- if and .Values.metrics.enabled (has (int .Values.metrics.supervisorPort) (list 6480 6490 6500)) }}
 {{- $errors = append $errors "metrics.supervisorPort: the ports 6480, 6490 and 6500 are reserved in the supervisor's pod" }}

@@ -389,12 +389,23 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
     expect(await render(false)).toEqual([]);
   });
 
+  it("accepts an ACL user with a password hash", async () => {
+    const user = `reports on #${"a".repeat(64)} ~reports:* +@read`;
+    const objects = await renderTemplates({ config: { redis: { config: { user } } } });
+    expect(getConfigText(objects)).toContain("reports on #");
+  });
+
   it.each([
     [{ vedette: {} }, /vedette\.image\.repository: .*docker build.*docker push/],
     [{ replica: { count: 3 } }, /replica.*count/],
     [{ persistence: { enabled: false }, config: { profile: ["store"] } }, /persistence\.enabled: /],
     [{ persistence: { enabled: false }, config: { durability: "fenced" } }, /persistence\.enabled: /],
     [{ config: { durabilty: "fenced" } }, /config.*durabilty/],
+    [
+      { config: { redis: { config: { requirepass: "x" } }, sentinel: { config: { "auth-pass": "x" } } } },
+      /directive requirepass would store[^]*directive auth-pass would store/,
+    ],
+    [{ config: { redis: { config: { user: ["a on nopass", "b on ~b:* >x"] } } } }, /directive user would store/],
     [{ vedette: { image: { repository: "vedette:1" } } }, /vedette.image.repository/],
     [{ fullnameOverride: "a".repeat(42) }, /fullnameOverride: .*at most 41/],
     [{ fullnameOverride: "1cache" }, /fullnameOverride: .*start with a letter/],
