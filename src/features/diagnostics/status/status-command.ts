@@ -55,6 +55,8 @@ async function printStatusOnce(ctx: Context, io: Io, asJson: boolean, prefix: st
 
 function parseWatchInterval(watch: string | true): number {
   const seconds = watch === true ? 1 : Number(watch);
-  if (Number.isFinite(seconds) && seconds >= 0.1) return seconds * 1000;
-  throw new UsageError(`reading --watch ${watch}: the interval must be a number of seconds, at least 0.1`);
+  if (seconds >= 0.1 && seconds <= 86_400) return seconds * 1000;
+  throw new UsageError(
+    `reading --watch ${watch}: the interval must be a number of seconds from 0.1 to 86400`,
+  );
 }
