@@ -22,6 +22,13 @@ it.each([
   expect(adapted).toEqual([action, expected, expected]);
 });
 
+it("warns that deleting all pods erases ephemeral data", () => {
+  const { topology } = parseTestTopology("runtime: kubernetes\nkubernetes: { persistence: off }");
+  expect(adaptAdvice(topology, { action: "vedette restart --all-at-once" }).action).toContain(
+    "erases the data",
+  );
+});
+
 it.each([
   [
     "set profile: store in vedette.yaml, then run vedette up; for a cache",

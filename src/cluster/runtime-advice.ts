@@ -32,13 +32,16 @@ export function adaptAdvice<T extends { action: string }>(topology: Topology, it
 
 function listKubernetesReplacements(topology: Topology): Replacement[] {
   const pods = `pods -l ${formatLabelSelector(topology)}`;
+  const dataLossWarning = topology.kubernetes.persistence
+    ? ""
+    : " (this erases the data, because storage is ephemeral)";
   return [
     [
       /vedette down, then vedette up --force-master NODE/g,
       "vedette stop NODE, then vedette start NODE --force-master",
     ],
     [/vedette up --force-master NODE/g, "vedette start NODE --force-master"],
-    [/vedette restart --all-at-once/g, `kubectl delete ${pods}`],
+    [/vedette restart --all-at-once/g, `kubectl delete ${pods}${dataLossWarning}`],
     // Without a preceding change, `vedette up` stands for "start what is not running".
     [
       /(?<=^|vedette status, then )vedette up(?=$|;)/g,
