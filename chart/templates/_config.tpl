@@ -43,6 +43,14 @@ The `vedette.yaml` that all pods read, and the values that are derived from it.
 {{- $file = mergeOverwrite $file (deepCopy $value) }}
 {{- end }}
 {{- end }}
+{{- /* Helm reads an unquoted `on` or `off` as a boolean. */}}
+{{- range $section := list $file.failover $file.supervisor (dig "monitoring" "alerts" dict $file) }}
+{{- range $key, $value := $section }}
+{{- if kindIs "bool" $value }}
+{{- $_ := set $section $key (ternary "on" "off" $value) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- toYaml $file }}
 {{ end }}
 {{- end }}

@@ -189,6 +189,17 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
     expect(parseConfig(getConfigText(await renderTemplates(values)))).toMatchObject(expected);
   });
 
+  it("accepts `on` and `off` without quotes, which Helm reads as booleans", async () => {
+    const render = (on: unknown, off: unknown) =>
+      renderTemplates({
+        auth: { existingSecret: "passwords" },
+        config: { failover: { onCrash: off }, supervisor: { restrictApplication: on } },
+        metrics: { enabled: true, alerts: { RedisLowHitRate: off, RedisMemoryHigh: on } },
+      });
+    const [unquoted, quoted] = await Promise.all([render(true, false), render("on", "off")]);
+    expect(unquoted).toEqual(quoted);
+  });
+
   it.each([
     {},
     { auth: { mode: "password" } },

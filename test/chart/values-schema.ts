@@ -13,7 +13,7 @@ interface JsonSchema {
  * further. Unknown values are refused, except under `global`, which all charts of a release share.
  */
 export function buildValuesSchema(): JsonSchema {
-  const { properties = {}, $defs } = removeLookaheadPatterns(createConfigJsonSchema());
+  const { properties = {}, $defs } = adaptToHelm(createConfigJsonSchema());
   const constraints = listConstraints(properties);
   const root = createObjectSchema({});
   for (const { path, description, defaultValue } of readChartValues()) {
@@ -92,8 +92,15 @@ function createObjectSchema(properties: Record<string, JsonSchema>): JsonSchema 
   return { type: "object", properties, additionalProperties: false };
 }
 
-/** Helm validates with Go's regular expressions, which do not support negative lookahead. */
-function removeLookaheadPatterns(schema: object): JsonSchema {
-  const isLookahead = (key: string, value: unknown) => key === "pattern" && String(value).includes("(?!");
-  return JSON.parse(JSON.stringify(schema, (key, value) => (isLookahead(key, value) ? undefined : value)));
+/**
+ * Helm validates with Go's regular expressions, which do not support negative lookahead. It also reads YAML 1.1, in
+ * which `on` and `off` are booleans. The template `vedette.configFile` converts them back.
+ */
+function adaptToHelm(schema: object): JsonSchema {
+  const adapt = (key: string, value: unknown) => {
+    if (key === "pattern" && String(value).includes("(?!")) return undefined;
+    const isOnOff = String((value as JsonSchema | null)?.["enum"]) === "on,off";
+    return isOnOff ? { ...(value as JsonSchema), type: undefined, enum: ["on", "off", true, false] } : value;
+  };
+  return JSON.parse(JSON.stringify(schema, adapt));
 }
