@@ -8,13 +8,13 @@ values as `values`.
 {{- $all := .root.Values -}}
 labels:
   {{- include "vedette.selectorLabels" . | nindent 2 }}
-  {{- with merge dict (.values.podLabels | default dict) $all.podLabels $all.commonLabels }}
+  {{- with merge dict (.values.podLabels | default dict) ($all.podLabels | default dict) ($all.commonLabels | default dict) }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
 annotations:
   checksum/config: {{ .checksum | quote }}
   kubectl.kubernetes.io/default-container: {{ .component }}
-  {{- with merge dict (.values.podAnnotations | default dict) $all.podAnnotations }}
+  {{- with merge dict (.values.podAnnotations | default dict) ($all.podAnnotations | default dict) }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
 {{- end }}
@@ -22,14 +22,14 @@ annotations:
 {{/* The fields of a pod spec for image pulls, security and scheduling. */}}
 {{- define "vedette.podSettings" -}}
 {{- $all := .root.Values }}
-{{- $securityContext := $all.podSecurityContext }}
+{{- $securityContext := $all.podSecurityContext | default dict }}
 {{- if .root.Capabilities.APIVersions.Has "security.openshift.io/v1" }}
 {{- $securityContext = omit $securityContext "runAsUser" "runAsGroup" "fsGroup" }}
 {{- end -}}
 serviceAccountName: {{ include "vedette.serviceAccountName" . | quote }}
 securityContext:
   {{- toYaml $securityContext | nindent 2 }}
-{{- with concat $all.global.imagePullSecrets $all.imagePullSecrets }}
+{{- with concat ($all.global.imagePullSecrets | default list) ($all.imagePullSecrets | default list) }}
 imagePullSecrets:
   {{- range . }}
   - {{ kindIs "string" . | ternary (dict "name" .) . | toJson }}
@@ -51,7 +51,7 @@ tolerations:
 {{/* The affinity and spread constraints of a pod, which avoids the pods of the component `avoid` (default: its own). */}}
 {{- define "vedette.podPlacement" -}}
 {{- $all := .root.Values }}
-{{- $affinity := .values.affinity | default $all.affinity }}
+{{- $affinity := .values.affinity | default $all.affinity | default dict }}
 {{- $avoided := include "vedette.selectorLabels" (dict "root" .root "component" (.avoid | default .component)) | fromYaml }}
 {{- $byHost := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $avoided) }}
 {{- $byZone := dict "topologyKey" "topology.kubernetes.io/zone" "labelSelector" (dict "matchLabels" $avoided) -}}

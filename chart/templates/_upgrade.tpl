@@ -35,7 +35,7 @@ or halt the rollout (src/runtimes/kubernetes/running-peers.ts, assets/lib/pod-te
 {{- with lookup "apps/v1" "StatefulSet" $namespace (printf "%s-%s" $name $component) }}
 {{- $claim := dig "spec" "volumeClaimTemplates" (list dict) . | first }}
 {{- $size := dig "spec" "resources" "requests" "storage" "0" $claim }}
-{{- $class := $.Values.persistence.storageClass | default $.Values.global.defaultStorageClass }}
+{{- $class := $.Values.persistence.storageClass | default $.Values.global.defaultStorageClass | default "" }}
 {{- $value := "" }}
 {{- if ne (not (empty $claim)) $.Values.persistence.enabled }}
 {{- $value = "persistence.enabled" }}

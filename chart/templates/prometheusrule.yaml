@@ -8,7 +8,7 @@ Applies `metrics.alerts` and the cluster's size to the rules in files/alerts.yam
 {{- $isCache := dig "redis" "config" "maxmemory-policy" $defaultPolicy .Values.config | hasPrefix "allkeys-" }}
 {{- $rules := $file.recordingRules }}
 {{- range $file.alerts }}
-{{- $setting := get $.Values.metrics.alerts .rule.alert }}
+{{- $setting := get ($.Values.metrics.alerts | default dict) .rule.alert }}
 {{- if not (or (has (toString $setting) (list "off" "false")) (and .requiresReplicas (eq $replicas 0))) }}
 {{- $overrides := kindIs "map" $setting | ternary $setting dict }}
 {{- $_ := set .rule "expr" (and $isCache .cacheExpr | default .rule.expr

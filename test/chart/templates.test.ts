@@ -21,6 +21,7 @@ import {
   type RenderedObject,
 } from "../support/helm.ts";
 import { findSchemaErrors } from "../support/kubernetes-schemas.ts";
+import { readChartValues } from "./values-file.ts";
 
 const DIGEST = `sha256:${"a".repeat(64)}`;
 const MONITORING_PEER = { namespaceSelector: { matchLabels: { team: "monitoring" } } };
@@ -241,6 +242,22 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
     });
   });
 
+  it("treats null like the default for every value that is empty by default", async () => {
+    const enabled = ["metrics.enabled=true", "console.enabled=true", "vedette.image.repository=vedette"];
+    const nulls = readChartValues()
+      .filter(
+        ({ path, defaultValue }) => path !== "config" && /^(?:""|{}|\[])$/.test(JSON.stringify(defaultValue)),
+      )
+      .map(({ path }) => `${path}=null`);
+    const render = async (values: string[]) =>
+      (await renderTemplates({}, { args: [`--set=${values.join()}`] })).filter(
+        ({ kind }) => kind !== "Secret",
+      );
+    const [expected, actual] = await Promise.all([render(enabled), render([...nulls, ...enabled])]);
+    expect(nulls).toContain("podAnnotations=null");
+    expect(actual).toEqual(expected);
+  });
+
   it("leaves the user ID to OpenShift", async () => {
     const objects = await renderTemplates({}, { args: ["--api-versions=security.openshift.io/v1"] });
     for (const { securityContext } of listPodSpecs(objects))
@@ -440,6 +457,8 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
       { sentinel: { quorum: 4 }, serviceAccount: { create: false } },
       /sentinel\.quorum: [^]*serviceAccount\.name: /,
     ],
+    [{ replica: { replicas: null } }, /replica.*replicas/],
+    [{ config: null }, /'config'|config is required/],
   ])("refuses %j", async (values, expectedError) => {
     await expect(renderTemplates(values)).rejects.toThrow(expectedError);
   });

@@ -5,12 +5,16 @@ import { readChartValues } from "./values-file.ts";
 interface JsonSchema {
   [key: string]: unknown;
   properties?: Record<string, JsonSchema>;
+  required?: string[];
   anyOf?: JsonSchema[];
 }
 
 /**
  * Returns chart/values.schema.json. Each value has the type of its default, unless `listConstraints` restricts it
  * further. Unknown values are refused, except under `global`, which all charts of a release share.
+ *
+ * Helm removes a value that is set to null, together with its default. The templates treat a missing mapping, list or
+ * optional string as empty. All other values are required.
  */
 export function buildValuesSchema(): JsonSchema {
   const { properties = {}, $defs } = adaptToHelm(createConfigJsonSchema());
@@ -20,11 +24,15 @@ export function buildValuesSchema(): JsonSchema {
     const keys = path.split(".");
     const parent = keys.slice(0, -1).reduce<JsonSchema>((schema, key) => {
       const child = key === "global" ? { type: "object" } : createObjectSchema({});
+      if (schema.properties?.[key] === undefined) (schema.required ??= []).push(key);
       return ((schema.properties ??= {})[key] ??= child);
     }, root);
     const type = Array.isArray(defaultValue) ? "array" : typeof defaultValue;
     const constraint = constraints.find(([pattern]) => pattern.test(path))?.[1];
-    (parent.properties ??= {})[keys.at(-1) ?? ""] = { ...(constraint ?? { type }), description };
+    const name = keys.at(-1) ?? "";
+    (parent.properties ??= {})[name] = { ...(constraint ?? { type }), description };
+    if (path === "config" || (typeof defaultValue !== "object" && defaultValue !== ""))
+      (parent.required ??= []).push(name);
   }
   return { $schema: "http://json-schema.org/draft-07/schema#", ...root, $defs };
 }

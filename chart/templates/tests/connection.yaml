@@ -4,7 +4,7 @@
 apiVersion: v1
 kind: Pod
 metadata:
-  {{- include "vedette.metadata" (dict "root" . "suffix" "test" "component" "test" "labels" .Values.podLabels "annotations" (merge $hook .Values.podAnnotations)) | nindent 2 }}
+  {{- include "vedette.metadata" (dict "root" . "suffix" "test" "component" "test" "labels" .Values.podLabels "annotations" (merge $hook (.Values.podAnnotations | default dict))) | nindent 2 }}
 spec:
   {{- include "vedette.podSettings" (dict "root" . "component" "redis" "values" .Values.replica) | nindent 2 }}
   automountServiceAccountToken: false
