@@ -34,12 +34,10 @@ name: {{ .name | default (printf "%s-%s" (include "vedette.fullname" $root) .suf
 namespace: {{ $root.Release.Namespace | quote }}
 labels:
   {{- include "vedette.selectorLabels" . | nindent 2 }}
-  app.kubernetes.io/version: {{ $root.Chart.AppVersion | quote }}
   app.kubernetes.io/managed-by: {{ empty $root.Values.configFile | ternary $root.Release.Service "vedette" }}
-  helm.sh/chart: {{ printf "%s-%s" $root.Chart.Name $root.Chart.Version | replace "+" "_" }}
-  {{- with merge dict (.labels | default dict) ($root.Values.commonLabels | default dict) }}
-  {{- toYaml . | nindent 2 }}
-  {{- end }}
+  {{- $chart := printf "%s-%s" $root.Chart.Name $root.Chart.Version | replace "+" "_" }}
+  {{- $versions := dict "app.kubernetes.io/version" $root.Chart.AppVersion "helm.sh/chart" $chart }}
+  {{- merge dict (.labels | default dict) ($root.Values.commonLabels | default dict) $versions | toYaml | nindent 2 }}
 {{- with merge dict (.annotations | default dict) ($root.Values.commonAnnotations | default dict) }}
 annotations:
   {{- toYaml . | nindent 2 }}

@@ -64,6 +64,18 @@ template renders no objects.
 {{- $errors = append $errors "serviceAccount.name: this value is required if serviceAccount.create is false" }}
 {{- end }}
 
+{{- $containers := list "prepare" "copy-server" "redis" "sentinel" "supervisor" "exporter" }}
+{{- $volumes := list "config" "secrets" "scripts" "tmp" "tls" "state" "data" "server" "console" "exporter-tmp" "exporter-credentials" }}
+{{- range $section := list "replica" "sentinel" "supervisor" }}
+{{- range $key, $reserved := dict "sidecars" $containers "extraVolumes" $volumes }}
+{{- range index $.Values $section $key }}
+{{- if has .name $reserved }}
+{{- $errors = append $errors (printf "%s.%s: the chart uses the name %s itself. Choose another name" $section $key .name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- with include "vedette.redisResources" . | fromYaml | dig "limits" "memory" "" }}
 {{- $maxmemory := include "vedette.maxmemory" $ | int64 }}
 {{- if le (include "vedette.toBytes" . | int64) $maxmemory }}

@@ -258,6 +258,39 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
     expect(actual).toEqual(expected);
   });
 
+  it("lets commonLabels replace the version label without a duplicate key", async () => {
+    const values = { ...IMAGE_VALUES, commonLabels: { "app.kubernetes.io/version": "7" } };
+    const args = [
+      "template",
+      "chart",
+      "--values=-",
+      "--kube-version=1.29.0",
+      "--show-only=templates/configmap.yaml",
+    ];
+    expect(parse(await runHelm(args, JSON.stringify(values)))).toMatchObject({
+      metadata: { labels: values.commonLabels },
+    });
+  });
+
+  it("refuses sidecars and extra volumes with any name that the chart uses", async () => {
+    const listNames = (items: { name: string }[]) => [...new Set(items.map(({ name }) => name))];
+    const pods = ["redis", "sentinel", "supervisor"].map((name) => getTemplate(customized, name).spec!);
+    const containers = pods.flatMap((pod) => [...pod.initContainers!, ...pod.containers]);
+    const sidecars = listNames(containers).filter((name) => name !== "agent");
+    const volumes = listNames(containers.flatMap((each) => each.volumeMounts ?? [])).filter(
+      (name) => name !== "modules",
+    );
+    const replica = {
+      sidecars: sidecars.map((name) => ({ name })),
+      extraVolumes: volumes.map((name) => ({ name })),
+    };
+    const message = await renderTemplates({ replica }).then(() => "", String);
+    expect([...message.matchAll(/uses the name (\S+)/g)].map(([, name]) => name)).toEqual([
+      ...volumes,
+      ...sidecars,
+    ]);
+  });
+
   it("leaves the user ID to OpenShift", async () => {
     const objects = await renderTemplates({}, { args: ["--api-versions=security.openshift.io/v1"] });
     for (const { securityContext } of listPodSpecs(objects))
@@ -459,6 +492,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
     ],
     [{ replica: { replicas: null } }, /replica.*replicas/],
     [{ config: null }, /'config'|config is required/],
+    [{ podAnnotations: { "checksum/config": "fixed" } }, /checksum.config/],
   ])("refuses %j", async (values, expectedError) => {
     await expect(renderTemplates(values)).rejects.toThrow(expectedError);
   });

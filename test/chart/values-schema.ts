@@ -67,6 +67,13 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
     [/Port$/, { type: "integer", minimum: 1024, maximum: 65_535 }],
     [/Secret$/, orEmpty(getKey("kubernetes", "usersSecret"))],
     [/Labels$/, { ...stringMap, propertyNames: { not: { pattern: RESERVED_POD_LABELS.source } } }],
+    [
+      /podAnnotations$/,
+      {
+        ...stringMap,
+        propertyNames: { not: { enum: ["checksum/config", "kubectl.kubernetes.io/default-container"] } },
+      },
+    ],
     [/(?:annotations|nodeSelector)$/i, stringMap],
     [
       /(?:tolerations|sidecars|extraVolumes|extraVolumeMounts|topologySpreadConstraints|clients)$/i,
