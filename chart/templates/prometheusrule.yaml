@@ -11,6 +11,9 @@ Applies `metrics.alerts` and the cluster's size to the rules in files/alerts.yam
 {{- $setting := get ($.Values.metrics.alerts | default dict) .rule.alert }}
 {{- if not (or (has (toString $setting) (list "off" "false")) (and .requiresReplicas (eq $replicas 0))) }}
 {{- $overrides := kindIs "map" $setting | ternary $setting dict }}
+{{- if contains "." ($overrides.for | default "") }}
+{{- fail (printf "metrics.alerts.%s.for: Prometheus does not accept fractions such as %s. Use a smaller unit" .rule.alert $overrides.for) }}
+{{- end }}
 {{- $_ := set .rule "expr" (and $isCache .cacheExpr | default .rule.expr
   | replace "${threshold}" (dig "threshold" .threshold $overrides | toJson)
   | replace "${replicas}" (max 1 $replicas | toString)

@@ -1,6 +1,6 @@
 {{- /*
 Refuses values that cannot work, and reports all of them at once. values.schema.json checks each value by itself. This
-template renders no objects.
+template renders no objects. The init containers check the remaining rules of `vedette.yaml`.
 */}}
 {{- $name := include "vedette.fullname" . }}
 {{- $errors := list }}
@@ -55,9 +55,28 @@ template renders no objects.
 {{- $errors = append $errors "config: the directive user would store a plaintext password in a ConfigMap. Replace >PASSWORD with #HASH, from: printf %s PASSWORD | sha256sum" }}
 {{- end }}
 
+{{- range regexFindAll `"(bind|cluster-enabled|daemonize|dir|include|logfile|pidfile|port|replicaof|slaveof|supervised)":` (dig "redis" "config" dict .Values.config | toRawJson) -1 }}
+{{- $errors = append $errors (printf "config.redis.config.%s: Vedette manages each node's role, address and files. Remove this directive" (trimAll `":` .)) }}
+{{- end }}
+
+{{- if contains `"maxmemory":` (dig "redis" "nodes" dict .Values.config | toRawJson) }}
+{{- $errors = append $errors "config.redis.nodes: all data pods have the same memory limit, so set maxmemory in config.redis.config instead" }}
+{{- end }}
+
 {{- /* The console's Service, the viewer port and `vedette console` use these ports of the supervisor's pod. */}}
 {{- if and .Values.metrics.enabled (has (int .Values.metrics.supervisorPort) (list 6480 6490 6500)) }}
 {{- $errors = append $errors "metrics.supervisorPort: the ports 6480, 6490 and 6500 are reserved in the supervisor's pod" }}
+{{- end }}
+
+{{- if .Values.metrics.enabled }}
+{{- $ports := list (include "vedette.port" (dict "root" . "component" "redis") | int) (include "vedette.port" (dict "root" . "component" "sentinel") | int) }}
+{{- range $key := list "exporterPort" "supervisorPort" }}
+{{- $port := get $.Values.metrics $key | int }}
+{{- if has $port $ports }}
+{{- $errors = append $errors (printf "metrics.%s: Redis, Sentinel or the exporter already uses port %d" $key $port) }}
+{{- end }}
+{{- $ports = append $ports $port }}
+{{- end }}
 {{- end }}
 
 {{- if not (or .Values.serviceAccount.create .Values.serviceAccount.name) }}
@@ -67,6 +86,11 @@ template renders no objects.
 {{- $containers := list "prepare" "copy-server" "redis" "sentinel" "supervisor" "exporter" }}
 {{- $volumes := list "config" "secrets" "scripts" "tmp" "tls" "state" "data" "server" "console" "exporter-tmp" "exporter-credentials" }}
 {{- range $section := list "replica" "sentinel" "supervisor" }}
+{{- range $key := list "checksum/config" "kubectl.kubernetes.io/default-container" }}
+{{- if or (index $.Values $section "podAnnotations" | default dict | dig $key "") ($.Values.podAnnotations | default dict | dig $key "") }}
+{{- $errors = append $errors (printf "podAnnotations: the chart sets the annotation %s itself. Remove it" $key) | uniq }}
+{{- end }}
+{{- end }}
 {{- range $key, $reserved := dict "sidecars" $containers "extraVolumes" $volumes }}
 {{- range index $.Values $section $key }}
 {{- if has .name $reserved }}
@@ -83,10 +107,33 @@ template renders no objects.
 {{- end }}
 {{- end }}
 
+{{- $profiles := toJson .Values.config.profile }}
+{{- if and (contains `"store"` $profiles) (contains `"cache"` $profiles) }}
+{{- $errors = append $errors "config.profile: `cache` evicts keys and `store` does not. Choose one of them" }}
+{{- end }}
+
+{{- if or (ne (.Values.config.durability | default "async") "async") (contains `"store"` $profiles) }}
 {{- if not .Values.persistence.enabled }}
-{{- if or (ne (.Values.config.durability | default "async") "async") (contains `"store"` (toJson .Values.config.profile)) }}
 {{- $errors = append $errors "persistence.enabled: deleting the data pods would lose all data, despite config.durability or the profile `store`. Enable persistence, or remove that setting if the cluster is a cache" }}
 {{- end }}
+{{- if gt (dig "redis" "config" "min-replicas-to-write" 1 .Values.config | int) (int .Values.replica.replicas) }}
+{{- $errors = append $errors "replica.replicas: no write would be accepted, because config.durability or the profile `store` requires more replicas. Add replicas, or remove that setting" }}
+{{- end }}
+{{- end }}
+
+{{- /* `vedette up` always passes the name of the application's user. */}}
+{{- if and (dig "security" "application" "" .Values.config) (not .Values.configFile) (not (and .Values.auth.enabled (eq .Values.auth.mode "acl"))) }}
+{{- $errors = append $errors "config.security.application: this value requires auth.enabled and auth.mode acl" }}
+{{- end }}
+
+{{- range $key := list "podSecurityContext" "containerSecurityContext" }}
+{{- if hasKey (index $.Values $key | default dict) "enabled" }}
+{{- $errors = append $errors (printf "%s.enabled: Kubernetes has no such field. Remove it; to omit a default field, set that field to null" $key) }}
+{{- end }}
+{{- end }}
+
+{{- if and (eq .Values.engine "redis") (has (.Values.image.repository | default "redis") (list "redis" "library/redis")) (regexMatch "^[1-6]([.-]|$)" (.Values.image.tag | default "")) }}
+{{- $errors = append $errors (printf "image.tag: Vedette requires Redis 7.0 or later, but the tag is %s" .Values.image.tag) }}
 {{- end }}
 
 {{- $errors = concat $errors (include "vedette.upgradeErrors" . | fromJsonArray) }}

@@ -466,7 +466,10 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
       { config: { redis: { config: { requirepass: "x" } }, sentinel: { config: { "auth-pass": "x" } } } },
       /directive requirepass would store[^]*directive auth-pass would store/,
     ],
-    [{ config: { redis: { config: { user: ["a on nopass", "b on ~b:* >x"] } } } }, /directive user would store/],
+    [
+      { config: { redis: { config: { user: ["a on nopass", "b on ~b:* >x"] } } } },
+      /directive user would store/,
+    ],
     [{ vedette: { image: { repository: "vedette:1" } } }, /vedette.image.repository/],
     [{ fullnameOverride: "a".repeat(42) }, /fullnameOverride: .*at most 41/],
     [{ fullnameOverride: "1cache" }, /fullnameOverride: .*start with a letter/],
@@ -493,6 +496,32 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
     [{ replica: { replicas: null } }, /replica.*replicas/],
     [{ config: null }, /'config'|config is required/],
     [{ podAnnotations: { "checksum/config": "fixed" } }, /checksum.config/],
+    [{ config: { backup: { dir: "/backups" } } }, /config.backup.*dir/],
+    [
+      {
+        config: {
+          redis: { config: { dir: "/data" }, nodes: { "redis-1": { config: { maxmemory: "8gb" } } } },
+        },
+      },
+      /config\.redis\.config\.dir: [^]*config\.redis\.nodes: /,
+    ],
+    [{ config: { redis: { config: { maxmemory: "2Gi" } } } }, /config.redis.config.maxmemory/],
+    [{ config: { redis: { nodes: { "redis-1": { port: 7000 } } } } }, /redis-1.*port/],
+    [{ config: { security: { application: { name: "operator" } } } }, /application.name/],
+    [{ replica: { resources: { limits: { memory: "900m" } } } }, /limits.memory/],
+    [{ sentinel: { downAfterMilliseconds: 5 } }, /sentinel.downAfterMilliseconds/],
+    [{ metrics: { enabled: true, alerts: { RedisNoMaster: { for: "1.5m" } } } }, /RedisNoMaster\.for: /],
+    [
+      {
+        auth: { mode: "password" },
+        config: { profile: ["cache", "store"], security: { application: { name: "shop" } } },
+        image: { tag: "6.2.14" },
+        metrics: { enabled: true, exporterPort: 9120 },
+        podSecurityContext: { enabled: true },
+        replica: { replicas: 0 },
+      },
+      /supervisorPort: [^]*config\.profile: [^]*replica\.replicas: [^]*application: [^]*Context\.enabled: [^]*image\.tag: /,
+    ],
   ])("refuses %j", async (values, expectedError) => {
     await expect(renderTemplates(values)).rejects.toThrow(expectedError);
   });

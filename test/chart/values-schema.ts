@@ -1,4 +1,6 @@
 import { createConfigJsonSchema } from "../../src/config/config-schema.ts";
+import { HOST_ONLY_KEYS } from "../../src/config/rules/kubernetes-rules.ts";
+import { getMinDownAfterMs } from "../../src/config/settings/failover-profiles.ts";
 import { RESERVED_POD_LABELS } from "../../src/config/settings/kubernetes-settings.ts";
 import { readChartValues } from "./values-file.ts";
 
@@ -17,7 +19,7 @@ interface JsonSchema {
  * optional string as empty. All other values are required.
  */
 export function buildValuesSchema(): JsonSchema {
-  const { properties = {}, $defs } = adaptToHelm(createConfigJsonSchema());
+  const { properties = {} } = adaptToHelm(createConfigJsonSchema());
   const constraints = listConstraints(properties);
   const root = createObjectSchema({});
   for (const { path, description, defaultValue } of readChartValues()) {
@@ -34,7 +36,7 @@ export function buildValuesSchema(): JsonSchema {
     if (path === "config" || (typeof defaultValue !== "object" && defaultValue !== ""))
       (parent.required ??= []).push(name);
   }
-  return { $schema: "http://json-schema.org/draft-07/schema#", ...root, $defs };
+  return { $schema: "http://json-schema.org/draft-07/schema#", ...root };
 }
 
 /** Returns the schemas of the values whose path matches a pattern, given the schemas of the `vedette.yaml` keys. */
@@ -42,7 +44,12 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
   const getKey = (section: string, key: string) => getProperties(configKeys[section])[key] ?? {};
   const orEmpty = (schema: JsonSchema) => ({ anyOf: [{ const: "" }, schema] });
   const stringMap = { type: "object", additionalProperties: { type: "string" } };
-  const quantities = { type: "object", additionalProperties: { type: ["string", "number"] } };
+  const quantities = {
+    type: "object",
+    // Kubernetes would read `512m` as 0.512 bytes.
+    properties: { memory: { type: ["string", "number"], pattern: "^[\\d.]+([kMGT]|[KMGT]i|e\\d+)?$" } },
+    additionalProperties: { type: ["string", "number"] },
+  };
   return [
     [/^engine$/, { enum: ["redis", "valkey"] }],
     [/^size$/, configKeys["size"] ?? {}],
@@ -50,7 +57,8 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
     [/^auth\.mode$/, { enum: ["acl", "password"] }],
     [/^replica\.replicas$/, getKey("redis", "replicas")],
     [/^sentinel\.replicas$/, getKey("sentinel", "count")],
-    [/^sentinel\.(?:quorum|downAfterMilliseconds)$/, { type: ["integer", "null"], minimum: 1 }],
+    [/^sentinel\.quorum$/, { type: ["integer", "null"], minimum: 1 }],
+    [/^sentinel\.downAfterMilliseconds$/, { type: ["integer", "null"], minimum: getMinDownAfterMs(0) }],
     [/^service\.type$/, { enum: ["ClusterIP", "NodePort", "LoadBalancer"] }],
     [/^console\.service\.port$/, { type: "integer", minimum: 1, maximum: 65_535 }],
     [/^console\.ingress\.host$/, { type: "string", pattern: "^([a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$" }],
@@ -67,13 +75,6 @@ function listConstraints(configKeys: Record<string, JsonSchema>): [RegExp, JsonS
     [/Port$/, { type: "integer", minimum: 1024, maximum: 65_535 }],
     [/Secret$/, orEmpty(getKey("kubernetes", "usersSecret"))],
     [/Labels$/, { ...stringMap, propertyNames: { not: { pattern: RESERVED_POD_LABELS.source } } }],
-    [
-      /podAnnotations$/,
-      {
-        ...stringMap,
-        propertyNames: { not: { enum: ["checksum/config", "kubectl.kubernetes.io/default-container"] } },
-      },
-    ],
     [/(?:annotations|nodeSelector)$/i, stringMap],
     [
       /(?:tolerations|sidecars|extraVolumes|extraVolumeMounts|topologySpreadConstraints|clients)$/i,
@@ -89,14 +90,47 @@ const EXCLUDED_CONFIG_KEYS = `name naming runtime binaries images resources dock
 function buildConfigSchema(configKeys: Record<string, JsonSchema>): JsonSchema {
   const omit = (properties: Record<string, JsonSchema>, names: string[]) =>
     Object.fromEntries(Object.entries(properties).filter(([name]) => !names.includes(name)));
-  const { redis, sentinel, security } = configKeys;
+  const buildSection = (
+    section: string,
+    excluded: string[] = [],
+    overrides: Record<string, JsonSchema> = {},
+  ) => {
+    const keys = Object.entries(omit(getProperties(configKeys[section]), excluded));
+    const applicable = keys.filter(([key]) => !(`${section}.${key}` in HOST_ONLY_KEYS));
+    return createObjectSchema({ ...Object.fromEntries(applicable), ...overrides });
+  };
+  const nodes = { type: "object", additionalProperties: createObjectSchema({ config: DIRECTIVES }) };
+  const application = getProperties(getProperties(configKeys["security"])["application"]);
+  const userName = { type: "string", pattern: "^[A-Za-z][\\w-]{0,63}$", not: { enum: RESERVED_USER_NAMES } };
   return createObjectSchema({
     ...omit(configKeys, EXCLUDED_CONFIG_KEYS),
-    redis: createObjectSchema(omit(getProperties(redis), ["replicas", "dataDir"])),
-    sentinel: createObjectSchema(omit(getProperties(sentinel), ["count", "quorum", "downAfter"])),
-    security: createObjectSchema({ application: getProperties(security)["application"] ?? {} }),
+    backup: buildSection("backup"),
+    logs: buildSection("logs"),
+    redis: buildSection("redis", ["replicas"], {
+      config: {
+        ...DIRECTIVES,
+        // The templates read these two directives.
+        properties: {
+          maxmemory: getProperties(configKeys["logs"])["maxSize"] ?? {},
+          "maxmemory-policy": { type: "string" },
+        },
+      },
+      nodes,
+    }),
+    sentinel: buildSection("sentinel", ["count", "quorum", "downAfter"], {
+      config: DIRECTIVES,
+      nodes,
+    }),
+    security: createObjectSchema({ application: createObjectSchema({ ...application, name: userName }) }),
   });
 }
+
+const DIRECTIVES = {
+  type: "object",
+  additionalProperties: { type: ["string", "number", "boolean", "array"] },
+};
+
+const RESERVED_USER_NAMES = ["default", "operator", "replication", "sentinel", "exporter", "backup"];
 
 /** Returns the keys of a section, which may also be written as null, `on` or `off`. */
 function getProperties(section: JsonSchema = {}): Record<string, JsonSchema> {

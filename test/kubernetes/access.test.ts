@@ -181,8 +181,8 @@ describe("a cluster that cannot start", () => {
     ["a quota", { initContainers: { resources: { limits: { cpu: "100" } } } }, /exceeded quota/],
     [
       "an invalid configuration",
-      { config: { redis: { config: { replicaof: "a 1" } } } },
-      /replicaof: is managed by Vedette/,
+      { config: { backup: { schedule: "nightly" } } },
+      /backup\.schedule: must be a cron expression/,
     ],
   ])("says in `status` that the cause is %s", async (_, values, reason) => {
     onTestFinished(() => cluster.reset());

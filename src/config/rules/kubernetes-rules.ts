@@ -20,7 +20,7 @@ export function checkKubernetesClusterName({ name }: Topology, { problems }: Val
  * Keys that refer to paths, addresses or binaries on the host, each with a hint about what replaces it on
  * Kubernetes.
  */
-const HOST_ONLY_KEYS: Record<string, string> = {
+export const HOST_ONLY_KEYS: Readonly<Record<string, string>> = {
   stateDir: "the state is stored on the supervisor's volume",
   "backup.dir": "backups are stored on the supervisor's volume",
   "backup.identityFile": "pass the private key to each restore, with `vedette restore --identity FILE`",
@@ -39,13 +39,16 @@ const HOST_ONLY_KEYS: Record<string, string> = {
   "security.passwordCommand": "passwords are generated and stored in a Secret",
 };
 
+/** The per-node keys that a pod determines. All pods of a StatefulSet have the same port and memory limit. */
+const POD_DETERMINED_NODE_KEYS = ["bind", "announce", "dataDir", "port", "config.maxmemory"];
+
 /** Reports an error for each key that refers to the host and so has no meaning on Kubernetes. */
 export function checkNoHostSettingsOnKubernetes(
   topology: Topology,
   { problems }: ValidationRuleContext,
 ): void {
   const perNodeKeys = listAllNodes(topology).flatMap((node) =>
-    ["bind", "announce", "dataDir"].map(
+    POD_DETERMINED_NODE_KEYS.map(
       (setting) => [getNodeSettingKey(node, setting), "the node's pod determines this value"] as const,
     ),
   );

@@ -1,0 +1,12 @@
+import { expect, it } from "vitest";
+import { listTopologyProblems } from "../../../test/support/topology-text.ts";
+
+it.each([
+  ["redis: { nodes: { redis-1: { port: 7000 } } }", "redis.nodes.redis-1.port"],
+  ["sentinel: { nodes: { sentinel-1: { port: 27000 } } }", "sentinel.nodes.sentinel-1.port"],
+  ["redis: { nodes: { redis-1: { config: { maxmemory: 8gb } } } }", "redis.nodes.redis-1.config.maxmemory"],
+])("rejects %j, because all pods of a StatefulSet have the same port and memory limit", (text, key) => {
+  expect(listTopologyProblems(`runtime: kubernetes\n${text}`)).toEqual([
+    expect.stringContaining(`${key}: does not apply on Kubernetes`),
+  ]);
+});
