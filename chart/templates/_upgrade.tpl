@@ -21,7 +21,7 @@ or halt the rollout (src/runtimes/kubernetes/running-peers.ts, assets/lib/pod-te
 
 {{- $replicas := dig "redis" "replicas" 2 $deployed | int }}
 {{- if and .Values.persistence.enabled (not $podCount) (gt $replicas (int .Values.replica.replicas)) }}
-{{- $errors = append $errors (printf "replica.replicas: the master of the existing cluster may be one of the nodes that would be removed. Install with %d replicas first, then run `helm upgrade`. To start over without the existing data, run `vedette clean`" $replicas) }}
+{{- $errors = append $errors (printf "replica.replicas: the master of the existing cluster may be one of the nodes that would be removed. Install with %d replicas first, then run `helm upgrade`. To start over without the existing data, run `kubectl -n %s delete pvc,secret,configmap,service -l app.kubernetes.io/name=vedette,app.kubernetes.io/instance=%s`" $replicas $namespace $name) }}
 {{- end }}
 
 {{- range $key, $value := dict "auth" "auth" "tls" "tls.existingSecret" }}

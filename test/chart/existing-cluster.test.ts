@@ -52,7 +52,11 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
     ["redis-0", { config: { sentinel: { port: 27_000 } } }, /config.sentinel.port: .* port 26379/],
     ["redis-0", { replica: { persistence: { size: "20Gi" } } }, /replica.persistence.size: .*edit pvc/],
     ["redis-0", { persistence: { enabled: false } }, /persistence.enabled: /],
-    [null, { replica: { replicas: 1 } }, /replica.replicas: .*with 2 replicas first/],
+    [
+      null,
+      { replica: { replicas: 1 } },
+      /replica.replicas: .*with 2 replicas first.*delete pvc.*instance=cache/,
+    ],
     [null, { auth: { enabled: false }, replica: { persistence: { size: "20Gi" } } }, /^accepted$/],
   ])("refuses only unsafe changes with %s as master: %j", async (master, values, expected) => {
     // Without a master, the release was uninstalled.

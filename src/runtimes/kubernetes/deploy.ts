@@ -313,7 +313,7 @@ const SCALE_DOWN_TIMEOUT_MS = 20 * 60_000;
 export async function deleteClusterObjects(topology: Topology): Promise<{ kind: string; name: string }[]> {
   const operation = new KubectlOperation(topology, `deleting cluster ${topology.name}`);
   const getNextStep = (release: string) =>
-    `run \`helm uninstall ${release}\` first, then \`vedette clean\` to delete the remaining objects, such as volumes`;
+    `run \`helm uninstall ${release}\` first, then delete the volumes and passwords with \`kubectl delete pvc,secret,configmap,service,lease,pod -l ${formatLabelSelector(topology)}\``;
   await getNonHelmStatefulSet(operation, getNextStep);
   const managedKinds =
     "statefulset,deployment,poddisruptionbudget,networkpolicy,ingress,service,configmap,lease,secret,rolebinding,role,serviceaccount,persistentvolumeclaim";
