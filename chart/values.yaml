@@ -38,7 +38,8 @@ image:
   registry: ""
   # -- Defaults to the engine's official image. Debian-based and Alpine-based images work.
   repository: ""
-  # -- A fixed version, such as `7.4.12-alpine`. Defaults to the version that this chart was tested with.
+  # -- A fixed version as a string, such as `7.4.12-alpine` or `"8.8"` (with `--set-string`). Defaults to the version
+  # that this chart was tested with.
   tag: ""
   # -- Pins the image, in the form `sha256:HASH`.
   digest: ""
@@ -63,7 +64,7 @@ auth:
   mode: acl
   # -- An existing Secret with the passwords. Its keys are `app`, `operator`, `replication`, `sentinel`, `exporter` and
   # `backup`, or only `password` in that mode. If empty, the chart generates the passwords and keeps them. Required with
-  # Argo CD, which would generate new passwords every time it renders the chart.
+  # Argo CD, which would replace the generated passwords on every sync.
   existingSecret: ""
 
 tls:
@@ -85,7 +86,7 @@ replica:
     # -- The volume size of each data node. Kubernetes does not allow changing it later.
     size: 8Gi
   # -- Requests and limits. By default, a node requests 100m CPU and `maxmemory`, and is limited to 2 CPUs and twice
-  # `maxmemory` plus 128Mi.
+  # `maxmemory` plus 128Mi. Setting this value replaces all of these defaults.
   resources: {}
   # -- Merged with the top-level `podLabels`.
   podLabels: {}
@@ -144,6 +145,7 @@ supervisor:
     size: 8Gi
   # -- Requests and limits. By default, the supervisor requests 50m CPU and 128Mi (224Mi with the console). It is
   # limited to 1 CPU and to the memory limit of a data node (at least 640Mi), because it verifies a backup by loading it.
+  # Setting this value replaces all of these defaults.
   resources: {}
   # -- Merged with the top-level `podLabels`.
   podLabels: {}
@@ -162,6 +164,7 @@ supervisor:
   # -- Additional volume mounts of the supervisor's container.
   extraVolumeMounts: []
 
+# The role labeler uses the supervisor's `podLabels`, `podAnnotations`, `nodeSelector` and `tolerations`.
 roleLabeler:
   # -- Requests and limits of the role labeler, which updates the master Service while the supervisor is unavailable.
   resources:
@@ -278,8 +281,8 @@ podLabels: {}
 # -- Annotations of all pods.
 podAnnotations: {}
 
-# -- The security context of all pods. Any user ID works. On OpenShift, which assigns them, the chart omits `runAsUser`,
-# `runAsGroup` and `fsGroup`.
+# -- The security context of all pods. Any user ID works, but the pods need an `fsGroup` to read their Secrets. On
+# OpenShift, which assigns the IDs, the chart omits `runAsUser`, `runAsGroup` and `fsGroup`.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 999
