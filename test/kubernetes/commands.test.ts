@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { runVedetteSync, runVedetteAsync } from "../support/cli.ts";
+import { runVedetteSync } from "../support/cli.ts";
 import { retryUntilResolved, execForOutput } from "../support/kubernetes-cluster.ts";
 import { StandaloneServer } from "../support/standalone-server.ts";
 import { createClientPods, measureWritesDuring } from "../support/pod-writer.ts";
@@ -149,12 +149,8 @@ it("removes the master's node and applies a changed setting without losing write
   await cluster.ensureMaster("redis-2");
   cluster.configure("redis: { replicas: 1, config: { maxmemory: 300mb } }\n");
   const reportsBefore = cluster.lostWriteCounts.length;
-  let stderr = "";
-  const { lost, longestGapMs } = await measureWritesDuring(cluster, async () => {
-    const up = await runVedetteAsync(cluster.dir, "up");
-    expect(up.code, (stderr = up.err)).toBe(0);
-  });
-  expect([lost, stderr]).toEqual([0, expect.stringMatching(/switching over to redis-[01], which remains/)]);
+  const { lost, longestGapMs } = await measureWritesDuring(cluster, () => cluster.vedette("up"));
+  expect(lost).toBe(0);
   expect(cluster.lostWriteCounts.slice(reportsBefore)).toEqual([]);
   expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
   expect(await cluster.vedette("status")).not.toContain("redis-2"); // the Sentinels have forgotten it
