@@ -5,14 +5,11 @@ import { getReportedMasterIdOrAddress } from "../../../cluster/cluster-view.ts";
 import type { Address, Snapshot } from "../../../cluster/snapshot.ts";
 import { VedetteError } from "../../../base/errors.ts";
 import { getCredentialsForAddress } from "../../../redis/access.ts";
-import { connect, queryInfo, type RedisConnection } from "../../../redis/connection.ts";
-import { RedisError } from "../../../redis/redis-error.ts";
-import { parseInfo, getPersistenceInfo, getReplicationInfo, getServerInfo } from "../../../redis/info.ts";
+import { connect } from "../../../redis/connection.ts";
 import {
   PING_PERIOD_DIRECTIVE,
   SWITCHOVER_PING_PERIOD_SECONDS,
 } from "../../../runtimes/temporary-overrides.ts";
-import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts";
 import {
   resolveConnectTarget,
   findNode,
@@ -21,31 +18,13 @@ import {
   type RedisNode,
 } from "../../../config/topology.ts";
 import { withoutOwnOperation } from "../../../engine/preconditions.ts";
-import { listPromotionCandidates } from "../../history/promotion-choice.ts";
-import {
-  requireNode,
-  withPooledConnections,
-  withNodeConnection,
-  type Context,
-} from "../../../engine/context.ts";
+import { requireNode, withPooledConnections, type Context } from "../../../engine/context.ts";
 import { observeWithoutLogs, observeCluster } from "../../../engine/observe-cluster.ts";
-import { identifyProxyBackend, listRunningProxyAddresses } from "../../../engine/proxy-probe.ts";
-import {
-  propagatePromotion,
-  startSentinelFailover,
-  summarizeFailover,
-  waitForPromotion,
-  type AcceptedFailover,
-  type PromotedFailover,
-} from "../../../engine/actions/promotion/request-failover.ts";
+import { listRunningProxyAddresses } from "../../../engine/proxy-probe.ts";
 import { FAILOVER_COMMAND_TIMEOUT_MS } from "../../../engine/actions/promotion/propagate-failover.ts";
-import { fenceOnReplicaDisconnect, fenceBeforeWritePauseEnds } from "./switchover-settings.ts";
-import {
-  setSwitchoverSetting,
-  requireRunningSwitchover,
-  SWITCHOVER_RECORD,
-  type MasterMoveMeasurements,
-} from "./switchover-record.ts";
+import { runPausedFailover } from "./paused-failover.ts";
+import { fenceOnReplicaDisconnect } from "./switchover-settings.ts";
+import { setSwitchoverSetting, requireRunningSwitchover, SWITCHOVER_RECORD } from "./switchover-record.ts";
 import type { StepOf } from "../../../engine/steps.ts";
 import { renewReplicationErrorBaseline } from "../../../engine/actions/replication-errors.ts";
 
@@ -59,19 +38,10 @@ const COMMAND_TIMEOUT_MS = 1_000;
  */
 const RESTART_HOLD_MS = 60_000;
 const AGREEMENT_TIMEOUT_MS = 5_000;
-/**
- * How long to wait for the proxy to switch to the new master. It covers several of the proxy's health checks.
- */
-const PROXY_SWITCH_TIMEOUT_MS = 3_000;
-/**
- * The duration of the write pause while the proxy switches. If this process exits meanwhile, the supervisor
- * demotes the old master, or a Sentinel does about 10 s later.
- */
-const PROXY_WRITE_PAUSE_MS = 30_000;
 
 /**
  * Runs the critical section of a switchover: prepares the nodes, moves the master role in five phases (see
- * `runPhases`), and waits for the Sentinels to agree.
+ * `runPausedFailover`), and waits for the Sentinels to agree.
  *
  * It is safe even if this process dies. Redis ends the pause by itself, and the old master rejects writes
  * once the promoted replica disconnects (`min-replicas-to-write`). On failure it throws without restoring
@@ -99,7 +69,7 @@ export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<vo
       await setSwitchoverSetting(ctx, step.from, PING_PERIOD_DIRECTIVE, SWITCHOVER_PING_PERIOD_SECONDS);
     const state = { ...step, connection, connectToMaster, to, snapshot, proxies };
     const moveAndConfirm = async (pooledCtx: Context) => {
-      const moved = await runPhases(pooledCtx, state);
+      const moved = await runPausedFailover(pooledCtx, state);
       await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...(await requireRunningSwitchover(ctx)), moved });
       await waitForSentinelAgreement(pooledCtx, step.from);
       if (moved.promoted === to.id) await waitForMinReplicas(pooledCtx, to);
@@ -147,312 +117,6 @@ function requireRedisNode(ctx: Context, id: NodeId): RedisNode {
 function listPropagationTargets({ topology }: Context, { nodes, sentinels }: Snapshot): ClusterNode[] {
   const reachable = [...sentinels.filter(({ up }) => up), ...nodes.filter(({ role }) => role === "replica")];
   return reachable.flatMap(({ node }) => findNode(topology, node) ?? []);
-}
-
-interface MoveMasterState extends Omit<MoveMasterStep, "to"> {
-  connection: RedisConnection;
-  /** Opens another connection to the old master. */
-  connectToMaster: () => Promise<RedisConnection>;
-  /** The write addresses of the running proxies. */
-  proxies: Address[];
-  to: RedisNode;
-  snapshot: Snapshot;
-}
-
-/**
- * Takes the switchover through its phases: paused, caught up, requested, promoted and demoted. Clients cannot
- * write from the first phase until the last, so every wait added here extends the outage.
- *
- * No phase checks the operation's abort signal: an interrupt takes effect only before the step starts. If a
- * phase throws or this process dies, `concludeSwitchover` rolls the switchover back or finishes it, depending
- * on what the Sentinels have decided.
- */
-async function runPhases(ctx: Context, state: MoveMasterState): Promise<MasterMoveMeasurements> {
-  const pause = await enterPaused(ctx, state);
-  const caughtUpMs = await enterCaughtUp(ctx, state, pause);
-  const request = await enterRequested(ctx, state, pause);
-  try {
-    const failover = await enterPromoted(ctx, request);
-    const demotion = await enterDemoted(ctx, state, pause, request, failover);
-    const { durationsMs, ...result } = summarizeFailover(failover);
-    return {
-      ...result,
-      candidates: listPromotionCandidates(state.from, state.snapshot, state.snapshot),
-      pausedMs: demotion.pausedMs,
-      offset: pause.position.offset,
-      demotionOffset: demotion.position.offset,
-      lost: hasNoWritesBetween(pause.position, demotion.position) ? 0 : null,
-      durationsMs: { caughtUp: caughtUpMs, ...durationsMs },
-    };
-  } finally {
-    await request.close();
-  }
-}
-
-interface WritePause {
-  /** The old master's position when the pause began. */
-  position: WritePosition;
-  /** The earliest time at which Redis ends the pause (monotonic ms). */
-  endsAt: number;
-  /** Returns the time since the pause was requested, in ms. */
-  getElapsedMs(): number;
-}
-
-/**
- * Phase 1, paused: the old master executes no writes for `pauseMs`, and its final replication offset is
- * known. It still serves reads.
- *
- * On failure, no failover has been requested, so the switchover is rolled back. If this process dies, Redis
- * ends the pause by itself and executes the waiting writes.
- */
-async function enterPaused(
-  { clock }: Context,
-  { connection, pauseMs }: MoveMasterState,
-): Promise<WritePause> {
-  const startedAt = clock.monotonic();
-  const [paused, replication, persistence] = await connection.callPipelined([
-    ["CLIENT", "PAUSE", String(pauseMs), "WRITE"],
-    ["INFO", "replication"],
-    ["INFO", "persistence"],
-  ]);
-  if (paused !== "OK") throw paused;
-  return {
-    position: parseWritePosition(replication, persistence),
-    endsAt: startedAt + pauseMs,
-    getElapsedMs: () => Math.round((clock.monotonic() - startedAt) * 10) / 10,
-  };
-}
-
-/**
- * Phase 2, caught up: the candidate has every write that the old master acknowledged.
- *
- * Fails if the candidate is unreachable or still behind after 40% of the pause. A failure or the death of
- * this process has the same effect as in phase 1.
- *
- * @returns the time since the pause began, in ms
- */
-async function enterCaughtUp(
-  ctx: Context,
-  { to, pauseMs }: MoveMasterState,
-  pause: WritePause,
-): Promise<number> {
-  const { offset } = pause.position;
-  const timeoutMs = Math.floor(pauseMs * 0.4);
-  const hasCaughtUp = async (redis: RedisConnection) => {
-    const info = String(await redis.callWithTimeout(timeoutMs, "INFO", "replication"));
-    const { replicaOffset, linkUp } = getReplicationInfo(parseInfo(info));
-    return linkUp === true && replicaOffset !== null && replicaOffset >= offset;
-  };
-  const reached = await withNodeConnection(
-    ctx,
-    to,
-    (redis) => pollUntil(() => hasCaughtUp(redis), { timeoutMs, intervalMs: 1, clock: ctx.clock }),
-    timeoutMs,
-  ).catch(() => null); // an unreachable candidate counts as not caught up
-  if (reached !== null) return pause.getElapsedMs();
-  throw new VedetteError(
-    `waiting for ${to.id} to catch up: the replica did not reach the master's replication offset ${offset} within ${timeoutMs} ms`,
-    {
-      next: "run `vedette status` to check the replication lag, and retry when the write load is lower",
-    },
-  );
-}
-
-interface FailoverRequest {
-  failover: AcceptedFailover;
-  /** Cancels the fence that is scheduled for the end of the write pause, unless it has already started. */
-  cancelFence(): void;
-  /** Closes the connection to the Sentinel, cancels the fence, and waits for a fence that has started. */
-  close(): Promise<void>;
-}
-
-/**
- * Phase 3, requested: the switchover record names a Sentinel, and that Sentinel has accepted the failover,
- * which cannot be canceled. The old master will be fenced shortly before the pause ends, in case the
- * promotion is late.
- *
- * Fails without a request if too little of the pause remains or the Sentinel's view has changed. A request
- * whose reply is lost may still take effect, so the record is written first: it tells `concludeSwitchover` to
- * wait for that Sentinel, also if this process dies.
- */
-async function enterRequested(
-  ctx: Context,
-  { from, pauseMs, snapshot }: MoveMasterState,
-  { endsAt }: WritePause,
-): Promise<FailoverRequest> {
-  const sentinel = selectFailoverSentinel(snapshot);
-  await ctx.runtime.store.write(SWITCHOVER_RECORD, {
-    ...(await requireRunningSwitchover(ctx)),
-    requestedSentinel: sentinel,
-  });
-  const fenceCancellation = new AbortController();
-  const cancelFence = () => fenceCancellation.abort();
-  const { assertInTime, settled } = fenceBeforeWritePauseEnds(
-    ctx.clock,
-    { from, pauseMs, endsAt },
-    () => fenceOldMaster(ctx, from),
-    fenceCancellation.signal,
-  );
-  try {
-    const failover = await startSentinelFailover(ctx, sentinel, snapshot, assertInTime);
-    const close = () => {
-      failover.epochListener.close();
-      cancelFence();
-      return settled;
-    };
-    return { failover, cancelFence, close };
-  } catch (error) {
-    cancelFence();
-    await settled;
-    throw error;
-  }
-}
-
-/**
- * Phase 4, promoted: the replica that Sentinel chose, normally the candidate, is master, and the new config
- * epoch is known. The old master still has the master role, but it is paused or fenced.
- *
- * On failure, or if this process dies, Sentinel continues at its own pace and may still promote a replica.
- * The old master rejects writes as soon as that replica disconnects (`min-replicas-to-write`).
- */
-function enterPromoted(ctx: Context, { failover }: FailoverRequest): Promise<PromotedFailover> {
-  return waitForPromotion(ctx, failover);
-}
-
-interface Demotion {
-  /** The old master's position when it became a replica. */
-  position: WritePosition;
-  /** The time from the pause until the new master accepted writes, in ms. */
-  pausedMs: number;
-}
-
-/**
- * Phase 5, demoted: the old master is a replica of the new one, and its clients are disconnected. The
- * promotion is propagated to the other Sentinels and replicas concurrently.
- *
- * The promotion cannot be undone. On failure, or if this process dies, `concludeSwitchover` or a Sentinel
- * demotes the old master.
- */
-async function enterDemoted(
-  ctx: Context,
-  state: MoveMasterState,
-  pause: WritePause,
-  request: FailoverRequest,
-  failover: PromotedFailover,
-): Promise<Demotion> {
-  const propagation = propagatePromotion(ctx, failover);
-  const pausedMs = pause.getElapsedMs();
-  const [position] = await Promise.all([
-    demoteOldMaster(ctx, state, request, failover.promoted),
-    propagation,
-  ]);
-  return { position, pausedMs };
-}
-
-/** Demotes the old master once the proxy, if any, has switched. Returns its final write position. */
-async function demoteOldMaster(
-  ctx: Context,
-  { connection, connectToMaster, proxies }: MoveMasterState,
-  request: FailoverRequest,
-  newMaster: RedisNode,
-): Promise<WritePosition> {
-  try {
-    if (proxies.length > 0) {
-      request.cancelFence();
-      await waitForProxySwitch(ctx, connection, proxies);
-    }
-    return await demote(connection, newMaster);
-  } catch (error) {
-    // A Sentinel demoted the old master first and closed all its client connections, including this one
-    // (`sentinelSendSlaveOf`).
-    if (!(error instanceof RedisError) || error.kind !== "closed") throw error;
-    const newConnection = await connectToMaster();
-    return demote(newConnection, newMaster).finally(() => newConnection.close());
-  }
-}
-
-/**
- * Fences the old master with the same `min-replicas-to-write` value as a safe start, so that the supervisor
- * lifts the fence if this process exits.
- */
-async function fenceOldMaster(ctx: Context, from: string): Promise<void> {
-  await setSwitchoverSetting(ctx, from, "min-replicas-to-write", String(START_FENCE_MIN_REPLICAS));
-  ctx.report(
-    `the promotion is delayed; ${from} is fenced and does not accept writes until the Sentinels decide on a master`,
-  );
-}
-
-interface WritePosition {
-  offset: number;
-  /** The number of changes to the data set since the last save. */
-  changes: number | null;
-}
-
-function parseWritePosition(replication: unknown, persistence: unknown): WritePosition {
-  const { masterOffset } = getReplicationInfo(parseInfo(String(replication)));
-  const { changesSinceSave } = getPersistenceInfo(parseInfo(String(persistence)));
-  if (masterOffset === null)
-    throw new VedetteError("reading the master's replication offset: INFO replication did not include it");
-  return { offset: masterOffset, changes: changesSinceSave };
-}
-
-/**
- * Returns true if no write happened between two positions. The replication stream also carries PINGs, so a
- * higher offset is not a write if no key has changed.
- */
-function hasNoWritesBetween(before: WritePosition, after: WritePosition): boolean {
-  return after.offset === before.offset || (before.changes !== null && after.changes === before.changes);
-}
-
-/**
- * Returns the last reachable Sentinel. Clients query the Sentinels in order, so the one that is busy with the
- * failover should be last.
- */
-function selectFailoverSentinel({ sentinels }: Snapshot): NodeId {
-  const last = sentinels.findLast((each) => each.up);
-  if (last === undefined) throw new VedetteError("requesting a failover: no Sentinel is responding");
-  return last.node;
-}
-
-/**
- * Makes the old master a replica and returns its final write position. Its clients are disconnected rather
- * than left on a read-only node; their paused writes are never executed.
- */
-async function demote(connection: RedisConnection, { host, port }: RedisNode): Promise<WritePosition> {
-  const [replication, persistence, replicaofReply] = await connection.callPipelined([
-    ["INFO", "replication"],
-    ["INFO", "persistence"],
-    ["REPLICAOF", host, String(port)],
-    ["CLIENT", "KILL", "TYPE", "normal"],
-    ["CLIENT", "UNPAUSE"],
-  ]);
-  if (replicaofReply instanceof Error) throw replicaofReply;
-  return parseWritePosition(replication, persistence);
-}
-
-/**
- * Keeps the old master paused until the proxy routes to the new master.
- *
- * The proxy sends clients to the old master until its next health checks. A demoted node would answer even
- * paused writes with `READONLY`, which makes many clients exit. So the node stays master with its fence
- * lifted, writes wait, and clients are disconnected repeatedly; those that use Sentinel find the new master
- * immediately.
- */
-async function waitForProxySwitch(
-  ctx: Context,
-  connection: RedisConnection,
-  proxies: readonly Address[],
-): Promise<void> {
-  const { runId } = getServerInfo(await queryInfo(connection, "server"));
-  await connection.call("CLIENT", "PAUSE", String(PROXY_WRITE_PAUSE_MS), "WRITE");
-  // the original value was recorded when the fence was set
-  await connection.call("CONFIG", "SET", "min-replicas-to-write", "0");
-  const hasProxySwitched = async () => {
-    await connection.call("CLIENT", "KILL", "TYPE", "normal");
-    const backends = await Promise.all(proxies.map((address) => identifyProxyBackend(ctx, address)));
-    return backends.every((backend) => backend !== null && backend.runId !== runId);
-  };
-  await pollUntil(hasProxySwitched, { timeoutMs: PROXY_SWITCH_TIMEOUT_MS, intervalMs: 50, clock: ctx.clock });
 }
 
 /**
