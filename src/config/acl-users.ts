@@ -197,6 +197,11 @@ const SENTINEL_NODE_COMMANDS = [
   "client|setname",
   "client|kill",
   "script|kill",
+  // Valkey 9 needs these for a coordinated failover, and 9.0.0 needs `failover` for any failover. Redis gets
+  // the same rules, so that they stay valid during an upgrade from one product to the other.
+  "failover",
+  "client|pause",
+  "client|unpause",
 ];
 
 /**

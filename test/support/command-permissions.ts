@@ -105,16 +105,16 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
     commands: `replconf`,
   },
   /**
-   * Commands for a failover: promote a replica, disconnect the old master's clients, and kill a script that
-   * blocks a node.
+   * Commands for a failover: pause writes, promote a replica, disconnect the old master's clients, and kill a
+   * script that blocks a node.
    */
   {
     serverKind: "redis",
     users: ["sentinel"],
-    commands: `client|kill config|rewrite script|kill slaveof`,
+    commands: `client|kill client|pause client|unpause config|rewrite failover script|kill slaveof`,
   },
   /**
-   * Operator-only commands. They administer the server, block it (DEBUG, CLIENT PAUSE, SCRIPT DEBUG, KEYS,
+   * Operator-only commands. They administer the server, block it (DEBUG, SCRIPT DEBUG, KEYS,
    * SORT), expose other clients' data (MONITOR, SLOWLOG GET), or change scripts and functions that other
    * clients run.
    */
@@ -122,13 +122,13 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
     serverKind: "redis",
     users: [],
     commands: `acl|cat acl|deluser acl|dryrun acl|genpass acl|getuser acl|help acl|list acl|load acl|log acl|save
-      acl|setuser acl|users bgrewriteaof client|list client|no-evict client|pause client|unblock
-      client|tracking client|unpause cluster|addslots cluster|addslotsrange cluster|bumpepoch
+      acl|setuser acl|users bgrewriteaof client|list client|no-evict client|unblock
+      client|tracking cluster|addslots cluster|addslotsrange cluster|bumpepoch
       cluster|count-failure-reports cluster|countkeysinslot cluster|delslots cluster|delslotsrange
       cluster|failover cluster|flushslots cluster|forget cluster|getkeysinslot cluster|help
       cluster|keyslot cluster|links cluster|meet cluster|myid cluster|myshardid cluster|replicas
       cluster|replicate cluster|reset cluster|saveconfig cluster|set-config-epoch cluster|setslot
-      cluster|slaves config|get config|help config|resetstat config|set debug failover flushall flushdb
+      cluster|slaves config|get config|help config|resetstat config|set debug flushall flushdb
       function|delete function|dump function|flush function|help function|kill function|list function|load
       function|restore function|stats latency|doctor latency|graph latency|help latency|history
       latency|reset memory|doctor memory|help memory|malloc-stats memory|purge memory|stats migrate
