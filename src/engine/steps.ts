@@ -256,7 +256,7 @@ export function describeStep(step: Step): string {
     case "prefer-replica":
       return `temporarily change replica-priority so that the Sentinels prefer ${step.node}`;
     case "move-master":
-      return `pause writes on ${step.from} for up to ${step.pauseMs / 1000} s, wait until ${step.to} has caught up, request a Sentinel failover, and make ${step.from} a replica`;
+      return `pause writes on ${step.from} for up to ${step.pauseMs / 1000} s, let Sentinel promote ${step.to} once it has caught up, and make ${step.from} a replica`;
     case "restore-settings":
       return "restore the node settings that the switchover changed";
     case "await":

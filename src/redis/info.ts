@@ -37,11 +37,16 @@ export type ReplicationInfo = ReturnType<typeof getReplicationInfo>;
  */
 export function getReplicationInfo(info: ParsedInfo) {
   const field = createFieldReader(info, "replication");
+  const secondOffset = field.count("second_repl_offset");
   return {
     role: parseRole(field.text("role")),
     replId: field.text("master_replid"),
     /** The previous replication ID, which is still valid for a partial resync. */
     replId2: field.text("master_replid2"),
+    /** The last offset under the previous replication ID, in bytes; null if there is no such ID. */
+    previousHistoryEnd: secondOffset === null ? null : secondOffset - 1,
+    /** The state of the `FAILOVER` command: `no-failover`, `waiting-for-sync` or `failover-in-progress`. */
+    failoverState: field.text("master_failover_state"),
     /** `master_repl_offset`, in bytes. */
     masterOffset: field.count("master_repl_offset"),
     /** `slave_repl_offset`, in bytes; null on a master. */
@@ -135,10 +140,13 @@ export function getMemoryInfo(info: ParsedInfo) {
 /** Returns the number of connected clients and the client limit from the `clients` section of `INFO`. */
 export function getClientsInfo(info: ParsedInfo) {
   const field = createFieldReader(info, "clients");
+  const pausedActions = field.text("paused_actions");
   return {
     connected: field.count("connected_clients"),
     /** `maxclients`; null if the server does not report it, as before Redis 6.2. */
     max: field.count("maxclients"),
+    /** True while writes or all commands are paused; null if the server does not report it, as in Redis. */
+    isPaused: pausedActions === null ? null : pausedActions !== "none",
   };
 }
 

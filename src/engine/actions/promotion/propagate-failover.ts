@@ -29,12 +29,9 @@ export async function propagateFailover(
   { leader, leaderRunId, epoch, promoted, otherReplicas }: LeaderSentinelPromotion,
 ): Promise<void> {
   const { host, port } = promoted;
-  const hello = [leader.host, leader.port, leaderRunId, epoch, ctx.topology.name, host, port, epoch].join(
-    ",",
-  );
   const sentinelUpdates = ctx.topology.sentinel.nodes
     .filter((node) => node.id !== leader.id)
-    .map((node) => sendBestEffort(ctx, node, [["PUBLISH", "__sentinel__:hello", hello]]));
+    .map((node) => publishPromotion(ctx, node, { node: leader, id: leaderRunId }, { epoch, promoted }));
   const replicaUpdates = otherReplicas.map((node) =>
     sendBestEffort(ctx, node, [
       ["REPLICAOF", host, String(port)],
@@ -45,12 +42,27 @@ export async function propagateFailover(
 }
 
 /**
+ * Sends a Sentinel the hello message with which `sender` announces the new master. The sender must be another
+ * Sentinel, because the recipient would add itself as a peer (`sentinelProcessHelloMessage`).
+ */
+export function publishPromotion(
+  ctx: ObservingContext,
+  recipient: ClusterNode,
+  sender: { node: ClusterNode; id: string },
+  { epoch, promoted }: Pick<LeaderSentinelPromotion, "epoch" | "promoted">,
+): Promise<void> {
+  const { host, port } = sender.node;
+  const hello = [host, port, sender.id, epoch, ctx.topology.name, promoted.host, promoted.port, epoch];
+  return sendBestEffort(ctx, recipient, [["PUBLISH", "__sentinel__:hello", hello.join(",")]]);
+}
+
+/**
  * Sends commands to a node and only reports a failure, because Sentinel will reconfigure that node anyway.
  */
-async function sendBestEffort(
+export async function sendBestEffort(
   ctx: ObservingContext,
   node: ClusterNode,
-  commands: [string, ...string[]][],
+  commands: (readonly [string, ...string[]])[],
 ): Promise<void> {
   try {
     await withNodeConnection(

@@ -42,7 +42,7 @@ it("does not request a failover if SENTINEL MASTER fails, and reports the error"
 it("lets a switchover abort immediately before the failover request", async () => {
   const { ctx, asked: received } = await startFakeSentinel("master");
   const assertInTime = () => expect.unreachable("too late");
-  const request = startSentinelFailover(ctx, "redis-sentinel-1", observed, assertInTime);
+  const request = startSentinelFailover(ctx, "redis-sentinel-1", observed, { assertInTime });
   await expect(request).rejects.toThrow("too late");
   expect(received).toContain("MYID");
   expect(received).not.toContain("FAILOVER");

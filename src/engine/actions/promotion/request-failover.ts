@@ -75,18 +75,23 @@ export async function requestFailover(
   }
 }
 
+interface FailoverRequestOptions {
+  /** Throws if it is too late for the request. It is called immediately before the request, with no wait in between. */
+  assertInTime?: () => void;
+  /** Adds the `COORDINATED` option of Valkey 9. */
+  isCoordinated?: boolean;
+}
+
 /**
  * Sends `SENTINEL FAILOVER` to one Sentinel.
  *
- * @param assertInTime throws if it is too late for the request; called immediately before it is sent, with no
- *   wait in between
  * @throws if the Sentinel refuses, or its view has changed since `snapshot`
  */
 export async function startSentinelFailover(
   ctx: ObservingContext,
   sentinel: NodeId,
   snapshot: Snapshot,
-  assertInTime?: () => void,
+  options: FailoverRequestOptions = {},
 ): Promise<AcceptedFailover> {
   const startedAt = ctx.clock.monotonic();
   const requestedAt = ctx.clock.now();
@@ -99,9 +104,7 @@ export async function startSentinelFailover(
   );
   const epochListener = await retryWhileFull(ctx, () => listenForEpoch(ctx, leader));
   try {
-    const leaderRunId = await retryWhileFull(ctx, () =>
-      sendFailoverCommand(ctx, leader, snapshot, assertInTime),
-    );
+    const leaderRunId = await retryWhileFull(ctx, () => sendFailoverCommand(ctx, leader, snapshot, options));
     const requestedAfterMs = getElapsedMs();
     return { leader, leaderRunId, replicas, epochListener, requestedAt, requestedAfterMs, getElapsedMs };
   } catch (error) {
@@ -197,7 +200,7 @@ async function sendFailoverCommand(
   ctx: ObservingContext,
   leader: ClusterNode,
   snapshot: Snapshot,
-  assertInTime?: () => void,
+  { assertInTime, isCoordinated = false }: FailoverRequestOptions,
 ): Promise<string> {
   const { name } = ctx.topology;
   const before = snapshot.sentinels.find(({ node }) => node === leader.id);
@@ -215,7 +218,7 @@ async function sendFailoverCommand(
         next: "run `vedette status`",
       });
     assertInTime?.();
-    await redis.call("SENTINEL", "FAILOVER", name);
+    await redis.call("SENTINEL", "FAILOVER", name, ...(isCoordinated ? ["COORDINATED"] : []));
     return String(id);
   };
   return withNodeConnection(ctx, leader, checkAndSend, FAILOVER_COMMAND_TIMEOUT_MS);

@@ -75,6 +75,18 @@ it.each<[string, ClusterFixture, RegExp]>([
       .sentinelDown("redis-sentinel-3", { isProcessUnknown: true }),
     /was sent the failover request/,
   ],
+  [
+    "the leader of a coordinated failover has not finished it",
+    createSwitchedCluster({}).sentinel("redis-sentinel-4", {
+      flags: ["master", "failover_in_progress", "coordinated_failover"],
+    }),
+    /redis-sentinel-4 reports a failover in progress/,
+  ],
+  [
+    "the old master has demoted itself and the candidate has not taken over",
+    createClusterBuilder().master("redis-master", { role: "replica" }).replica("redis-slave-1").sentinels(3),
+    /redis-master has become a replica/,
+  ],
 ])("waits while %s", (_, fixture, reason) => {
   expect(evaluate(fixture)).toEqual({ do: "wait", reason: expect.stringMatching(reason) });
 });

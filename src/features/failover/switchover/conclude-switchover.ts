@@ -94,7 +94,7 @@ async function tryConcludeSwitchover(
 ): Promise<SwitchoverOutcome | null> {
   const decision = evaluateSwitchover(record, snapshot);
   if (decision.do === "wait") return null;
-  if (decision.do === "finish" && !(await demoteOldMaster(ctx, record.from, decision.master, snapshot)))
+  if (decision.do === "finish" && !(await demoteOldMaster(ctx, record, decision.master, snapshot)))
     return null;
   await endWritePause(ctx, record.from, snapshot);
   await restoreSwitchoverSettings(ctx);
@@ -112,7 +112,7 @@ async function tryConcludeSwitchover(
  */
 async function demoteOldMaster(
   ctx: ObservingContext,
-  from: NodeId,
+  { from, isCoordinated = false }: SwitchoverRecord,
   master: NodeId,
   snapshot: Snapshot,
 ): Promise<boolean> {
@@ -122,12 +122,14 @@ async function demoteOldMaster(
   // it asks the Sentinels for its role when it starts
   if (status?.state === "down" || status?.state === "waiting") return true;
   if (status?.state !== "up") return false;
-  if (status.role !== "master") return true;
+  // In a coordinated failover the node demotes itself, but keeps its clients and does not save its new role.
+  if (status.role !== "master" && !isCoordinated) return true;
   const { host, port } = requireNode(ctx.topology, master);
   const [reply] = await withNodeConnection(ctx, from, (redis) =>
     redis.callPipelined([
       ["REPLICAOF", host, String(port)],
       ["CLIENT", "KILL", "TYPE", "normal"],
+      ["CONFIG", "REWRITE"],
     ]),
   );
   if (reply instanceof Error) throw reply;
@@ -223,7 +225,10 @@ export function evaluateSwitchover(
     return { do: "wait", reason: "no majority of the Sentinels agrees on a master" };
   const reachable = snapshot.sentinels.filter((each) => each.up);
   const busy = reachable.find((each) => each.flags.includes("failover_in_progress"));
-  if (reportedMaster !== record.from) return finishIfPromoted(reportedMaster, snapshot);
+  // Finishing disconnects the old master's clients, which can crash the leader of a coordinated failover
+  // (valkey-io/valkey#4066).
+  const isCoordinating = reachable.some((each) => each.flags.includes("coordinated_failover"));
+  if (reportedMaster !== record.from && !isCoordinating) return finishIfPromoted(reportedMaster, snapshot);
   if (busy !== undefined) return { do: "wait", reason: `${busy.node} reports a failover in progress` };
   // A hung Sentinel still executes a request that is buffered in its socket when it resumes.
   const requestedSentinel = snapshot.sentinels.find((each) => each.node === record.requestedSentinel);
@@ -240,6 +245,11 @@ export function evaluateSwitchover(
       reason: `${other.node} also has the master role, but the Sentinels still report ${record.from} as master`,
     };
   }
+  if (snapshot.nodes.some((each) => each.node === record.from && each.role === "replica"))
+    return {
+      do: "wait",
+      reason: `${record.from} has become a replica, but the Sentinels still report it as master`,
+    };
   return { do: "undo" };
 }
 

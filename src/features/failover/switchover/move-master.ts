@@ -22,6 +22,8 @@ import { requireNode, withPooledConnections, type Context } from "../../../engin
 import { observeWithoutLogs, observeCluster } from "../../../engine/observe-cluster.ts";
 import { listRunningProxyAddresses } from "../../../engine/proxy-probe.ts";
 import { FAILOVER_COMMAND_TIMEOUT_MS } from "../../../engine/actions/promotion/propagate-failover.ts";
+import { runCoordinatedFailover } from "./coordinated-failover.ts";
+import { checkCoordination } from "./coordination-check.ts";
 import { runPausedFailover } from "./paused-failover.ts";
 import { fenceOnReplicaDisconnect } from "./switchover-settings.ts";
 import { setSwitchoverSetting, requireRunningSwitchover, SWITCHOVER_RECORD } from "./switchover-record.ts";
@@ -40,17 +42,24 @@ const RESTART_HOLD_MS = 60_000;
 const AGREEMENT_TIMEOUT_MS = 5_000;
 
 /**
- * Runs the critical section of a switchover: prepares the nodes, moves the master role in five phases (see
- * `runPausedFailover`), and waits for the Sentinels to agree.
+ * Runs the critical section of a switchover: prepares the nodes, moves the master role, and waits for the
+ * Sentinels to agree. It uses `runCoordinatedFailover` where that is supported and safe, and otherwise
+ * `runPausedFailover`.
  *
- * It is safe even if this process dies. Redis ends the pause by itself, and the old master rejects writes
- * once the promoted replica disconnects (`min-replicas-to-write`). On failure it throws without restoring
- * anything; see `concludeSwitchover`.
+ * Both are safe even if this process dies. On failure it throws without restoring anything; see
+ * `concludeSwitchover`.
  */
 export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<void> {
   const snapshot = withoutOwnOperation(await observeCluster(ctx));
   assertPlanStillValid(ctx, snapshot, step);
   const to = requireRedisNode(ctx, step.to);
+  const leader = selectFailoverSentinel(snapshot);
+  const proxies = await listRunningProxyAddresses(ctx);
+  const coordination = await checkCoordination(ctx, snapshot, {
+    ...step,
+    leader,
+    hasProxy: proxies.length > 0,
+  });
   if (findNode(ctx.topology, step.from) !== null)
     await ctx.runtime.holds.set(step.from, ctx.clock.now() + RESTART_HOLD_MS, "a switchover is in progress");
   const address = resolveConnectTarget(ctx.topology, snapshot.master);
@@ -62,14 +71,16 @@ export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<vo
   try {
     if (isExternalMaster(snapshot, snapshot.master)) await renewReplicationErrorBaseline(ctx, connection);
     await suspendMinReplicas(ctx, to);
-    await fenceOnReplicaDisconnect(ctx, step.from, connection);
-    const proxies = await listRunningProxyAddresses(ctx);
+    if (coordination === null) await fenceOnReplicaDisconnect(ctx, step.from, connection);
     // Suspend replication PINGs: one that the promoted replica never received would force a full resync.
     if (proxies.length > 0)
       await setSwitchoverSetting(ctx, step.from, PING_PERIOD_DIRECTIVE, SWITCHOVER_PING_PERIOD_SECONDS);
-    const state = { ...step, connection, connectToMaster, to, snapshot, proxies };
+    const state = { ...step, leader, connection, connectToMaster, to, snapshot, proxies };
     const moveAndConfirm = async (pooledCtx: Context) => {
-      const moved = await runPausedFailover(pooledCtx, state);
+      const moved =
+        coordination === null
+          ? await runPausedFailover(pooledCtx, state)
+          : await runCoordinatedFailover(pooledCtx, state, coordination);
       await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...(await requireRunningSwitchover(ctx)), moved });
       await waitForSentinelAgreement(pooledCtx, step.from);
       if (moved.promoted === to.id) await waitForMinReplicas(pooledCtx, to);
@@ -112,6 +123,16 @@ function requireRedisNode(ctx: Context, id: NodeId): RedisNode {
   const node = requireNode(ctx.topology, id);
   if (node.kind === "redis") return node;
   throw new VedetteError(`switching over ${ctx.topology.name}: ${id} is a Sentinel, not a data node`);
+}
+
+/**
+ * Returns the last reachable Sentinel. Clients query the Sentinels in order, so the one that is busy with the
+ * failover should be last.
+ */
+function selectFailoverSentinel({ sentinels }: Snapshot): NodeId {
+  const last = sentinels.findLast((each) => each.up);
+  if (last === undefined) throw new VedetteError("requesting a failover: no Sentinel is responding");
+  return last.node;
 }
 
 function listPropagationTargets({ topology }: Context, { nodes, sentinels }: Snapshot): ClusterNode[] {

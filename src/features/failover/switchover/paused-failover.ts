@@ -4,7 +4,6 @@ import { VedetteError } from "../../../base/errors.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { parseInfo, getPersistenceInfo, getReplicationInfo, getServerInfo } from "../../../redis/info.ts";
-import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts";
 import type { NodeId, RedisNode } from "../../../config/topology.ts";
 import { listPromotionCandidates } from "../../history/promotion-choice.ts";
 import { withNodeConnection, type Context } from "../../../engine/context.ts";
@@ -17,13 +16,8 @@ import {
   type AcceptedFailover,
   type PromotedFailover,
 } from "../../../engine/actions/promotion/request-failover.ts";
-import { fenceBeforeWritePauseEnds } from "./switchover-settings.ts";
-import {
-  setSwitchoverSetting,
-  requireRunningSwitchover,
-  SWITCHOVER_RECORD,
-  type MasterMoveMeasurements,
-} from "./switchover-record.ts";
+import { fenceBeforeWritePauseEnds, fenceOldMaster } from "./switchover-settings.ts";
+import { recordRequestedSentinel, type MasterMoveMeasurements } from "./switchover-record.ts";
 import type { StepOf } from "../../../engine/steps.ts";
 
 /**
@@ -36,7 +30,11 @@ const PROXY_SWITCH_TIMEOUT_MS = 3_000;
  */
 const PROXY_WRITE_PAUSE_MS = 30_000;
 
+/** The inputs of either method of moving the master role. */
 export interface MoveMasterState extends Omit<StepOf<"move-master">, "to"> {
+  /** The Sentinel that receives the failover request. */
+  leader: NodeId;
+  /** A connection to the old master. */
   connection: RedisConnection;
   /** Opens another connection to the old master. */
   connectToMaster: () => Promise<RedisConnection>;
@@ -49,6 +47,9 @@ export interface MoveMasterState extends Omit<StepOf<"move-master">, "to"> {
 /**
  * Takes the switchover through its phases: paused, caught up, requested, promoted and demoted. Clients cannot
  * write from the first phase until the last, so every wait added here extends the outage.
+ *
+ * If this process dies, Redis ends the pause by itself, and the old master rejects writes once the promoted
+ * replica disconnects (`fenceOnReplicaDisconnect`).
  *
  * No phase checks the operation's abort signal: an interrupt takes effect only before the step starts. If a
  * phase throws or this process dies, `concludeSwitchover` rolls the switchover back or finishes it, depending
@@ -67,6 +68,7 @@ export async function runPausedFailover(
     const { durationsMs, ...result } = summarizeFailover(failover);
     return {
       ...result,
+      coordinated: false,
       candidates: listPromotionCandidates(state.from, state.snapshot, state.snapshot),
       pausedMs: demotion.pausedMs,
       offset: pause.position.offset,
@@ -161,20 +163,14 @@ interface FailoverRequest {
  * which cannot be canceled. The old master will be fenced shortly before the pause ends, in case the
  * promotion is late.
  *
- * Fails without a request if too little of the pause remains or the Sentinel's view has changed. A request
- * whose reply is lost may still take effect, so the record is written first: it tells `concludeSwitchover` to
- * wait for that Sentinel, also if this process dies.
+ * Fails without a request if too little of the pause remains or the Sentinel's view has changed.
  */
 async function enterRequested(
   ctx: Context,
-  { from, pauseMs, snapshot }: MoveMasterState,
+  { from, leader, pauseMs, snapshot }: MoveMasterState,
   { endsAt }: WritePause,
 ): Promise<FailoverRequest> {
-  const sentinel = selectFailoverSentinel(snapshot);
-  await ctx.runtime.store.write(SWITCHOVER_RECORD, {
-    ...(await requireRunningSwitchover(ctx)),
-    requestedSentinel: sentinel,
-  });
+  await recordRequestedSentinel(ctx, leader, false);
   const fenceCancellation = new AbortController();
   const cancelFence = () => fenceCancellation.abort();
   const { assertInTime, settled } = fenceBeforeWritePauseEnds(
@@ -184,7 +180,7 @@ async function enterRequested(
     fenceCancellation.signal,
   );
   try {
-    const failover = await startSentinelFailover(ctx, sentinel, snapshot, assertInTime);
+    const failover = await startSentinelFailover(ctx, leader, snapshot, { assertInTime });
     const close = () => {
       failover.epochListener.close();
       cancelFence();
@@ -261,17 +257,6 @@ async function demoteOldMaster(
   }
 }
 
-/**
- * Fences the old master with the same `min-replicas-to-write` value as a safe start, so that the supervisor
- * lifts the fence if this process exits.
- */
-async function fenceOldMaster(ctx: Context, from: string): Promise<void> {
-  await setSwitchoverSetting(ctx, from, "min-replicas-to-write", String(START_FENCE_MIN_REPLICAS));
-  ctx.report(
-    `the promotion is delayed; ${from} is fenced and does not accept writes until the Sentinels decide on a master`,
-  );
-}
-
 interface WritePosition {
   offset: number;
   /** The number of changes to the data set since the last save. */
@@ -292,16 +277,6 @@ function parseWritePosition(replication: unknown, persistence: unknown): WritePo
  */
 function hasNoWritesBetween(before: WritePosition, after: WritePosition): boolean {
   return after.offset === before.offset || (before.changes !== null && after.changes === before.changes);
-}
-
-/**
- * Returns the last reachable Sentinel. Clients query the Sentinels in order, so the one that is busy with the
- * failover should be last.
- */
-function selectFailoverSentinel({ sentinels }: Snapshot): NodeId {
-  const last = sentinels.findLast((each) => each.up);
-  if (last === undefined) throw new VedetteError("requesting a failover: no Sentinel is responding");
-  return last.node;
 }
 
 /**

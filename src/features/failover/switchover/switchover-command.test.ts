@@ -17,6 +17,7 @@ const result: SwitchoverResult = {
   epoch: 1,
   epochBefore: 0,
   requestedAt: 0,
+  coordinated: false,
   candidates: [],
   reason: null,
   pausedMs: 205.3,
@@ -41,6 +42,15 @@ it("shows how long writes were paused and that none was lost", async () => {
   expect(stripVTControlCharacters(renderSwitchoverResult(result, createColors(true)))).toBe(
     renderSwitchoverResult(result, NO_COLORS),
   );
+});
+
+it("shows the phases of a coordinated failover", async () => {
+  const durationsMs = { caughtUp: 2.1, requested: 0, promoted: 3.4, propagated: 18.2 };
+  const text = renderSwitchoverResult(
+    { ...result, coordinated: true, pausedMs: 20.3, durationsMs },
+    NO_COLORS,
+  );
+  await expect(text).toMatchFileSnapshot(getGoldenPath("switchover-coordinated"));
 });
 
 it("does not claim zero lost writes if that could not be verified", () => {

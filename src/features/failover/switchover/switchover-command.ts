@@ -38,16 +38,21 @@ export function renderSwitchoverPlan(cluster: string, plan: SwitchoverPlan, colo
 export function renderSwitchoverResult(result: SwitchoverResult, colors: Colors): string {
   const { from, to, promoted, epoch, epochBefore, durationsMs, pausedMs, offset, demotionOffset, lost } =
     result;
-  const rows = [
-    [`${to} caught up (offset ${offset})`, formatMs(durationsMs.caughtUp)],
-    ["a Sentinel accepted the failover request", formatMs(durationsMs.caughtUp + durationsMs.requested)],
-    [`${promoted} was promoted`, formatMs(durationsMs.caughtUp + durationsMs.promoted)],
-    [`${from} was demoted; writes resumed`, formatMs(pausedMs)],
-    [
-      "the other Sentinels and replicas were notified",
-      formatMs(durationsMs.caughtUp + durationsMs.propagated),
-    ],
-  ];
+  const sincePause = (ms: number) => formatMs(durationsMs.caughtUp + ms);
+  const caughtUp = [`${to} caught up (offset ${offset})`, sincePause(0)];
+  const rows = result.coordinated
+    ? [
+        caughtUp,
+        [`${from} and ${promoted} swapped roles (coordinated failover)`, sincePause(durationsMs.promoted)],
+        ["the Sentinels and replicas were notified; writes resumed", formatMs(pausedMs)],
+      ]
+    : [
+        caughtUp,
+        ["a Sentinel accepted the failover request", sincePause(durationsMs.requested)],
+        [`${promoted} was promoted`, sincePause(durationsMs.promoted)],
+        [`${from} was demoted; writes resumed`, formatMs(pausedMs)],
+        ["the other Sentinels and replicas were notified", sincePause(durationsMs.propagated)],
+      ];
   const lossSummary =
     lost === 0
       ? colors.green("0 acknowledged writes lost: no writes were accepted during the switchover")

@@ -28,12 +28,16 @@ export interface SwitchoverRecord {
   state: "running" | "done" | "undone";
   /** The Sentinel that receives the failover request. It is recorded just before the request is sent. */
   requestedSentinel: NodeId | null;
+  /** True if that request is for a coordinated failover. */
+  isCoordinated?: boolean;
   changed: OriginalSettingValue[];
   moved: MasterMoveMeasurements | null;
 }
 
 /** The measurements taken while the master role moved. */
 export interface MasterMoveMeasurements extends RequestedFailoverResult {
+  /** True if the Sentinel ran a coordinated failover, and false if Vedette paused writes itself. */
+  coordinated: boolean;
   candidates: RecordedPromotionCandidate[];
   /** How long writes were paused on the old master. */
   pausedMs: number;
@@ -47,8 +51,8 @@ export interface MasterMoveMeasurements extends RequestedFailoverResult {
   lost: 0 | null;
   /**
    * The phases in ms: until the candidate caught up, a Sentinel accepted the request, the candidate was
-   * promoted, and the other nodes were notified. `caughtUp` is measured from the pause, the others from the
-   * failover request.
+   * promoted, and the other nodes were notified. `caughtUp` is measured from the pause, the others from
+   * `requestedAt`. In a coordinated failover, that is when the old master asked the candidate to take over.
    */
   durationsMs: { caughtUp: number } & RequestedFailoverResult["durationsMs"];
 }
@@ -82,6 +86,19 @@ export async function requireRunningSwitchover({ topology, runtime }: Context): 
       next: "run `vedette status`",
     },
   );
+}
+
+/**
+ * Records the Sentinel that is about to receive the failover request. A request whose reply is lost may still
+ * take effect, so `concludeSwitchover` waits for that Sentinel, also if this process dies.
+ */
+export async function recordRequestedSentinel(
+  ctx: Context,
+  requestedSentinel: NodeId,
+  isCoordinated: boolean,
+): Promise<void> {
+  const record = await requireRunningSwitchover(ctx);
+  await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, requestedSentinel, isCoordinated });
 }
 
 /**

@@ -1,0 +1,215 @@
+import { pollUntil } from "../../../base/clock.ts";
+import { VedetteError } from "../../../base/errors.ts";
+import { findNodeByAddress, type RedisNode } from "../../../config/topology.ts";
+import {
+  FAILOVER_COMMAND_TIMEOUT_MS,
+  publishPromotion,
+  sendBestEffort,
+} from "../../../engine/actions/promotion/propagate-failover.ts";
+import {
+  propagatePromotion,
+  startSentinelFailover,
+  type PromotedFailover,
+} from "../../../engine/actions/promotion/request-failover.ts";
+import { connectNode, queryNode, requireNode, type Context } from "../../../engine/context.ts";
+import { getClientsInfo, getReplicationInfo, parseInfo, type ReplicationInfo } from "../../../redis/info.ts";
+import { RedisError } from "../../../redis/redis-error.ts";
+import { listPromotionCandidates } from "../../history/promotion-choice.ts";
+import type { Coordination } from "./coordination-check.ts";
+import type { MoveMasterState } from "./paused-failover.ts";
+import { recordRequestedSentinel, type MasterMoveMeasurements } from "./switchover-record.ts";
+import { fenceOldMaster } from "./switchover-settings.ts";
+
+/** How long the leader may take to win the election and pause the master. It needs about three ticks (0.2 s). */
+const ELECTION_TIMEOUT_MS = 5_000;
+
+/**
+ * Moves the master role with `SENTINEL FAILOVER … COORDINATED` (Valkey 9).
+ *
+ * The Sentinels elect a leader while clients still write. The leader then sends `CLIENT PAUSE` and
+ * `FAILOVER TO` to the master, which becomes a replica once the candidate has acknowledged all writes, and
+ * only then promotes it. Vedette shortens the two waits in that sequence, of up to a second each: for the
+ * candidate's acknowledgment, and for the leader's next poll. If this process dies, the failover continues at
+ * Sentinel's pace and still loses no writes.
+ *
+ * @throws {VedetteError} if the leader is not elected, or the roles are not swapped within `pauseMs`; see
+ *   `concludeSwitchover`
+ */
+export async function runCoordinatedFailover(
+  ctx: Context,
+  state: MoveMasterState,
+  coordination: Coordination,
+): Promise<MasterMoveMeasurements> {
+  const { from, leader, snapshot } = state;
+  await recordRequestedSentinel(ctx, leader, true);
+  const accepted = await startSentinelFailover(ctx, leader, snapshot, { isCoordinated: true });
+  try {
+    const { demoted, pausedAt, caughtUpAt } = await waitForRoleSwap(ctx, state);
+    const promotedAt = ctx.clock.monotonic();
+    const { promoted, promotionOffset } = await confirmPromotion(ctx, from, demoted);
+    const epoch = accepted.epochListener.epoch();
+    if (epoch === null) throw new VedetteError(`${leader} started a failover but did not publish its epoch`);
+    const failover = { ...accepted, promoted, epoch, promotedAfterMs: accepted.getElapsedMs() };
+    await redirectClients(ctx, state, coordination, failover);
+    const resumedAt = ctx.clock.monotonic();
+    await queryWithReconnect(ctx, from, "CONFIG", "REWRITE");
+    const demotionOffset = demoted.previousHistoryEnd;
+    const getDurationMs = (start: number, end: number) => Math.round((end - start) * 10) / 10;
+    return {
+      promoted: promoted.id,
+      epoch,
+      coordinated: true,
+      requestedAt: Math.round(ctx.clock.now() - (resumedAt - caughtUpAt)),
+      candidates: listPromotionCandidates(from, snapshot, snapshot),
+      pausedMs: getDurationMs(pausedAt, resumedAt),
+      offset: promotionOffset,
+      demotionOffset,
+      lost: demotionOffset === promotionOffset ? 0 : null,
+      durationsMs: {
+        caughtUp: getDurationMs(pausedAt, caughtUpAt),
+        requested: 0,
+        promoted: getDurationMs(caughtUpAt, promotedAt),
+        propagated: getDurationMs(caughtUpAt, resumedAt),
+      },
+    };
+  } finally {
+    accepted.epochListener.close();
+  }
+}
+
+/** A completed `FAILOVER` command. Times are monotonic ms. */
+interface RoleSwap {
+  /** The old master's state as a replica. */
+  demoted: ReplicationInfo;
+  /** The last time at which the old master was known to accept writes. */
+  pausedAt: number;
+  caughtUpAt: number;
+}
+
+/** Polls the old master until it is a replica, and prompts the candidate's acknowledgment while it waits for one. */
+async function waitForRoleSwap(ctx: Context, state: MoveMasterState): Promise<RoleSwap> {
+  const { clock } = ctx;
+  const { from, leader, pauseMs, to } = state;
+  let pausedAt = clock.monotonic();
+  let caughtUpAt: number | null = null;
+  const hasStarted = async () => {
+    const polledAt = clock.monotonic();
+    const info = parseInfo(String(await queryWithReconnect(ctx, from, "INFO", "replication", "clients")));
+    // The pause also shows a `FAILOVER` that the master has rejected.
+    if (getClientsInfo(info).isPaused === true || getReplicationInfo(info).role !== "master") return true;
+    pausedAt = polledAt;
+    return false;
+  };
+  // `REPLCONF GETACK` has no reply, so it needs a connection of its own.
+  const candidate = await connectNode(ctx, to, FAILOVER_COMMAND_TIMEOUT_MS).catch(() => null);
+  const getRoleSwap = async () => {
+    // A replica acknowledges once per second, and the master's own requests are suspended during a pause.
+    candidate?.call("REPLCONF", "GETACK", "*").catch(() => {});
+    const demoted = await queryReplication(ctx, from);
+    if (demoted.role !== "replica") return null;
+    caughtUpAt ??= clock.monotonic();
+    return demoted.failoverState === "no-failover" ? { demoted, pausedAt, caughtUpAt } : null;
+  };
+  try {
+    if ((await pollUntil(hasStarted, { timeoutMs: ELECTION_TIMEOUT_MS, intervalMs: 1, clock })) === null)
+      throw new VedetteError(
+        `waiting for the coordinated failover: ${leader} did not start it on ${from} within ${ELECTION_TIMEOUT_MS / 1000} s`,
+        { next: `run \`vedette logs ${leader}\` to see why` },
+      );
+    const swap = await pollUntil(getRoleSwap, { timeoutMs: pauseMs, intervalMs: 1, clock });
+    if (swap !== null) return swap;
+    await abortRoleSwap(ctx, state);
+    throw new VedetteError(
+      `waiting for ${to.id} to catch up: the replica did not take over from ${from} within ${pauseMs} ms`,
+      { next: "run `vedette status` to check the replication lag, and retry when the write load is lower" },
+    );
+  } finally {
+    candidate?.close();
+  }
+}
+
+/**
+ * Cancels the master's `FAILOVER`, which would otherwise pause writes for Sentinel's whole `failover-timeout`.
+ *
+ * Writes resume only if the master had not yet asked the candidate to take over. Otherwise the candidate may
+ * still do so, and the master stays fenced until the Sentinels have decided.
+ */
+async function abortRoleSwap(ctx: Context, { connection, from }: MoveMasterState): Promise<void> {
+  const replies = await connection.callPipelined([
+    ["MULTI"],
+    ["INFO", "replication"],
+    ["FAILOVER", "ABORT"],
+    ["EXEC"],
+  ]);
+  const results = replies.at(-1);
+  const before = getReplicationInfo(parseInfo(Array.isArray(results) ? String(results[0]) : ""));
+  // The leader's `CLIENT PAUSE` outlasts the aborted command, so no write is accepted before the fence is set.
+  if (before.role === "master") await connection.call("CLIENT", "UNPAUSE");
+  else await fenceOldMaster(ctx, from);
+}
+
+/** Returns the node that the old master now replicates from, and the offset at which that node became master. */
+async function confirmPromotion(
+  ctx: Context,
+  from: string,
+  { masterHost, masterPort }: ReplicationInfo,
+): Promise<{ promoted: RedisNode; promotionOffset: number }> {
+  const node = findNodeByAddress(ctx.topology, masterHost ?? "", masterPort ?? 0);
+  if (node?.kind === "redis") {
+    const { role, previousHistoryEnd } = await queryReplication(ctx, node.id);
+    if (role === "master" && previousHistoryEnd !== null)
+      return { promoted: node, promotionOffset: previousHistoryEnd };
+  }
+  throw new VedetteError(
+    `confirming the promotion: ${from} replicates from ${masterHost}:${masterPort}, which is not a promoted node of this cluster`,
+  );
+}
+
+/**
+ * Does what the leader would do at its next poll: saves the new master's role, announces it, and
+ * disconnects the clients of both nodes. Until then, the old master answers writes with `READONLY`.
+ *
+ * The leader is notified too, through its peer's hello message. It then skips its own cleanup, which would
+ * disconnect the new master's clients a second time.
+ */
+async function redirectClients(
+  ctx: Context,
+  { from }: MoveMasterState,
+  { leaderClientName, peer }: Coordination,
+  failover: PromotedFailover,
+): Promise<void> {
+  // A leader that has lost its connection to the old master crashes when it sees the promotion. This affects
+  // Valkey 9.0 and 9.1.0 (valkey-io/valkey#4066).
+  const disconnectClients = ["CLIENT", "KILL", "TYPE", "normal", "NOT-NAME", leaderClientName] as const;
+  const sender = { node: requireNode(ctx.topology, peer.node), id: peer.id };
+  // Send everything at once, so that the death of this process cannot notify the leader but skip the cleanup.
+  await Promise.all([
+    sendBestEffort(ctx, failover.promoted, [disconnectClients, ["CONFIG", "REWRITE"]]),
+    propagatePromotion(ctx, failover),
+    publishPromotion(ctx, failover.leader, sender, failover),
+    sendBestEffort(ctx, requireNode(ctx.topology, from), [disconnectClients, ["CLIENT", "UNPAUSE"]]),
+  ]);
+  // Some clients reconnect to the address that they know before the announcement reaches them.
+  await queryWithReconnect(ctx, from, ...disconnectClients);
+}
+
+async function queryReplication(ctx: Context, node: string): Promise<ReplicationInfo> {
+  return getReplicationInfo(parseInfo(String(await queryWithReconnect(ctx, node, "INFO", "replication"))));
+}
+
+/**
+ * Sends a command, and repeats it once if the connection was closed. If the leader's poll happens to see the
+ * promotion first, the leader disconnects all clients of both nodes (`sentinelKillClients`).
+ */
+async function queryWithReconnect(
+  ctx: Context,
+  node: string,
+  ...command: [string, ...string[]]
+): Promise<unknown> {
+  try {
+    return await queryNode(ctx, node, ...command);
+  } catch (error) {
+    if (!(error instanceof RedisError) || error.kind !== "closed") throw error;
+    return queryNode(ctx, node, ...command);
+  }
+}

@@ -1,0 +1,149 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, describe, expect, it } from "vitest";
+import { pollUntil } from "../../src/base/clock.ts";
+import type { NodeId } from "../../src/config/topology.ts";
+import { SWITCHOVER_RECORD } from "../../src/features/failover/switchover/switchover-record.ts";
+import { switchover } from "../../src/features/failover/switchover/switchover.ts";
+import { runVedetteInProcess } from "../support/cli.ts";
+import { VALKEY_9 } from "../support/current-servers.ts";
+import { overrideRuntimePart } from "../support/fake-runtime.ts";
+import { LiveCluster } from "../support/live-cluster.ts";
+import { TrackingWriter } from "../support/tracking-writer.ts";
+
+/** A short hello period shortens the cooldown between two switchovers. */
+const SENTINEL_YAML =
+  "sentinel: { port: SENTINELS, downAfter: 5s, failoverTimeout: 10s, periods: { info: 500ms, publish: 300ms } }\n";
+const LEADER = "redis-sentinel-3";
+const neverAborted = new AbortController().signal;
+
+let cluster: LiveCluster;
+let writers: TrackingWriter[] = [];
+
+async function startClusterUnderLoad(yaml = ""): Promise<void> {
+  cluster = await LiveCluster.createAndStart(VALKEY_9.yaml + SENTINEL_YAML + yaml);
+  writers = ["a:", "b:", "c:"].map((prefix) => new TrackingWriter(cluster, prefix).start());
+  await waitForWrites();
+}
+
+const waitForWrites = () => Promise.all(writers.map((writer) => writer.waitForWrite()));
+const stopWriters = () => Promise.all(writers.map((writer) => writer.stop()));
+const readRecord = () => cluster.runtime.store.read(SWITCHOVER_RECORD);
+const queryText = async (node: NodeId, ...command: [string, ...string[]]) =>
+  String(await cluster.call(node, ...command));
+
+async function expectNoLostWrites(): Promise<void> {
+  await waitForWrites();
+  await stopWriters();
+  await cluster.waitForConvergence();
+  for (const writer of writers) expect(await writer.findLostWrites(true)).toEqual([]);
+}
+
+/** Expects that each node's configuration file has the role that the node would need after a restart. */
+function expectSavedRoles(master: NodeId): void {
+  const { nodes } = cluster.topology.redis;
+  const masterPort = nodes.find(({ id }) => id === master)?.port;
+  for (const { id } of nodes) {
+    const conf = readFileSync(join(cluster.runtime.paths.redis(id), "redis.conf"), "utf8");
+    expect(/^replicaof \S+ (\d+)/m.exec(conf)?.[1], id).toBe(id === master ? undefined : String(masterPort));
+  }
+}
+
+describe.skipIf(VALKEY_9.isSkipped)("coordinated switchover on Valkey 9", () => {
+  afterEach(async () => {
+    await stopWriters();
+    await cluster.destroy();
+  });
+
+  it("promotes each node in turn with ACLs and TLS, without lost writes, full resyncs or a Sentinel crash", async () => {
+    await startClusterUnderLoad("security: on\n");
+    const listFullResyncCounts = () =>
+      Promise.all(
+        cluster
+          .listDataNodeIds()
+          .map(async (id) => /sync_full:\d+/.exec(await queryText(id, "INFO", "stats"))?.[0]),
+      );
+    const fullResyncCounts = await listFullResyncCounts();
+    const { sentinels } = await cluster.observe();
+    for (const to of ["redis-slave-1", "redis-slave-2", "redis-master"]) {
+      const { code, out, err } = await runVedetteInProcess(
+        cluster.dir,
+        "switchover",
+        "--yes",
+        "--json",
+        "--to",
+        to,
+      );
+      expect(code, err).toBe(0);
+      expect(JSON.parse(out), err).toMatchObject({ promoted: to, coordinated: true, lost: 0 });
+      expectSavedRoles(to);
+      await waitForWrites();
+    }
+    await expectNoLostWrites();
+    expect(await listFullResyncCounts()).toEqual(fullResyncCounts);
+    expect((await cluster.observe()).sentinels).toMatchObject(
+      sentinels.map(({ runId }) => ({ runId, otherSentinels: 2, epoch: 3 })),
+    );
+    for (const id of cluster.listDataNodeIds()) expect(await cluster.call(id, "ACL", "LOG"), id).toEqual([]);
+  });
+
+  it("uses the standard method and says why if the Sentinels lack a permission", async () => {
+    await startClusterUnderLoad("security: { auth: acl }\n");
+    await cluster.call("redis-master", "ACL", "SETUSER", "sentinel", "-failover");
+    const { code, out, err } = await runVedetteInProcess(cluster.dir, "switchover", "--yes");
+    expect(code, err).toBe(0);
+    expect(out + err).toContain("the Sentinels may not run FAILOVER on redis-master");
+    expect((await readRecord())?.moved).toMatchObject({ coordinated: false, lost: 0 });
+    await expectNoLostWrites();
+  });
+
+  it("resumes writes on the old master and rolls back if the candidate hangs", async () => {
+    await startClusterUnderLoad();
+    const { store, control } = cluster.runtime;
+    let hasHung = false;
+    // Freeze the candidate just before the request, after all checks have found it healthy.
+    const write: typeof store.write = async (record, value, options) => {
+      await store.write(record, value, options);
+      if (hasHung || (await readRecord())?.isCoordinated !== true) return;
+      hasHung = true;
+      await control.injectFault("redis-slave-1", "hang");
+    };
+    const runtime = overrideRuntimePart(cluster.runtime, "store", { write });
+    const failed = expect(
+      switchover({ ...cluster.ctx, runtime }, { to: "redis-slave-1", reason: null }, neverAborted),
+    ).rejects.toThrow(/did not take over from redis-master.*rolled back/);
+    const wasUnpaused = async () =>
+      (await queryText("redis-master", "INFO", "commandstats")).includes("cmdstat_client|unpause");
+    expect(await pollUntil(wasUnpaused, { timeoutMs: 30_000 })).toBe(true);
+    // The leader still waits for the promotion, so Vedette ended the pause.
+    expect(await queryText(LEADER, "SENTINEL", "MASTER", cluster.topology.name)).toContain(
+      "coordinated_failover",
+    );
+    await waitForWrites();
+    await control.injectFault("redis-slave-1", "continue");
+    await failed;
+    await expectNoLostWrites();
+    expect(await cluster.getMaster()).toBe("redis-master");
+  });
+
+  it("completes without Vedette if the command is killed after the request", async () => {
+    await startClusterUnderLoad();
+    const file = join(cluster.dir, "vedette.yaml");
+    const args = ["dist/vedette.js", "-f", file, "switchover", "--yes", "--to", "redis-slave-1"];
+    const command = spawn(process.execPath, args, { stdio: "ignore" });
+    const exited = once(command, "exit");
+    const isRequested = async () =>
+      (await queryText(LEADER, "SENTINEL", "MASTER", cluster.topology.name)).includes("coordinated_failover");
+    expect(await pollUntil(isRequested, { timeoutMs: 20_000, intervalMs: 1 })).toBe(true);
+    command.kill("SIGKILL");
+    await exited;
+    await cluster.waitForNewMaster("redis-master");
+    await waitForWrites();
+    await cluster.up();
+    await expectNoLostWrites();
+    expect((await readRecord())?.state).toBe("done");
+    expectSavedRoles("redis-slave-1");
+  });
+});
