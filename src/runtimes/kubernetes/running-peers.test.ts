@@ -1,10 +1,15 @@
-import { expect, it } from "vitest";
+import { once } from "node:events";
+import { createServer, type AddressInfo } from "node:net";
+import { expect, it, onTestFinished } from "vitest";
 import { parseTestTopology } from "../../../test/support/topology-text.ts";
+import { mapNodes } from "../../config/topology.ts";
 import { NO_CREDENTIALS, type ConnectionCredentials } from "../../redis/access.ts";
+import { NO_SECRETS, type Secrets } from "../credentials.ts";
 import {
   assertPeersCompatible,
   classifyPeer,
   findActiveMaster,
+  probeRunningPeers,
   type ProbeResult,
   type RunningPeer,
 } from "./running-peers.ts";
@@ -28,6 +33,47 @@ it.each<[string, ConnectionCredentials, ProbeResult, ProbeResult, RunningPeer["d
   ["no reply", ACL, TIMEOUT, TIMEOUT, undefined],
 ])("classifies a node with %s", (_, access, configured, anonymous, expected) => {
   expect(classifyPeer(node, access, configured, anonymous)?.difference).toBe(expected);
+});
+
+/**
+ * Probes a server from a pod without TLS. Returns the first node's difference and the bytes that the server received.
+ * @param reply the server's answer to any request, after which it closes the connection
+ */
+async function probeServer(reply: string | Buffer) {
+  let received = "";
+  const server = createServer((socket) =>
+    socket
+      .on("error", () => {})
+      .once("data", (chunk) => {
+        received += String(chunk);
+        socket.end(reply);
+      }),
+  ).listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  const { topology } = parseTestTopology("runtime: kubernetes");
+  const local = mapNodes(topology, (each) => ({ ...each, host: "127.0.0.1", port }));
+  const secrets = { ...NO_SECRETS, passwords: { operator: "secret" } } as Secrets;
+  const [peer] = await probeRunningPeers(local, secrets, null);
+  return { difference: peer?.difference, received };
+}
+
+it.each([
+  ["without an alert", ""],
+  ["with an alert", Buffer.from("15030300020246", "hex")],
+])("sends no plaintext password to a TLS node that closes the connection %s", async (_, reply) => {
+  expect(await probeServer(reply)).toEqual({
+    difference: "tlsOn",
+    received: expect.not.stringContaining("secret"),
+  });
+});
+
+it("sends the password to a node that asks for it in plaintext", async () => {
+  expect(await probeServer("-NOAUTH Authentication required.\r\n")).toEqual({
+    difference: "password",
+    received: expect.stringContaining("secret"),
+  });
 });
 
 const createPeers = (...differences: RunningPeer["difference"][]) =>

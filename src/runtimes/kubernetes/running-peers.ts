@@ -47,10 +47,17 @@ export async function probeRunningPeers(
   const others = listAllNodes(topology).filter(({ id, host }) => id !== self?.id && isIpAddress(host));
   const probeNode = async (node: ClusterNode) => {
     // A plaintext server never answers a TLS handshake, so only a plaintext probe can identify it.
-    const [configured, anonymous] = await Promise.all([probe(node, access), probe(node, NO_CREDENTIALS)]);
-    return classifyPeer(node, access, configured, anonymous);
+    const anonymous = probe(node, NO_CREDENTIALS);
+    // A node that does not answer in plaintext may use TLS, and its password must not cross the network unencrypted.
+    const maySendPassword = access.tls !== null || hasReplied(await anonymous);
+    const configured = await (maySendPassword ? probe(node, access) : anonymous);
+    return classifyPeer(node, access, configured, await anonymous);
   };
   return (await Promise.all(others.map(probeNode))).filter((peer) => peer !== null);
+}
+
+function hasReplied(result: ProbeResult): boolean {
+  return "info" in result || ["auth", "loading", "reply"].includes(result.error);
 }
 
 async function probe({ host, port }: ClusterNode, access: ConnectionCredentials): Promise<ProbeResult> {
@@ -58,7 +65,9 @@ async function probe({ host, port }: ClusterNode, access: ConnectionCredentials)
     const options = { host, port, ...access, timeoutMs: PROBE_TIMEOUT_MS };
     return { info: String(await withConnection(options, (redis) => redis.call("INFO"))) };
   } catch (error) {
-    return { error: error instanceof RedisError ? error.kind : "other" };
+    if (!(error instanceof RedisError)) return { error: "other" };
+    // A TLS server may send an alert (record type 21) before it closes the connection.
+    return { error: error.message.includes("Unknown RESP type 21 ") ? "closed" : error.kind };
   }
 }
 
