@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { resolvePackageFile } from "../../src/runtimes/host/package-files.ts";
 import { HostsCluster } from "../support/hosts-cluster.ts";
@@ -105,6 +105,30 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
       await cluster.vedette("connect", cluster.getNode(THIRD), "--", "CONFIG", "GET", "timeout"),
     ).toContain("777");
     expect(await readDataNodePids(cluster)).toEqual(pids);
+  });
+
+  it("prints the changed settings, and refuses to replace the S3 credentials without confirmation", async () => {
+    onTestFinished(async () => {
+      vi.unstubAllEnvs();
+      cluster.configure();
+      await cluster.vedette("up");
+    });
+    // The bucket need not exist, because `up` does not access it.
+    cluster.configure('backup: { s3: { url: "s3://backups", endpoint: "http://127.0.0.1:1" } }');
+    vi.stubEnv("AWS_ACCESS_KEY_ID", "first");
+    vi.stubEnv("AWS_SECRET_ACCESS_KEY", "secret");
+    const { code, err } = await cluster.run("up");
+    expect([code, err]).toEqual([0, expect.stringContaining('add backup.s3.url: "s3://backups"')]);
+    await cluster.vedette("up"); // the same credentials need no confirmation
+
+    const before = await readProvisionedState();
+    expect(before[0]).toContain("/etc/vedette/test/environment");
+    vi.stubEnv("AWS_ACCESS_KEY_ID", "second");
+    expect(await cluster.run("up")).toMatchObject({
+      code: 2,
+      err: expect.stringMatching(/replaces the S3 credentials on hosts .*cannot ask for confirmation/s),
+    });
+    expect(await readProvisionedState()).toEqual(before);
   });
 
   it("ends a command that follows the logs when the workstation is gone", async () => {
