@@ -1,3 +1,4 @@
+import { readFileSync, writeFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { runVedetteSync } from "../support/cli.ts";
 import { useKubernetesCluster } from "../support/shared-kubernetes-cluster.ts";
@@ -59,7 +60,9 @@ it("keeps the master and the data across a down and up that enables ACL users an
 });
 
 it("applies a new volume size only after the StatefulSets are deleted with --cascade=orphan", async () => {
-  cluster.configure(`security: { auth: ${cluster.topology.security.auth} }\n`, ", supervisorStorage: 2Gi");
+  // Edit the deployed file, so that the size is the only change whether or not the previous test has run.
+  const deployed = readFileSync(cluster.file, "utf8");
+  writeFileSync(cluster.file, deployed.replace("kubernetes: {", "kubernetes: { supervisorStorage: 2Gi,"));
   expectUpToRefuse("--cascade=orphan");
   await cluster.kubectl(
     "delete",
