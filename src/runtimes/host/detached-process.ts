@@ -80,7 +80,7 @@ function isInheritable(fd: number): boolean {
 
 /**
  * Limits the console's memory use. Its pages are small, but V8 would keep as much memory as it can.
- * Optimizing code that runs once a second costs more than it saves.
+ * `--no-opt` is set because optimizing code that runs once a second costs more than it saves.
  */
 export const CONSOLE_NODE_FLAGS = [
   "--max-old-space-size=64",
