@@ -48,6 +48,7 @@ import { createPasswordSecretTask } from "../features/kubernetes/password-secret
 import { RoleLabelUpdater } from "../features/kubernetes/role-label-updater.ts";
 import { LostWritesExtractionTask } from "../features/lost-writes/lost-writes-task.ts";
 import { listScheduledJobs, ScheduledJobLauncher } from "../features/backup/schedule-task.ts";
+import { ScheduledSwitchoverLauncher } from "../features/failover/switchover/run-scheduled-switchover.ts";
 import { startPrometheusMetricsPublisher } from "../features/monitoring/metrics-task.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-task.ts";
 import type { NodeObserver } from "../runtimes/node-host.ts";
@@ -184,6 +185,7 @@ function createMaintenanceTasks(ctx: Context, runtime: SupervisableRuntime): Sup
     new KeyCountDropMonitor(runtime),
     new AlertDeliveryFailureMonitor(topology, runtime, report),
     ...listScheduledJobs(topology).map((job) => new ScheduledJobLauncher(job, topology, runtime, report)),
+    new ScheduledSwitchoverLauncher(ctx, runtime.paths.logs),
     new PeriodicAofArchiver(topology, runtime, report),
     new CertificateRenewalTask(topology, runtime, report),
     new LostWritesExtractionTask(ctx, runtime),

@@ -143,10 +143,13 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     options: [
       ["--to <node>", "replica to promote (default: the best candidate)"],
       ["--reason <text>", "reason to record in the history"],
+      ["--at <time>", "schedule the switchover for a time (2027-01-31T02:00) or after a delay (90m)"],
+      ["--cancel", "cancel the scheduled switchover, or clear one that was dropped or failed"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    hiddenFlags: CONSOLE_JOB_FLAGS,
+    // The supervisor passes --if-due, which runs the scheduled switchover only if its time has come.
+    hiddenFlags: ["--if-due", ...CONSOLE_JOB_FLAGS],
     load: async () =>
       (await import("../features/failover/switchover/switchover-command.ts")).runSwitchoverCommand,
   },

@@ -83,13 +83,21 @@ async function runLocallyOrRemotely(
     return await run(invocation);
   } catch (error) {
     if (!(error instanceof RemoteExecutionRequired)) throw error;
+    const remoteArgv = await toRemoteArguments(argv, invocation.options);
     if (error.topology.hosts.length > 0) {
       const { runHostsCommand } = await import("../features/hosts/remote-command.ts");
-      return runHostsCommand({ ...invocation, topology: error.topology }, argv);
+      return runHostsCommand({ ...invocation, topology: error.topology }, remoteArgv);
     }
     const { runKubernetesCommand } = await import("../features/kubernetes/remote-command.ts");
-    return runKubernetesCommand({ ...invocation, topology: error.topology }, argv);
+    return runKubernetesCommand({ ...invocation, topology: error.topology }, remoteArgv);
   }
+}
+
+/** Resolves `--at` in the user's time zone, which the pod or host that runs the command does not know. */
+async function toRemoteArguments(argv: readonly string[], { at }: CliOptions): Promise<readonly string[]> {
+  if (at === undefined) return argv;
+  const { pinScheduleTime } = await import("../features/failover/switchover/schedule-time.ts");
+  return pinScheduleTime(argv, at, Date.now());
 }
 
 /**

@@ -38,6 +38,7 @@ import {
 import { canBeRunning } from "./host-status.ts";
 import { adaptAdvice } from "./runtime-advice.ts";
 import type { Snapshot } from "./snapshot.ts";
+import { checkSwitchoverSchedule } from "./switchover-schedule.ts";
 import { formatList, createSnapshotWithTopology, type SnapshotWithTopology } from "./cluster-view.ts";
 
 /**
@@ -83,6 +84,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     checkAlertDelivery(view),
     ...checkBackups(view),
     ...checkLostWrites(view),
+    checkSwitchoverSchedule(view),
     restore,
     checkUnfinishedPasswordRotation(view),
     checkPasswordSecret(view),

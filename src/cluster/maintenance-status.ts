@@ -17,6 +17,33 @@ export interface ScheduledTaskStatus {
   error: string | null;
 }
 
+/** A point in time, and the UTC offset in which the user specified it. */
+export interface ZonedTime {
+  /** Unix time in ms. */
+  time: number;
+  /** Positive east of UTC. */
+  utcOffsetMinutes: number;
+}
+
+/** A switchover that was scheduled with `vedette switchover --at`. It is deleted when it succeeds. */
+export interface SwitchoverSchedule {
+  /** Distinguishes this schedule from a later one. */
+  id: string;
+  at: ZonedTime;
+  /** The master and the config epoch when the switchover was scheduled. */
+  from: string;
+  epoch: number | null;
+  /** The node to promote, or null for the replica that is best at the scheduled time. */
+  to: NodeId | null;
+  reason: string | null;
+  /** The user who scheduled it. */
+  by: string;
+  /** A `dropped` switchover never started. A `failed` one started, and may have moved the master role. */
+  state: "pending" | "running" | "dropped" | "failed";
+  /** Why it was dropped or failed or, while it is pending, why the last attempt to start it was refused. */
+  error: string | null;
+}
+
 /** The state of AOF archiving for point-in-time recovery. Times are wall clock ms. */
 export interface AofArchiveStatus {
   node: NodeId | null;
@@ -206,6 +233,8 @@ export interface RecordedOperationsAndIncidents {
   /** Absent if there are no unresolved lost writes. */
   lostWrites?: LostWritesStatus[];
   unreadableLostWrites?: UnreadableLostWrites[];
+  /** Null or absent unless a switchover is scheduled, or the last scheduled one was dropped or failed. */
+  switchoverSchedule?: SwitchoverSchedule | null;
   /** The state of scheduled backups. Null or absent before the first one. */
   backup?: ScheduledTaskStatus | null;
   /** The state of backup pruning, which runs after each successful backup. */

@@ -14,6 +14,7 @@ import type {
   SupervisorStatus,
 } from "./snapshot.ts";
 import { findRedisNodeIdAt } from "./cluster-view.ts";
+import { toSwitchoverScheduleJson, type SwitchoverScheduleJson } from "./switchover-schedule.ts";
 
 /**
  * The output of `vedette status --json`. Within one `schema` version, fields may be added but are never
@@ -40,6 +41,8 @@ export interface StatusJson {
   sentinels: SentinelJson[];
   /** The active failover pause, or null. Times are ISO 8601 in UTC. */
   pause: { by: string; reason: string; since: string; until: string } | null;
+  /** The scheduled switchover, or the last one if it was dropped or failed. */
+  scheduledSwitchover: SwitchoverScheduleJson | null;
   /** The auxiliary services, in startup order. */
   monitoring: { name: string; kind: AuxServiceKind; state: "up" | "down" | "missing"; url: string }[];
   findings: Finding[];
@@ -121,6 +124,9 @@ export function toStatusJson(
     nodes: snapshot.nodes.map((node) => toNodeJson(topology, node)),
     sentinels: snapshot.sentinels.map((sentinel) => toSentinelJson(topology, sentinel)),
     pause: toPauseJson(snapshot.pause),
+    scheduledSwitchover: snapshot.switchoverSchedule
+      ? toSwitchoverScheduleJson(snapshot.switchoverSchedule)
+      : null,
     monitoring: snapshot.auxServices.map(({ node, kind, state, url, unavailableReason }) => ({
       name: node,
       kind,

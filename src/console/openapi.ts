@@ -67,6 +67,16 @@ const findingSchema = z.strictObject({
   action: stringSchema,
 });
 
+const switchoverScheduleSchema = z.strictObject({
+  at: timestampSchema,
+  from: stringSchema,
+  to: stringSchema.nullable(),
+  reason: stringSchema.nullable(),
+  by: stringSchema,
+  state: z.enum(["pending", "running", "dropped", "failed"]),
+  error: stringSchema.nullable(),
+});
+
 const auxServiceSchema = z.strictObject({
   name: stringSchema,
   kind: z.enum(AUX_SERVICE_KINDS),
@@ -99,6 +109,7 @@ export const statusResponseSchema = z.strictObject({
   pause: z
     .strictObject({ by: stringSchema, reason: stringSchema, since: timestampSchema, until: timestampSchema })
     .nullable(),
+  scheduledSwitchover: switchoverScheduleSchema.nullable(),
   monitoring: z.array(auxServiceSchema),
   findings: z.array(findingSchema),
 }) satisfies z.ZodType<StatusJson>;

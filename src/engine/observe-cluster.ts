@@ -26,6 +26,7 @@ import {
   PASSWORD_SECRET_CHANGES_RECORD,
   SCRIPTS_DISABLED_RECORD,
   FAILED_ALERT_DELIVERIES_RECORD,
+  SWITCHOVER_SCHEDULE_RECORD,
 } from "../state/state-records.ts";
 import { readOldPortsAndUsersKeptOpen } from "../state/legacy-access-record.ts";
 import { RESTORE_RECORD } from "../state/restore-record.ts";
@@ -175,6 +176,7 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     externalMaster: runtime.store.read(EXTERNAL_MASTER_RECORD),
     legacyAccess: readOldPortsAndUsersKeptOpen(runtime.store),
     dropped: scanLostWrites(runtime.store),
+    switchoverSchedule: runtime.store.read(SWITCHOVER_SCHEDULE_RECORD),
     backup: runtime.store.read(getScheduledRunRecord("backup")),
     prune: runtime.store.read(getScheduledRunRecord("prune")),
     drill: runtime.store.read(getScheduledRunRecord("drill")),

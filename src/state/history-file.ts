@@ -46,6 +46,10 @@ export interface HistoryEvent {
     /** Only stores `periods`: an answer became unknown, or the supervisor wrote a checkpoint. */
     | "availability"
     | "switchover"
+    | "switchover-scheduled"
+    | "switchover-canceled"
+    | "switchover-dropped"
+    | "switchover-failed"
     | "drill"
     | "backup"
     | "backup-failed"

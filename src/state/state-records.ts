@@ -8,6 +8,7 @@ import type {
   PasswordSecretChanges,
   ScriptingDisabledStatus,
   AlertDeliveryFailures,
+  SwitchoverSchedule,
 } from "../cluster/maintenance-status.ts";
 import type { AvailabilityHeartbeat } from "../cluster/recorded-availability.ts";
 import type { StateRecord } from "./cluster-store.ts";
@@ -36,6 +37,22 @@ export type FailoverPauseRecord = z.infer<typeof pauseRecordSchema>;
 export const FAILOVER_PAUSE_RECORD: StateRecord<FailoverPauseRecord> = {
   name: "run/pause",
   schema: pauseRecordSchema,
+};
+
+/** The cluster's scheduled switchover. Change it only with `ClusterStore.update`. */
+export const SWITCHOVER_SCHEDULE_RECORD: StateRecord<SwitchoverSchedule> = {
+  name: "run/switchover-schedule",
+  schema: z.object({
+    id: z.string(),
+    at: z.object({ time: z.number(), utcOffsetMinutes: z.number() }),
+    from: z.string(),
+    epoch: z.number().nullable(),
+    to: z.string().nullable(),
+    reason: z.string().nullable(),
+    by: z.string(),
+    state: z.enum(["pending", "running", "dropped", "failed"]),
+    error: z.string().nullable(),
+  }),
 };
 
 const sentinelBlockSchema = z.object({

@@ -16,6 +16,8 @@ const EVENT_LEVELS: Partial<Record<HistoryEvent["kind"], LogLevel>> = {
   "lost-writes": "warn",
   "node-unresponsive": "warn",
   "protection-lost": "warn",
+  "switchover-dropped": "warn",
+  "switchover-failed": "error",
   "crash-loop": "error",
   "backup-failed": "error",
   "discovery-lost": "error",

@@ -27,6 +27,10 @@ export interface CliOptions {
   role?: string;
   fault?: string;
   to?: string;
+  /** Used by `switchover`. */
+  at?: string;
+  cancel?: boolean;
+  ifDue?: boolean;
   follow?: boolean;
   /** The duration of `pause --for DURATION`. */
   for?: string;

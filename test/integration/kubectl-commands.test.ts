@@ -38,6 +38,29 @@ it("runs a command in the supervisor's pod and passes through its stdout, stderr
   expect(result.calls()).toMatch(/^--namespace data exec .*cache-supervisor-0 .* status --json\n$/);
 });
 
+it("forwards `switchover --at` as an absolute time with a UTC offset", () => {
+  const result = runWithFakeKubectl("exit 0", "switchover", "--at", "90m");
+  expect(result.calls()).toMatch(/ switchover --at 90m --at [\d-]{10}T[\d:]{8}[+-]\d\d:\d\d\n$/);
+});
+
+it.each([
+  [
+    `echo '{"canceled":{"state":"pending","at":"TIME"}}'`,
+    "canceled the switchover that was scheduled for TIME",
+  ],
+  ["exit 1", "could not check for a scheduled switchover"],
+])(
+  "tries to cancel a scheduled switchover before `down` stops the pods, if the pod runs `%s`",
+  (reply, message) => {
+    const result = runWithFakeKubectl(
+      `case "$*" in *--cancel*) ${reply} ;; *"get statefulset"*"-o name"*) echo statefulset.apps/cache-supervisor ;; esac`,
+      "down",
+    );
+    expect(result).toMatchObject({ code: 0, err: expect.stringContaining(message) });
+    expect(result.calls()).toMatch(/switchover --cancel[^]*scale --replicas=0/);
+  },
+);
+
 it("suggests checking the kubectl context when the Kubernetes API is unreachable", () => {
   const result = runWithFakeKubectl(
     "echo 'The connection to the server localhost:8080 was refused' >&2; exit 1",

@@ -1,6 +1,7 @@
 import { html } from "hono/html";
 import { formatTimeWithDay } from "../../base/time-format.ts";
 import { describeFailoverForecast } from "../../cluster/failover-candidates.ts";
+import { describeActiveSchedule } from "../../cluster/switchover-schedule.ts";
 import { findLongestGap, formatSpanDuration } from "../../features/history/write-gaps.ts";
 import { roundUpToNiceNumber } from "../../html/chart-axis.ts";
 import { renderTile, type Html } from "../../html/html.ts";
@@ -17,7 +18,7 @@ import { renderAdviceCard, renderProblemsCard } from "./findings.ts";
 export function renderOverviewPage(input: PageInput): Html {
   const { view, params } = input;
   const range = parseTimeRange(params, "1h");
-  return html`${renderProblemsCard(input, view.findings)}
+  return html`${renderProblemsCard(input, view.findings)} ${renderScheduleCard(view)}
     ${renderCard("topology", "Topology", renderPicture(input, true))}
     <section class="card" id="timeline">
       <div class="heading">
@@ -33,6 +34,19 @@ export function renderOverviewPage(input: PageInput): Html {
 /** Renders the page for a wall display, which is readable from a distance. */
 export function renderWallPage(input: PageInput): Html {
   return html`${renderPicture(input, false)} ${renderBrand(input.topology.name)}`;
+}
+
+/** Renders the scheduled switchover, if there is one. */
+function renderScheduleCard({ snapshot }: ConsolePageModel): Html | null {
+  const text = describeActiveSchedule(snapshot);
+  if (text === null) return null;
+  const cancelHint = html`<p class="soft">To cancel it, run <code>vedette switchover --cancel</code>.</p>`;
+  return renderCard(
+    "scheduled-switchover",
+    "Scheduled switchover",
+    html`<p>${text.replace(/^s/, "S")}.</p>
+      ${snapshot.switchoverSchedule?.state === "pending" ? cancelHint : null}`,
+  );
 }
 
 /** Renders the cluster diagram and the forecast of what happens if the master fails. */

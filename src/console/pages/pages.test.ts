@@ -13,6 +13,7 @@ import {
   WRITES_FAILING,
   WRITES_OK,
 } from "../../../test/support/console-fixtures.ts";
+import { createScheduleFixture } from "../../../test/support/switchover-schedule.ts";
 import { VERSION } from "../../base/version.ts";
 import { type Finding } from "../../cluster/finding.ts";
 import { createMetricGraph } from "../../features/monitoring/metric-graphs.ts";
@@ -137,6 +138,20 @@ it("links the nodes in the topology, findings and events to their pages", async 
   expect(overview).toMatch(/<a class="box good" href="\/nodes\/redis-slave-1"/);
   expect(overview).toContain('<a href="/nodes/redis-sentinel-2">redis-sentinel-2</a>');
   expect((await fetchPage("/events")).html).toContain('<a href="/nodes/redis-slave-1">redis-slave-1</a>');
+});
+
+it("shows a scheduled switchover on the overview, but not a dropped one", async () => {
+  const readOverview = async (state: "pending" | "dropped") => {
+    const snapshot = {
+      ...buildDefaultCluster().snapshot,
+      switchoverSchedule: createScheduleFixture({ state }),
+    };
+    return (await fetchPage("/", { ...LOADED_DATA, snapshot })).text;
+  };
+  expect(await readOverview("pending")).toContain(
+    "Scheduled switchover Switchover from redis-master to redis-slave-2 at 2026-01-02T05:00:00+01:00, scheduled by ann (new kernel). To cancel it",
+  );
+  expect(await readOverview("dropped")).not.toContain("Scheduled switchover");
 });
 
 it("groups findings with one cause and keeps unrelated ones apart", () => {

@@ -1,8 +1,9 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { SwitchoverScheduleJson } from "../../cluster/switchover-schedule.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import { deleteClusterObjects, replacePods, scaleClusterToZero } from "../../runtimes/kubernetes/deploy.ts";
 import { hasPersistentVolumes } from "../../runtimes/kubernetes/deployment-checks.ts";
-import { tryRunInSupervisorPod } from "../../runtimes/kubernetes/supervisor-pod.ts";
+import { runInSupervisorPod, tryRunInSupervisorPod } from "../../runtimes/kubernetes/supervisor-pod.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import { requireNode } from "../../engine/context.ts";
 import type { RestartPlan } from "../lifecycle/plan-restart.ts";
@@ -80,9 +81,9 @@ export const stopPodsOperation: Operation<
     const text = `${topology.name} uses ephemeral storage, so stopping its pods deletes all data, the history and any backups in the supervisor's pod.`;
     return { plan: { isPersistent }, question: isPersistent ? null : { text, answer: "name" } };
   },
-  run: async ({ topology }, _, { isPersistent }) => {
+  run: async (ctx, _, { isPersistent }) => {
     const startedAt = performance.now();
-    await scaleClusterToZero(topology);
+    await scaleClusterToZero(ctx.topology, () => cancelScheduleInPod(ctx));
     return {
       state: "down",
       seconds: secondsSince(startedAt),
@@ -92,6 +93,22 @@ export const stopPodsOperation: Operation<
     };
   },
 };
+
+/**
+ * Cancels the scheduled switchover, which would surprise the operator who starts the cluster again. Only warns on
+ * failure, because a cluster whose supervisor is unavailable must still be able to stop.
+ */
+async function cancelScheduleInPod({ topology, report }: KubectlContext): Promise<void> {
+  const action = "canceling any scheduled switchover";
+  try {
+    const output = await runInSupervisorPod(topology, action, "switchover", "--cancel", "--json");
+    const { canceled } = JSON.parse(output) as { canceled: SwitchoverScheduleJson | null };
+    if (canceled?.state === "pending")
+      report(`canceled the switchover that was scheduled for ${canceled.at}`);
+  } catch {
+    report("could not check for a scheduled switchover; if there is one, `vedette up` shows it");
+  }
+}
 
 /**
  * Deletes all Kubernetes objects of the cluster, including its secrets and the volumes with its data and

@@ -12,6 +12,9 @@ import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { Operation } from "../../engine/operation.ts";
 import type { Lease } from "../../state/cluster-store.ts";
+import { formatSwitchoverSchedule } from "../../cluster/switchover-schedule.ts";
+import { SWITCHOVER_SCHEDULE_RECORD } from "../../state/state-records.ts";
+import { cancelSchedule } from "../failover/switchover/schedule-record.ts";
 
 /** Stops the cluster. With `force`, it kills the processes instead of stopping them cleanly. */
 export const downOperation: Operation<
@@ -28,10 +31,18 @@ export const downOperation: Operation<
   run: async (ctx, { force }) => {
     const startedAt = ctx.clock.monotonic();
     const steps = await bringClusterDown(ctx, force);
+    await cancelScheduleAfterStop(ctx);
     const seconds = (ctx.clock.monotonic() - startedAt) / 1000;
     return { state: "down", seconds, retainedData: describeRetainedData(ctx.topology, steps) };
   },
 };
+
+/** Cancels the scheduled switchover, which would surprise the operator who starts the cluster again. */
+async function cancelScheduleAfterStop(ctx: Context): Promise<void> {
+  if ((await ctx.runtime.store.read(SWITCHOVER_SCHEDULE_RECORD)) === null) return;
+  const canceled = await cancelSchedule(ctx, "vedette down");
+  if (canceled?.state === "pending") ctx.report(`canceled the ${formatSwitchoverSchedule(canceled)}`);
+}
 
 export interface CleanPlan {
   resources: OwnedResource[];

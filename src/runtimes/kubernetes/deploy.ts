@@ -277,8 +277,11 @@ export async function previewDeployChanges(topology: Topology): Promise<string[]
   return [...diffKubernetesObjects(current, planned), ...obsolete.map((name) => `${name} deleted`)];
 }
 
-/** Stops all pods of a cluster. Their persistent volumes are kept. */
-export async function scaleClusterToZero(topology: Topology): Promise<void> {
+/**
+ * Stops all pods of a cluster. Their persistent volumes are kept.
+ * @param beforeStop runs once the stop can no longer be refused, while the supervisor's pod still exists
+ */
+export async function scaleClusterToZero(topology: Topology, beforeStop: () => Promise<void>): Promise<void> {
   const action = `stopping cluster ${topology.name}`;
   const operation = new KubectlOperation(topology, action);
   const getNextStep = (release: string) =>
@@ -289,6 +292,7 @@ export async function scaleClusterToZero(topology: Topology): Promise<void> {
     throw new VedetteError(`${action}: no cluster with that name exists in this namespace`, {
       next: "find its namespace with `kubectl get statefulsets --all-namespaces -l app.kubernetes.io/name=vedette`",
     });
+  await beforeStop();
   // Stop the supervisor first, because it would treat each exit as a crash. Stop the data nodes last and
   // together, so that no failover is needed.
   for (const kind of SHUTDOWN_ORDER) {

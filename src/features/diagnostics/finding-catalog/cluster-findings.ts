@@ -51,6 +51,13 @@ export const CLUSTER_FINDINGS = {
       "An operator has paused automatic failover and restarts. The pause expires at the time in the message.",
     action: "Run `vedette resume` when the maintenance is complete.",
   },
+  SCHEDULED_SWITCHOVER_FAILED: {
+    severities: ["info", "warning"],
+    meaning:
+      "A switchover that was scheduled with `vedette switchover --at TIME` was dropped or failed, and is not repeated. The finding is a warning until the master changes.",
+    action:
+      "Check which node is master before you start any maintenance. Fix the cause in the message, then switch over or schedule again. Run `vedette switchover --cancel` to clear the finding.",
+  },
   ADOPTING: {
     severities: ["info", "warning"],
     meaning:

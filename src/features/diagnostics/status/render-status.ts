@@ -13,6 +13,7 @@ import { renderTable, alignRight, formatOrDash, wrapText, TERMINAL_WIDTH } from 
 import { formatAge } from "../../../terminal/text-format.ts";
 import { canBeRunning, getNodeSupervisor } from "../../../cluster/host-status.ts";
 import { toHostsJson } from "../../../cluster/status-json.ts";
+import { describeActiveSchedule } from "../../../cluster/switchover-schedule.ts";
 import {
   describeIsolation,
   findServingMaster,
@@ -50,6 +51,7 @@ export function renderClusterStatus(
       ? [formatSupervisorLine(topology, snapshot, colors)]
       : renderHostLines(topology, snapshot, colors)),
     ...renderOperationLines(snapshot, colors),
+    ...renderScheduleLines(snapshot, colors),
     ...renderAuxServiceLines(snapshot, colors),
     "",
     ...renderFindingLines(findings, colors),
@@ -252,6 +254,11 @@ function renderOperationLines({ operation, observedAt }: Snapshot, colors: Color
   const onHost = operation.hostName === undefined ? "" : ` on host ${operation.hostName}`;
   const elapsed = formatAge(observedAt - operation.since);
   return [`${colors.cyan(operation.name)} in progress for ${elapsed} (PID ${operation.pid}${onHost})`];
+}
+
+function renderScheduleLines(snapshot: Snapshot, colors: Colors): string[] {
+  const text = describeActiveSchedule(snapshot);
+  return text === null ? [] : wrapText(text, TERMINAL_WIDTH).map((line) => colors.cyan(line));
 }
 
 /** Renders `vedette sentinel-status`: each Sentinel's view of the cluster, with disagreements highlighted. */

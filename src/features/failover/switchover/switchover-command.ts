@@ -1,16 +1,36 @@
+import { UsageError } from "../../../base/errors.ts";
+import { formatDuration } from "../../../base/units.ts";
+import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
+import {
+  formatSwitchoverSchedule,
+  formatZonedTime,
+  SWITCHOVER_GRACE_MS,
+} from "../../../cluster/switchover-schedule.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
+import { getCurrentUser } from "../../../terminal/current-user.ts";
 import { createInterruptAbortSignal } from "../../../terminal/io.ts";
 import { openContext } from "../../../terminal/open-context.ts";
 import { renderPlanSteps } from "../../../terminal/render-steps.ts";
 import { runOperationInCli } from "../../../terminal/run-operation.ts";
 import { renderTable, alignRight } from "../../../terminal/table.ts";
+import { formatAge } from "../../../terminal/text-format.ts";
 import type { SwitchoverPlan } from "./plan-switchover.ts";
+import { runSwitchoverIfDue } from "./run-scheduled-switchover.ts";
+import {
+  cancelSwitchoverOperation,
+  scheduleSwitchoverOperation,
+  type ScheduleRequest,
+} from "./schedule-switchover.ts";
+import { parseScheduleTime } from "./schedule-time.ts";
 import { switchoverOperation, type SwitchoverResult } from "./switchover.ts";
 
 /** Implements `vedette switchover`: moves the master role to a replica without losing acknowledged writes. */
 export async function runSwitchoverCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
+  if (options.cancel === true) return runCancelCommand(invocation);
+  if (options.at !== undefined) return runScheduleCommand(invocation, options.at);
+  if (options.ifDue === true) return runIfDueCommand(invocation);
   const ctx = openContext(io, options);
   const request = { to: options.to ?? null, reason: options.reason ?? null };
   return runOperationInCli(invocation, ctx, switchoverOperation, request, {
@@ -18,6 +38,72 @@ export async function runSwitchoverCommand(invocation: Invocation): Promise<numb
     result: renderSwitchoverResult,
     createSignal: () => createInterruptAbortSignal(io, `switching over ${ctx.topology.name}`),
   });
+}
+
+/** Implements `vedette switchover --at TIME`. */
+async function runScheduleCommand(invocation: Invocation, timeText: string): Promise<number> {
+  const { io, options } = invocation;
+  if (options.excludeHost !== undefined)
+    throw new UsageError("scheduling a switchover: --exclude-host cannot be combined with --at", {
+      next: "bring the host back first, or omit --at to switch over now",
+    });
+  const request: ScheduleRequest = {
+    at: parseScheduleTime(timeText, Date.now()),
+    to: options.to ?? null,
+    reason: options.reason?.replaceAll(/\s+/g, " ").trim() || null,
+    by: getCurrentUser(),
+  };
+  const ctx = openContext(io, options);
+  return runOperationInCli(invocation, ctx, scheduleSwitchoverOperation, request, {
+    plan: (plan, colors) =>
+      `${renderSwitchoverPlan(ctx.topology.name, plan, colors)}\n${renderScheduleTerms(request, ctx.clock.now(), colors)}`,
+    result: (schedule) =>
+      `scheduled a ${formatSwitchoverSchedule(schedule)}\nTo cancel it, run \`vedette switchover --cancel\`.`,
+  });
+}
+
+/** Renders when a scheduled switchover starts, and when it does not. */
+function renderScheduleTerms({ at, to }: ScheduleRequest, now: number, colors: Colors): string {
+  return [
+    `The supervisor starts the switchover at ${colors.bold(formatZonedTime(at))}, in ${formatAge(at.time - now)}.`,
+    ...(to === null ? ["It selects the best replica again at that time."] : []),
+    `It drops the switchover if the master changes first, or if it cannot start it within ${formatDuration(SWITCHOVER_GRACE_MS)}.`,
+    "",
+  ].join("\n");
+}
+
+/** Implements `vedette switchover --cancel`. */
+async function runCancelCommand(invocation: Invocation): Promise<number> {
+  const { io, options } = invocation;
+  if ((options.at ?? options.to ?? options.reason) !== undefined)
+    throw new UsageError(
+      "canceling the scheduled switchover: --cancel cannot be combined with --at, --to or --reason",
+      {
+        next: "run `vedette switchover --cancel` by itself",
+      },
+    );
+  return runOperationInCli(invocation, openContext(io, options), cancelSwitchoverOperation, null, {
+    plan: ({ description }) =>
+      options.dryRun === true && description !== null ? `cancel the ${description}` : "",
+    result: ({ canceled }) => renderCancelResult(canceled),
+  });
+}
+
+function renderCancelResult(canceled: SwitchoverSchedule | null): string {
+  if (canceled === null) return "no switchover is scheduled";
+  const action = canceled.state === "pending" ? "canceled the" : `cleared the ${canceled.state}`;
+  return `${action} ${formatSwitchoverSchedule(canceled)}`;
+}
+
+/** Implements the hidden `--if-due` flag, which the supervisor passes. Its output goes to a log file. */
+async function runIfDueCommand({ io, options }: Invocation): Promise<number> {
+  const ctx = openContext(io, options);
+  const result = await runSwitchoverIfDue(
+    ctx,
+    createInterruptAbortSignal(io, `switching over ${ctx.topology.name}`),
+  );
+  io.log(result === null ? "no switchover is due" : renderSwitchoverResult(result, io.colors));
+  return 0;
 }
 
 /** Renders a switchover plan: its steps, and the roles before and after. */

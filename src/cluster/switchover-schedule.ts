@@ -1,0 +1,112 @@
+import { formatDuration } from "../base/units.ts";
+import type { NodeId } from "../config/topology.ts";
+import { getReportedMasterIdOrAddress, type SnapshotWithTopology } from "./cluster-view.ts";
+import { createFinding, type Finding } from "./finding.ts";
+import type { SwitchoverSchedule, ZonedTime } from "./maintenance-status.ts";
+import type { Snapshot } from "./snapshot.ts";
+
+/**
+ * How late a scheduled switchover may start, in ms. Long enough for a supervisor restart or a brief refusal, and
+ * short enough to stay within a maintenance window.
+ */
+export const SWITCHOVER_GRACE_MS = 2 * 60_000;
+
+/** A schedule in `--json` output. `at` is an ISO 8601 time in UTC. */
+export interface SwitchoverScheduleJson {
+  at: string;
+  from: string;
+  to: NodeId | null;
+  reason: string | null;
+  by: string;
+  state: SwitchoverSchedule["state"];
+  error: string | null;
+}
+
+/** Converts a schedule to its `--json` form. */
+export function toSwitchoverScheduleJson(schedule: SwitchoverSchedule): SwitchoverScheduleJson {
+  const { at, from, to, reason, by, state, error } = schedule;
+  return { at: new Date(at.time).toISOString(), from, to, reason, by, state, error };
+}
+
+/** Formats a time to the second with its UTC offset, such as `2027-01-31T02:00:00+01:00`. */
+export function formatZonedTime({ time, utcOffsetMinutes }: ZonedTime): string {
+  const wallTime = new Date(time + utcOffsetMinutes * 60_000).toISOString().slice(0, 19);
+  const offset = new Date(Math.abs(utcOffsetMinutes) * 60_000).toISOString().slice(11, 16);
+  return `${wallTime}${utcOffsetMinutes < 0 ? "-" : "+"}${offset}`;
+}
+
+/** Names a schedule in a message: `switchover from A to B at TIME`. */
+export function formatSwitchoverSchedule({
+  from,
+  to,
+  at,
+}: Pick<SwitchoverSchedule, "from" | "to" | "at">): string {
+  return `switchover from ${from} to ${to ?? "the best replica"} at ${formatZonedTime(at)}`;
+}
+
+/** Returns true if the switchover is still to start, or is running. */
+export function isScheduleActive({ state }: SwitchoverSchedule): boolean {
+  return state === "pending" || state === "running";
+}
+
+/**
+ * Describes the active schedule for `status` and the console. Returns null if there is none; a dropped or failed
+ * one is a finding.
+ */
+export function describeActiveSchedule({
+  switchoverSchedule: schedule,
+  observedAt,
+}: Snapshot): string | null {
+  if (!schedule || !isScheduleActive(schedule)) return null;
+  const { at, by, reason, state, error } = schedule;
+  const text = `${formatSwitchoverSchedule(schedule)}, scheduled by ${by}${reason === null ? "" : ` (${reason})`}`;
+  if (state === "running") return `${text}; it has started`;
+  if (observedAt < at.time) return text;
+  if (observedAt > at.time + SWITCHOVER_GRACE_MS) return `${text}; it was missed and will not run`;
+  return `${text}; it is due${error === null ? "" : `, but was refused: ${error}`}`;
+}
+
+/** Returns why a pending switchover must never run, or null if it still may. */
+export function findScheduleDropReason(schedule: SwitchoverSchedule, snapshot: Snapshot): string | null {
+  const masterChange = describeMasterChange(schedule, snapshot);
+  if (masterChange !== null || snapshot.observedAt <= schedule.at.time + SWITCHOVER_GRACE_MS)
+    return masterChange;
+  const grace = formatDuration(SWITCHOVER_GRACE_MS);
+  return schedule.error === null
+    ? `it did not start within ${grace} of the scheduled time, because no supervisor was active or the clock jumped`
+    : `it could not start within ${grace} of the scheduled time: ${schedule.error}`;
+}
+
+/**
+ * Describes how the master has changed since the switchover was scheduled. Returns null if it has not, or if it is
+ * unknown. The config epoch reveals a master role that has moved away and back.
+ */
+function describeMasterChange({ from, epoch }: SwitchoverSchedule, snapshot: Snapshot): string | null {
+  const master = getReportedMasterIdOrAddress(snapshot);
+  if (master === null) return null;
+  if (master !== from) return `the master changed from ${from} to ${master} after it was scheduled`;
+  if (snapshot.epoch === epoch) return null;
+  return `the master changed after it was scheduled (config epoch ${epoch ?? "-"}, now ${snapshot.epoch ?? "-"})`;
+}
+
+/**
+ * Reports a scheduled switchover that was dropped or failed. It is a warning only until the master changes, because
+ * the operator may expect the old master to be free for maintenance.
+ */
+export function checkSwitchoverSchedule({ snapshot }: SnapshotWithTopology): Finding | null {
+  const { switchoverSchedule: schedule } = snapshot;
+  if (!schedule || isScheduleActive(schedule)) return null;
+  const hasMoved = describeMasterChange(schedule, snapshot) !== null;
+  return createFinding("SCHEDULED_SWITCHOVER_FAILED", hasMoved ? "info" : "warning", null, {
+    message: describeScheduleFailure(schedule),
+    action: hasMoved
+      ? "check the current master, then run vedette switchover --cancel to clear this finding"
+      : "fix the cause and run vedette switchover, now or with --at; or run vedette switchover --cancel to clear this finding",
+  });
+}
+
+/** Says that a scheduled switchover was dropped or failed, and why. */
+export function describeScheduleFailure(schedule: SwitchoverSchedule): string {
+  const outcome = schedule.state === "dropped" ? "was dropped" : "failed";
+  return `the ${formatSwitchoverSchedule(schedule)} ${outcome}: ${schedule.error ?? "the reason is unknown"}`;
+}

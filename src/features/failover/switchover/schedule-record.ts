@@ -1,0 +1,80 @@
+import { createRefusalError } from "../../../base/errors.ts";
+import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
+import { describeScheduleFailure, formatSwitchoverSchedule } from "../../../cluster/switchover-schedule.ts";
+import { appendHistory, type Context } from "../../../engine/context.ts";
+import { SWITCHOVER_SCHEDULE_RECORD } from "../../../state/state-records.ts";
+
+// The transitions of a scheduled switchover. Commands and the supervisors of several hosts race for them, so each is
+// one atomic update. A schedule never returns to `pending`, which is why it runs at most once.
+//
+//   pending ──→ running ──→ deleted (success) or failed
+//      └──→ dropped, or deleted (canceled)
+
+/**
+ * Replaces the stored schedule with `next`, or deletes it if that is null.
+ * @returns false, without changing anything, if another process has replaced `expected` or changed its state
+ */
+export async function replaceSchedule(
+  { runtime }: Context,
+  expected: SwitchoverSchedule,
+  next: SwitchoverSchedule | null,
+): Promise<boolean> {
+  let isReplaced = false;
+  await runtime.store.update(SWITCHOVER_SCHEDULE_RECORD, (current) => {
+    isReplaced = current?.id === expected.id && current.state === expected.state;
+    return isReplaced ? next : current;
+  });
+  return isReplaced;
+}
+
+/** Marks a pending schedule as dropped, or a running one as failed, and records the reason in the history. */
+export async function abandonSchedule(
+  ctx: Context,
+  schedule: SwitchoverSchedule,
+  error: string,
+): Promise<void> {
+  const state = schedule.state === "pending" ? "dropped" : "failed";
+  const abandoned: SwitchoverSchedule = { ...schedule, state, error };
+  if (!(await replaceSchedule(ctx, schedule, abandoned))) return;
+  await appendHistory(ctx, {
+    kind: `switchover-${state}`,
+    cause: describeScheduleFailure(abandoned),
+    by: "supervisor",
+  });
+}
+
+/**
+ * Marks a running schedule as failed if its process has died. That process holds the lease for as long as the
+ * schedule is `running`.
+ */
+export async function failInterruptedSchedule(ctx: Context): Promise<void> {
+  const { store } = ctx.runtime;
+  // Read the schedule first. Otherwise the switchover could take the lease and start between the two reads.
+  const schedule = await store.read(SWITCHOVER_SCHEDULE_RECORD);
+  if (schedule?.state === "running" && (await store.getOperation()) === null)
+    await abandonSchedule(ctx, schedule, "its process exited without a result, and it is not repeated");
+}
+
+/**
+ * Cancels a pending schedule, or clears one that was dropped or failed.
+ *
+ * @param by the initiator, as recorded in the history
+ * @returns the deleted schedule, or null if there was none
+ * @throws {VedetteError} if the switchover has started
+ */
+export async function cancelSchedule(ctx: Context, by: string): Promise<SwitchoverSchedule | null> {
+  await failInterruptedSchedule(ctx);
+  let deleted = null as SwitchoverSchedule | null;
+  await ctx.runtime.store.update(SWITCHOVER_SCHEDULE_RECORD, (current) => {
+    if (current?.state === "running")
+      throw createRefusalError(
+        `canceling the ${formatSwitchoverSchedule(current)}: it has already started`,
+        "run `vedette status --watch` to follow the progress",
+      );
+    deleted = current;
+    return null;
+  });
+  if (deleted?.state === "pending")
+    await appendHistory(ctx, { kind: "switchover-canceled", cause: formatSwitchoverSchedule(deleted), by });
+  return deleted;
+}
