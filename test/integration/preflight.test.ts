@@ -164,7 +164,11 @@ itExtended(
   "adopt rolls back after three full resyncs per node if the nodes cannot load the source's RDB",
   async () => {
     const cluster = await startCluster(TWO_NODES + ONE_SENTINEL_YAML + NO_AUTH_YAML);
-    const source = await startSource([], installUnreadableServer(cluster.dir));
+    // Without a delay, the nodes retry so fast that the count would measure the duration of the rollback.
+    const source = await startSource(
+      ["--repl-diskless-sync-delay", "1"],
+      installUnreadableServer(cluster.dir),
+    );
     const result = await runVedetteInProcess(cluster.dir, "adopt", source.name, "--yes");
     expect(result).toMatchObject({ code: 1, err: expect.stringMatching(/full resyncs.*was rolled back/) });
     const resyncs = await countFullResyncs(source);
