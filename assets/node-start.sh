@@ -11,8 +11,8 @@
 # A Redis node goes through safe start (docs/decisions/safe-start.md). It queries the Sentinels for the master, and then
 # does one of the following:
 #   - If another node is the master, it starts as a replica, with replica-priority 0 until its first sync completes.
-#     Replication offsets do not survive a restart, so Sentinel cannot distinguish an up-to-date replica from an empty
-#     one.
+#     The AOF has no replication offset, so Sentinel cannot distinguish an up-to-date replica from an empty one.
+#     After a clean stop, the replica loads its RDB file instead if that allows a partial resync (lib/rdb-start.sh).
 #   - If this node is the master, it starts fenced: min-replicas-to-write exceeds any possible number of replicas, so
 #     every write fails with NOREPLICAS. The fence is lifted if, at least a second after the server is up, the Sentinels
 #     still report this node as master and no failover is in progress.
@@ -46,6 +46,7 @@ clean_stop_file=${CLEAN_STOP_FILE:-$node_dir/clean-stop}
 . "${0%/*}/lib/redis-cli.sh"
 . "${0%/*}/lib/sentinels.sh"
 . "${0%/*}/lib/node-data.sh"
+. "${0%/*}/lib/rdb-start.sh"
 . "${0%/*}/lib/start-fence.sh"
 . "${0%/*}/lib/start-redis.sh"
 . "${0%/*}/lib/start-sentinel.sh"

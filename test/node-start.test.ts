@@ -9,6 +9,7 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  utimesSync,
   writeFileSync,
 } from "node:fs";
 import { endianness, tmpdir } from "node:os";
@@ -65,6 +66,7 @@ case $* in
     done
     ;;
   INFO) echo "$port" >>"$FAKE/looked"; meet peers; cat "$FAKE/$port.info" ;;
+  'CONFIG '*) echo "$host $port $*" >>"$FAKE/asked"; [ -e "$FAKE/refuse-config" ] || echo OK ;;
   *) echo "$host $port $*" >>"$FAKE/asked" ;;
 esac
 `;
@@ -874,6 +876,144 @@ describe("a master whose host lost power", () => {
     writeNodeFile("redis-master", file, text);
     expect(await startNode("redis-master", ON_HOSTS)).toBe(FENCED_MASTER_ARGS);
     expect(listMarkers()).toEqual([]);
+  });
+});
+
+describe("a restart from the RDB file", () => {
+  const NODE = "redis-slave-1";
+  const [REPL_ID, OTHER_ID] = ["a1".repeat(20), "b2".repeat(20)];
+  const BASE = "file appendonly.aof.2.base.rdb seq 2 type b\n";
+  const RDB_ARGS = `${REPLICA_ARGS} --appendonly no`;
+  const getMarkerPath = () => join(paths.redis(NODE), "rdb-start");
+  const writeDataFile = (name: string, text: string, modifiedAt = 1000) => {
+    const path = join(getNode(NODE).dataDir, name);
+    writeFileSync(path, text, "latin1");
+    utimesSync(path, modifiedAt, modifiedAt);
+  };
+  const writeRdb = (format: string, id: string) =>
+    writeDataFile("dump.rdb", `${format}\xfa\x05ctime\xc2\0\n\xff\0\xfa\x07repl-id(${id}\xfa`, 2000);
+  const writeManifest = (text: string) => writeDataFile("appendonlydir/appendonly.aof.manifest", text, 3000);
+  const setMasterIds = (id: string, id2: string) =>
+    setInfoReply("redis-master", [`master_replid:${id}`, `master_replid2:${id2}`]);
+  const disableAofInConf = () =>
+    writeNodeFile(NODE, "redis.conf", readRedisConf(NODE).replace("appendonly yes", "appendonly no"));
+  const setOwnInfo = (link: string, rewriting: number) =>
+    setInfoReply(NODE, [
+      "loading:0",
+      "aof_enabled:1",
+      `aof_rewrite_in_progress:${rewriting}`,
+      "aof_rewrite_scheduled:0",
+      "role:slave",
+      `master_link_status:${link}`,
+    ]);
+  const countOwnPolls = () =>
+    readFileSync(join(stubDataDir, "looked"), "utf8").split(String(getNode(NODE).port)).length - 1;
+  const waitForOwnPolls = (count: number) => {
+    const target = countOwnPolls() + count;
+    return expect.poll(countOwnPolls, { timeout: 10_000 }).toBeGreaterThanOrEqual(target);
+  };
+
+  beforeEach(() => {
+    writeDataFile("appendonlydir/appendonly.aof.2.base.rdb", "REDIS0010");
+    writeDataFile("appendonlydir/appendonly.aof.1.incr.aof", "data");
+    writeManifest(BASE);
+    writeRdb("REDIS0010", REPL_ID);
+    writeNodeFile(NODE, "clean-stop", "");
+    setMasterIds(REPL_ID, "0".repeat(40));
+    setSentinelViews(SELF, SELF, SELF);
+  });
+
+  it("loads an RDB file that has the master's previous replication ID", async () => {
+    setMasterIds(OTHER_ID, REPL_ID);
+    expect(await startNode(NODE)).toBe(RDB_ARGS);
+    expect(readFileSync(getMarkerPath(), "utf8")).toBe(BASE);
+  });
+
+  it.each<[string, () => void]>([
+    ["the node did not stop cleanly", () => rmSync(join(paths.redis(NODE), "clean-stop"))],
+    ["the node last ran as master", () => writeRedisConf(NODE, null)],
+    ["the AOF is newer", () => writeDataFile("appendonlydir/appendonly.aof.1.incr.aof", "data", 2001)],
+    ["the AOF is missing", () => rmSync(join(getNode(NODE).dataDir, "appendonlydir"), { recursive: true })],
+    ["the RDB file is missing", () => rmSync(join(getNode(NODE).dataDir, "dump.rdb"))],
+    ["the RDB file has another replication ID", () => writeRdb("REDIS0010", OTHER_ID)],
+    ["the RDB file has another format than the AOF", () => writeRdb("REDIS0012", REPL_ID)],
+    ["the master does not reply", () => setInfoReply("redis-master", [])],
+    ["an operator has disabled the AOF in the configuration", disableAofInConf],
+  ])("starts as configured if %s", async (_, prepare) => {
+    prepare();
+    expect(await startNode(NODE)).toBe(REPLICA_ARGS);
+    expect(existsSync(getMarkerPath())).toBe(false);
+  });
+
+  it("enables the AOF after the sync and before the priority, and removes the marker after the rewrite", async () => {
+    setOwnInfo("down", 1);
+    expect(await startNode(NODE)).toBe(RDB_ARGS);
+    disableAofInConf();
+    await waitForOwnPolls(2);
+    expect(readSentCommands()).toBe("");
+    setOwnInfo("up", 1);
+    await expect
+      .poll(readSentCommands, { timeout: 10_000 })
+      .toMatch(/CONFIG SET appendonly yes\n.*CONFIG REWRITE\n[^]*replica-priority 100/);
+    await waitForOwnPolls(1);
+    expect(existsSync(getMarkerPath())).toBe(true);
+    setOwnInfo("up", 0);
+    await expect.poll(() => existsSync(getMarkerPath()), { timeout: 10_000 }).toBe(false);
+  });
+
+  it("keeps trying to enable the AOF on a node that was promoted before its sync", async () => {
+    writeFileSync(join(stubDataDir, "refuse-config"), "");
+    setInfoReply(NODE, ["loading:0", "role:master"]);
+    expect(await startNode(NODE)).toBe(RDB_ARGS);
+    await expect.poll(readSentCommands, { timeout: 10_000 }).toMatch(/appendonly yes[^]*appendonly yes/);
+  });
+
+  describe("that was interrupted", () => {
+    const setPeer = (id: string, keys: number) =>
+      setInfoReply(id, [...EMPTY_REPLICA_INFO, `db0:keys=${keys},expires=0`]);
+    const promote = () => {
+      writeRedisConf(NODE, null);
+      setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
+    };
+
+    beforeEach(() => {
+      rmSync(join(paths.redis(NODE), "clean-stop"));
+      writeFileSync(getMarkerPath(), BASE);
+    });
+
+    it("starts from the AOF although CONFIG REWRITE has disabled it, and keeps the marker", async () => {
+      disableAofInConf();
+      expect(await startNode(NODE)).toBe(REPLICA_ARGS);
+      expect(readRedisConf(NODE).match(/^appendonly .*/gm)).toEqual(["appendonly yes"]);
+      expect(existsSync(getMarkerPath())).toBe(true);
+    });
+
+    it.each([BASE, ""])(
+      "does not start as master while another node has data (marker: %j)",
+      async (marker) => {
+        writeFileSync(getMarkerPath(), marker);
+        promote();
+        setPeer("redis-slave-2", 1);
+        expect(await startNode(NODE)).toMatch(
+          /before it had rewritten its AOF.* redis-slave-2 may have newer writes/,
+        );
+      },
+    );
+
+    it("starts as master only once a majority of the nodes is up and has no data", async () => {
+      promote();
+      expect(await startNode(NODE)).toMatch(/only 0 of 3 other nodes are up/);
+      for (const id of ["redis-slave-2", "redis-slave-3"]) setPeer(id, 0);
+      await expect.poll(getLastStartArgs, { timeout: 10_000 }).toBe(FENCED_MASTER_ARGS);
+      expect(existsSync(getMarkerPath())).toBe(false);
+    });
+
+    it("starts as master if the AOF rewrite had completed", async () => {
+      writeManifest(BASE.replaceAll("2", "3"));
+      promote();
+      setPeer("redis-slave-2", 1);
+      expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
+    });
   });
 });
 

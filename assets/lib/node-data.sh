@@ -101,6 +101,8 @@ lost_unsynced_writes() {
 may_have_lost_writes() {
   loss_reason='it did not shut down cleanly and appendonly is disabled'
   if [ "$APPEND_ONLY" != yes ] && [ ! -e "$clean_stop_file" ]; then return 0; fi
+  loss_reason='it stopped before it had rewritten its AOF after a restart'
+  if is_aof_outdated; then return 0; fi
   loss_reason='its host lost power or crashed, possibly before its last writes were on disk'
   lost_unsynced_writes
 }

@@ -2,8 +2,8 @@
 #
 # Reads: node_dir, secret_file, clean_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY, REDIS_SERVER, CONF,
 #        WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE, EXTERNAL_MASTER,
-#        TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason, and the
-#        results of poll_sentinels
+#        TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason,
+#        rdb_start_file, aof_options, and the results of poll_sentinels
 # Sets:  server_pid and server_identity, for finish_start
 
 # State of wait_with_reason.
@@ -160,7 +160,10 @@ can_start_as_master() {
     fi
   elif may_have_lost_writes && [ -n "$promotable_peer" ]; then
     reason="$loss_reason, so $promotable_peer may have newer writes; the Sentinels must decide which node becomes master"
-  elif lost_unsynced_writes && [ "$votes" -ge "$MAJORITY" ] && ! has_node_majority; then
+  elif is_aof_outdated && [ -n "$peer_with_data" ]; then
+    # The AOF lacks every write since that restart, so even a replica that has restarted too may have newer data.
+    reason="$loss_reason, so ${peer_with_data%% *} may have newer writes; the Sentinels must decide which node becomes master"
+  elif { lost_unsynced_writes || is_aof_outdated; } && [ "$votes" -ge "$MAJORITY" ] && ! has_node_majority; then
     # While the Sentinels disagree, the other nodes wait for this one; see is_last_resort_master.
     reason="$loss_reason, and only $peer_replies of $peer_count other nodes are up to show whether they have newer writes"
   elif has_suspect_sentinels && ! has_node_majority; then
@@ -180,11 +183,12 @@ exec_redis() {
   record_start "$role" "$master_address" "$start_epoch" || { wait_after_record_failure; return; }
   assign_data_id
   remove_files "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file" "$node_dir/bootstrap"
+  [ "$role" = replica ] || remove_files "$rdb_start_file" # a master's AOF defines the data from now on
   sync_directories
   read_identity $$
   server_pid=$$ server_identity=$identity
   # Fork twice. The server would never reap a direct child, which would remain a zombie.
-  (finish_start &)
+  ({ finish_start; finish_rdb_start; } &)
   exec "$REDIS_SERVER" "$CONF" "$@"
 }
 
@@ -197,6 +201,7 @@ start_redis() {
   # shellcheck disable=SC2153 # FENCE comes from the environment
   fence_options="--min-replicas-to-write $FENCE --min-replicas-max-lag 10"
   while :; do
+    recover_from_rdb_start || { wait_after_record_failure; continue; }
     if [ -e "$FORCE_FILE" ] && has_only_ignored_rdb; then
       wait_with_reason "$ignored_rdb_reason"
       continue
@@ -205,7 +210,7 @@ start_redis() {
       if [ "$epoch" -lt 0 ]; then epoch=$(read_min_epoch); fi
       record_start forced '' "${epoch:-0}" || { wait_after_record_failure; continue; }
       log_message 'starts as master without confirmation from the Sentinels (--force-master)'
-      rm -f "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file"
+      rm -f "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file" "$rdb_start_file"
       assign_data_id
       sync_directories
       exec "$REDIS_SERVER" "$CONF" --replica-priority "$PRIORITY" --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
@@ -227,10 +232,11 @@ start_redis() {
     elif ! is_trusted_master "$reported_master"; then
       wait_with_reason "the Sentinels report $reported_master as master, but that address is not a node of this cluster; replicating from it would disclose the password"
     elif [ "$reported_master" != "$ADDRESS" ]; then
+      choose_data_file
       log_message "starts as a replica of $reported_master (config epoch $epoch); not eligible for promotion until it is in sync"
       preserve_aof
-      # shellcheck disable=SC2086 # three options with a value each
-      exec_redis replica "$reported_master" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+      # shellcheck disable=SC2086 # options with a value each
+      exec_redis replica "$reported_master" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG" $aof_options
     elif [ "$failover_pending" = yes ]; then
       wait_with_reason 'a failover is in progress, and the Sentinels have not reported the new master yet'
     elif can_start_as_master && [ -n "$restart_grace" ]; then

@@ -11,8 +11,8 @@
 # A Redis node goes through safe start (docs/decisions/safe-start.md). It queries the Sentinels for the master, and then
 # does one of the following:
 #   - If another node is the master, it starts as a replica, with replica-priority 0 until its first sync completes.
-#     Replication offsets do not survive a restart, so Sentinel cannot distinguish an up-to-date replica from an empty
-#     one.
+#     The AOF has no replication offset, so Sentinel cannot distinguish an up-to-date replica from an empty one.
+#     After a clean stop, the replica loads its RDB file instead if that allows a partial resync (lib/rdb-start.sh).
 #   - If this node is the master, it starts fenced: min-replicas-to-write exceeds any possible number of replicas, so
 #     every write fails with NOREPLICAS. The fence is lifted if, at least a second after the server is up, the Sentinels
 #     still report this node as master and no failover is in progress.
@@ -42,10 +42,10 @@ secret_file=${SECRET_FILE:-$node_dir/secret}
 clean_stop_file=${CLEAN_STOP_FILE:-$node_dir/clean-stop}
 
 # --- assets/lib/common.sh ---
-# Logging, file operations and the restart hold.
+# Logging, file operations, the AOF files and the restart hold.
 #
-# Reads: NODE, DATA_DIR, AOF_DIR, HOLD_FILE
-# Sets:  nl (a newline), hold_reason
+# Reads: node_dir, NODE, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, HOLD_FILE
+# Sets:  nl (a newline), rdb_start_file, aof_base, hold_reason
 
 nl='
 '
@@ -114,6 +114,20 @@ link_aof_files() {
     [ ! -f "$file" ] || { (umask 077 && mkdir -p "$1") && ln -f "$file" "$1/$2${file##*/}"; } || link_status=1
   done
   return "$link_status"
+}
+
+# Exists from a start from the RDB file (rdb-start.sh) until the server has rewritten its AOF.
+rdb_start_file=$node_dir/rdb-start
+
+# read_aof_base: sets `aof_base` to the first line of the AOF manifest, which names the base file. Every completed AOF
+# rewrite changes it. Fails if there is no manifest.
+read_aof_base() { read -r aof_base 2>/dev/null <"$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest"; }
+
+# is_aof_outdated: succeeds if the node has started from its RDB file and has not completed an AOF rewrite since. The AOF
+# then lacks the writes that followed that start. An empty or unreadable `rdb_start_file` counts as outdated.
+is_aof_outdated() {
+  [ -e "$rdb_start_file" ] && [ "$APPEND_ONLY" = yes ] && read_aof_base || return 1
+  ! read -r outdated_base 2>/dev/null <"$rdb_start_file" || [ "$outdated_base" = "$aof_base" ]
 }
 
 # is_hold_active: succeeds if a restart hold is active. A process that requests a failover takes the hold first, so that this node
@@ -545,6 +559,8 @@ lost_unsynced_writes() {
 may_have_lost_writes() {
   loss_reason='it did not shut down cleanly and appendonly is disabled'
   if [ "$APPEND_ONLY" != yes ] && [ ! -e "$clean_stop_file" ]; then return 0; fi
+  loss_reason='it stopped before it had rewritten its AOF after a restart'
+  if is_aof_outdated; then return 0; fi
   loss_reason='its host lost power or crashed, possibly before its last writes were on disk'
   lost_unsynced_writes
 }
@@ -573,6 +589,105 @@ preserve_aof() {
   [ -z "$(read_configured_master)" ] || return 0
   link_aof_files "$DATA_DIR/held/lost-writes" "$epoch." ||
     log_message "cannot preserve the AOF files: any writes that were not replicated to $reported_master are lost"
+}
+
+# --- assets/lib/rdb-start.sh ---
+# Starts a replica from the RDB file that it saved at shutdown, so that it needs only a partial resync. Redis reads the
+# replication ID and offset from an RDB file, but not from an AOF (loadDataFromDisk in the Redis source). The server
+# therefore starts with `appendonly no`, which leaves the AOF untouched, and finish_start enables the AOF again.
+# See docs/decisions/restart-from-rdb.md.
+#
+# Reads: clean_stop_file, rdb_start_file, aof_base, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, RDB_FILE, reported_master
+# Sets:  aof_options
+
+# The server options that disable the AOF. Empty unless the server starts from its RDB file and has yet to enable its AOF.
+aof_options=''
+
+# is_aof_configured: succeeds if CONF enables the AOF.
+is_aof_configured() { grep -qi '^appendonly "\{0,1\}yes' "$CONF"; }
+
+# read_rdb_header FILE BYTES: prints the first BYTES of an RDB file, without the binary characters.
+read_rdb_header() { head -c "$2" "$1" 2>/dev/null | LC_ALL=C tr -cd 'A-Za-z0-9(-'; }
+
+# has_current_rdb: succeeds if the RDB file can replace the AOF: it was written after the AOF, and in the format of the
+# AOF's base file. Vedette checks only the base file before it starts another server version.
+has_current_rdb() {
+  rdb_format=$(read_rdb_header "$DATA_DIR/$RDB_FILE" 9)
+  # Ignore the manifest, which Redis 8 updates after it has saved the RDB file.
+  for file in "$DATA_DIR/$AOF_DIR"/*.rdb "$DATA_DIR/$AOF_DIR"/*.aof; do
+    # shellcheck disable=SC3013 # dash and BusyBox support -nt
+    if [ "$file" -nt "$DATA_DIR/$RDB_FILE" ]; then return 1; fi
+  done
+  for file in "$DATA_DIR/$AOF_DIR"/*.base.rdb; do
+    [ -n "$rdb_format" ] && [ "$(read_rdb_header "$file" 9)" = "$rdb_format" ] || return 1
+  done
+}
+
+# is_rdb_in_master_history: succeeds if the RDB file has the current or the previous replication ID of `reported_master`.
+is_rdb_in_master_history() {
+  rdb_header=$(read_rdb_header "$DATA_DIR/$RDB_FILE" 512)
+  # shellcheck disable=SC2086 # a host and a port
+  for repl_id in $(query_server $reported_master INFO </dev/null | sed -n 's/^master_replid2\{0,1\}:\([0-9a-f]\{40\}\).*/\1/p'); do
+    case $rdb_header in *"repl-id($repl_id"*) return 0 ;; esac # "(" is the length prefix, 40
+  done
+  return 1
+}
+
+# can_start_from_rdb: succeeds if this node stopped cleanly as a replica, and its RDB file allows a partial resync with
+# `reported_master`. Every start removes the clean-stop file, so an RDB file that fails to load is tried only once.
+can_start_from_rdb() {
+  [ "$APPEND_ONLY" = yes ] && [ -e "$clean_stop_file" ] && is_aof_configured && [ -n "$(read_configured_master)" ] &&
+    has_current_rdb && is_rdb_in_master_history
+}
+
+# choose_data_file: sets `aof_options` for a start as a replica of `reported_master`. Before a start from the RDB file, it
+# records the AOF's base file in `rdb_start_file` (see is_aof_outdated). If that fails, the node starts from its AOF.
+choose_data_file() {
+  aof_options=''
+  can_start_from_rdb && read_aof_base && stage_file "$rdb_start_file" "$aof_base" && commit_files "$rdb_start_file" || return 0
+  aof_options='--appendonly no'
+  log_message "loads $RDB_FILE for a partial resync; the AOF is disabled until the node is in sync"
+}
+
+# recover_from_rdb_start: cleans up if the server exited before finish_rdb_start was done. A CONFIG REWRITE, which Sentinel
+# sends with every role change, may have saved `appendonly no`. Keeps `rdb_start_file` while the AOF is outdated.
+# Fails if CONF cannot be written.
+recover_from_rdb_start() {
+  aof_options=''
+  [ -e "$rdb_start_file" ] || return 0
+  if [ "$APPEND_ONLY" = yes ] && ! is_aof_configured; then
+    [ -r "$CONF" ] && { grep -vi '^appendonly ' "$CONF"; echo 'appendonly yes'; } | replace_file "$CONF" || return 1
+  fi
+  is_aof_outdated || rm -f "$rdb_start_file"
+}
+
+# enable_aof: enables the AOF of a server that started from its RDB file, which starts an AOF rewrite. Clears `aof_options`
+# on success, so that later calls do nothing.
+enable_aof() {
+  [ -n "$aof_options" ] || return 0
+  [ "$(query_self CONFIG SET appendonly yes </dev/null)" = OK ] || return 1
+  is_aof_configured || [ "$(query_self CONFIG REWRITE </dev/null)" = OK ] || return 1
+  aof_options=''
+}
+
+# is_aof_settled: succeeds if the server's AOF has all its data, or if an operator has disabled the AOF again. After a
+# failed rewrite, Redis schedules another one (backgroundRewriteDoneHandler). During a full resync, INFO reports the AOF
+# as disabled although the setting is `yes`.
+is_aof_settled() {
+  case $(query_self INFO </dev/null) in
+    *aof_enabled:1*aof_rewrite_in_progress:0*aof_rewrite_scheduled:0*) ;;
+    *aof_enabled:0*) [ "$(query_self CONFIG GET appendonly </dev/null)" = "appendonly${nl}no" ] ;;
+    *) return 1 ;;
+  esac
+}
+
+# finish_rdb_start: retries enable_aof until it succeeds, waits for the AOF rewrite, and removes `rdb_start_file`. Call it
+# once the server is in sync or is the master.
+finish_rdb_start() {
+  while [ -e "$rdb_start_file" ] && is_server_alive; do
+    scan_listeners
+    if enable_aof && is_aof_settled; then rm -f "$rdb_start_file"; else sleep 1; fi
+  done
 }
 
 # --- assets/lib/start-fence.sh ---
@@ -633,6 +748,8 @@ finish_start() {
   sleep 0.1 # give the server time to start
   while is_server_alive; do
     read_own_state
+    # Enable the AOF before the node becomes eligible for promotion, or at once if it has been promoted without a sync.
+    case $state in 'slave up' | master) enable_aof ;; esac
     case $state in
       'slave up')
         # The node started as a replica, or was demoted while fenced. Restore both min-replicas and the priority.
@@ -680,8 +797,8 @@ finish_start() {
 #
 # Reads: node_dir, secret_file, clean_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY, REDIS_SERVER, CONF,
 #        WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE, EXTERNAL_MASTER,
-#        TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason, and the
-#        results of poll_sentinels
+#        TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason,
+#        rdb_start_file, aof_options, and the results of poll_sentinels
 # Sets:  server_pid and server_identity, for finish_start
 
 # State of wait_with_reason.
@@ -838,7 +955,10 @@ can_start_as_master() {
     fi
   elif may_have_lost_writes && [ -n "$promotable_peer" ]; then
     reason="$loss_reason, so $promotable_peer may have newer writes; the Sentinels must decide which node becomes master"
-  elif lost_unsynced_writes && [ "$votes" -ge "$MAJORITY" ] && ! has_node_majority; then
+  elif is_aof_outdated && [ -n "$peer_with_data" ]; then
+    # The AOF lacks every write since that restart, so even a replica that has restarted too may have newer data.
+    reason="$loss_reason, so ${peer_with_data%% *} may have newer writes; the Sentinels must decide which node becomes master"
+  elif { lost_unsynced_writes || is_aof_outdated; } && [ "$votes" -ge "$MAJORITY" ] && ! has_node_majority; then
     # While the Sentinels disagree, the other nodes wait for this one; see is_last_resort_master.
     reason="$loss_reason, and only $peer_replies of $peer_count other nodes are up to show whether they have newer writes"
   elif has_suspect_sentinels && ! has_node_majority; then
@@ -858,11 +978,12 @@ exec_redis() {
   record_start "$role" "$master_address" "$start_epoch" || { wait_after_record_failure; return; }
   assign_data_id
   remove_files "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file" "$node_dir/bootstrap"
+  [ "$role" = replica ] || remove_files "$rdb_start_file" # a master's AOF defines the data from now on
   sync_directories
   read_identity $$
   server_pid=$$ server_identity=$identity
   # Fork twice. The server would never reap a direct child, which would remain a zombie.
-  (finish_start &)
+  ({ finish_start; finish_rdb_start; } &)
   exec "$REDIS_SERVER" "$CONF" "$@"
 }
 
@@ -875,6 +996,7 @@ start_redis() {
   # shellcheck disable=SC2153 # FENCE comes from the environment
   fence_options="--min-replicas-to-write $FENCE --min-replicas-max-lag 10"
   while :; do
+    recover_from_rdb_start || { wait_after_record_failure; continue; }
     if [ -e "$FORCE_FILE" ] && has_only_ignored_rdb; then
       wait_with_reason "$ignored_rdb_reason"
       continue
@@ -883,7 +1005,7 @@ start_redis() {
       if [ "$epoch" -lt 0 ]; then epoch=$(read_min_epoch); fi
       record_start forced '' "${epoch:-0}" || { wait_after_record_failure; continue; }
       log_message 'starts as master without confirmation from the Sentinels (--force-master)'
-      rm -f "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file"
+      rm -f "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file" "$rdb_start_file"
       assign_data_id
       sync_directories
       exec "$REDIS_SERVER" "$CONF" --replica-priority "$PRIORITY" --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
@@ -905,10 +1027,11 @@ start_redis() {
     elif ! is_trusted_master "$reported_master"; then
       wait_with_reason "the Sentinels report $reported_master as master, but that address is not a node of this cluster; replicating from it would disclose the password"
     elif [ "$reported_master" != "$ADDRESS" ]; then
+      choose_data_file
       log_message "starts as a replica of $reported_master (config epoch $epoch); not eligible for promotion until it is in sync"
       preserve_aof
-      # shellcheck disable=SC2086 # three options with a value each
-      exec_redis replica "$reported_master" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+      # shellcheck disable=SC2086 # options with a value each
+      exec_redis replica "$reported_master" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG" $aof_options
     elif [ "$failover_pending" = yes ]; then
       wait_with_reason 'a failover is in progress, and the Sentinels have not reported the new master yet'
     elif can_start_as_master && [ -n "$restart_grace" ]; then

@@ -317,6 +317,21 @@ describe("node findings", () => {
       ["REPLICA_SYNCING"],
     ],
   ];
+  it.each([
+    [100, false],
+    [0, true],
+  ])(
+    "reports a disabled AOF at priority 0 only if that is the configured priority (%i)",
+    (configuredPriority, isReported) => {
+      const persistence = { ...HEALTHY_PERSISTENCE, aofEnabled: false };
+      const { topology, snapshot } = createClusterBuilder()
+        .master("redis-master")
+        .replica("redis-slave-1", { priority: 0, persistence }, { configuredPriority })
+        .sentinels(3);
+      expect(evaluateFindings(topology, snapshot).some(({ code }) => code === "AOF_OFF")).toBe(isReported);
+    },
+  );
+
   it.each(cases)("reports the expected findings for a replica that %s", (_, status, codes) => {
     expect(listProblems(withReplica(status))).toEqual(codes.map((code) => `${code} redis-slave-1`));
   });

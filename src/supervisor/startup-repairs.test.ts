@@ -107,6 +107,18 @@ describe("a leftover replica priority of 0", () => {
     ]);
   });
 
+  it.each([
+    [false, ["appendonly", "yes"]],
+    [true, ["replica-priority", "100"]],
+  ])("is restored after the AOF has been enabled (AOF enabled: %s)", (aofEnabled, firstSetting) => {
+    const persistence = { aofEnabled, lastSaveOk: true, lastAofWriteOk: true, lastAofRewriteOk: true };
+    const { topology, snapshot } = createClusterBuilder()
+      .master("redis-master")
+      .replica("redis-slave-1", { priority: 0, persistence }, { configuredPriority: 100 })
+      .sentinels(3);
+    expect(findSafeStartConfigReverts(topology, snapshot)[0]?.settings.slice(0, 2)).toEqual(firstSetting);
+  });
+
   it("is not restored before the sync, if 0 is configured, or if it is already correct", () => {
     const { topology, snapshot } = createClusterBuilder()
       .master("redis-master")

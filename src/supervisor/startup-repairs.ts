@@ -123,7 +123,9 @@ function planFenceRepair(
 
 function planPriorityRepair(node: RedisNode, status: RedisStatus): SafeStartConfigRevert[] {
   if (status.link !== "up" || status.priority !== 0 || node.priority === 0) return [];
-  const settings = ["replica-priority", String(node.priority), ...getMinReplicasSettings(node)];
+  // A replica that started from its RDB has its AOF disabled (assets/lib/rdb-start.sh).
+  const aof = node.appendOnly && status.persistence?.aofEnabled === false ? ["appendonly", "yes"] : [];
+  const settings = [...aof, "replica-priority", String(node.priority), ...getMinReplicasSettings(node)];
   return [
     {
       node: node.id,

@@ -6,6 +6,7 @@ import { promisify } from "node:util";
 import { afterEach, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { NodeId } from "../../src/config/topology.ts";
+import { waitForCompleteAof } from "../../src/engine/actions/persist-before-stop.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import type { LiveCluster } from "../support/live-cluster.ts";
 import { useHealthySharedCluster } from "../support/shared-cluster.ts";
@@ -205,6 +206,20 @@ itExtended(
     expect(await cluster.call(replacement, "GET", "while")).toBe("waiting");
   },
 );
+
+it("reports a replica as ready only once it has rewritten its AOF after a start from the RDB", async () => {
+  const master = await cluster.getMaster();
+  const replica = cluster.topology.redis.nodes.find(({ id }) => id !== master)!;
+  await waitForCompleteAof(cluster.ctx, replica.id, new AbortController().signal);
+  const marker = `${cluster.runtime.paths.redis(replica.id)}/rdb-start`;
+  await expect.poll(() => existsSync(marker), { timeout: 10_000 }).toBe(false);
+  writeFileSync(marker, readFileSync(`${replica.dataDir}/appendonlydir/appendonly.aof.manifest`));
+  onTestFinished(() => rm(marker));
+  await expect(runPodScript(replica.id, "ready")).rejects.toThrow("node-runner.sh");
+  await cluster.call(replica.id, "BGREWRITEAOF");
+  await waitForCompleteAof(cluster.ctx, replica.id, new AbortController().signal);
+  await runPodScript(replica.id, "ready");
+});
 
 it("reports a replica as ready only when it is in sync with its master", async () => {
   const master = await cluster.getMaster();

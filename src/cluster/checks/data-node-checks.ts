@@ -190,15 +190,17 @@ function checkLastSave({ node, persistence, logErrors }: RedisStatus): Finding |
  *
  * `CONFIG SET appendonly no` leaves the old AOF behind, and the next start loads only that file, even if a
  * newer RDB exists. Replicas that are not in sync are skipped, because Redis disables AOF during a full
- * resync (readSyncBulkPayload in replication.c).
+ * resync (readSyncBulkPayload in replication.c). So are replicas that still have the priority 0 of safe start,
+ * which enables the AOF before it restores the priority (assets/lib/rdb-start.sh).
  */
 function checkAofEnabled(
   view: SnapshotWithTopology,
-  { node, role, link, persistence }: RedisStatus,
+  { node, role, link, priority, persistence }: RedisStatus,
 ): Finding | null {
-  const isAofConfigured = findRedisNodeConfig(view, node)?.appendOnly === true;
-  if (!isAofConfigured || persistence === null || persistence.aofEnabled) return null;
-  if (role !== "master" && link !== "up") return null;
+  const config = findRedisNodeConfig(view, node);
+  if (config?.appendOnly !== true || persistence === null || persistence.aofEnabled) return null;
+  const isStarting = priority === 0 && config.priority > 0;
+  if (role !== "master" && (link !== "up" || isStarting)) return null;
   return createFinding("AOF_OFF", "error", node, {
     message: `AOF is disabled on ${node} (appendonly is no, expected yes): after a crash, it would load the outdated AOF and lose all writes since AOF was disabled`,
     action: "vedette doctor --fix",

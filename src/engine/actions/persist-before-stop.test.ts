@@ -1,11 +1,12 @@
 import { expect, it } from "vitest";
 import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
 import { FakeRedis } from "../../../test/support/fake-redis.ts";
+import { systemClock } from "../../base/clock.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import type { Runtime } from "../../runtimes/runtime.ts";
 import { NO_SECRETS } from "../../runtimes/credentials.ts";
 import { createContext } from "../context.ts";
-import { persistBeforeStop } from "./persist-before-stop.ts";
+import { persistBeforeStop, waitForCompleteAof } from "./persist-before-stop.ts";
 
 const COMPLETE_AOF = {
   aof_enabled: 1,
@@ -22,6 +23,8 @@ interface FakeNodeOptions {
   /** The kind of file that the node's next start loads. */
   loads?: "appendonly" | "rdb";
   save?: string;
+  link?: "up" | "down";
+  freeBytes?: number;
 }
 
 /**
@@ -30,7 +33,14 @@ interface FakeNodeOptions {
  */
 async function getSentCommands(
   persistence: object,
-  { state = "running", after = COMPLETE_AOF, loads = "appendonly", save = "60 1" }: FakeNodeOptions = {},
+  {
+    state = "running",
+    after = COMPLETE_AOF,
+    loads = "appendonly",
+    save = "60 1",
+    link = "down",
+    freeBytes = 2000,
+  }: FakeNodeOptions = {},
 ): Promise<string[]> {
   const commands: string[] = [];
   let infoFields = persistence;
@@ -39,7 +49,8 @@ async function getSentCommands(
     if (args.join(" ") === "SET appendonly yes") infoFields = after;
     if (args.join(" ") === "GET save") return ["save", save];
     const lines = Object.entries(infoFields).map(([name, value]) => `${name}:${value}\r\n`);
-    return command === "INFO" ? `# Persistence\r\n${lines.join("")}` : "OK";
+    const otherSections = `# Memory\r\nused_memory:1000\r\n# Replication\r\nmaster_link_status:${link}\r\n`;
+    return command === "INFO" ? `# Persistence\r\n${lines.join("")}${otherSections}` : "OK";
   });
   try {
     const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
@@ -47,6 +58,7 @@ async function getSentCommands(
     const runtime = {
       nodes: { inspect: async () => [{ node: node.id, state }] },
       processMonitor: null,
+      data: { getDiskUsage: async () => ({ freeBytes }) },
       effectiveConfig: {
         startsFromAof: async () => loads === "appendonly",
         // The running node's address differs from the one in the topology.
@@ -73,6 +85,17 @@ it("skips the shutdown RDB only if the AOF is complete", async () => {
   expect(await getSentCommands({ ...COMPLETE_AOF, loading: 1, aof_enabled: 0 })).toEqual([]);
 });
 
+it("keeps the shutdown RDB of a connected replica, unless the save might fail", async () => {
+  const saving = { ...COMPLETE_AOF, rdb_last_bgsave_status: "ok" };
+  const skipped = ["CONFIG SET save "];
+  expect(await getSentCommands(saving, { link: "up" })).toEqual([]);
+  expect(await getSentCommands(saving, { link: "down" })).toEqual(skipped);
+  expect(await getSentCommands(saving, { link: "up", freeBytes: 500 })).toEqual(skipped);
+  expect(await getSentCommands({ ...saving, rdb_last_bgsave_status: "err" }, { link: "up" })).toEqual(
+    skipped,
+  );
+});
+
 it("re-enables a disabled AOF before the stop, and throws if the rewrite fails", async () => {
   const off = { ...COMPLETE_AOF, aof_enabled: 0 };
   expect(await getSentCommands(off)).toEqual(["CONFIG SET appendonly yes", "CONFIG SET save "]);
@@ -91,4 +114,36 @@ it("runs SAVE on a node that starts from its RDB, unless it has save points", as
       "SAVE",
     ]);
   }
+});
+
+/** Waits for the AOF of a node that reports each of the given states once, and then the last one forever. */
+async function waitForAofStates(...states: object[]): Promise<boolean> {
+  const server = await FakeRedis.start(() => {
+    const fields = { ...COMPLETE_AOF, ...(states.length > 1 ? states.shift() : states[0]) };
+    const lines = Object.entries(fields).map(([name, value]) => `${name}:${value}\r\n`);
+    return `# Persistence\r\n${lines.join("")}`;
+  });
+  try {
+    const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
+    Object.assign(topology.redis.nodes[0], server.address, { connectAddress: server.address });
+    const runtime = { effectiveConfig: { startsFromAof: async () => true } } as unknown as Runtime;
+    let now = 0;
+    const clock = { ...systemClock, monotonic: () => now, sleep: async () => void (now += 30_000) };
+    const ctx = { ...createContext(topology, runtime, NO_SECRETS), clock };
+    return await waitForCompleteAof(ctx, "redis-master", new AbortController().signal);
+  } finally {
+    await server.stop();
+  }
+}
+
+it("waits for a restarted node's AOF for as long as the rewrite makes progress", async () => {
+  const rewriting = Array.from({ length: 10 }, (_, keys) => ({
+    aof_rewrite_in_progress: 1,
+    current_save_keys_processed: keys,
+  }));
+  expect(await waitForAofStates({})).toBe(false);
+  expect(await waitForAofStates({ aof_enabled: 0 }, ...rewriting, {})).toBe(true);
+  const failing = rewriting.map((state) => ({ ...state, aof_last_bgrewrite_status: "err" }));
+  await expect(waitForAofStates(...failing, {})).rejects.toThrow("no progress for 120 s");
+  await expect(waitForAofStates({ aof_enabled: 0 })).rejects.toThrow("no progress for 120 s");
 });

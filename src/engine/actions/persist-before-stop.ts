@@ -1,7 +1,12 @@
 import { pollUntil, MAX_TIMER_MS } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { queryInfo, type RedisConnection } from "../../redis/connection.ts";
-import { getPersistenceInfo, type PersistenceInfo } from "../../redis/info.ts";
+import {
+  getMemoryInfo,
+  getPersistenceInfo,
+  getReplicationInfo,
+  type PersistenceInfo,
+} from "../../redis/info.ts";
 import { findNode, type NodeId } from "../../config/topology.ts";
 import { loadContextForRunningNodes, withNodeConnection, type Context } from "../context.ts";
 import { withProgressReports } from "./wait-reporter.ts";
@@ -47,10 +52,27 @@ async function prepareAofForShutdown(
 ): Promise<void> {
   if (info.aofEnabled === false) await reenableAof(ctx, redis, id);
   // With save points, Redis writes an RDB at shutdown (`prepareForShutdown` in server.c). That takes seconds
-  // per gigabyte and is never loaded if the AOF is complete. So remove the save points, in memory only; if
-  // that is refused, the shutdown is merely slower.
-  if (isAofComplete(await queryPersistenceInfo(redis)))
+  // per gigabyte, so remove the save points if the next start will not load it. The change is in memory only;
+  // if it is refused, the shutdown is merely slower.
+  if (isAofComplete(await queryPersistenceInfo(redis)) && !(await shouldSaveForPartialResync(ctx, redis, id)))
     await redis.callPipelined([["CONFIG", "SET", "save", ""]]);
+}
+
+/**
+ * Returns true for a connected replica, whose next start can load the RDB for a partial resync
+ * (assets/lib/rdb-start.sh). When the whole cluster stops, the master stops first and no replica is connected.
+ * Returns false if the save might fail, because Redis would then refuse to exit (`finishShutdown`).
+ */
+async function shouldSaveForPartialResync(
+  ctx: Context,
+  redis: RedisConnection,
+  id: NodeId,
+): Promise<boolean> {
+  const info = await queryInfo(redis);
+  if (getReplicationInfo(info).linkUp !== true || getPersistenceInfo(info).lastSaveOk !== true) return false;
+  const disk = await ctx.runtime.data.getDiskUsage(id).catch(() => null);
+  // An RDB is smaller than the data in memory.
+  return disk !== null && disk.freeBytes > (getMemoryInfo(info).usedBytes ?? Infinity);
 }
 
 async function reenableAof(ctx: Context, redis: RedisConnection, id: NodeId): Promise<void> {
@@ -74,6 +96,39 @@ async function reenableAof(ctx: Context, redis: RedisConnection, id: NodeId): Pr
   throw new VedetteError(
     `rewriting the append-only file of ${id} so that it does not restart with stale data: ${reason}`,
     { next: `check free disk space and run \`vedette logs ${id}\`; the node is still running` },
+  );
+}
+
+/**
+ * Waits until a restarted node has all its data in its AOF, for as long as the rewrite makes progress. Does
+ * nothing for a Sentinel or a node without AOF.
+ * @returns true if it had to wait
+ * @throws {VedetteError} if the AOF stays disabled, the rewrite keeps failing, or the node is unreachable
+ */
+export async function waitForCompleteAof(ctx: Context, id: NodeId, signal: AbortSignal): Promise<boolean> {
+  if (findNode(ctx.topology, id)?.kind !== "redis") return false;
+  if (!(await ctx.runtime.effectiveConfig.startsFromAof(id))) return false;
+  let savedKeys: number | null = null;
+  const isComplete = async () => {
+    const info = await withNodeConnection(ctx, id, queryPersistenceInfo).catch(() => null);
+    // Redis retries a failed rewrite, which is not progress.
+    if (info?.lastAofRewriteOk === true) savedKeys = info.savedKeys;
+    return info !== null && isAofComplete(info);
+  };
+  if (await isComplete()) return false;
+  ctx.report(`waiting for ${id} to finish its AOF rewrite`);
+  const finished = await pollUntil(isComplete, {
+    timeoutMs: AOF_REWRITE_STALL_TIMEOUT_MS,
+    intervalMs: 100,
+    clock: ctx.clock,
+    progress: () => savedKeys,
+    signal,
+  });
+  signal.throwIfAborted();
+  if (finished !== null) return true;
+  throw new VedetteError(
+    `waiting for ${id} to rewrite its append-only file: no progress for ${AOF_REWRITE_STALL_TIMEOUT_MS / 1000} s`,
+    { next: `check free disk space and run \`vedette logs ${id}\`` },
   );
 }
 
@@ -104,8 +159,8 @@ async function hasSavePoints(redis: RedisConnection): Promise<boolean> {
 }
 
 /**
- * Returns true if the AOF contains all data. After a full resync, the file is outdated until it has been
- * rewritten.
+ * Returns true if the AOF contains all data. After a full resync or a start from the RDB, the file is outdated
+ * until it has been rewritten.
  */
 function isAofComplete(info: PersistenceInfo): boolean {
   const rewritten = info.aofRewriteInProgress === false && info.aofRewriteScheduled === false;

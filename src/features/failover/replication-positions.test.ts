@@ -192,6 +192,21 @@ describe("selecting the freshest replica", () => {
     expect(selectFreshest(clusterWithoutMaster())).toEqual(["redis-slave-2"]);
   });
 
+  it.each([
+    [109, []],
+    [110, ["redis-slave-2"]],
+  ])(
+    "selects a replica that loaded an RDB only if it has reached its recorded offset (%i)",
+    (offset, expected) => {
+      const cluster = createClusterBuilder()
+        .down("redis-master")
+        .replica("redis-slave-1", UNSYNCED)
+        .replica("redis-slave-2", { ...UNSYNCED, replId: "history", offset })
+        .sentinels(3, O_DOWN);
+      expect(selectFreshest(cluster)).toEqual(expected);
+    },
+  );
+
   it("selects all replicas that share the highest offset", () => {
     expect(
       selectFreshest(clusterWithoutMaster(), createRecords({ "redis-slave-3": createPosition(110) })),

@@ -71,8 +71,8 @@ function serializeWithoutTimes(positions: ReplicationPositions): string {
  * Returns the replicas that may be promoted although they have not synced since their restart: those whose
  * recorded positions show that no surviving node has newer data.
  *
- * A last resort, used only if `needsFreshestReplica` is true. Live offsets are useless here, because they all
- * restart at 1.
+ * A last resort, used only if `needsFreshestReplica` is true. Live offsets cannot be compared here, because a
+ * node that starts from its AOF reports offset 1.
  */
 export function findFreshestReplicas(
   topology: Topology,
@@ -93,6 +93,7 @@ export function findFreshestReplicas(
   return intact
     .filter((node) => node.priority > 0)
     .filter((node) => isWaitingReplica(snapshot, node.id))
+    .filter((node) => !hasLoadedOlderRdb(snapshot, node.id, positions.nodes[node.id]))
     .filter((node) => isAtBestOffset(positions.nodes[node.id], replId, bestOffset))
     .map((node) => node.id);
 }
@@ -141,6 +142,18 @@ function hasRecordedData(id: NodeId, records: ClusterOnDiskState, positions: Rep
 function isWaitingReplica(snapshot: Snapshot, id: NodeId): boolean {
   return snapshot.nodes.some(
     (node) => node.node === id && node.state === "up" && node.role === "replica" && node.priority === 0,
+  );
+}
+
+/** Returns true if the node has started from an RDB, which holds its offset, and is behind its recorded position. */
+function hasLoadedOlderRdb(
+  { nodes }: Snapshot,
+  id: NodeId,
+  position: ReplicationPosition | undefined,
+): boolean {
+  const status = nodes.find(({ node }) => node === id);
+  return (
+    position !== undefined && status?.replId === position.replId && (status.offset ?? 0) < position.offset
   );
 }
 

@@ -1,14 +1,17 @@
 import { pollUntil } from "../../base/clock.ts";
 import { getSwitchoverReadyTimeoutMs } from "../../cluster/switchover-preconditions.ts";
-import { listConvergenceIssues } from "../../cluster/convergence.ts";
+import { listConvergenceIssues, listNodeConvergenceIssues } from "../../cluster/convergence.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import { getPersistenceInfo } from "../../redis/info.ts";
 import type { NodeId, RedisNode, Topology } from "../../config/topology.ts";
 import { awaitCluster } from "../../engine/actions/await-cluster.ts";
-import { withNodeConnection, type Context } from "../../engine/context.ts";
+import { waitForCompleteAof } from "../../engine/actions/persist-before-stop.ts";
+import { applyTimingToAllSentinels, shortenInfoPeriod } from "../../engine/actions/sentinel-periods.ts";
+import { withLease, withNodeConnection, type Context } from "../../engine/context.ts";
 import { NodeBecameMasterError, restartNode } from "./node-operations.ts";
 import { computeRestartOrder } from "./plan-restart.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
 import { PreconditionError } from "../../engine/preconditions.ts";
 import { prepareSwitchover, switchover } from "../failover/switchover/switchover.ts";
 import { queryInfo } from "../../redis/connection.ts";
@@ -43,7 +46,7 @@ export async function performRollingRestart(
   try {
     for (;;) {
       let snapshot = await waitUntilRedundant(ctx, activity, signal);
-      if (pending.size > 0 && (await waitForAofRewrites(ctx, signal)))
+      if (pending.size > 0 && (await waitForDataOnDisk(ctx, restarted.at(-1), signal)))
         snapshot = await waitUntilRedundant(ctx, activity, signal);
       const next = computeRestartOrder(snapshot).find((id) => pending.has(id));
       if (next === undefined) return restarted;
@@ -60,6 +63,8 @@ export async function performRollingRestart(
       pending.delete(next);
       restarted.push(next);
       ctx.report(`${next} restarted (${restarted.length} of ${restarted.length + pending.size})`);
+      if (ctx.topology.redis.nodes.some(({ id }) => id === next))
+        await waitForRestartedReplica(ctx, activity, next, signal);
     }
   } catch (error) {
     throw new VedetteError(`${describeError(error)}; not restarted: ${[...pending].join(", ")}`, {
@@ -67,6 +72,58 @@ export async function performRollingRestart(
       next: advice,
     });
   }
+}
+
+/** How long the Sentinels poll at the shortened `INFO` period after a replica has restarted. */
+const SENTINEL_REFRESH_TIMEOUT_MS = 2_000;
+
+/**
+ * Waits until a restarted replica is in sync, and makes the Sentinels poll it. A Sentinel that polled between
+ * the sync and the end of priority 0 would otherwise not poll again for 10 s (`sentinelSendPeriodicCommands`).
+ * @throws {VedetteError} if the replica makes no progress
+ */
+async function waitForRestartedReplica(
+  ctx: Context,
+  activity: string,
+  id: NodeId,
+  signal: AbortSignal,
+): Promise<void> {
+  const listClusterIssues = (observed: Snapshot) => listConvergenceIssues(ctx.topology, observed);
+  const { snapshot, missing } = await awaitCluster(ctx, {
+    missing: (observed) => listNodeConvergenceIssues(ctx.topology, observed, id),
+    stallTimeoutMs: SETTLE_TIMEOUT_MS,
+    signal,
+    reportProgress: true,
+  });
+  signal.throwIfAborted();
+  if (missing.length > 0) throw new VedetteError(`${activity}: ${missing[0]}`);
+  if (listClusterIssues(snapshot).length === 0) return;
+  // Hold the lease, or the supervisor would restore the period. It does so if this process dies.
+  const refresh = async () => {
+    await shortenInfoPeriod(ctx);
+    const isConverged = async () => listClusterIssues(await observeCluster(ctx)).length === 0;
+    await pollUntil(isConverged, {
+      timeoutMs: SENTINEL_REFRESH_TIMEOUT_MS,
+      intervalMs: 100,
+      clock: ctx.clock,
+      signal,
+    });
+    await applyTimingToAllSentinels(ctx);
+  };
+  await withLease(ctx, `restart ${id}`, "change", refresh, signal);
+}
+
+/**
+ * Waits until the last restarted node has a complete AOF and no node is rewriting its AOF. Returns true if it
+ * had to wait.
+ */
+async function waitForDataOnDisk(
+  ctx: Context,
+  restarted: NodeId | undefined,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const hasWaited = restarted !== undefined && (await waitForCompleteAof(ctx, restarted, signal));
+  return (await waitForAofRewrites(ctx, signal)) || hasWaited;
 }
 
 /**
@@ -144,7 +201,7 @@ const AOF_REWRITE_TIMEOUT_MS = 120_000;
 /**
  * Waits until no node is rewriting its append-only file, and returns true if it had to wait.
  *
- * A restarted node performs a full resync and then rewrites its AOF (`restartAOFAfterSYNC`). Until that
+ * A restarted replica rewrites its AOF once it is in sync, after a partial or a full resync. Until that
  * finishes, its copy is not on disk. Sentinels on the same disk also stall at each failover step
  * (`sentinelFlushConfig`), which blocks all clients.
  */

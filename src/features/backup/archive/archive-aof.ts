@@ -131,9 +131,12 @@ async function runArchivePass(job: AofArchiveRunContext): Promise<ArchivePassRes
     return startFreshChain(job, "there is no active chain");
   const node = ctx.topology.redis.nodes.find(({ id }) => id === active.node);
   const switchReason = findReasonToSwitchArchiveNode(snapshot, active.node);
-  const isUp = snapshot.nodes.find((each) => each.node === active.node)?.state === "up";
-  if (node === undefined || !isUp)
+  const status = snapshot.nodes.find((each) => each.node === active.node);
+  if (node === undefined || status?.state !== "up")
     return closeAndRestartChain(job, active, switchReason ?? `${active.node} is unavailable`);
+  // Check this before the AOF settings, because a restarted replica disables its AOF until it is in sync.
+  if (status.runId !== null && status.runId !== active.runId)
+    return closeAndRestartChain(job, active, `${node.id} was restarted`);
   const location = await readAofLocation(ctx, node, job.action);
   const aofStatus = await readAofStatus(ctx, location);
   if (aofStatus === null)
