@@ -10,7 +10,7 @@ import { createMeasurement, type Measurement } from "./measurement.ts";
 import { ManagedCluster, PORTS_PER_CLUSTER } from "./managed-cluster.ts";
 import { fillWithMixedData } from "./mixed-data.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
-import { StickyLoad } from "./sticky-load.ts";
+import { StickyLoad } from "../test/support/sticky-load.ts";
 import { waitUntilServerIdle } from "./throughput.ts";
 
 const CLIENT_COUNT = 4;

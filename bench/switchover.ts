@@ -2,7 +2,7 @@ import { systemClock, pollUntil } from "../src/base/clock.ts";
 import { listConvergenceIssues } from "../src/cluster/convergence.ts";
 import { connect } from "../src/redis/connection.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
-import { StickyLoad } from "./sticky-load.ts";
+import { StickyLoad } from "../test/support/sticky-load.ts";
 import { ManagedCluster } from "./managed-cluster.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
 

@@ -89,6 +89,44 @@ export class UnmanagedCluster {
   }
 }
 
+/**
+ * Builds static configuration files as tutorials show them: the same roles and limits as the managed cluster,
+ * and Redis defaults for everything else.
+ */
+export function buildStockServers(topology: Topology, dir: string): UnmanagedServer[] {
+  const [master] = topology.redis.nodes;
+  const redisServers = topology.redis.nodes.map((node): UnmanagedServer => {
+    const nodeDir = join(dir, node.id);
+    const lines = [
+      "bind 127.0.0.1",
+      `port ${node.port}`,
+      `dir ${nodeDir}`,
+      `logfile ${join(nodeDir, "log")}`,
+      "appendonly yes",
+      "appendfsync everysec",
+      "maxmemory 256mb",
+      "maxmemory-policy allkeys-lru",
+      ...(node === master ? [] : [`replicaof 127.0.0.1 ${master.port}`]),
+    ];
+    return { id: node.id, dir: nodeDir, conf: `${lines.join("\n")}\n`, sentinel: false };
+  });
+  const sentinels = topology.sentinel.nodes.map((node): UnmanagedServer => {
+    const nodeDir = join(dir, node.id);
+    const lines = [
+      "bind 127.0.0.1",
+      `port ${node.port}`,
+      `dir ${nodeDir}`,
+      `logfile ${join(nodeDir, "log")}`,
+      `sentinel monitor ${topology.name} 127.0.0.1 ${master.port} 2`,
+      `sentinel down-after-milliseconds ${topology.name} 5000`,
+      `sentinel failover-timeout ${topology.name} 10000`,
+      `sentinel parallel-syncs ${topology.name} 1`,
+    ];
+    return { id: node.id, dir: nodeDir, conf: `${lines.join("\n")}\n`, sentinel: true };
+  });
+  return [...redisServers, ...sentinels];
+}
+
 /** Polls until the condition is true. Returns the elapsed time in ms, or null on timeout. */
 export async function measureTimeUntil(
   timeoutMs: number,

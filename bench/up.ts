@@ -2,8 +2,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { listConvergenceIssues } from "../src/cluster/convergence.ts";
-import type { Topology } from "../src/config/topology.ts";
-import { UnmanagedCluster, measureTimeUntil, type UnmanagedServer } from "./unmanaged-cluster.ts";
+import { UnmanagedCluster, buildStockServers, measureTimeUntil } from "./unmanaged-cluster.ts";
 import { createMeasurement, type Measurement, type MeasurementTarget } from "./measurement.ts";
 import { ManagedCluster } from "./managed-cluster.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
@@ -76,44 +75,6 @@ async function measureUnmanagedRun(bench: BenchContext): Promise<PhaseDurations>
   const secondStartMs = await start();
   await cluster.stop("SIGKILL");
   return { "up, new cluster": firstStartMs, down: stopMs, "up, with data": secondStartMs };
-}
-
-/**
- * Builds static configuration files as tutorials show them: the same roles and limits as the managed cluster,
- * and Redis defaults for everything else.
- */
-function buildStockServers(topology: Topology, dir: string): UnmanagedServer[] {
-  const [master] = topology.redis.nodes;
-  const redisServers = topology.redis.nodes.map((node): UnmanagedServer => {
-    const nodeDir = join(dir, node.id);
-    const lines = [
-      "bind 127.0.0.1",
-      `port ${node.port}`,
-      `dir ${nodeDir}`,
-      `logfile ${join(nodeDir, "log")}`,
-      "appendonly yes",
-      "appendfsync everysec",
-      "maxmemory 256mb",
-      "maxmemory-policy allkeys-lru",
-      ...(node === master ? [] : [`replicaof 127.0.0.1 ${master.port}`]),
-    ];
-    return { id: node.id, dir: nodeDir, conf: `${lines.join("\n")}\n`, sentinel: false };
-  });
-  const sentinels = topology.sentinel.nodes.map((node): UnmanagedServer => {
-    const nodeDir = join(dir, node.id);
-    const lines = [
-      "bind 127.0.0.1",
-      `port ${node.port}`,
-      `dir ${nodeDir}`,
-      `logfile ${join(nodeDir, "log")}`,
-      `sentinel monitor ${topology.name} 127.0.0.1 ${master.port} 2`,
-      `sentinel down-after-milliseconds ${topology.name} 5000`,
-      `sentinel failover-timeout ${topology.name} 10000`,
-      `sentinel parallel-syncs ${topology.name} 1`,
-    ];
-    return { id: node.id, dir: nodeDir, conf: `${lines.join("\n")}\n`, sentinel: true };
-  });
-  return [...redisServers, ...sentinels];
 }
 
 async function writeTestKeys(port: number): Promise<void> {

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { connect, type RedisConnection } from "../src/redis/connection.ts";
-import { parseMasterAddress } from "../src/redis/sentinel-replies.ts";
-import type { Topology } from "../src/config/topology.ts";
+import { connect, type RedisConnection } from "../../src/redis/connection.ts";
+import { parseMasterAddress } from "../../src/redis/sentinel-replies.ts";
+import type { Topology } from "../../src/config/topology.ts";
 
 /** The pause between two writes of one client, in ms. */
 const WRITE_INTERVAL_MS = 2;
