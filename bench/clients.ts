@@ -21,7 +21,10 @@ const WARM_UP_MS = 1_500;
 interface ClientOutcome {
   gapMs: number;
   lost: number;
+  /** The writes that the library rejected. */
   errors: number;
+  /** The `error` events that the library emitted. Node.js exits on one if the application has no listener. */
+  errorEvents: number;
   /** True if the client never resumed writing. */
   neverRecovered: boolean;
 }
@@ -64,6 +67,7 @@ function summarizeRuns(fault: Fault, runs: Record<ClientName, ClientOutcome>[]):
       compareClients("longest write gap", "ms", (client) => getSamples(client, "gapMs")),
       compareClients("acknowledged writes lost", "writes", (client) => getSamples(client, "lost")),
       compareClients("failed writes", "writes", (client) => getSamples(client, "errors")),
+      compareClients("error events", "total", (client) => getSamples(client, "errorEvents")),
       compareClients(`runs without recovery, out of ${runs.length}`, "runs", countNeverRecovered),
     ];
   });
@@ -82,18 +86,22 @@ async function measureFault(bench: BenchContext, fault: Fault): Promise<Record<C
     // allow-sleep: the warm-up before the fault is a fixed period, not a condition
     await systemClock.sleep(WARM_UP_MS);
     const oldMasterPort = cluster.masterPort;
-    for (const load of loads) load.resetGap();
-    await injectFault(cluster, fault);
+    const injected = injectFault(cluster, fault);
+    for (const load of loads) load.resetGap(); // after the spawn of a command, which blocks the clients
+    await injected;
     await cluster.waitForNewMaster(oldMasterPort, RECOVERY_TIMEOUT_MS);
-    await cluster.waitForRecovery(loads, fault === "hang" ? "writing" : "settled", RECOVERY_TIMEOUT_MS);
+    if (fault !== "hang") await cluster.waitForRecovery(loads, "settled", RECOVERY_TIMEOUT_MS);
+    // The cluster can settle before a client has reconnected, or while a client stays on the demoted node.
+    await cluster.waitForRecovery(loads, "writing", RECOVERY_TIMEOUT_MS);
     for (const load of loads) await load.stop();
     const [vedette, ioredis, node] = await Promise.all(
-      loads.map(async (load): Promise<ClientOutcome> => {
+      connections.map(async ({ load, errorEvents }): Promise<ClientOutcome> => {
         const neverRecovered = load.getMsSinceLastAck() > RECOVERY_TIMEOUT_MS / 4;
         return {
           gapMs: load.getLongestGapMs(),
           lost: await load.countLostWrites(await cluster.queryMasterPort()),
           errors: load.errors,
+          errorEvents: errorEvents.length,
           neverRecovered,
         };
       }),
@@ -117,6 +125,7 @@ async function injectFault(cluster: ManagedCluster, fault: Fault): Promise<void>
 
 interface OpenClient {
   load: WriteLoad;
+  errorEvents: unknown[];
   close: () => void;
 }
 
@@ -139,9 +148,10 @@ function openDefaultIoredis(cluster: ManagedCluster): OpenClient {
 }
 
 function startIoredisLoad(name: ClientName, redis: Redis): OpenClient {
-  redis.on("error", () => {}); // errors are counted when a write fails
+  const errorEvents: unknown[] = [];
+  redis.on("error", (error) => errorEvents.push(error));
   const load = new WriteLoad(name, async (key, value) => (await redis.set(key, value)) === "OK");
-  return { load, close: () => redis.disconnect() };
+  return { load, errorEvents, close: () => redis.disconnect() };
 }
 
 async function openNodeRedis(cluster: ManagedCluster): Promise<OpenClient> {
@@ -149,12 +159,16 @@ async function openNodeRedis(cluster: ManagedCluster): Promise<OpenClient> {
     name: cluster.topology.name,
     sentinelRootNodes: listSentinelAddresses(cluster),
   });
-  client.on("error", () => {});
+  const errorEvents: unknown[] = [];
+  client.on("error", (error) => errorEvents.push(error));
   await client.connect();
   const load = new WriteLoad("node-redis", async (key, value) => (await client.set(key, value)) === "OK");
-  return { load, close: () => void client.destroy() };
+  return { load, errorEvents, close: () => void client.destroy() };
 }
 
-function formatOutcome(name: ClientName, { gapMs, lost, errors, neverRecovered }: ClientOutcome): string {
-  return `${name} gap ${neverRecovered ? "unbounded (never recovered)" : `${Math.round(gapMs)} ms`}, lost ${lost}, errors ${errors}`;
+function formatOutcome(
+  name: ClientName,
+  { gapMs, lost, errors, errorEvents, neverRecovered }: ClientOutcome,
+): string {
+  return `${name} gap ${neverRecovered ? "unbounded (never recovered)" : `${Math.round(gapMs)} ms`}, lost ${lost}, failed ${errors}, error events ${errorEvents}`;
 }

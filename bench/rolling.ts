@@ -1,6 +1,5 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { pollUntil } from "../src/base/clock.ts";
 import { NO_CREDENTIALS } from "../src/redis/access.ts";
 import { reservePorts } from "../src/runtimes/local/port-reservation.ts";
 import { requireBinary } from "../src/runtimes/host/binaries.ts";
@@ -154,14 +153,12 @@ async function measureUnderLoad(
 ): Promise<OperationRun> {
   await cluster.waitForRecovery([], "settled", 120_000);
   const load = new StickyLoad(cluster.topology, `${performance.now()}:`).start(CLIENT_COUNT);
-  const waitForWrites = (count: number) =>
-    pollUntil(async () => load.acknowledged.length > count, { timeoutMs: 60_000 });
   const stopLoad = bench.cleanup.defer(() => load.stop());
-  await waitForWrites(500);
+  await load.waitForWrites();
   edit();
   const startedAt = performance.now();
   const durationMs = await cluster.timeCommand(...command, "--yes");
-  await waitForWrites(load.acknowledged.length + 500);
+  await load.waitForWrites();
   await stopLoad();
   const run = { durationMs, gapMs: load.getLongestGapMs(startedAt), lost: await load.countLostWrites() };
   bench.log(

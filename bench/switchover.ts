@@ -4,6 +4,7 @@ import { connect } from "../src/redis/connection.ts";
 import { createMeasurement, type Measurement } from "./measurement.ts";
 import { StickyLoad } from "../test/support/sticky-load.ts";
 import { ManagedCluster } from "./managed-cluster.ts";
+import { getInstalledServer } from "./unmanaged-cluster.ts";
 import type { BenchContext } from "./cleanup-stack.ts";
 
 const CLIENT_COUNT = 4;
@@ -18,13 +19,15 @@ const MAX_BASELINE_RUNS = 5;
 interface SwitchoverRun {
   pausedMs: number;
   gapMs: number;
+  /** The longest write gap during the warm-up, which the clients and the host cause on their own. */
+  idleGapMs: number;
   acknowledged: number;
   lost: number;
 }
 
 /**
  * Compares `vedette switchover` with a plain SENTINEL FAILOVER, as the Redis documentation describes it,
- * under write load.
+ * under write load. On Valkey 9 and later, also compares it with SENTINEL FAILOVER … COORDINATED.
  */
 export async function benchSwitchover(bench: BenchContext): Promise<Measurement[]> {
   const switchoverRuns = await measureRuns(bench, "switchover", bench.runs, ["up"], runSwitchover);
@@ -34,7 +37,7 @@ export async function benchSwitchover(bench: BenchContext): Promise<Measurement[
     "SENTINEL FAILOVER",
     baselineRunCount,
     ["up", "--no-supervisor"],
-    runSentinelFailover,
+    (cluster) => runSentinelFailover(cluster),
   );
   const toBaseline = (samples: number[]) => ({ label: "SENTINEL FAILOVER", samples });
   const getSamples = (runs: readonly SwitchoverRun[], key: keyof SwitchoverRun) =>
@@ -46,6 +49,13 @@ export async function benchSwitchover(bench: BenchContext): Promise<Measurement[
     createMeasurement("switchover", "longest write gap", "ms", getSamples(switchoverRuns, "gapMs"), {
       baseline: toBaseline(getSamples(baselineRuns, "gapMs")),
     }),
+    ...(await compareWithCoordinatedFailover(bench, switchoverRuns)),
+    createMeasurement(
+      "switchover",
+      "longest write gap without a switchover",
+      "ms",
+      getSamples(switchoverRuns, "idleGapMs"),
+    ),
     createMeasurement(
       "switchover",
       `acknowledged writes lost, worst of ${switchoverRuns.length}`,
@@ -68,6 +78,29 @@ export async function benchSwitchover(bench: BenchContext): Promise<Measurement[
   ];
 }
 
+/** Measures a coordinated failover without Vedette. Returns no measurements if the server lacks that command. */
+async function compareWithCoordinatedFailover(
+  bench: BenchContext,
+  switchoverRuns: readonly SwitchoverRun[],
+): Promise<Measurement[]> {
+  const { product, version } = getInstalledServer();
+  if (product !== "Valkey" || Number.parseInt(version, 10) < 9) return [];
+  const label = "SENTINEL FAILOVER COORDINATED";
+  const runs = await measureRuns(bench, label, bench.runs, ["up", "--no-supervisor"], (cluster) =>
+    runSentinelFailover(cluster, "COORDINATED"),
+  );
+  const getGaps = (each: readonly SwitchoverRun[]) => each.map(({ gapMs }) => gapMs);
+  return [
+    createMeasurement("switchover", "longest write gap", "ms", getGaps(switchoverRuns), {
+      baseline: { label, samples: getGaps(runs) },
+      targets: [
+        { field: "value", bound: "most", value: 50 },
+        { field: "ratio", bound: "most", value: 0.1 },
+      ],
+    }),
+  ];
+}
+
 function getMaxLost(runs: readonly SwitchoverRun[]): number {
   return Math.max(...runs.map(({ lost }) => lost));
 }
@@ -85,15 +118,19 @@ async function measureRuns(
   for (let run = 0; run < count; run++) {
     await waitUntilStable(cluster);
     const load = new StickyLoad(cluster.topology, `${run}:`).start(CLIENT_COUNT);
-    await pollUntil(async () => load.acknowledged.length > 500, { timeoutMs: 30_000 });
-    const startedAt = performance.now();
-    const pausedMs = await moveMaster(cluster);
-    const ackedBefore = load.acknowledged.length;
-    await pollUntil(async () => load.acknowledged.length > ackedBefore + 500, { timeoutMs: 30_000 });
-    await load.stop();
+    const stopLoad = bench.cleanup.defer(() => load.stop());
+    await load.waitForWrites();
+    const connectedAt = performance.now();
+    await load.waitForWrites();
+    const idleGapMs = load.getLongestGapMs(connectedAt);
+    const moving = moveMaster(cluster);
+    const startedAt = performance.now(); // after the spawn of a command, which blocks the clients
+    const pausedMs = await moving;
+    await load.waitForWrites();
+    await stopLoad();
     const lost = await load.countLostWrites();
     const gapMs = load.getLongestGapMs(startedAt);
-    runs.push({ pausedMs, gapMs, acknowledged: load.acknowledged.length, lost });
+    runs.push({ pausedMs, gapMs, idleGapMs, acknowledged: load.acknowledged.length, lost });
     bench.log(`${name} ${run + 1}: gap ${Math.round(gapMs)} ms, ${lost} of ${load.acknowledged.length} lost`);
   }
   await cluster.destroy();
@@ -128,14 +165,14 @@ async function runSwitchover(cluster: ManagedCluster): Promise<number> {
 
 /**
  * Sends SENTINEL FAILOVER and waits until every Sentinel reports a new master and the old master replicates
- * from it. Returns 0, because writes are never paused.
+ * from it. Returns 0, because Vedette pauses no writes.
  */
-async function runSentinelFailover(cluster: ManagedCluster): Promise<number> {
+async function runSentinelFailover(cluster: ManagedCluster, ...options: string[]): Promise<number> {
   const { topology } = cluster;
   const oldMaster = (await cluster.observe()).master?.node;
   const [{ host, port }] = topology.sentinel.nodes;
   const sentinel = await connect({ host, port, timeoutMs: 1_000 });
-  await sentinel.call("SENTINEL", "FAILOVER", topology.name);
+  await sentinel.call("SENTINEL", "FAILOVER", topology.name, ...options);
   sentinel.close();
   const isComplete = async () => {
     const snapshot = await cluster.observe();

@@ -1,5 +1,5 @@
 import { NO_CREDENTIALS } from "../src/redis/access.ts";
-import { spawn, type ChildProcess } from "node:child_process";
+import { execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,6 +7,7 @@ import { systemClock, pollUntil } from "../src/base/clock.ts";
 import { collectSnapshot } from "../src/cluster/collect-snapshot.ts";
 import type { NodeProcess, Snapshot } from "../src/cluster/snapshot.ts";
 import { listAllNodes, type Topology } from "../src/config/topology.ts";
+import { requireBinary } from "../src/runtimes/host/binaries.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
 
 /** A Redis or Sentinel server to start: its working directory and the text of its configuration file. */
@@ -34,10 +35,13 @@ export class UnmanagedCluster {
     scratch.defer(() => this.stop("SIGKILL"));
   }
 
+  /** Starts the servers that have not been started or have been stopped. */
   start(): void {
+    const binary = requireBinary("redis-server", process.env);
     for (const { id, dir, sentinel } of this.servers) {
+      if (this.children.has(id)) continue;
       const args = [join(dir, "node.conf"), ...(sentinel ? ["--sentinel"] : [])];
-      this.children.set(id, spawn("redis-server", args, { cwd: dir, stdio: "ignore" }));
+      this.children.set(id, spawn(binary, args, { cwd: dir, stdio: "ignore" }));
     }
   }
 
@@ -77,7 +81,8 @@ export class UnmanagedCluster {
     return collectSnapshot(topology, facts, { access: NO_CREDENTIALS, timeoutMs: 1_000, clock: systemClock });
   }
 
-  private async stopServer(id: string, signal: NodeJS.Signals): Promise<void> {
+  /** Stops one server and resolves once it has exited. */
+  async stopServer(id: string, signal: NodeJS.Signals): Promise<void> {
     const child = this.children.get(id);
     this.children.delete(id);
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
@@ -92,8 +97,13 @@ export class UnmanagedCluster {
 /**
  * Builds static configuration files as tutorials show them: the same roles and limits as the managed cluster,
  * and Redis defaults for everything else.
+ * @param directives lines that override the configuration of the data nodes
  */
-export function buildStockServers(topology: Topology, dir: string): UnmanagedServer[] {
+export function buildStockServers(
+  topology: Topology,
+  dir: string,
+  directives: readonly string[] = [],
+): UnmanagedServer[] {
   const [master] = topology.redis.nodes;
   const redisServers = topology.redis.nodes.map((node): UnmanagedServer => {
     const nodeDir = join(dir, node.id);
@@ -107,6 +117,7 @@ export function buildStockServers(topology: Topology, dir: string): UnmanagedSer
       "maxmemory 256mb",
       "maxmemory-policy allkeys-lru",
       ...(node === master ? [] : [`replicaof 127.0.0.1 ${master.port}`]),
+      ...directives,
     ];
     return { id: node.id, dir: nodeDir, conf: `${lines.join("\n")}\n`, sentinel: false };
   });
@@ -125,6 +136,15 @@ export function buildStockServers(topology: Topology, dir: string): UnmanagedSer
     return { id: node.id, dir: nodeDir, conf: `${lines.join("\n")}\n`, sentinel: true };
   });
   return [...redisServers, ...sentinels];
+}
+
+/** Returns the product (`Redis` or `Valkey`) and version of the server on `PATH`, which all benchmarks use. */
+export function getInstalledServer(): { product: string; version: string } {
+  const output = execFileSync(requireBinary("redis-server", process.env), ["--version"], {
+    encoding: "utf8",
+  });
+  const [, product = "unknown", version = "unknown"] = /^(\w+) .*?v=([\d.]+)/.exec(output) ?? [];
+  return { product, version };
 }
 
 /** Polls until the condition is true. Returns the elapsed time in ms, or null on timeout. */
