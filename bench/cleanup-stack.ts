@@ -30,6 +30,13 @@ export class CleanupStack {
     return cleanup;
   }
 
+  /** Returns a stack that can be disposed of early. Otherwise, it is disposed of with this one. */
+  createChild(): CleanupStack {
+    const child = new CleanupStack();
+    this.defer(() => child.dispose());
+    return child;
+  }
+
   createTempDir(): string {
     const dir = mkdtempSync(join(tmpdir(), "vedette-bench-"));
     this.defer(() => rmSync(dir, { recursive: true, force: true }));
@@ -61,4 +68,6 @@ export interface BenchContext {
   quick: boolean;
   cleanup: CleanupStack;
   log: (line: string) => void;
+  /** Logs a failure after which the benchmark continues, and makes the exit code 1. */
+  reportFailure: (message: string) => void;
 }

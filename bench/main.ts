@@ -1,5 +1,4 @@
-import { execFileSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 import { join, relative } from "node:path";
 import { parseArgs } from "node:util";
@@ -18,6 +17,9 @@ import { benchConfigDryRun } from "./config-dry-run.ts";
 import { renderResultsTable } from "./results-table.ts";
 import { benchMonitoring } from "./monitoring.ts";
 import { benchRollingOperations } from "./rolling.ts";
+import { benchScale } from "./scale.ts";
+import { renderScaleChart, type SavedResults } from "./scale-chart.ts";
+import { getInstalledServer } from "./unmanaged-cluster.ts";
 import { CleanupStack, type BenchContext } from "./cleanup-stack.ts";
 import { benchCliStartup } from "./cli-startup.ts";
 import { benchSupervisor } from "./supervisor.ts";
@@ -46,15 +48,16 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   console: benchConsole,
   backup: benchBackup,
   tls: benchTls,
+  scale: benchScale,
   kubernetes: benchKubernetes,
   hosts: benchHosts,
 };
 /**
  * The benchmarks that run when none is named. Excludes `kubernetes` and `hosts`, which would create clusters on
- * other machines.
+ * other machines, and `scale`, which needs about 18 GB of memory.
  */
 const DEFAULT_BENCHMARKS = Object.keys(BENCHMARKS).filter(
-  (name) => name !== "kubernetes" && name !== "hosts",
+  (name) => !["scale", "kubernetes", "hosts"].includes(name),
 );
 const DEFAULT_RUNS = 5;
 const QUICK_RUNS = 2;
@@ -64,6 +67,8 @@ interface BenchOptions {
   runs: number;
   quick: boolean;
   markdown: boolean;
+  /** A results file whose chart is rendered again, instead of running any benchmark. */
+  chart: string | undefined;
 }
 
 /**
@@ -73,15 +78,21 @@ interface BenchOptions {
 export async function runBenchmarks(args: string[], root: string): Promise<number> {
   const options = parseBenchArgs(args);
   if (options === null) return 2;
+  if (options.chart !== undefined) {
+    if (writeChart(options.chart)) return 0;
+    log(`bench: ${options.chart} has no results of the scale benchmark`);
+    return 2;
+  }
   const scratch = new CleanupStack();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => void scratch.dispose().then(() => process.exit(1)));
   }
   try {
-    const measurements = await measureAll(options, scratch);
+    const { measurements, failures } = await measureAll(options, scratch);
     writeResults(measurements, options, root);
     process.stdout.write(`${renderResultsTable(measurements, options.markdown)}\n`);
-    return 0;
+    for (const failure of failures) log(`bench: the results are incomplete: ${failure}`);
+    return failures.length === 0 ? 0 : 1;
   } catch (error) {
     if (!scratch.interrupted.aborted) throw error;
     log("interrupted");
@@ -91,8 +102,12 @@ export async function runBenchmarks(args: string[], root: string): Promise<numbe
   }
 }
 
-async function measureAll(options: BenchOptions, scratch: CleanupStack): Promise<Measurement[]> {
+async function measureAll(
+  options: BenchOptions,
+  scratch: CleanupStack,
+): Promise<{ measurements: Measurement[]; failures: string[] }> {
   const measurements: Measurement[] = [];
+  const failures: string[] = [];
   for (const name of options.names) {
     log(`${name} ...`);
     const bench = {
@@ -100,10 +115,14 @@ async function measureAll(options: BenchOptions, scratch: CleanupStack): Promise
       quick: options.quick,
       cleanup: scratch,
       log: (line: string) => log(`  ${line}`),
+      reportFailure: (message: string) => {
+        log(`  ${message}`);
+        failures.push(message);
+      },
     };
     measurements.push(...((await BENCHMARKS[name]?.(bench)) ?? []));
   }
-  return measurements;
+  return { measurements, failures };
 }
 
 function parseBenchArgs(args: string[]): BenchOptions | null {
@@ -115,6 +134,7 @@ function parseBenchArgs(args: string[]): BenchOptions | null {
       runs: { type: "string" },
       quick: { type: "boolean", default: false },
       markdown: { type: "boolean", default: false },
+      chart: { type: "string" },
     },
   });
   const requested = [...positionals, ...(values.only ?? [])];
@@ -122,7 +142,7 @@ function parseBenchArgs(args: string[]): BenchOptions | null {
   const unknown = names.filter((name) => !Object.hasOwn(BENCHMARKS, name));
   const runs = Number(values.runs ?? (values.quick ? QUICK_RUNS : DEFAULT_RUNS));
   if (unknown.length === 0 && Number.isInteger(runs) && runs > 0) {
-    return { names, runs, quick: values.quick, markdown: values.markdown };
+    return { names, runs, quick: values.quick, markdown: values.markdown, chart: values.chart };
   }
   log(
     unknown.length > 0
@@ -130,19 +150,20 @@ function parseBenchArgs(args: string[]): BenchOptions | null {
       : "bench: --runs must be a positive integer",
   );
   log(`usage: npm run bench -- [${Object.keys(BENCHMARKS).join("|")}]... [--runs N] [--quick] [--markdown]`);
+  log("       npm run bench -- --chart RESULTS.json");
   return null;
 }
 
 function writeResults(measurements: readonly Measurement[], options: BenchOptions, root: string): void {
   const timestamp = new Date().toISOString();
   const file = join(root, "bench", "results", `${timestamp.replaceAll(":", "-").slice(0, 19)}.json`);
+  const { product, version } = getInstalledServer();
   const host = {
     cores: availableParallelism(),
     memoryBytes: totalmem(),
     platform: `${process.platform} ${process.arch}`,
     node: process.versions.node,
-    redis:
-      /v=([\d.]+)/.exec(execFileSync("redis-server", ["--version"], { encoding: "utf8" }))?.[1] ?? "unknown",
+    server: `${product} ${version}`,
   };
   const evaluated = measurements.map((measurement) => ({ ...measurement, met: meetsTargets(measurement) }));
   mkdirSync(join(root, "bench", "results"), { recursive: true });
@@ -151,6 +172,17 @@ function writeResults(measurements: readonly Measurement[], options: BenchOption
     `${JSON.stringify({ schema: 1, at: timestamp, host, ...options, measurements: evaluated }, null, 2)}\n`,
   );
   log(`results written to ${relative(root, file)}`);
+  writeChart(file);
+}
+
+/** Writes the chart of the `scale` benchmark next to a results file. Returns false if the file has no such results. */
+function writeChart(resultsFile: string): boolean {
+  const chart = renderScaleChart(JSON.parse(readFileSync(resultsFile, "utf8")) as SavedResults);
+  if (chart === null) return false;
+  const file = `${resultsFile.replace(/\.json$/, "")}.svg`;
+  writeFileSync(file, chart);
+  log(`chart written to ${relative(process.cwd(), file)}`);
+  return true;
 }
 
 function log(line: string): void {

@@ -46,6 +46,7 @@ export class ManagedCluster {
     scratch: CleanupStack,
     redisConfig: Record<string, string> = {},
     extraConfig = "",
+    replicas = REDIS_NODE_COUNT - 1,
   ): Promise<ManagedCluster> {
     const ports = await reservePorts(PORTS_PER_CLUSTER, Date.now());
     const dir = scratch.createTempDir();
@@ -54,7 +55,7 @@ export class ManagedCluster {
     const extraYaml = `${disabledKeys.map((key) => `${key}: off\n`).join("")}${extraConfig}`;
     writeFileSync(
       join(dir, "vedette.yaml"),
-      `redis: { port: ${ports.first}, config: ${config} }\nsentinel: { port: ${ports.first + REDIS_NODE_COUNT} }\n${extraYaml}`,
+      `redis: { port: ${ports.first}, replicas: ${replicas}, config: ${config} }\nsentinel: { port: ${ports.first + REDIS_NODE_COUNT} }\n${extraYaml}`,
     );
     const { topology } = loadTopology(join(dir, "vedette.yaml"), dir);
     await ensureSecrets(topology, Date.now());

@@ -33,15 +33,9 @@ export async function measureIdleUsage(
   const [settleMs, windowMs] = bench.quick ? [2_000, 8_000] : [10_000, 40_000];
   const pids = await Promise.all(clusters.map((cluster) => cluster.getSupervisorPid()));
   await systemClock.sleep(settleMs); // exclude the supervisor's startup
-  const before = pids.map(requireProcessUsage);
-  const startedAt = performance.now();
-  await systemClock.sleep(windowMs);
-  const elapsed = performance.now() - startedAt;
-  const after = pids.map(requireProcessUsage);
-  const memory = Math.max(...after.map(({ rssBytes }) => rssBytes / MEGABYTE));
-  const cpu = Math.max(
-    ...after.map(({ cpuMs }, index) => (100 * (cpuMs - (before[index]?.cpuMs ?? NaN))) / elapsed),
-  );
+  const usages = await Promise.all(pids.map((pid) => measureProcessUsage(pid, windowMs)));
+  const memory = Math.max(...usages.map(({ megabytes }) => megabytes));
+  const cpu = Math.max(...usages.map(({ cpuPercent }) => cpuPercent));
   const label = clusters.length === 1 ? "idle, 1 cluster" : `idle, worst of ${clusters.length} clusters`;
   bench.log(`${label}: ${memory.toFixed(1)} MB, ${cpu.toFixed(2)} % of a core`);
   return [
@@ -52,6 +46,21 @@ export async function measureIdleUsage(
       targets: [{ field: "value", bound: "most", value: 1 }],
     }),
   ];
+}
+
+/** Measures a process's CPU use (% of a core) over a period, and its resident memory at the end. */
+export async function measureProcessUsage(
+  pid: number,
+  windowMs: number,
+): Promise<{ cpuPercent: number; megabytes: number }> {
+  const before = requireProcessUsage(pid);
+  const startedAt = performance.now();
+  await systemClock.sleep(windowMs);
+  const { cpuMs, rssBytes } = requireProcessUsage(pid);
+  return {
+    cpuPercent: (100 * (cpuMs - before.cpuMs)) / (performance.now() - startedAt),
+    megabytes: rssBytes / MEGABYTE,
+  };
 }
 
 function requireProcessUsage(pid: number) {
