@@ -7,7 +7,7 @@ import { readHistoryFile } from "../../src/state/history-file.ts";
 import type { NodeId, RedisNode } from "../../src/config/topology.ts";
 import { LiveCluster } from "./live-cluster.ts";
 import { WriteProber } from "./write-prober.ts";
-import { createSeededRandom } from "./seeded-random.ts";
+import { createSeededRandom, shuffle } from "./seeded-random.ts";
 import { TrackingWriter } from "./tracking-writer.ts";
 import { watchSentinels } from "./watch-sentinels.ts";
 
@@ -207,9 +207,4 @@ class FailoverSoakRunner {
 
 function readSupervisorLog(cluster: LiveCluster): string {
   return readFileSync(`${cluster.runtime.paths.logs}/supervisor.log`, "utf8");
-}
-
-function shuffle<T>(items: readonly T[], random: () => number): T[] {
-  const keyed = items.map((item) => ({ item, key: random() }));
-  return keyed.toSorted((a, b) => a.key - b.key).map(({ item }) => item);
 }
