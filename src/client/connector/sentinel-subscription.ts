@@ -142,6 +142,7 @@ export const FAILOVER_EVENT_CHANNELS = [
   "+config-update-from",
   "+switch-master",
   "-failover-abort-slave-timeout",
+  "-failover-abort-master-timeout",
 ] as const;
 
 /**
@@ -161,6 +162,7 @@ export function getEventReaction(event: SentinelEvent, masterName: string): Sent
     case "+config-update-from":
       return { do: "query" };
     case "-failover-abort-slave-timeout":
+    case "-failover-abort-master-timeout":
       return { do: "cancel" };
     default:
       return null;

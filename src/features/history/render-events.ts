@@ -133,7 +133,7 @@ const INSTANCE_EVENT_TEXTS: Record<string, (node: string) => string> = {
   "+elected-leader": () => "was elected failover leader",
   "+failover-state-select-slave": () => "selecting a replica to promote",
   "+selected-slave": (node) => `selected ${node} for promotion`,
-  "+failover-state-send-slaveof-noone": (node) => `sending REPLICAOF NO ONE to ${node}`,
+  "+failover-state-send-slaveof-noone": (node) => `promoting ${node}`,
   "+failover-state-wait-promotion": (node) => `waiting for ${node} to become master`,
   "+promoted-slave": (node) => `confirmed that ${node} is now master`,
   "+failover-state-reconf-slaves": () => "reconfiguring the other replicas to use the new master",
