@@ -114,6 +114,13 @@ describe("propagating a failover that a Sentinel leads", () => {
       { replies: [reply(1), reply(2, { flags: ["master"] })] },
     ],
     [
+      "the failover is coordinated",
+      "the failover is coordinated",
+      {
+        replies: [reply(1), reply(2, { flags: ["master", "failover_in_progress", "coordinated_failover"] })],
+      },
+    ],
+    [
       "another Sentinel has a newer epoch",
       "redis-sentinel-1 is already at config epoch 4",
       { replies: [reply(1, { epoch: 4 }), reply(2)] },

@@ -102,6 +102,9 @@ function findSentinelBlocker(
   if (leader === undefined) return `the failover leader ${decided.leader} is not responding`;
   if (!leader.flags.includes("failover_in_progress"))
     return `${decided.leader} is no longer leading a failover`;
+  // The old master would be demoted before the leader sees the promotion. That closes the leader's connection,
+  // which can crash it (valkey-io/valkey#4066).
+  if (leader.flags.includes("coordinated_failover")) return "the failover is coordinated";
   const later = replies.find((each) => (each.epoch ?? Infinity) >= decided.epoch);
   return later === undefined ? null : `${later.node} is already at config epoch ${later.epoch ?? "unknown"}`;
 }
