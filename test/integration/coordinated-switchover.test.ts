@@ -5,6 +5,9 @@ import { join } from "node:path";
 import { afterEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { NodeId } from "../../src/config/topology.ts";
+import { requireNode } from "../../src/engine/context.ts";
+import { concludeSwitchover } from "../../src/features/failover/switchover/conclude-switchover.ts";
+import { prioritizeReplicaForPromotion } from "../../src/features/failover/switchover/switchover-settings.ts";
 import { SWITCHOVER_RECORD } from "../../src/features/failover/switchover/switchover-record.ts";
 import { switchover } from "../../src/features/failover/switchover/switchover.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
@@ -49,6 +52,41 @@ function expectSavedRoles(master: NodeId): void {
     const conf = readFileSync(join(cluster.runtime.paths.redis(id), "redis.conf"), "utf8");
     expect(/^replicaof \S+ (\d+)/m.exec(conf)?.[1], id).toBe(id === master ? undefined : String(masterPort));
   }
+}
+
+/** Starts a switchover to `redis-slave-1`, and kills it as soon as the leader's master entry contains `text`. */
+async function killSwitchoverWhen(text: string): Promise<void> {
+  const file = join(cluster.dir, "vedette.yaml");
+  const args = ["dist/vedette.js", "-f", file, "switchover", "--yes", "--to", "redis-slave-1"];
+  const command = spawn(process.execPath, args, { stdio: "ignore" });
+  const exited = once(command, "exit");
+  const isReady = async () =>
+    (await queryText(LEADER, "SENTINEL", "MASTER", cluster.topology.name)).includes(text);
+  expect(await pollUntil(isReady, { timeoutMs: 20_000, intervalMs: 1 })).toBe(true);
+  command.kill("SIGKILL");
+  await exited;
+}
+
+/** Swaps the roles as the leader of a coordinated failover does, and leaves the record of a killed switchover. */
+async function swapRolesWithoutSentinel(): Promise<void> {
+  await cluster.runtime.store.write(SWITCHOVER_RECORD, {
+    from: "redis-master",
+    to: "redis-slave-1",
+    epoch: 0,
+    reason: null,
+    startedAt: Date.now(),
+    state: "running",
+    requestedSentinel: LEADER,
+    isCoordinated: true,
+    changed: [],
+    moved: null,
+  });
+  await prioritizeReplicaForPromotion(cluster.ctx, "redis-slave-1");
+  const { host, port } = requireNode(cluster.topology, "redis-slave-1");
+  await cluster.call("redis-master", "FAILOVER", "TO", host, String(port));
+  await cluster.waitFor("the roles are swapped", ({ nodes }) =>
+    nodes.some(({ node, role }) => node === "redis-slave-1" && role === "master"),
+  );
 }
 
 describe.skipIf(VALKEY_9.isSkipped)("coordinated switchover on Valkey 9", () => {
@@ -130,20 +168,34 @@ describe.skipIf(VALKEY_9.isSkipped)("coordinated switchover on Valkey 9", () => 
 
   it("completes without Vedette if the command is killed after the request", async () => {
     await startClusterUnderLoad();
-    const file = join(cluster.dir, "vedette.yaml");
-    const args = ["dist/vedette.js", "-f", file, "switchover", "--yes", "--to", "redis-slave-1"];
-    const command = spawn(process.execPath, args, { stdio: "ignore" });
-    const exited = once(command, "exit");
-    const isRequested = async () =>
-      (await queryText(LEADER, "SENTINEL", "MASTER", cluster.topology.name)).includes("coordinated_failover");
-    expect(await pollUntil(isRequested, { timeoutMs: 20_000, intervalMs: 1 })).toBe(true);
-    command.kill("SIGKILL");
-    await exited;
+    await killSwitchoverWhen("coordinated_failover");
     await cluster.waitForNewMaster("redis-master");
     await waitForWrites();
     await cluster.up();
     await expectNoLostWrites();
     expect((await readRecord())?.state).toBe("done");
     expectSavedRoles("redis-slave-1");
+  });
+
+  it("keeps the new master if the leader dies after the roles were swapped", async () => {
+    await startClusterUnderLoad();
+    await swapRolesWithoutSentinel();
+    await cluster.kill(LEADER);
+    await cluster.call("redis-slave-1", "SET", "early", "write");
+    expect(await concludeSwitchover(cluster.ctx)).toBe("finished");
+    await cluster.start(LEADER);
+    await expectNoLostWrites();
+    expect(await cluster.call("redis-slave-1", "GET", "early")).toBe("write");
+    expectSavedRoles("redis-slave-1");
+  });
+
+  it("restores the old master if the candidate dies before the Sentinels report it", async () => {
+    await startClusterUnderLoad();
+    await swapRolesWithoutSentinel();
+    await cluster.kill("redis-slave-1");
+    expect(await concludeSwitchover(cluster.ctx)).toBe("undone");
+    await cluster.start("redis-slave-1");
+    await expectNoLostWrites();
+    expectSavedRoles("redis-master");
   });
 });

@@ -1,5 +1,6 @@
-import { expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { createClusterBuilder, buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import type { RedisStatus } from "../../../cluster/snapshot.ts";
 import { evaluateSwitchover } from "./conclude-switchover.ts";
 import type { SwitchoverRecord } from "./switchover-record.ts";
 
@@ -82,11 +83,6 @@ it.each<[string, ClusterFixture, RegExp]>([
     }),
     /redis-sentinel-4 reports a failover in progress/,
   ],
-  [
-    "the old master has demoted itself and the candidate has not taken over",
-    createClusterBuilder().master("redis-master", { role: "replica" }).replica("redis-slave-1").sentinels(3),
-    /redis-master has become a replica/,
-  ],
 ])("waits while %s", (_, fixture, reason) => {
   expect(evaluate(fixture)).toEqual({ do: "wait", reason: expect.stringMatching(reason) });
 });
@@ -98,4 +94,44 @@ it("does not wait for a Sentinel that has exited", () => {
     .sentinels(2)
     .sentinelDown("redis-sentinel-3");
   expect(evaluate(fixture)).toEqual({ do: "undo" });
+});
+
+describe("a coordinated failover that no Sentinel leads any longer", () => {
+  /** Evaluates the default cluster with changes to the old master, the candidate and its priority on the Sentinels. */
+  function evaluateWith(oldMaster: Partial<RedisStatus>, candidate: Partial<RedisStatus> = {}, priority = 1) {
+    const { snapshot } = buildDefaultCluster();
+    const changes = { [record.from]: oldMaster, [record.to]: { ...candidate, runId: "candidate" } };
+    const nodes = snapshot.nodes.map((node) => ({ ...node, ...changes[node.node] }));
+    const sentinels = snapshot.sentinels.map((sentinel) => ({
+      ...sentinel,
+      replicas: sentinel.replicas.with(0, { ...sentinel.replicas[0]!, runId: "candidate", priority }),
+    }));
+    return evaluateSwitchover({ ...record, isCoordinated: true }, { ...snapshot, nodes, sentinels });
+  }
+  const demoted = { role: "replica", priority: 100 } as const;
+
+  it("is rolled back if the candidate is not master", () => {
+    expect(evaluateWith({})).toEqual({ do: "undo" });
+    expect(evaluateWith(demoted)).toEqual({ do: "undo" });
+    expect(evaluateWith(demoted, { state: "down", role: null })).toEqual({ do: "undo" });
+  });
+
+  it("is completed by another failover if the roles are swapped", () => {
+    expect(evaluateWith(demoted, { role: "master" })).toEqual({
+      do: "request-failover",
+      sentinel: "redis-sentinel-3",
+    });
+  });
+
+  it.each<[string, Parameters<typeof evaluateWith>, RegExp]>([
+    ["the old master hangs", [{ state: "unreachable", role: null, pid: 17 }], /may have been sent FAILOVER/],
+    ["the old master has restarted and may lack data", [{ role: "replica", priority: 0 }], /has restarted/],
+    [
+      "the Sentinels might select another replica",
+      [demoted, { role: "master" }, 100],
+      /no Sentinel would select/,
+    ],
+  ])("waits if %s", (_, args, reason) => {
+    expect(evaluateWith(...args)).toEqual({ do: "wait", reason: expect.stringMatching(reason) });
+  });
 });

@@ -13,6 +13,7 @@ import {
 } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
 import { rewriteConfigFile } from "../../../engine/actions/config-rewrite.ts";
+import { assertNoErrorReply } from "../../../engine/actions/promotion/pending-demotion.ts";
 import { applyTimingToAllSentinels } from "../../../engine/actions/sentinel-periods.ts";
 import {
   resolveSwitchoverServerAddress,
@@ -94,6 +95,12 @@ async function tryConcludeSwitchover(
 ): Promise<SwitchoverOutcome | null> {
   const decision = evaluateSwitchover(record, snapshot);
   if (decision.do === "wait") return null;
+  if (decision.do === "request-failover") {
+    await queryNode(ctx, decision.sentinel, "SENTINEL", "FAILOVER", ctx.topology.name);
+    return null;
+  }
+  if (decision.do === "undo" && record.isCoordinated === true)
+    await cancelRoleSwap(ctx, record.from, snapshot);
   if (decision.do === "finish" && !(await demoteOldMaster(ctx, record, decision.master, snapshot)))
     return null;
   await endWritePause(ctx, record.from, snapshot);
@@ -103,6 +110,22 @@ async function tryConcludeSwitchover(
   const state = decision.do === "undo" ? "undone" : "done";
   await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, changed: [], state });
   return decision.do === "undo" ? "undone" : "finished";
+}
+
+/**
+ * Cancels a `FAILOVER` command that no Sentinel is waiting for, and restores the master role of the node that
+ * the Sentinels still report as master. Does nothing if that node never received the command.
+ */
+async function cancelRoleSwap(ctx: ObservingContext, from: NodeId, snapshot: Snapshot): Promise<void> {
+  if (snapshot.nodes.find((each) => each.node === from)?.state !== "up") return;
+  const [, ...replies] = await withNodeConnection(ctx, from, (redis) =>
+    redis.callPipelined([
+      ["FAILOVER", "ABORT"], // fails if none is in progress
+      ["REPLICAOF", "NO", "ONE"],
+      ["CONFIG", "REWRITE"],
+    ]),
+  );
+  assertNoErrorReply(replies);
 }
 
 /**
@@ -204,11 +227,14 @@ async function restoreServer(
  * - `undo`: the master has not changed and no failover is in progress, so everything is restored.
  * - `finish`: the Sentinels have promoted a new master, so the old one is demoted and the settings are
  *   restored.
+ * - `request-failover`: the nodes have swapped roles, but the Sentinel that led the coordinated failover has
+ *   died or given up. Another failover makes the Sentinels report the new master.
  * - `wait`: the Sentinels have not finished, or too few of them reply.
  */
 export type SwitchoverFinishOrUndoDecision =
   | { do: "undo" }
   | { do: "finish"; master: string }
+  | { do: "request-failover"; sentinel: NodeId }
   | { do: "wait"; reason: string };
 
 /**
@@ -230,6 +256,8 @@ export function evaluateSwitchover(
   const isCoordinating = reachable.some((each) => each.flags.includes("coordinated_failover"));
   if (reportedMaster !== record.from && !isCoordinating) return finishIfPromoted(reportedMaster, snapshot);
   if (busy !== undefined) return { do: "wait", reason: `${busy.node} reports a failover in progress` };
+  const swapDecision = record.isCoordinated === true ? evaluateRoleSwap(record, snapshot) : null;
+  if (swapDecision !== null) return swapDecision;
   // A hung Sentinel still executes a request that is buffered in its socket when it resumes.
   const requestedSentinel = snapshot.sentinels.find((each) => each.node === record.requestedSentinel);
   if (requestedSentinel !== undefined && !requestedSentinel.up && canBeRunning(requestedSentinel)) {
@@ -245,12 +273,34 @@ export function evaluateSwitchover(
       reason: `${other.node} also has the master role, but the Sentinels still report ${record.from} as master`,
     };
   }
-  if (snapshot.nodes.some((each) => each.node === record.from && each.role === "replica"))
-    return {
-      do: "wait",
-      reason: `${record.from} has become a replica, but the Sentinels still report it as master`,
-    };
   return { do: "undo" };
+}
+
+/**
+ * Decides on a coordinated failover that no Sentinel is leading any longer, while the Sentinels still report
+ * the old master. Returns null if nothing specific to that method prevents a rollback.
+ */
+function evaluateRoleSwap(
+  { from, to }: SwitchoverRecord,
+  { nodes, sentinels }: Snapshot,
+): SwitchoverFinishOrUndoDecision | null {
+  const [oldMaster, candidate] = [from, to].map((id) => nodes.find(({ node }) => node === id));
+  // A hung master still executes a `FAILOVER` that is buffered in its socket when it resumes.
+  if (oldMaster?.state === "unreachable" && canBeRunning(oldMaster))
+    return { do: "wait", reason: `${from} may have been sent FAILOVER and is not responding` };
+  if (oldMaster?.role !== "replica") return null;
+  if (candidate?.role !== "master") {
+    // Safe start gives priority 0 to a replica that may lack data.
+    return oldMaster.priority === 0 ? { do: "wait", reason: `${from} has restarted as a replica` } : null;
+  }
+  // Some clients may already write to the candidate, so it must remain master. A Sentinel that has restarted
+  // does not know its priority, because a master does not report one.
+  const sentinel = sentinels.findLast(
+    ({ up, tilt, replicas }) =>
+      up && !tilt && replicas.some(({ runId, priority }) => runId === candidate.runId && priority === 1),
+  );
+  if (sentinel !== undefined) return { do: "request-failover", sentinel: sentinel.node };
+  return { do: "wait", reason: `${from} and ${to} have swapped roles, but no Sentinel would select ${to}` };
 }
 
 function finishIfPromoted(reportedMaster: string, snapshot: Snapshot): SwitchoverFinishOrUndoDecision {

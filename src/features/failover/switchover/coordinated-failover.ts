@@ -1,5 +1,6 @@
 import { pollUntil } from "../../../base/clock.ts";
 import { VedetteError } from "../../../base/errors.ts";
+import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts";
 import { findNodeByAddress, type RedisNode } from "../../../config/topology.ts";
 import {
   FAILOVER_COMMAND_TIMEOUT_MS,
@@ -15,10 +16,13 @@ import { connectNode, queryNode, requireNode, type Context } from "../../../engi
 import { getClientsInfo, getReplicationInfo, parseInfo, type ReplicationInfo } from "../../../redis/info.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { listPromotionCandidates } from "../../history/promotion-choice.ts";
-import type { Coordination } from "./coordination-check.ts";
+import type { CoordinationIdentities } from "./coordination-check.ts";
 import type { MoveMasterState } from "./paused-failover.ts";
-import { recordRequestedSentinel, type MasterMoveMeasurements } from "./switchover-record.ts";
-import { fenceOldMaster } from "./switchover-settings.ts";
+import {
+  recordRequestedSentinel,
+  setSwitchoverSetting,
+  type MasterMoveMeasurements,
+} from "./switchover-record.ts";
 
 /** How long the leader may take to win the election and pause the master. It needs about three ticks (0.2 s). */
 const ELECTION_TIMEOUT_MS = 5_000;
@@ -38,7 +42,7 @@ const ELECTION_TIMEOUT_MS = 5_000;
 export async function runCoordinatedFailover(
   ctx: Context,
   state: MoveMasterState,
-  coordination: Coordination,
+  coordination: CoordinationIdentities,
 ): Promise<MasterMoveMeasurements> {
   const { from, leader, snapshot } = state;
   await recordRequestedSentinel(ctx, leader, true);
@@ -92,10 +96,10 @@ async function waitForRoleSwap(ctx: Context, state: MoveMasterState): Promise<Ro
   const { from, leader, pauseMs, to } = state;
   let pausedAt = clock.monotonic();
   let caughtUpAt: number | null = null;
-  const hasStarted = async () => {
+  const isMasterPaused = async () => {
     const polledAt = clock.monotonic();
     const info = parseInfo(String(await queryWithReconnect(ctx, from, "INFO", "replication", "clients")));
-    // The pause also shows a `FAILOVER` that the master has rejected.
+    // Check the pause, because it starts even if the master rejects `FAILOVER`.
     if (getClientsInfo(info).isPaused === true || getReplicationInfo(info).role !== "master") return true;
     pausedAt = polledAt;
     return false;
@@ -111,7 +115,7 @@ async function waitForRoleSwap(ctx: Context, state: MoveMasterState): Promise<Ro
     return demoted.failoverState === "no-failover" ? { demoted, pausedAt, caughtUpAt } : null;
   };
   try {
-    if ((await pollUntil(hasStarted, { timeoutMs: ELECTION_TIMEOUT_MS, intervalMs: 1, clock })) === null)
+    if ((await pollUntil(isMasterPaused, { timeoutMs: ELECTION_TIMEOUT_MS, intervalMs: 1, clock })) === null)
       throw new VedetteError(
         `waiting for the coordinated failover: ${leader} did not start it on ${from} within ${ELECTION_TIMEOUT_MS / 1000} s`,
         { next: `run \`vedette logs ${leader}\` to see why` },
@@ -131,10 +135,16 @@ async function waitForRoleSwap(ctx: Context, state: MoveMasterState): Promise<Ro
 /**
  * Cancels the master's `FAILOVER`, which would otherwise pause writes for Sentinel's whole `failover-timeout`.
  *
- * Writes resume only if the master had not yet asked the candidate to take over. Otherwise the candidate may
- * still do so, and the master stays fenced until the Sentinels have decided.
+ * If the master has already asked the candidate to take over, the candidate may still do so. The master is
+ * therefore fenced first, and accepts writes again only if it had not asked.
  */
 async function abortRoleSwap(ctx: Context, { connection, from }: MoveMasterState): Promise<void> {
+  const minReplicas = await setSwitchoverSetting(
+    ctx,
+    from,
+    "min-replicas-to-write",
+    String(START_FENCE_MIN_REPLICAS),
+  );
   const replies = await connection.callPipelined([
     ["MULTI"],
     ["INFO", "replication"],
@@ -143,9 +153,9 @@ async function abortRoleSwap(ctx: Context, { connection, from }: MoveMasterState
   ]);
   const results = replies.at(-1);
   const before = getReplicationInfo(parseInfo(Array.isArray(results) ? String(results[0]) : ""));
-  // The leader's `CLIENT PAUSE` outlasts the aborted command, so no write is accepted before the fence is set.
-  if (before.role === "master") await connection.call("CLIENT", "UNPAUSE");
-  else await fenceOldMaster(ctx, from);
+  if (before.role !== "master") return;
+  await connection.call("CONFIG", "SET", "min-replicas-to-write", minReplicas);
+  await connection.call("CLIENT", "UNPAUSE");
 }
 
 /** Returns the node that the old master now replicates from, and the offset at which that node became master. */
@@ -167,15 +177,15 @@ async function confirmPromotion(
 
 /**
  * Does what the leader would do at its next poll: saves the new master's role, announces it, and
- * disconnects the clients of both nodes. Until then, the old master answers writes with `READONLY`.
+ * disconnects the old master's clients. Until then, the old master answers writes with `READONLY`.
  *
  * The leader is notified too, through its peer's hello message. It then skips its own cleanup, which would
- * disconnect the new master's clients a second time.
+ * disconnect clients that already write to the new master.
  */
 async function redirectClients(
   ctx: Context,
   { from }: MoveMasterState,
-  { leaderClientName, peer }: Coordination,
+  { leaderClientName, peer }: CoordinationIdentities,
   failover: PromotedFailover,
 ): Promise<void> {
   // A leader that has lost its connection to the old master crashes when it sees the promotion. This affects
@@ -184,7 +194,7 @@ async function redirectClients(
   const sender = { node: requireNode(ctx.topology, peer.node), id: peer.id };
   // Send everything at once, so that the death of this process cannot notify the leader but skip the cleanup.
   await Promise.all([
-    sendBestEffort(ctx, failover.promoted, [disconnectClients, ["CONFIG", "REWRITE"]]),
+    sendBestEffort(ctx, failover.promoted, [["CONFIG", "REWRITE"]]),
     propagatePromotion(ctx, failover),
     publishPromotion(ctx, failover.leader, sender, failover),
     sendBestEffort(ctx, requireNode(ctx.topology, from), [disconnectClients, ["CLIENT", "UNPAUSE"]]),

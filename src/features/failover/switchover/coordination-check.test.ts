@@ -34,6 +34,11 @@ describe("findClusterBlocker", () => {
     expect(findClusterBlocker({ ...topology, failover }, snapshot, participants)).toMatch(/propagate is off/);
   });
 
+  it("rules it out if the leader would abort for lack of time", () => {
+    const sentinel = { ...topology.sentinel, failoverTimeoutMs: 1_000 };
+    expect(findClusterBlocker({ ...topology, sentinel }, snapshot, participants)).toMatch(/failoverTimeout/);
+  });
+
   it.each<[Partial<SwitchoverParticipants>, RegExp]>([
     [{ hasProxy: true }, /proxy/],
     [{ from: "10.0.0.9:6379" }, /not a node of this cluster/],
@@ -58,6 +63,7 @@ describe("findClusterBlocker", () => {
 describe("findMasterBlocker", () => {
   const candidate = cluster.getAddress("redis-slave-1");
   const facts: MasterCoordinationFacts = {
+    canFilterClients: true,
     isLeaderConnected: true,
     deniedCommands: [],
     replicas: [candidate],
@@ -68,7 +74,8 @@ describe("findMasterBlocker", () => {
   });
 
   it.each<[Partial<MasterCoordinationFacts>, RegExp]>([
-    [{ isLeaderConnected: false }, /older than Valkey 9/],
+    [{ canFilterClients: false }, /does not run Valkey 9/],
+    [{ isLeaderConnected: false }, /redis-sentinel-3 is not connected to redis-master/],
     [{ deniedCommands: ["FAILOVER"] }, /may not run FAILOVER on redis-master; run `vedette up`/],
     [{ replicas: [{ ...candidate, host: "localhost" }] }, /no online replica at/],
   ])("rules it out with %j", (change, reason) => {

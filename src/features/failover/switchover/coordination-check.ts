@@ -14,6 +14,9 @@ import { getReplicationInfo } from "../../../redis/info.ts";
 /** The commands that the leader sends to the master in a coordinated failover, with placeholder arguments. */
 const COORDINATION_COMMANDS = [["FAILOVER"], ["CLIENT", "PAUSE", "1"], ["CLIENT", "UNPAUSE"]];
 
+/** The leader aborts if less than a second of `failover-timeout` remains (`sentinelFailoverSendFailover`). */
+const MIN_FAILOVER_TIMEOUT_MS = 2_000;
+
 /** The nodes that take part in a switchover, and the Sentinel that will lead it. */
 export interface SwitchoverParticipants {
   from: string;
@@ -25,7 +28,9 @@ export interface SwitchoverParticipants {
 
 /** The master's replies that show whether it can hand over its role on the leader's command. */
 export interface MasterCoordinationFacts {
-  /** False if the leader has no command connection, or the master cannot filter its clients by name. */
+  /** False before Valkey 9. The other fields are then empty. */
+  canFilterClients: boolean;
+  /** True if the leader has a command connection to the master. */
   isLeaderConnected: boolean;
   /** The commands in `COORDINATION_COMMANDS` that the leader's user may not run. */
   deniedCommands: string[];
@@ -34,10 +39,10 @@ export interface MasterCoordinationFacts {
 }
 
 /** The identities that a coordinated failover needs, besides those in the snapshot. */
-export interface Coordination {
+export interface CoordinationIdentities {
   /** The name of the leader's command connection on data nodes. */
   leaderClientName: string;
-  /** Another Sentinel and its ID (`SENTINEL MYID`). */
+  /** The Sentinel whose hello message tells the leader about the promotion, and its ID (`SENTINEL MYID`). */
   peer: { node: NodeId; id: string };
 }
 
@@ -49,7 +54,7 @@ export async function checkCoordination(
   ctx: Context,
   snapshot: Snapshot,
   participants: SwitchoverParticipants,
-): Promise<Coordination | null> {
+): Promise<CoordinationIdentities | null> {
   const { from, leader } = participants;
   const help = await queryNode(ctx, leader, "SENTINEL", "HELP").catch(() => null);
   const peer = snapshot.sentinels.find(({ node }) => node !== leader)?.node;
@@ -81,6 +86,8 @@ export function findClusterBlocker(
 ): string | null {
   // Without propagation, clients would find the new master a second later, at the leader's next poll.
   if (!topology.failover.propagate) return "failover.propagate is off";
+  if (topology.sentinel.failoverTimeoutMs < MIN_FAILOVER_TIMEOUT_MS)
+    return `sentinel.failoverTimeout is shorter than ${MIN_FAILOVER_TIMEOUT_MS / 1000} s`;
   if (hasProxy) return "clients of the proxy would receive READONLY errors until its next health check";
   if (findNode(topology, from) === null) return `${from} is not a node of this cluster`;
   // The leader asks for votes only once, and waits for `failover-timeout` if it gets too few.
@@ -98,9 +105,10 @@ export function findMasterBlocker(
   topology: Topology,
   { sentinels }: Snapshot,
   { from, to, leader }: SwitchoverParticipants,
-  { isLeaderConnected, deniedCommands, replicas }: MasterCoordinationFacts,
+  { canFilterClients, isLeaderConnected, deniedCommands, replicas }: MasterCoordinationFacts,
 ): string | null {
-  if (!isLeaderConnected) return `${from} is older than Valkey 9, or ${leader} is not connected to it`;
+  if (!canFilterClients) return `${from} does not run Valkey 9 or later`;
+  if (!isLeaderConnected) return `${leader} is not connected to ${from}`;
   if (deniedCommands.length > 0)
     return `the Sentinels may not run ${deniedCommands.join(", ")} on ${from}; run \`vedette up\` to update the ACL users`;
   const entry = sentinels
@@ -118,14 +126,17 @@ async function queryMaster(
 ): Promise<MasterCoordinationFacts> {
   // Valkey 9 added the NAME filter together with NOT-NAME, which the switchover needs to disconnect clients.
   const [clients] = await redis.callPipelined([["CLIENT", "LIST", "NAME", leaderClientName]]);
-  const user = clients instanceof Error ? undefined : parseClientList(clients)[0]?.user;
-  if (user === undefined) return { isLeaderConnected: false, deniedCommands: [], replicas: [] };
+  const canFilterClients = !(clients instanceof Error);
+  const user = canFilterClients ? parseClientList(clients)[0]?.user : undefined;
+  if (user === undefined)
+    return { canFilterClients, isLeaderConnected: false, deniedCommands: [], replicas: [] };
   const replies = await redis.callPipelined(
     COORDINATION_COMMANDS.map((command) => ["ACL", "DRYRUN", user, ...command] as const),
   );
   const denied = COORDINATION_COMMANDS.filter((_, i) => replies[i] !== "OK");
   const { replicas } = getReplicationInfo(await queryInfo(redis, "replication"));
   return {
+    canFilterClients,
     isLeaderConnected: true,
     deniedCommands: denied.map((command) => command.slice(0, 2).join(" ")),
     replicas: replicas.filter(({ state }) => state === "online"),

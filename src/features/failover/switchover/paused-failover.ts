@@ -4,6 +4,7 @@ import { VedetteError } from "../../../base/errors.ts";
 import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
 import { RedisError } from "../../../redis/redis-error.ts";
 import { parseInfo, getPersistenceInfo, getReplicationInfo, getServerInfo } from "../../../redis/info.ts";
+import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts";
 import type { NodeId, RedisNode } from "../../../config/topology.ts";
 import { listPromotionCandidates } from "../../history/promotion-choice.ts";
 import { withNodeConnection, type Context } from "../../../engine/context.ts";
@@ -16,8 +17,12 @@ import {
   type AcceptedFailover,
   type PromotedFailover,
 } from "../../../engine/actions/promotion/request-failover.ts";
-import { fenceBeforeWritePauseEnds, fenceOldMaster } from "./switchover-settings.ts";
-import { recordRequestedSentinel, type MasterMoveMeasurements } from "./switchover-record.ts";
+import { fenceBeforeWritePauseEnds } from "./switchover-settings.ts";
+import {
+  recordRequestedSentinel,
+  setSwitchoverSetting,
+  type MasterMoveMeasurements,
+} from "./switchover-record.ts";
 import type { StepOf } from "../../../engine/steps.ts";
 
 /**
@@ -255,6 +260,17 @@ async function demoteOldMaster(
     const newConnection = await connectToMaster();
     return demote(newConnection, newMaster).finally(() => newConnection.close());
   }
+}
+
+/**
+ * Fences the old master with the same `min-replicas-to-write` value as a safe start, so that the supervisor
+ * lifts the fence if this process exits.
+ */
+async function fenceOldMaster(ctx: Context, from: string): Promise<void> {
+  await setSwitchoverSetting(ctx, from, "min-replicas-to-write", String(START_FENCE_MIN_REPLICAS));
+  ctx.report(
+    `the promotion is delayed; ${from} is fenced and does not accept writes until the Sentinels decide on a master`,
+  );
 }
 
 interface WritePosition {

@@ -116,14 +116,15 @@ export function resolveSwitchoverServerAddress(topology: Topology, name: string)
 /**
  * Changes a setting on a node for the duration of a switchover, after recording its original value on disk.
  * If it is changed repeatedly, the first recorded value is restored.
+ * @returns the value before this call
  */
 export async function setSwitchoverSetting(
   ctx: Context,
   id: string,
   name: string,
   value: string,
-): Promise<void> {
-  await withNodeConnection(ctx, resolveSwitchoverServerAddress(ctx.topology, id), async (redis) => {
+): Promise<string> {
+  return withNodeConnection(ctx, resolveSwitchoverServerAddress(ctx.topology, id), async (redis) => {
     const reply = await redis.call("CONFIG", "GET", name);
     const previous = Array.isArray(reply) ? String(reply[1]) : "";
     const record = await requireRunningSwitchover(ctx);
@@ -134,5 +135,6 @@ export async function setSwitchoverSetting(
       });
     }
     await redis.call("CONFIG", "SET", name, value);
+    return previous;
   });
 }

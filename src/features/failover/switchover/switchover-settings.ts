@@ -1,6 +1,5 @@
 import { pollLastValue, type Clock } from "../../../base/clock.ts";
 import { VedetteError } from "../../../base/errors.ts";
-import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts";
 import type { NodeId } from "../../../config/topology.ts";
 import type { Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
@@ -67,17 +66,6 @@ export async function fenceOnReplicaDisconnect(
   const { replicas } = getReplicationInfo(parseInfo(String(replication)));
   const good = replicas.filter(({ state, lagSeconds }) => state === "online" && (lagSeconds ?? 0) <= maxLag);
   await setSwitchoverSetting(ctx, from, "min-replicas-to-write", String(Math.max(1, good.length)));
-}
-
-/**
- * Fences the old master with the same `min-replicas-to-write` value as a safe start, so that the supervisor
- * lifts the fence if this process exits.
- */
-export async function fenceOldMaster(ctx: Context, from: string): Promise<void> {
-  await setSwitchoverSetting(ctx, from, "min-replicas-to-write", String(START_FENCE_MIN_REPLICAS));
-  ctx.report(
-    `the promotion is delayed; ${from} is fenced and does not accept writes until the Sentinels decide on a master`,
-  );
 }
 
 /**
