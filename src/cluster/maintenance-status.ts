@@ -30,8 +30,9 @@ export interface SwitchoverSchedule {
   /** Distinguishes this schedule from a later one. */
   id: string;
   at: ZonedTime;
-  /** The master and the config epoch when the switchover was scheduled. */
+  /** The master when the switchover was scheduled. */
   from: string;
+  /** The config epoch when the switchover was scheduled or, once it is dropped, when that happened. */
   epoch: number | null;
   /** The node to promote, or null for the replica that is best at the scheduled time. */
   to: NodeId | null;

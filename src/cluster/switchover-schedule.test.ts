@@ -37,14 +37,20 @@ function findScheduleFinding(state: SwitchoverSchedule["state"], overrides: Part
 it("warns about a dropped or failed schedule, but not about an active one", () => {
   expect([findScheduleFinding("pending"), findScheduleFinding("running")]).toEqual([undefined, undefined]);
   expect([findScheduleFinding("dropped"), findScheduleFinding("failed")]).toMatchObject([
-    { severity: "warning", message: `the ${NAME} was dropped: no quorum` },
-    { severity: "warning", message: `the ${NAME} failed: no quorum` },
+    { severity: "warning", message: `the ${NAME} was dropped: no quorum; redis-master is the master` },
+    { severity: "warning", message: `the ${NAME} failed: no quorum; redis-master is the master` },
   ]);
 });
 
 it("lowers the warning to info once the master has changed, but not while the master is unknown", () => {
   expect(findScheduleFinding("dropped", { epoch: 99 })?.severity).toBe("info");
   expect(findScheduleFinding("dropped", { master: null, epoch: null })?.severity).toBe("warning");
+});
+
+it("says that the old master is the master only if it has that role now", () => {
+  const master = { node: "redis-slave-1", host: "h", port: 1 };
+  expect(findScheduleFinding("dropped", { epoch: 2 })?.message).toContain("redis-master is the master");
+  expect(findScheduleFinding("dropped", { epoch: 1, master })?.message).toMatch(/no quorum$/);
 });
 
 it("outputs the documented fields, with the time in UTC", () => {

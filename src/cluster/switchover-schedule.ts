@@ -79,14 +79,14 @@ export function findScheduleDropReason(schedule: SwitchoverSchedule, snapshot: S
 
 /**
  * Describes how the master has changed since the switchover was scheduled. Returns null if it has not, or if it is
- * unknown. The config epoch reveals a master role that has moved away and back.
+ * unknown. The config epoch reveals a restore, or a master role that has moved away and back.
  */
 function describeMasterChange({ from, epoch }: SwitchoverSchedule, snapshot: Snapshot): string | null {
   const master = getReportedMasterIdOrAddress(snapshot);
   if (master === null) return null;
   if (master !== from) return `the master changed from ${from} to ${master} after it was scheduled`;
   if (snapshot.epoch === epoch) return null;
-  return `the master changed after it was scheduled (config epoch ${epoch ?? "-"}, now ${snapshot.epoch ?? "-"})`;
+  return `a failover, switchover or restore took place after it was scheduled (config epoch ${epoch ?? "-"}, now ${snapshot.epoch ?? "-"})`;
 }
 
 /**
@@ -97,8 +97,9 @@ export function checkSwitchoverSchedule({ snapshot }: SnapshotWithTopology): Fin
   const { switchoverSchedule: schedule } = snapshot;
   if (!schedule || isScheduleActive(schedule)) return null;
   const hasMoved = describeMasterChange(schedule, snapshot) !== null;
+  const isSameMaster = getReportedMasterIdOrAddress(snapshot) === schedule.from;
   return createFinding("SCHEDULED_SWITCHOVER_FAILED", hasMoved ? "info" : "warning", null, {
-    message: describeScheduleFailure(schedule),
+    message: describeScheduleFailure(schedule) + (isSameMaster ? `; ${schedule.from} is the master` : ""),
     action: hasMoved
       ? "check the current master, then run vedette switchover --cancel to clear this finding"
       : "fix the cause and run vedette switchover, now or with --at; or run vedette switchover --cancel to clear this finding",

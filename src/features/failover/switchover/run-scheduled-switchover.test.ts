@@ -4,6 +4,7 @@ import { createFakeLease } from "../../../../test/support/fake-lease.ts";
 import { createFakeRuntime } from "../../../../test/support/fake-runtime.ts";
 import { createMemoryStore } from "../../../../test/support/memory-store.ts";
 import { createScheduleFixture, SCHEDULED_TIME } from "../../../../test/support/switchover-schedule.ts";
+import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { SWITCHOVER_GRACE_MS } from "../../../cluster/switchover-schedule.ts";
@@ -116,6 +117,14 @@ describe("the supervisor", () => {
     await supervise(lateMs, observed);
     expect(commands).toEqual([]);
     expect(await read()).toMatchObject({ state: "dropped", error: expect.stringContaining(reason) });
+  });
+
+  it("drops the schedule with a warning if a restore raises the config epoch and keeps the master", async () => {
+    const { supervise, read } = setUp();
+    await supervise(-60_000, { epoch: 99 });
+    expect(
+      evaluateFindings(topology, { ...healthy, epoch: 99, switchoverSchedule: await read() }),
+    ).toContainEqual(expect.objectContaining({ code: "SCHEDULED_SWITCHOVER_FAILED", severity: "warning" }));
   });
 
   it("neither starts nor drops the switchover while the master is unknown", async () => {

@@ -38,7 +38,9 @@ export class ScheduledSwitchoverLauncher implements SupervisorTask {
     if (schedule?.state === "running") return failInterruptedSchedule(ctx);
     if (schedule?.state !== "pending") return;
     const dropReason = findScheduleDropReason(schedule, snapshot);
-    if (dropReason !== null) return abandonSchedule(ctx, schedule, dropReason);
+    // A restore raises the config epoch without moving the master. Keep the finding a warning in that case.
+    if (dropReason !== null)
+      return abandonSchedule(ctx, { ...schedule, epoch: snapshot.epoch ?? schedule.epoch }, dropReason);
     if (!isDue(schedule, snapshot.observedAt) || ctx.clock.monotonic() < this.nextAttemptAt) return;
     const error = await this.attempt(schedule, snapshot);
     this.nextAttemptAt = ctx.clock.monotonic() + RETRY_INTERVAL_MS;
