@@ -193,7 +193,7 @@ export const STATUS_FINDINGS = {
   ARCHIVE_BEHIND: { group: "backups", risk: "point-in-time recovery cannot restore the most recent writes" },
   DRILL_FAILED: { group: "backups", risk: "a restore may fail when it is needed" },
   SCHEDULED_SWITCHOVER_FAILED: {
-    group: "failover",
+    group: "cluster",
     risk: "planned maintenance may stop a node that is still the master",
   },
   PAUSED: { group: "failover", risk: "if the master fails, no replica is promoted until the pause is over" },

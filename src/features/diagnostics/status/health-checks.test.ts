@@ -6,6 +6,7 @@ import {
   createUnreachableStatus,
   buildDefaultCluster,
 } from "../../../../test/support/cluster-builder.ts";
+import { createScheduleFixture } from "../../../../test/support/switchover-schedule.ts";
 import { STATUS_FINDINGS, isHealthy, type Finding } from "../../../cluster/finding.ts";
 import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
 import { buildHealthChecks } from "./health-checks.ts";
@@ -32,6 +33,13 @@ describe("health checks", () => {
       );
     });
     expect(unreported).toEqual([]);
+  });
+
+  it("fails only the cluster check if a scheduled switchover was dropped", () => {
+    const { topology, snapshot: healthy, availability } = buildDefaultCluster();
+    const snapshot = { ...healthy, switchoverSchedule: createScheduleFixture({ state: "dropped" }) };
+    const checks = buildHealthChecks(topology, snapshot, evaluateFindings(topology, snapshot), availability);
+    expect(checks.filter(({ ok }) => !ok).map(({ check }) => check)).toEqual(["cluster"]);
   });
 
   it("passes one check per component on a healthy cluster", () => {
