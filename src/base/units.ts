@@ -1,6 +1,6 @@
 import prettyBytes from "pretty-bytes";
 
-/** Parsing and formatting of human-readable durations and sizes. */
+/** Parsing and formatting of human-readable durations, times and sizes. */
 
 export const HOUR_MS = 3_600_000;
 export const DAY_MS = 24 * HOUR_MS;
@@ -86,4 +86,19 @@ export const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} 
 /** Formats a count with a noun that has a regular plural: `1 backup`, `3 backups`. */
 export function pluralize(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/** A point in time, and the UTC offset in which the user specified it. */
+export interface ZonedTime {
+  /** Unix time in ms. */
+  time: number;
+  /** Positive east of UTC. */
+  utcOffsetMinutes: number;
+}
+
+/** Formats a time to the second with its UTC offset, such as `2027-01-31T02:00:00+01:00`. */
+export function formatZonedTime({ time, utcOffsetMinutes }: ZonedTime): string {
+  const wallTime = new Date(time + utcOffsetMinutes * 60_000).toISOString().slice(0, 19);
+  const offset = new Date(Math.abs(utcOffsetMinutes) * 60_000).toISOString().slice(11, 16);
+  return `${wallTime}${utcOffsetMinutes < 0 ? "-" : "+"}${offset}`;
 }

@@ -1,3 +1,4 @@
+import type { ZonedTime } from "../base/units.ts";
 import type { AclUser } from "../config/acl-users.ts";
 import type { NodeId } from "../config/topology.ts";
 import type { TlsSettings } from "../config/settings/security-settings.ts";
@@ -15,14 +16,6 @@ export interface ScheduledTaskStatus {
   attempts: number;
   /** The error of the last run, or null if it did not fail. */
   error: string | null;
-}
-
-/** A point in time, and the UTC offset in which the user specified it. */
-export interface ZonedTime {
-  /** Unix time in ms. */
-  time: number;
-  /** Positive east of UTC. */
-  utcOffsetMinutes: number;
 }
 
 /** A switchover that was scheduled with `vedette switchover --at`. It is deleted when it succeeds. */

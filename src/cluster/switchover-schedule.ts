@@ -1,8 +1,8 @@
-import { formatDuration } from "../base/units.ts";
+import { formatDuration, formatZonedTime } from "../base/units.ts";
 import type { NodeId } from "../config/topology.ts";
 import { getReportedMasterIdOrAddress, type SnapshotWithTopology } from "./cluster-view.ts";
 import { createFinding, type Finding } from "./finding.ts";
-import type { SwitchoverSchedule, ZonedTime } from "./maintenance-status.ts";
+import type { SwitchoverSchedule } from "./maintenance-status.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 /**
@@ -26,13 +26,6 @@ export interface SwitchoverScheduleJson {
 export function toSwitchoverScheduleJson(schedule: SwitchoverSchedule): SwitchoverScheduleJson {
   const { at, from, to, reason, by, state, error } = schedule;
   return { at: new Date(at.time).toISOString(), from, to, reason, by, state, error };
-}
-
-/** Formats a time to the second with its UTC offset, such as `2027-01-31T02:00:00+01:00`. */
-export function formatZonedTime({ time, utcOffsetMinutes }: ZonedTime): string {
-  const wallTime = new Date(time + utcOffsetMinutes * 60_000).toISOString().slice(0, 19);
-  const offset = new Date(Math.abs(utcOffsetMinutes) * 60_000).toISOString().slice(11, 16);
-  return `${wallTime}${utcOffsetMinutes < 0 ? "-" : "+"}${offset}`;
 }
 
 /** Names a schedule in a message: `switchover from A to B at TIME`. */

@@ -1,10 +1,10 @@
 import { randomUUID } from "node:crypto";
 import { createRefusalError } from "../../../base/errors.ts";
+import { formatZonedTime } from "../../../base/units.ts";
 import { getNodeSupervisor } from "../../../cluster/host-status.ts";
 import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
 import {
   formatSwitchoverSchedule,
-  formatZonedTime,
   isScheduleActive,
   toSwitchoverScheduleJson,
 } from "../../../cluster/switchover-schedule.ts";

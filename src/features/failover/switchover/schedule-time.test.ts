@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { UsageError } from "../../../base/errors.ts";
-import { formatZonedTime } from "../../../cluster/switchover-schedule.ts";
+import { formatZonedTime } from "../../../base/units.ts";
 import { parseScheduleTime, pinScheduleTime } from "./schedule-time.ts";
 
 const NOW = Date.parse("2027-01-10T12:00:00.400Z");

@@ -1,7 +1,11 @@
 import { UsageError } from "../../../base/errors.ts";
-import { DAY_MS, formatDuration, parseDuration } from "../../../base/units.ts";
-import type { ZonedTime } from "../../../cluster/maintenance-status.ts";
-import { formatZonedTime } from "../../../cluster/switchover-schedule.ts";
+import {
+  DAY_MS,
+  formatDuration,
+  formatZonedTime,
+  parseDuration,
+  type ZonedTime,
+} from "../../../base/units.ts";
 
 /** A later time is probably a mistyped year. */
 const MAX_DELAY_MS = 365 * DAY_MS;

@@ -1,11 +1,7 @@
 import { UsageError } from "../../../base/errors.ts";
-import { formatDuration } from "../../../base/units.ts";
+import { formatDuration, formatZonedTime } from "../../../base/units.ts";
 import type { SwitchoverSchedule } from "../../../cluster/maintenance-status.ts";
-import {
-  formatSwitchoverSchedule,
-  formatZonedTime,
-  SWITCHOVER_GRACE_MS,
-} from "../../../cluster/switchover-schedule.ts";
+import { formatSwitchoverSchedule, SWITCHOVER_GRACE_MS } from "../../../cluster/switchover-schedule.ts";
 import type { Colors } from "../../../terminal/colors.ts";
 import type { Invocation } from "../../../terminal/command.ts";
 import { getCurrentUser } from "../../../terminal/current-user.ts";
