@@ -1,6 +1,6 @@
 import { UsageError } from "../../base/errors.ts";
-import { parseDuration } from "../../base/units.ts";
 import type { CliOptions } from "../../terminal/options.ts";
+import { parseTimeArgument } from "../../terminal/time-options.ts";
 
 /** The part of the history or event log that `--lines` and `--since` select. */
 export interface HistoryRange {
@@ -41,16 +41,4 @@ function parseLineCount(text: string | undefined): number | null {
 
 function parseSince(text: string | undefined, now: number): number | null {
   return text === undefined ? -Infinity : parseTimeArgument(text, now);
-}
-
-/**
- * Parses a timestamp, or a duration before `now`, into ms since the Unix epoch. Returns null for invalid
- * input. A timestamp without a zone is local time, as in the logs, and a date alone means midnight.
- */
-export function parseTimeArgument(text: string, now: number): number | null {
-  const duration = parseDuration(text);
-  if (duration !== null) return now - duration;
-  if (!/^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d|$)/.test(text)) return null;
-  const time = Date.parse(/^\d{4}-\d\d-\d\d$/.test(text) ? `${text}T00:00` : text);
-  return Number.isNaN(time) ? null : time;
 }

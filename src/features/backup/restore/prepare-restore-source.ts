@@ -8,6 +8,7 @@ import { runBinary } from "../../../engine/run-binary.ts";
 import { queryInfo } from "../../../redis/connection.ts";
 import { getMemoryInfo } from "../../../redis/info.ts";
 import { encodeRespCommand } from "../../../redis/replication-stream.ts";
+import { parseTimestamp } from "../../../terminal/time-options.ts";
 import {
   findAofChainsCoveringTime,
   listAofChainFiles,
@@ -80,7 +81,7 @@ export function isRestorePath(source: string): boolean {
  * null for any other text.
  */
 function parseRestoreTime(source: string): number | null {
-  return /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/.test(source) ? Date.parse(source) : null;
+  return /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/.test(source) ? (parseTimestamp(source)?.time ?? null) : null;
 }
 
 /**

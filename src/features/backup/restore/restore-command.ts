@@ -13,7 +13,7 @@ import { ProgressBar } from "../../../terminal/progress-bar.ts";
 import { runRedisCli } from "../../../terminal/redis-cli.ts";
 import { renderPlanSteps } from "../../../terminal/render-steps.ts";
 import { runOperationInCli } from "../../../terminal/run-operation.ts";
-import { parseTimeArgument } from "../../history/history-range.ts";
+import { parseTimeArgument } from "../../../terminal/time-options.ts";
 import { formatArchiveTime } from "../archive/archive-chain.ts";
 import { sumKeyCounts, formatTotalKeys } from "../backup-manifest.ts";
 import { includeHiddenBackup, type BackupRepository } from "../catalog/backup-catalog.ts";

@@ -1,0 +1,30 @@
+import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { parseTimeArgument } from "./time-options.ts";
+
+const NOW = Date.parse("2027-01-10T12:00:00Z");
+
+beforeEach(() => void vi.stubEnv("TZ", "Europe/Berlin"));
+afterEach(() => void vi.unstubAllEnvs());
+
+describe("parsing a time in Berlin", () => {
+  it.each([
+    ["2026-07-01", "2026-06-30T22:00:00.000Z"],
+    ["2026-01-31 12:00:03.25", "2026-01-31T11:00:03.250Z"],
+    ["2026-01-31T12:00:03.123456Z", "2026-01-31T12:00:03.123Z"],
+    ["2026-01-31 12:00:03 UTC", "2026-01-31T12:00:03.000Z"],
+    ["2026-01-31 12:00:03 -0330", "2026-01-31T15:30:03.000Z"],
+    ["2024-02-29T12:00Z", "2024-02-29T12:00:00.000Z"],
+    ["10m", "2027-01-10T11:50:00.000Z"],
+    ["104000000d", "1970-01-01T00:00:00.000Z"],
+  ])("reads %s as %s", (text, expected) => expect(parseTimeArgument(text, NOW)).toBe(Date.parse(expected)));
+
+  it.each(["2026-02-30", "2026-02-29T12:00Z", "2026-04-31 12:00", "2026-01-31 12:00 CST"])(
+    "rejects %s",
+    (text) => expect(parseTimeArgument(text, NOW)).toBeNull(),
+  );
+
+  it.each([
+    ["2026-03-29T02:30", "does not exist"],
+    ["2026-10-25T02:30", "occurs twice"],
+  ])("refuses %s, which %s", (text, problem) => expect(() => parseTimeArgument(text, NOW)).toThrow(problem));
+});
