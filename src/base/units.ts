@@ -99,6 +99,10 @@ export interface ZonedTime {
 /** Formats a time to the second with its UTC offset, such as `2027-01-31T02:00:00+01:00`. */
 export function formatZonedTime({ time, utcOffsetMinutes }: ZonedTime): string {
   const wallTime = new Date(time + utcOffsetMinutes * 60_000).toISOString().slice(0, 19);
-  const offset = new Date(Math.abs(utcOffsetMinutes) * 60_000).toISOString().slice(11, 16);
-  return `${wallTime}${utcOffsetMinutes < 0 ? "-" : "+"}${offset}`;
+  return wallTime + formatUtcOffset(utcOffsetMinutes);
+}
+
+/** Formats a UTC offset in minutes: -210 → `-03:30`. */
+export function formatUtcOffset(minutes: number): string {
+  return (minutes < 0 ? "-" : "+") + new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16);
 }

@@ -83,21 +83,30 @@ async function runLocallyOrRemotely(
     return await run(invocation);
   } catch (error) {
     if (!(error instanceof RemoteExecutionRequired)) throw error;
-    const remoteArgv = await toRemoteArguments(argv, invocation.options);
-    if (error.topology.hosts.length > 0) {
-      const { runHostsCommand } = await import("../features/hosts/remote-command.ts");
-      return runHostsCommand({ ...invocation, topology: error.topology }, remoteArgv);
-    }
-    const { runKubernetesCommand } = await import("../features/kubernetes/remote-command.ts");
-    return runKubernetesCommand({ ...invocation, topology: error.topology }, remoteArgv);
+    return runRemotely({ ...invocation, topology: error.topology }, argv);
   }
 }
 
-/** Resolves `--at` in the user's time zone, which the pod or host that runs the command does not know. */
-async function toRemoteArguments(argv: readonly string[], { at }: CliOptions): Promise<readonly string[]> {
-  if (at === undefined) return argv;
-  const { pinScheduleTime } = await import("../features/failover/switchover/schedule-time.ts");
-  return pinScheduleTime(argv, at, Date.now());
+/** Runs a command for a cluster on Kubernetes or on hosts, from a workstation. */
+async function runRemotely(
+  invocation: Invocation & Pick<RemoteExecutionRequired, "topology">,
+  localArgv: readonly string[],
+): Promise<number> {
+  const { addUtcOffsets } = await import("../terminal/time-options.ts");
+  const { argv, changed } = addUtcOffsets(localArgv, invocation.options);
+  // The user may have copied the time from the output of a command that ran in another time zone.
+  if (changed.toTime !== undefined)
+    invocation.io.log(
+      `note: --to-time is in your time zone (${changed.toTime}), but \`history\`, \`logs\` and \`lost-writes\` print times in the time zone of the pod or host`,
+    );
+  // A read-only user's request is built from the options, not from the command line.
+  const remote = { ...invocation, options: { ...invocation.options, ...changed } };
+  if (remote.topology.hosts.length > 0) {
+    const { runHostsCommand } = await import("../features/hosts/remote-command.ts");
+    return runHostsCommand(remote, argv);
+  }
+  const { runKubernetesCommand } = await import("../features/kubernetes/remote-command.ts");
+  return runKubernetesCommand(remote, argv);
 }
 
 /**

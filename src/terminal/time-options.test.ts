@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { parseTimeArgument } from "./time-options.ts";
+import { addUtcOffsets, parseTimeArgument } from "./time-options.ts";
 
 const NOW = Date.parse("2027-01-10T12:00:00Z");
 
@@ -27,4 +27,30 @@ describe("parsing a time in Berlin", () => {
     ["2026-03-29T02:30", "does not exist"],
     ["2026-10-25T02:30", "occurs twice"],
   ])("refuses %s, which %s", (text, problem) => expect(() => parseTimeArgument(text, NOW)).toThrow(problem));
+});
+
+describe("forwarding a command from Berlin", () => {
+  it.each([
+    ["2026-01-31T12:00", "2026-01-31T12:00+01:00"],
+    ["2026-07-31 12:00:03.250", "2026-07-31 12:00:03.250+02:00"],
+    ["2026-07-31", "2026-07-31T00:00+02:00"],
+  ])("sends %s as %s, which is the same time in Tokyo", (since, expected) => {
+    const time = parseTimeArgument(since, NOW);
+    expect(addUtcOffsets(["history"], { since })).toEqual({
+      argv: ["history", "--since", expected],
+      changed: { since: expected },
+    });
+    vi.stubEnv("TZ", "Asia/Tokyo");
+    expect(parseTimeArgument(expected, NOW)).toBe(time);
+  });
+
+  it.each(["10m", "2026-01-31T12:00Z", "2026-01-31T12:00-05:00", "2026-02-30", "yesterday"])(
+    "leaves %s unchanged",
+    (since) => expect(addUtcOffsets(["history"], { since })).toEqual({ argv: ["history"], changed: {} }),
+  );
+
+  it("adds the option before the arguments for redis-cli", () => {
+    const { argv } = addUtcOffsets(["restore", "--inspect", "--", "DBSIZE"], { toTime: "2026-01-31T12:00" });
+    expect(argv).toEqual(["restore", "--inspect", "--to-time", "2026-01-31T12:00+01:00", "--", "DBSIZE"]);
+  });
 });

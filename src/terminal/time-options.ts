@@ -1,11 +1,20 @@
 import { UsageError } from "../base/errors.ts";
-import { DAY_MS, formatZonedTime, parseDuration, type ZonedTime } from "../base/units.ts";
+import { DAY_MS, formatUtcOffset, formatZonedTime, parseDuration, type ZonedTime } from "../base/units.ts";
+import type { CliOptions } from "./options.ts";
 
-/** Parses the options that take a time: `--at`, `--since` and `--to-time`. */
+/** The options that take a time, and their flags. */
+const TIME_OPTIONS = [
+  ["at", "--at"],
+  ["since", "--since"],
+  ["toTime", "--to-time"],
+] as const;
 
 /** Stricter than `Date.parse`, which guesses what zone abbreviations mean. */
 const TIMESTAMP_PATTERN =
   /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(?::(\d\d)(?:\.(\d+))?)?(?: ?(?:(Z|UTC)|([+-])([01]\d):?([0-5]\d)))?$/i;
+
+/** Matches a timestamp that has no zone. */
+const LOCAL_TIMESTAMP_PATTERN = /^[\d-]{10}[T ][\d:.]+$/i;
 
 /**
  * Parses a timestamp, or a duration before `now`, into Unix ms. A date alone means midnight.
@@ -49,6 +58,29 @@ export function parseTimestamp(text: string): ZonedTime | null {
     `reading ${text}: this time ${match === undefined ? "does not exist" : "occurs twice"} in your time zone, because the clocks change on that day`,
     { next: `add the UTC offset: ${candidates.map(formatZonedTime).join(" or ")}` },
   );
+}
+
+/**
+ * Adds the user's UTC offset to each time option that has none, so that it means the same on a pod or host in another
+ * time zone. Durations and invalid values are left to the command that runs there.
+ *
+ * @returns the changed options, and the command line with them appended; the last occurrence takes precedence
+ * @throws {UsageError} see `parseTimestamp`
+ */
+export function addUtcOffsets(
+  argv: readonly string[],
+  options: CliOptions,
+): { argv: string[]; changed: Pick<CliOptions, (typeof TIME_OPTIONS)[number][0]> } {
+  const changes = TIME_OPTIONS.flatMap(([name, flag]) => {
+    const text = addMidnightToDate(options[name] ?? "");
+    const local = LOCAL_TIMESTAMP_PATTERN.test(text) ? parseTimestamp(text) : null;
+    return local === null ? [] : [{ name, flag, value: text + formatUtcOffset(local.utcOffsetMinutes) }];
+  });
+  const end = argv.includes("--") ? argv.indexOf("--") : argv.length;
+  return {
+    argv: argv.toSpliced(end, 0, ...changes.flatMap(({ flag, value }) => [flag, value])),
+    changed: Object.fromEntries(changes.map(({ name, value }) => [name, value])),
+  };
 }
 
 /** Returns the UTC offset of this process's time zone at a Unix time in ms, in minutes east of UTC. */

@@ -2,6 +2,7 @@ import { chmodSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { expect, it } from "vitest";
+import { DAY_MS } from "../../src/base/units.ts";
 import { runVedetteWithEnv } from "../support/cli.ts";
 import { HELM_BINARY } from "../support/kubernetes-cluster.ts";
 
@@ -22,7 +23,8 @@ function runWithFakeKubectl(script: string, ...args: string[]) {
   );
   writeFileSync(join(dir, "kubectl"), `#!/bin/sh\necho "$*" >>"${dir}/calls"\n${script}\n`);
   chmodSync(join(dir, "kubectl"), 0o755);
-  const result = runVedetteWithEnv({ PATH: `${dir}${delimiter}${process.env["PATH"]}` }, dir, ...args);
+  const env = { PATH: `${dir}${delimiter}${process.env["PATH"]}`, TZ: "Asia/Kathmandu" };
+  const result = runVedetteWithEnv(env, dir, ...args);
   return { ...result, calls: () => readFileSync(join(dir, "calls"), "utf8") };
 }
 
@@ -38,9 +40,27 @@ it("runs a command in the supervisor's pod and passes through its stdout, stderr
   expect(result.calls()).toMatch(/^--namespace data exec .*cache-supervisor-0 .* status --json\n$/);
 });
 
-it("forwards `switchover --at` as an absolute time with a UTC offset", () => {
-  const result = runWithFakeKubectl("exit 0", "switchover", "--at", "90m");
-  expect(result.calls()).toMatch(/ switchover --at 90m --at [\d-]{10}T[\d:]{8}[+-]\d\d:\d\d\n$/);
+it.each([
+  ["switchover", "--at", `${new Date(Date.now() + 2 * DAY_MS).toISOString().slice(0, 10)}T02:00`],
+  ["history", "--since", "2026-01-31T12:00"],
+  ["restore", "--to-time", "2026-01-31T12:00"],
+])("forwards `%s %s` with the user's UTC offset", (command, flag, time) => {
+  const result = runWithFakeKubectl("exit 0", command, flag, time);
+  expect(result.calls()).toContain(` ${flag} ${time}+05:45\n`);
+  expect(result.err.includes("--to-time is in your time zone")).toBe(command === "restore");
+});
+
+it("sends a read-only user's `history --since` with the user's UTC offset", () => {
+  const echoRequest = `net.createServer((socket) => socket.on("data", (line) => socket.end(JSON.stringify({ out: String(line), exit: 0 }) + os.EOL)))
+    .listen(0, "127.0.0.1", function () { console.log("Forwarding from 127.0.0.1:" + this.address().port) })`;
+  const forbidden = `Error from server (Forbidden): pods "cache-supervisor-0" is forbidden: User "ann" cannot create resource "pods/exec"`;
+  const result = runWithFakeKubectl(
+    `case "$*" in *port-forward*) exec node -e '${echoRequest}' ;; esac; echo '${forbidden}' >&2; exit 1`,
+    "history",
+    "--since",
+    "2026-01-31T12:00",
+  );
+  expect(result).toMatchObject({ code: 0, out: expect.stringContaining('"since":"2026-01-31T12:00+05:45"') });
 });
 
 it.each([

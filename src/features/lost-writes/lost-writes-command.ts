@@ -338,8 +338,7 @@ function formatKeyList(keys: readonly string[]): string {
 }
 
 /**
- * Formats a time in the local zone, as `history` prints it and `restore --to-time` parses it. The Swedish
- * locale produces an ISO-style date.
+ * Formats a time in the local zone, as `history` prints it. The Swedish locale produces an ISO-style date.
  */
 function formatLocalTime(time: number | null): string {
   return time === null ? "-" : new Date(time).toLocaleString("sv-SE");

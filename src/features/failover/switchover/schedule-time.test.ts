@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { UsageError } from "../../../base/errors.ts";
 import { formatZonedTime } from "../../../base/units.ts";
-import { parseScheduleTime, pinScheduleTime } from "./schedule-time.ts";
+import { parseScheduleTime } from "./schedule-time.ts";
 
 const NOW = Date.parse("2027-01-10T12:00:00.400Z");
 
@@ -37,11 +37,4 @@ it.each([
 ])("refuses --at %j: %s", (text, message) => {
   expect(() => parseScheduleTime(text, NOW)).toThrow(UsageError);
   expect(() => parseScheduleTime(text, NOW)).toThrow(message);
-});
-
-it("appends the time with the user's UTC offset to a forwarded command, before any `--`", () => {
-  const argv = ["switchover", "--at=2027-01-31T02:00"];
-  const pinned = [...argv, "--at", "2027-01-31T02:00:00+01:00"];
-  expect(pinScheduleTime(argv, "2027-01-31T02:00", NOW)).toEqual(pinned);
-  expect(pinScheduleTime([...argv, "--"], "2027-01-31T02:00", NOW)).toEqual([...pinned, "--"]);
 });

@@ -38,15 +38,6 @@ export function parseScheduleTime(text: string, now: number): ZonedTime {
   return at;
 }
 
-/**
- * Rewrites a command line so that `--at` means the same on a pod or host in another time zone. The option is
- * appended, because its last occurrence takes precedence.
- */
-export function pinScheduleTime(argv: readonly string[], text: string, now: number): string[] {
-  const end = argv.includes("--") ? argv.indexOf("--") : argv.length;
-  return argv.toSpliced(end, 0, "--at", formatZonedTime(parseScheduleTime(text, now)));
-}
-
 function addDelay(now: number, delayMs: number): ZonedTime {
   const time = Math.ceil((now + delayMs) / 1000) * 1000;
   return { time, utcOffsetMinutes: getLocalUtcOffset(time) };
