@@ -195,6 +195,14 @@ export function getPersistenceInfo(info: ParsedInfo) {
   };
 }
 
+/**
+ * Returns true while a server that started without its AOF has yet to finish the first rewrite. Until then, the
+ * files on disk lack every write since that start. Only loading or rewriting an AOF sets `aof_base_size`.
+ */
+export function isFirstAofPending(info: PersistenceInfo): boolean {
+  return info.aofBaseBytes === 0 && (info.aofRewriteInProgress === true || info.aofRewriteScheduled === true);
+}
+
 function addOrNull(one: number | null, other: number | null): number | null {
   return one === null || other === null ? null : one + other;
 }

@@ -45,11 +45,7 @@ for (const server of SERVERS)
     it("loads the AOF after a kill before the sync, although CONFIG REWRITE has disabled it", async () => {
       const cluster = getCluster();
       const { master, replica } = await stopReplica(cluster);
-      const user = cluster.topology.security.auth === "acl" ? "replication" : "default";
-      await cluster.call(master, "ACL", "SETUSER", user, "-psync", "-sync");
-      onTestFinished(
-        async () => void (await cluster.call(master, "ACL", "SETUSER", user, "+psync", "+sync")),
-      );
+      await blockSync(cluster, master);
       await startAndLoad(cluster, replica);
       expect(await cluster.call(replica, "CONFIG", "GET", "appendonly")).toEqual(["appendonly", "no"]);
       const keyCount = await cluster.call(master, "DBSIZE");
@@ -81,6 +77,33 @@ for (const server of SERVERS)
       expect(await cluster.getMaster()).not.toBe(replica);
       for (const id of cluster.listDataNodeIds())
         expect(await cluster.call(id, "GET", "in-window")).toBe("1");
+    });
+
+    it("completes an AOF rewrite that waits behind a save before it stops the node", async () => {
+      const cluster = getCluster();
+      const { master, replica } = await stopReplica(cluster);
+      const allowSync = await blockSync(cluster, master);
+      await startAndLoad(cluster, replica);
+      await cluster.call(master, "SET", "after-restart", "1");
+      const keyCount = Number(await cluster.call(master, "DBSIZE"));
+      await cluster.call(
+        replica,
+        "CONFIG",
+        "SET",
+        "rdb-key-save-delay",
+        String(Math.round(5_000_000 / keyCount)),
+      );
+      await cluster.call(replica, "BGSAVE");
+      await cluster.call(replica, "CONFIG", "SET", "rdb-key-save-delay", "0");
+      await allowSync();
+      const readInfo = () => cluster.call(replica, "INFO", "persistence");
+      await expect.poll(readInfo, { timeout: 30_000 }).toContain("aof_enabled:1");
+      await stopNode(cluster.ctx, replica, false);
+      writeFileSync(getRdbPath(cluster, replica), ""); // only the AOF can provide the keys now
+      await blockSync(cluster, master);
+      await startAndLoad(cluster, replica);
+      await cluster.call(replica, "CONFIG", "SET", "replica-serve-stale-data", "yes");
+      expect(await cluster.call(replica, "GET", "after-restart")).toBe("1");
     });
 
     it("loads the AOF if the RDB file has another replication ID", async () => {
@@ -129,6 +152,15 @@ async function stopReplica(cluster: LiveCluster): Promise<{ master: NodeId; repl
   await cluster.writeReplicated("last", "1");
   await stopNode(cluster.ctx, replica, false);
   return { master, replica };
+}
+
+/** Keeps replicas from syncing with the master until the test ends or the returned function is called. */
+async function blockSync(cluster: LiveCluster, master: NodeId): Promise<() => Promise<void>> {
+  const user = cluster.topology.security.auth === "acl" ? "replication" : "default";
+  await cluster.call(master, "ACL", "SETUSER", user, "-psync", "-sync");
+  const allow = async () => void (await cluster.call(master, "ACL", "SETUSER", user, "+psync", "+sync"));
+  onTestFinished(allow);
+  return allow;
 }
 
 async function startAndLoad(cluster: LiveCluster, id: NodeId): Promise<void> {

@@ -20,6 +20,8 @@ interface FakeNodeOptions {
   state?: NodeProcess["state"];
   /** The `INFO persistence` fields after `CONFIG SET appendonly yes`. */
   after?: object;
+  /** The `INFO persistence` fields after the first query. */
+  later?: object;
   /** The kind of file that the node's next start loads. */
   loads?: "appendonly" | "rdb";
   save?: string;
@@ -36,6 +38,7 @@ async function getSentCommands(
   {
     state = "running",
     after = COMPLETE_AOF,
+    later,
     loads = "appendonly",
     save = "60 1",
     link = "down",
@@ -49,6 +52,7 @@ async function getSentCommands(
     if (args.join(" ") === "SET appendonly yes") infoFields = after;
     if (args.join(" ") === "GET save") return ["save", save];
     const lines = Object.entries(infoFields).map(([name, value]) => `${name}:${value}\r\n`);
+    if (command === "INFO" && later !== undefined) infoFields = later;
     const otherSections = `# Memory\r\nused_memory:1000\r\n# Replication\r\nmaster_link_status:${link}\r\n`;
     return command === "INFO" ? `# Persistence\r\n${lines.join("")}${otherSections}` : "OK";
   });
@@ -103,6 +107,14 @@ it("re-enables a disabled AOF before the stop, and throws if the rewrite fails",
   await expect(getSentCommands(off, { after: rewriteFailed })).rejects.toThrow(
     /redis-master so that it does not restart with stale data/,
   );
+});
+
+it("waits for the first AOF rewrite after a start from the RDB, unless it has failed", async () => {
+  const pending = { ...COMPLETE_AOF, aof_base_size: 0, aof_rewrite_scheduled: 1 };
+  const failed = { ...COMPLETE_AOF, aof_last_bgrewrite_status: "err" };
+  await expect(getSentCommands(pending, { later: failed })).rejects.toThrow("the AOF rewrite failed");
+  expect(await getSentCommands({ ...pending, aof_base_size: 88 }, { later: failed })).toEqual([]);
+  expect(await getSentCommands({ ...pending, aof_last_bgrewrite_status: "err" })).toEqual([]);
 });
 
 it("runs SAVE on a node that starts from its RDB, unless it has save points", async () => {

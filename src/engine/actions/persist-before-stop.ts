@@ -5,6 +5,7 @@ import {
   getMemoryInfo,
   getPersistenceInfo,
   getReplicationInfo,
+  isFirstAofPending,
   type PersistenceInfo,
 } from "../../redis/info.ts";
 import { findNode, type NodeId } from "../../config/topology.ts";
@@ -51,6 +52,12 @@ async function prepareAofForShutdown(
   info: PersistenceInfo,
 ): Promise<void> {
   if (info.aofEnabled === false) await reenableAof(ctx, redis, id);
+  // Redis would exit without a rewrite that waits behind a save, and it ignores SIGTERM during one that runs
+  // (`finishShutdown`). A rewrite that keeps failing must not prevent the stop.
+  else if (isFirstAofPending(info) && info.lastAofRewriteOk === true) {
+    ctx.report(`waiting for ${id} to finish its AOF rewrite`);
+    await waitForAofRewrite(ctx, redis, id);
+  }
   // With save points, Redis writes an RDB at shutdown (`prepareForShutdown` in server.c). That takes seconds
   // per gigabyte, so remove the save points if the next start will not load it. The change is in memory only;
   // if it is refused, the shutdown is merely slower.
@@ -78,6 +85,10 @@ async function shouldSaveForPartialResync(
 async function reenableAof(ctx: Context, redis: RedisConnection, id: NodeId): Promise<void> {
   ctx.report(`${id}: AOF was disabled at runtime; rewriting the append-only file before the node stops`);
   await redis.call("CONFIG", "SET", "appendonly", "yes");
+  await waitForAofRewrite(ctx, redis, id);
+}
+
+async function waitForAofRewrite(ctx: Context, redis: RedisConnection, id: NodeId): Promise<void> {
   // The rewrite starts immediately, or after a running save has finished (`startAppendOnly` in aof.c).
   let info = await queryPersistenceInfo(redis);
   const isRewritten = async () => {
