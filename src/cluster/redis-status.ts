@@ -4,6 +4,7 @@ import {
   getMemoryInfo,
   parseInfo,
   getPersistenceInfo,
+  isFirstAofPending,
   getReplicationInfo,
   getServerInfo,
   getStatsInfo,
@@ -219,6 +220,7 @@ function getPersistenceStatus(info: ParsedInfo): RedisStatus["persistence"] {
     lastSaveOk: persistence.lastSaveOk ?? true,
     lastAofWriteOk: persistence.lastAofWriteOk ?? true,
     lastAofRewriteOk: persistence.lastAofRewriteOk ?? true,
+    firstAofPending: isFirstAofPending(persistence),
     aofSize: bytes === null || rewritten === null ? null : { bytes, baseBytes: rewritten },
     sinceLastSave: changes === null || savedAt === null ? null : { changes, savedAt },
   };

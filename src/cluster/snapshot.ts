@@ -211,6 +211,8 @@ export interface RedisStatus extends ServerStatus {
     lastSaveOk: boolean;
     lastAofWriteOk: boolean;
     lastAofRewriteOk: boolean;
+    /** True until a node that started without its AOF has finished the first rewrite. */
+    firstAofPending?: boolean;
     /** The current size of the AOF and its size after the last rewrite, in bytes. */
     aofSize?: { bytes: number; baseBytes: number } | null;
     /** The number of changes since the last RDB save, and the time of that save in Unix seconds. */

@@ -318,7 +318,7 @@ export class Supervisor {
 
   private async recordPositions(snapshot: Snapshot): Promise<void> {
     const dataIds = (await this.ctx.runtime.nodeRecords?.readDataIds?.()) ?? {};
-    const next = updateReplicationPositions(this.positions, snapshot, dataIds);
+    const next = updateReplicationPositions(this.ctx.topology, this.positions, snapshot, dataIds);
     if (haveReplicationPositionsChanged(this.positions, next)) this.environment.writePositions(next);
     this.positions = next;
   }

@@ -30,18 +30,19 @@ const before: ReplicationPositions = {
 };
 
 describe("updateReplicationPositions", () => {
+  const { topology } = buildDefaultCluster();
+  const HEALTHY = { aofEnabled: true, lastSaveOk: true, lastAofWriteOk: true, lastAofRewriteOk: true };
+  const buildReplica = (fields: object) =>
+    createClusterBuilder()
+      .master("m")
+      .replica("redis-slave-1", { persistence: { ...HEALTHY, ...fields } });
+
   it("records the master's AOF position, so that a later supervisor can find its last writes", () => {
     const { snapshot } = buildDefaultCluster();
     const appended = { bytes: 7, baseBytes: 5 };
-    const persistence = {
-      aofEnabled: true,
-      lastSaveOk: true,
-      lastAofWriteOk: true,
-      lastAofRewriteOk: true,
-      aofSize: appended,
-    };
+    const persistence = { ...HEALTHY, aofSize: appended };
     const nodes = snapshot.nodes.map((status) => ({ ...status, persistence }));
-    const positions = updateReplicationPositions(null, { ...snapshot, nodes }, {});
+    const positions = updateReplicationPositions(topology, null, { ...snapshot, nodes }, {});
     expect(positions.nodes["redis-master"]).toMatchObject({ aofSize: appended });
     expect(positions.nodes["redis-slave-1"]).not.toHaveProperty("aofSize");
   });
@@ -51,7 +52,7 @@ describe("updateReplicationPositions", () => {
       .master("redis-master", { offset: 10, keys: { db0: 2, db5: 3 } })
       .replica("redis-slave-1", { offset: 9 })
       .sentinels(3, { epoch: 5 });
-    const positions = updateReplicationPositions(null, snapshot, createDataIds("redis-master"));
+    const positions = updateReplicationPositions(topology, null, snapshot, createDataIds("redis-master"));
     expect(positions).toMatchObject({ at: FIXTURE_NOW, epoch: 5, master: "redis-master" });
     expect(positions.nodes["redis-master"]).toEqual({
       at: FIXTURE_NOW,
@@ -70,6 +71,8 @@ describe("updateReplicationPositions", () => {
       createClusterBuilder().master("m").replica("redis-slave-1", { link: "down", offset: 1 }),
     ],
     ["is syncing", createClusterBuilder().master("m").replica("redis-slave-1", { link: "sync", offset: 1 })],
+    ["has not enabled its AOF yet", buildReplica({ aofEnabled: false })],
+    ["has not rewritten its AOF yet", buildReplica({ firstAofPending: true })],
     ["is loading", createClusterBuilder().master("m").replica("redis-slave-1", { state: "loading" })],
     ["is down", createClusterBuilder().master("m").down("redis-slave-1")],
     [
@@ -80,8 +83,16 @@ describe("updateReplicationPositions", () => {
   ])("keeps the previous position of a node that %s", (_, built) => {
     const { snapshot } = built.sentinels(3);
     expect(
-      updateReplicationPositions(before, snapshot, createDataIds("redis-slave-1")).nodes["redis-slave-1"],
+      updateReplicationPositions(topology, before, snapshot, createDataIds("redis-slave-1")).nodes[
+        "redis-slave-1"
+      ],
     ).toEqual(before.nodes["redis-slave-1"]);
+  });
+
+  it("records a replica that is configured without an AOF", () => {
+    const { topology: cache, snapshot } = buildReplica({ aofEnabled: false }).sentinels(3);
+    for (const node of cache.redis.nodes) Object.assign(node, { appendOnly: false });
+    expect(updateReplicationPositions(cache, null, snapshot, {}).nodes).toHaveProperty("redis-slave-1");
   });
 
   it("never lowers the epoch, and keeps the last master if the Sentinels report none", () => {
@@ -89,7 +100,7 @@ describe("updateReplicationPositions", () => {
       .master("redis-slave-1")
       .sentinels(1, { epoch: 2 })
       .reportedMaster(null);
-    expect(updateReplicationPositions(before, snapshot, createDataIds())).toMatchObject({
+    expect(updateReplicationPositions(topology, before, snapshot, createDataIds())).toMatchObject({
       epoch: 4,
       master: "redis-master",
     });

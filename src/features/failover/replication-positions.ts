@@ -11,15 +11,18 @@ import { getSentinelMajority, type NodeId, type Topology } from "../../config/to
  * Returns the recorded replication positions of all nodes, updated from a snapshot.
  *
  * Updates only a confirmed master and replicas whose link is up. A restarted node that has not synced reports
- * offset 1 regardless of its data, and must not overwrite its earlier position.
+ * offset 1 regardless of its data, and must not overwrite its earlier position. Neither must a replica
+ * whose AOF is outdated, because a crash would take it back to that position.
  */
 export function updateReplicationPositions(
+  topology: Topology,
   previous: ReplicationPositions | null,
   snapshot: Snapshot,
   dataIds: Readonly<Record<NodeId, string | null>>,
 ): ReplicationPositions {
   const nodes: Record<NodeId, ReplicationPosition> = { ...previous?.nodes };
   for (const status of snapshot.nodes) {
+    if (status.role === "replica" && hasOutdatedAof(topology, status)) continue;
     const position = getPosition(status, snapshot, dataIds[status.node] ?? null);
     if (position !== null) nodes[status.node] = position;
   }
@@ -36,6 +39,12 @@ export function haveReplicationPositionsChanged(
   next: ReplicationPositions,
 ): boolean {
   return previous === null || serializeWithoutTimes(previous) !== serializeWithoutTimes(next);
+}
+
+function hasOutdatedAof({ redis }: Topology, { node, persistence }: RedisStatus): boolean {
+  if (persistence === null || !redis.nodes.some(({ id, appendOnly }) => id === node && appendOnly))
+    return false;
+  return !persistence.aofEnabled || persistence.firstAofPending === true;
 }
 
 function getPosition(
