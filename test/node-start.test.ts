@@ -979,6 +979,7 @@ describe("a restart from the RDB file", () => {
     beforeEach(() => {
       rmSync(join(paths.redis(NODE), "clean-stop"));
       writeFileSync(getMarkerPath(), BASE);
+      writeDataFile("vedette-data-id", "id\n");
     });
 
     it("starts from the AOF although CONFIG REWRITE has disabled it, and keeps the marker", async () => {
@@ -1006,6 +1007,18 @@ describe("a restart from the RDB file", () => {
       for (const id of ["redis-slave-2", "redis-slave-3"]) setPeer(id, 0);
       await expect.poll(getLastStartArgs, { timeout: 10_000 }).toBe(FENCED_MASTER_ARGS);
       expect(existsSync(getMarkerPath())).toBe(false);
+    });
+
+    it("does not start as master while the Sentinels disagree and no other node is up", async () => {
+      writeRedisConf(NODE, null);
+      setSentinelViews({ ...OTHER, epoch: 1 }, SELF, SELF);
+      expect(await startNode(NODE)).toMatch(/only 0 of 3 other nodes are up/);
+    });
+
+    it("starts as master if a restore has replaced its data", async () => {
+      rmSync(join(getNode(NODE).dataDir, "vedette-data-id"));
+      promote();
+      expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
     });
 
     it("starts as master if the AOF rewrite had completed", async () => {

@@ -64,7 +64,8 @@ recover_from_rdb_start() {
   if [ "$APPEND_ONLY" = yes ] && ! is_aof_configured; then
     [ -r "$CONF" ] && { grep -vi '^appendonly ' "$CONF"; echo 'appendonly yes'; } | replace_file "$CONF" || return 1
   fi
-  is_aof_outdated || rm -f "$rdb_start_file"
+  # A restore removes the data ID, and may install a base file with the recorded name.
+  { is_aof_outdated && [ -e "$DATA_DIR/vedette-data-id" ]; } || rm -f "$rdb_start_file"
 }
 
 # enable_aof: enables the AOF of a server that started from its RDB file, which starts an AOF rewrite. Clears `aof_options`

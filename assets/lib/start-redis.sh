@@ -163,8 +163,9 @@ can_start_as_master() {
   elif is_aof_outdated && [ -n "$peer_with_data" ]; then
     # The AOF lacks every write since that restart, so even a replica that has restarted too may have newer data.
     reason="$loss_reason, so ${peer_with_data%% *} may have newer writes; the Sentinels must decide which node becomes master"
-  elif { lost_unsynced_writes || is_aof_outdated; } && [ "$votes" -ge "$MAJORITY" ] && ! has_node_majority; then
-    # While the Sentinels disagree, the other nodes wait for this one; see is_last_resort_master.
+  elif { is_aof_outdated || { lost_unsynced_writes && [ "$votes" -ge "$MAJORITY" ]; }; } && ! has_node_majority; then
+    # While the Sentinels disagree, the other nodes wait for this one; see is_last_resort_master. That justifies losing
+    # the unsynced writes, but not every write since a restart.
     reason="$loss_reason, and only $peer_replies of $peer_count other nodes are up to show whether they have newer writes"
   elif has_suspect_sentinels && ! has_node_majority; then
     # Unknown Sentinels at epoch 0 may have lost their state. Nodes that have been through a failover refuse to start
