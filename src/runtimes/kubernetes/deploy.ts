@@ -172,7 +172,9 @@ export async function waitForPodRollout(
       "json",
     ]);
     const { items } = JSON.parse(output) as { items: Parameters<typeof computeRolloutStatus>[0] };
-    const supervisor = items.filter(({ metadata }) => metadata?.name === supervisorName);
+    const supervisor = items.filter(({ metadata }) =>
+      [supervisorName, `${supervisorName}-0`].includes(metadata?.name ?? ""),
+    );
     if (pendingCallback !== null && computeRolloutStatus(supervisor).done) {
       await pendingCallback();
       pendingCallback = null;

@@ -27,6 +27,19 @@ it("is done only when all pods are updated and ready in the current generation",
   expect(computeRolloutStatus([]).done).toBe(false);
 });
 
+it("is not done while a recreated StatefulSet has a pod of an earlier revision", () => {
+  const set = { ...createStatefulSet({ readyReplicas: 3 }), metadata: { name: "redis", generation: 2 } };
+  const createPod = (revision: string): Pod => ({
+    kind: "Pod",
+    metadata: {
+      labels: { "controller-revision-hash": revision },
+      ownerReferences: [{ apiVersion: "apps/v1", kind: "StatefulSet", name: "redis", uid: "" }],
+    },
+  });
+  expect(computeRolloutStatus([set, createPod("a")]).done).toBe(true);
+  expect(computeRolloutStatus([set, createPod("a"), createPod("old")]).done).toBe(false);
+});
+
 it("is not done while a Deployment still has its old pod", () => {
   const createDeployment = (status: Deployment["status"]): Deployment => ({
     kind: "Deployment",

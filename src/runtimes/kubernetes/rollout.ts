@@ -43,7 +43,9 @@ export function computeRolloutStatus(
     const { metadata, spec, status } = workload;
     const desired = spec?.replicas ?? 1;
     const isObserved = status?.observedGeneration === metadata?.generation;
-    const isUpdated = status?.updatedReplicas === desired || hasNoPendingUpdate(workload);
+    // A recreated StatefulSet reports no pending update, although it is about to replace the pods that it adopted.
+    const hasOldPods = sets.some((set) => set === workload && pods.some((pod) => isOldPodOf(set, pod)));
+    const isUpdated = !hasOldPods && (status?.updatedReplicas === desired || hasNoPendingUpdate(workload));
     const [ready, existing] = [status?.readyReplicas ?? 0, status?.replicas ?? 0];
     return {
       name: metadata?.name ?? "",
@@ -63,13 +65,16 @@ export function computeRolloutStatus(
       return problem === null ? [] : [`${pod.metadata?.name}: ${problem}`];
     }),
     incomplete: counts.filter(({ existing, desired }) => existing < desired).map(({ name }) => name),
-    outdated: pods.flatMap((pod) => {
-      const { name = "", labels = {}, ownerReferences = [] } = pod.metadata ?? {};
-      const set = sets.find(({ metadata }) => ownerReferences.some((owner) => owner.name === metadata?.name));
-      const isOld = set !== undefined && labels[REVISION_LABEL] !== set.status?.updateRevision;
-      return isOld && findProblem(pod) !== null ? [name] : [];
-    }),
+    outdated: pods
+      .filter((pod) => sets.some((set) => isOldPodOf(set, pod)) && findProblem(pod) !== null)
+      .map(({ metadata }) => metadata?.name ?? ""),
   };
+}
+
+/** Returns true if the pod belongs to the StatefulSet and was created from an earlier revision. */
+function isOldPodOf(set: StatefulSet, { metadata }: Pod): boolean {
+  const isOwned = metadata?.ownerReferences?.some(({ name }) => name === set.metadata?.name) === true;
+  return isOwned && metadata?.labels?.[REVISION_LABEL] !== set.status?.updateRevision;
 }
 
 /** How long a node's container may be unready before its log is worth reading, in ms. */
