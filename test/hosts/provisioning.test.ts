@@ -132,7 +132,8 @@ describe.runIf(HAS_HOSTS)("provisioning", () => {
   });
 
   it("ends a command that follows the logs when the workstation is gone", async () => {
-    await killAfterOutput(cluster, ["logs", "--follow"], "redis-");
+    // The default of 50 lines may contain only the supervisors' and agents' messages.
+    await killAfterOutput(cluster, ["logs", "--follow", "--lines", "all"], "redis-");
     const isGone = async () => {
       const results = await Promise.all(
         HOST_NAMES.map((host) => runOnHost(host, "pgrep", "-f", "vedette.js .* logs --follo[w]")),

@@ -199,7 +199,9 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus", "alertmanag
         expect(
           await pollUntil(async () => (await findDeliveryFailure()) === null, { timeoutMs: 60_000 }),
         ).toBe(true);
-        expect(hook.received.join()).toContain("VedetteAlertsUndelivered");
+        // The first successful delivery, which clears the finding, may be that of another alert.
+        const hasArrived = async () => hook.received.join().includes("VedetteAlertsUndelivered");
+        expect(await pollUntil(hasArrived, { timeoutMs: 30_000 }), hook.received.join("\n")).toBe(true);
       },
     );
 
