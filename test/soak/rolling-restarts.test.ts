@@ -19,7 +19,7 @@ const NODE_VICTIMS: KillVictim[][] = [
   ["command", "supervisor", "node"],
 ];
 
-/** Returns a condition that holds once the chosen node has been told to stop and has then logged `message`. */
+/** Returns a condition that holds once the chosen node has received the stop signal and has then logged `message`. */
 function hasLoggedSinceStop(message: string): KillPoint["isReached"] {
   const pattern = new RegExp(`User requested shutdown[^]*${message}`);
   return ({ readLog, node }: CommandProgress) => pattern.test(readLog(node));

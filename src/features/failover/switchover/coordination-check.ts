@@ -42,7 +42,7 @@ export interface MasterCoordinationFacts {
 export interface CoordinationIdentities {
   /** The name of the leader's command connection on data nodes. */
   leaderClientName: string;
-  /** The Sentinel whose hello message tells the leader about the promotion, and its ID (`SENTINEL MYID`). */
+  /** The Sentinel whose hello message announces the promotion to the leader, and its ID (`SENTINEL MYID`). */
   peer: { node: NodeId; id: string };
 }
 
