@@ -20,8 +20,11 @@ it("lists each feature once, with the commands that it lacks", () => {
  */
 const EXCLUDED_FILES =
   /\/(?:restore|dry-run|verification|adopt|snippets)\/|acl-report\.ts$|replication-errors\.ts$/;
-/** Commands that are tested only if a password is set or a node has no persistence. */
-const CONDITIONAL_COMMANDS = ["AUTH", "SAVE"];
+/**
+ * Commands that are tested only if a password is set or a node has no persistence. A switchover checks
+ * FAILOVER itself, and uses the standard method without it.
+ */
+const CONDITIONAL_COMMANDS = ["AUTH", "SAVE", "FAILOVER"];
 
 it("tests every command that the source code sends to data nodes", () => {
   const { topology } = parseTopology("", "/srv/vedette.yaml", "vedette.yaml");
