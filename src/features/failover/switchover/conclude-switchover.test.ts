@@ -125,6 +125,16 @@ describe("a coordinated failover that no Sentinel leads any longer", () => {
 
   it.each<[string, Parameters<typeof evaluateWith>, RegExp]>([
     ["the old master hangs", [{ state: "unreachable", role: null, pid: 17 }], /may have been sent FAILOVER/],
+    [
+      "the candidate hangs",
+      [demoted, { state: "unreachable", role: null, pid: 17 }],
+      /may have become master/,
+    ],
+    [
+      "the candidate's host is unreachable",
+      [demoted, { state: "unreachable", role: null, pid: null, isProcessUnknown: true }],
+      /may have become master/,
+    ],
     ["the old master has restarted and may lack data", [{ role: "replica", priority: 0 }], /has restarted/],
     [
       "the Sentinels might select another replica",

@@ -289,6 +289,10 @@ function evaluateRoleSwap(
   if (oldMaster?.state === "unreachable" && canBeRunning(oldMaster))
     return { do: "wait", reason: `${from} may have been sent FAILOVER and is not responding` };
   if (oldMaster?.role !== "replica") return null;
+  // The candidate may have accepted writes as master. If it stays unreachable, the Sentinels fail over, because
+  // they mark a master that reports the replica role as down (`sentinelCheckSubjectivelyDown`).
+  if (candidate?.state === "unreachable" && canBeRunning(candidate))
+    return { do: "wait", reason: `${to} may have become master and is not responding` };
   if (candidate?.role !== "master") {
     // Safe start gives priority 0 to a replica that may lack data.
     return oldMaster.priority === 0 ? { do: "wait", reason: `${from} has restarted as a replica` } : null;
