@@ -6,7 +6,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import { requireNode } from "../../src/engine/context.ts";
-import { concludeSwitchover } from "../../src/features/failover/switchover/conclude-switchover.ts";
+import { concludeAbandonedSwitchover } from "../../src/features/failover/switchover/conclude-switchover.ts";
 import { prioritizeReplicaForPromotion } from "../../src/features/failover/switchover/switchover-settings.ts";
 import { SWITCHOVER_RECORD } from "../../src/features/failover/switchover/switchover-record.ts";
 import { switchover } from "../../src/features/failover/switchover/switchover.ts";
@@ -21,6 +21,8 @@ const SENTINEL_YAML =
   "sentinel: { port: SENTINELS, downAfter: 5s, failoverTimeout: 10s, periods: { info: 500ms, publish: 300ms } }\n";
 const LEADER = "redis-sentinel-3";
 const neverAborted = new AbortController().signal;
+
+type SlowLogEntry = [id: number, time: number, duration: number, args: string[], peer: string, name: string];
 
 let cluster: LiveCluster;
 let writers: TrackingWriter[] = [];
@@ -89,6 +91,13 @@ async function swapRolesWithoutSentinel(): Promise<void> {
   );
 }
 
+/** Starts the supervisor, and returns the state in which it leaves the interrupted switchover. */
+async function recoverWithSupervisor(): Promise<string | undefined> {
+  await cluster.runtime.supervisor.start();
+  await pollUntil(async () => (await readRecord())?.state !== "running", { timeoutMs: 60_000 });
+  return (await readRecord())?.state;
+}
+
 describe.skipIf(VALKEY_9.isSkipped)("coordinated switchover on Valkey 9", () => {
   afterEach(async () => {
     await stopWriters();
@@ -125,6 +134,23 @@ describe.skipIf(VALKEY_9.isSkipped)("coordinated switchover on Valkey 9", () => 
       sentinels.map(({ runId }) => ({ runId, otherSentinels: 2, epoch: 3 })),
     );
     for (const id of cluster.listDataNodeIds()) expect(await cluster.call(id, "ACL", "LOG"), id).toEqual([]);
+  });
+
+  it("requests the candidate's acknowledgment, and excludes the leader when it disconnects clients", async () => {
+    cluster = await LiveCluster.createAndStart(VALKEY_9.yaml + SENTINEL_YAML);
+    const leaderName = `sentinel-${(await queryText(LEADER, "SENTINEL", "MYID")).slice(0, 8)}-cmd`;
+    expect(await queryText("redis-master", "CLIENT", "LIST")).toContain(`name=${leaderName} `);
+    // Use the slow log to record the commands, because MONITOR omits administrative ones.
+    for (const id of cluster.listDataNodeIds())
+      await cluster.call(id, "CONFIG", "SET", "slowlog-log-slower-than", "0", "slowlog-max-len", "100000");
+    const listCommands = async (node: NodeId) =>
+      ((await cluster.call(node, "SLOWLOG", "GET", "-1")) as SlowLogEntry[])
+        .filter(([, , , , , clientName]) => !clientName.startsWith("sentinel-"))
+        .map(([, , , args]) => args.join(" "));
+    await switchover(cluster.ctx, { to: "redis-slave-1", reason: null }, neverAborted);
+    expect(await listCommands("redis-slave-1")).toContain("REPLCONF GETACK *");
+    const kills = (await listCommands("redis-master")).filter((each) => each.startsWith("CLIENT KILL"));
+    expect(new Set(kills)).toEqual(new Set([`CLIENT KILL TYPE normal NOT-NAME ${leaderName}`]));
   });
 
   it("uses the standard method and says why if the Sentinels lack a permission", async () => {
@@ -182,19 +208,42 @@ describe.skipIf(VALKEY_9.isSkipped)("coordinated switchover on Valkey 9", () => 
     await swapRolesWithoutSentinel();
     await cluster.kill(LEADER);
     await cluster.call("redis-slave-1", "SET", "early", "write");
-    expect(await concludeSwitchover(cluster.ctx)).toBe("finished");
-    await cluster.start(LEADER);
+    expect(await recoverWithSupervisor()).toBe("done");
     await expectNoLostWrites();
     expect(await cluster.call("redis-slave-1", "GET", "early")).toBe("write");
     expectSavedRoles("redis-slave-1");
+  });
+
+  it("keeps the candidate's writes if it is briefly unreachable after the roles were swapped", async () => {
+    await startClusterUnderLoad();
+    await swapRolesWithoutSentinel();
+    await cluster.call("redis-slave-1", "SET", "early", "write");
+    await cluster.runtime.control.injectFault("redis-slave-1", "hang");
+    expect(await concludeAbandonedSwitchover(cluster.ctx, await cluster.observe())).toBeNull();
+    await cluster.runtime.control.injectFault("redis-slave-1", "continue");
+    expect(await recoverWithSupervisor()).toBe("done");
+    await expectNoLostWrites();
+    expect(await cluster.call(await cluster.getMaster(), "GET", "early")).toBe("write");
+  });
+
+  it("fails over to another replica if the candidate stays unreachable after the roles were swapped", async () => {
+    await startClusterUnderLoad();
+    await swapRolesWithoutSentinel();
+    await cluster.runtime.control.injectFault("redis-slave-1", "hang");
+    const recovered = recoverWithSupervisor();
+    await cluster.waitForNewMaster("redis-master");
+    await waitForWrites();
+    await cluster.runtime.control.injectFault("redis-slave-1", "continue");
+    expect(await recovered).toBe("done");
+    await expectNoLostWrites();
+    expectSavedRoles("redis-slave-2");
   });
 
   it("restores the old master if the candidate dies before the Sentinels report it", async () => {
     await startClusterUnderLoad();
     await swapRolesWithoutSentinel();
     await cluster.kill("redis-slave-1");
-    expect(await concludeSwitchover(cluster.ctx)).toBe("undone");
-    await cluster.start("redis-slave-1");
+    expect(await recoverWithSupervisor()).toBe("undone");
     await expectNoLostWrites();
     expectSavedRoles("redis-master");
   });
