@@ -29,7 +29,7 @@ export interface ScalePoint {
   clients: number;
 }
 
-/** A measurement that the chart can place. It is saved in this form. */
+/** A row of the results file. The chart plots only the rows that have a `point`. */
 export type ScaleMeasurement = Measurement & { point?: ScalePoint };
 
 /**

@@ -29,7 +29,7 @@ export interface CommandProgress {
   readSwitchover: () => Promise<SwitchoverRecord | null>;
 }
 
-/** A step of a command at which processes are killed. */
+/** Specifies when the test sends SIGKILL while a command is running, and to which processes. */
 export interface KillPoint {
   name: string;
   isReached: (progress: CommandProgress) => boolean | Promise<boolean>;
