@@ -124,6 +124,10 @@ describe("parseInfo", () => {
     expect(getSentinelTiltInfo(info).tilt).toBe(true);
   });
 
+  it.each(["redis_mode", "server_mode"])("recognizes a Sentinel by %s", (name) => {
+    expect(getServerInfo(parseInfo(`# Server\r\n${name}:sentinel\r\n`)).mode).toBe("sentinel");
+  });
+
   it("ignores a field with the same name in another section", () => {
     expect(getPersistenceInfo(parseInfo("# Modules\r\nloading:1\r\n")).loading).toBeNull();
   });

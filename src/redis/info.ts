@@ -117,8 +117,8 @@ export function getServerInfo(info: ParsedInfo) {
     runId: field.text("run_id"),
     pid: field.count("process_id"),
     uptimeSeconds: field.count("uptime_in_seconds"),
-    /** `standalone`, `sentinel` or `cluster`. */
-    mode: field.text("redis_mode"),
+    /** `standalone`, `sentinel` or `cluster`. Valkey 8 renamed the field. */
+    mode: field.text("redis_mode") ?? field.text("server_mode"),
   };
 }
 
