@@ -285,9 +285,23 @@ export class Supervisor {
       await this.makeFreshestPromotable(before, snapshot);
     }
     if (tilted || snapshot.operation !== null) return;
-    // Clean up the changes of a switchover whose command died.
-    const outcome = await concludeAbandonedSwitchover(this.ctx, snapshot);
-    if (outcome !== null) this.recordEvent({ kind: "config", cause: outcome });
+    await this.recoverSwitchover(snapshot);
+  }
+
+  /**
+   * Cleans up after a switchover whose command has exited. This fails for as long as one of its nodes hangs,
+   * which must not keep the rest of the pass from restarting other nodes.
+   */
+  private async recoverSwitchover(snapshot: Snapshot): Promise<void> {
+    try {
+      const outcome = await concludeAbandonedSwitchover(this.ctx, snapshot);
+      if (outcome !== null) this.recordEvent({ kind: "config", cause: outcome });
+    } catch (error) {
+      this.ctx.report(`switchover recovery failed and will be retried: ${describeError(error)}`, {
+        level: "error",
+        err: error,
+      });
+    }
   }
 
   private runLeadTasks(snapshot: Snapshot, isLead: boolean): void {

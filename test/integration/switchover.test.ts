@@ -400,4 +400,29 @@ describe("switchover killed with SIGKILL", () => {
   itExtended("is resolved by the supervisor if killed before the failover request", () =>
     expectRecoveryBySupervisor(hasChangedPriorities),
   );
+
+  itExtended("does not keep the supervisor from restarting a node while the candidate hangs", async () => {
+    await startTestCluster();
+    const { store, control, supervisor } = cluster.runtime;
+    await store.write(SWITCHOVER_RECORD, {
+      from: "redis-master",
+      to: "redis-slave-1",
+      epoch: 0,
+      reason: null,
+      startedAt: Date.now(),
+      state: "running",
+      requestedSentinel: null,
+      changed: [{ node: "redis-slave-1", name: "replica-priority", previous: "100" }],
+      moved: null,
+    });
+    await control.injectFault("redis-slave-1", "hang");
+    await cluster.kill("redis-slave-2");
+    await supervisor.start();
+    await cluster.waitFor("the killed replica is in sync again", ({ nodes }) =>
+      nodes.some(({ node, link }) => node === "redis-slave-2" && link === "up"),
+    );
+    expect((await readRecord())?.state).toBe("running");
+    await control.injectFault("redis-slave-1", "continue");
+    await expect.poll(readRecord, { timeout: 30_000 }).toMatchObject({ state: "undone" });
+  });
 });
