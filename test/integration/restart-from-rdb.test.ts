@@ -1,5 +1,5 @@
 /** @module-tag extended */
-import { readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
@@ -60,23 +60,44 @@ for (const server of SERVERS)
     it("loses no write if the node is promoted and killed before it has rewritten its AOF", async () => {
       const cluster = getCluster();
       const { replica } = await stopReplica(cluster);
-      const conf = join(cluster.runtime.paths.redis(replica), "redis.conf");
-      writeFileSync(conf, `${readFileSync(conf, "utf8")}\nrdb-key-save-delay 1000000\n`);
-      await startAndLoad(cluster, replica);
-      await cluster.waitForConvergence();
-      const result = await runVedetteInProcess(cluster.dir, "switchover", "--to", replica, "--yes");
-      expect(result.code, result.err).toBe(0);
+      await promoteDuringSlowRewrite(cluster, replica);
       await cluster.writeReplicated("in-window", "1");
       expect(await cluster.call(replica, "INFO", "persistence")).toContain("aof_rewrite_in_progress:1");
       const children = await listChildPids(cluster, replica);
       await cluster.kill(replica);
       for (const pid of children) process.kill(pid, "SIGKILL"); // the slow rewrite would outlive the test
+      const conf = getConfPath(cluster, replica);
       writeFileSync(conf, readFileSync(conf, "utf8").replaceAll(/^rdb-key-save-delay .*$/gm, ""));
       await cluster.start(replica);
       await cluster.waitForConvergence();
       expect(await cluster.getMaster()).not.toBe(replica);
       for (const id of cluster.listDataNodeIds())
         expect(await cluster.call(id, "GET", "in-window")).toBe("1");
+    });
+
+    it("keeps a master's writes across `down` and `up` although its first AOF rewrite has failed", async () => {
+      const cluster = getCluster();
+      const { replica: promoted } = await stopReplica(cluster);
+      await promoteDuringSlowRewrite(cluster, promoted);
+      for (const id of cluster.listDataNodeIds()) if (id !== promoted) await cluster.kill(id);
+      await cluster.call(promoted, "SET", "unreplicated", "1");
+      // After three failures, Redis waits for a minute before it retries.
+      const failRewrite = async () => {
+        for (const pid of await listChildPids(cluster, promoted)) process.kill(pid, "SIGKILL");
+        return cluster.call(promoted, "INFO", "persistence");
+      };
+      await expect
+        .poll(failRewrite, { timeout: 30_000, interval: 500 })
+        .toContain("aof_rewrites_consecutive_failures:3");
+      await expect
+        .poll(failRewrite, { timeout: 30_000, interval: 500 })
+        .toContain("aof_rewrite_in_progress:0");
+      await cluster.call(promoted, "CONFIG", "SET", "rdb-key-save-delay", "0");
+      await cluster.call(promoted, "CONFIG", "REWRITE");
+      const result = await runVedetteInProcess(cluster.dir, "down", "--yes");
+      expect(result.code, result.err).toBe(0);
+      await cluster.up();
+      expect(await cluster.call(await cluster.getMaster(), "GET", "unreplicated")).toBe("1");
     });
 
     it("completes an AOF rewrite that waits behind a save before it stops the node", async () => {
@@ -154,6 +175,15 @@ async function stopReplica(cluster: LiveCluster): Promise<{ master: NodeId; repl
   return { master, replica };
 }
 
+/** Starts a stopped replica with an AOF rewrite that takes a second per key, and switches over to it. */
+async function promoteDuringSlowRewrite(cluster: LiveCluster, id: NodeId): Promise<void> {
+  appendFileSync(getConfPath(cluster, id), "\nrdb-key-save-delay 1000000\n");
+  await startAndLoad(cluster, id);
+  await cluster.waitForConvergence();
+  const result = await runVedetteInProcess(cluster.dir, "switchover", "--to", id, "--yes");
+  expect(result.code, result.err).toBe(0);
+}
+
 /** Keeps replicas from syncing with the master until the test ends or the returned function is called. */
 async function blockSync(cluster: LiveCluster, master: NodeId): Promise<() => Promise<void>> {
   const user = cluster.topology.security.auth === "acl" ? "replication" : "default";
@@ -185,6 +215,10 @@ async function listChildPids(cluster: LiveCluster, id: NodeId): Promise<number[]
 
 function readLog(cluster: LiveCluster, id: NodeId): string {
   return readFileSync(cluster.runtime.paths.log(id), "utf8");
+}
+
+function getConfPath(cluster: LiveCluster, id: NodeId): string {
+  return join(cluster.runtime.paths.redis(id), "redis.conf");
 }
 
 function getRdbPath(cluster: LiveCluster, id: NodeId): string {

@@ -18,13 +18,14 @@ const COMPLETE_AOF = {
 
 interface FakeNodeOptions {
   state?: NodeProcess["state"];
-  /** The `INFO persistence` fields after `CONFIG SET appendonly yes`. */
+  /** The `INFO persistence` fields after `CONFIG SET appendonly yes` or `BGREWRITEAOF`. */
   after?: object;
   /** The `INFO persistence` fields after the first query. */
   later?: object;
   /** The kind of file that the node's next start loads. */
   loads?: "appendonly" | "rdb";
   save?: string;
+  role?: "master" | "slave";
   link?: "up" | "down";
   freeBytes?: number;
 }
@@ -41,6 +42,7 @@ async function getSentCommands(
     later,
     loads = "appendonly",
     save = "60 1",
+    role = "slave",
     link = "down",
     freeBytes = 2000,
   }: FakeNodeOptions = {},
@@ -49,11 +51,11 @@ async function getSentCommands(
   let infoFields = persistence;
   const server = await FakeRedis.start((command, args) => {
     commands.push([command, ...args].join(" "));
-    if (args.join(" ") === "SET appendonly yes") infoFields = after;
+    if (args.join(" ") === "SET appendonly yes" || command === "BGREWRITEAOF") infoFields = after;
     if (args.join(" ") === "GET save") return ["save", save];
     const lines = Object.entries(infoFields).map(([name, value]) => `${name}:${value}\r\n`);
     if (command === "INFO" && later !== undefined) infoFields = later;
-    const otherSections = `# Memory\r\nused_memory:1000\r\n# Replication\r\nmaster_link_status:${link}\r\n`;
+    const otherSections = `# Memory\r\nused_memory:1000\r\n# Replication\r\nrole:${role}\r\nmaster_link_status:${link}\r\n`;
     return command === "INFO" ? `# Persistence\r\n${lines.join("")}${otherSections}` : "OK";
   });
   try {
@@ -109,12 +111,25 @@ it("re-enables a disabled AOF before the stop, and throws if the rewrite fails",
   );
 });
 
-it("waits for the first AOF rewrite after a start from the RDB, unless it has failed", async () => {
+it("waits for a replica's first AOF rewrite after a start from the RDB, unless it has failed", async () => {
   const pending = { ...COMPLETE_AOF, aof_base_size: 0, aof_rewrite_scheduled: 1 };
   const failed = { ...COMPLETE_AOF, aof_last_bgrewrite_status: "err" };
   await expect(getSentCommands(pending, { later: failed })).rejects.toThrow("the AOF rewrite failed");
   expect(await getSentCommands({ ...pending, aof_base_size: 88 }, { later: failed })).toEqual([]);
   expect(await getSentCommands({ ...pending, aof_last_bgrewrite_status: "err" })).toEqual([]);
+});
+
+it("repeats a master's failed first AOF rewrite, and throws if it fails again", async () => {
+  const failed = {
+    ...COMPLETE_AOF,
+    aof_base_size: 0,
+    aof_rewrite_scheduled: 1,
+    aof_last_bgrewrite_status: "err",
+  };
+  expect(await getSentCommands(failed, { role: "master" })).toEqual(["CONFIG SET save "]);
+  await expect(getSentCommands(failed, { role: "master", after: failed })).rejects.toThrow(
+    "the AOF rewrite failed",
+  );
 });
 
 it("runs SAVE on a node that starts from its RDB, unless it has save points", async () => {

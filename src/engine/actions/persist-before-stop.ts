@@ -52,17 +52,33 @@ async function prepareAofForShutdown(
   info: PersistenceInfo,
 ): Promise<void> {
   if (info.aofEnabled === false) await reenableAof(ctx, redis, id);
-  // Redis would exit without a rewrite that waits behind a save, and it ignores SIGTERM during one that runs
-  // (`finishShutdown`). A rewrite that keeps failing must not prevent the stop.
-  else if (isFirstAofPending(info) && info.lastAofRewriteOk === true) {
-    ctx.report(`waiting for ${id} to finish its AOF rewrite`);
-    await waitForAofRewrite(ctx, redis, id);
-  }
+  else if (isFirstAofPending(info)) await finishFirstAofRewrite(ctx, redis, id, info);
   // With save points, Redis writes an RDB at shutdown (`prepareForShutdown` in server.c). That takes seconds
   // per gigabyte, so remove the save points if the next start will not load it. The change is in memory only;
   // if it is refused, the shutdown is merely slower.
   if (isAofComplete(await queryPersistenceInfo(redis)) && !(await shouldSaveForPartialResync(ctx, redis, id)))
     await redis.callPipelined([["CONFIG", "SET", "save", ""]]);
+}
+
+/**
+ * Completes the first AOF rewrite after a start from the RDB. Redis would exit without a rewrite that is only
+ * scheduled, and it ignores SIGTERM during one that runs (`finishShutdown`).
+ */
+async function finishFirstAofRewrite(
+  ctx: Context,
+  redis: RedisConnection,
+  id: NodeId,
+  info: PersistenceInfo,
+): Promise<void> {
+  if (info.lastAofRewriteOk !== true) {
+    // A replica can resync, whereas a master may have the only copy of its latest writes.
+    if (getReplicationInfo(await queryInfo(redis, "replication")).role === "replica") return;
+    // Redis delays its own retries by up to an hour (`aofRewriteLimited`). An error reply means that a rewrite
+    // is running or cannot start, and the wait detects both.
+    await redis.callPipelined([["BGREWRITEAOF"]]);
+  }
+  ctx.report(`waiting for ${id} to finish its AOF rewrite`);
+  await waitForAofRewrite(ctx, redis, id);
 }
 
 /**
@@ -91,12 +107,14 @@ async function reenableAof(ctx: Context, redis: RedisConnection, id: NodeId): Pr
 async function waitForAofRewrite(ctx: Context, redis: RedisConnection, id: NodeId): Promise<void> {
   // The rewrite starts immediately, or after a running save has finished (`startAppendOnly` in aof.c).
   let info = await queryPersistenceInfo(redis);
-  const isRewritten = async () => {
+  const hasEnded = async () => {
     info = await queryPersistenceInfo(redis);
-    return !info.aofRewriteInProgress && !info.aofRewriteScheduled;
+    // A failed first rewrite stays scheduled (`backgroundRewriteDoneHandler`).
+    const hasFailed = info.lastAofRewriteOk === false && !info.saveInProgress;
+    return !info.aofRewriteInProgress && (!info.aofRewriteScheduled || hasFailed);
   };
   const progress = () => info.savedKeys;
-  const finished = await pollUntil(isRewritten, {
+  const finished = await pollUntil(hasEnded, {
     timeoutMs: AOF_REWRITE_STALL_TIMEOUT_MS,
     clock: ctx.clock,
     progress,
