@@ -45,7 +45,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     summary: "restart one node, or all nodes one at a time while clients are served",
     argument: "node or Sentinel to restart (default: all)",
     options: [
-      ["--all-at-once", "stop all nodes first; reads and writes fail for a few seconds"],
+      ["--all-at-once", "stop all nodes first; reads and writes fail until the data is loaded"],
       ["--reboot", "reboot the Linux hosts one at a time, for example after OS patches"],
       ["--wait <duration>", "sync timeout (default: wait while the sync makes progress)"],
       DRY_RUN_OPTION,

@@ -126,7 +126,7 @@ describe("step runner", () => {
     writeFileSync(file, JSON.stringify(interrupted));
     messages = [];
     await runSteps(ctx, "down", createFakeLease(2), []);
-    expect(messages).toEqual([expect.stringContaining("(`up`) was interrupted before it could start b")]);
+    expect(messages).toEqual([expect.stringContaining('(`up`) was interrupted at the step "start b"')]);
   });
 
   it("throws the original error even if the journal cannot be written", async () => {

@@ -84,7 +84,7 @@ function reportInterruptedOperation(ctx: Context, last: Journal | null): void {
   if (last?.state !== "running") return;
   const next = last.steps.find((step) => !step.done);
   ctx.report(
-    `the previous operation (\`${last.operation}\`) was interrupted${next === undefined ? "" : ` before it could ${describeStep(next)}`}; continuing from the current state`,
+    `the previous operation (\`${last.operation}\`) was interrupted${next === undefined ? "" : ` at the step "${describeStep(next)}"`}; continuing from the current state`,
   );
 }
 

@@ -77,11 +77,13 @@ export async function concludeAbandonedSwitchover(
   return withLease(ctx, "switchover recovery", getRecoveryLeaseKind(ctx.topology), async () => {
     const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
     if (record?.state !== "running" || record.startedAt !== abandoned.startedAt) return null;
-    const outcome = await tryConcludeSwitchover(ctx, record, await observeCluster(ctx));
-    return (
-      outcome &&
-      `the interrupted switchover from ${record.from} to ${record.to} was ${outcome === "undone" ? "rolled back" : "completed"}`
-    );
+    const current = await observeCluster(ctx);
+    const outcome = await tryConcludeSwitchover(ctx, record, current);
+    if (outcome === null) return null;
+    const subject = `the interrupted switchover from ${record.from} to ${record.to}`;
+    if (outcome === "undone") return `${subject} was rolled back`;
+    const master = getReportedMasterIdOrAddress(current);
+    return master === record.to ? `${subject} was completed` : `${subject} ended with ${master} as master`;
   });
 }
 

@@ -110,7 +110,7 @@ export function findMasterBlocker(
   if (!canFilterClients) return `${from} does not run Valkey 9 or later`;
   if (!isLeaderConnected) return `${leader} is not connected to ${from}`;
   if (deniedCommands.length > 0)
-    return `the Sentinels may not run ${deniedCommands.join(", ")} on ${from}; run \`vedette up\` to update the ACL users`;
+    return `the Sentinels may not run ${deniedCommands.join(", ")} on ${from}; run \`vedette up\` to update the ACL users, and check that the command is not renamed`;
   const entry = sentinels
     .find(({ node }) => node === leader)
     ?.replicas.find(({ host, port }) => findNodeByAddress(topology, host, port)?.id === to);

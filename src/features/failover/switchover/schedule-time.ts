@@ -12,7 +12,7 @@ import { getLocalUtcOffset, parseTimestamp } from "../../../terminal/time-option
 const MAX_DELAY_MS = 365 * DAY_MS;
 
 const FORMAT_HINT =
-  "use a date and time (2027-01-31T02:00 in your time zone, 2027-01-31T02:00Z, 2027-01-31T02:00+01:00) or a delay (90m)";
+  "use a date and time (2027-01-31T02:00 in your time zone, 2027-01-31T02:00Z, 2027-01-31T02:00+01:00) or a delay with one unit (90m)";
 
 /**
  * Parses the value of `switchover --at`: a timestamp, or a delay after `now`. A timestamp without a UTC offset is in
@@ -26,7 +26,7 @@ export function parseScheduleTime(text: string, now: number): ZonedTime {
   const delayMs = parseDuration(text);
   const at = delayMs === null ? parseTimestamp(text) : addDelay(now, delayMs);
   if (at === null) throw new UsageError(`${activity}: not a valid time`, { next: FORMAT_HINT });
-  if (at.time <= now || delayMs === 0)
+  if (at.time <= now)
     throw new UsageError(
       `${activity}: ${formatZonedTime(at)} is not in the future; it is now ${formatZonedTime({ ...at, time: now })}`,
       { next: "specify a later time, or omit --at to switch over now" },
@@ -39,6 +39,6 @@ export function parseScheduleTime(text: string, now: number): ZonedTime {
 }
 
 function addDelay(now: number, delayMs: number): ZonedTime {
-  const time = Math.ceil((now + delayMs) / 1000) * 1000;
+  const time = delayMs === 0 ? now : Math.ceil((now + delayMs) / 1000) * 1000;
   return { time, utcOffsetMinutes: getLocalUtcOffset(time) };
 }

@@ -80,7 +80,7 @@ async function runCancelCommand(invocation: Invocation): Promise<number> {
     );
   return runOperationInCli(invocation, openContext(io, options), cancelSwitchoverOperation, null, {
     plan: ({ description }) =>
-      options.dryRun === true && description !== null ? `cancel the ${description}` : "",
+      options.dryRun === true && description !== null ? `would cancel the ${description}` : "",
     result: ({ canceled }) => renderCancelResult(canceled),
   });
 }
@@ -93,6 +93,10 @@ function renderCancelResult(canceled: SwitchoverSchedule | null): string {
 
 /** Implements the hidden `--if-due` flag, which the supervisor passes. Its output goes to a log file. */
 async function runIfDueCommand({ io, options }: Invocation): Promise<number> {
+  if (options.dryRun === true)
+    throw new UsageError("running the scheduled switchover: --if-due cannot be combined with --dry-run", {
+      next: "run `vedette status` to see the schedule",
+    });
   const ctx = openContext(io, options);
   const result = await runSwitchoverIfDue(
     ctx,
@@ -137,7 +141,7 @@ export function renderSwitchoverResult(result: SwitchoverResult, colors: Colors)
       ];
   const lossSummary =
     lost === 0
-      ? colors.green("0 acknowledged writes lost: no writes were accepted during the switchover")
+      ? colors.green("0 acknowledged writes lost: the new master has all of the old master's writes")
       : colors.yellow(
           `could not verify that no writes were lost: the old master's offset went from ${offset} to ${demotionOffset ?? "unknown"} during the switchover`,
         );

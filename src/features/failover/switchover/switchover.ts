@@ -102,7 +102,7 @@ export function listSwitchoverImpacts(topology: Topology, from: string, to: stri
       `the master ${from} pauses writes for up to ${pauseSeconds} s, until ${to} has replaced it`,
     ),
     // Sentinel sends CLIENT KILL to every node that it reconfigures (sentinelSendSlaveOf).
-    createDisruptiveImpact("connections", "the switchover disconnects the clients of all data nodes"),
+    createDisruptiveImpact("connections", "the switchover can disconnect the clients of all data nodes"),
   ];
 }
 
