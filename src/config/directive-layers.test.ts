@@ -16,6 +16,10 @@ describe("directives", () => {
       "3:5 redis.config.SlaveOf: is managed by Vedette and cannot be set; remove it, because Sentinel decides",
     ],
     [
+      "primaryauth: hunter2",
+      "3:5 redis.config.primaryauth: is managed by Vedette and cannot be set; set security.auth",
+    ],
+    [
       "requirepass: hunter2",
       "3:5 redis.config.requirepass: is managed by Vedette and cannot be set; set security.auth",
     ],

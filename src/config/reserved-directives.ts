@@ -24,6 +24,8 @@ const RESERVED_COMMON: Record<string, string> = {
   logfile: "Vedette manages the log files; see logs.dir, logs.maxSize and logs.keep",
   masterauth: PASSWORD_HINT,
   masteruser: PASSWORD_HINT,
+  primaryauth: PASSWORD_HINT,
+  primaryuser: PASSWORD_HINT,
   requirepass: PASSWORD_HINT,
 };
 

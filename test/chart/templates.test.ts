@@ -462,6 +462,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
     [{ persistence: { enabled: false }, config: { profile: ["store"] } }, /persistence\.enabled: /],
     [{ persistence: { enabled: false }, config: { durability: "fenced" } }, /persistence\.enabled: /],
     [{ config: { durabilty: "fenced" } }, /config.*durabilty/],
+    [{ config: { redis: { config: { primaryauth: "x" } } } }, /directive primaryauth would store/],
     [
       { config: { redis: { config: { requirepass: "x" } }, sentinel: { config: { "auth-pass": "x" } } } },
       /directive requirepass would store[^]*directive auth-pass would store/,
