@@ -1,4 +1,4 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { runVedetteAsync } from "../support/cli.ts";
 import {
   controlKubernetesNode,
@@ -60,8 +60,13 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", (
         position === "first" ? [masterHost, ...new Set(otherHosts)] : [...new Set(otherHosts), masterHost];
       const writer = await PodWriter.start(cluster);
       await Promise.all(machines.map((machine) => controlKubernetesNode("stop", machine)));
+      const stoppedMachines = new Set(machines);
+      onTestFinished(async () => {
+        for (const machine of stoppedMachines) await controlKubernetesNode("start", machine);
+      });
       for (const machine of machines) {
         await controlKubernetesNode("start", machine);
+        stoppedMachines.delete(machine);
         const nodeSelector = `--field-selector=spec.nodeName=${machine}`;
         const pod = await cluster.kubectl("get", "pods", "-l", "app=writer", nodeSelector, "-o", "name");
         await retryUntilResolved(() => cluster.kubectl("exec", pod, "--", "true"));
