@@ -13,8 +13,10 @@ global:
 
 # -- Names the cluster RELEASE-NAMEOVERRIDE. By default, the cluster has the name of the release, or RELEASE-CHART in a
 # subchart. The name is the prefix of all objects, and the master name that clients pass to the Sentinels.
+# Changing it later replaces the cluster with an empty one.
 nameOverride: ""
-# -- The complete name of the cluster: at most 41 lowercase letters, digits and dashes.
+# -- The complete name of the cluster: at most 41 lowercase letters, digits and dashes. Changing it later replaces the
+# cluster with an empty one.
 fullnameOverride: ""
 
 # The Vedette image runs the supervisor, and prepares each pod in an init container.
@@ -39,7 +41,7 @@ image:
   # -- Defaults to the engine's official image. Debian-based and Alpine-based images work.
   repository: ""
   # -- A fixed version as a string, such as `7.4.12-alpine` or `"8.8"` (with `--set-string`). Defaults to the version
-  # that this chart was tested with.
+  # that this chart pins.
   tag: ""
   # -- Pins the image, in the form `sha256:HASH`.
   digest: ""
@@ -282,7 +284,8 @@ podLabels: {}
 podAnnotations: {}
 
 # -- The security context of all pods. Any user ID works, but the pods need an `fsGroup` to read their Secrets. On
-# OpenShift, which assigns the IDs, the chart omits `runAsUser`, `runAsGroup` and `fsGroup`.
+# OpenShift, which assigns the IDs, the chart omits `runAsUser`, `runAsGroup` and `fsGroup`. Choose `runAsUser` before
+# the installation, because another user cannot read the existing volumes.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 999
