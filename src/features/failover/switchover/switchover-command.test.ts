@@ -3,8 +3,9 @@ import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
 import { planSwitchover } from "./plan-switchover.ts";
 import type { SwitchoverResult } from "./switchover.ts";
-import { renderSwitchoverResult, renderSwitchoverPlan } from "./switchover-command.ts";
+import { renderSwitchoverResult, renderSwitchoverPlan, runSwitchoverCommand } from "./switchover-command.ts";
 import { createColors, NO_COLORS } from "../../../terminal/colors.ts";
+import type { Invocation } from "../../../terminal/command.ts";
 
 const getGoldenPath = (name: string) =>
   new URL(`../../../../test/golden/${name}.txt`, import.meta.url).pathname;
@@ -57,4 +58,9 @@ it("does not claim zero lost writes if that could not be verified", () => {
   const text = renderSwitchoverResult({ ...result, lost: null, demotionOffset: 2061 }, NO_COLORS);
   expect(text).toContain("offset went from 2047 to 2061");
   expect(text).not.toContain("0 acknowledged writes lost");
+});
+
+it("refuses --dry-run with --if-due, which would run a real switchover", async () => {
+  const invocation = { options: { ifDue: true, dryRun: true } } as Invocation;
+  await expect(runSwitchoverCommand(invocation)).rejects.toThrow("cannot be combined with --dry-run");
 });
