@@ -13,7 +13,7 @@ global:
 
 # -- Names the cluster RELEASE-NAMEOVERRIDE. By default, the cluster has the name of the release, or RELEASE-CHART in a
 # subchart. The name is the prefix of all objects, and the master name that clients pass to the Sentinels.
-# Changing it later replaces the cluster with an empty one.
+# Changing the name later replaces the cluster with an empty one.
 nameOverride: ""
 # -- The complete name of the cluster: at most 41 lowercase letters, digits and dashes. Changing it later replaces the
 # cluster with an empty one.

@@ -117,7 +117,7 @@ export function getServerInfo(info: ParsedInfo) {
     runId: field.text("run_id"),
     pid: field.count("process_id"),
     uptimeSeconds: field.count("uptime_in_seconds"),
-    /** `standalone`, `sentinel` or `cluster`. Valkey 8 renamed the field. */
+    /** `standalone`, `sentinel` or `cluster`. Valkey reports it as `server_mode`. */
     mode: field.text("redis_mode") ?? field.text("server_mode"),
   };
 }

@@ -289,8 +289,8 @@ export class Supervisor {
   }
 
   /**
-   * Cleans up after a switchover whose command has exited. This fails for as long as one of its nodes hangs,
-   * which must not keep the rest of the pass from restarting other nodes.
+   * Cleans up after a switchover whose command has exited. The cleanup fails while a participating node
+   * hangs. Logs the error instead of throwing, so that the supervisor still restarts other nodes.
    */
   private async recoverSwitchover(snapshot: Snapshot): Promise<void> {
     try {

@@ -73,8 +73,8 @@ async function finishFirstAofRewrite(
   if (info.lastAofRewriteOk !== true) {
     // A replica can resync, whereas a master may have the only copy of its latest writes.
     if (getReplicationInfo(await queryInfo(redis, "replication")).role === "replica") return;
-    // Redis delays its own retries by up to an hour (`aofRewriteLimited`). An error reply means that a rewrite
-    // is running or cannot start, and the wait detects both.
+    // Redis delays its own retries by up to an hour (`aofRewriteLimited`). Ignore an error reply, because
+    // `waitForAofRewrite` throws unless a rewrite succeeds.
     await redis.callPipelined([["BGREWRITEAOF"]]);
   }
   ctx.report(`waiting for ${id} to finish its AOF rewrite`);
