@@ -96,7 +96,7 @@ it("reads a password file and a dump from the workstation", async () => {
 
 it("rebuilds a replica with reinit", async () => {
   await runOnMaster("SET", "copied", "again");
-  const replica = (await cluster.getMaster()) === "redis-1" ? "redis-2" : "redis-1";
+  const replica = (await cluster.getMaster()) === "redis-1" ? "redis-0" : "redis-1";
   await cluster.vedette("reinit", replica, "--yes");
   await cluster.waitUntilHealthy();
   expect(await cluster.vedette("connect", replica, "--", "GET", "copied")).toBe("again");
@@ -116,7 +116,7 @@ it("restarts a frozen supervisor", async () => {
 it("refuses to restart while a node is stopped, and restarts the master without losing writes", async () => {
   const master = await cluster.getMaster();
   expect(await cluster.vedette("restart", "--dry-run")).toContain(`before restarting the master ${master}`);
-  const replica = master === "redis-1" ? "redis-2" : "redis-1";
+  const replica = master === "redis-1" ? "redis-0" : "redis-1";
   await cluster.vedette("stop", replica);
   const refused = runVedetteSync(cluster.dir, "restart", "--yes");
   expect(refused).toMatchObject({ code: 1, err: expect.stringMatching(`${replica}.*nothing was changed`) });
