@@ -13,10 +13,10 @@ global:
 
 # -- Names the cluster RELEASE-NAMEOVERRIDE. By default, the cluster has the name of the release, or RELEASE-CHART in a
 # subchart. The name is the prefix of all objects, and the master name that clients pass to the Sentinels.
-# Changing the name later replaces the cluster with an empty one.
+# The name cannot be changed after the installation.
 nameOverride: ""
-# -- The complete name of the cluster: at most 41 lowercase letters, digits and dashes. Changing it later replaces the
-# cluster with an empty one.
+# -- The complete name of the cluster: at most 41 lowercase letters, digits and dashes. It cannot be changed after
+# the installation.
 fullnameOverride: ""
 
 # The Vedette image runs the supervisor, and prepares each pod in an init container.

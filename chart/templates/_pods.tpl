@@ -19,16 +19,21 @@ annotations:
   {{- end }}
 {{- end }}
 
+{{/* The security context of all pods. OpenShift assigns the IDs itself. */}}
+{{- define "vedette.podSecurityContext" -}}
+{{- $securityContext := .Values.podSecurityContext | default dict }}
+{{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" }}
+{{- $securityContext = omit $securityContext "runAsUser" "runAsGroup" "fsGroup" }}
+{{- end }}
+{{- toYaml $securityContext }}
+{{- end }}
+
 {{/* The fields of a pod spec for image pulls, security and scheduling. */}}
 {{- define "vedette.podSettings" -}}
-{{- $all := .root.Values }}
-{{- $securityContext := $all.podSecurityContext | default dict }}
-{{- if .root.Capabilities.APIVersions.Has "security.openshift.io/v1" }}
-{{- $securityContext = omit $securityContext "runAsUser" "runAsGroup" "fsGroup" }}
-{{- end -}}
+{{- $all := .root.Values -}}
 serviceAccountName: {{ include "vedette.serviceAccountName" . | quote }}
 securityContext:
-  {{- toYaml $securityContext | nindent 2 }}
+  {{- include "vedette.podSecurityContext" .root | nindent 2 }}
 {{- with concat ($all.global.imagePullSecrets | default list) ($all.imagePullSecrets | default list) }}
 imagePullSecrets:
   {{- range . }}

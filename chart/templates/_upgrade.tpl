@@ -1,7 +1,7 @@
 {{/*
 Returns the changes to an existing cluster that cannot work, as a JSON list of messages. These checks need `lookup`, so they
-do not run for `helm rollback`, `helm template` or Argo CD. They only refuse earlier: without them, the affected pods wait
-or halt the rollout (src/runtimes/kubernetes/running-peers.ts, assets/lib/pod-termination.sh).
+do not run for `helm rollback`, `helm template` or Argo CD. Except for the name check, they only refuse earlier: without them,
+the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peers.ts, assets/lib/pod-termination.sh).
 */}}
 {{- define "vedette.upgradeErrors" -}}
 {{- $name := include "vedette.fullname" . }}
@@ -10,6 +10,28 @@ or halt the rollout (src/runtimes/kubernetes/running-peers.ts, assets/lib/pod-te
 {{- $desired := include "vedette.configFile" . | fromYaml }}
 {{- $podCount := lookup "apps/v1" "StatefulSet" $namespace (printf "%s-redis" $name) | dig "spec" "replicas" 0 | int }}
 {{- $errors := list }}
+
+{{- /* A release can include this chart several times. The chart path identifies the instance across a rename. */}}
+{{- range lookup "apps/v1" "StatefulSet" $namespace "" | dig "items" list }}
+{{- $isSameRelease := eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name }}
+{{- $isSameChart := eq (dig "annotations" "vedette.io/chart-path" "" .metadata) (dir $.Template.BasePath) }}
+{{- $deployedName := dig "labels" "app.kubernetes.io/instance" "" .metadata }}
+{{- if and $isSameRelease $isSameChart (ne $deployedName $name) }}
+{{- $errors = append $errors (printf "fullnameOverride: renaming the cluster from %s to %s would replace it with an empty one. Set this value to %s, or install a new release and migrate to it with `vedette adopt`" $deployedName $name $deployedName) | uniq }}
+{{- end }}
+{{- end }}
+
+{{- /* A ready pod proves which user can read the volumes, so reverting a halted rollout is never refused. */}}
+{{- $userId := dig "runAsUser" 0 (include "vedette.podSecurityContext" . | fromYaml) | int }}
+{{- $firstPod := lookup "v1" "Pod" $namespace (printf "%s-redis-0" $name) }}
+{{- $ownerId := dig "spec" "securityContext" "runAsUser" $userId $firstPod | int }}
+{{- if and .Values.persistence.enabled $userId (ne $userId $ownerId) }}
+{{- range dig "status" "conditions" list $firstPod }}
+{{- if and (eq .type "Ready") (eq .status "True") }}
+{{- $errors = append $errors (printf "podSecurityContext.runAsUser: user %d cannot read the existing volumes. Set this value to %d, or install a new release and migrate to it with `vedette adopt`" $userId $ownerId) }}
+{{- end }}
+{{- end }}
+{{- end }}
 
 {{- if $deployed }}
 {{- range $component, $default := dict "redis" 6379 "sentinel" 26379 }}

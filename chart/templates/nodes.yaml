@@ -12,7 +12,8 @@ start. Pods start in parallel, and are replaced one at a time, each after the pr
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  {{- include "vedette.metadata" (merge (dict "suffix" $component) $pod) | nindent 2 }}
+  {{- $annotations := dict "vedette.io/chart-path" (dir $.Template.BasePath) }}
+  {{- include "vedette.metadata" (merge (dict "suffix" $component "annotations" $annotations) $pod) | nindent 2 }}
 spec:
   serviceName: {{ include "vedette.fullname" $ }}-pods
   replicas: {{ include "vedette.nodeCount" $pod }}

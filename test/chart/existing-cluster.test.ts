@@ -67,4 +67,34 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
     ];
     expect(await renderTemplates(values, { existing }).then(() => "accepted", String)).toMatch(expected);
   });
+
+  it.each([
+    [{ fullnameOverride: "store" }, {}, /fullnameOverride: .*from cache to store/],
+    [{ nameOverride: "store" }, {}, /fullnameOverride: .*from cache to cache-store/],
+    [{ fullnameOverride: "cache" }, {}, /^accepted$/],
+    [{ fullnameOverride: "store" }, { "meta.helm.sh/release-name": "other" }, /^accepted$/],
+    [{ fullnameOverride: "store" }, { "vedette.io/chart-path": "shop/charts/queue" }, /^accepted$/],
+  ])("refuses only to rename its own cluster: %j, annotations %j", async (values, overrides, expected) => {
+    const { metadata, ...statefulSet } = findObject(deployed, "StatefulSet", "cache-redis");
+    const annotations = { ...metadata.annotations, "meta.helm.sh/release-name": "cache", ...overrides };
+    const existing = [{ ...statefulSet, metadata: { ...metadata, annotations } }];
+    expect(await renderTemplates(values, { existing }).then(() => "accepted", String)).toMatch(expected);
+  });
+
+  it.each([
+    [{}, "True", /podSecurityContext.runAsUser: user 999 .* to 1000680000/],
+    [{}, "False", /^accepted$/],
+    [{ podSecurityContext: { runAsUser: 1_000_680_000 } }, "True", /^accepted$/],
+    [{ podSecurityContext: { runAsUser: null } }, "True", /^accepted$/],
+    [{ persistence: { enabled: false } }, "True", /^accepted$/],
+  ])("refuses only a user that cannot read the volumes: %j, Ready=%s", async (values, status, expected) => {
+    const existing = [
+      {
+        ...createObject("Pod", "cache-redis-0"),
+        spec: { securityContext: { runAsUser: 1_000_680_000 } },
+        status: { conditions: [{ type: "Ready", status }] },
+      },
+    ];
+    expect(await renderTemplates(values, { existing }).then(() => "accepted", String)).toMatch(expected);
+  });
 });

@@ -80,6 +80,13 @@ it("loses no writes during `helm upgrade` and `helm rollback`", async () => {
   expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
 });
 
+it("refuses an upgrade that changes the cluster name or the user ID", async () => {
+  await expect(deployRelease("upgrade", "fullnameOverride=store")).rejects.toThrow("from cache to store");
+  await expect(deployRelease("upgrade", "podSecurityContext.runAsUser=999")).rejects.toThrow(
+    `Set this value to ${USER_ID}`,
+  );
+});
+
 it("refuses `vedette up` and `vedette down`, and advises Helm instead", async () => {
   expect(runVedetteSync(dir, "up")).toMatchObject({
     code: 1,

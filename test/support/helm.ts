@@ -39,7 +39,7 @@ interface RenderOptions {
   /** Additional arguments for `helm template`. */
   args?: string[];
   /** The objects that the templates can look up. By default, Helm has no access to Kubernetes. */
-  existing?: readonly RenderedObject[];
+  existing?: readonly KubernetesObject[];
 }
 
 /**
@@ -95,7 +95,7 @@ const KINDS: Record<string, string[]> = {
 
 /** Runs `work` with the kubeconfig file of a read-only Kubernetes API that serves the objects. */
 async function withFakeApi<T>(
-  objects: readonly RenderedObject[],
+  objects: readonly KubernetesObject[],
   work: (kubeconfig: string) => Promise<T>,
 ): Promise<T> {
   const responses = buildApiResponses(objects);
@@ -124,7 +124,7 @@ async function withFakeApi<T>(
 }
 
 /** Returns the responses to discovery, list and get requests, by path. */
-function buildApiResponses(objects: readonly RenderedObject[]): Map<string, object> {
+function buildApiResponses(objects: readonly KubernetesObject[]): Map<string, object> {
   const groups = Object.keys(KINDS).flatMap((groupVersion) => {
     const [name, version] = groupVersion.split("/");
     const entry = { groupVersion, version };
