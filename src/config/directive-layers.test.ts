@@ -16,6 +16,10 @@ describe("directives", () => {
       "3:5 redis.config.SlaveOf: is managed by Vedette and cannot be set; remove it, because Sentinel decides",
     ],
     [
+      "primaryuser: replicator",
+      "3:5 redis.config.primaryuser: is managed by Vedette and cannot be set; set security.auth",
+    ],
+    [
       "primaryauth: hunter2",
       "3:5 redis.config.primaryauth: is managed by Vedette and cannot be set; set security.auth",
     ],
