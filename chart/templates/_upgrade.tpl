@@ -8,27 +8,30 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- $namespace := .Release.Namespace }}
 {{- $deployed := lookup "v1" "ConfigMap" $namespace (printf "%s-topology" $name) | dig "data" "vedette.yaml" "" | fromYaml }}
 {{- $desired := include "vedette.configFile" . | fromYaml }}
-{{- $podCount := lookup "apps/v1" "StatefulSet" $namespace (printf "%s-redis" $name) | dig "spec" "replicas" 0 | int }}
+{{- $dataNodes := lookup "apps/v1" "StatefulSet" $namespace (printf "%s-redis" $name) }}
+{{- $podCount := dig "spec" "replicas" 0 $dataNodes | int }}
 {{- $errors := list }}
 
-{{- /* A release can include this chart several times. The chart path identifies the instance across a rename. */}}
+{{- /* A release can include this chart several times. The chart path, which contains the alias, identifies each one. */}}
 {{- range lookup "apps/v1" "StatefulSet" $namespace "" | dig "items" list }}
 {{- $isSameRelease := eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name }}
 {{- $isSameChart := eq (dig "annotations" "vedette.io/chart-path" "" .metadata) (dir $.Template.BasePath) }}
 {{- $deployedName := dig "labels" "app.kubernetes.io/instance" "" .metadata }}
-{{- if and $isSameRelease $isSameChart (ne $deployedName $name) }}
+{{- if and $isSameRelease $isSameChart (not $dataNodes) (ne $deployedName $name) }}
 {{- $errors = append $errors (printf "fullnameOverride: renaming the cluster from %s to %s would replace it with an empty one. Set this value to %s, or install a new release and migrate to it with `vedette adopt`" $deployedName $name $deployedName) | uniq }}
 {{- end }}
 {{- end }}
 
 {{- /* A ready pod proves which user can read the volumes, so reverting a halted rollout is never refused. */}}
-{{- $userId := dig "runAsUser" 0 (include "vedette.podSecurityContext" . | fromYaml) | int }}
+{{- $containerUserId := dig "runAsUser" 0 (.Values.containerSecurityContext | default dict) }}
+{{- $userId := $containerUserId | default (include "vedette.podSecurityContext" . | fromYaml).runAsUser | int }}
+{{- $deployedUserId := dig "spec" "template" "spec" dict $dataNodes | include "vedette.userId" | int }}
 {{- $firstPod := lookup "v1" "Pod" $namespace (printf "%s-redis-0" $name) }}
-{{- $ownerId := dig "spec" "securityContext" "runAsUser" $userId $firstPod | int }}
-{{- if and .Values.persistence.enabled $userId (ne $userId $ownerId) }}
+{{- $ownerId := dig "spec" dict $firstPod | include "vedette.userId" | int }}
+{{- if and .Values.persistence.enabled $userId $ownerId (ne $userId $deployedUserId) (ne $userId $ownerId) }}
 {{- range dig "status" "conditions" list $firstPod }}
 {{- if and (eq .type "Ready") (eq .status "True") }}
-{{- $errors = append $errors (printf "podSecurityContext.runAsUser: user %d cannot read the existing volumes. Set this value to %d, or install a new release and migrate to it with `vedette adopt`" $userId $ownerId) }}
+{{- $errors = append $errors (printf "%sSecurityContext.runAsUser: user %d cannot read the existing volumes. Set this value to %d, or install a new release and migrate to it with `vedette adopt`" (empty $containerUserId | ternary "pod" "container") $userId $ownerId) }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -82,4 +85,10 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- end }}
 
 {{- toJson $errors }}
+{{- end }}
+
+{{/* The user ID that a pod spec sets for its first container, or 0 if it sets none. */}}
+{{- define "vedette.userId" -}}
+{{- $podUserId := dig "securityContext" "runAsUser" 0 . }}
+{{- dig "containers" (list dict) . | first | dig "securityContext" "runAsUser" $podUserId | int }}
 {{- end }}

@@ -83,6 +83,8 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
 
   it.each([
     [{}, "True", /podSecurityContext.runAsUser: user 999 .* to 1000680000/],
+    [{ containerSecurityContext: { runAsUser: 1001 } }, "True", /containerSecurityContext.runAsUser: /],
+    [{ containerSecurityContext: { runAsUser: 1_000_680_000 } }, "True", /^accepted$/],
     [{}, "False", /^accepted$/],
     [{ podSecurityContext: { runAsUser: 1_000_680_000 } }, "True", /^accepted$/],
     [{ podSecurityContext: { runAsUser: null } }, "True", /^accepted$/],
@@ -96,5 +98,20 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
       },
     ];
     expect(await renderTemplates(values, { existing }).then(() => "accepted", String)).toMatch(expected);
+  });
+
+  it.each([
+    ["the deployed user ID", 999, /^accepted$/],
+    ["the container's user ID", 1001, /^accepted$/],
+    ["another user ID", 1002, /user 1002 .* to 1001/],
+  ])("checks %s against a pod that a webhook has changed", async (_, runAsUser, expected) => {
+    const pod = {
+      ...createObject("Pod", "cache-redis-0"),
+      spec: { securityContext: { runAsUser: 999 }, containers: [{ securityContext: { runAsUser: 1001 } }] },
+      status: { conditions: [{ type: "Ready", status: "True" }] },
+    };
+    const existing = [findObject(deployed, "StatefulSet", "cache-redis"), pod];
+    const rendering = renderTemplates({ podSecurityContext: { runAsUser } }, { existing });
+    expect(await rendering.then(() => "accepted", String)).toMatch(expected);
   });
 });
