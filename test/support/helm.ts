@@ -67,15 +67,21 @@ export async function renderTemplates(
     );
   const manifest = await (existing === undefined
     ? render()
-    : withFakeApi(existing, (file) =>
-        render(
-          "--dry-run=server",
-          "--disable-openapi-validation",
-          "--take-ownership",
-          `--kubeconfig=${file}`,
-        ),
+    : withFakeApi(existing.map(addReleaseMetadata), (file) =>
+        render("--dry-run=server", "--disable-openapi-validation", `--kubeconfig=${file}`),
       ));
   return parseAllDocuments(manifest).flatMap((each) => (each.toJS() as RenderedObject | null) ?? []);
+}
+
+/** Marks an object as part of the release, as Helm does. The alternative, `--take-ownership`, is missing in Helm 3.14. */
+function addReleaseMetadata(object: KubernetesObject): KubernetesObject {
+  const labels = { "app.kubernetes.io/managed-by": "Helm", ...object.metadata.labels };
+  const annotations = {
+    "meta.helm.sh/release-name": "cache",
+    "meta.helm.sh/release-namespace": "default",
+    ...object.metadata.annotations,
+  };
+  return { ...object, metadata: { ...object.metadata, labels, annotations } };
 }
 
 /** @throws if there is no such object */
