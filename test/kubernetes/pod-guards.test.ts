@@ -93,7 +93,12 @@ describe("with persistent volumes", () => {
     await createClientPods(cluster);
     const { lost } = await measureWritesDuring(cluster, async () => {
       await applyChart(cluster, "replica.replicas=0");
-      await cluster.waitForRollout();
+      await cluster.waitForUpdatedPods();
+      await cluster.kubectl("wait", "--for=delete", "pod/cache-redis-1", "pod/cache-redis-2", "--timeout=3m");
+      // A Sentinel that restarts before it learns of the switchover keeps the old master as a stale replica.
+      // `--all` exercises the documented repair in every run. It is refused until the Sentinels have reconnected.
+      await retryUntilResolved(() => cluster.vedetteInPod("sentinel", "reset", "--all", "--yes"), 30_000);
+      await cluster.waitUntilHealthy();
       expect(await cluster.getMaster()).toBe("redis-0");
       await applyChart(cluster);
       await cluster.waitForRollout();

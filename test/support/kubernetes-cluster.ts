@@ -265,9 +265,14 @@ export class KubernetesCluster {
     }
   }
 
-  async waitForRollout(): Promise<void> {
+  /** Waits until the StatefulSets have replaced their pods, whether or not the cluster is healthy. */
+  async waitForUpdatedPods(): Promise<void> {
     for (const set of ["sentinel", "redis", "supervisor"])
       await this.kubectl("rollout", "status", `statefulset/cache-${set}`, "--timeout=5m");
+  }
+
+  async waitForRollout(): Promise<void> {
+    await this.waitForUpdatedPods();
     await this.waitUntilHealthy();
   }
 
