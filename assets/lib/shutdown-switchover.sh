@@ -198,6 +198,27 @@ demote_self() {
   case $(send_to_self "REPLICAOF $1" 'CLIENT KILL TYPE normal' 'CONFIG REWRITE' ROLE) in *slave*) send_to_self 'CLIENT UNPAUSE' >/dev/null ;; esac
 }
 
+# record_final_offset INFO: creates the marker held/switchover/REPLICATION_ID.OFFSET for this node's last write as master.
+# INFO is its reply to INFO replication from before the demotion. src/features/lost-writes/shutdown-marker.ts reads the
+# marker to avoid a false report of lost writes.
+# Only a demoted node has a final offset, because the write pause can expire. A partial resync moves the old ID to
+# master_replid2 (slaveTryPartialResynchronization in the Redis source). A full resync discards it, and leaves no marker.
+record_final_offset() {
+  old_repl_id=$(printf '%s\n' "$1" | sed -n 's/^master_replid:\([0-9a-f]*\).*/\1/p')
+  # Query twice, because the supervisor or a Sentinel may kill the connection; see demote_self.
+  final_offset=$(send_to_self 'INFO replication' 'INFO replication' | awk -F: -v id="$old_repl_id" '
+    { sub(/\r$/, ""); field[$1] = $2 }
+    END {
+      if (field["role"] != "slave") exit
+      if (field["master_replid"] == id) print field["master_repl_offset"]
+      else if (field["master_replid2"] == id) printf "%.0f\n", field["second_repl_offset"] - 1
+    }')
+  [ -n "$final_offset" ] || return 0
+  marker_dir=$DATA_DIR/held/switchover
+  rm -rf "$marker_dir"
+  (umask 077 && mkdir -p "$marker_dir" && true >"$marker_dir/$old_repl_id.$final_offset")
+}
+
 # switch_over: moves the master role to a replica before the pod stops. Pauses writes, waits up to about 2 s for the
 # replicas to catch up, requests a failover and demotes this node. Does nothing unless this node is a master with an
 # online replica. If the failover fails, logs that and returns.
@@ -241,6 +262,7 @@ switch_over() {
   [ "$lagging_count" -gt 0 ] || printf '%s\n' "$prior_lost_writes" >"$node_dir/handed-over"
   [ -z "$propagate" ] || propagate_decision
   demote_self "$successor"
+  record_final_offset "$info"
   log_to_server "switchover completed; the new master is $successor"
 }
 

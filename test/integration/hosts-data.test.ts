@@ -10,7 +10,11 @@ import { queryNode, requireNode, withNodeConnection } from "../../src/engine/con
 import { observeCluster } from "../../src/engine/observe-cluster.ts";
 import type { RedisConnection } from "../../src/redis/connection.ts";
 import { getSupervisorLock } from "../../src/runtimes/host/supervisor-process.ts";
-import { readDivergencePoints, readLostWrites } from "../../src/state/lost-writes-store.ts";
+import {
+  readDivergencePoints,
+  readLostWrites,
+  updateDivergencePoints,
+} from "../../src/state/lost-writes-store.ts";
 import { getStatePaths } from "../../src/state/state-paths.ts";
 import { LoopbackHosts } from "../support/loopback-hosts.ts";
 import { WaitTimeoutError } from "../support/wait-timeout.ts";
@@ -170,6 +174,29 @@ it("deletes only the AOF files that were preserved during a switchover at shutdo
   await waitForConvergence();
   expect(readdirSync(heldDir)).toEqual(["earlier"]);
   expect(await runOn(otherHosts[0]!, "lost-writes")).toContain("no lost writes");
+});
+
+it("reports no lost writes from files that are preserved after a switchover at shutdown and a restart", async () => {
+  await setOrder("before");
+  const { node, host, otherHosts } = await getMaster();
+  await hosts.shutDown(host);
+  await hosts.boot(host);
+  const { epoch } = await waitForConvergence();
+  await setOrder("after");
+  const { store, data } = hosts.openContext(otherHosts[0]!).runtime;
+  await waitFor("the resync is recorded", async () =>
+    (await readDivergencePoints(store)).some((each) => each.epoch === epoch && each.didFullResync !== null),
+  );
+  // A supervisor that starts late pins the replica's files, and can no longer observe the partial resync.
+  await updateDivergencePoints(store, (points) =>
+    points.map((each) => (each.epoch === epoch ? { ...each, didFullResync: true } : each)),
+  );
+  await data.pinAofFiles(node, "lost-writes", "appendonlydir", `${epoch}.`);
+  await waitFor("the files are released", async () => {
+    await hosts.run(host, "lost-writes");
+    return (await data.list(node, "held/lost-writes")).length === 0;
+  });
+  expect(await readLostWrites(store)).toEqual([]);
 });
 
 it("restores a lost cluster's backup that was copied to one host of a new cluster", async () => {

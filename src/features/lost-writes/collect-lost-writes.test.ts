@@ -66,7 +66,7 @@ describe("while a host is unreachable", () => {
     const tail = { node, divergence, files, preservedNames: [], prefix: "1.", didFullResync: true };
     const runtime = {
       store: createStoreWithUnreachableBlobs(),
-      data: { read: async () => Readable.from([]) },
+      data: { list: async () => [], read: async () => Readable.from([]) },
     };
     const ctx = {
       topology,

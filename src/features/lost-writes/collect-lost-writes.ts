@@ -38,6 +38,7 @@ import {
 } from "./locate-divergence.ts";
 import { createPowerCutReport, findMasterPowerCuts } from "./power-cuts.ts";
 import { isDataCommand, selectBacklogSourceNode } from "./record-divergence.ts";
+import { isLosslessShutdown } from "./shutdown-marker.ts";
 import { filterCompleteCommands } from "./stored-commands.ts";
 import { findUnreplicatedTails, type UnreplicatedTail } from "./unreplicated-tail.ts";
 import { findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
@@ -91,7 +92,8 @@ export async function collectTail(
   tail: UnreplicatedTail,
   by: string,
 ): Promise<void> {
-  const isNew = tail.didFullResync && !(await isAlreadyCollected(ctx, tail));
+  const mayHaveLostWrites = tail.didFullResync && !(await isLosslessShutdown(ctx, tail));
+  const isNew = mayHaveLostWrites && !(await isAlreadyCollected(ctx, tail));
   const entry = isNew ? await storeLostWrites(ctx, snapshot, tail) : null;
   if (tail.preservedNames.length > 0)
     await ctx.runtime.data.unpinFiles(tail.node.id, LOST_WRITES_TASK, tail.preservedNames);
