@@ -21,6 +21,21 @@ def sell(at):
 `;
 
 const CELERY_WORKER = `
+import gc
+
+from celery.signals import task_received
+
+# Kombu 5.2 stalls if a failed connection is garbage-collected while the worker polls. Force that rare timing.
+gc.disable()
+received = itertools.count()
+
+
+@task_received.connect
+def collect_garbage(**_):
+    if next(received) % 20 == 0:
+        gc.collect()
+
+
 # Use a unique worker name, because several workers share one Redis.
 options = [f"--hostname={app.conf.task_default_queue}@here"]
 options += ["--without-mingle", "--without-gossip", "--concurrency=1", "--loglevel=WARNING"]
