@@ -58,6 +58,19 @@ it("logs failing writes as an error, unless `up` is still starting the master", 
   expect(entries[1]).not.toHaveProperty("periods");
 });
 
+it("logs a new cause of failing writes as an error only after `up` has ended", () => {
+  const { logger, entries } = setUpLogger();
+  logger.observe({ ...buildDefaultCluster().snapshot, operation: null, observedAt: 2_000 });
+  for (const time of [1_500, 2_500])
+    logger.logNow({
+      time,
+      kind: "writes-stopped",
+      periods: [{ check: "writes", ok: false, fromMs: 1_000, toMs: time }],
+      by: "supervisor",
+    });
+  expect(entries.map(({ level }) => level)).toEqual(["info", "error"]);
+});
+
 it.each<[Partial<HistoryEvent>, string]>([
   [{ kind: "node-down", cause: "killed by SIGKILL" }, "warn"],
   [{ kind: "node-down", cause: "stopped on request" }, "info"],

@@ -67,9 +67,10 @@ export class HistoryLogger implements SupervisorTask {
 
   private logEvent(event: HistoryEvent): void {
     const { time, kind, cause, candidates: _, periods, ...fields } = event;
-    // `up` starts the supervisor before the master. An event without periods ends no time of successful writes.
+    // `up` starts the supervisor before the master. During a slow start, writes fail for several causes in turn.
+    const followsNoSuccess = periods?.every(({ ok }) => !ok) === true;
     const isStartup =
-      kind === "writes-stopped" && periods?.length === 0 && time < (this.startupEndedAt ?? Infinity);
+      kind === "writes-stopped" && followsNoSuccess && time < (this.startupEndedAt ?? Infinity);
     const line = [kind, event.node, event.from && `${event.from} -> ${event.to}`, cause];
     this.ctx.report(line.filter(Boolean).join(" "), {
       event: kind,
