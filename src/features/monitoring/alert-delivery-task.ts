@@ -52,7 +52,8 @@ export class AlertDeliveryFailureMonitor implements SupervisorTask {
     this.receivers = settings === null ? [] : listAlertChannels(settings);
   }
 
-  async run({ auxServices, observedAt }: Snapshot): Promise<void> {
+  async run({ auxServices, observedAt, operation }: Snapshot): Promise<void> {
+    if (operation?.kind === "change") return; // while `up` starts Alertmanager, it has a PID before it listens
     const intervalMs = Math.max(1_000, CHECK_INTERVAL_MS * (this.topology.monitoring?.timeScale ?? 1));
     if (this.receivers.length === 0 || observedAt - this.lastCheckedAt < intervalMs) return;
     const running = auxServices.find(
