@@ -1,8 +1,8 @@
 # The preStop hooks of pods. Kubernetes terminates several pods at once during a scale-down or an uninstall, and a pod
 # cannot tell whether it will return. The master role must therefore move only to a pod that is not terminating.
 #
-# Reads: leaving_file, ADDRESS, MASTER_NAME, SENTINELS, SENTINEL_COUNT, REDIS_NODES, MAJORITY, and the results of
-#        poll_sentinels
+# Reads: leaving_file, ADDRESS, MASTER_NAME, SENTINELS, SENTINEL_COUNT, REDIS_NODES, MAJORITY, TERMINATING_CLIENT_NAME,
+#        and the results of poll_sentinels
 # Sets:  nothing that other files read
 
 # How long a terminating master waits for a successor (s). The pod's grace period is at least twice as long.
@@ -91,6 +91,9 @@ leave_cluster() {
 # for its switchover, so it stays for 3 s, and for up to 5 s more while it leads a failover. If it exited between
 # promoting a replica and recording that, the promoted node would refuse to start under the outdated config epoch.
 finish_leading_failover() {
+  # Mark this Sentinel as terminating, for probe_sentinels. Repeating the command keeps the named connection open after
+  # the hook returns, for 30 s or until the server exits.
+  (query_timeout=30 && query_self -r 30 -i 1 CLIENT SETNAME "$TERMINATING_CLIENT_NAME") </dev/null >/dev/null 2>&1 &
   sleep 3
   tries=0
   while [ "$tries" -lt 25 ]; do

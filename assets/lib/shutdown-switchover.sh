@@ -5,10 +5,12 @@
 #
 # Reads: node_dir, leaving_file, MASTER_NAME, SENTINELS, REDIS_NODES, DATA_DIR, HOLD_FILE, FAILOVER_PROPAGATE, MAJORITY,
 #        SEPARATE_HOSTS
-# Sets:  nothing that other files read
+# Sets:  TERMINATING_CLIENT_NAME
 
 # The duration of each CLIENT PAUSE (ms). It must be longer than any step before the pause is renewed or ended.
 PAUSE_MS=15000
+# A Sentinel has a client with this name while its pod is terminating; see finish_leading_failover.
+TERMINATING_CLIENT_NAME=vedette-terminating
 
 # parse_replicas INFO: reads the replicas from the reply to INFO replication.
 # Sets `replica_count` (online replicas) and `role_queries`, a redis-cli script that prints the address and ROLE of
@@ -21,11 +23,11 @@ parse_replicas() {
     /^slave[0-9]+:.*state=online/ && ($2 " " $4) in managed && $10 + 0 <= 2 { print "connect", $2, $4; print "ECHO node," $2 "," $4; print "ROLE" }')
 }
 
-# pause_writes: starts or renews the write pause, and sets `lagging_count` to the number of replicas behind the master's
-# offset. Queries the replicas directly, because they report their offset only once per second, and a paused master does
-# not request it (beforeSleep in the Redis source).
+# pause_writes TIMEOUT: starts or renews the write pause, and sets `lagging_count` to the number of replicas that are not
+# known to have reached the master's offset. TIMEOUT limits the queries (s). Queries the replicas directly, because they
+# report their offset only once per second, and a paused master does not request it (beforeSleep in the Redis source).
 pause_writes() {
-  lagging_count=$(send_to_self "CLIENT PAUSE $PAUSE_MS WRITE" 'INFO replication' "$role_queries" | awk -F '[,=]' -v replicas="$replica_count" '
+  lagging_count=$(query_timeout=$1 && send_to_self "CLIENT PAUSE $PAUSE_MS WRITE" 'INFO replication' "$role_queries" | awk -F '[,=]' -v replicas="$replica_count" '
     sub(/^master_repl_offset:/, "") { offset = $0 }
     /^slave[0-9]+:.*state=online/ { offsets[$2 " " $4] = $8 }
     $1 == "node" { address = $2 " " $3 }
@@ -34,19 +36,27 @@ pause_writes() {
 }
 
 # probe_sentinels: finds the reachable Sentinels and selects one to lead the failover.
-# Sets `reachable_sentinels` and `unreachable_sentinels` (one "HOST PORT" per line, in reverse order),
-# `reachable_count`, `leader` ("HOST PORT") and `leader_id`.
+# Sets `reachable_sentinels` (one "HOST PORT" per line, the leader first and terminating Sentinels last),
+# `unreachable_sentinels`, `reachable_count`, `leader` ("HOST PORT") and `leader_id`.
 # The leader is the last reachable Sentinel, because clients query the Sentinels in order and the leader is the last to
-# report the new master. The timeout is only 1 s, because a Sentinel on the same Kubernetes node keeps running for just
-# 3 s.
+# report the new master. A terminating Sentinel leads only if no other can, because it may exit during the write pause.
+# The timeout is only 1 s, because a Sentinel on the same Kubernetes node keeps running for just 3 s.
 probe_sentinels() {
-  reachable_sentinels='' unreachable_sentinels='' reachable_count=0 leader=''
+  reachable_sentinels='' unreachable_sentinels='' reachable_count=0 leader='' has_stable_leader=''
   while read -r sentinel_host sentinel_port; do
-    if [ -n "$sentinel_host" ] && id=$(query_timeout=1 && query_server "$sentinel_host" "$sentinel_port" SENTINEL MYID </dev/null); then
-      leader="$sentinel_host $sentinel_port" leader_id=$id
-      reachable_sentinels=$leader$nl$reachable_sentinels reachable_count=$((reachable_count + 1))
-    else
+    [ -n "$sentinel_host" ] || continue
+    probe=$(query_timeout=1 && printf '%s\n' 'SENTINEL MYID' 'CLIENT LIST TYPE normal' | query_server "$sentinel_host" "$sentinel_port")
+    if [ -z "$probe" ]; then
       unreachable_sentinels="$sentinel_host $sentinel_port$nl$unreachable_sentinels"
+      continue
+    fi
+    reachable_count=$((reachable_count + 1))
+    case $probe in *" name=$TERMINATING_CLIENT_NAME "*) is_terminating=yes ;; *) is_terminating='' has_stable_leader=yes ;; esac
+    if [ -n "$is_terminating" ] && [ -n "$has_stable_leader" ]; then
+      reachable_sentinels="$reachable_sentinels$sentinel_host $sentinel_port$nl"
+    else
+      leader="$sentinel_host $sentinel_port" leader_id=${probe%%"$nl"*}
+      reachable_sentinels=$leader$nl$reachable_sentinels
     fi
   done <<SENTINELS
 $SENTINELS
@@ -238,11 +248,15 @@ switch_over() {
   fi
   propagate='' reply=''
   if [ "${FAILOVER_PROPAGATE:-on}" = on ] && list_replica_addresses "$info" && connect_to_leader; then propagate=yes; fi
+  # The first timeout is short, because the list may include a pod that has just exited, and a connection to it hangs.
+  # Two timeouts together must be shorter than that of connect_to_leader.
+  pause_writes 1
   tries=0
-  while pause_writes && [ "$lagging_count" -gt 0 ] && [ "$tries" -lt 40 ]; do
+  while [ "$lagging_count" -gt 0 ] && [ "$tries" -lt 40 ]; do
     tries=$((tries + 1))
     sleep 0.05
     parse_replicas "$(query_self INFO replication)" # a replica may have become unreachable
+    pause_writes 2
   done
   if [ -n "$propagate" ]; then echo "SENTINEL FAILOVER $MASTER_NAME" >&4 && read -r reply <&5; fi
   case $reply in

@@ -7,6 +7,7 @@ import { afterEach, expect, it, onTestFinished } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import { waitForCompleteAof } from "../../src/engine/actions/persist-before-stop.ts";
+import { requireRedisBinaries } from "../../src/runtimes/host/binaries.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import type { LiveCluster } from "../support/live-cluster.ts";
 import { useHealthySharedCluster } from "../support/shared-cluster.ts";
@@ -152,6 +153,27 @@ it("uses another Sentinel if the last one is unresponsive", async () => {
   await hangNodes(last);
   await runPodScript(from, "switchover");
   expect(String(await cluster.call(from, "ROLE"))).toMatch(/^slave/);
+});
+
+itExtended("does not select a terminating Sentinel to lead the failover", async () => {
+  const [staying, terminating = ""] = cluster.listSentinelIds().slice(-2);
+  // A Sentinel's start.env has these settings only in a pod.
+  const podEnv = {
+    PORT: String(cluster.topology.sentinel.nodes.at(-1)?.port),
+    REDIS_CLI: requireRedisBinaries(process.env).cli,
+    CLI_USER: "operator",
+  };
+  const hook = ["assets/node-runner.sh", cluster.runtime.paths.sentinel(terminating), "pre-stop"];
+  await promisify(execFile)("sh", hook, { env: { ...process.env, ...podEnv } });
+  const leaders: NodeId[] = [];
+  const stop = await watchSentinels(cluster.ctx, ({ sentinel, event }) => {
+    if (event.channel === "+try-failover") leaders.push(sentinel);
+  });
+  onTestFinished(stop);
+  await runPodScript(await cluster.getMaster(), "switchover");
+  await cluster.waitForConvergence();
+  await cluster.call(terminating, "CLIENT", "KILL", "TYPE", "normal"); // removes the mark for the next test
+  expect(leaders).toEqual([staying]);
 });
 
 it("waits for a lagging replica before it requests the failover", async () => {
