@@ -24,15 +24,33 @@ parse_replicas() {
 }
 
 # pause_writes TIMEOUT: starts or renews the write pause, and sets `lagging_count` to the number of replicas that are not
-# known to have reached the master's offset. TIMEOUT limits the queries (s). Queries the replicas directly, because they
-# report their offset only once per second, and a paused master does not request it (beforeSleep in the Redis source).
+# known to have reached the master's offset, or to 1 if the pause or the offset is not confirmed. TIMEOUT limits the
+# queries (s). Queries the replicas directly, because they report their offset only once per second, and a paused master
+# does not request it (beforeSleep in the Redis source).
 pause_writes() {
-  lagging_count=$(query_timeout=$1 && send_to_self "CLIENT PAUSE $PAUSE_MS WRITE" 'INFO replication' "$role_queries" | awk -F '[,=]' -v replicas="$replica_count" '
+  lagging_count=$(query_timeout=$1 && send_to_self "CLIENT PAUSE $PAUSE_MS WRITE" 'INFO replication' "$role_queries" | awk -F '[,=]' '
+    NR == 1 { is_paused = ($0 == "OK") }
     sub(/^master_repl_offset:/, "") { offset = $0 }
     /^slave[0-9]+:.*state=online/ { offsets[$2 " " $4] = $8 }
     $1 == "node" { address = $2 " " $3 }
     $0 == "connected" { getline; offsets[address] = $0 }
-    END { for (address in offsets) if (offsets[address] + 0 < offset + 0) lagging++; print offset == "" ? replicas : lagging + 0 }')
+    END { for (address in offsets) if (offsets[address] + 0 < offset + 0) lagging++; print is_paused && offset != "" ? lagging + 0 : 1 }')
+}
+
+# await_replicas_in_sync: pauses writes, and retries up to 40 times, 50 ms apart, until `lagging_count` is 0. Stops early
+# if this node no longer replies, and then leaves `lagging_count` above 0.
+await_replicas_in_sync() {
+  # The first timeout is short, because the list may include a pod that has just exited, and a connection to it hangs.
+  # Two timeouts together must be shorter than that of connect_to_leader.
+  pause_writes 1
+  tries=0
+  while [ "$lagging_count" -gt 0 ] && [ "$tries" -lt 40 ]; do
+    tries=$((tries + 1))
+    sleep 0.05
+    current_info=$(query_self INFO replication) # a replica may have become unreachable
+    case $current_info in *role:*) parse_replicas "$current_info" ;; *) return 0 ;; esac
+    pause_writes 2
+  done
 }
 
 # probe_sentinels: finds the reachable Sentinels and selects one to lead the failover.
@@ -46,16 +64,19 @@ probe_sentinels() {
   while read -r sentinel_host sentinel_port; do
     [ -n "$sentinel_host" ] || continue
     probe=$(query_timeout=1 && printf '%s\n' 'SENTINEL MYID' 'CLIENT LIST TYPE normal' | query_server "$sentinel_host" "$sentinel_port")
-    if [ -z "$probe" ]; then
-      unreachable_sentinels="$sentinel_host $sentinel_port$nl$unreachable_sentinels"
-      continue
-    fi
+    sentinel_id=${probe%%"$nl"*}
+    case $sentinel_id in
+      '' | *[!0-9a-f]*) # no reply, or an error such as NOAUTH
+        unreachable_sentinels="$sentinel_host $sentinel_port$nl$unreachable_sentinels"
+        continue
+        ;;
+    esac
     reachable_count=$((reachable_count + 1))
     case $probe in *" name=$TERMINATING_CLIENT_NAME "*) is_terminating=yes ;; *) is_terminating='' has_stable_leader=yes ;; esac
     if [ -n "$is_terminating" ] && [ -n "$has_stable_leader" ]; then
       reachable_sentinels="$reachable_sentinels$sentinel_host $sentinel_port$nl"
     else
-      leader="$sentinel_host $sentinel_port" leader_id=${probe%%"$nl"*}
+      leader="$sentinel_host $sentinel_port" leader_id=$sentinel_id
       reachable_sentinels=$leader$nl$reachable_sentinels
     fi
   done <<SENTINELS
@@ -248,16 +269,7 @@ switch_over() {
   fi
   propagate='' reply=''
   if [ "${FAILOVER_PROPAGATE:-on}" = on ] && list_replica_addresses "$info" && connect_to_leader; then propagate=yes; fi
-  # The first timeout is short, because the list may include a pod that has just exited, and a connection to it hangs.
-  # Two timeouts together must be shorter than that of connect_to_leader.
-  pause_writes 1
-  tries=0
-  while [ "$lagging_count" -gt 0 ] && [ "$tries" -lt 40 ]; do
-    tries=$((tries + 1))
-    sleep 0.05
-    parse_replicas "$(query_self INFO replication)" # a replica may have become unreachable
-    pause_writes 2
-  done
+  await_replicas_in_sync
   if [ -n "$propagate" ]; then echo "SENTINEL FAILOVER $MASTER_NAME" >&4 && read -r reply <&5; fi
   case $reply in
     OK | *INPROG*) ;;

@@ -1,0 +1,48 @@
+import { execFileSync } from "node:child_process";
+import { describe, expect, it } from "vitest";
+
+/** Runs shell code that stubs the queries of the shutdown hook, and returns its output. */
+function runHookCode(code: string, env: Record<string, string>): string {
+  const script = `. assets/lib/shutdown-switchover.sh\n${code}`;
+  const options = { encoding: "utf8", env: { PATH: process.env["PATH"], nl: "\n", ...env } } as const;
+  return execFileSync("sh", ["-uc", script], options).trim();
+}
+
+describe("await_replicas_in_sync", () => {
+  const SCRIPT = `
+    send_to_self() { printf '%s\n' "$PAUSE_REPLY" "$INFO"; }
+    query_self() { printf '%s\n' "$INFO"; }
+    sleep() { :; }
+    role_queries='' replica_count=1
+    await_replicas_in_sync
+    echo "$lagging_count"`;
+  const formatInfo = (replicaOffset: number) =>
+    `role:master\r\nslave0:ip=10.0.0.2,port=6379,state=online,offset=${replicaOffset},lag=0\r\nmaster_repl_offset:7\r`;
+  const MAX_CLIENTS = "ERR max number of clients reached";
+
+  it.each([
+    ["the replica has reached the offset", "0", "OK", formatInfo(7)],
+    ["the replica stays behind", "1", "OK", formatInfo(6)],
+    ["the master refuses the pause", "1", "NOPERM this user has no permissions", formatInfo(7)],
+    ["the master refuses all commands", "1", MAX_CLIENTS, MAX_CLIENTS],
+    ["the master does not reply", "1", "", ""],
+  ])("if %s, sets lagging_count to %s", (_, expected, PAUSE_REPLY, INFO) => {
+    expect(runHookCode(SCRIPT, { REDIS_NODES: "redis-1 10.0.0.2 6379", PAUSE_REPLY, INFO })).toBe(expected);
+  });
+});
+
+describe("probe_sentinels", () => {
+  const SCRIPT = `
+    query_server() { cat >/dev/null; if [ "$1" = first ]; then echo a1; else printf '%s\n' "$LAST_REPLY"; fi; }
+    probe_sentinels
+    echo "$reachable_count reachable, leader $leader $leader_id"`;
+
+  it.each([
+    ["replies", "2 reachable, leader last 26379 b2", "b2"],
+    ["is terminating", "2 reachable, leader first 26379 a1", "b2\nid=5 name=vedette-terminating age=1"],
+    ["returns an error", "1 reachable, leader first 26379 a1", "NOAUTH Authentication required."],
+    ["does not reply", "1 reachable, leader first 26379 a1", ""],
+  ])("if the last Sentinel %s, finds %s", (_, expected, LAST_REPLY) => {
+    expect(runHookCode(SCRIPT, { SENTINELS: "first 26379\nlast 26379", LAST_REPLY })).toBe(expected);
+  });
+});
