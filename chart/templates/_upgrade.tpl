@@ -87,8 +87,13 @@ the affected pods wait or halt the rollout (src/runtimes/kubernetes/running-peer
 {{- toJson $errors }}
 {{- end }}
 
-{{/* The user ID that a pod spec sets for its first container, or 0 if it sets none. */}}
+{{/* The user ID that a pod spec sets for its Redis container, or 0 if it sets none. A service mesh may inject other containers. */}}
 {{- define "vedette.userId" -}}
-{{- $podUserId := dig "securityContext" "runAsUser" 0 . }}
-{{- dig "containers" (list dict) . | first | dig "securityContext" "runAsUser" $podUserId | int }}
+{{- $userId := dig "securityContext" "runAsUser" 0 . }}
+{{- range dig "containers" list . }}
+{{- if eq .name "redis" }}
+{{- $userId = dig "securityContext" "runAsUser" $userId . }}
+{{- end }}
+{{- end }}
+{{- int $userId }}
 {{- end }}

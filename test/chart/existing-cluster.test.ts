@@ -104,10 +104,15 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart with an existing cluster"
     ["the deployed user ID", 999, /^accepted$/],
     ["the container's user ID", 1001, /^accepted$/],
     ["another user ID", 1002, /user 1002 .* to 1001/],
+    ["the user ID of an injected sidecar", 2102, /user 2102 .* to 1001/],
   ])("checks %s against a pod that a webhook has changed", async (_, runAsUser, expected) => {
+    const containers = [
+      { name: "linkerd-proxy", securityContext: { runAsUser: 2102 } },
+      { name: "redis", securityContext: { runAsUser: 1001 } },
+    ];
     const pod = {
       ...createObject("Pod", "cache-redis-0"),
-      spec: { securityContext: { runAsUser: 999 }, containers: [{ securityContext: { runAsUser: 1001 } }] },
+      spec: { securityContext: { runAsUser: 999 }, containers },
       status: { conditions: [{ type: "Ready", status: "True" }] },
     };
     const existing = [findObject(deployed, "StatefulSet", "cache-redis"), pod];
