@@ -112,7 +112,8 @@ sentinel:
   replicas: 3
   # -- How many Sentinels must agree that the master is down. Defaults to a majority.
   quorum:
-  # -- How long the master must be unreachable before a failover. Defaults to 5000.
+  # -- How long the master must be unreachable before a failover. Defaults to 5000. The minimum is 500, unless
+  # `config` shortens the ping period.
   downAfterMilliseconds:
   persistence:
     # -- The volume size of each Sentinel, which writes only a few kilobytes.
@@ -283,8 +284,8 @@ podLabels: {}
 # -- Annotations of all pods.
 podAnnotations: {}
 
-# -- The security context of all pods. Any user ID works, but the pods need an `fsGroup` to read their Secrets. On
-# OpenShift, which assigns the IDs, the chart omits `runAsUser`, `runAsGroup` and `fsGroup`. Choose `runAsUser` before
+# -- The security context of all pods. Any non-root user ID works, but the pods need an `fsGroup` to read their Secrets.
+# On OpenShift, which assigns the IDs, the chart omits `runAsUser`, `runAsGroup` and `fsGroup`. Choose `runAsUser` before
 # the installation, because another user cannot read the existing volumes.
 podSecurityContext:
   runAsNonRoot: true

@@ -122,3 +122,9 @@ password
 {{- end }}
 {{- int64 $bytes }}
 {{- end }}
+
+{{/* Converts a Kubernetes CPU quantity (`500m`, `0.5`) to millicores. */}}
+{{- define "vedette.toMillicores" -}}
+{{- $text := toString . }}
+{{- mulf (trimSuffix "m" $text | float64) (hasSuffix "m" $text | ternary 1 1000) | int64 }}
+{{- end }}

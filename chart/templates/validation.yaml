@@ -107,6 +107,24 @@ template renders no objects. The init containers check the remaining rules of `v
 {{- end }}
 {{- end }}
 
+{{- /* Helm merges most `resources` with their defaults, so a raised request can exceed a default limit. */}}
+{{- range $section := list "replica" "sentinel" "supervisor" "roleLabeler" "initContainers" "metrics" }}
+{{- $resources := (get $.Values $section).resources | default dict }}
+{{- range $resource, $converter := dict "cpu" "vedette.toMillicores" "memory" "vedette.toBytes" }}
+{{- $request := get ($resources.requests | default dict) $resource }}
+{{- $limit := get ($resources.limits | default dict) $resource }}
+{{- if and $request $limit (gt (include $converter $request | int64) (include $converter $limit | int64)) }}
+{{- $errors = append $errors (printf "%s.resources.requests.%s: %v is above the limit of %v. Raise %[1]s.resources.limits.%[2]s too" $section $resource $request $limit) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* The minimum is the ping period (300 ms by default) plus 200 ms. If `config` changes the period, the init containers check it. */}}
+{{- $hasDefaultPingPeriod := not (or (eq (toString (.Values.config.failover).detection) "fast") ((.Values.config.sentinel).periods).ping) }}
+{{- if and $hasDefaultPingPeriod (lt (int (.Values.sentinel.downAfterMilliseconds | default 5000)) 500) }}
+{{- $errors = append $errors "sentinel.downAfterMilliseconds: below 500, Sentinel can mark a healthy new master as down and fail over again. Raise this value, or lower config.sentinel.periods.ping" }}
+{{- end }}
+
 {{- $profiles := toJson .Values.config.profile }}
 {{- if and (contains `"store"` $profiles) (contains `"cache"` $profiles) }}
 {{- $errors = append $errors "config.profile: `cache` evicts keys and `store` does not. Choose one of them" }}
@@ -130,6 +148,11 @@ template renders no objects. The init containers check the remaining rules of `v
 {{- if hasKey (index $.Values $key | default dict) "enabled" }}
 {{- $errors = append $errors (printf "%s.enabled: Kubernetes has no such field. Remove it; to omit a default field, set that field to null" $key) }}
 {{- end }}
+{{- end }}
+
+{{- $securityContext := mergeOverwrite (include "vedette.podSecurityContext" . | fromYaml) (.Values.containerSecurityContext | default dict) }}
+{{- if and $securityContext.runAsNonRoot (eq (toString $securityContext.runAsUser) "0") }}
+{{- $errors = append $errors (printf "%sSecurityContext.runAsUser: Kubernetes starts no container as root while runAsNonRoot is true. Choose another user ID" (hasKey (.Values.containerSecurityContext | default dict) "runAsUser" | ternary "container" "pod")) }}
 {{- end }}
 
 {{- if and (eq .Values.engine "redis") (has (.Values.image.repository | default "redis") (list "redis" "library/redis")) (regexMatch "^[1-6]([.-]|$)" (.Values.image.tag | default "")) }}

@@ -457,6 +457,17 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
   });
 
   it.each([
+    { sentinel: { downAfterMilliseconds: 500 }, config: { failover: null, sentinel: { periods: null } } },
+    { sentinel: { downAfterMilliseconds: 450 }, config: { failover: { detection: "fast" } } },
+    { sentinel: { downAfterMilliseconds: 480 }, config: { sentinel: { periods: { ping: "280ms" } } } },
+    { sentinel: { resources: { requests: { cpu: 0.5, memory: "1Gi" }, limits: { memory: "1024Mi" } } } },
+    { sentinel: { resources: { requests: { cpu: 2 }, limits: null } } },
+    { podSecurityContext: { runAsUser: 0 }, containerSecurityContext: { runAsNonRoot: false } },
+  ])("accepts %j, and so do the pods", async (values) => {
+    expect(parseConfig(getConfigText(await renderTemplates(values))).name).toBe("cache");
+  });
+
+  it.each([
     [{ vedette: {} }, /vedette\.image\.repository: .*docker build.*docker push/],
     [{ replica: { count: 3 } }, /replica.*count/],
     [{ persistence: { enabled: false }, config: { profile: ["store"] } }, /persistence\.enabled: /],
@@ -511,6 +522,13 @@ describe.skipIf(HELM_SKIP_REASON !== null)("Helm chart", () => {
     [{ config: { security: { application: { name: "operator" } } } }, /application.name/],
     [{ replica: { resources: { limits: { memory: "900m" } } } }, /limits.memory/],
     [{ sentinel: { downAfterMilliseconds: 5 } }, /sentinel.downAfterMilliseconds/],
+    [{ sentinel: { downAfterMilliseconds: 499 } }, /sentinel\.downAfterMilliseconds: below 500/],
+    [
+      { sentinel: { resources: { requests: { cpu: 0.6, memory: "256Mi" } } } },
+      /requests\.cpu: 0\.6 is above the limit of 500m[^]*Raise sentinel\.resources\.limits\.memory/,
+    ],
+    [{ podSecurityContext: { runAsUser: 0 } }, /podSecurityContext\.runAsUser: .*runAsNonRoot/],
+    [{ containerSecurityContext: { runAsUser: 0 } }, /containerSecurityContext\.runAsUser: .*runAsNonRoot/],
     [{ metrics: { enabled: true, alerts: { RedisNoMaster: { for: "1.5m" } } } }, /RedisNoMaster\.for: /],
     [
       {
