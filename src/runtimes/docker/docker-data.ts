@@ -4,7 +4,6 @@ import { pipeline } from "node:stream/promises";
 import { stat } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { pack, type Pack } from "tar-stream";
-import * as z from "zod";
 import { VedetteError } from "../../base/errors.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
 import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../config/container-view.ts";
@@ -12,7 +11,7 @@ import type { ClusterNode, NodeId, Topology } from "../../config/topology.ts";
 import type { FileToInstall, NodeDataFileManager } from "../node-data.ts";
 import { openContainerFile, SERVER_FILE_OWNER, createContainerDiskAccess } from "./container-files.ts";
 import { inspectContainer } from "./container-status.ts";
-import { dockerCreateResponseSchema, type DockerEngine } from "./docker-engine.ts";
+import type { DockerEngine } from "./docker-engine.ts";
 import { getConfFileName } from "../node-files.ts";
 import { runScriptOnVolume, getVolumeAccessParams } from "./docker-volumes.ts";
 import {
@@ -22,7 +21,7 @@ import {
   type ContainerShell,
   type ShellVolume,
 } from "../shell-node-data.ts";
-import { decodeDockerFrames } from "./multiplexed-stream.ts";
+import { createContainerShell } from "./container-shell.ts";
 
 /** Creates the access to node data in Docker volumes. */
 export function createDockerDataFileManager(engine: DockerEngine, topology: Topology): NodeDataFileManager {
@@ -92,41 +91,4 @@ async function packFiles(tar: Pack, files: readonly FileToInstall[]): Promise<vo
     }
   }
   tar.finalize();
-}
-
-const execInspectSchema = z.object({ ExitCode: z.number().nullable() });
-
-/** Returns a shell that runs scripts in a running container. */
-function createContainerShell(engine: DockerEngine, container: string): ContainerShell {
-  return async (description, script, args) => {
-    const action = `${description} in ${container}`;
-    const body = {
-      AttachStdout: true,
-      AttachStderr: true,
-      User: `${SERVER_FILE_OWNER.uid}:${SERVER_FILE_OWNER.gid}`,
-      Cmd: ["sh", "-c", script, "vedette", ...args],
-    };
-    const created = await engine.json("POST", `/containers/${container}/exec`, { action, body });
-    const { Id } = dockerCreateResponseSchema.parse(created);
-    const output = await engine.stream("POST", `/exec/${Id}/start`, {
-      action,
-      body: { Detach: false, Tty: false },
-    });
-    return Readable.from(streamExecOutput(engine, Id, action, output), { objectMode: false });
-  };
-}
-
-async function* streamExecOutput(
-  engine: DockerEngine,
-  id: string,
-  action: string,
-  output: Readable,
-): AsyncGenerator<Buffer> {
-  let stderr = "";
-  for await (const { source, bytes } of decodeDockerFrames(output)) {
-    if (source === "stdout") yield bytes;
-    else stderr = (stderr + bytes.toString("utf8")).slice(-2_000);
-  }
-  const { ExitCode } = execInspectSchema.parse(await engine.json("GET", `/exec/${id}/json`, { action }));
-  if (ExitCode !== 0) throw new VedetteError(`${action}: ${stderr.trim() || `exit code ${ExitCode}`}`);
 }
