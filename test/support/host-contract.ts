@@ -91,6 +91,21 @@ export function defineNodeHostContract(
     await cluster.waitForConvergence();
   });
 
+  it("freezes and resumes a node, and stops a frozen node gracefully", async () => {
+    await ensureStarted();
+    const master = await cluster.getMaster();
+    const node = cluster.listDataNodeIds().find((id) => id !== master) ?? "";
+    await host.control.injectFault(node, "hang");
+    await expect(cluster.call(node, "PING")).rejects.toThrow("timed out");
+    await host.control.injectFault(node, "continue");
+    expect(await cluster.call(node, "PING")).toBe("PONG");
+
+    await host.control.injectFault(node, "hang");
+    expect(await host.control.stop(node, "graceful", 30_000)).toMatchObject({ node, outcome: "graceful" });
+    await host.control.start(node);
+    await cluster.waitForConvergence();
+  });
+
   it("restarts a former master as a replica with the same data set", async () => {
     await ensureStarted();
     const before = await host.nodeRecords.readDataIds?.();

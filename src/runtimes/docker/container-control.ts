@@ -1,3 +1,4 @@
+import { text } from "node:stream/consumers";
 import { VedetteError } from "../../base/errors.ts";
 import { DockerEngineError, type DockerEngine } from "./docker-engine.ts";
 import { getContainerName } from "../../config/settings/docker-settings.ts";
@@ -6,6 +7,8 @@ import { createUnsavedDataError, type ProcessFault, type StopMode, type StopResu
 import { disconnectContainer, reconnectContainer } from "./docker-network.ts";
 import { pollUntil, type Clock } from "../../base/clock.ts";
 import { findServerPid, readLoadOrSaveProgress } from "../process-progress.ts";
+import { CONTAINER_PID_FILE } from "../../render/node-start-env.ts";
+import { createContainerShell } from "./container-shell.ts";
 import type { DockerContainer } from "./container-status.ts";
 
 /**
@@ -15,7 +18,7 @@ import type { DockerContainer } from "./container-status.ts";
 export async function signalContainer(
   engine: DockerEngine,
   container: string,
-  signal: "SIGKILL" | "SIGTERM" | "SIGHUP" | "SIGUSR1" | "SIGUSR2",
+  signal: "SIGKILL" | "SIGTERM" | "SIGHUP" | "SIGCONT" | "SIGUSR1" | "SIGUSR2",
 ): Promise<void> {
   await ignoreIfNotRunning(
     engine.json("POST", `/containers/${container}/kill`, {
@@ -80,10 +83,22 @@ export async function injectContainerFault(
   const name = getContainerName(topology.name, node.id);
   if (fault === "disconnect") return disconnectContainer(engine, topology, name);
   if (fault === "reconnect") return reconnectContainer(engine, topology, node, name);
-  if (fault === "continue") return unpauseContainer(engine, name);
-  if (fault !== "hang") return signalContainer(engine, name, fault === "kill" ? "SIGKILL" : "SIGTERM");
-  // Freeze all of the container's processes with the cgroup freezer.
-  await engine.json("POST", `/containers/${name}/pause`, { action: `pausing ${name}` });
+  if (fault === "hang") return signalServer(engine, name, "STOP");
+  if (fault === "continue") return ignoreIfNotRunning(signalServer(engine, name, "CONT"));
+  await signalContainer(engine, name, fault === "kill" ? "SIGKILL" : "SIGTERM");
+}
+
+/**
+ * Freezes or resumes the server process from inside its container.
+ *
+ * `docker kill` would freeze only the init process. `docker pause` can freeze a health check while the engine
+ * is still starting it, after which every request for that container hangs, including `docker unpause`
+ * (seen with Docker 20.10 and cgroup v1).
+ */
+async function signalServer(engine: DockerEngine, container: string, signal: "STOP" | "CONT"): Promise<void> {
+  const runScript = createContainerShell(engine, container);
+  const script = 'read -r pid rest <"$1" && kill -s "$2" "$pid"';
+  await text(await runScript(`sending SIG${signal} to the server`, script, [CONTAINER_PID_FILE, signal]));
 }
 
 export interface ContainerStopTarget {
@@ -113,6 +128,8 @@ export async function stopContainer(
   const waitForExit = () =>
     pollUntil(async () => (await getPid()) === null, { timeoutMs, intervalMs: 20, clock, progress });
   if (mode !== "kill") {
+    // An interrupted drill can leave Redis frozen, and it handles SIGTERM only after it is resumed.
+    await signalContainer(engine, name, "SIGCONT");
     await signalContainer(engine, name, "SIGTERM");
     await unpauseContainer(engine, name); // a paused container receives the signal only after it is unpaused
     if (await waitForExit()) return "graceful";
