@@ -1,8 +1,6 @@
 /** @module-tag extended */
 import { randomUUID } from "node:crypto";
-import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { networkInterfaces, tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
@@ -18,6 +16,7 @@ import {
   SMALL_CLUSTER_YAML,
 } from "../support/docker-setup.ts";
 import { withFirewallRule } from "../support/firewall.ts";
+import { ForeignListener } from "../support/foreign-listener.ts";
 import { reserveTestPorts, LiveCluster, NO_AUTH_YAML } from "../support/live-cluster.ts";
 import { StandaloneServer } from "../support/standalone-server.ts";
 import { tryNodeCommand } from "../support/access-probes.ts";
@@ -187,13 +186,6 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
       const yaml = `runtime: docker\ndocker: { network: host }\n${SMALL_CLUSTER_YAML}security: { auth: password }\n`;
       const cluster = await LiveCluster.createAndStart(yaml, { supervisor: true }, "docker");
       const docker = (...args: string[]) => dockerEnv.engine().docker(...args);
-      const received: string[] = [];
-      const foreignListener = createServer((socket) =>
-        socket.on("data", (data) => {
-          received.push(String(data));
-          socket.destroy();
-        }),
-      );
       try {
         const oldMaster = await cluster.getMaster();
         const getContainerName = (id: string) => `${cluster.topology.name}-${id}`;
@@ -213,7 +205,10 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
         await cluster.ctx.runtime.supervisor.stop(10_000);
         for (const { id } of cluster.topology.sentinel.nodes) await docker("stop", getContainerName(id));
         await docker("restart", getContainerName(oldMaster));
-        await once(foreignListener.listen(replica?.port, "127.0.0.1"), "listening");
+        // The listener must belong to another user. Vedette trusts root, and the `lost-writes` command that
+        // the supervisor started after the failover may still be running.
+        const foreignListener = await ForeignListener.listen(replica?.port ?? 0);
+        onTestFinished(() => foreignListener.stop());
         const output = await docker(
           "exec",
           getContainerName(oldMaster),
@@ -222,9 +217,8 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
           `${healthCheck} || echo ill`,
         );
         expect(output).toContain("ill");
-        expect(received).toEqual([]);
+        expect(foreignListener.getReceivedText()).toEqual([]);
       } finally {
-        foreignListener.close();
         await cluster.destroy();
       }
     },
