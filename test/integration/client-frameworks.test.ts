@@ -19,6 +19,12 @@ interface Application {
   allowedLossPerMove: number;
 }
 
+/**
+ * How long to wait for outstanding tasks, in ms. Kombu looks for tasks whose visibility timeout has expired
+ * only every 100 s (`QoS.restore_visible`), so the tasks that a worker had prefetched can take that long.
+ */
+const REDELIVERY_TIMEOUT_MS = 150_000;
+
 describe.skipIf(shouldSkipForMissingBinary("proxy") || !hasCelery())(
   "the framework examples in docs/guides/clients.md",
   () => {
@@ -85,7 +91,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy") || !hasCelery())(
         ),
       );
       await expectAllToProgress();
-    }, 120_000);
+    }, 240_000);
     afterAll(async () => {
       await Promise.all(applications.flatMap(({ worker, sender }) => [worker.stop(), sender.stop()]));
       await cluster?.destroy();
@@ -109,7 +115,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy") || !hasCelery())(
           (missing, index) =>
             missing.length <= masterChanges * (applications[index]?.allowedLossPerMove ?? 0),
         );
-      const met = await pollUntil(hasProgressed, { timeoutMs: 90_000, intervalMs: 100 });
+      const met = await pollUntil(hasProgressed, { timeoutMs: REDELIVERY_TIMEOUT_MS, intervalMs: 100 });
       const results = applications.map(({ name, sender, worker }, index) => ({
         name,
         undone: met ? [] : listMissingTasks()[index],
@@ -127,7 +133,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy") || !hasCelery())(
       masterChanges++;
       await expectAllToProgress();
       await cluster.waitForConvergence();
-    }, 180_000);
+    }, 240_000);
 
     it("continues processing tasks after the master is killed with SIGKILL", async () => {
       const oldMaster = await cluster.getMaster();
@@ -135,7 +141,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy") || !hasCelery())(
       await cluster.waitForNewMaster(oldMaster);
       masterChanges++;
       await expectAllToProgress();
-    }, 180_000);
+    }, 240_000);
 
     it("allows the pattern subscriptions that Socket.IO and Spring Session need", async () => {
       const master = await cluster.getMaster();
