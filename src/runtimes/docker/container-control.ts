@@ -128,10 +128,11 @@ export async function stopContainer(
   const waitForExit = () =>
     pollUntil(async () => (await getPid()) === null, { timeoutMs, intervalMs: 20, clock, progress });
   if (mode !== "kill") {
-    // An interrupted drill can leave Redis frozen, and it handles SIGTERM only after it is resumed.
-    await signalContainer(engine, name, "SIGCONT");
     await signalContainer(engine, name, "SIGTERM");
-    await unpauseContainer(engine, name); // a paused container receives the signal only after it is unpaused
+    // Redis handles the signal only after it is resumed. An interrupted drill may have left it frozen, or a
+    // user may have paused the container. Resume it last, so that a stale master cannot keep taking writes.
+    await signalContainer(engine, name, "SIGCONT");
+    await unpauseContainer(engine, name);
     if (await waitForExit()) return "graceful";
     if (killLosesData) throw createUnsavedDataError(node, timeoutMs);
   }
