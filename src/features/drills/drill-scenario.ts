@@ -75,8 +75,11 @@ export type DrillStep =
    * replicas replicate from it.
    */
   | { do: "await-other-master" }
-  /** Observes for the given duration, to detect anything that must not happen. */
-  | { do: "observe"; span: DownAfterRelativeDuration };
+  /**
+   * Observes for the given duration, to detect anything that must not happen. With `since: "fault"`, the
+   * duration includes the time that injecting the fault took.
+   */
+  | { do: "observe"; span: DownAfterRelativeDuration; since?: "fault" };
 
 /** A scenario's requirement on its environment. If it is not met, the scenario is skipped with the reason. */
 export type DrillScenarioRequirement = keyof typeof REQUIREMENT_CHECKS;

@@ -109,10 +109,9 @@ export class DrillStepRunner {
   /** Runs one step. Returns false if the condition that it waits for times out. */
   private async runStep(step: DrillStep): Promise<boolean> {
     if (step.do === "observe") {
-      await this.ctx.clock.sleep(
-        resolveDrillDurationMs(step.span, this.ctx.topology.sentinel.downAfterMs),
-        this.signal,
-      );
+      const durationMs = resolveDrillDurationMs(step.span, this.ctx.topology.sentinel.downAfterMs);
+      const elapsedMs = step.since === "fault" ? this.getMsSinceFault() : 0;
+      await this.ctx.clock.sleep(Math.max(0, durationMs - elapsedMs), this.signal);
       this.signal.throwIfAborted();
       return true;
     }
