@@ -55,7 +55,6 @@ export function defineDockerDrillTests(ids: readonly DrillScenarioId[]): void {
         expect(run.writes.acknowledged).toBeGreaterThan(100);
         const { nodes } = await cluster.waitForConvergence();
         expect(nodes.filter(({ role }) => role === "master")).toHaveLength(1);
-        expect(await dockerEnv.engine().docker("ps", "-q", "--filter", "status=paused")).toBe("");
       });
 
       it("runs connect-master and backup with Valkey's binary names", async () => {

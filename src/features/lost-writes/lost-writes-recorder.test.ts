@@ -1,6 +1,11 @@
-import { expect, it } from "vitest";
+import { setImmediate } from "node:timers/promises";
+import { expect, it, vi } from "vitest";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { createContext } from "../../engine/context.ts";
+import { NO_SECRETS } from "../../runtimes/credentials.ts";
+import type { Runtime } from "../../runtimes/runtime.ts";
 import type { MasterMoveMeasurements, SwitchoverRecord } from "../failover/switchover/switchover-record.ts";
-import { classifyMasterChangeWriteLoss } from "./lost-writes-recorder.ts";
+import { classifyMasterChangeWriteLoss, LostWritesRecorder } from "./lost-writes-recorder.ts";
 
 const MOVE = { from: "a", to: "b", epoch: 2, offset: 100 };
 const MOVED = { promoted: "b", epoch: 2, offset: 100, lost: 0 } as MasterMoveMeasurements;
@@ -21,4 +26,25 @@ it.each<[string, Partial<SwitchoverRecord>, string]>([
 
 it("a change of master without a switchover record may have lost writes", () => {
   expect(classifyMasterChangeWriteLoss(null, MOVE, 0)).toBe("may-have-lost");
+});
+
+it("preserves the AOF at the demotion if the old master's container was paused during the failover", async () => {
+  const node = "redis-master";
+  const pinAofFiles = vi
+    .fn<() => Promise<void>>()
+    .mockRejectedValueOnce(new Error("the container is paused"));
+  const nodes = { inspect: async () => [{ node, state: "running", pid: 7 }] };
+  const runtime = { nodes, data: { pinAofFiles } } as unknown as Runtime;
+  const recorder = new LostWritesRecorder(
+    createContext(buildDefaultCluster().topology, runtime, NO_SECRETS),
+    null,
+  );
+
+  recorder.onMasterReplaced(node, 2);
+  await setImmediate();
+  expect(pinAofFiles).toHaveBeenCalledTimes(1);
+
+  recorder.onDemoted(node);
+  await setImmediate();
+  expect(pinAofFiles).toHaveBeenNthCalledWith(2, node, "lost-writes", expect.any(String), "2.");
 });
