@@ -96,7 +96,8 @@ it("runs or refuses each operation while a host is unreachable", async () => {
     "resume",
     "down",
   ];
-  await Promise.all(possible.map((command) => expectRefusal(`${command} --dry-run`, "add --exclude-host c")));
+  // Run one at a time: `restart` briefly takes the lease, and a concurrent command would report that instead.
+  for (const command of possible) await expectRefusal(`${command} --dry-run`, "add --exclude-host c");
   for (const command of ["restart", "upgrade", "sentinel reset", "pause --for 1m", "stop redis-c"])
     await expectRefusal(`${command} --exclude-host c --yes`, "host c is excluded");
 
