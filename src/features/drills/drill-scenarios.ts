@@ -73,7 +73,8 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
     requirements: [],
     steps: [
       { do: "hang", target: "master" },
-      // Resuming takes about as long as freezing did, which is significant in a container or on another host.
+      // SIGCONT takes about as long to arrive as SIGSTOP did (100 ms in Docker). Subtract that delay from the
+      // wait, or the freeze could reach down-after.
       { do: "observe", span: { downAfters: 0.75, ms: -100 }, since: "fault" },
       { do: "continue", target: "master" },
       { do: "observe", span: { downAfters: 1, ms: 500 } },

@@ -7,7 +7,10 @@ import type { FaultInjector } from "./fault-injector.ts";
 
 const DOWN_AFTER_MS = 1_000;
 
-/** Runs the steps of hang-short with signals that take `latencyMs` to arrive, and returns the freeze in ms. */
+/**
+ * Simulates the `hang-short` drill, with signals that take `latencyMs` to reach the master. Returns how long
+ * the master was frozen, in ms.
+ */
 async function measureShortHang(latencyMs: number): Promise<number> {
   let time = 0;
   const clock = { monotonic: () => time, sleep: async (ms: number) => void (time += ms) };

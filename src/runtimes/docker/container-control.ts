@@ -129,8 +129,8 @@ export async function stopContainer(
     pollUntil(async () => (await getPid()) === null, { timeoutMs, intervalMs: 20, clock, progress });
   if (mode !== "kill") {
     await signalContainer(engine, name, "SIGTERM");
-    // Redis handles the signal only after it is resumed. An interrupted drill may have left it frozen, or a
-    // user may have paused the container. Resume it last, so that a stale master cannot keep taking writes.
+    // Redis cannot handle SIGTERM while a drill has frozen it or a user has paused its container. Resume Redis
+    // only after sending SIGTERM, so that a stale master accepts writes for as short a time as possible.
     await signalContainer(engine, name, "SIGCONT");
     await unpauseContainer(engine, name);
     if (await waitForExit()) return "graceful";
