@@ -224,8 +224,8 @@ export class MasterProcessExitWatcher {
       lease = isLeaseHeld ? null : await runtime.stateDirectory.acquireLease(`failover of ${from}`, "repair");
       await this.holdRestart(holds, from);
       const promotion = await requestFailover(this.ctx, sentinel, snapshot);
-      await this.waitForAgreement(from);
-      await holds.release(from);
+      // After a timeout, the hold stays until it expires.
+      if (await this.waitForAgreement(from)) await holds.release(from);
       return {
         from,
         promotion,
@@ -249,10 +249,10 @@ export class MasterProcessExitWatcher {
 
   /**
    * Waits until a majority of the Sentinels reports another master. Until then, the old master could still
-   * restart as master.
+   * restart as master. Returns false after a timeout.
    */
-  private async waitForAgreement(from: NodeId): Promise<void> {
-    await pollUntil(
+  private async waitForAgreement(from: NodeId): Promise<boolean> {
+    const agreed = await pollUntil(
       async () => ![null, undefined, from].includes((await observeWithoutLogs(this.ctx)).master?.node),
       {
         timeoutMs: AGREEMENT_TIMEOUT_MS,
@@ -260,5 +260,6 @@ export class MasterProcessExitWatcher {
         clock: this.ctx.clock,
       },
     );
+    return agreed !== null;
   }
 }
