@@ -1,5 +1,5 @@
 import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
-import { createRefusalError } from "../../../base/errors.ts";
+import { createRefusalError, describeError } from "../../../base/errors.ts";
 import { readFreeMemory } from "../../../engine/memory-headroom.ts";
 import type { Context } from "../../../engine/context.ts";
 import {
@@ -10,7 +10,8 @@ import {
 } from "./capacity-problems.ts";
 
 /**
- * Throws if a data set does not fit the configured databases, `maxmemory`, the host's memory or the disks.
+ * Throws if a data set does not fit the configured databases, `maxmemory`, the host's memory or the disks, or
+ * if a disk cannot be measured.
  *
  * @param override for a command that has `--ignore-capacity`. That flag applies only to memory and disk
  *   space, which are estimates.
@@ -24,13 +25,18 @@ export async function assertDataSetFits(
 ): Promise<void> {
   const { nodes } = topology.redis;
   const diskSpaces = await Promise.all(
-    nodes.map(async ({ id }) => ({ id, space: await runtime.data.getDiskUsage(id).catch(() => null) })),
+    nodes.map(async ({ id }) => ({ id, space: await runtime.data.getDiskUsage(id).catch(describeError) })),
   );
   const host = {
     memory: await readMemoryAfterStop(runtime, snapshot),
-    diskSpace: new Map(diskSpaces.flatMap(({ id, space }) => (space === null ? [] : [[id, space] as const]))),
+    diskSpace: new Map(
+      diskSpaces.flatMap(({ id, space }) => (typeof space === "string" ? [] : [[id, space] as const])),
+    ),
   };
-  const problems = findCapacityProblems(nodes, host, size);
+  const unmeasured = diskSpaces.flatMap(({ id, space }) =>
+    typeof space === "string" ? [`the free disk space of ${id} is unknown (${space})`] : [],
+  );
+  const problems = [...findCapacityProblems(nodes, host, size), ...unmeasured];
   if (problems.length === 0) return;
   const canOverride = override !== undefined && findConfigLimitProblems(nodes, size).length === 0;
   if (canOverride && override.ignoreCapacity) {
@@ -40,10 +46,11 @@ export async function assertDataSetFits(
   const hint = canOverride
     ? ". The requirement is an estimate; pass --ignore-capacity to restore anyway"
     : "";
-  throw createRefusalError(
-    `${action}: ${problems.join("; ")}`,
-    `free up memory or disk space, or raise the limits in vedette.yaml (databases, maxmemory), then retry${hint}`,
-  );
+  const remedy =
+    problems.length === unmeasured.length
+      ? "make the data directories accessible (see `vedette status`)"
+      : "free up memory or disk space, or raise the limits in vedette.yaml (databases, maxmemory)";
+  throw createRefusalError(`${action}: ${problems.join("; ")}`, `${remedy}, then retry${hint}`);
 }
 
 /** The memory of the running nodes counts as free, because they stop before the data is loaded. */

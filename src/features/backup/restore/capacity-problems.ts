@@ -28,10 +28,7 @@ export interface DataSetSize {
 export interface HostCapacity {
   /** The memory available at the time the data is loaded: to all nodes together, or on each entry in `hosts`. */
   memory: FreeMemory | { byHost: ReadonlyMap<string, FreeMemory> };
-  /**
-   * The disk space of each node. Empty if the cluster has never run, because the data directories may not
-   * exist yet.
-   */
+  /** The disk space of each node that could be measured. */
   diskSpace: ReadonlyMap<NodeId, DataDiskUsage>;
 }
 
