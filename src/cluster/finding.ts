@@ -191,6 +191,7 @@ export const STATUS_FINDINGS = {
   BACKUP_FAILED: { group: "backups", risk: "a restore would have to use an older backup" },
   PRUNE_FAILED: { group: "backups", risk: "backups accumulate until there is no space for the next one" },
   ARCHIVE_BEHIND: { group: "backups", risk: "point-in-time recovery cannot restore the most recent writes" },
+  ARCHIVE_GAP: { group: "backups", risk: "point-in-time recovery cannot restore a time inside the gap" },
   DRILL_FAILED: { group: "backups", risk: "a restore may fail when it is needed" },
   SCHEDULED_SWITCHOVER_FAILED: {
     group: "cluster",

@@ -47,6 +47,8 @@ export interface AofArchiveStatus {
   restorableUntil: number | null;
   /** The error of the last archiving attempt, or null if it succeeded. */
   error: string | null;
+  /** The time ranges between two chains that cannot be restored, earliest first. */
+  gaps: { from: number; until: number }[];
 }
 
 /** The key counts at the time of a backup, used as the baseline for detecting a key-count drop. */

@@ -272,6 +272,18 @@ const archivePositionSchema = z.object({
 });
 export type AofArchivePosition = z.infer<typeof archivePositionSchema>;
 
+const replacedChainSchema = z.object({
+  id: z.string(),
+  node: z.string(),
+  /** The node's replication position when the chain was last extended. */
+  position: archivePositionSchema,
+  /** The start of the next chain (Unix ms). */
+  neededUntil: z.number(),
+  /** Why the archive switched to another node. */
+  reason: z.string(),
+});
+export type ReplacedAofChain = z.infer<typeof replacedChainSchema>;
+
 const archiveStateSchema = z.object({
   node: z.string().nullable(),
   at: z.number(),
@@ -281,13 +293,17 @@ const archiveStateSchema = z.object({
   chain: z.string().nullable(),
   /** The node's replication position when the record was written. */
   position: archivePositionSchema.nullable(),
+  /** Earlier chains that end once their node has provided the writes up to the start of the next chain. */
+  replacedChains: z.array(replacedChainSchema).default([]),
+  gaps: z.array(z.object({ from: z.number(), until: z.number() })).default([]),
 });
+export type AofArchiveState = z.infer<typeof archiveStateSchema>;
 
 /**
  * The progress of the AOF archive, written after every poll for new data. If the record is missing, a new
  * chain starts.
  */
-export const AOF_ARCHIVE_POSITION_RECORD: StateRecord<z.infer<typeof archiveStateSchema>> = {
+export const AOF_ARCHIVE_POSITION_RECORD: StateRecord<AofArchiveState> = {
   name: "run/archive",
   schema: archiveStateSchema,
 };

@@ -14,6 +14,7 @@ import { getTaskHardLinkDir } from "../../src/runtimes/node-data.ts";
 import { runVedetteSync, runVedetteInProcess } from "../support/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
 import { itExtended } from "../support/extended-tests.ts";
+import { overrideRuntimePart } from "../support/fake-runtime.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 import { waitFor } from "../support/wait-timeout.ts";
 import { AOF_ARCHIVE_POSITION_RECORD } from "../../src/state/state-records.ts";
@@ -136,6 +137,8 @@ describe("AOF archive", () => {
   const runArchiver = () => archiveAof(cluster.ctx, store, neverAborted);
   const listChains = async (): Promise<ArchiveChain[]> =>
     (await readAofChainCatalog(store, await loadBackupOwnerIdentity(cluster.ctx))).own;
+  const listFindingCodes = async () =>
+    evaluateFindings(cluster.topology, await cluster.observe()).map(({ code }) => code);
 
   const shared = useSharedCluster(async () => {
     const identity = await generateIdentity();
@@ -289,11 +292,62 @@ describe("AOF archive", () => {
     const after = await writeKeyAndGetTime("after");
     await archiveUpTo(after);
     expect(listRecoveryWindows(await listChains())).toHaveLength(2);
+    await runArchiver();
+    expect(await listFindingCodes()).toContain("ARCHIVE_GAP");
     expect(restore(between, "--inspect", "--", "PING")).toMatchObject({
       code: 1,
       err: expect.stringMatching(/does not cover the requested time/),
     });
     expect(listKeysAt(after)).toEqual(["after", "between"]);
+  });
+
+  /** Writes a key, and runs the archiver three seconds later, while the given nodes are frozen. */
+  async function archiveWhileFrozen(nodes: string[]): Promise<{ time: number; outcome: unknown }> {
+    const time = await writeKeyAndGetTime("unarchived");
+    for (let second = 0; second < 3; second++) await waitForNextSecond();
+    for (const node of nodes) await cluster.runtime.control.injectFault(node, "hang");
+    const outcome = await runArchiver().catch(String);
+    for (const node of nodes) await cluster.runtime.control.injectFault(node, "continue");
+    await cluster.waitForConvergence();
+    return { time, outcome };
+  }
+
+  itExtended("continues the chain after a run in which no node responded", async () => {
+    const { chain } = await runArchiver();
+    const { time, outcome } = await archiveWhileFrozen(cluster.listDataNodeIds());
+    expect(outcome).toContain("no master or connected replica is available");
+    expect(await runArchiver()).toMatchObject({ chain, newChainReason: null });
+    expect(listKeysAt(time)).toEqual(["unarchived"]);
+  });
+
+  it("archives from another node while its source does not respond, and then fills the gap", async () => {
+    const { node } = await runArchiver();
+    const { time, outcome } = await archiveWhileFrozen([node]);
+    expect(outcome).toMatchObject({ newChainReason: `${node} is not responding` });
+    const isOldChainClosed = async () => {
+      await runArchiver();
+      return (await listChains()).some(({ ended }) => ended !== null);
+    };
+    await waitFor("the old chain is closed", isOldChainClosed, { timeoutMs: 30_000, intervalMs: 500 });
+    expect(listRecoveryWindows(await listChains())).toHaveLength(1);
+    expect(listKeysAt(time)).toEqual(["unarchived"]);
+    expect(await listFindingCodes()).not.toContain("ARCHIVE_GAP");
+    expect(existsSync(join(getDataDir(node), getTaskHardLinkDir("archive")))).toBe(false);
+  });
+
+  itExtended("loses no write if a run fails while it follows an AOF rewrite", async () => {
+    const { node } = await runArchiver();
+    await archiveUpTo(await writeKeyAndGetTime("one"));
+    const two = await writeKeyAndGetTime("two");
+    await rewriteAof(node);
+    await writeKeyAndGetTime("three");
+    const fetch = () => Promise.reject(new Error("timed out"));
+    const runtime = overrideRuntimePart(cluster.runtime, "data", { fetch });
+    await expect(archiveAof({ ...cluster.ctx, runtime }, store, neverAborted)).rejects.toThrow("timed out");
+    await archiveUpTo(getUnixTime());
+    const [old] = (await listChains()).toSorted((a, b) => a.from - b.from);
+    for (const { id } of await listChains()) if (id !== old?.id) rmSync(join(store.location, `${id}.json`));
+    expect(listKeysAt(two)).toEqual(["one", "two"]);
   });
 
   itExtended("overwrites a partial segment that a killed run left behind", async () => {

@@ -72,6 +72,20 @@ describe("the AOF archive check", () => {
     at: observedAt,
     restorableUntil: agoMs === null ? null : observedAt - agoMs,
     error,
+    gaps: [],
+  });
+
+  it("reports a gap until it leaves the retention period, and a long one as a warning", () => {
+    const findSeverity = (lengthMs: number, endedAgoMs: number) => {
+      const until = observedAt - endedAgoMs;
+      const archive = { ...createArchiveStatus(0), gaps: [{ from: until - lengthMs, until }] };
+      const findings = evaluateFindings(archiving, { ...snapshot, archive });
+      return findings.find(({ code }) => code === "ARCHIVE_GAP")?.severity;
+    };
+    const { archiveRetentionMs } = archiving.backup;
+    expect(findSeverity(5_000, 0)).toBe("info");
+    expect(findSeverity(76_000, archiveRetentionMs - 1)).toBe("warning");
+    expect(findSeverity(76_000, archiveRetentionMs)).toBeUndefined();
   });
 
   it("reports an archive that is more than three intervals behind, with the reason", () => {

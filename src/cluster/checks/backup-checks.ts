@@ -6,7 +6,7 @@ import { getBackupDir } from "../../config/topology.ts";
 
 /**
  * Reports key-count drops, failed scheduled backups, pruning and restore drills, and an AOF archive that has
- * fallen behind.
+ * fallen behind or has gaps.
  */
 export function checkBackups(view: SnapshotWithTopology): Finding[] {
   return [
@@ -14,6 +14,7 @@ export function checkBackups(view: SnapshotWithTopology): Finding[] {
     checkScheduledBackup(view),
     checkBackupPruning(view),
     checkArchiveLag(view),
+    checkArchiveGaps(view),
     checkRestoreDrill(view),
   ].filter((each) => each !== null);
 }
@@ -96,6 +97,29 @@ function checkArchiveLag({
   return createFinding("ARCHIVE_BEHIND", "warning", archive.node, {
     message: `the AOF archive ${coverageText}: ${reason}`,
     action: "run vedette backup archive to see why archiving has stalled",
+  });
+}
+
+/**
+ * Reports the time ranges within the retention period that cannot be restored. A restart of the archived node
+ * loses up to one interval and the time to start a new chain, so only a longer gap is a warning.
+ */
+function checkArchiveGaps({
+  topology,
+  snapshot: { archive, observedAt },
+}: SnapshotWithTopology): Finding | null {
+  const { pointInTime, archiveIntervalMs, archiveRetentionMs } = topology.backup;
+  const gaps = (archive?.gaps ?? []).filter(({ until }) => until > observedAt - archiveRetentionMs);
+  const [longest] = gaps.toSorted((a, b) => b.until - b.from - (a.until - a.from));
+  if (!pointInTime || longest === undefined) return null;
+  const isLong = longest.until - longest.from > archiveIntervalMs + MIN_ARCHIVE_LAG_LIMIT_MS;
+  const range = `from ${new Date(longest.from).toISOString()} to ${new Date(longest.until).toISOString()}`;
+  return createFinding("ARCHIVE_GAP", isLong ? "warning" : "info", null, {
+    message:
+      gaps.length === 1
+        ? `the AOF archive has a gap ${range}`
+        : `the AOF archive has ${gaps.length} gaps; the longest is ${range}`,
+    action: "run vedette backup list to see the time ranges that can be restored",
   });
 }
 

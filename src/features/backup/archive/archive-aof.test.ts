@@ -129,6 +129,7 @@ describe("archive chains", () => {
       toIncrementNames(9),
     );
     expect(selectNextIncrementalAofFiles(createChainEndingAt(9), toIncrementNames(11))).toEqual([]);
+    expect(selectNextIncrementalAofFiles(createChainEndingAt(9), toIncrementNames(10))).toEqual([]);
     expect(selectNextIncrementalAofFiles(createChain(), toIncrementNames(1, 2))).toEqual(
       toIncrementNames(1, 2),
     );

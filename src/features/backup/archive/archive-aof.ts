@@ -1,5 +1,6 @@
 import { describeError, VedetteError } from "../../../base/errors.ts";
 import type { RedisNode } from "../../../config/topology.ts";
+import { getTaskHardLinkDir } from "../../../runtimes/node-data.ts";
 import { loadBackupOwnerIdentity, getClusterBackupOrigin } from "../catalog/backup-ownership.ts";
 import { chooseBackupSourceNode } from "../backup-source.ts";
 import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
@@ -16,6 +17,7 @@ import {
   getAofChainBytes,
   MAX_AOF_CHAIN_DURATION_MS,
   findExpiredAofChains,
+  listArchiveGaps,
   type ArchiveChain,
 } from "./archive-chain.ts";
 import {
@@ -37,7 +39,12 @@ import {
   readAofLocation,
   readAofStatus,
 } from "./aof-status.ts";
-import { AOF_ARCHIVE_POSITION_RECORD, type AofArchivePosition } from "../../../state/state-records.ts";
+import {
+  AOF_ARCHIVE_POSITION_RECORD,
+  type AofArchivePosition,
+  type AofArchiveState,
+  type ReplacedAofChain,
+} from "../../../state/state-records.ts";
 
 export interface AofArchiveRunResult {
   cluster: string;
@@ -55,11 +62,23 @@ export interface AofArchiveRunResult {
   newChainReason: string | null;
 }
 
+const EMPTY_STATE: AofArchiveState = {
+  node: null,
+  at: 0,
+  restorableUntil: null,
+  error: null,
+  chain: null,
+  position: null,
+  replacedChains: [],
+  gaps: [],
+};
+
 /**
  * Archives the data that was appended to one node's AOF since the previous run.
  *
  * Each run either extends the active chain or starts a new one. If a run is killed, the next one redoes its
- * work: a stored file counts only once the chain's manifest lists it.
+ * work: a stored file counts only once the chain's manifest lists it. A chain ends only on evidence that its node
+ * cannot continue it, never because the node does not respond.
  */
 export async function archiveAof(
   ctx: Context,
@@ -82,16 +101,15 @@ export async function archiveAof(
         origin: await getClusterBackupOrigin(ctx),
         snapshot: await observeCluster(ctx),
       };
-      const { chain, addedBytes, newChainReason, position } = await runArchivePass(job);
+      const record = (await runtime.store.read(AOF_ARCHIVE_POSITION_RECORD)) ?? EMPTY_STATE;
+      const waiting = await finishReplacedChains(job, record.replacedChains);
+      const { chain, addedBytes, newChainReason, position, replaced } = await runArchivePass(job, record);
       const { id, node, from, until } = chain;
-      await runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, {
-        node,
-        at: clock.now(),
-        restorableUntil: until,
-        error: null,
-        chain: id,
-        position,
-      });
+      const replacedChains = replaced === undefined ? waiting : [...waiting, replaced];
+      const state = { node, restorableUntil: until, error: null, chain: id, position, replacedChains };
+      const hasChainChanged = newChainReason !== null || waiting.length < record.replacedChains.length;
+      const gaps = hasChainChanged ? await cleanUpArchive(job, [chain, ...replacedChains]) : record.gaps;
+      await runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, { ...state, at: clock.now(), gaps });
       const [cluster, bytes] = [topology.name, getAofChainBytes(chain)];
       return {
         cluster,
@@ -105,8 +123,7 @@ export async function archiveAof(
         newChainReason,
       };
     } catch (error) {
-      const emptyRecord = { node: null, restorableUntil: null, chain: null, position: null };
-      const record = (await runtime.store.read(AOF_ARCHIVE_POSITION_RECORD)) ?? emptyRecord;
+      const record = (await runtime.store.read(AOF_ARCHIVE_POSITION_RECORD)) ?? EMPTY_STATE;
       if (!signal.aborted)
         await runtime.store.write(AOF_ARCHIVE_POSITION_RECORD, {
           ...record,
@@ -121,36 +138,38 @@ export async function archiveAof(
 type ArchivePassResult = Pick<AofArchiveRunResult, "addedBytes" | "newChainReason"> & {
   chain: ArchiveChain;
   position: AofArchivePosition;
+  /** The previously active chain, if its node may still provide more of it. */
+  replaced?: ReplacedAofChain;
 };
 
-async function runArchivePass(job: AofArchiveRunContext): Promise<ArchivePassResult> {
+async function runArchivePass(
+  job: AofArchiveRunContext,
+  record: AofArchiveState,
+): Promise<ArchivePassResult> {
   const { ctx, snapshot } = job;
-  const record = await ctx.runtime.store.read(AOF_ARCHIVE_POSITION_RECORD);
-  const active = record?.chain == null ? null : await readActiveChain(job, record.chain);
-  if (record?.position == null || active === null || active.ended !== null)
+  const active = record.chain === null ? null : await readActiveChain(job, record.chain);
+  if (record.position === null || active === null || active.ended !== null)
     return startFreshChain(job, "there is no active chain");
   const node = ctx.topology.redis.nodes.find(({ id }) => id === active.node);
   const switchReason = findReasonToSwitchArchiveNode(snapshot, active.node);
-  const status = snapshot.nodes.find((each) => each.node === active.node);
-  if (node === undefined || status?.state !== "up")
-    return closeAndRestartChain(job, active, switchReason ?? `${active.node} is unavailable`);
-  // Check this before the AOF settings, because a restarted replica disables its AOF until it is in sync.
-  if (status.runId !== null && status.runId !== active.runId)
-    return closeAndRestartChain(job, active, `${node.id} was restarted`);
-  const location = await readAofLocation(ctx, node, job.action);
-  const aofStatus = await readAofStatus(ctx, location);
-  if (aofStatus === null)
-    return closeAndRestartChain(job, active, `${node.id} currently has no complete append-only file`);
-  const endReason = findReasonToCloseAofChain(active, record.position, aofStatus);
-  if (endReason !== null) return closeAndRestartChain(job, active, endReason);
-  const { chain: extended, isComplete } = await extendAofChain(job, active, aofStatus, location);
-  const recoverableUntil = isComplete
-    ? getRecoverableUntil(snapshot, extended)
-    : getLastArchivedCommandTime(extended);
-  const updated = { ...extended, until: Math.max(active.until, recoverableUntil) };
-  if (switchReason !== null) return closeAndRestartChain(job, updated, switchReason);
-  if (isAofRewritten(active, aofStatus)) return rollOverChain(job, node, updated, aofStatus);
+  if (node === undefined)
+    return closeAndRestartChain(job, active, `${active.node} is no longer part of the cluster`);
+  const { position } = record;
+  // The chain stays active if no other node can take over.
+  const switchNode = async (reason: string): Promise<ArchivePassResult> => {
+    const next = await startFreshChain(job, reason);
+    return {
+      ...next,
+      replaced: { id: active.id, node: node.id, position, neededUntil: next.chain.from, reason },
+    };
+  };
+  if (switchReason !== null && !isNodeUp(job, node.id)) return switchNode(switchReason);
+  const outcome = await continueChain(job, node, active, position);
+  if ("endReason" in outcome) return closeAndRestartChain(job, active, outcome.endReason);
+  const { chain: updated, aofStatus } = outcome;
   await writeAofChainManifest(job.store, updated);
+  if (switchReason !== null) return switchNode(switchReason);
+  if (isAofRewritten(active, aofStatus)) return rollOverChain(job, node, outcome);
   if (snapshot.observedAt - updated.from > MAX_AOF_CHAIN_DURATION_MS)
     await requestAofRewrite(ctx, node, job.action);
   return {
@@ -159,6 +178,82 @@ async function runArchivePass(job: AofArchiveRunContext): Promise<ArchivePassRes
     newChainReason: null,
     position: aofStatus.position,
   };
+}
+
+interface ExtendedChain {
+  chain: ArchiveChain;
+  aofStatus: AofStatus;
+  /** True if the chain has reached the node's current incremental file. */
+  isComplete: boolean;
+}
+
+function isNodeUp({ snapshot }: AofArchiveRunContext, id: string): boolean {
+  return snapshot.nodes.some(({ node, state }) => node === id && state === "up");
+}
+
+/**
+ * Stores the new writes of a responding node. Returns the extended chain, whose manifest the caller must write,
+ * or the reason why the chain cannot continue.
+ * @param position the node's replication position when the chain was last extended
+ */
+async function continueChain(
+  job: AofArchiveRunContext,
+  node: RedisNode,
+  chain: ArchiveChain,
+  position: AofArchivePosition,
+): Promise<ExtendedChain | { endReason: string }> {
+  const { ctx, snapshot } = job;
+  const runId = snapshot.nodes.find((each) => each.node === node.id)?.runId ?? null;
+  // Check this before the AOF settings, because a restarted replica disables its AOF until it is in sync.
+  if (runId !== null && runId !== chain.runId) return { endReason: `${node.id} was restarted` };
+  const location = await readAofLocation(ctx, node, job.action);
+  // The first attempt also fails if a rewrite ends between its two reads.
+  const aofStatus = (await readAofStatus(ctx, location)) ?? (await readAofStatus(ctx, location));
+  if (aofStatus === null) return { endReason: `${node.id} currently has no complete append-only file` };
+  const endReason = findReasonToCloseAofChain(chain, position, aofStatus);
+  if (endReason !== null) return { endReason };
+  const { chain: extended, isComplete } = await extendAofChain(job, chain, aofStatus, location);
+  const until = isComplete ? getRecoverableUntil(snapshot, extended) : getLastArchivedCommandTime(extended);
+  return { chain: { ...extended, until: Math.max(chain.until, until) }, aofStatus, isComplete };
+}
+
+/**
+ * Extends each replaced chain up to the start of its successor, and closes it. Returns the chains that must wait
+ * for their node, at most until they leave the retention period.
+ */
+async function finishReplacedChains(
+  job: AofArchiveRunContext,
+  replacedChains: readonly ReplacedAofChain[],
+): Promise<ReplacedAofChain[]> {
+  const { topology, clock } = job.ctx;
+  const waiting: ReplacedAofChain[] = [];
+  for (const replaced of replacedChains) {
+    const chain = await readActiveChain(job, replaced.id);
+    if (chain === null || chain.ended !== null) continue;
+    const node = topology.redis.nodes.find(({ id }) => id === chain.node);
+    const close = (last: ArchiveChain) =>
+      writeAofChainManifest(job.store, { ...last, ended: replaced.reason });
+    if (node === undefined || chain.until < clock.now() - topology.backup.archiveRetentionMs)
+      await close(chain);
+    else if (!isNodeUp(job, node.id)) waiting.push(replaced);
+    else
+      try {
+        const outcome = await continueChain(job, node, chain, replaced.position);
+        if ("endReason" in outcome) await close(chain);
+        else if (!outcome.isComplete || outcome.chain.until >= replaced.neededUntil)
+          await close(outcome.chain);
+        else {
+          await writeAofChainManifest(job.store, outcome.chain);
+          waiting.push(replaced);
+        }
+      } catch (error) {
+        // A problem of this node must not stop the active chain.
+        job.signal.throwIfAborted();
+        job.ctx.report(`could not finish the archive chain ${chain.id}: ${describeError(error)}`);
+        waiting.push(replaced);
+      }
+  }
+  return waiting;
 }
 
 /**
@@ -194,14 +289,20 @@ function toOwnChain({ origin }: AofArchiveRunContext, recorded: ArchiveChain | n
 async function rollOverChain(
   job: AofArchiveRunContext,
   node: RedisNode,
-  old: ArchiveChain,
-  aofStatus: AofStatus,
+  { chain: old, aofStatus, isComplete }: ExtendedChain,
 ): Promise<ArchivePassResult> {
   const reason = `${node.id} has rewritten its append-only file`;
   const next = await createAofChainFromBase(job, await readAofLocation(job.ctx, node, job.action), aofStatus);
-  const until = isNextAofBaseFile(old, aofStatus) ? Math.max(old.until, next.from) : old.until;
+  const until = isComplete && isNextAofBaseFile(old, aofStatus) ? Math.max(old.until, next.from) : old.until;
   await writeAofChainManifest(job.store, { ...old, until, ended: reason });
-  return cleanUpAfterNewChain(job, next, reason, aofStatus);
+  const { data } = job.ctx.runtime;
+  const linked = (await data.list(node.id, getTaskHardLinkDir("archive"))).map(({ name }) => name);
+  await data.unpinFiles(
+    node.id,
+    "archive",
+    linked.filter((name) => !aofStatus.files.increments.includes(name)),
+  );
+  return toNewChainResult(next, reason, aofStatus);
 }
 
 async function closeAndRestartChain(job: AofArchiveRunContext, chain: ArchiveChain, reason: string) {
@@ -222,35 +323,35 @@ async function startFreshChain(job: AofArchiveRunContext, reason: string): Promi
   const location = await readAofLocation(ctx, node, action);
   const aofStatus = await rewriteAofAndWait(job, location);
   await ctx.runtime.data.unpinFiles(node.id, "archive", null);
-  return cleanUpAfterNewChain(job, await createAofChainFromBase(job, location, aofStatus), reason, aofStatus);
+  return toNewChainResult(await createAofChainFromBase(job, location, aofStatus), reason, aofStatus);
 }
 
-/**
- * Deletes expired chains and unused hard links after a new chain has started, and returns the result of the
- * pass.
- */
-async function cleanUpAfterNewChain(
-  job: AofArchiveRunContext,
-  chain: ArchiveChain,
-  reason: string,
-  { position }: AofStatus,
-): Promise<ArchivePassResult> {
-  const { topology, runtime } = job.ctx;
-  await deleteExpiredChains(job);
-  // Hard links on a previous source node would otherwise use its disk space forever. An unreachable node is
-  // retried later.
-  for (const { id } of topology.redis.nodes.filter((each) => each.id !== chain.node))
-    await runtime.data.unpinFiles(id, "archive", null).catch(() => {});
+function toNewChainResult(chain: ArchiveChain, reason: string, { position }: AofStatus): ArchivePassResult {
   return { chain, addedBytes: getAofChainBytes(chain), newChainReason: reason, position };
 }
 
-/** Deletes expired chains. A failed deletion is reported and retried later, and does not stop archiving. */
-async function deleteExpiredChains({ ctx, store }: AofArchiveRunContext): Promise<void> {
+/**
+ * Deletes expired chains and unused hard links, and returns the gaps between the chains that remain. A failed
+ * deletion is retried later, and does not stop archiving.
+ * @param openChains the chains whose hard links are still needed
+ */
+async function cleanUpArchive(
+  { ctx, store }: AofArchiveRunContext,
+  openChains: readonly { node: string }[],
+): Promise<AofArchiveState["gaps"]> {
+  const { topology, runtime, clock } = ctx;
   const { own } = await readAofChainCatalog(store, await loadBackupOwnerIdentity(ctx));
-  for (const chain of findExpiredAofChains(own, ctx.topology.backup.archiveRetentionMs, ctx.clock.now()))
+  const expired = findExpiredAofChains(own, topology.backup.archiveRetentionMs, clock.now());
+  for (const chain of expired)
     await deleteAofChain(store, chain).catch((error: unknown) =>
       ctx.report(
         `could not delete ${chain.id}, which is older than archiveRetention: ${describeError(error)}`,
       ),
     );
+  // Hard links on a previous source node would otherwise use its disk space forever.
+  for (const { id } of topology.redis.nodes)
+    if (!openChains.some(({ node }) => node === id))
+      await runtime.data.unpinFiles(id, "archive", null).catch(() => {});
+  const remaining = own.filter((chain) => !expired.includes(chain));
+  return listArchiveGaps(remaining, clock.now());
 }

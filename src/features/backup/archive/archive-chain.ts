@@ -96,12 +96,14 @@ export function parseArchiveChainManifest(text: string): ArchiveChain {
  * archived file.
  *
  * Redis numbers these files. If one was created and deleted between two runs, no later file may be appended.
+ * The same applies if the last archived file is missing, because it may have grown since.
  */
 export function selectNextIncrementalAofFiles(
   { segments, first }: ArchiveChain,
   available: readonly string[],
 ): string[] {
   const last = segments.at(-1)?.aof ?? first;
+  if (last !== null && !available.includes(last)) return [];
   const sorted = [...new Set(available)].toSorted(
     (a, b) => parseIncrementNumber(a) - parseIncrementNumber(b),
   );
@@ -170,6 +172,12 @@ export function listRecoveryWindows(chains: readonly ArchiveChain[]): RecoveryWi
     else spans.push({ from, until });
   }
   return spans;
+}
+
+/** Returns the time ranges between the recoverable ones, earliest first. Ignores chains from the future. */
+export function listArchiveGaps(chains: readonly ArchiveChain[], now: number): RecoveryWindow[] {
+  const windows = listRecoveryWindows(chains.filter(({ until }) => !isFutureTimestamp(until, now)));
+  return windows.slice(1).map(({ from }, index) => ({ from: windows[index]?.until ?? from, until: from }));
 }
 
 /**

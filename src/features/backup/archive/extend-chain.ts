@@ -49,7 +49,7 @@ export interface AofArchiveRunContext {
 
 /**
  * Stores the data that was appended to a chain's AOF files, including hard-linked files that the server has
- * since deleted.
+ * since deleted. The hard links stay, because the segments count only once the manifest is written.
  *
  * @returns the extended chain, and whether it includes all of the node's current incremental files
  */
@@ -66,11 +66,6 @@ export async function extendAofChain(
   const next = selectNextIncrementalAofFiles(chain, [...linked, ...increments]);
   let extended = chain;
   for (const name of next) extended = await appendSegment(job, extended, name);
-  await data.unpinFiles(
-    chain.node,
-    "archive",
-    linked.filter((name) => !increments.includes(name)),
-  );
   return { chain: extended, isComplete: increments.every((name) => next.includes(name)) };
 }
 

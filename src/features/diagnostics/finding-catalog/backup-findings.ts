@@ -40,6 +40,13 @@ export const BACKUP_FINDINGS = {
       "The AOF archive is behind by more than three times `backup.archiveInterval` and more than 15 seconds. Point-in-time recovery cannot restore the most recent writes.",
     action: "Run `vedette backup archive` to retry and see the error.",
   },
+  ARCHIVE_GAP: {
+    severities: ["warning", "info"],
+    meaning:
+      "The AOF archive does not cover a time range within `backup.archiveRetention`, for example because the archived node restarted or the cluster was stopped. The finding is a warning if a gap exceeds `backup.archiveInterval` by more than 15 seconds.",
+    action:
+      "Run `vedette backup list` to see the time ranges that can be restored. The finding clears when the gap leaves the retention period, or when a node that did not respond provides the missing writes.",
+  },
   DRILL_FAILED: {
     severities: ["warning"],
     meaning:
