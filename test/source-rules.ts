@@ -119,7 +119,7 @@ const PURE_FILES = [
   /^src\/runtimes\/(working-config|logs\/log-errors|logs\/log-lines)\.ts$/,
   /^src\/engine\/common-steps\.ts$/,
   /^src\/features\/.*\/(plan-[^/]*|[^/]*-checks)\.ts$/,
-  /^src\/features\/backup\/restore\/(capacity-problems|data-files|load-settings)\.ts$/,
+  /^src\/features\/backup\/restore\/(capacity-problems|data-files|load-settings|rollback-source)\.ts$/,
   /^src\/features\/connect\/snippets\//,
   /^src\/features\/diagnostics\/doctor\/(acl-excess|diagnose|diagnosis|production-checklist)\.ts$/,
   /^src\/features\/diagnostics\/doctor\/(relative-time|setting-drift)\.ts$/,

@@ -97,10 +97,16 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
         "--to-time <time>",
         "restore to a point in time from the archive: 2026-01-31T12:00:03Z, or 10m for 10 minutes ago",
       ],
-      ["--node <node>", "load the data on this node and make it the master"],
+      [
+        "--node <node>",
+        "load the data on this node and make it the master; with --rollback, load this node's copy",
+      ],
       ["--parallel <n>", "number of replicas that resync at the same time (default: all)"],
       ["--keep-expired", "also restore keys that have expired since the backup, without their TTL"],
-      ["--force", "restore a backup that fails verification, if its checksum matches"],
+      [
+        "--force",
+        "restore a backup that fails verification, if its checksum matches; with --commit, skip the check of the restored data",
+      ],
       ["--ignore-capacity", "restore even if the estimated memory or disk space is not available"],
       ["--into <file>", "restore into the cluster that this configuration file defines"],
       ["--inspect", "open redis-cli on a temporary server with the backup; no cluster is changed"],

@@ -29,7 +29,7 @@ import {
   SWITCHOVER_SCHEDULE_RECORD,
 } from "../state/state-records.ts";
 import { readOldPortsAndUsersKeptOpen } from "../state/legacy-access-record.ts";
-import { RESTORE_RECORD } from "../state/restore-record.ts";
+import { isRestoreComplete, RESTORE_RECORD } from "../state/restore-record.ts";
 import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";
 import type { ClusterNode } from "../config/topology.ts";
 import {
@@ -206,7 +206,7 @@ async function awaitAllProperties<T extends Record<string, Promise<unknown>>>(
 async function readRestoreStatus({ runtime }: ObservingContext): Promise<UncommittedRestoreStatus | null> {
   try {
     const record = await runtime.store.read(RESTORE_RECORD);
-    return record === null ? null : { source: record.source, isComplete: record.phase === "done" };
+    return record === null ? null : { source: record.source, isComplete: isRestoreComplete(record) };
   } catch (error) {
     return { source: `an unknown source (${describeError(error)})`, isComplete: false };
   }

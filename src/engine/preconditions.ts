@@ -22,7 +22,7 @@ import { listAllNodes, type NodeId, type RedisNode } from "../config/topology.ts
 import { loadContextForRunningNodes, requireNode, type Context } from "./context.ts";
 import { observeCluster } from "./observe-cluster.ts";
 import { LEGACY_ACCESS_RECORD } from "../state/legacy-access-record.ts";
-import { RESTORE_RECORD } from "../state/restore-record.ts";
+import { isRestoreComplete, RESTORE_RECORD } from "../state/restore-record.ts";
 import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";
 import { canBeRunning } from "../cluster/host-status.ts";
 import { checkHostsAvailable, type RequiredNodes } from "../cluster/unavailable-hosts.ts";
@@ -204,7 +204,7 @@ export async function assertLegacyAccessUnchanged({ runtime, topology }: Context
  */
 export async function assertNoInterruptedRestore({ runtime, topology }: Context): Promise<void> {
   const record = await runtime.store.read(RESTORE_RECORD);
-  if (record === null || record.phase === "done") return;
+  if (record === null || isRestoreComplete(record)) return;
   throw createRefusalError(
     `starting cluster ${topology.name}: the restore of ${record.source} was interrupted`,
     "run `vedette restore --resume` to continue the restore, or `vedette restore --rollback` to return to the previous data",

@@ -140,11 +140,12 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
     const path = await ctx.runtime.data.linkAside(step.node, step.stamp);
     if (path !== null) ctx.report(`kept the current data of ${step.node} in ${path}`);
   },
-  "restore-aside": async (ctx, step) => ctx.runtime.data.restoreAside(step.node, step.stamp, step.merge),
+  "restore-aside": async (ctx, step) => ctx.runtime.data.restoreAside(step.node, step.stamp),
+  "delete-data": async (ctx, step) => ctx.runtime.data.deleteCurrent(step.node),
   "install-data": async (ctx, step) => ctx.runtime.data.install(step.node, step.files),
   "set-initial-master": async (ctx, step) => ctx.runtime.config.resetRole(step.node, step.initialMaster),
   "await-synced": async (ctx, step) => waitForReplicaSync(ctx, step.node, step.stallTimeoutMs),
-  "delete-aside": async (ctx, step) => ctx.runtime.data.deleteAside(step.node),
+  "delete-aside": async (ctx, step) => ctx.runtime.data.deleteAside(step.node, step.stamp),
   "renew-certificates": async (ctx) => ctx.runtime.certificates.renew(),
   "reload-certificate": async (ctx, step) => reloadNodeCertificate(ctx, step.node),
   "set-users": async (ctx, step) => {

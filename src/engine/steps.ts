@@ -65,11 +65,13 @@ export type Step =
   | { do: "sleep"; ms: number }
   | { do: "set-aside"; node: NodeId; stamp: number }
   | { do: "link-aside"; node: NodeId; stamp: number }
-  | { do: "restore-aside"; node: NodeId; stamp: number; merge: boolean }
+  | { do: "restore-aside"; node: NodeId; stamp: number }
+  | { do: "delete-data"; node: NodeId }
   | { do: "install-data"; node: NodeId; files: FileToInstall[] }
   | { do: "set-initial-master"; node: NodeId; initialMaster: InitialMaster }
   | { do: "await-synced"; node: NodeId; stallTimeoutMs: number }
-  | { do: "delete-aside"; node: NodeId }
+  /** A null `stamp` deletes all data that was ever set aside. */
+  | { do: "delete-aside"; node: NodeId; stamp: number | null }
   | { do: "renew-certificates" }
   | { do: "reload-certificate"; node: NodeId }
   | { do: "accept-passwords"; node: NodeId; users: AclUser[] }
@@ -206,7 +208,9 @@ export function describeStep(step: Step): string {
     case "link-aside":
       return `keep a copy of the current data of ${step.node} before it resyncs from another node`;
     case "restore-aside":
-      return `restore the previous data of ${step.node}${step.merge ? "" : ", replacing its current data"}`;
+      return `restore the previous data of ${step.node}, replacing its current data`;
+    case "delete-data":
+      return `delete the current data of ${step.node}`;
     case "install-data":
       return `install the data on ${step.node} as ${step.files.map(({ path }) => path).join(" and ")}`;
     case "set-initial-master":

@@ -27,10 +27,21 @@ export interface DataFile {
   modifiedAtMs: number;
 }
 
+/** File sizes in bytes, by path relative to the listed directory. */
+export type FileSizes = Record<string, number>;
+
 /** Access to the data files of Redis nodes. Methods that modify the data fail while the node is running. */
 export interface NodeDataFileManager {
   getDiskUsage(node: NodeId): Promise<DataDiskUsage>;
-  /** Moves all of a node's data to a directory that the node does not read, and returns that location. */
+  /**
+   * Lists the files of a node's current data, or of the data that was set aside with `stamp`, recursively. A
+   * missing directory has no files. Throws if the disk cannot be read.
+   */
+  listFileSizes(node: NodeId, stamp: number | null): Promise<FileSizes>;
+  /**
+   * Moves all of a node's data to a directory that the node does not read, and returns that location. Continues
+   * an interrupted move, but throws instead of overwriting a file there.
+   */
   setAside(node: NodeId, stamp: number): Promise<string>;
   /**
    * Hard-links all of a node's data into a directory that the node does not read, so that it survives
@@ -39,12 +50,15 @@ export interface NodeDataFileManager {
    */
   linkAside(node: NodeId, stamp: number): Promise<string | null>;
   /**
-   * Moves back the data that was set aside with `stamp`, if there is any. Deletes the node's current data
-   * unless `merge` is true, which means that the current data is the part that was never moved.
+   * Replaces a node's current data with a copy of the data that was set aside with `stamp`. The set-aside data
+   * stays unchanged, even when the node runs, so the call can be repeated.
+   * @throws if that data does not exist; nothing is deleted in that case
    */
-  restoreAside(node: NodeId, stamp: number, merge: boolean): Promise<void>;
-  /** Deletes all data that was set aside for a node. */
-  deleteAside(node: NodeId): Promise<void>;
+  restoreAside(node: NodeId, stamp: number): Promise<void>;
+  /** Deletes the data that was set aside with `stamp`, or all set-aside data if `stamp` is null. */
+  deleteAside(node: NodeId, stamp: number | null): Promise<void>;
+  /** Deletes a node's current data, and keeps all set-aside data. */
+  deleteCurrent(node: NodeId): Promise<void>;
   /** Copies a node's file to a local path that does not exist yet. The node may be running. */
   fetch(node: NodeId, name: string, to: string): Promise<void>;
   /** Lists the files in a subdirectory of the data directory. Returns an empty list if it does not exist. */

@@ -7,6 +7,7 @@ import {
   getTaskHardLinkDir,
   type DataFile,
   type DataDiskUsage,
+  type FileSizes,
   type HardLinkOwnerTask,
   type NodeDataFileManager,
 } from "./node-data.ts";
@@ -59,6 +60,14 @@ export function createContainerShellDataMethods(
       };
     },
 
+    async listFileSizes(id: NodeId, stamp: number | null): Promise<FileSizes> {
+      const volume = access.getVolume(id);
+      const args = [stamp === null ? "." : `aside-${stamp}`];
+      const output = await volume.run(`listing the files in volume ${volume.name}`, FILE_SIZES_SCRIPT, args);
+      const lines = [...output.matchAll(/^(\d+) \.\/(.+)$/gm)];
+      return Object.fromEntries(lines.map(([, bytes, path = ""]) => [path, Number(bytes)]));
+    },
+
     async setAside(id: NodeId, stamp: number): Promise<string> {
       const volume = await requireStoppedVolume(access, id, "setting aside the data of");
       await volume.run(`setting aside the data in volume ${volume.name}`, SET_ASIDE_SCRIPT, [String(stamp)]);
@@ -73,15 +82,21 @@ export function createContainerShellDataMethods(
       return output.trim() === "" ? null : describeVolumePath(volume, `/data/aside-${stamp}`);
     },
 
-    async restoreAside(id: NodeId, stamp: number, merge: boolean): Promise<void> {
+    async restoreAside(id: NodeId, stamp: number): Promise<void> {
       const volume = await requireStoppedVolume(access, id, "restoring the set-aside data of");
-      const args = [String(stamp), String(merge)];
+      const args = [String(stamp)];
       await volume.run(`restoring set-aside data in volume ${volume.name}`, RESTORE_ASIDE_SCRIPT, args);
     },
 
-    async deleteAside(id: NodeId): Promise<void> {
+    async deleteAside(id: NodeId, stamp: number | null): Promise<void> {
       const volume = access.getVolume(id);
-      await volume.run(`deleting set-aside data in volume ${volume.name}`, DELETE_ASIDE_SCRIPT, []);
+      const args = [String(stamp ?? "*")];
+      await volume.run(`deleting set-aside data in volume ${volume.name}`, DELETE_ASIDE_SCRIPT, args);
+    },
+
+    async deleteCurrent(id: NodeId): Promise<void> {
+      const volume = await requireStoppedVolume(access, id, "deleting the data of");
+      await volume.run(`deleting the data in volume ${volume.name}`, DELETE_CURRENT_SCRIPT, []);
     },
 
     async list(id: NodeId, dir: string): Promise<DataFile[]> {
@@ -165,36 +180,58 @@ for dir in /data/aside-*; do [ ! -d "$dir" ] || echo "$dir"; done
 /** Builds a shell loop that runs `command` for each `$file` of the node's data. */
 const buildDataLoop = (command: string) => `for file in /data/* /data/.[!.]*; do
   [ -e "$file" ] || continue
-  case $file in /data/aside-* | /data/vedette) ;; *) ${command} ;; esac
+  case $file in /data/aside-* | /data/vedette | /data/lost+found) ;; *) ${command} ;; esac
 done`;
 
-const SET_ASIDE_SCRIPT = `mkdir -p "/data/aside-$1" && ${buildDataLoop('mv "$file" "/data/aside-$1/" || exit 1')}`;
+/** Prints the size and path of each file below `/data/$1`. Skips files that a running server deletes meanwhile. */
+const FILE_SIZES_SCRIPT = `
+cd /data || exit 1
+[ -d "$1" ] || exit 0
+cd "$1" && files=$(find . \\( -path './aside-*' -o -path ./vedette -o -path ./lost+found \\) -prune -o -type f -print) || exit 1
+printf '%s\\n' "$files" | while IFS= read -r file; do
+  stat -c '%s %n' "$file" 2>/dev/null || [ ! -e "$file" ] || exit 1
+done
+`;
+
+/** Flushes the volume to disk, so that the next step can rely on its files after a power failure. */
+const SYNC_VOLUME_COMMAND = "sync -f /data 2>/dev/null || sync";
+
+const SET_ASIDE_SCRIPT = `
+to="/data/aside-$1"
+move() {
+  [ ! -e "$to/\${1##*/}" ] || { echo "$to/\${1##*/} already exists; move $1 out of the volume" >&2; return 1; }
+  mv "$1" "$to/"
+}
+mkdir -p "$to" || exit 1
+${buildDataLoop('move "$file" || exit 1')}
+${SYNC_VOLUME_COMMAND}
+`;
 
 const LINK_ASIDE_SCRIPT = `
 ${buildDataLoop('mkdir -p "/data/aside-$1" && cp -al "$file" "/data/aside-$1/" || exit 1')}
+${SYNC_VOLUME_COMMAND}
 [ ! -d "/data/aside-$1" ] || echo kept
 `;
 
-/**
- * Moves set-aside data back. The `.returning` marker records that the newer data has been deleted, so that a
- * retry does not delete files that are already restored.
- */
+const DELETE_CURRENT_SCRIPT = buildDataLoop('rm -rf "$file" || exit 1');
+
+/** Copies the AOF instead of linking it, because the server appends to it. */
 const RESTORE_ASIDE_SCRIPT = `
-from="/data/aside-$1"
-[ -d "$from" ] || exit 0
-if [ "$2" = false ] && [ ! -e "$from/.returning" ]; then
-  ${buildDataLoop('rm -rf "$file" || exit 1')}
-  : >"$from/.returning" || exit 1
-fi
-for file in "$from"/* "$from"/.[!.]*; do
-  [ -e "$file" ] && [ "$file" != "$from/.returning" ] || continue
-  mv "$file" /data/ || exit 1
-done
-rm -rf "$from"
+umask 077
+cd "/data/aside-$1" && files=$(find . -type f) || exit 1
+${DELETE_CURRENT_SCRIPT}
+printf '%s\\n' "$files" | while IFS= read -r file; do
+  [ -n "$file" ] || continue
+  mkdir -p "/data/\${file%/*}" || exit 1
+  case $file in *.rdb | ./held/*) ln "$file" "/data/$file" 2>/dev/null && continue ;; esac
+  cp "$file" "/data/$file" || exit 1
+done || exit 1
+${SYNC_VOLUME_COMMAND}
 `;
 
+/** `$1` is a stamp or `*`. */
 const DELETE_ASIDE_SCRIPT = `
-for dir in /data/aside-*; do
+for dir in /data/aside-$1; do
   case $dir in *[!0-9] | *-) ;; *) rm -rf "$dir" || exit 1 ;; esac
 done
 `;

@@ -8,11 +8,34 @@ import type { StateRecord } from "./cluster-store.ts";
  * - `install`: all old data is set aside; the data directory holds new, possibly incomplete data
  * - `start`: the new data is complete, and the cluster is starting with it
  * - `done`: the cluster runs with the new data; the old data is kept until the commit
- * - `rollback`: an operator requested a rollback; the data directory may hold new or old data
+ * - `rollback`: the old data is copied back; the data directory may hold new or old data
+ * - `rollback-start`: the old data is in place, and the cluster is starting with it and may accept writes
+ * - `cleanup`: the restore was committed or rolled back, and the set-aside data is being deleted
  */
-export const RESTORE_PHASES = ["aside", "install", "start", "done", "rollback"] as const;
+const RESTORE_PHASES = [
+  "aside",
+  "install",
+  "start",
+  "done",
+  "rollback",
+  "rollback-start",
+  "cleanup",
+] as const;
 
 const keyCountsSchema = z.record(z.string(), z.number());
+
+const previousDataSchema = z.object({
+  /** The master and the replicas that were in sync with it, best first. Empty if no master was running. */
+  currentNodes: z.array(z.string()),
+  /** The master's keys, and its keys with a TTL, per database. Empty if no master was running. */
+  keys: keyCountsSchema,
+  expires: keyCountsSchema,
+  /** For each stopped node, the size in bytes of each file that it would have loaded. */
+  files: z.record(z.string(), z.record(z.string(), z.number())),
+});
+
+/** What the nodes held before a restore. A rollback compares the set-aside data with it. */
+export type PreviousData = z.infer<typeof previousDataSchema>;
 
 const restoreRecordSchema = z.object({
   schema: z.literal(1),
@@ -28,7 +51,9 @@ const restoreRecordSchema = z.object({
    * have no entry.
    */
   oldDataPaths: z.record(z.string(), z.string()),
-  /** The node that receives the restored data. */
+  /** Null until all nodes have stopped. No file is moved before it is recorded. */
+  previousData: previousDataSchema.nullable(),
+  /** The node that receives the restored data or, once a rollback has started, that loads the previous data. */
   master: z.string(),
   /** The master before the restore, or null if it was unknown. */
   previousMaster: z.string().nullable(),
@@ -46,6 +71,11 @@ const restoreRecordSchema = z.object({
 });
 
 export type RestoreRecord = z.infer<typeof restoreRecordSchema>;
+
+/** Returns true if the nodes hold a complete data set, so that they may be started. */
+export function isRestoreComplete({ phase }: Pick<RestoreRecord, "phase">): boolean {
+  return phase === "done" || phase === "cleanup";
+}
 
 /** The restore that is in progress or not yet committed. */
 export const RESTORE_RECORD: StateRecord<RestoreRecord> = {

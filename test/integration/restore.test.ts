@@ -181,12 +181,12 @@ describe("restore", () => {
     const info = String(await cluster.call(node, "INFO", "stats"));
     expect(Number(/total_forks:(\d+)/.exec(info)?.[1])).toBeGreaterThanOrEqual(2);
     expect((await cluster.runtime.nodes.inspect()).filter(({ shouldRun }) => !shouldRun)).toEqual([]);
-    const { plan } = await rollBackRestoreOperation.propose(cluster.ctx, null, true);
+    const { plan } = await rollBackRestoreOperation.propose(cluster.ctx, { node: null }, true);
     await runSuccessfully("restore", "--commit", "--yes");
     expect(await listSetAsideData()).toEqual([]);
-    await expect(rollBackRestoreOperation.run(cluster.ctx, null, plan, neverAborted)).rejects.toThrow(
-      "another command has finished this restore in the meantime; nothing was changed",
-    );
+    await expect(
+      rollBackRestoreOperation.run(cluster.ctx, { node: null }, plan, neverAborted),
+    ).rejects.toThrow("another command has finished this restore in the meantime; nothing was changed");
   });
 
   it("records the current master for rollback when the master changed after the restore was planned", async () => {

@@ -45,15 +45,12 @@ export class DisasterRecoveryDrill {
   }
 
   async destroy(): Promise<void> {
-    const { runtime, topology, clock } = this.ctx;
+    const { runtime, topology } = this.ctx;
     await runtime.supervisor.kill();
     await Promise.all(
       listAllNodes(topology).map(({ id }) => runtime.control.stop(id, "kill", CATCH_UP_TIMEOUT_MS)),
     );
-    for (const { id } of topology.redis.nodes) {
-      await runtime.data.setAside(id, clock.now());
-      await runtime.data.deleteAside(id);
-    }
+    for (const { id } of topology.redis.nodes) await runtime.data.deleteCurrent(id);
     this.recordEvent("fault", "all processes killed, and the data of all nodes deleted");
   }
 
@@ -81,8 +78,8 @@ export class DisasterRecoveryDrill {
       const { problems, durationMs } = await executeRestore(ctx, lease, { record, source, signal });
       if (problems.length > 0) throw new VedetteError(`${action}: ${problems.join("; ")}`);
       this.recordEvent("heal", `data restored from the backup in ${durationMs} ms`);
+      await deletePreRestoreData(ctx, record);
     });
-    await deletePreRestoreData(ctx);
   }
 
   private createStore(): DirectoryBackupStore {

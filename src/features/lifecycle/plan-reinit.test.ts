@@ -26,6 +26,12 @@ describe("replica reinit", () => {
     ]);
   });
 
+  it("deletes only its own copy if earlier copies must be kept", () => {
+    const findDeletion = (keepEarlierCopies: boolean) =>
+      planReinit({ ...REQUEST, keepEarlierCopies }, 7, false).find((step) => step.do === "delete-aside");
+    expect([findDeletion(true)?.stamp, findDeletion(false)?.stamp]).toEqual([7, null]);
+  });
+
   it("lists the risks while the replica is out of service", () => {
     const singleReplica = createClusterBuilder()
       .master("m", {}, { minReplicas: 1 })

@@ -9,6 +9,8 @@ export interface ReinitRequest {
   node: NodeId;
   /** Whether to keep the old data until the resync has finished. If false, it is deleted first. */
   keepOldData: boolean;
+  /** Whether to keep the data that earlier operations set aside. Set it unless the user has confirmed its deletion. */
+  keepEarlierCopies?: boolean;
 }
 
 /**
@@ -18,7 +20,12 @@ export interface ReinitRequest {
 const SYNC_STALL_TIMEOUT_MS = 120_000;
 
 /** Plans the steps that rebuild a replica, in any state, with a full resync from its master. */
-export function planReinit({ node, keepOldData }: ReinitRequest, stamp: number, appendOnly: boolean): Step[] {
+export function planReinit(
+  { node, keepOldData, keepEarlierCopies = false }: ReinitRequest,
+  stamp: number,
+  appendOnly: boolean,
+): Step[] {
+  const deleteOldData: Step = { do: "delete-aside", node, stamp: keepEarlierCopies ? stamp : null };
   return [
     // If this process is killed midway, the supervisor starts the node and it syncs anyway.
     { do: "set-desired-state", nodes: [node], up: true },
@@ -26,10 +33,10 @@ export function planReinit({ node, keepOldData }: ReinitRequest, stamp: number, 
     // loaded, and the node would not exit at all if that save fails.
     createStopStep(node, appendOnly ? "kill" : "graceful"),
     { do: "set-aside", node, stamp },
-    ...(keepOldData ? [] : [{ do: "delete-aside", node } as const]),
+    ...(keepOldData ? [] : [deleteOldData]),
     { do: "start", node, force: false },
     { do: "await-synced", node, stallTimeoutMs: SYNC_STALL_TIMEOUT_MS },
-    ...(keepOldData ? [{ do: "delete-aside", node } as const] : []),
+    ...(keepOldData ? [deleteOldData] : []),
   ];
 }
 

@@ -22,7 +22,7 @@ export async function runReinitCommand(invocation: Invocation): Promise<number> 
 /** Renders the data that a reinit deletes and its impact on the cluster while it runs. */
 function renderReinitImpact(node: NodeId, { diskSpace, costs }: ReinitPlan, colors: Colors): string {
   const leftovers = diskSpace.asideLocations
-    .map((path) => ` and ${path} (left by an earlier attempt)`)
+    .map((path) => ` and ${path} (set aside by an earlier operation)`)
     .join("");
   const lines = [
     `This deletes the data of ${colors.bold(node)} (${prettyBytes(diskSpace.bytes)})${leftovers}.`,

@@ -91,7 +91,7 @@ export const upgradeOperation: Operation<UpgradeRequest, UpgradePlan, UpgradeRes
     for (const node of failing) await restartNode(ctx, node, false);
     for (const node of rebuilt) {
       await waitUntilRedundant(ctx, describeActivity(ctx.topology), signal);
-      await reinitReplica(ctx, { node, keepOldData: true });
+      await reinitReplica(ctx, { node, keepOldData: true, keepEarlierCopies: true });
     }
     const switchoverTiming = master !== undefined && isOlderRelease(to, master) ? "first" : "last";
     const advice =

@@ -84,10 +84,12 @@ export function createAgentService(
     data: {
       ...pickMethods(local.data, [
         "getDiskUsage",
+        "listFileSizes",
         "setAside",
         "linkAside",
         "restoreAside",
         "deleteAside",
+        "deleteCurrent",
         "list",
         "read",
         "pinFile",

@@ -20,10 +20,12 @@ export function createHostsDataFileManager(
       const usage = await getData(id).getDiskUsage(id);
       return { ...usage, disk: `${getHost(id).name}:${usage.disk}` };
     },
+    listFileSizes: async (id, stamp) => getData(id).listFileSizes(id, stamp),
     setAside: async (id, stamp) => getData(id).setAside(id, stamp),
     linkAside: async (id, stamp) => getData(id).linkAside(id, stamp),
-    restoreAside: async (id, stamp, merge) => getData(id).restoreAside(id, stamp, merge),
-    deleteAside: async (id) => getData(id).deleteAside(id),
+    restoreAside: async (id, stamp) => getData(id).restoreAside(id, stamp),
+    deleteAside: async (id, stamp) => getData(id).deleteAside(id, stamp),
+    deleteCurrent: async (id) => getData(id).deleteCurrent(id),
     list: async (id, dir) => getHost(id).callQuickly((api) => api.data.list(id, dir)),
     read: async (id, path, start, end) => getData(id).read(id, path, start, end),
     pinFile: async (id, task, path) => getData(id).pinFile(id, task, path),

@@ -8,18 +8,7 @@ import {
   constants,
   existsSync,
 } from "node:fs";
-import {
-  copyFile,
-  link,
-  mkdir,
-  open,
-  readdir,
-  rename,
-  rm,
-  writeFile,
-  readFile,
-  stat,
-} from "node:fs/promises";
+import { copyFile, link, mkdir, open, readdir, rm, writeFile, readFile, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { isDeepStrictEqual } from "node:util";
@@ -36,16 +25,11 @@ import {
   type DataFile,
   type DataDiskUsage,
   type HardLinkOwnerTask,
+  type FileSizes,
   type FileToInstall,
   type NodeDataFileManager,
 } from "../node-data.ts";
 import { findLiveProcess } from "./pid-files.ts";
-
-/**
- * The marker that records that the newer data has been deleted, so that a retry does not delete files that
- * are already restored.
- */
-const RESTORING_MARKER = ".returning";
 
 /** A server does not rewrite its AOF this many times in quick succession. */
 const MAX_PIN_ATTEMPTS = 5;
@@ -62,21 +46,29 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
     createPrivateDir(node.dataDir);
     const { bavail, bsize } = statfsSync(node.dataDir);
     const names = readdirSync(node.dataDir);
-    const dataNames = names.filter((name) => !isAsideDirName(name));
     return {
       disk: String(statSync(node.dataDir).dev),
       freeBytes: bavail * bsize,
-      bytes: dataNames.reduce((sum, name) => sum + measureTreeSize(join(node.dataDir, name)), 0),
+      bytes: listDataTree(node.dataDir).reduce((sum, [, bytes]) => sum + bytes, 0),
       asideLocations: names.filter((name) => isAsideDirName(name)).map((name) => join(node.dataDir, name)),
     };
+  }
+
+  async listFileSizes(id: NodeId, stamp: number | null): Promise<FileSizes> {
+    const { dataDir } = this.requireRedisNode(id);
+    return Object.fromEntries(listDataTree(stamp === null ? dataDir : join(dataDir, `aside-${stamp}`)));
   }
 
   async setAside(id: NodeId, stamp: number): Promise<string> {
     const node = this.requireStoppedNode(id, "moving aside the data of");
     const to = join(node.dataDir, `aside-${stamp}`);
     createPrivateDir(to);
-    for (const name of readdirSync(node.dataDir)) {
-      if (!isAsideDirName(name)) renameSync(join(node.dataDir, name), join(to, name));
+    for (const name of listDataNames(node.dataDir)) {
+      if (existsSync(join(to, name)))
+        throw new VedetteError(`moving aside the data of ${id}: ${join(to, name)} already exists`, {
+          next: `move ${join(node.dataDir, name)}, which was created later, out of the data directory`,
+        });
+      renameSync(join(node.dataDir, name), join(to, name));
     }
     // A rollback relies on this directory, also after a power failure.
     for (const dir of [to, node.dataDir]) await syncToDisk(dir);
@@ -87,31 +79,38 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
     const node = this.requireRedisNode(id);
     if ((await this.getDiskUsage(id)).bytes === 0) return null;
     const to = join(node.dataDir, `aside-${stamp}`);
-    for (const name of readdirSync(node.dataDir))
-      if (!isAsideDirName(name)) linkRecursively(join(node.dataDir, name), join(to, name));
+    for (const name of listDataNames(node.dataDir)) linkRecursively(join(node.dataDir, name), join(to, name));
+    await syncDataTree(to);
+    await syncToDisk(node.dataDir);
     return to;
   }
 
-  async restoreAside(id: NodeId, stamp: number, merge: boolean): Promise<void> {
-    const node = this.requireStoppedNode(id, "restoring the previous data of");
-    const from = join(node.dataDir, `aside-${stamp}`);
-    const asideNames = await readdir(from).catch(fallbackOnErrorCode("ENOENT", null));
-    if (asideNames === null) return;
-    if (!merge && !asideNames.includes(RESTORING_MARKER)) {
-      for (const name of await readdir(node.dataDir))
-        if (!isAsideDirName(name)) await rm(join(node.dataDir, name), { recursive: true });
-      await writeFile(join(from, RESTORING_MARKER), "");
+  async restoreAside(id: NodeId, stamp: number): Promise<void> {
+    const { dataDir } = this.requireStoppedNode(id, "restoring the previous data of");
+    const from = join(dataDir, `aside-${stamp}`);
+    if (!existsSync(from))
+      throw new VedetteError(`restoring the previous data of ${id}: ${from} does not exist`);
+    await this.deleteCurrent(id);
+    for (const [path] of listDataTree(from)) {
+      const [source, target] = [join(from, path), join(dataDir, path)];
+      await mkdir(dirname(target), { recursive: true, mode: 0o700 });
+      // The server appends to its AOF, which would change the set-aside data through a hard link.
+      const isImmutable = path.endsWith(".rdb") || path.startsWith("held/");
+      await (isImmutable ? linkOrCopyFile : copyToNewFile)(source, target);
     }
-    for (const name of asideNames.filter((each) => each !== RESTORING_MARKER))
-      await rename(join(from, name), join(node.dataDir, name));
-    await rm(from, { recursive: true });
-    await syncToDisk(node.dataDir);
+    await syncDataTree(dataDir);
   }
 
-  async deleteAside(id: NodeId): Promise<void> {
+  async deleteAside(id: NodeId, stamp: number | null): Promise<void> {
     for (const path of (await this.getDiskUsage(id)).asideLocations) {
-      if (isAsideDirName(basename(path))) rmSync(path, { recursive: true, force: true });
+      if (stamp === null || basename(path) === `aside-${stamp}`)
+        rmSync(path, { recursive: true, force: true });
     }
+  }
+
+  async deleteCurrent(id: NodeId): Promise<void> {
+    const { dataDir } = this.requireStoppedNode(id, "deleting the data of");
+    for (const name of listDataNames(dataDir)) await rm(join(dataDir, name), { recursive: true });
   }
 
   /**
@@ -119,13 +118,7 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
    * replaces such a file by renaming and never modifies it.
    */
   async fetch(id: NodeId, name: string, to: string): Promise<void> {
-    const from = join(this.requireRedisNode(id).dataDir, name);
-    try {
-      await link(from, to);
-    } catch (error) {
-      if (getErrorCode(error) === "ENOENT") throw error;
-      await copyFile(from, to, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
-    }
+    await linkOrCopyFile(join(this.requireRedisNode(id).dataDir, name), to);
   }
 
   async list(id: NodeId, dir: string): Promise<DataFile[]> {
@@ -199,7 +192,7 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
   async install(id: NodeId, files: readonly FileToInstall[]): Promise<void> {
     const node = this.requireStoppedNode(id, "installing data on");
     await mkdir(node.dataDir, { recursive: true, mode: 0o700 });
-    const existingFiles = (await readdir(node.dataDir)).filter((name) => !isAsideDirName(name));
+    const existingFiles = listDataNames(node.dataDir);
     if (existingFiles.length > 0)
       throw new VedetteError(
         `installing data in ${node.dataDir}: the directory is not empty (it contains ${existingFiles.join(", ")})`,
@@ -208,10 +201,9 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
       const to = join(node.dataDir, path);
       await mkdir(dirname(to), { recursive: true, mode: 0o700 });
       if ("text" in content) await writeFile(to, content.text, { mode: 0o600, flag: "wx" });
-      else await copyFile(content.from, to, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
-      await syncToDisk(to);
+      else await copyToNewFile(content.from, to);
     }
-    await syncToDisk(node.dataDir);
+    await syncDataTree(node.dataDir);
   }
 
   private requireStoppedNode(id: NodeId, action: string): RedisNode {
@@ -235,6 +227,48 @@ function isAsideDirName(name: string): boolean {
   return /^aside-\d+$/.test(name);
 }
 
+/**
+ * Lists the entries of a directory except for set-aside data and the root-owned `lost+found` of a mount point. A
+ * missing directory has none.
+ */
+function listDataNames(dir: string): string[] {
+  try {
+    return readdirSync(dir).filter((name) => !isAsideDirName(name) && name !== "lost+found");
+  } catch (error) {
+    if (getErrorCode(error) === "ENOENT") return [];
+    throw error;
+  }
+}
+
+/** Lists all files below a directory except for set-aside data, with their relative paths and sizes. */
+function listDataTree(root: string, dir = ""): [path: string, bytes: number][] {
+  return listDataNames(join(root, dir)).flatMap((name): [string, number][] => {
+    const path = join(dir, name);
+    const stats = statSync(join(root, path), { throwIfNoEntry: false }); // a running server deletes files
+    if (stats?.isDirectory()) return listDataTree(root, path);
+    return stats?.isFile() ? [[path, stats.size]] : [];
+  });
+}
+
+/** Flushes the files of `listDataTree` and their directories to disk. */
+async function syncDataTree(root: string): Promise<void> {
+  const files = listDataTree(root).map(([path]) => join(root, path));
+  for (const path of new Set([...files, ...files.map((file) => dirname(file)), root])) await syncToDisk(path);
+}
+
+function copyToNewFile(from: string, to: string): Promise<void> {
+  return copyFile(from, to, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
+}
+
+async function linkOrCopyFile(from: string, to: string): Promise<void> {
+  try {
+    await link(from, to);
+  } catch (error) {
+    if (getErrorCode(error) === "ENOENT") throw error;
+    await copyToNewFile(from, to);
+  }
+}
+
 function linkRecursively(from: string, to: string): void {
   const stat = statSync(from, { throwIfNoEntry: false });
   if (stat === undefined) return; // a running server renames and deletes its files
@@ -242,17 +276,6 @@ function linkRecursively(from: string, to: string): void {
   if (stat.isDirectory())
     for (const name of readdirSync(from)) linkRecursively(join(from, name), join(to, name));
   else linkSync(from, to);
-}
-
-function measureTreeSize(path: string): number {
-  try {
-    const stat = statSync(path);
-    if (!stat.isDirectory()) return stat.size;
-    return readdirSync(path).reduce((sum, name) => sum + measureTreeSize(join(path, name)), 0);
-  } catch (error) {
-    if (getErrorCode(error) === "ENOENT") return 0; // a running server renames and deletes its files
-    throw error;
-  }
 }
 
 /**

@@ -1,4 +1,5 @@
-import type { FileToInstall } from "../../../runtimes/node-data.ts";
+import { basename } from "node:path";
+import type { FileSizes, FileToInstall } from "../../../runtimes/node-data.ts";
 import type { ConfLine } from "../../../config/conf-parser.ts";
 import type { RedisNode } from "../../../config/topology.ts";
 
@@ -29,6 +30,16 @@ export function planRdbInstallFiles(node: RedisNode, version: string | null, rdb
 export function getStartupDataPath(settings: readonly ConfLine[]): string {
   const { file, dir } = getDataLocation(settings);
   return dir === null ? file : `${dir}/${file}`;
+}
+
+/**
+ * Returns the files that a node loads from `dataPath`, a result of `getStartupDataPath`. Before Redis 7, the AOF
+ * is not in a directory.
+ */
+export function selectLoadedFiles(files: FileSizes, dataPath: string): FileSizes {
+  const isLoaded = (path: string) =>
+    path === basename(dataPath) || (dataPath.includes("/") && path.startsWith(`${dataPath}.`));
+  return Object.fromEntries(Object.entries(files).filter(([path]) => isLoaded(path)));
 }
 
 /** Returns the name of the data file and the AOF directory. `dir` is null if AOF is disabled. */

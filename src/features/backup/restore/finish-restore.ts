@@ -1,16 +1,32 @@
 import { createEmptyKeyCountBaseline } from "../../../cluster/key-count-drop.ts";
-import { UsageError, VedetteError } from "../../../base/errors.ts";
-import { RESTORE_RECORD, type RestoreRecord } from "../../../state/restore-record.ts";
-import type { Topology } from "../../../config/topology.ts";
+import { findReachableMaster } from "../../../cluster/cluster-view.ts";
+import { createRefusalError, UsageError, VedetteError } from "../../../base/errors.ts";
+import type { Lease } from "../../../state/cluster-store.ts";
+import {
+  isRestoreComplete,
+  RESTORE_RECORD,
+  type PreviousData,
+  type RestoreRecord,
+} from "../../../state/restore-record.ts";
+import type { NodeId, Topology } from "../../../config/topology.ts";
 import { getStartupDataPath } from "./data-files.ts";
 import type { Context } from "../../../engine/context.ts";
 import { observeCluster } from "../../../engine/observe-cluster.ts";
-import { computeRestoreEpoch, planRestoreRollback } from "./plan-restore.ts";
+import {
+  computeRestoreEpoch,
+  planMoveDataAside,
+  planRestoreRollback,
+  planStopNodes,
+} from "./plan-restore.ts";
+import { findMissingDataReason, hasDataFiles, listSurvivingFiles } from "./previous-data.ts";
+import { chooseRollbackSource, type RollbackSource } from "./rollback-source.ts";
 import { runSteps } from "../../../engine/step-runner.ts";
+import type { Step } from "../../../engine/steps.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import {
   getDataNodeOrFirst,
   appendRestoreHistory,
+  assertCleanupNotStarted,
   createDowntimeRecorder,
   startRestoredCluster,
   RESUME_OR_ROLL_BACK_HINT,
@@ -23,35 +39,73 @@ interface RestoreOutcome {
   state: "committed" | "rolled-back";
 }
 
-/** Commits a restore by deleting the old data. A rollback is no longer possible afterward. */
-export const commitRestoreOperation: Operation<null, RestoreRecord, RestoreOutcome> = {
-  propose: async (ctx) => {
+/**
+ * Commits a restore by deleting the old data. A rollback is no longer possible afterward. With `force`, the
+ * cluster need not hold the restored data.
+ */
+export const commitRestoreOperation: Operation<{ force: boolean }, RestoreRecord, RestoreOutcome> = {
+  propose: async (ctx, { force }) => {
     const record = await requirePendingRestore(ctx);
-    const text = `Delete the data that ${ctx.topology.name} had before the restore of ${record.source}?`;
+    await assertCommitAllowed(ctx, record, force);
+    const warning = isRestoreComplete(record)
+      ? ""
+      : " The restore was interrupted, so the nodes may have no complete data afterward.";
+    const text = `Delete the data that ${ctx.topology.name} had before the restore of ${record.source}?${warning}`;
     return { plan: record, question: { text, answer: "yes" } };
   },
-  run: async (ctx, _, record) => {
-    if (record.phase !== "done")
-      throw new VedetteError(`committing the restore of ${record.source}: the restore was interrupted`, {
-        next: RESUME_OR_ROLL_BACK_HINT,
-      });
-    await withRestoreLease(ctx, record, "restore --commit", () => deletePreRestoreData(ctx));
+  run: async (ctx, { force }, record) => {
+    await withRestoreLease(ctx, record, "restore --commit", async () => {
+      await assertCommitAllowed(ctx, record, force); // the data may have been lost during the prompt
+      await deletePreRestoreData(ctx, record);
+    });
     return { source: record.source, state: "committed" };
   },
 };
 
-/** Rolls back a restore to the old data. Writes made since the restore are lost. */
-export const rollBackRestoreOperation: Operation<null, RestoreRecord, RestoreOutcome> = {
-  propose: async (ctx) => {
+async function assertCommitAllowed(ctx: Context, record: RestoreRecord, force: boolean): Promise<void> {
+  const action = `committing the restore of ${record.source}`;
+  if (force || record.phase === "cleanup") return;
+  if (record.phase !== "done")
+    throw createRefusalError(`${action}: the restore was interrupted`, RESUME_OR_ROLL_BACK_HINT);
+  const reason = await findMissingDataReason(ctx, record);
+  if (reason === null) return;
+  throw createRefusalError(
+    `${action}: the previous data may be the last copy, because ${reason}`,
+    "run `vedette up` if the cluster is stopped, `vedette restore --rollback` to return to the previous data, or `vedette restore --commit --force` to delete it anyway",
+  );
+}
+
+/** `rollbackSource` is null if the previous data is already in place, so that the cluster only has to start. */
+export type RollbackPlan = RestoreRecord & { rollbackSource: RollbackSource | null };
+
+/**
+ * Rolls back a restore to the old data. Writes made since the restore are lost. `node` selects the copy to
+ * use, even one that may lack writes.
+ */
+export const rollBackRestoreOperation: Operation<{ node: NodeId | null }, RollbackPlan, RestoreOutcome> = {
+  propose: async (ctx, { node }) => {
     const record = await requirePendingRestore(ctx);
+    const rollbackSource = await findRollbackSource(ctx, record, node);
     const text = `Roll back ${ctx.topology.name} to the data that it had before the restore of ${record.source}? All writes since the restore will be lost.`;
-    return { plan: record, question: { text, answer: "yes" } };
+    return { plan: { ...record, rollbackSource }, question: { text, answer: "yes" } };
   },
-  run: async (ctx, _, record) => {
-    await rollBackRestore(ctx, record);
+  run: async (ctx, { node }, { rollbackSource: confirmed, ...record }) => {
+    await withRestoreLease(ctx, record, describeRollback(record), async (lease) => {
+      const source = await findRollbackSource(ctx, record, node);
+      if (source?.node !== confirmed?.node)
+        throw createRefusalError(
+          `${describeRollback(record)}: the nodes' files have changed since the confirmation`,
+          "run the command again",
+        );
+      await rollBackRestore(ctx, lease, record, source);
+    });
     return { source: record.source, state: "rolled-back" };
   },
 };
+
+function describeRollback({ source }: RestoreRecord): string {
+  return `restore --rollback of ${source}`;
+}
 
 /** Returns the record of the unfinished or uncommitted restore. Throws if there is none. */
 export async function requirePendingRestore({ runtime, topology }: Context): Promise<RestoreRecord> {
@@ -63,36 +117,107 @@ export async function requirePendingRestore({ runtime, topology }: Context): Pro
   );
 }
 
-/** Moves the old data back, in any phase of the restore, and starts the cluster with it. */
-async function rollBackRestore(ctx: Context, record: RestoreRecord): Promise<void> {
+/**
+ * Returns the copy that a rollback loads, or null if the previous data is already in place. Changes nothing.
+ * @throws {VedetteError} if no copy is usable
+ */
+async function findRollbackSource(
+  ctx: Context,
+  record: RestoreRecord,
+  requested: NodeId | null,
+): Promise<RollbackSource | null> {
+  const { previousData, phase } = record;
+  const action = `rolling back the restore of ${record.source}`;
+  assertCleanupNotStarted(record, action);
+  assertOldDataLoadable(ctx.topology, record);
+  if (previousData === null) return null;
+  // The cluster may have accepted writes since an interrupted rollback started it.
+  if (phase === "rollback-start" && requested === null) {
+    if (findReachableMaster(await observeCluster(ctx)) !== undefined) return null;
+    if (await hasDataFiles(ctx, getDataNodeOrFirst(ctx, record.master))) return null;
+  }
+  const found = await listSurvivingFiles(ctx, record);
+  const choice = chooseRollbackSource({ ...record, previousData }, found, requested);
+  if ("node" in choice) return choice;
+  throw new VedetteError(
+    `${action}: ${choice.reason}; nothing was changed\n${choice.evidence.map((line) => `  ${line}`).join("\n")}`,
+    { next: choice.next },
+  );
+}
+
+/**
+ * Starts the cluster with the old data, in any phase of the restore. The set-aside data stays complete until the
+ * cluster runs with that data, so an interrupted rollback can start over from any copy.
+ */
+async function rollBackRestore(
+  ctx: Context,
+  lease: Lease,
+  pending: RestoreRecord,
+  source: RollbackSource | null,
+): Promise<void> {
+  const { store } = ctx.runtime;
+  const { previousData } = pending;
+  const startedAt = ctx.clock.monotonic();
+  // If no file was moved, this is an ordinary start, and `vedette up` must be able to take over.
+  if (previousData === null) await store.write(RESTORE_RECORD, null);
+  const record = source === null ? pending : await copyPreviousDataBack(ctx, lease, pending, source);
+  // Without a source, the cluster may already run with another master, which must not wait for its turn.
+  const parallel = source === null ? null : record.parallel;
+  await startRestoredCluster(ctx, lease, getDataNodeOrFirst(ctx, record.master), { ...record, parallel });
+  if (previousData !== null) await finishRollback(ctx, record, previousData);
+  const ms = Math.round(ctx.clock.monotonic() - startedAt);
+  await appendRestoreHistory(ctx, record, `${record.source}: rolled back`, ms);
+}
+
+/** Runs a rollback up to the `rollback-start` phase, and returns the updated record. */
+async function copyPreviousDataBack(
+  ctx: Context,
+  lease: Lease,
+  pending: RestoreRecord,
+  { node, intactNodes }: RollbackSource,
+): Promise<RestoreRecord> {
   const { runtime, topology } = ctx;
-  const operation = `restore --rollback of ${record.source}`;
-  assertOldDataLoadable(topology, record);
-  const master = getDataNodeOrFirst(ctx, record.previousMaster ?? record.master);
-  await withRestoreLease(ctx, record, operation, async (lease) => {
-    const startedAt = ctx.clock.monotonic();
-    const [snapshot, records] = [await observeCluster(ctx), await runtime.nodeRecords.read()];
-    // Failovers may have raised the epoch since the restore.
-    const epoch = Math.max(record.epoch + 1, computeRestoreEpoch(snapshot, records));
-    const steps = planRestoreRollback(topology, snapshot, await runtime.control.listOrphanedNodes(), record, {
-      master,
-      epoch,
+  const beforeStep = createDowntimeRecorder(ctx, pending);
+  const run = (steps: Step[]) => runSteps(ctx, describeRollback(pending), lease, steps, { beforeStep });
+  // Finish an interrupted move first, because the files that are still in place are part of the old data.
+  if (pending.phase === "aside") await run(planMoveDataAside(topology, pending.stamp));
+  const [snapshot, records] = [await observeCluster(ctx), await runtime.nodeRecords.read()];
+  // Failovers may have raised the epoch since the restore.
+  const epoch = Math.max(pending.epoch + 1, computeRestoreEpoch(snapshot, records));
+  const record = { ...pending, master: node, epoch };
+  const master = getDataNodeOrFirst(ctx, node);
+  await runtime.store.write(RESTORE_RECORD, { ...record, phase: "rollback" });
+  await run([
+    ...planStopNodes(topology, snapshot, await runtime.control.listOrphanedNodes()),
+    ...planRestoreRollback(topology, record.stamp, { master, epoch, intactNodes }),
+  ]);
+  await runtime.store.write(RESTORE_RECORD, { ...record, phase: "rollback-start" });
+  return { ...record, phase: "rollback-start" };
+}
+
+/** Checks that the cluster runs with the old data, and deletes the copies that are known not to be newer. */
+async function finishRollback(
+  ctx: Context,
+  record: RestoreRecord,
+  previousData: PreviousData,
+): Promise<void> {
+  const { runtime, clock } = ctx;
+  const { master, stamp } = record;
+  const reason = await findMissingDataReason(ctx, previousData);
+  if (reason !== null)
+    throw new VedetteError(`${describeRollback(record)}: the set-aside data is kept, because ${reason}`, {
+      next: `run \`vedette restore --rollback --node ${master}\` to load it again, or \`vedette restore --commit --force\` to delete it`,
     });
-    // Stay in the `aside` phase if moving the old data was interrupted: the files still in place are part of
-    // the old data.
-    if (record.phase !== "aside") await runtime.store.write(RESTORE_RECORD, { ...record, phase: "rollback" });
-    await runSteps(ctx, operation, lease, steps, { beforeStep: createDowntimeRecorder(ctx, record) });
-    await startRestoredCluster(ctx, lease, master, record);
-    await runtime.store.write(KEY_COUNT_BASELINE_RECORD, createEmptyKeyCountBaseline(ctx.clock.now()));
-    await deletePreRestoreData(ctx);
-    const ms = Math.round(ctx.clock.monotonic() - startedAt);
-    await appendRestoreHistory(
-      ctx,
-      { ...record, epoch, master: master.id },
-      `${record.source}: rolled back`,
-      ms,
-    );
-  });
+  await runtime.store.write(KEY_COUNT_BASELINE_RECORD, createEmptyKeyCountBaseline(clock.now()));
+  const hasOtherCopy = Object.entries(previousData.files).some(
+    ([id, files]) => id !== master && Object.keys(files).length > 0,
+  );
+  if (previousData.currentNodes.includes(master) || !hasOtherCopy) return deletePreRestoreData(ctx, record);
+  await runtime.store.write(RESTORE_RECORD, null);
+  await runtime.data.deleteAside(master, stamp);
+  ctx.report(
+    `the other nodes keep their previous data in aside-${stamp}, because it may be newer than that of ${master}; \`vedette reinit NODE\` deletes it`,
+  );
 }
 
 /**
@@ -115,8 +240,12 @@ function assertOldDataLoadable({ redis }: Topology, { source, oldDataPaths }: Re
   );
 }
 
-/** Deletes the data that was moved aside on every node, and clears the restore record. */
-export async function deletePreRestoreData({ runtime, topology }: Context): Promise<void> {
-  for (const { id } of topology.redis.nodes) await runtime.data.deleteAside(id);
+/** Deletes the data that this restore moved aside on every node, and clears the restore record. */
+export async function deletePreRestoreData(
+  { runtime, topology }: Context,
+  record: RestoreRecord,
+): Promise<void> {
+  await runtime.store.write(RESTORE_RECORD, { ...record, phase: "cleanup" });
+  for (const { id } of topology.redis.nodes) await runtime.data.deleteAside(id, record.stamp);
   await runtime.store.write(RESTORE_RECORD, null);
 }

@@ -1,14 +1,12 @@
 import { describe, expect, it } from "vitest";
 import { createClusterBuilder } from "../../../../test/support/cluster-builder.ts";
 import type { ClusterOnDiskState } from "../../../runtimes/node-records.ts";
-import { RESTORE_PHASES } from "../../../state/restore-record.ts";
 import { describeStep, type Step } from "../../../engine/steps.ts";
 import { parseRedisConf } from "../../../config/conf-parser.ts";
-import { planRdbInstallFiles, getStartupDataPath } from "./data-files.ts";
+import { planRdbInstallFiles, getStartupDataPath, selectLoadedFiles } from "./data-files.ts";
 import {
   batchReplicaStarts,
   computeRestoreEpoch,
-  listRestorePreviewSteps,
   selectRestoreTarget,
   planMoveDataAside,
   planRestoreRollback,
@@ -49,6 +47,18 @@ describe("data files of a restore", () => {
     expect(planRdbInstallFiles(plain, "7.0.15", "/w/dump.rdb").map(({ path }) => path)).toEqual(["my.rdb"]);
   });
 
+  it("selects only the files that a node loads", () => {
+    const files = {
+      "aof/a.aof.manifest": 1,
+      "aof/temp-1.aof": 2,
+      "a.aof": 3,
+      "dump.rdb": 4,
+      "dump.rdb.old": 5,
+    };
+    expect(selectLoadedFiles(files, "aof/a.aof")).toEqual({ "aof/a.aof.manifest": 1, "a.aof": 3 });
+    expect(selectLoadedFiles(files, "dump.rdb")).toEqual({ "dump.rdb": 4 });
+  });
+
   it("derives the data path from the last occurrence of each setting", () => {
     expect(getStartupDataPath([])).toBe("dump.rdb");
     expect(getStartupDataPath(parseRedisConf("appendonly no\ndbfilename a\nAppendOnly YES"))).toBe(
@@ -72,18 +82,15 @@ describe("restore plan", () => {
     expect(computeRestoreEpoch({ ...snapshot, epoch: null }, NO_RECORDS)).toBe(1);
   });
 
-  it("moves every node's data aside after all nodes have stopped, and deletes nothing", () => {
-    const { topology, snapshot } = createCluster();
-    const steps = planMoveDataAside(topology, snapshot, [], 42);
-    const last = steps.findLastIndex((step) => step.do === "stop");
-    const moves = steps.filter((step) => step.do === "set-aside");
-    expect(moves).toHaveLength(2);
-    expect(steps.findIndex((step) => step.do === "set-aside")).toBeGreaterThan(last);
+  it("moves every node's data aside, and deletes nothing", () => {
+    const { topology } = createCluster();
+    const steps = planMoveDataAside(topology, 42);
+    expect(steps.filter((step) => step.do === "set-aside")).toHaveLength(2);
     const install = planInstallRestoredData(
       topology,
       topology.redis.nodes[0],
       { version: "7.0.15", rdb: "/w/dump.rdb" },
-      { epoch: 5, stamp: 43 },
+      5,
     );
     expect(install.filter((step) => step.do === "install-data").map((step) => step.node)).toEqual([
       "redis-master",
@@ -94,18 +101,14 @@ describe("restore plan", () => {
     for (const step of [...steps, ...install]) expect(describeStep(step)).not.toMatch(/delete/);
   });
 
-  it("merges on rollback only if moving the data aside was interrupted", () => {
-    const { topology, snapshot } = createCluster();
-    const merges = RESTORE_PHASES.filter((phase) =>
-      planRestoreRollback(
-        topology,
-        snapshot,
-        [],
-        { stamp: 42, phase },
-        { master: topology.redis.nodes[0], epoch: 7 },
-      ).every((step) => step.do !== "restore-aside" || step.merge),
-    );
-    expect(merges).toEqual(["aside"]);
+  it("copies the master's data back before it deletes anything on a node without a copy", () => {
+    const { topology } = createCluster();
+    const master = topology.redis.nodes[1]!;
+    const steps = planRestoreRollback(topology, 42, { master, epoch: 7, intactNodes: [master.id] });
+    expect(steps.slice(0, 2)).toEqual([
+      { do: "restore-aside", node: "redis-slave-1", stamp: 42 },
+      { do: "delete-data", node: "redis-master" },
+    ]);
   });
 
   it("starts replicas in batches and marks none as desired before its turn", () => {
@@ -142,22 +145,4 @@ describe("restore plan", () => {
       "shorten-info-period",
     ]);
   });
-});
-
-it("lists each node's set-aside step once in the preview of a restore", () => {
-  const { topology, snapshot } = createCluster();
-  const steps = listRestorePreviewSteps(
-    planMoveDataAside(topology, snapshot, [], 1),
-    planInstallRestoredData(
-      topology,
-      topology.redis.nodes[0],
-      { version: "7.0.15", rdb: "/w/dump.rdb" },
-      { epoch: 1, stamp: 1 },
-    ),
-  );
-  expect(steps.flatMap((step) => (step.do === "set-aside" ? step.node : []))).toEqual([
-    "redis-master",
-    "redis-slave-1",
-  ]);
-  expect(steps).toContainEqual(expect.objectContaining({ do: "install-data" }));
 });

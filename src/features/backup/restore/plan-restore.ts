@@ -1,6 +1,5 @@
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { ClusterOnDiskState } from "../../../runtimes/node-records.ts";
-import type { RestoreRecord } from "../../../state/restore-record.ts";
 import { listAllNodes, type NodeId, type RedisNode, type Topology } from "../../../config/topology.ts";
 import { createStopStep } from "../../../engine/common-steps.ts";
 import type { Step } from "../../../engine/steps.ts";
@@ -38,21 +37,9 @@ export function computeRestoreEpoch(snapshot: Snapshot, records: ClusterOnDiskSt
   return Math.max(snapshot.epoch ?? 0, findHighestEpoch(records)) + 1;
 }
 
-/**
- * Plans the first phase of a restore: stops the cluster and moves every node's data aside.
- * @param droppedNodes nodes that have been removed from the topology
- */
-export function planMoveDataAside(
-  topology: Topology,
-  snapshot: Snapshot,
-  droppedNodes: NodeId[],
-  stamp: number,
-): Step[] {
-  return [
-    { do: "bind-state-dir" },
-    ...planStopNodes(topology, snapshot, droppedNodes),
-    ...topology.redis.nodes.map(({ id }): Step => ({ do: "set-aside", node: id, stamp })),
-  ];
+/** Plans moving the data of every stopped node aside. */
+export function planMoveDataAside(topology: Topology, stamp: number): Step[] {
+  return topology.redis.nodes.map(({ id }) => ({ do: "set-aside", node: id, stamp }));
 }
 
 /**
@@ -63,43 +50,29 @@ export function planInstallRestoredData(
   topology: Topology,
   node: RedisNode,
   { version, rdb }: { version: string | null; rdb: string },
-  { epoch, stamp }: Pick<RestoreRecord, "epoch" | "stamp">,
+  epoch: number,
 ): Step[] {
   return [
-    // Move aside any files left by an interrupted installation. Normally there are none.
-    { do: "set-aside", node: node.id, stamp },
     { do: "install-data", node: node.id, files: planRdbInstallFiles(node, version, rdb) },
     ...planSetInitialMaster(topology, node, epoch),
   ];
 }
 
 /**
- * Joins the steps of both phases for a preview. Omits the `set-aside` step of the installation, which finds files only
- * when an interrupted restore is resumed.
- */
-export function listRestorePreviewSteps(asideSteps: readonly Step[], installSteps: readonly Step[]): Step[] {
-  return [...asideSteps, ...installSteps.filter((step) => step.do !== "set-aside")];
-}
-
-/**
- * Plans moving the old data back. If the restore was interrupted while moving data aside, the files still in
- * place are part of the old data and are merged with it.
+ * Plans copying the old data back. The master comes first, so that the other nodes keep the restored data if
+ * that fails.
+ * @param intactNodes the nodes whose set-aside data is complete; the others start empty
  */
 export function planRestoreRollback(
   topology: Topology,
-  snapshot: Snapshot,
-  droppedNodes: NodeId[],
-  { stamp, phase }: Pick<RestoreRecord, "stamp" | "phase">,
-  { master, epoch }: { master: RedisNode; epoch: number },
+  stamp: number,
+  { master, epoch, intactNodes }: { master: RedisNode; epoch: number; intactNodes: readonly NodeId[] },
 ): Step[] {
+  const others = topology.redis.nodes.filter(({ id }) => id !== master.id);
   return [
-    ...planStopNodes(topology, snapshot, droppedNodes),
-    ...topology.redis.nodes.map(({ id }): Step => ({
-      do: "restore-aside",
-      node: id,
-      stamp,
-      merge: phase === "aside",
-    })),
+    ...[master, ...others].map(({ id: node }): Step =>
+      intactNodes.includes(node) ? { do: "restore-aside", node, stamp } : { do: "delete-data", node },
+    ),
     ...planSetInitialMaster(topology, master, epoch),
   ];
 }
@@ -107,8 +80,9 @@ export function planRestoreRollback(
 /**
  * Plans stopping the nodes and Sentinels. Auxiliary services keep running, so that monitoring covers the
  * downtime.
+ * @param droppedNodes nodes that have been removed from the topology
  */
-function planStopNodes(topology: Topology, snapshot: Snapshot, droppedNodes: NodeId[]): Step[] {
+export function planStopNodes(topology: Topology, snapshot: Snapshot, droppedNodes: NodeId[]): Step[] {
   const steps = planDown(topology, { ...snapshot, auxServices: [] }, droppedNodes, false);
   if (topology.hosts.length === 0) return steps;
   // A unit that was stopped through systemd would start its node at the next boot, in the middle of the restore.

@@ -20,7 +20,12 @@ import { includeHiddenBackup, type BackupRepository } from "../catalog/backup-ca
 import { readAgeIdentities } from "../encoding/backup-encoding.ts";
 import { openBackupContext } from "../open-backups.ts";
 import { withScratchServer } from "../verification/scratch-server.ts";
-import { commitRestoreOperation, requirePendingRestore, rollBackRestoreOperation } from "./finish-restore.ts";
+import {
+  commitRestoreOperation,
+  requirePendingRestore,
+  rollBackRestoreOperation,
+  type RollbackPlan,
+} from "./finish-restore.ts";
 import { resolveLatestBackup } from "./latest-backup.ts";
 import { prepareRestoreSource, SCRATCH_DATABASE_COUNT } from "./prepare-restore-source.ts";
 import type { RestoreSource } from "./restore-source.ts";
@@ -60,14 +65,27 @@ export async function runRestoreCommand(invocation: Invocation): Promise<number>
   const ctx = isReadOnly ? openContext(io, targetOptions) : await openContextForStart(io, targetOptions);
   if (options.node !== undefined) assertDataNode(ctx, options.node, "restoring");
   if (options.commit === true)
-    return runOperationInCli(invocation, ctx, commitRestoreOperation, null, {
-      result: ({ source: sourceName }) =>
-        `the restore of ${sourceName} is committed; the previous data was deleted`,
-    });
+    return runOperationInCli(
+      invocation,
+      ctx,
+      commitRestoreOperation,
+      { force: options.force === true },
+      {
+        result: ({ source: sourceName }) =>
+          `the restore of ${sourceName} is committed; the previous data was deleted`,
+      },
+    );
   if (options.rollback === true)
-    return runOperationInCli(invocation, ctx, rollBackRestoreOperation, null, {
-      result: () => `the restore was rolled back; ${ctx.topology.name} has its previous data again`,
-    });
+    return runOperationInCli(
+      invocation,
+      ctx,
+      rollBackRestoreOperation,
+      { node: options.node ?? null },
+      {
+        plan: renderRollbackPlan,
+        result: () => `the restore was rolled back; ${ctx.topology.name} has its previous data again`,
+      },
+    );
   if (options.resume === true) return resumeRestore(invocation, ctx);
   const sourceName = resolveSourceName(id, options);
   if (sourceName === undefined)
@@ -296,6 +314,14 @@ function renderRestorePlan(
     "",
   ];
   return lines.join("\n") + (withSteps ? renderPlanSteps(`restore ${sourceName}`, steps, colors) : "");
+}
+
+/** Renders which copy a rollback loads. Returns an empty string if the previous data is already in place. */
+function renderRollbackPlan({ rollbackSource: source }: RollbackPlan, colors: Colors): string {
+  if (source === null) return "";
+  const text = `${source.node} loads its copy of the previous data and becomes master; the other nodes resync from it.`;
+  const warning = `${source.node} was not observed in sync with a master before the restore, so its copy may lack recent writes.`;
+  return source.isCurrent ? text : `${text}\n${colors.yellow(warning)}`;
 }
 
 function describeVerification(ignoredProblems: RestoreSource["ignoredProblems"], colors: Colors): string {

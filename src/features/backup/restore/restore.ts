@@ -1,10 +1,11 @@
+import { isDeepStrictEqual } from "node:util";
 import { createEmptyKeyCountBaseline } from "../../../cluster/key-count-drop.ts";
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import type { KeyCountBaseline } from "../../../cluster/maintenance-status.ts";
 import { describeError, createRefusalError, UsageError, VedetteError } from "../../../base/errors.ts";
 import { getKeyspaceInfo } from "../../../redis/info.ts";
 import type { ClusterOnDiskState } from "../../../runtimes/node-records.ts";
-import { RESTORE_RECORD, type RestoreRecord } from "../../../state/restore-record.ts";
+import { isRestoreComplete, RESTORE_RECORD, type RestoreRecord } from "../../../state/restore-record.ts";
 import type { Lease } from "../../../state/cluster-store.ts";
 import type { NodeId, RedisNode } from "../../../config/topology.ts";
 import { sumKeyCounts } from "../backup-manifest.ts";
@@ -23,11 +24,11 @@ import {
   computeRestoreEpoch,
   selectRestoreTarget,
   planMoveDataAside,
-  listRestorePreviewSteps,
+  planStopNodes,
   planInstallRestoredData,
 } from "./plan-restore.ts";
 import { assertConfigDryRunPasses } from "../../configuration/dry-run/config-dry-run.ts";
-import { runSteps, type RunStepsOptions } from "../../../engine/step-runner.ts";
+import { runSteps } from "../../../engine/step-runner.ts";
 import type { Step } from "../../../engine/steps.ts";
 import { getStartupSteps } from "../../lifecycle/up.ts";
 import type { Operation } from "../../../engine/operation.ts";
@@ -35,7 +36,10 @@ import { assertDataSetFits } from "./assert-capacity.ts";
 import type { RestoreSource } from "./restore-source.ts";
 import { KEY_COUNT_BASELINE_RECORD } from "../../../state/state-records.ts";
 import { queryInfo } from "../../../redis/connection.ts";
-import { assertHostsAvailable } from "../../../engine/preconditions.ts";
+import { findReachableMaster } from "../../../cluster/cluster-view.ts";
+import { assertDataFilesExist } from "../../lifecycle/plan-down.ts";
+import { findPreviousMaster, hasDataFiles, listLoadedFiles, observePreviousData } from "./previous-data.ts";
+import { assertHostsAvailable, assertStopKeepsData } from "../../../engine/preconditions.ts";
 
 export const RESUME_OR_ROLL_BACK_HINT =
   "run `vedette restore --resume` to continue, or `vedette restore --rollback` to return to the previous data";
@@ -90,13 +94,7 @@ export const restoreOperation: Operation<
   run: (ctx, { source }, { record: confirmed }, signal) =>
     withLease(ctx, `restore ${confirmed.source}`, "restore", async (lease) => {
       await assertNoPendingRestore(ctx, `restoring ${confirmed.source}`);
-      // Read the master again: if a failover happened during the prompt, a rollback would otherwise spread
-      // the old master's stale data to all nodes.
-      const record = {
-        ...confirmed,
-        ...getPreviousMasterAndEpoch(await observeCluster(ctx), await ctx.runtime.nodeRecords.read()),
-      };
-      return executeRestore(ctx, lease, { record, source, signal });
+      return executeRestore(ctx, lease, { record: confirmed, source, signal });
     }),
 };
 
@@ -105,7 +103,10 @@ export const resumeRestoreOperation: Operation<Omit<RestoreJob, "signal">, objec
   propose: async () => ({ plan: {}, question: null }),
   run: async (ctx, job, _, signal) => {
     assertRestoreResumable(job.record);
-    const resume = (lease: Lease) => executeRestore(ctx, lease, { ...job, signal });
+    const resume = async (lease: Lease) => {
+      if (!needsRestoreSource(job.record)) await assertRestoredDataInstalled(ctx, job.record);
+      return executeRestore(ctx, lease, { ...job, signal });
+    };
     return withRestoreLease(ctx, job.record, `restore ${job.record.source}`, resume);
   },
 };
@@ -122,6 +123,7 @@ export async function planRestore(
   if (requestedNode !== null) assertDataNode(ctx, requestedNode, action);
   await assertConfigDryRunPasses(ctx);
   const [snapshot, records] = [await observeCluster(ctx), await ctx.runtime.nodeRecords.read()];
+  await assertCurrentDataCanBeKept(ctx, snapshot, records);
   await assertDataSetFits(ctx, snapshot, source.size, action, { ignoreCapacity });
   const node = selectRestoreTarget(ctx.topology, snapshot, records, requestedNode);
   const record: RestoreRecord = {
@@ -131,8 +133,9 @@ export async function planRestore(
     phase: "aside",
     stamp: ctx.clock.now(),
     oldDataPaths: await readCurrentDataPaths(ctx),
+    previousData: null,
     master: node.id,
-    ...getPreviousMasterAndEpoch(snapshot, records),
+    ...getPreviousMasterAndEpoch(ctx, snapshot, records),
     keys: source.keys,
     expires: source.expires,
     parallel,
@@ -140,19 +143,51 @@ export async function planRestore(
     force: (source.ignoredProblems ?? []).length > 0,
   };
   const droppedNodes = await ctx.runtime.control.listOrphanedNodes();
-  const steps = listRestorePreviewSteps(
-    planMoveDataAside(ctx.topology, snapshot, droppedNodes, record.stamp),
-    planInstallRestoredData(ctx.topology, node, { version: source.serverVersion, rdb: source.rdb }, record),
-  );
+  const steps: Step[] = [
+    { do: "bind-state-dir" },
+    ...planStopNodes(ctx.topology, snapshot, droppedNodes),
+    ...planMoveDataAside(ctx.topology, record.stamp),
+    ...planInstallRestoredData(
+      ctx.topology,
+      node,
+      { version: source.serverVersion, rdb: source.rdb },
+      record.epoch,
+    ),
+  ];
   return { record, steps };
 }
 
 function getPreviousMasterAndEpoch(
+  { topology }: Context,
   snapshot: Snapshot,
   records: ClusterOnDiskState,
 ): Pick<RestoreRecord, "previousMaster" | "epoch"> {
-  const previous = snapshot.master?.node ?? records.positions?.master ?? null;
-  return { previousMaster: previous, epoch: computeRestoreEpoch(snapshot, records) };
+  const previousMaster = findPreviousMaster(topology, snapshot, records);
+  return { previousMaster, epoch: computeRestoreEpoch(snapshot, records) };
+}
+
+/** Applies the checks of `down`, because a restore promises to keep the data of the nodes that it stops. */
+async function assertCurrentDataCanBeKept(
+  ctx: Context,
+  snapshot: Snapshot,
+  records: ClusterOnDiskState,
+): Promise<void> {
+  if (ctx.runtime.isLocal) assertDataFilesExist(ctx.topology, snapshot, records);
+  await assertStopKeepsData(
+    ctx,
+    snapshot,
+    ctx.topology.redis.nodes.map(({ id }) => id),
+  );
+}
+
+/** Throws if the installed data has disappeared while the restore was interrupted. */
+async function assertRestoredDataInstalled(ctx: Context, { source, master }: RestoreRecord): Promise<void> {
+  if (findReachableMaster(await observeCluster(ctx)) !== undefined) return;
+  if (await hasDataFiles(ctx, getDataNodeOrFirst(ctx, master))) return;
+  throw createRefusalError(
+    `resuming the restore of ${source}: the restored data is missing on ${master}`,
+    "run `vedette restore --rollback`, then repeat the restore",
+  );
 }
 
 /** Throws a `UsageError` if the node is a Sentinel rather than a data node. */
@@ -184,20 +219,30 @@ async function readCurrentDataPaths({ topology, runtime }: Context): Promise<Rec
 export async function assertNoPendingRestore({ runtime }: Context, action: string): Promise<void> {
   const unfinished = await runtime.store.read(RESTORE_RECORD);
   if (unfinished === null) return;
-  const { source, phase } = unfinished;
-  const next =
-    phase === "done"
-      ? "run `vedette restore --commit` to delete the previous data, or `vedette restore --rollback` to return to it"
-      : RESUME_OR_ROLL_BACK_HINT;
-  const stateText = phase === "done" ? "is not committed yet" : "was interrupted";
-  throw createRefusalError(`${action}: the restore of ${source} ${stateText}`, next);
+  const isComplete = isRestoreComplete(unfinished);
+  const next = isComplete
+    ? "run `vedette restore --commit` to delete the previous data, or `vedette restore --rollback` to return to it"
+    : RESUME_OR_ROLL_BACK_HINT;
+  const stateText = isComplete ? "is not committed yet" : "was interrupted";
+  throw createRefusalError(`${action}: the restore of ${unfinished.source} ${stateText}`, next);
+}
+
+/** Throws if the set-aside data may be partly deleted, so that only a commit can finish the restore. */
+export function assertCleanupNotStarted({ phase }: RestoreRecord, action: string): void {
+  if (phase !== "cleanup") return;
+  throw createRefusalError(
+    `${action}: an interrupted commit or rollback has already started to delete the set-aside data`,
+    "run `vedette restore --commit` to delete the rest; the cluster keeps its current data",
+  );
 }
 
 /**
  * Throws if a rollback of the restore has started, because the data in place may then be either old or new.
  */
-export function assertRestoreResumable({ phase, source }: RestoreRecord): void {
-  if (phase !== "rollback") return;
+export function assertRestoreResumable(record: RestoreRecord): void {
+  const { phase, source } = record;
+  assertCleanupNotStarted(record, `resuming the restore of ${source}`);
+  if (phase !== "rollback" && phase !== "rollback-start") return;
   throw new VedetteError(`resuming the restore of ${source}: a rollback has already started`, {
     next: "run `vedette restore --rollback` to finish the rollback",
   });
@@ -229,7 +274,7 @@ export function withRestoreLease<T>(
   return withLease(ctx, operation, "restore", async (lease) => {
     await assertHostsAvailable(ctx, operation, "all");
     const current = await ctx.runtime.store.read(RESTORE_RECORD);
-    if (current?.stamp === confirmed.stamp && current.phase === confirmed.phase) return work(lease);
+    if (isDeepStrictEqual(current, confirmed)) return work(lease);
     const changeText = current?.stamp === confirmed.stamp ? "continued" : "finished";
     throw createRefusalError(
       `${operation}: another command has ${changeText} this restore in the meantime`,
@@ -244,11 +289,11 @@ export function withRestoreLease<T>(
  * rolled back.
  */
 export async function executeRestore(ctx: Context, lease: Lease, job: RestoreJob): Promise<RestoreResult> {
-  const { record } = job;
+  let { record } = job;
   const startedAt = ctx.clock.monotonic();
   const node = getDataNodeOrFirst(ctx, record.master);
   try {
-    await installRestoredData(ctx, lease, job);
+    record = await installRestoredData(ctx, lease, job);
     await startRestoredCluster(ctx, lease, node, record, job.signal);
   } catch (error) {
     throw withRecoveryHint(error);
@@ -296,44 +341,65 @@ function withRecoveryHint(error: unknown): VedetteError {
 
 /**
  * Runs the restore up to the `start` phase, at which the new data is fully installed and no node is running.
+ * Returns the updated record.
  */
-async function installRestoredData(
-  ctx: Context,
-  lease: Lease,
-  { source, record, signal }: RestoreJob,
-): Promise<void> {
+async function installRestoredData(ctx: Context, lease: Lease, job: RestoreJob): Promise<RestoreRecord> {
   const { runtime, topology } = ctx;
-  const operation = `restore ${record.source}`;
-  const options: RunStepsOptions = {
-    beforeStep: () => signal.throwIfAborted(),
-    // The default executor prints a line for each node. One summary follows the first phase instead.
-    executors: { "set-aside": (_, { node, stamp }) => runtime.data.setAside(node, stamp) },
-  };
-  if (!needsRestoreSource(record)) return;
+  const { source, signal } = job;
+  const operation = `restore ${job.record.source}`;
+  if (!needsRestoreSource(job.record)) return job.record;
   if (source === null) throw new VedetteError(`${operation}: the data to restore has not been fetched`);
-  if (record.phase === "aside") {
-    await runtime.store.write(RESTORE_RECORD, record);
-    const droppedNodes = await runtime.control.listOrphanedNodes();
-    const asideSteps = planMoveDataAside(topology, await observeCluster(ctx), droppedNodes, record.stamp);
-    const recordDowntime = createDowntimeRecorder(ctx, record);
-    await runSteps(ctx, operation, lease, asideSteps, {
-      ...options,
+  const recordDowntime = createDowntimeRecorder(ctx, job.record);
+  const run = (steps: Step[]) =>
+    runSteps(ctx, operation, lease, steps, {
       beforeStep: (step) => {
         signal.throwIfAborted();
         return recordDowntime(step);
       },
+      // The default executor prints a line for each node. One summary follows the first phase instead.
+      executors: { "set-aside": (_, { node, stamp }) => runtime.data.setAside(node, stamp) },
     });
+  const record =
+    job.record.previousData === null ? await stopAndRecordData(ctx, job.record, run) : job.record;
+  const node = getDataNodeOrFirst(ctx, record.master);
+  if (record.phase === "aside") {
+    await run(planMoveDataAside(topology, record.stamp));
     ctx.report(`moved the previous data to aside-${record.stamp} in each node's data directory`);
     await runtime.store.write(RESTORE_RECORD, { ...record, phase: "install" });
   }
+  // An interrupted installation may have left a part of the restored data.
+  const cleanupSteps: Step[] = record.phase === "install" ? [{ do: "delete-data", node: node.id }] : [];
   const data = { version: source.serverVersion, rdb: source.rdb };
-  const stamp = Math.max(ctx.clock.now(), record.stamp + 1); // must differ from the old data's stamp
-  const steps = planInstallRestoredData(topology, getDataNodeOrFirst(ctx, record.master), data, {
+  await run([...cleanupSteps, ...planInstallRestoredData(topology, node, data, record.epoch)]);
+  const installed: RestoreRecord = { ...record, phase: "start" };
+  await runtime.store.write(RESTORE_RECORD, installed);
+  return installed;
+}
+
+/** Stops the cluster and records what each node holds. Returns the updated record. */
+async function stopAndRecordData(
+  ctx: Context,
+  planned: RestoreRecord,
+  run: (steps: Step[]) => Promise<void>,
+): Promise<RestoreRecord> {
+  const { runtime, topology } = ctx;
+  // Read the master again: after a failover during the prompt or an interruption, a rollback would otherwise
+  // spread the old master's stale data to all nodes.
+  const snapshot = await observeCluster(ctx);
+  const record = {
+    ...planned,
+    ...getPreviousMasterAndEpoch(ctx, snapshot, await runtime.nodeRecords.read()),
+  };
+  const observed = await observePreviousData(ctx, snapshot);
+  await runtime.store.write(RESTORE_RECORD, record);
+  const stopSteps = planStopNodes(topology, snapshot, await runtime.control.listOrphanedNodes());
+  await run([{ do: "bind-state-dir" }, ...stopSteps]);
+  const stopped = {
     ...record,
-    stamp,
-  });
-  await runSteps(ctx, operation, lease, steps, options);
-  await runtime.store.write(RESTORE_RECORD, { ...record, phase: "start" });
+    previousData: { ...observed, files: await listLoadedFiles(ctx, record, null) },
+  };
+  await runtime.store.write(RESTORE_RECORD, stopped);
+  return stopped;
 }
 
 /**
