@@ -106,3 +106,8 @@ export function formatZonedTime({ time, utcOffsetMinutes }: ZonedTime): string {
 export function formatUtcOffset(minutes: number): string {
   return (minutes < 0 ? "-" : "+") + new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16);
 }
+
+/** Formats a time (Unix ms) as `2026-05-04 12:30:00 UTC`. */
+export function formatUtcTime(time: number): string {
+  return `${new Date(time).toISOString().slice(0, 19).replace("T", " ")} UTC`;
+}

@@ -1,4 +1,5 @@
 import prettyMs from "pretty-ms";
+import { formatUtcTime } from "../base/units.ts";
 import { isTimeWindowActive } from "../base/time-window.ts";
 import type { Topology } from "../config/topology.ts";
 import type { FailoverPauseStatus, Snapshot } from "./snapshot.ts";
@@ -48,7 +49,6 @@ export function getPostPauseDownAfterMs(topology: Topology, snapshot: Snapshot):
  * kernel`.
  */
 export function describeFailoverPause({ by, reason, until }: FailoverPauseStatus, now: number): string {
-  const end = new Date(until).toISOString().slice(0, 19).replace("T", " ");
   const left = prettyMs(Math.max(0, until - now), { secondsDecimalDigits: 0, unitCount: 2 });
-  return `paused by ${by} until ${end} UTC (${left} left)${reason === "" ? "" : `: ${reason}`}`;
+  return `paused by ${by} until ${formatUtcTime(until)} (${left} left)${reason === "" ? "" : `: ${reason}`}`;
 }

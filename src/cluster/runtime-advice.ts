@@ -40,7 +40,7 @@ function listKubernetesReplacements(topology: Topology): Replacement[] {
       /vedette down, then vedette up --force-master NODE/g,
       "vedette stop NODE, then vedette start NODE --force-master",
     ],
-    [/vedette up --force-master NODE/g, "vedette start NODE --force-master"],
+    [/vedette up --force-master ([\w-]+)/g, "vedette start $1 --force-master"],
     [/vedette restart --all-at-once/g, `kubectl delete ${pods}${dataLossWarning}`],
     // Without a preceding change, `vedette up` stands for "start what is not running".
     [

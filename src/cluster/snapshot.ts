@@ -204,6 +204,8 @@ export interface RedisStatus extends ServerStatus {
   trackedKeys?: number | null;
   /** The key count per database, keyed by name such as `db0`. */
   keys: Record<string, number> | null;
+  /** When the files that the node loads were last written (wall clock ms). Read only if `needsDataChoice` is true. */
+  lastWriteAt?: number;
   /** Null unless the node is loading, syncing or saving. */
   progress: Progress | null;
   persistence: {

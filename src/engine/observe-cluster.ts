@@ -1,5 +1,6 @@
 import { listNodesWithAddressTaken } from "../cluster/foreign-listeners.ts";
 import { collectSnapshot } from "../cluster/collect-snapshot.ts";
+import { needsDataChoice } from "../cluster/data-choice.ts";
 import { getActiveFailoverPause } from "../cluster/failover-pause.ts";
 import { LOADING_STATE } from "../cluster/redis-status.ts";
 import type {
@@ -31,7 +32,7 @@ import {
 import { readOldPortsAndUsersKeptOpen } from "../state/legacy-access-record.ts";
 import { isRestoreComplete, RESTORE_RECORD } from "../state/restore-record.ts";
 import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";
-import type { ClusterNode } from "../config/topology.ts";
+import { getDirectiveValue, type ClusterNode } from "../config/topology.ts";
 import {
   createObserveOptions,
   getQueryTimeoutMs,
@@ -49,7 +50,8 @@ import { inspectAuxServices } from "../runtimes/aux-service-host.ts";
  * @param pool keeps connections for the next observation; connecting is half of an observation's cost
  */
 export async function observeCluster(ctx: ObservingContext, pool = ctx.pool): Promise<Snapshot> {
-  return addNodeLogErrorsToSnapshot(ctx.runtime, await observeWithoutLogs(ctx, pool));
+  const snapshot = await addLastWriteTimes(ctx, await observeWithoutLogs(ctx, pool));
+  return addNodeLogErrorsToSnapshot(ctx.runtime, snapshot);
 }
 
 /**
@@ -122,6 +124,29 @@ async function addLoadProgress(ctx: ObservingContext, snapshot: Snapshot): Promi
     return progress.work === "load" ? { ...status, progress, ...LOADING_STATE } : { ...status, progress };
   };
   return { ...snapshot, nodes: await Promise.all(snapshot.nodes.map(addNodeProgress)) };
+}
+
+/** Adds `lastWriteAt` to the data nodes if the cluster has no master and their data must be compared. */
+async function addLastWriteTimes(
+  { topology, runtime: { data } }: ObservingContext,
+  snapshot: Snapshot,
+): Promise<Snapshot> {
+  if (data === null || !needsDataChoice(snapshot)) return snapshot;
+  const addLastWriteTime = async (status: RedisStatus): Promise<RedisStatus> => {
+    const node = topology.redis.nodes.find(({ id }) => id === status.node);
+    if (node === undefined || status.isProcessUnknown === true) return status;
+    const dir = node.appendOnly ? (getDirectiveValue(node, "appenddirname") ?? "appendonlydir") : ".";
+    const isLoaded = (name: string) =>
+      node.appendOnly
+        ? /\.(?:aof|rdb)$/.test(name)
+        : name === (getDirectiveValue(node, "dbfilename") ?? "dump.rdb");
+    const files = await data.list(node.id, dir).catch(() => []); // the time stays unknown
+    const times = files
+      .filter(({ name, bytes }) => bytes > 0 && isLoaded(name))
+      .map((file) => file.modifiedAtMs);
+    return times.length === 0 ? status : { ...status, lastWriteAt: Math.max(...times) };
+  };
+  return { ...snapshot, nodes: await Promise.all(snapshot.nodes.map(addLastWriteTime)) };
 }
 
 async function addForeignPortOwners(ctx: ObservingContext, snapshot: Snapshot): Promise<Snapshot> {

@@ -1,4 +1,5 @@
 import prettyBytes from "pretty-bytes";
+import { countKeys } from "../data-choice.ts";
 import { createFinding, type Finding } from "../finding.ts";
 import type { RedisStatus } from "../snapshot.ts";
 import {
@@ -123,10 +124,6 @@ function checkTrackingTable(status: RedisStatus): Finding | null {
     message: `${node} uses ${formatBytes(memoryBytes)} of ${formatBytes(maxMemoryBytes)} maxmemory${refusesWrites ? " and rejects writes (OOM)" : ""}: it has ${keyCount} keys, but CLIENT TRACKING stores ${trackedKeys} key names, which cannot be evicted`,
     action: `stop the client that uses CLIENT TRACKING, then run ${isMaster ? "vedette switchover and " : ""}vedette restart ${node}`,
   });
-}
-
-function countKeys({ keys }: RedisStatus): number | null {
-  return keys === null ? null : Object.values(keys).reduce((sum, count) => sum + count, 0);
 }
 
 /**

@@ -2,9 +2,10 @@ import prettyMs from "pretty-ms";
 import { createFinding, type Finding } from "../finding.ts";
 import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
 import { checkInterruptedAdoption, isExternalMaster } from "../external-master.ts";
+import { describeNodeData, needsDataChoice, suggestNewestNode } from "../data-choice.ts";
 import { isFlaggedUnreachable } from "../sentinel-entries.ts";
 import { describeFailoverPause } from "../failover-pause.ts";
-import { isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
+import { classifyNodeError, isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
 import { selectFailoverCandidate } from "../failover-candidates.ts";
 import { listConnectedReplicas } from "../preconditions.ts";
 import {
@@ -29,7 +30,7 @@ export function checkMaster(view: SnapshotWithTopology): Finding[] {
     checkMasterMajority(view),
     checkUnmanagedMaster(view),
     checkAdoption(view),
-    checkWaitingForMasterHost(view) ?? checkMasterDown(view),
+    checkWaitingForMasterHost(view) ?? checkDataChoice(view) ?? checkMasterDown(view),
     checkMasterRole(view),
     ...checkStaleMasters(view),
     ...checkFencedMasters(view),
@@ -140,6 +141,28 @@ function checkWaitingForMasterHost({ master, masterUp, snapshot }: SnapshotWithT
 }
 
 /**
+ * Reports that the master cannot start with its files and that no replica can be promoted, with what each node holds
+ * and the command that continues.
+ */
+function checkDataChoice(view: SnapshotWithTopology): Finding | null {
+  const { master, snapshot } = view;
+  if (master === null || snapshot.pause !== null || !needsDataChoice(snapshot)) return null;
+  if (master.state !== "waiting" && classifyNodeError(master.logErrors.exit) !== "corrupt data") return null;
+  const excluded = [...(snapshot.unreachableHosts?.keys() ?? [])].map((host) => ` --exclude-host ${host}`);
+  const force = `vedette up --force-master ${suggestNewestNode(snapshot)}${excluded.join("")}`;
+  const absent = snapshot.nodes.find(({ node, state }) => node !== master.node && state !== "up");
+  const start =
+    absent?.state === "loading" ? "vedette status --watch" : absent && getNodeRecoveryHint(view, absent);
+  return createFinding("MASTER_DOWN", "error", master.node, {
+    message: `the master ${master.node} ${describeDownState(master)}; no replica is eligible for promotion: ${describeNodeData(snapshot)}`,
+    action:
+      absent === undefined
+        ? force
+        : `${start}, because ${absent.node} may have the newest data; if it will not return, run ${force}`,
+  });
+}
+
+/**
  * Reports a master that is down and whether a failover will follow. A master that rejects the password, has
  * reached `maxclients` or is loading has its own finding.
  */
@@ -167,15 +190,15 @@ function checkMasterDown(view: SnapshotWithTopology): Finding | null {
       willFailOver || isInProgress
         ? "vedette status --watch"
         : (getNodeExitHint(view, master) ??
-          `${getMasterRecoveryHint(view, master)}${pause === null ? "" : ", or vedette resume"}`),
+          `${getNodeRecoveryHint(view, master)}${pause === null ? "" : ", or vedette resume"}`),
   });
 }
 
 /**
- * Returns the command that brings the master back. `start` does nothing for a node that hangs or waits in
+ * Returns the command that brings a node back. `start` does nothing for a node that hangs or waits in
  * safe start, because its process is already running.
  */
-function getMasterRecoveryHint(view: SnapshotWithTopology, status: RedisStatus): string {
+function getNodeRecoveryHint(view: SnapshotWithTopology, status: RedisStatus): string {
   const { node, state, reason } = status;
   if (reason === NOT_LISTENING_YET_REASON) return "vedette status --watch";
   if (state === "waiting") return getSafeStartWaitHint(view, status);

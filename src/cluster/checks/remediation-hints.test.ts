@@ -123,6 +123,5 @@ it("does not suggest forcing an empty node to be master", () => {
     .master("redis-master", createWaitingStatus("its data directory is empty but redis-slave-1 has 10 keys"))
     .replica("redis-slave-1", { priority: 0 })
     .sentinels(3);
-  expect(getAction(empty, "MASTER_DOWN")).not.toContain("redis-master --force-master");
-  expect(getAction(empty, "MASTER_DOWN")).toContain("where NODE is the node that has the data");
+  expect(getAction(empty, "MASTER_DOWN")).toBe("vedette up --force-master redis-slave-1");
 });

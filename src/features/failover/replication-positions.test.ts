@@ -218,6 +218,17 @@ describe("selecting the freshest replica", () => {
     },
   );
 
+  it("selects none if another replica wrote to its files long after the positions were recorded", () => {
+    const buildCluster = (lastWriteAt: number) =>
+      createClusterBuilder()
+        .down("redis-master")
+        .replica("redis-slave-1", { ...UNSYNCED, lastWriteAt })
+        .replica("redis-slave-2", UNSYNCED)
+        .sentinels(3, O_DOWN);
+    expect(selectFreshest(buildCluster(2_000))).toEqual(["redis-slave-2"]);
+    expect(selectFreshest(buildCluster(60_000))).toEqual([]);
+  });
+
   it("selects all replicas that share the highest offset", () => {
     expect(
       selectFreshest(clusterWithoutMaster(), createRecords({ "redis-slave-3": createPosition(110) })),

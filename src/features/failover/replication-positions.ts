@@ -1,11 +1,15 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
+import { countKeys } from "../../cluster/data-choice.ts";
 import { isWritableMaster } from "../../cluster/cluster-view.ts";
 import type {
   ReplicationPosition,
   ReplicationPositions,
   ClusterOnDiskState,
 } from "../../runtimes/node-records.ts";
-import { getSentinelMajority, type NodeId, type Topology } from "../../config/topology.ts";
+import { getSentinelMajority, type NodeId, type RedisNode, type Topology } from "../../config/topology.ts";
+
+/** How much older than the last write a position may be (ms). The supervisor records positions at least every 2 s. */
+const MAX_POSITION_AGE_MS = 5_000;
 
 /**
  * Returns the recorded replication positions of all nodes, updated from a snapshot.
@@ -56,7 +60,7 @@ function getPosition(
   const isReplica = status.role === "replica" && status.link === "up";
   if (status.state !== "up" || !(isMaster || isReplica) || status.offset === null || status.replId === null)
     return null;
-  const keys = Object.values(status.keys ?? {}).reduce((sum, count) => sum + count, 0);
+  const keys = countKeys(status) ?? 0;
   const role = isMaster ? "master" : "replica";
   const appended = isMaster ? status.persistence?.aofSize : null;
   const { replId, offset } = status;
@@ -97,14 +101,50 @@ export function findFreshestReplicas(
     positions.nodes[master]?.replId ?? getCommonReplId(candidates.map((node) => positions.nodes[node.id]));
   // A node without a recorded position may have newer data.
   if (replId === null || candidates.some((node) => positions.nodes[node.id] === undefined)) return [];
-  const intact = candidates.filter((node) => hasRecordedData(node.id, records, positions));
-  const bestOffset = Math.max(...intact.map((node) => positions.nodes[node.id]?.offset ?? -1));
+  const intact = candidates
+    .filter((node) => hasRecordedData(node.id, records, positions))
+    .map((node) => ({ node, position: getPositionOnDisk(node, snapshot, positions) }));
+  const bestOffset = Math.max(...intact.map(({ position }) => position?.offset ?? -1));
   return intact
-    .filter((node) => node.priority > 0)
-    .filter((node) => isWaitingReplica(snapshot, node.id))
-    .filter((node) => !hasLoadedOlderRdb(snapshot, node.id, positions.nodes[node.id]))
-    .filter((node) => isAtBestOffset(positions.nodes[node.id], replId, bestOffset))
-    .map((node) => node.id);
+    .filter(({ node }) => node.priority > 0 && isWaitingReplica(snapshot, node.id))
+    .filter(({ node, position }) => !hasLoadedOlderRdb(snapshot, node.id, position))
+    .filter(({ position }) => isAtBestOffset(position, replId, bestOffset))
+    .filter(({ node, position }) => !hasLaterWritesElsewhere(snapshot, node, position?.at ?? 0))
+    .map(({ node }) => node.id);
+}
+
+/**
+ * Returns the position that a node's files hold. An RDB file has its own, which the node reports after loading it.
+ * It counts only while the master waits: safe start has then compared it with the master's RDB file.
+ */
+function getPositionOnDisk(
+  { id, appendOnly }: RedisNode,
+  snapshot: Snapshot,
+  positions: ReplicationPositions,
+): ReplicationPosition | undefined {
+  const recorded = positions.nodes[id];
+  const status = snapshot.nodes.find(({ node }) => node === id);
+  if (appendOnly || recorded === undefined || getMasterState(snapshot) !== "waiting") return recorded;
+  if (status?.replId == null || status.offset === null) return recorded;
+  return { ...recorded, replId: status.replId, offset: status.offset, at: status.lastWriteAt ?? 0 };
+}
+
+/**
+ * Returns true if another node wrote to its files well after the time of this node's position (Unix ms), as when the
+ * supervisor had stopped recording positions. A master that is down is ignored, because its files may be damaged, and so
+ * are other replicas without an AOF, whose offsets are exact.
+ */
+function hasLaterWritesElsewhere(
+  { nodes }: Snapshot,
+  { id, appendOnly }: RedisNode,
+  positionAt: number,
+): boolean {
+  return nodes.some(
+    (other) =>
+      other.node !== id &&
+      (other.state === "waiting" || (appendOnly && (countKeys(other) ?? 0) > 0)) &&
+      (other.lastWriteAt ?? 0) > positionAt + MAX_POSITION_AGE_MS,
+  );
 }
 
 /**

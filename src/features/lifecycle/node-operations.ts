@@ -41,10 +41,15 @@ export async function startNode(ctx: Context, id: NodeId, force: boolean): Promi
     await assertNodeCanStart(ctx, id);
     const [records, forced] = [await ctx.runtime.nodeRecords.read(), force ? id : null];
     const initialMaster = chooseInitialMaster(ctx.topology, records, forced);
+    const isRunning = (await ctx.runtime.nodes.inspect()).some(
+      (each) => each.node === id && each.state === "running",
+    );
     await runSteps(ctx, `start ${id}`, lease, [
       { do: "bind-state-dir" },
       ...planPreserveOtherNodesData({ force: forced, records, now: ctx.clock.now() }),
       ...planNodeStart(node, isInitialMasterRefusal(initialMaster) ? null : initialMaster, force),
+      // A node that already runs as a replica does not start again, so the Sentinels must promote it.
+      ...(force && isRunning ? [{ do: "force-promotion", node: id } as const] : []),
     ]);
   });
 }
