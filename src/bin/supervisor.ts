@@ -43,6 +43,7 @@ import { createFileWriter, createProcessLogger, writeToStdout } from "../termina
 import { PeriodicAofArchiver } from "../features/backup/archive-task.ts";
 import { CertificateRenewalTask } from "../features/security/certificate-renewal-task.ts";
 import { AlertDeliveryFailureMonitor } from "../features/monitoring/alert-delivery-task.ts";
+import { KeptFilesMonitor } from "../features/lifecycle/kept-files/kept-files-task.ts";
 import { KeyCountDropMonitor } from "../features/backup/key-count-task.ts";
 import { createPasswordSecretTask } from "../features/kubernetes/password-secret-task.ts";
 import { RoleLabelUpdater } from "../features/kubernetes/role-label-updater.ts";
@@ -183,6 +184,7 @@ function createMaintenanceTasks(ctx: Context, runtime: SupervisableRuntime): Sup
     ...new LegacyAccessTracker(ctx).tasks,
     new LegacyAccessCloser(ctx),
     new KeyCountDropMonitor(runtime),
+    new KeptFilesMonitor(runtime),
     new AlertDeliveryFailureMonitor(topology, runtime, report),
     ...listScheduledJobs(topology).map((job) => new ScheduledJobLauncher(job, topology, runtime, report)),
     new ScheduledSwitchoverLauncher(ctx, runtime.paths.logs),

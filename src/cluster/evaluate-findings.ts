@@ -28,6 +28,7 @@ import {
   checkForeignReplicas,
 } from "./checks/foreign-server-checks.ts";
 import { checkHostIsolated, checkUnreachableHosts, isCausedByUnreachableHost } from "./checks/host-checks.ts";
+import { checkKeptFiles } from "./checks/kept-files-checks.ts";
 import { checkLostWrites } from "./checks/lost-writes-checks.ts";
 import { checkMaster } from "./checks/master-checks.ts";
 import { checkDataNodes } from "./checks/data-node-checks.ts";
@@ -73,6 +74,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
     ...checkApplicationOverload(view),
     ...checkCertificateExpiry(view),
     ...checkDataNodes(view),
+    ...checkKeptFiles(view),
     ...checkRecentCrashLoops(view),
     ...checkClientCounts(view),
     ...checkForeignReplicas(view),

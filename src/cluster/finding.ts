@@ -109,6 +109,10 @@ export const STATUS_FINDINGS = {
     group: "failover",
     risk: "writes that were acknowledged to clients are missing from the data",
   },
+  NEWER_DATA_KEPT: {
+    group: "persistence",
+    risk: "the cluster serves older data, and restoring the kept files discards every write from now on",
+  },
   AOF_OFF: {
     group: "persistence",
     risk: "the node loses acknowledged writes in its next crash; if it is the master, its replicas lose them too",

@@ -199,6 +199,21 @@ export interface OldPortsAndUsersKeptOpen {
   lastUsedAt: number;
 }
 
+/** Files that a node has kept after an unclean stop, and that have writes which a later master lacked. */
+export interface NewerKeptFiles {
+  node: NodeId;
+  /** Their directory, relative to the node's data directory. */
+  dir: string;
+  /** The name of the RDB file in `dir`, or null if it contains an AOF. */
+  rdbFile: string | null;
+  /** When the node last wrote to them (Unix ms). */
+  lastWriteAt: number;
+  /** The node that became master with older data. */
+  master: NodeId;
+  /** True while an uncommitted restore has moved them aside. A rollback brings them back. */
+  isSetAside: boolean;
+}
+
 /** The recorded state of maintenance work on the cluster, such as backups, restores and migrations. */
 export interface RecordedOperationsAndIncidents {
   /**
@@ -239,6 +254,8 @@ export interface RecordedOperationsAndIncidents {
   drill?: ScheduledTaskStatus | null;
   /** Null or absent before AOF archiving has run for the first time. */
   archive?: AofArchiveStatus | null;
+  /** Null or absent unless a node has kept files that are newer than the master's data. */
+  newerKeptFiles?: NewerKeptFiles[] | null;
   /** Null or absent if no alert delivery is known to have failed. */
   alertDeliveryFailures?: AlertDeliveryFailures | null;
   /**

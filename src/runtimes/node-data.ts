@@ -75,7 +75,7 @@ export interface NodeDataFileManager {
    * directory. Adds `prefix` to their names and replaces existing links with the same names.
    */
   pinAofFiles(node: NodeId, task: HardLinkOwnerTask, dir: string, prefix: string): Promise<void>;
-  /** Removes the given hard links of a task, or all of them if `names` is null. */
+  /** Removes the given hard links or subdirectories of a task, or all of them if `names` is null. */
   unpinFiles(node: NodeId, task: HardLinkOwnerTask, names: readonly string[] | null): Promise<void>;
   /**
    * Returns the configuration that a data node or Sentinel starts with, including its own rewrites. Returns
@@ -87,7 +87,7 @@ export interface NodeDataFileManager {
 }
 
 /** The tasks that pin a node's files with hard links. Each task has its own directory. */
-export type HardLinkOwnerTask = "archive" | "backup" | "lost-writes";
+export type HardLinkOwnerTask = "archive" | "backup" | "lost-writes" | "unclean-stop";
 
 /** Returns the directory of a task's hard links, relative to the data directory. */
 export function getTaskHardLinkDir(task: HardLinkOwnerTask): string {

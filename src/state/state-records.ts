@@ -3,6 +3,7 @@ import { ACL_USERS } from "../config/acl-users.ts";
 import type {
   FindingDismissal,
   KeyCountBaseline,
+  NewerKeptFiles,
   OverloadEvent,
   ScheduledTaskStatus,
   PasswordSecretChanges,
@@ -324,6 +325,21 @@ export const KEY_COUNT_BASELINE_RECORD: StateRecord<KeyCountBaseline> = {
     sampledExpiryTimes: z.array(z.number()),
     drop: z.object({ time: z.number(), keys: z.number() }).nullable(),
   }),
+};
+
+/** The kept files that the supervisor has found to be newer than the master's data. */
+export const NEWER_KEPT_FILES_RECORD: StateRecord<NewerKeptFiles[]> = {
+  name: "run/newer-kept-files",
+  schema: z.array(
+    z.object({
+      node: z.string(),
+      dir: z.string().regex(/^held\/unclean-stop\/\d$/),
+      rdbFile: z.string().nullable(),
+      lastWriteAt: z.number(),
+      master: z.string(),
+      isSetAside: z.boolean(),
+    }),
+  ),
 };
 
 /** The Alertmanager notification channels that the supervisor has observed failing. */

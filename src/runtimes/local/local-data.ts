@@ -182,7 +182,7 @@ export class LocalNodeDataFileManager implements NodeDataFileManager {
   async unpinFiles(id: NodeId, task: HardLinkOwnerTask, names: readonly string[] | null): Promise<void> {
     const dir = join(this.requireRedisNode(id).dataDir, getTaskHardLinkDir(task));
     if (names === null) return rm(dir, { recursive: true, force: true });
-    for (const name of names) await rm(join(dir, name), { force: true });
+    for (const name of names) await rm(join(dir, name), { recursive: true, force: true });
   }
 
   async readConfig(node: ClusterNode): Promise<string | null> {

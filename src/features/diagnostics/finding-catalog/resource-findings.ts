@@ -47,6 +47,13 @@ export const RESOURCE_FINDINGS = {
       "The last RDB snapshot of a node failed. The node may reject writes until a snapshot succeeds (`stop-writes-on-bgsave-error`).",
     action: "Free up disk space or memory, then run `vedette connect NODE -- BGSAVE`.",
   },
+  NEWER_DATA_KEPT: {
+    severities: ["error"],
+    meaning:
+      "After an unclean stop, a node became master with older data than another node had on disk. The other node has resynchronized, but has kept its previous files.",
+    action:
+      "Restore the kept files or delete them; the finding prints both commands. A restore replaces all writes that the cluster has accepted since.",
+  },
   AOF_OFF: {
     severities: ["error"],
     meaning:
