@@ -13,9 +13,10 @@
 #   - If another node is the master, it starts as a replica, with replica-priority 0 until its first sync completes.
 #     The AOF has no replication offset, so Sentinel cannot distinguish an up-to-date replica from an empty one.
 #     After a clean stop, the replica loads its RDB file instead if that allows a partial resync (lib/rdb-start.sh).
-#   - If this node is the master, it starts fenced: min-replicas-to-write exceeds any possible number of replicas, so
-#     every write fails with NOREPLICAS. The fence is lifted if, at least a second after the server is up, the Sentinels
-#     still report this node as master and no failover is in progress.
+#   - If this node is the master and no other node can have newer data (lib/file-evidence.sh), it starts fenced:
+#     min-replicas-to-write exceeds any possible number of replicas, so every write fails with NOREPLICAS. The fence is
+#     lifted if, at least a second after the server is up, the Sentinels still report this node as master and no
+#     failover is in progress.
 #   - Otherwise it does not start the server. It writes the reason to WAIT_FILE and retries.
 #
 # The script never promotes a replica; only Sentinel does. It needs only a POSIX shell, awk and redis-cli, so it also
@@ -46,6 +47,8 @@ clean_stop_file=${CLEAN_STOP_FILE:-$node_dir/clean-stop}
 . "${0%/*}/lib/redis-cli.sh"
 . "${0%/*}/lib/sentinels.sh"
 . "${0%/*}/lib/node-data.sh"
+. "${0%/*}/lib/file-evidence.sh"
+. "${0%/*}/lib/kept-files.sh"
 . "${0%/*}/lib/rdb-start.sh"
 . "${0%/*}/lib/start-fence.sh"
 . "${0%/*}/lib/start-redis.sh"

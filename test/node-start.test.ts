@@ -65,6 +65,7 @@ case $* in
       esac
     done
     ;;
+  'INFO server '*) cat "$FAKE/$port.watched" ;;
   INFO) echo "$port" >>"$FAKE/looked"; meet peers; cat "$FAKE/$port.info" ;;
   'CONFIG '*) echo "$host $port $*" >>"$FAKE/asked"; [ -e "$FAKE/refuse-config" ] || echo OK ;;
   *) echo "$host $port $*" >>"$FAKE/asked" ;;
@@ -89,6 +90,8 @@ interface SentinelView {
   /** Number of replicas that the Sentinel has discovered. */
   replicas?: number;
   id?: string;
+  /** Fields of the `SENTINEL MASTER` reply, in ms. */
+  timing?: Record<string, number>;
 }
 
 let dir: string;
@@ -138,6 +141,7 @@ function setUpTopology(desired: Topology): void {
     mkdirSync(paths.redis(node.id), { recursive: true });
     mkdirSync(join(node.dataDir, "appendonlydir"), { recursive: true });
     writeFileSync(join(node.dataDir, "appendonlydir", "appendonly.aof.1.incr.aof"), "data");
+    writeFileSync(join(node.dataDir, "vedette-aof-state"), "current 0\n");
     writeRedisConf(node.id, node === first ? null : first.port);
     // The IDs of the Sentinels that the node saw at its last start.
     writeNodeFile(node.id, "sentinels", topology.sentinel.nodes.map(({ port }) => `id-${port}\n`).join(""));
@@ -197,6 +201,12 @@ function setSentinelViews(...views: (SentinelView | null)[]): void {
       epoch,
       "num-slaves",
       replicas,
+      ...Object.entries({
+        "s-down-time": 0,
+        "down-after-milliseconds": 5000,
+        "failover-timeout": 10_000,
+        ...view.timing,
+      }).flat(),
     ];
     return writeFileSync(file, [...table, ""].join("\n"));
   });
@@ -212,6 +222,20 @@ function wipeDataDir(id: string): void {
 }
 
 const EMPTY_REPLICA_INFO = ["loading:0", "role:slave", "slave_priority:0"];
+
+/** Makes all nodes except redis-master reply as restarted replicas, with these additional INFO lines. */
+function setAllPeers(...lines: string[]): void {
+  for (const { id } of topology.redis.nodes.slice(1)) setInfoReply(id, [...EMPTY_REPLICA_INFO, ...lines]);
+}
+
+/** Writes the record of the last observation of a node's server. */
+function writeLastSeen(
+  id: string,
+  { bootId = getBootId(), base = 0, bytes = 0, unsavedAt = 0, replId = "-" },
+): void {
+  writeFileSync(join(getNode(id).dataDir, "vedette-data-id"), "id\n");
+  writeNodeFile(id, "last-seen", `${bootId} id ${base} ${bytes} ${unsavedAt} ${replId}\n`);
+}
 
 function spawnScript(id: string, env: Record<string, string> = {}): ChildProcess {
   const binaries = { server: join(dir, "bin", "redis-server"), cli: join(dir, "bin", "redis-cli") };
@@ -412,7 +436,8 @@ describe("role selection at startup", () => {
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
   });
 
-  it("queries no peer when it has data and recognizes the Sentinels", async () => {
+  it("queries no peer when it has stopped cleanly and recognizes the Sentinels", async () => {
+    writeNodeFile("redis-master", "clean-stop", "");
     setSentinelViews(SELF, SELF, SELF);
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
     const queriedFile = join(stubDataDir, "looked");
@@ -696,22 +721,22 @@ describe("a second failure during a failover", () => {
     // The leader aborts the failover after its timeout and selects another replica.
     ["chosen", "successor", ["waits", true], ["replica", false]],
     ["chosen", "successor, with a Sentinel down", ["waits", true], ["replica", false]],
-    ["chosen", "leader", ["master", true], ["replica", false]],
+    ["chosen", "leader", ["waits", true], ["replica", false]],
     ["chosen", "other Sentinel", ["waits", true], ["replica", false]],
     ["chosen", "all replicas", ["waits", false], ["replica", false]],
     // The leader informs the other Sentinels within one tick, through a running node.
     ["promotion observed", "successor", ["waits", true], ["waits", false]],
     ["promotion observed", "successor, with a Sentinel down", ["waits", true], ["waits", false]],
-    ["promotion observed", "leader", ["master", true], ["replica", false]],
+    ["promotion observed", "leader", ["waits", true], ["replica", false]],
     ["promotion observed", "all replicas", ["waits", false], ["master", false]],
     ["announced", "successor", ["replica", false], ["master", true]],
     // The leader waits for the successor indefinitely, and the remaining Sentinel is not a majority.
     ["announced", "successor, with a Sentinel down", ["replica", false], ["master", false]],
-    ["announced", "leader", ["replica", false], ["master", true]],
+    ["announced", "leader", ["replica", false], ["waits", true]],
     ["announced", "all replicas", ["replica", false], ["master", false]],
-    ["over", "successor", ["replica", false], ["master", true]],
-    ["over", "successor, with a Sentinel down", ["replica", false], ["master", true]],
-    ["over", "leader", ["replica", false], ["master", true]],
+    ["over", "successor", ["replica", false], ["waits", true]],
+    ["over", "successor, with a Sentinel down", ["replica", false], ["waits", true]],
+    ["over", "leader", ["replica", false], ["waits", true]],
     ["over", "all replicas", ["replica", false], ["master", false]],
   ])(
     "starts both nodes in the expected roles (failover phase: %s; second failure: %s)",
@@ -783,10 +808,187 @@ describe("a node without an append-only file", () => {
     expect(readRedisConf("redis-master")).toContain("replicaof 127.0.0.1 6380\n");
   });
 
+  const [HISTORY, EARLIER_HISTORY] = ["a1".repeat(20), "b2".repeat(20)];
+
+  /** Writes an RDB header that was saved at Unix time 1000, at offset 70,000 of HISTORY. */
+  function writeRdb(): void {
+    const header = `REDIS0010\xfa\x09redis-ver\x057.0.1\xfa\x05ctime\xc1\xe8\x03\xfa\x07repl-id(${HISTORY}\xfa\x0brepl-offset\xc2\x70\x11\x01\0\xfe`;
+    writeFileSync(join(getNode("redis-master").dataDir, "dump.rdb"), header, "latin1");
+  }
+
   it("restarts as master after a clean stop and removes the clean-stop marker", async () => {
+    writeRdb();
+    writeLastSeen("redis-master", { unsavedAt: 1000 });
     writeNodeFile("redis-master", "clean-stop", "");
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
     expect(existsSync(join(paths.redis("redis-master"), "clean-stop"))).toBe(false);
+  });
+
+  it("waits after a clean stop that did not save its last writes", async () => {
+    writeRdb();
+    writeLastSeen("redis-master", { unsavedAt: 1001 });
+    writeNodeFile("redis-master", "clean-stop", "");
+    expect(await startNode("redis-master")).toMatch(/^waits: its RDB file may be older than its last writes/);
+  });
+
+  it.each([
+    ["the same offset", HISTORY, 70_000, HISTORY, FENCED_MASTER_ARGS],
+    ["a higher offset", HISTORY, 70_001, HISTORY, "waits"],
+    ["an earlier history", EARLIER_HISTORY, 90_000, HISTORY, FENCED_MASTER_ARGS],
+    ["a history that its own file lacks", EARLIER_HISTORY, 1, EARLIER_HISTORY, "waits"],
+  ])(
+    "compares RDB files after a crash of all nodes, if the others have %s",
+    async (_, id, offset, lastId, expected) => {
+      writeRdb();
+      writeLastSeen("redis-master", { replId: lastId });
+      setAllPeers("db0:keys=1,expires=0", `master_replid:${id}`, `master_repl_offset:${offset}`);
+      expect(await startNode("redis-master")).toContain(expected);
+    },
+  );
+});
+
+describe("evidence that the AOF is current", () => {
+  const NODE = "redis-master";
+  const getDataPath = (name: string) => join(getNode(NODE).dataDir, name);
+  const writeState = (text: string) => writeFileSync(getDataPath("vedette-aof-state"), text);
+  const readState = () => readFileSync(getDataPath("vedette-aof-state"), "utf8");
+  const writeManifest = (base: number, incr = "file appendonly.aof.1.incr.aof seq 1 type i\n") =>
+    writeFileSync(
+      getDataPath("appendonlydir/appendonly.aof.manifest"),
+      `file appendonly.aof.${base}.base.rdb seq ${base} type b\n${incr}`,
+    );
+  const writeTempAof = () => writeFileSync(getDataPath("appendonlydir/temp-appendonly.aof.incr"), "");
+  const setPromotablePeer = () =>
+    setInfoReply("redis-slave-1", ["loading:0", "role:slave", "slave_priority:100", "db0:keys=1,expires=0"]);
+
+  beforeEach(() => {
+    writeManifest(2);
+    writeState("current 2\n");
+    setAllPeers("db0:keys=1,expires=0");
+    setSentinelViews(SELF, SELF, SELF);
+  });
+
+  it.each<[string, () => void]>([
+    ["the AOF was current", () => writeLastSeen(NODE, { base: 2, bytes: 4 })],
+    ["a rewrite has completed since the AOF was outdated", () => writeState("outdated 1\n")],
+    [
+      "a power cut has shortened the AOF",
+      () => writeLastSeen(NODE, { base: 2, bytes: 5, bootId: "earlier" }),
+    ],
+    [
+      "a restore has installed its files",
+      () => (writeState(""), writeFileSync(getDataPath("vedette-installed"), "")),
+    ],
+    ["all other nodes are empty", () => (writeState(""), setAllPeers())],
+  ])("starts as master after a crash of all nodes if %s", async (_, prepare) => {
+    prepare();
+    expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
+    expect(readState()).toBe("current 2\n");
+    expect(existsSync(getDataPath("vedette-installed"))).toBe(false);
+  });
+
+  it.each<[string, () => void]>([
+    ["the record is missing", () => rmSync(getDataPath("vedette-aof-state"))],
+    ["the record is damaged", () => writeState("\0\0\0\0")],
+    ["the AOF was outdated", () => writeState("outdated 2\n")],
+    [
+      "the AOF was outdated at a clean stop",
+      () => (writeState("outdated 2\n"), writeNodeFile(NODE, "clean-stop", "")),
+    ],
+    ["the first rewrite after a full resync was running", writeTempAof],
+    ["the AOF was rewritten while it was disabled", () => (writeState("outdated 1\n"), writeManifest(2, ""))],
+    ["the AOF is older than the record", () => writeState("current 3\n")],
+    ["the data directory is an older copy", () => writeLastSeen(NODE, { base: 3, bootId: "earlier" })],
+    ["the AOF was truncated", () => writeLastSeen(NODE, { base: 2, bytes: 5 })],
+  ])("waits for a node that has data if %s", async (_, prepare) => {
+    prepare();
+    expect(await startNode(NODE)).toMatch(/^waits: .*, so redis-slave-\d may have newer writes/);
+  });
+
+  it("waits without evidence until every other node has replied", async () => {
+    writeState("outdated 2\n");
+    setAllPeers();
+    setInfoReply("redis-slave-3", []);
+    expect(await startNode(NODE)).toMatch(/only 2 of 3 other nodes are up/);
+  });
+
+  it("lets the Sentinels promote a replica that kept running, which may have writes that Redis had postponed", async () => {
+    setPromotablePeer();
+    expect(await startNode(NODE)).toBe(
+      "waits: it did not shut down cleanly, so redis-slave-1 may have newer writes",
+    );
+  });
+
+  it.each<[string, Partial<SentinelView>]>([
+    ["failover is paused", { timing: { "down-after-milliseconds": 1_805_000 } }],
+    [
+      "the Sentinels have failed to promote it",
+      { flags: "master,s_down", timing: { "s-down-time": 30_000 } },
+    ],
+  ])("starts with a current AOF although a replica kept running, if %s", async (_, view) => {
+    setPromotablePeer();
+    setSentinelViews(...Array.from({ length: 3 }, () => ({ ...SELF, ...view })));
+    expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
+  });
+
+  it("counts the AOF as outdated from a start as a replica, and keeps the files of the unclean stop", async () => {
+    writeTempAof();
+    setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
+    expect(await startNode(NODE)).toBe(REPLICA_ARGS);
+    expect(readState()).toBe("outdated 2\n");
+    expect(readdirSync(getDataPath("held/unclean-stop/1"))).toEqual([
+      "appendonly.aof.1.incr.aof",
+      "appendonly.aof.manifest",
+      "description",
+      "temp-appendonly.aof.incr",
+    ]);
+    expect(readFileSync(getDataPath("held/unclean-stop/1/description"), "utf8")).toMatch(
+      /^\d+ outdated yes - - 4 appendonly.aof.1.incr.aof\ndata$/,
+    );
+  });
+
+  it("never replaces kept files with those of a later unclean stop", async () => {
+    for (const set of ["1", "2"]) {
+      mkdirSync(getDataPath(`held/unclean-stop/${set}`), { recursive: true });
+      writeFileSync(getDataPath(`held/unclean-stop/${set}/description`), "earlier");
+    }
+    expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
+    expect(readdirSync(getDataPath("held/unclean-stop"), { recursive: true }).sort()).toEqual([
+      "1",
+      "1/description",
+      "2",
+      "2/description",
+      "served",
+    ]);
+  });
+
+  it.each([
+    ["aof_enabled:0", "outdated"],
+    ["aof_last_write_status:err", "outdated"],
+    ["aof_rewrite_scheduled:1", "outdated"],
+    ["master_sync_in_progress:1", "outdated"],
+    ["aof_rewrite_in_progress:1", "current"],
+  ])("records a running server that reports %s as %s", async (field, state) => {
+    const info = [
+      "server_time_usec:7000000",
+      "aof_enabled:1",
+      field,
+      "rdb_changes_since_last_save:1",
+      "role:master",
+    ];
+    writeFileSync(join(stubDataDir, `${MASTER_PORT}.watched`), `${info.join("\r\n")}\r\n`);
+    expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
+    const readLastSeen = () => readFileSync(join(paths.redis(NODE), "last-seen"), "utf8");
+    await expect.poll(readLastSeen, { timeout: 20_000 }).toContain(" 2 0 7 ");
+    expect(readState()).toBe(`${state} 2\n`);
+  });
+
+  it("waits instead of starting with null bytes in its AOF if the repaired copy is incomplete", async () => {
+    const file = getDataPath("appendonlydir/appendonly.aof.1.incr.aof");
+    writeFileSync(file, "data\0\0");
+    writeStub("head", '#!/bin/sh\n[ $# -lt 3 ] || { printf da; exit; }\nexec /usr/bin/head "$@"\n');
+    expect(await startNode(NODE)).toMatch(/^waits: its AOF ends with null bytes/);
+    expect(readFileSync(file, "utf8")).toBe("data\0\0");
   });
 });
 
@@ -926,7 +1128,8 @@ describe("a restart from the RDB file", () => {
   it("loads an RDB file that has the master's previous replication ID", async () => {
     setMasterIds(OTHER_ID, REPL_ID);
     expect(await startNode(NODE)).toBe(RDB_ARGS);
-    expect(readFileSync(getMarkerPath(), "utf8")).toBe(BASE);
+    expect(existsSync(getMarkerPath())).toBe(true);
+    expect(readFileSync(join(getNode(NODE).dataDir, "vedette-aof-state"), "utf8")).toBe("outdated 2\n");
   });
 
   it.each<[string, () => void]>([
@@ -969,63 +1172,22 @@ describe("a restart from the RDB file", () => {
   });
 
   describe("that was interrupted", () => {
-    const setPeer = (id: string, keys: number) =>
-      setInfoReply(id, [...EMPTY_REPLICA_INFO, `db0:keys=${keys},expires=0`]);
-    const promote = () => {
-      writeRedisConf(NODE, null);
-      setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
-    };
-
     beforeEach(() => {
       rmSync(join(paths.redis(NODE), "clean-stop"));
-      writeFileSync(getMarkerPath(), BASE);
-      writeDataFile("vedette-data-id", "id\n");
+      writeFileSync(getMarkerPath(), "dump.rdb\n");
+      writeDataFile("vedette-aof-state", "outdated 2\n");
     });
 
-    it("starts from the AOF although CONFIG REWRITE has disabled it, and keeps the marker", async () => {
+    it("starts from the AOF although CONFIG REWRITE has disabled it", async () => {
       disableAofInConf();
       expect(await startNode(NODE)).toBe(REPLICA_ARGS);
       expect(readRedisConf(NODE).match(/^appendonly .*/gm)).toEqual(["appendonly yes"]);
-      expect(existsSync(getMarkerPath())).toBe(true);
-    });
-
-    it.each([BASE, ""])(
-      "does not start as master while another node has data (marker: %j)",
-      async (marker) => {
-        writeFileSync(getMarkerPath(), marker);
-        promote();
-        setPeer("redis-slave-2", 1);
-        expect(await startNode(NODE)).toMatch(
-          /before it had rewritten its AOF.* redis-slave-2 may have newer writes/,
-        );
-      },
-    );
-
-    it("starts as master only once a majority of the nodes is up and has no data", async () => {
-      promote();
-      expect(await startNode(NODE)).toMatch(/only 0 of 3 other nodes are up/);
-      for (const id of ["redis-slave-2", "redis-slave-3"]) setPeer(id, 0);
-      await expect.poll(getLastStartArgs, { timeout: 10_000 }).toBe(FENCED_MASTER_ARGS);
-      expect(existsSync(getMarkerPath())).toBe(false);
     });
 
     it("does not start as master while the Sentinels disagree and no other node is up", async () => {
       writeRedisConf(NODE, null);
       setSentinelViews({ ...OTHER, epoch: 1 }, SELF, SELF);
       expect(await startNode(NODE)).toMatch(/only 0 of 3 other nodes are up/);
-    });
-
-    it("starts as master if a restore has replaced its data", async () => {
-      rmSync(join(getNode(NODE).dataDir, "vedette-data-id"));
-      promote();
-      expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
-    });
-
-    it("starts as master if the AOF rewrite had completed", async () => {
-      writeManifest(BASE.replaceAll("2", "3"));
-      promote();
-      setPeer("redis-slave-2", 1);
-      expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
     });
   });
 });

@@ -98,7 +98,8 @@ done
       const status: Partial<SentinelStatus> = { master: { host, port }, masterNode: master, epoch, flags };
       builder.sentinel(id, status);
       const fields = { name: topology.name, ip: host, port, flags, "config-epoch": epoch, "num-slaves": 1 };
-      const lines = [id, host, port, ...Object.entries(fields).flat(1)].map(String);
+      const timing = { "s-down-time": 0, "down-after-milliseconds": 5000, "failover-timeout": 10_000 };
+      const lines = [id, host, port, ...Object.entries({ ...fields, ...timing }).flat(1)].map(String);
       writeTestFile(`${sentinelPort}.reply`, `${lines.join("\n")}\n`);
     });
     return { cluster: builder, env: { REDIS_CLI: writeTestFile("redis-cli", REDIS_CLI_STUB) } };

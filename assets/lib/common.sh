@@ -1,7 +1,7 @@
 # Logging, file operations, the AOF files and the restart hold.
 #
-# Reads: node_dir, NODE, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, HOLD_FILE
-# Sets:  nl (a newline), rdb_start_file, aof_base, hold_reason
+# Reads: node_dir, NODE, DATA_DIR, AOF_DIR, HOLD_FILE
+# Sets:  nl (a newline), rdb_start_file, hold_reason
 
 nl='
 '
@@ -74,17 +74,6 @@ link_aof_files() {
 
 # Exists from a start from the RDB file (rdb-start.sh) until the server has rewritten its AOF.
 rdb_start_file=$node_dir/rdb-start
-
-# read_aof_base: sets `aof_base` to the first line of the AOF manifest, which names the base file. Every completed AOF
-# rewrite changes it. Fails if there is no manifest.
-read_aof_base() { read -r aof_base 2>/dev/null <"$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest"; }
-
-# is_aof_outdated: succeeds if the node has started from its RDB file and has not completed an AOF rewrite since. The AOF
-# then lacks the writes that followed that start. An empty or unreadable `rdb_start_file` counts as outdated.
-is_aof_outdated() {
-  [ -e "$rdb_start_file" ] && [ "$APPEND_ONLY" = yes ] && read_aof_base || return 1
-  ! read -r outdated_base 2>/dev/null <"$rdb_start_file" || [ "$outdated_base" = "$aof_base" ]
-}
 
 # is_hold_active: succeeds if a restart hold is active. A process that requests a failover takes the hold first, so that this node
 # cannot start as master in the meantime. HOLD_FILE contains "EXPIRY REASON", with the expiry in Unix seconds.

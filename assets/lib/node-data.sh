@@ -2,7 +2,7 @@
 #
 # Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY,
 #        SEPARATE_HOSTS, IN_POD, boot_id, and the results of poll_sentinels
-# Sets:  ignored_rdb_reason, loss_reason
+# Sets:  ignored_rdb_reason
 
 # read_configured_master: prints the "HOST PORT" of the last `replicaof` line in CONF. The output is empty if the node
 # is configured as a master.
@@ -96,16 +96,10 @@ lost_unsynced_writes() {
   [ "$last_boot_id" != "$boot_id" ] && ! syncs_every_write
 }
 
-# may_have_lost_writes: succeeds if the node's files may lack acknowledged writes. Sets `loss_reason`.
-# shellcheck disable=SC2034 # start-redis.sh reads loss_reason
-may_have_lost_writes() {
-  loss_reason='it did not shut down cleanly and appendonly is disabled'
-  if [ "$APPEND_ONLY" != yes ] && [ ! -e "$clean_stop_file" ]; then return 0; fi
-  loss_reason='it stopped before it had rewritten its AOF after a restart'
-  if is_aof_outdated; then return 0; fi
-  loss_reason='its host lost power or crashed, possibly before its last writes were on disk'
-  lost_unsynced_writes
-}
+# may_lack_last_writes: succeeds if even current files may lack the node's last acknowledged writes. With
+# `appendfsync everysec`, Redis replies up to 2 s before it writes to the AOF if a sync is running (flushAppendOnlyFile
+# in the Redis source), so a crash of the process alone can lose them too.
+may_lack_last_writes() { [ ! -e "$clean_stop_file" ] && [ ! -e "$installed_file" ] && ! syncs_every_write; }
 
 # record_power_cut: leaves a marker for `vedette lost-writes` if this node was master when it lost its unsynced writes.
 # Fails if the marker cannot be written. Pods leave none, because only plain hosts collect the markers.

@@ -3,7 +3,7 @@
 # therefore starts with `appendonly no`, which leaves the AOF untouched, and finish_start enables the AOF again.
 # See docs/decisions/restart-from-rdb.md.
 #
-# Reads: clean_stop_file, rdb_start_file, aof_base, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, RDB_FILE, reported_master
+# Reads: clean_stop_file, rdb_start_file, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, RDB_FILE, reported_master
 # Sets:  aof_options
 
 # The server options that disable the AOF. Empty unless the server starts from its RDB file and has yet to enable its AOF.
@@ -43,29 +43,27 @@ is_rdb_in_master_history() {
 # `reported_master`. Every start removes the clean-stop file, so an RDB file that fails to load is tried only once.
 can_start_from_rdb() {
   [ "$APPEND_ONLY" = yes ] && [ -e "$clean_stop_file" ] && is_aof_configured && [ -n "$(read_configured_master)" ] &&
-    has_current_rdb && is_rdb_in_master_history
+    has_data && has_current_rdb && is_rdb_in_master_history
 }
 
 # choose_data_file: sets `aof_options` for a start as a replica of `reported_master`. Before a start from the RDB file, it
-# records the AOF's base file in `rdb_start_file` (see is_aof_outdated). If that fails, the node starts from its AOF.
+# creates `rdb_start_file` (see recover_from_rdb_start). If that fails, the node starts from its AOF.
 choose_data_file() {
   aof_options=''
-  can_start_from_rdb && read_aof_base && stage_file "$rdb_start_file" "$aof_base" && commit_files "$rdb_start_file" || return 0
+  can_start_from_rdb && stage_file "$rdb_start_file" "$RDB_FILE" && commit_files "$rdb_start_file" || return 0
   aof_options='--appendonly no'
   log_message "loads $RDB_FILE for a partial resync; the AOF is disabled until the node is in sync"
 }
 
 # recover_from_rdb_start: cleans up if the server exited before finish_rdb_start was done. A CONFIG REWRITE, which Sentinel
-# sends with every role change, may have saved `appendonly no`. Keeps `rdb_start_file` while the AOF is outdated.
-# Fails if CONF cannot be written.
+# sends with every role change, may have saved `appendonly no`. Fails if CONF cannot be written.
 recover_from_rdb_start() {
   aof_options=''
   [ -e "$rdb_start_file" ] || return 0
   if [ "$APPEND_ONLY" = yes ] && ! is_aof_configured; then
     [ -r "$CONF" ] && { grep -vi '^appendonly ' "$CONF"; echo 'appendonly yes'; } | replace_file "$CONF" || return 1
   fi
-  # A restore removes the data ID, and may install a base file with the recorded name.
-  { is_aof_outdated && [ -e "$DATA_DIR/vedette-data-id" ]; } || rm -f "$rdb_start_file"
+  rm -f "$rdb_start_file"
 }
 
 # enable_aof: enables the AOF of a server that started from its RDB file, which starts an AOF rewrite. Clears `aof_options`

@@ -15,8 +15,9 @@ is_started() {
   case $(query_self PING) in PONG | LOADING* | BUSY* | MASTERDOWN*) ;; *) return 1 ;; esac
 }
 
-# check_ready: succeeds if the node is a master, or a replica in sync whose AOF is not outdated. On a master, it also runs
-# the isolation check (check_isolation) and returns its status. On a replica, it cleans up after an earlier isolation.
+# check_ready: succeeds if the node is a master, or a replica in sync that has rewritten its AOF after a start from the
+# RDB file. On a master, it also runs the isolation check (check_isolation) and returns its status. On a replica, it
+# cleans up after an earlier isolation.
 # Sets `info` to the reply to INFO replication.
 check_ready() {
   info=$(query_self INFO replication)
@@ -25,7 +26,7 @@ check_ready() {
     *master_link_status:up*)
       [ ! -d "$preserved_dir" ] || publish_preserved_aof
       [ ! -e "$isolated_file" ] || end_isolation
-      ! is_aof_outdated
+      [ ! -e "$rdb_start_file" ] || is_aof_complete
       ;;
     *) return 1 ;;
   esac

@@ -66,12 +66,15 @@ read_field() {
 #   failover_pending    yes if a failover is in progress and no replica has been promoted yet
 #   failover_finishing  yes if a failover has promoted a replica and is waiting for it and its replicas
 #   master_down         yes if a Sentinel reports o_down, or a quorum reports s_down
+#   voter_count         the number of Sentinels that would soon fail over if the master stays down. It excludes those with
+#                       a down-after of a minute or more, as during a pause, and those that have already marked the master
+#                       as down for three failover timeouts.
 #   has_replicas        yes if a Sentinel knows a replica, which shows that a master has run before
 #   password_rejected   yes if a Sentinel rejected this node's password
 #   sentinel_hangs      yes from a timeout until all Sentinels reply again
 # shellcheck disable=SC2034 # node-runner.sh reads only some of the results
 poll_sentinels() {
-  reply_count=0 epoch=-1 candidates='' latest_epoch_count=0 failover_pending=no failover_finishing=no sdown_count=0 master_down=no has_replicas=no sentinel_ids=''
+  reply_count=0 epoch=-1 candidates='' latest_epoch_count=0 failover_pending=no failover_finishing=no sdown_count=0 master_down=no voter_count=0 has_replicas=no sentinel_ids=''
   scan_listeners
   if [ "$sentinel_hangs" = no ]; then
     remaining=$(query_sentinels_serially)
@@ -103,8 +106,16 @@ poll_sentinels() {
       *,failover_in_progress,*yes) failover_finishing=yes ;;
       *,failover_in_progress,*) failover_pending=yes ;;
     esac
-    case ",$value," in *,s_down,*) sdown_count=$((sdown_count + 1)) ;; esac
     case ",$value," in *,o_down,*) master_down=yes ;; esac
+    case ",$value," in
+      *,s_down,*) sdown_count=$((sdown_count + 1)) && read_field s-down-time && down_ms=$value ;;
+      *) down_ms=0 ;;
+    esac
+    read_field failover-timeout
+    if [ "$down_ms" -lt $((3 * value)) ]; then
+      read_field down-after-milliseconds
+      [ "$value" -ge 60000 ] || voter_count=$((voter_count + 1))
+    fi
     read_field num-slaves
     [ "$value" = 0 ] || has_replicas=yes
     read_field config-epoch

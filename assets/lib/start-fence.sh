@@ -60,6 +60,7 @@ finish_start() {
     case $state in
       'slave up')
         # The node started as a replica, or was demoted while fenced. Restore both min-replicas and the priority.
+        mark_files_replaced
         lift_fence "CONFIG SET replica-priority $PRIORITY"
         log_message "in sync with the master; replica-priority set to $PRIORITY"
         return

@@ -3,7 +3,7 @@
 # Reads: node_dir, secret_file, clean_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY, REDIS_SERVER, CONF,
 #        WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE, EXTERNAL_MASTER,
 #        TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason,
-#        rdb_start_file, aof_options, and the results of poll_sentinels
+#        QUORUM, APPEND_ONLY, aof_options, and the results of poll_sentinels and file-evidence.sh
 # Sets:  server_pid and server_identity, for finish_start
 
 # State of wait_with_reason.
@@ -25,16 +25,18 @@ wait_with_reason() {
 # wait_after_record_failure: reports that record_start failed, and sleeps before the next attempt.
 wait_after_record_failure() { wait_with_reason "cannot write the start records to $node_dir: is the disk full, or is the directory not writable?"; }
 
-# query_peer NAME HOST PORT: prints "NAME KEY_COUNT ROLE REPLICA_PRIORITY" for another Redis node. Prints nothing if
-# that node is unreachable or still loading.
+# query_peer NAME HOST PORT: prints "NAME KEY_COUNT ROLE REPLICA_PRIORITY OFFSET REPLICATION_ID" for another Redis node.
+# Prints nothing if that node is unreachable or still loading.
 query_peer() {
   query_server "$2" "$3" INFO </dev/null | awk -F: -v name="$1" '
     { sub(/\r$/, "") }
     $1 == "loading" { loading = $2 }
     $1 == "role" { role = $2 }
     $1 == "slave_priority" { priority = $2 }
+    $1 == "master_repl_offset" { offset = $2 }
+    $1 == "master_replid" { id = $2 }
     $1 ~ /^db[0-9]+$/ { split($2, part, /[=,]/); keys += part[2] }
-    END { if (loading == "0") print name, keys + 0, role, priority + 0 }'
+    END { if (loading == "0") print name, keys + 0, role, priority + 0, offset, id }'
 }
 
 # query_all_peers: runs query_peer for all other Redis nodes in parallel.
@@ -48,19 +50,30 @@ NODES
   wait
 }
 
+# is_covered_by_rdb REPLICATION_ID OFFSET: succeeds if this node's RDB file has all the data of a node at that position.
+# A node with another ID has missed the history in which this node last ran. An AOF has no position to compare.
+is_covered_by_rdb() {
+  [ "$rdb_repl_id" != - ] && is_number "$rdb_offset" && is_number "$2" || return 1
+  if [ "$1" = "$rdb_repl_id" ]; then [ "$2" -le "$rdb_offset" ]; else [ "$rdb_repl_id" = "$seen_repl_id" ]; fi
+}
+
 # poll_peers: queries the other Redis nodes. Sets:
 #   peer_count       the number of other nodes
 #   peer_replies     the number that replied and have finished loading
 #   peer_with_data   "NAME has N keys" for a node that has keys, or empty
+#   newer_peer       a node with keys that may be newer than this node's files, or empty
 #   promotable_peer  a replica with keys and a nonzero priority (it has synced since it started), or empty
 poll_peers() {
   peer_count=$(printf '%s\n' "$REDIS_NODES" | awk -v own="$NODE" '$1 != "" && $1 != own { n++ } END { print n + 0 }')
-  peer_replies=0 peer_with_data='' promotable_peer=''
-  while read -r peer_name peer_keys peer_role peer_priority; do
+  peer_replies=0 peer_with_data='' newer_peer='' promotable_peer='' rdb_repl_id=-
+  [ "$APPEND_ONLY" = yes ] || { read_rdb_position; read_last_seen; }
+  while read -r peer_name peer_keys peer_role peer_priority peer_offset peer_repl_id; do
     [ -n "$peer_name" ] || continue
     peer_replies=$((peer_replies + 1))
-    [ "$peer_keys" -eq 0 ] || peer_with_data="$peer_name has $peer_keys keys"
-    [ "$peer_keys" -eq 0 ] || [ "$peer_role" != slave ] || [ "$peer_priority" -eq 0 ] || promotable_peer=$peer_name
+    [ "$peer_keys" -gt 0 ] || continue
+    peer_with_data="$peer_name has $peer_keys keys"
+    is_covered_by_rdb "$peer_repl_id" "$peer_offset" || newer_peer=$peer_name
+    [ "$peer_role" != slave ] || [ "$peer_priority" -eq 0 ] || promotable_peer=$peer_name
   done <<REPLIES
 $(query_all_peers)
 REPLIES
@@ -125,6 +138,11 @@ is_bootstrapping() {
 # does not recognize a majority of them.
 has_suspect_sentinels() { [ "$epoch" -eq 0 ] && ! has_known_sentinels; }
 
+# can_sentinels_fail_over: succeeds if the Sentinels can be expected to replace a master that stays down.
+can_sentinels_fail_over() {
+  [ "$failover_finishing" = no ] && [ "$voter_count" -ge "$MAJORITY" ] && [ "$voter_count" -ge "$QUORUM" ]
+}
+
 # can_start_as_master: succeeds if it is safe for this node, which the Sentinels report as master, to start in that
 # role. Sets `reason` to the cause of a refusal, or to an empty string. May also set the variables of poll_peers.
 can_start_as_master() {
@@ -143,10 +161,12 @@ can_start_as_master() {
     return 1
   fi
   if is_bootstrapping; then return 0; fi
-  peer_count=0 peer_replies=0 peer_with_data='' promotable_peer=''
+  peer_count=0 peer_replies=0 peer_with_data='' newer_peer='' promotable_peer=''
+  evidence=outdated
+  if has_current_files; then evidence=current; fi
   # Query the peers only if a check below needs them. Connecting to a container or host that does not exist yet times
   # out instead of being refused, which would delay the master.
-  if ! has_data || may_have_lost_writes || has_suspect_sentinels; then poll_peers; fi
+  if ! has_data || [ "$evidence" = outdated ] || may_lack_last_writes || has_suspect_sentinels; then poll_peers; fi
   if ! has_data; then
     if [ -n "$peer_with_data" ]; then
       reason="its data directory is empty but $peer_with_data, and starting as master would erase the data on every replica; the Sentinels must promote a node that has the data"
@@ -158,15 +178,18 @@ can_start_as_master() {
     elif [ "$peer_replies" -lt "$peer_count" ]; then
       reason="its data directory is empty, and $((peer_count - peer_replies)) of $peer_count other nodes have not yet confirmed that they are empty too"
     fi
-  elif may_have_lost_writes && [ -n "$promotable_peer" ]; then
-    reason="$loss_reason, so $promotable_peer may have newer writes; the Sentinels must decide which node becomes master"
-  elif is_aof_outdated && [ -n "$peer_with_data" ]; then
-    # The AOF lacks every write since that restart, so even a replica that has restarted too may have newer data.
-    reason="$loss_reason, so ${peer_with_data%% *} may have newer writes; the Sentinels must decide which node becomes master"
-  elif { is_aof_outdated || { lost_unsynced_writes && [ "$votes" -ge "$MAJORITY" ]; }; } && ! has_node_majority; then
-    # While the Sentinels disagree, the other nodes wait for this one; see is_last_resort_master. That justifies losing
-    # the unsynced writes, but not every write since a restart.
+  elif [ "$evidence" = outdated ] && [ -n "$newer_peer" ]; then
+    # The files may lack any number of writes, so even a node that has restarted too may have newer data.
+    reason="$loss_reason, so $newer_peer may have newer writes"
+  elif [ "$evidence" = outdated ] && [ "$peer_replies" -lt "$peer_count" ]; then
     reason="$loss_reason, and only $peer_replies of $peer_count other nodes are up to show whether they have newer writes"
+  elif [ -n "$promotable_peer" ] && lost_unsynced_writes; then
+    reason="its host lost power or crashed, so $promotable_peer may have newer writes"
+  elif [ -n "$promotable_peer" ] && may_lack_last_writes && can_sentinels_fail_over; then
+    reason="it did not shut down cleanly, so $promotable_peer may have newer writes"
+  elif lost_unsynced_writes && [ "$votes" -ge "$MAJORITY" ] && ! has_node_majority; then
+    # While the Sentinels disagree, the other nodes wait for this one; see is_last_resort_master.
+    reason="its host lost power or crashed, and only $peer_replies of $peer_count other nodes are up to show whether they have newer writes"
   elif has_suspect_sentinels && ! has_node_majority; then
     # Unknown Sentinels at epoch 0 may have lost their state. Nodes that have been through a failover refuse to start
     # under such Sentinels, so a running majority of the nodes shows that there was no failover.
@@ -175,21 +198,27 @@ can_start_as_master() {
   [ -z "$reason" ]
 }
 
-# exec_redis ROLE "HOST PORT" EPOCH ARGS...: records the start, runs finish_start in the background, and replaces this shell
-# with the server. ARGS are additional server options. Returns only if the start cannot be recorded.
-# Sets `server_pid` and `server_identity` for finish_start.
+# exec_redis ROLE "HOST PORT" EPOCH ARGS...: records the start, runs finish_start and watch_files in the background, and
+# replaces this shell with the server. ARGS are additional server options. Returns only if the start cannot be recorded.
+# Sets `server_pid` and `server_identity` for the background processes.
 exec_redis() {
   role=$1 master_address=$2 start_epoch=$3
   shift 3
   record_start "$role" "$master_address" "$start_epoch" || { wait_after_record_failure; return; }
+  evidence=outdated
+  if has_current_files; then evidence=current; fi
+  protect_files "$role" "$evidence"
   assign_data_id
+  reset_evidence "$role"
   remove_files "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file" "$node_dir/bootstrap"
-  [ "$role" = replica ] || remove_files "$rdb_start_file" # a master's AOF defines the data from now on
   sync_directories
   read_identity $$
   server_pid=$$ server_identity=$identity
   # Fork twice. The server would never reap a direct child, which would remain a zombie.
-  ({ finish_start; finish_rdb_start; } &)
+  (
+    watch_files &
+    [ "$role" = forced ] || { finish_start; finish_rdb_start; } &
+  )
   exec "$REDIS_SERVER" "$CONF" "$@"
 }
 
@@ -201,6 +230,9 @@ start_redis() {
   restart_grace=${RESTART_GRACE:-}
   # shellcheck disable=SC2153 # FENCE comes from the environment
   fence_options="--min-replicas-to-write $FENCE --min-replicas-max-lag 10"
+  until remove_null_tail; do
+    wait_with_reason "its AOF ends with null bytes, and a repaired copy cannot be written to $DATA_DIR/$AOF_DIR: is the disk full?"
+  done
   while :; do
     recover_from_rdb_start || { wait_after_record_failure; continue; }
     if [ -e "$FORCE_FILE" ] && has_only_ignored_rdb; then
@@ -209,12 +241,9 @@ start_redis() {
     elif [ -e "$FORCE_FILE" ]; then
       poll_sentinels
       if [ "$epoch" -lt 0 ]; then epoch=$(read_min_epoch); fi
-      record_start forced '' "${epoch:-0}" || { wait_after_record_failure; continue; }
       log_message 'starts as master without confirmation from the Sentinels (--force-master)'
-      rm -f "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file" "$rdb_start_file"
-      assign_data_id
-      sync_directories
-      exec "$REDIS_SERVER" "$CONF" --replica-priority "$PRIORITY" --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+      exec_redis forced '' "${epoch:-0}" --replica-priority "$PRIORITY" --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+      continue
     fi
     poll_sentinels
     min_epoch=$(read_min_epoch)

@@ -13,9 +13,10 @@
 #   - If another node is the master, it starts as a replica, with replica-priority 0 until its first sync completes.
 #     The AOF has no replication offset, so Sentinel cannot distinguish an up-to-date replica from an empty one.
 #     After a clean stop, the replica loads its RDB file instead if that allows a partial resync (lib/rdb-start.sh).
-#   - If this node is the master, it starts fenced: min-replicas-to-write exceeds any possible number of replicas, so
-#     every write fails with NOREPLICAS. The fence is lifted if, at least a second after the server is up, the Sentinels
-#     still report this node as master and no failover is in progress.
+#   - If this node is the master and no other node can have newer data (lib/file-evidence.sh), it starts fenced:
+#     min-replicas-to-write exceeds any possible number of replicas, so every write fails with NOREPLICAS. The fence is
+#     lifted if, at least a second after the server is up, the Sentinels still report this node as master and no
+#     failover is in progress.
 #   - Otherwise it does not start the server. It writes the reason to WAIT_FILE and retries.
 #
 # The script never promotes a replica; only Sentinel does. It needs only a POSIX shell, awk and redis-cli, so it also
@@ -44,8 +45,8 @@ clean_stop_file=${CLEAN_STOP_FILE:-$node_dir/clean-stop}
 # --- assets/lib/common.sh ---
 # Logging, file operations, the AOF files and the restart hold.
 #
-# Reads: node_dir, NODE, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, HOLD_FILE
-# Sets:  nl (a newline), rdb_start_file, aof_base, hold_reason
+# Reads: node_dir, NODE, DATA_DIR, AOF_DIR, HOLD_FILE
+# Sets:  nl (a newline), rdb_start_file, hold_reason
 
 nl='
 '
@@ -118,17 +119,6 @@ link_aof_files() {
 
 # Exists from a start from the RDB file (rdb-start.sh) until the server has rewritten its AOF.
 rdb_start_file=$node_dir/rdb-start
-
-# read_aof_base: sets `aof_base` to the first line of the AOF manifest, which names the base file. Every completed AOF
-# rewrite changes it. Fails if there is no manifest.
-read_aof_base() { read -r aof_base 2>/dev/null <"$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest"; }
-
-# is_aof_outdated: succeeds if the node has started from its RDB file and has not completed an AOF rewrite since. The AOF
-# then lacks the writes that followed that start. An empty or unreadable `rdb_start_file` counts as outdated.
-is_aof_outdated() {
-  [ -e "$rdb_start_file" ] && [ "$APPEND_ONLY" = yes ] && read_aof_base || return 1
-  ! read -r outdated_base 2>/dev/null <"$rdb_start_file" || [ "$outdated_base" = "$aof_base" ]
-}
 
 # is_hold_active: succeeds if a restart hold is active. A process that requests a failover takes the hold first, so that this node
 # cannot start as master in the meantime. HOLD_FILE contains "EXPIRY REASON", with the expiry in Unix seconds.
@@ -382,12 +372,15 @@ read_field() {
 #   failover_pending    yes if a failover is in progress and no replica has been promoted yet
 #   failover_finishing  yes if a failover has promoted a replica and is waiting for it and its replicas
 #   master_down         yes if a Sentinel reports o_down, or a quorum reports s_down
+#   voter_count         the number of Sentinels that would soon fail over if the master stays down. It excludes those with
+#                       a down-after of a minute or more, as during a pause, and those that have already marked the master
+#                       as down for three failover timeouts.
 #   has_replicas        yes if a Sentinel knows a replica, which shows that a master has run before
 #   password_rejected   yes if a Sentinel rejected this node's password
 #   sentinel_hangs      yes from a timeout until all Sentinels reply again
 # shellcheck disable=SC2034 # node-runner.sh reads only some of the results
 poll_sentinels() {
-  reply_count=0 epoch=-1 candidates='' latest_epoch_count=0 failover_pending=no failover_finishing=no sdown_count=0 master_down=no has_replicas=no sentinel_ids=''
+  reply_count=0 epoch=-1 candidates='' latest_epoch_count=0 failover_pending=no failover_finishing=no sdown_count=0 master_down=no voter_count=0 has_replicas=no sentinel_ids=''
   scan_listeners
   if [ "$sentinel_hangs" = no ]; then
     remaining=$(query_sentinels_serially)
@@ -419,8 +412,16 @@ poll_sentinels() {
       *,failover_in_progress,*yes) failover_finishing=yes ;;
       *,failover_in_progress,*) failover_pending=yes ;;
     esac
-    case ",$value," in *,s_down,*) sdown_count=$((sdown_count + 1)) ;; esac
     case ",$value," in *,o_down,*) master_down=yes ;; esac
+    case ",$value," in
+      *,s_down,*) sdown_count=$((sdown_count + 1)) && read_field s-down-time && down_ms=$value ;;
+      *) down_ms=0 ;;
+    esac
+    read_field failover-timeout
+    if [ "$down_ms" -lt $((3 * value)) ]; then
+      read_field down-after-milliseconds
+      [ "$value" -ge 60000 ] || voter_count=$((voter_count + 1))
+    fi
     read_field num-slaves
     [ "$value" = 0 ] || has_replicas=yes
     read_field config-epoch
@@ -460,7 +461,7 @@ is_confirmed_master() {
 #
 # Reads: node_dir, clean_stop_file, CONF, FORCE_FILE, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, MAJORITY,
 #        SEPARATE_HOSTS, IN_POD, boot_id, and the results of poll_sentinels
-# Sets:  ignored_rdb_reason, loss_reason
+# Sets:  ignored_rdb_reason
 
 # read_configured_master: prints the "HOST PORT" of the last `replicaof` line in CONF. The output is empty if the node
 # is configured as a master.
@@ -554,16 +555,10 @@ lost_unsynced_writes() {
   [ "$last_boot_id" != "$boot_id" ] && ! syncs_every_write
 }
 
-# may_have_lost_writes: succeeds if the node's files may lack acknowledged writes. Sets `loss_reason`.
-# shellcheck disable=SC2034 # start-redis.sh reads loss_reason
-may_have_lost_writes() {
-  loss_reason='it did not shut down cleanly and appendonly is disabled'
-  if [ "$APPEND_ONLY" != yes ] && [ ! -e "$clean_stop_file" ]; then return 0; fi
-  loss_reason='it stopped before it had rewritten its AOF after a restart'
-  if is_aof_outdated; then return 0; fi
-  loss_reason='its host lost power or crashed, possibly before its last writes were on disk'
-  lost_unsynced_writes
-}
+# may_lack_last_writes: succeeds if even current files may lack the node's last acknowledged writes. With
+# `appendfsync everysec`, Redis replies up to 2 s before it writes to the AOF if a sync is running (flushAppendOnlyFile
+# in the Redis source), so a crash of the process alone can lose them too.
+may_lack_last_writes() { [ ! -e "$clean_stop_file" ] && [ ! -e "$installed_file" ] && ! syncs_every_write; }
 
 # record_power_cut: leaves a marker for `vedette lost-writes` if this node was master when it lost its unsynced writes.
 # Fails if the marker cannot be written. Pods leave none, because only plain hosts collect the markers.
@@ -591,13 +586,335 @@ preserve_aof() {
     log_message "cannot preserve the AOF files: any writes that were not replicated to $reported_master are lost"
 }
 
+# --- assets/lib/file-evidence.sh ---
+# Evidence that a node's files are as new as its memory was. Redis does not record this: its AOF silently stays behind
+# during a full resync and the rewrite that follows it, while the AOF is disabled, and while writes to it fail.
+#
+# watch_files observes the running server and keeps two records, which has_current_files evaluates at the next start:
+#   aof_state_file  "current BASE" or "outdated BASE", where BASE is the sequence number of the AOF's base file. It is
+#                   synced to disk, and moves with the data.
+#   last_seen_file  "BOOT_ID DATA_ID BASE AOF_BYTES UNSAVED_AT REPLICATION_ID" of the last observation. It is not synced.
+#                   It stays outside the data directory, to detect files that were replaced with an older copy.
+# See docs/decisions/safe-start.md.
+#
+# Reads: node_dir, clean_stop_file, boot_id, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, PEERS_FILE
+# Sets:  installed_file, and the results listed at each function
+# shellcheck disable=SC2034,SC2154 # node-runner.sh uses only is_aof_complete
+
+aof_state_file=${DATA_DIR:-}/vedette-aof-state
+last_seen_file=$node_dir/last-seen
+# A restore writes this file next to the data that it installs (src/features/backup/restore/data-files.ts).
+installed_file=${DATA_DIR:-}/vedette-installed
+# Redis appends to this file instead of the AOF until the first rewrite after a full resync or after
+# `CONFIG SET appendonly yes` has completed (openNewIncrAofForAppend in the Redis source).
+temp_aof_file=${DATA_DIR:-}/${AOF_DIR:-}/temp-${AOF_FILE:-}.incr
+
+# is_number TEXT: succeeds if TEXT consists of digits.
+is_number() { case $1 in '' | *[!0-9]*) return 1 ;; esac; }
+
+# read_manifest: sets `aof_base` to the sequence number of the AOF's base file, which every completed rewrite increases
+# (0 without one), and `aof_incr` to the path of the incremental file that Redis appends to (empty without one).
+read_manifest() {
+  aof_base=0 aof_incr=''
+  [ -r "$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest" ] || return 0
+  while read -r manifest_line; do
+    sequence=${manifest_line##* seq }
+    sequence=${sequence%% *}
+    is_number "$sequence" || continue
+    case $manifest_line in
+      *' type b'*) aof_base=$sequence ;;
+      *' type i'*) aof_incr=$DATA_DIR/$AOF_DIR/$AOF_FILE.$sequence.incr.aof ;;
+    esac
+  done <"$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest"
+}
+
+# read_rdb_position: sets `rdb_time` (Unix seconds), `rdb_repl_id` and `rdb_offset` from the auxiliary fields at the start
+# of the RDB file (rdbSaveInfoAuxFields in the Redis source). A missing field is "-".
+read_rdb_position() {
+  read -r rdb_time rdb_repl_id rdb_offset <<FIELDS
+$(head -c 512 "$DATA_DIR/$RDB_FILE" 2>/dev/null | od -An -v -tu1 | awk '
+  function read_string(size, text, i) {
+    size = byte[at++]
+    if (size >= 192 && size <= 194) { # a little-endian integer of 1, 2 or 4 bytes
+      size = 2 ^ (size - 192)
+      for (i = size - 1; i >= 0; i--) text = text * 256 + byte[at + i]
+      text = sprintf("%.0f", text)
+    } else if (size < 64) for (i = 0; i < size; i++) text = text sprintf("%c", byte[at + i] + 0)
+    else size = count # a long or compressed string, which these fields never are
+    at += size
+    return text
+  }
+  function field(name) { return aux[name] ~ /^[0-9a-f]+$/ ? aux[name] : "-" }
+  { for (i = 1; i <= NF; i++) byte[count++] = $i + 0 }
+  END {
+    for (at = 9; byte[at++] == 250; ) { key = read_string(); aux[key] = read_string() }
+    print field("ctime"), field("repl-id"), field("repl-offset")
+  }')
+FIELDS
+}
+
+# read_last_seen: sets `seen_boot_id`, `seen_base`, `seen_bytes`, `seen_unsaved_at` and `seen_repl_id` from the last
+# observation. Fails if that record is missing or damaged, or describes another data set.
+read_last_seen() {
+  read -r seen_boot_id seen_data_id seen_base seen_bytes seen_unsaved_at seen_repl_id 2>/dev/null <"$last_seen_file" &&
+    read -r data_id 2>/dev/null <"$DATA_DIR/vedette-data-id" && [ "$seen_data_id" = "$data_id" ] &&
+    is_number "$seen_base" && is_number "$seen_bytes" && is_number "$seen_unsaved_at" && return 0
+  seen_boot_id='' seen_repl_id=''
+  return 1
+}
+
+# is_aof_complete: succeeds if the server was appending to its AOF at the last observation, or has completed a rewrite
+# since. A rewrite with the AOF disabled leaves no incremental file. Sets the results of read_manifest.
+is_aof_complete() {
+  read_manifest
+  [ ! -e "$temp_aof_file" ] && read -r recorded_state recorded_base 2>/dev/null <"$aof_state_file" &&
+    is_number "$recorded_base" || return 1
+  if [ "$aof_base" -eq "$recorded_base" ]; then
+    [ "$recorded_state" = current ]
+  else
+    [ "$aof_base" -gt "$recorded_base" ] && [ -n "$aof_incr" ]
+  fi
+}
+
+# has_aof_shrunk: succeeds if the AOF is older or shorter than at the last observation. A power cut may remove its last
+# bytes, which lost_unsynced_writes covers. Call read_manifest first.
+has_aof_shrunk() {
+  read_last_seen && [ "$aof_base" -le "$seen_base" ] || return 1
+  [ "$aof_base" -eq "$seen_base" ] || return 0
+  [ "$seen_boot_id" = "$boot_id" ] || [ -e "$clean_stop_file" ] || return 1
+  aof_bytes=0
+  for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.base.* "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.incr.aof; do
+    [ ! -f "$file" ] || aof_bytes=$((aof_bytes + $(wc -c <"$file")))
+  done
+  [ "$aof_bytes" -lt "$seen_bytes" ]
+}
+
+# has_current_files: succeeds if there is evidence that the node's files lack at most the writes that Redis had not yet
+# written or synced (see may_lack_last_writes). Otherwise sets `loss_reason`.
+has_current_files() {
+  [ ! -e "$installed_file" ] || return 0
+  if [ "$APPEND_ONLY" = yes ]; then
+    loss_reason='its AOF was being rebuilt, disabled or failing when it stopped'
+    [ -e "$aof_state_file" ] || loss_reason='there is no record that its AOF was current when it stopped'
+    is_aof_complete || return 1
+    loss_reason='its AOF is older or shorter than when it stopped'
+    ! has_aof_shrunk
+  else
+    loss_reason='it did not shut down cleanly and appendonly is disabled'
+    [ -e "$clean_stop_file" ] || return 1
+    loss_reason='its RDB file may be older than its last writes'
+    read_rdb_position
+    read_last_seen && is_number "$rdb_time" && [ "$rdb_time" -ge "$seen_unsaved_at" ]
+  fi
+}
+
+# record_aof_state STATE BASE: saves the state of the AOF durably, unless it is unchanged. If that fails, as on a full
+# disk, it deletes the record, because no evidence is safer than wrong evidence.
+record_aof_state() {
+  if read -r recorded_line 2>/dev/null <"$aof_state_file" && [ "$recorded_line" = "$1 $2" ]; then return 0; fi
+  { stage_file "$aof_state_file" "$1 $2" && commit_files "$aof_state_file"; } 2>/dev/null || rm -f "$aof_state_file" "$aof_state_file.tmp.$$"
+}
+
+# record_observation AOF_BYTES: writes `last_seen_file`. Overwrites it in place, which needs no subprocess.
+record_observation() {
+  read -r data_id 2>/dev/null <"$DATA_DIR/vedette-data-id" || return 0
+  { printf '%s\n' "$boot_id $data_id $aof_base $1 $unsaved_at $own_repl_id" >"$last_seen_file"; } 2>/dev/null
+}
+
+# reset_evidence ROLE: replaces the evidence of the previous run before the server starts. A master's files define the
+# data from now on. A replica's AOF is outdated until it is rewritten after the sync; the empty base file that Redis
+# creates at its first start does not count as a rewrite. The caller must sync DATA_DIR.
+reset_evidence() {
+  read_manifest
+  if [ "$1" != replica ] && [ "$APPEND_ONLY" = yes ]; then
+    record_aof_state current "$aof_base"
+  else
+    record_aof_state outdated $((aof_base > 0 ? aof_base : 1))
+  fi
+  remove_files "$temp_aof_file" "$installed_file"
+  unsaved_at=0 own_repl_id=-
+  [ "$APPEND_ONLY" = yes ] || { read_rdb_position && is_number "$rdb_time" && unsaved_at=$rdb_time; }
+  record_observation 0
+}
+
+# parse_info: sets `aof_size`, `server_time` (Unix seconds), `unsaved_changes` and `own_repl_id` from `info`.
+parse_info() {
+  aof_size=0 server_time=0 unsaved_changes='' own_repl_id=-
+  for field in $info; do
+    field=${field%?} # the carriage return
+    case $field in
+      aof_current_size:*) aof_size=${field#*:} ;;
+      server_time_usec:*) field=${field#*:} && server_time=${field%??????} ;;
+      rdb_changes_since_last_save:*) unsaved_changes=${field#*:} ;;
+      master_replid:*) own_repl_id=${field#*:} ;;
+    esac
+  done
+}
+
+# observe_files: updates both records from `info`, the server's reply to INFO. An ordinary rewrite leaves the AOF
+# complete, so it changes no evidence. Neither does a broken link, so that a promoted replica keeps its evidence.
+observe_files() {
+  read_manifest
+  parse_info
+  observed_state='' observed_bytes=0
+  case $info in
+    *aof_enabled:0* | *aof_rewrite_scheduled:1* | *aof_last_write_status:err* | *master_sync_in_progress:1*) observed_state=outdated ;;
+    *aof_rewrite_in_progress:1*) [ ! -e "$temp_aof_file" ] || observed_state=outdated ;;
+    *"${nl}loading:1"*) ;;
+    *role:master* | *master_link_status:up*) observed_state=current observed_bytes=$aof_size ;;
+  esac
+  if [ -n "$observed_state" ]; then
+    record_aof_state "$observed_state" "$aof_base"
+    [ "$recorded_line" = "$observed_state $aof_base" ] || sync "$DATA_DIR" 2>/dev/null
+  fi
+  [ "$unsaved_changes" = 0 ] || unsaved_at=$server_time
+  record_observation "$observed_bytes"
+}
+
+# watch_files: runs observe_files until the server exits: every 3 s on a replica in sync, and otherwise every second. A
+# server that does not reply keeps its evidence. Runs in the background.
+# shellcheck source=/dev/null
+watch_files() {
+  trap '' HUP
+  info='' interval=1
+  while sleep "$interval" && is_server_alive; do
+    # `vedette up` can change the port, the password and TLS while the server runs.
+    [ ! -s "$node_dir/start.env" ] || . "$node_dir/start.env"
+    [ ! -s "${PEERS_FILE:-}" ] || . "$PEERS_FILE"
+    # A scan is expensive, and a server that has replied keeps its port.
+    [ -n "$info" ] || { enable_listener_check; scan_listeners; }
+    info=$(query_self INFO server persistence replication </dev/null) interval=1
+    case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
+    observe_files
+    case $info in
+      *role:master*) mark_files_served ;;
+      *master_link_status:up*) [ "$observed_state" != current ] || interval=3 ;;
+    esac
+  done
+}
+
+# --- assets/lib/kept-files.sh ---
+# Protects a node's files after an unclean stop: removes null bytes from the end of the AOF, and keeps the files through
+# the next full resync. The supervisor deletes them once it has seen that the master's data is not older
+# (src/features/lifecycle/kept-files/).
+#
+# Reads: clean_stop_file, boot_id, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, and the results of file-evidence.sh
+# Sets:  nothing that other files read
+
+# Contains the sets of kept files, 1 and 2, and the description of the files that the node loaded at its last start:
+# `loaded` until it has synced or become master, and `served` if it has been master with that data.
+kept_dir=${DATA_DIR:-}/held/unclean-stop
+
+# measure_without_null_tail FILE: prints the size that FILE has without its trailing null bytes.
+measure_without_null_tail() {
+  tail_end=$(($(wc -c <"$1")))
+  while [ "$tail_end" -gt 0 ]; do
+    tail_start=$((tail_end > 65536 ? tail_end - 65536 : 0))
+    data_bytes=$(tail -c "+$((tail_start + 1))" "$1" | head -c $((tail_end - tail_start)) | od -An -v -tu1 |
+      awk -v size=$((tail_end - tail_start)) '
+        { for (i = 1; i <= NF; i++) { count++; if ($i != 0) last = count } }
+        END { if (count == size) print last + 0 }')
+    is_number "$data_bytes" || return 1
+    tail_end=$((tail_start + data_bytes))
+    [ "$data_bytes" -eq 0 ] || break
+  done
+  echo "$tail_end"
+}
+
+# remove_null_tail: removes the null bytes that a power cut can leave at the end of the AOF, where the file system had
+# extended the file but not yet written the data. Redis would refuse to load the file. No complete command ends with a
+# null byte, and Redis itself drops an incomplete last command (aof-load-truncated).
+# The original file stays in `held/null-tail.aof`, until the next repair. Fails if the repair cannot be written.
+remove_null_tail() {
+  [ "$APPEND_ONLY" = yes ] || return 0
+  read_manifest
+  [ -s "$aof_incr" ] || return 0
+  case $(tail -c 1 "$aof_incr" | od -An -tu1) in *[1-9]* | '') return 0 ;; esac
+  repaired_bytes=$(measure_without_null_tail "$aof_incr") && mkdir -p "$DATA_DIR/held" &&
+    ln -f "$aof_incr" "$DATA_DIR/held/null-tail.aof" && sync "$DATA_DIR/held" || return 1
+  head -c "$repaired_bytes" "$aof_incr" >"$aof_incr.tmp.$$" && [ "$(($(wc -c <"$aof_incr.tmp.$$")))" -eq "$repaired_bytes" ] &&
+    touch -r "$aof_incr" "$aof_incr.tmp.$$" && commit_files "$aof_incr" || { rm -f "$aof_incr.tmp.$$"; return 1; }
+  log_message "removed null bytes from the end of ${aof_incr##*/}; the original file is $DATA_DIR/held/null-tail.aof"
+}
+
+# describe_files FILE EVIDENCE: writes the description of the node's files that the supervisor compares. The first line
+# is "NOW EVIDENCE REBOOTED REPLICATION_ID OFFSET INCR_BYTES INCR_NAME", with "-" for a value that does not apply. The last
+# 64 bytes of the AOF follow. The file's modification time is that of the node's last write to its files.
+describe_files() {
+  rdb_repl_id=- rdb_offset=- newest_file=$DATA_DIR/$RDB_FILE last_incr='' incr_bytes=- rebooted=no
+  if [ "$APPEND_ONLY" = yes ]; then
+    newest_file=''
+    # shellcheck disable=SC3013 # dash and BusyBox support -nt
+    for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.base.* "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.incr.aof; do
+      [ -s "$file" ] || continue
+      if [ -z "$newest_file" ] || ! [ "$newest_file" -nt "$file" ]; then newest_file=$file; fi
+      case $file in *.incr.aof) if [ -z "$last_incr" ] || ! [ "$last_incr" -nt "$file" ]; then last_incr=$file; fi ;; esac
+    done
+    [ -z "$last_incr" ] || incr_bytes=$(($(wc -c <"$last_incr")))
+  else
+    read_rdb_position
+  fi
+  if [ ! -e "$clean_stop_file" ] && [ -e "$last_seen_file" ]; then
+    read -r last_boot_id _ <"$last_seen_file" # a power cut may have left the file empty
+    [ "$last_boot_id" = "$boot_id" ] || rebooted=yes
+  fi
+  incr_name=${last_incr##*/}
+  {
+    printf '%s\n' "$(date +%s) $2 $rebooted $rdb_repl_id $rdb_offset $incr_bytes ${incr_name:--}"
+    [ -z "$last_incr" ] || tail -c 64 "$last_incr"
+  } >"$1.tmp.$$" || return 1
+  if [ -s "$newest_file" ]; then touch -r "$newest_file" "$1.tmp.$$"; else touch -t 197001020000 "$1.tmp.$$"; fi &&
+    mv -f "$1.tmp.$$" "$1"
+}
+
+# keep_files DESCRIPTION: hard-links the node's files into a free set. The description is linked last, and marks the set as
+# complete. Two sets bound the disk space; a third unclean stop never replaces files that may be the last copy.
+keep_files() {
+  if [ "$APPEND_ONLY" = yes ]; then main_file=$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest; else main_file=$DATA_DIR/$RDB_FILE; fi
+  free_set=''
+  for kept_set in "$kept_dir/2" "$kept_dir/1"; do
+    # shellcheck disable=SC3013 # dash and BusyBox support -ef
+    if [ ! -e "$kept_set/description" ]; then
+      free_set=$kept_set
+    elif [ "$main_file" -ef "$kept_set/${main_file##*/}" ]; then
+      free_set=$kept_set # an earlier start has linked these same files
+      break
+    fi
+  done
+  [ -n "$free_set" ] && rm -rf "$free_set" && mkdir "$free_set" || return 1
+  if [ "$APPEND_ONLY" = yes ]; then link_aof_files "$free_set" ''; else ln "$main_file" "$free_set/"; fi &&
+    ln "$1" "$free_set/description" && sync "$1" "$free_set" "$kept_dir"
+}
+
+# protect_files ROLE EVIDENCE: describes the files that the server is about to load, and keeps them after an unclean stop.
+# EVIDENCE is "current" or "outdated". A failure is logged and does not prevent the start, because this is only the
+# second line of defense.
+protect_files() {
+  description=$kept_dir/served
+  if [ "$1" = replica ]; then
+    description=$kept_dir/loaded
+    has_data || { remove_files "$description"; return; }
+  else
+    remove_files "$kept_dir/loaded"
+  fi
+  { [ -d "$kept_dir" ] || mkdir -p "$kept_dir"; } && describe_files "$description" "$2" &&
+    { [ -e "$clean_stop_file" ] || [ -e "$installed_file" ] || ! has_data || keep_files "$description"; } ||
+    log_message "cannot keep its files through the next full resync: $kept_dir is not writable, or already has two sets"
+}
+
+# mark_files_served: records that the node was promoted before it had synced, so that its files define the data.
+mark_files_served() { [ ! -e "$kept_dir/loaded" ] || mv -f "$kept_dir/loaded" "$kept_dir/served"; }
+
+# mark_files_replaced: records that the node has synced, so that its data no longer comes from the files that it loaded.
+mark_files_replaced() { remove_files "$kept_dir/loaded"; }
+
 # --- assets/lib/rdb-start.sh ---
 # Starts a replica from the RDB file that it saved at shutdown, so that it needs only a partial resync. Redis reads the
 # replication ID and offset from an RDB file, but not from an AOF (loadDataFromDisk in the Redis source). The server
 # therefore starts with `appendonly no`, which leaves the AOF untouched, and finish_start enables the AOF again.
 # See docs/decisions/restart-from-rdb.md.
 #
-# Reads: clean_stop_file, rdb_start_file, aof_base, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, RDB_FILE, reported_master
+# Reads: clean_stop_file, rdb_start_file, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, RDB_FILE, reported_master
 # Sets:  aof_options
 
 # The server options that disable the AOF. Empty unless the server starts from its RDB file and has yet to enable its AOF.
@@ -637,29 +954,27 @@ is_rdb_in_master_history() {
 # `reported_master`. Every start removes the clean-stop file, so an RDB file that fails to load is tried only once.
 can_start_from_rdb() {
   [ "$APPEND_ONLY" = yes ] && [ -e "$clean_stop_file" ] && is_aof_configured && [ -n "$(read_configured_master)" ] &&
-    has_current_rdb && is_rdb_in_master_history
+    has_data && has_current_rdb && is_rdb_in_master_history
 }
 
 # choose_data_file: sets `aof_options` for a start as a replica of `reported_master`. Before a start from the RDB file, it
-# records the AOF's base file in `rdb_start_file` (see is_aof_outdated). If that fails, the node starts from its AOF.
+# creates `rdb_start_file` (see recover_from_rdb_start). If that fails, the node starts from its AOF.
 choose_data_file() {
   aof_options=''
-  can_start_from_rdb && read_aof_base && stage_file "$rdb_start_file" "$aof_base" && commit_files "$rdb_start_file" || return 0
+  can_start_from_rdb && stage_file "$rdb_start_file" "$RDB_FILE" && commit_files "$rdb_start_file" || return 0
   aof_options='--appendonly no'
   log_message "loads $RDB_FILE for a partial resync; the AOF is disabled until the node is in sync"
 }
 
 # recover_from_rdb_start: cleans up if the server exited before finish_rdb_start was done. A CONFIG REWRITE, which Sentinel
-# sends with every role change, may have saved `appendonly no`. Keeps `rdb_start_file` while the AOF is outdated.
-# Fails if CONF cannot be written.
+# sends with every role change, may have saved `appendonly no`. Fails if CONF cannot be written.
 recover_from_rdb_start() {
   aof_options=''
   [ -e "$rdb_start_file" ] || return 0
   if [ "$APPEND_ONLY" = yes ] && ! is_aof_configured; then
     [ -r "$CONF" ] && { grep -vi '^appendonly ' "$CONF"; echo 'appendonly yes'; } | replace_file "$CONF" || return 1
   fi
-  # A restore removes the data ID, and may install a base file with the recorded name.
-  { is_aof_outdated && [ -e "$DATA_DIR/vedette-data-id" ]; } || rm -f "$rdb_start_file"
+  rm -f "$rdb_start_file"
 }
 
 # enable_aof: enables the AOF of a server that started from its RDB file, which starts an AOF rewrite. Clears `aof_options`
@@ -754,6 +1069,7 @@ finish_start() {
     case $state in
       'slave up')
         # The node started as a replica, or was demoted while fenced. Restore both min-replicas and the priority.
+        mark_files_replaced
         lift_fence "CONFIG SET replica-priority $PRIORITY"
         log_message "in sync with the master; replica-priority set to $PRIORITY"
         return
@@ -799,7 +1115,7 @@ finish_start() {
 # Reads: node_dir, secret_file, clean_stop_file, NODE, ADDRESS, REDIS_NODES, SENTINEL_COUNT, MAJORITY, REDIS_SERVER, CONF,
 #        WAIT_FILE, FORCE_FILE, PRIORITY, FENCE, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG, RESTART_GRACE, EXTERNAL_MASTER,
 #        TRUST_CONFIGURED_MASTER, IN_POD, EPHEMERAL_STORAGE, hold_reason, ignored_rdb_reason, loss_reason,
-#        rdb_start_file, aof_options, and the results of poll_sentinels
+#        QUORUM, APPEND_ONLY, aof_options, and the results of poll_sentinels and file-evidence.sh
 # Sets:  server_pid and server_identity, for finish_start
 
 # State of wait_with_reason.
@@ -821,16 +1137,18 @@ wait_with_reason() {
 # wait_after_record_failure: reports that record_start failed, and sleeps before the next attempt.
 wait_after_record_failure() { wait_with_reason "cannot write the start records to $node_dir: is the disk full, or is the directory not writable?"; }
 
-# query_peer NAME HOST PORT: prints "NAME KEY_COUNT ROLE REPLICA_PRIORITY" for another Redis node. Prints nothing if
-# that node is unreachable or still loading.
+# query_peer NAME HOST PORT: prints "NAME KEY_COUNT ROLE REPLICA_PRIORITY OFFSET REPLICATION_ID" for another Redis node.
+# Prints nothing if that node is unreachable or still loading.
 query_peer() {
   query_server "$2" "$3" INFO </dev/null | awk -F: -v name="$1" '
     { sub(/\r$/, "") }
     $1 == "loading" { loading = $2 }
     $1 == "role" { role = $2 }
     $1 == "slave_priority" { priority = $2 }
+    $1 == "master_repl_offset" { offset = $2 }
+    $1 == "master_replid" { id = $2 }
     $1 ~ /^db[0-9]+$/ { split($2, part, /[=,]/); keys += part[2] }
-    END { if (loading == "0") print name, keys + 0, role, priority + 0 }'
+    END { if (loading == "0") print name, keys + 0, role, priority + 0, offset, id }'
 }
 
 # query_all_peers: runs query_peer for all other Redis nodes in parallel.
@@ -844,19 +1162,30 @@ NODES
   wait
 }
 
+# is_covered_by_rdb REPLICATION_ID OFFSET: succeeds if this node's RDB file has all the data of a node at that position.
+# A node with another ID has missed the history in which this node last ran. An AOF has no position to compare.
+is_covered_by_rdb() {
+  [ "$rdb_repl_id" != - ] && is_number "$rdb_offset" && is_number "$2" || return 1
+  if [ "$1" = "$rdb_repl_id" ]; then [ "$2" -le "$rdb_offset" ]; else [ "$rdb_repl_id" = "$seen_repl_id" ]; fi
+}
+
 # poll_peers: queries the other Redis nodes. Sets:
 #   peer_count       the number of other nodes
 #   peer_replies     the number that replied and have finished loading
 #   peer_with_data   "NAME has N keys" for a node that has keys, or empty
+#   newer_peer       a node with keys that may be newer than this node's files, or empty
 #   promotable_peer  a replica with keys and a nonzero priority (it has synced since it started), or empty
 poll_peers() {
   peer_count=$(printf '%s\n' "$REDIS_NODES" | awk -v own="$NODE" '$1 != "" && $1 != own { n++ } END { print n + 0 }')
-  peer_replies=0 peer_with_data='' promotable_peer=''
-  while read -r peer_name peer_keys peer_role peer_priority; do
+  peer_replies=0 peer_with_data='' newer_peer='' promotable_peer='' rdb_repl_id=-
+  [ "$APPEND_ONLY" = yes ] || { read_rdb_position; read_last_seen; }
+  while read -r peer_name peer_keys peer_role peer_priority peer_offset peer_repl_id; do
     [ -n "$peer_name" ] || continue
     peer_replies=$((peer_replies + 1))
-    [ "$peer_keys" -eq 0 ] || peer_with_data="$peer_name has $peer_keys keys"
-    [ "$peer_keys" -eq 0 ] || [ "$peer_role" != slave ] || [ "$peer_priority" -eq 0 ] || promotable_peer=$peer_name
+    [ "$peer_keys" -gt 0 ] || continue
+    peer_with_data="$peer_name has $peer_keys keys"
+    is_covered_by_rdb "$peer_repl_id" "$peer_offset" || newer_peer=$peer_name
+    [ "$peer_role" != slave ] || [ "$peer_priority" -eq 0 ] || promotable_peer=$peer_name
   done <<REPLIES
 $(query_all_peers)
 REPLIES
@@ -921,6 +1250,11 @@ is_bootstrapping() {
 # does not recognize a majority of them.
 has_suspect_sentinels() { [ "$epoch" -eq 0 ] && ! has_known_sentinels; }
 
+# can_sentinels_fail_over: succeeds if the Sentinels can be expected to replace a master that stays down.
+can_sentinels_fail_over() {
+  [ "$failover_finishing" = no ] && [ "$voter_count" -ge "$MAJORITY" ] && [ "$voter_count" -ge "$QUORUM" ]
+}
+
 # can_start_as_master: succeeds if it is safe for this node, which the Sentinels report as master, to start in that
 # role. Sets `reason` to the cause of a refusal, or to an empty string. May also set the variables of poll_peers.
 can_start_as_master() {
@@ -939,10 +1273,12 @@ can_start_as_master() {
     return 1
   fi
   if is_bootstrapping; then return 0; fi
-  peer_count=0 peer_replies=0 peer_with_data='' promotable_peer=''
+  peer_count=0 peer_replies=0 peer_with_data='' newer_peer='' promotable_peer=''
+  evidence=outdated
+  if has_current_files; then evidence=current; fi
   # Query the peers only if a check below needs them. Connecting to a container or host that does not exist yet times
   # out instead of being refused, which would delay the master.
-  if ! has_data || may_have_lost_writes || has_suspect_sentinels; then poll_peers; fi
+  if ! has_data || [ "$evidence" = outdated ] || may_lack_last_writes || has_suspect_sentinels; then poll_peers; fi
   if ! has_data; then
     if [ -n "$peer_with_data" ]; then
       reason="its data directory is empty but $peer_with_data, and starting as master would erase the data on every replica; the Sentinels must promote a node that has the data"
@@ -954,15 +1290,18 @@ can_start_as_master() {
     elif [ "$peer_replies" -lt "$peer_count" ]; then
       reason="its data directory is empty, and $((peer_count - peer_replies)) of $peer_count other nodes have not yet confirmed that they are empty too"
     fi
-  elif may_have_lost_writes && [ -n "$promotable_peer" ]; then
-    reason="$loss_reason, so $promotable_peer may have newer writes; the Sentinels must decide which node becomes master"
-  elif is_aof_outdated && [ -n "$peer_with_data" ]; then
-    # The AOF lacks every write since that restart, so even a replica that has restarted too may have newer data.
-    reason="$loss_reason, so ${peer_with_data%% *} may have newer writes; the Sentinels must decide which node becomes master"
-  elif { is_aof_outdated || { lost_unsynced_writes && [ "$votes" -ge "$MAJORITY" ]; }; } && ! has_node_majority; then
-    # While the Sentinels disagree, the other nodes wait for this one; see is_last_resort_master. That justifies losing
-    # the unsynced writes, but not every write since a restart.
+  elif [ "$evidence" = outdated ] && [ -n "$newer_peer" ]; then
+    # The files may lack any number of writes, so even a node that has restarted too may have newer data.
+    reason="$loss_reason, so $newer_peer may have newer writes"
+  elif [ "$evidence" = outdated ] && [ "$peer_replies" -lt "$peer_count" ]; then
     reason="$loss_reason, and only $peer_replies of $peer_count other nodes are up to show whether they have newer writes"
+  elif [ -n "$promotable_peer" ] && lost_unsynced_writes; then
+    reason="its host lost power or crashed, so $promotable_peer may have newer writes"
+  elif [ -n "$promotable_peer" ] && may_lack_last_writes && can_sentinels_fail_over; then
+    reason="it did not shut down cleanly, so $promotable_peer may have newer writes"
+  elif lost_unsynced_writes && [ "$votes" -ge "$MAJORITY" ] && ! has_node_majority; then
+    # While the Sentinels disagree, the other nodes wait for this one; see is_last_resort_master.
+    reason="its host lost power or crashed, and only $peer_replies of $peer_count other nodes are up to show whether they have newer writes"
   elif has_suspect_sentinels && ! has_node_majority; then
     # Unknown Sentinels at epoch 0 may have lost their state. Nodes that have been through a failover refuse to start
     # under such Sentinels, so a running majority of the nodes shows that there was no failover.
@@ -971,21 +1310,27 @@ can_start_as_master() {
   [ -z "$reason" ]
 }
 
-# exec_redis ROLE "HOST PORT" EPOCH ARGS...: records the start, runs finish_start in the background, and replaces this shell
-# with the server. ARGS are additional server options. Returns only if the start cannot be recorded.
-# Sets `server_pid` and `server_identity` for finish_start.
+# exec_redis ROLE "HOST PORT" EPOCH ARGS...: records the start, runs finish_start and watch_files in the background, and
+# replaces this shell with the server. ARGS are additional server options. Returns only if the start cannot be recorded.
+# Sets `server_pid` and `server_identity` for the background processes.
 exec_redis() {
   role=$1 master_address=$2 start_epoch=$3
   shift 3
   record_start "$role" "$master_address" "$start_epoch" || { wait_after_record_failure; return; }
+  evidence=outdated
+  if has_current_files; then evidence=current; fi
+  protect_files "$role" "$evidence"
   assign_data_id
+  reset_evidence "$role"
   remove_files "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file" "$node_dir/bootstrap"
-  [ "$role" = replica ] || remove_files "$rdb_start_file" # a master's AOF defines the data from now on
   sync_directories
   read_identity $$
   server_pid=$$ server_identity=$identity
   # Fork twice. The server would never reap a direct child, which would remain a zombie.
-  ({ finish_start; finish_rdb_start; } &)
+  (
+    watch_files &
+    [ "$role" = forced ] || { finish_start; finish_rdb_start; } &
+  )
   exec "$REDIS_SERVER" "$CONF" "$@"
 }
 
@@ -997,6 +1342,9 @@ start_redis() {
   restart_grace=${RESTART_GRACE:-}
   # shellcheck disable=SC2153 # FENCE comes from the environment
   fence_options="--min-replicas-to-write $FENCE --min-replicas-max-lag 10"
+  until remove_null_tail; do
+    wait_with_reason "its AOF ends with null bytes, and a repaired copy cannot be written to $DATA_DIR/$AOF_DIR: is the disk full?"
+  done
   while :; do
     recover_from_rdb_start || { wait_after_record_failure; continue; }
     if [ -e "$FORCE_FILE" ] && has_only_ignored_rdb; then
@@ -1005,12 +1353,9 @@ start_redis() {
     elif [ -e "$FORCE_FILE" ]; then
       poll_sentinels
       if [ "$epoch" -lt 0 ]; then epoch=$(read_min_epoch); fi
-      record_start forced '' "${epoch:-0}" || { wait_after_record_failure; continue; }
       log_message 'starts as master without confirmation from the Sentinels (--force-master)'
-      rm -f "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file" "$rdb_start_file"
-      assign_data_id
-      sync_directories
-      exec "$REDIS_SERVER" "$CONF" --replica-priority "$PRIORITY" --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+      exec_redis forced '' "${epoch:-0}" --replica-priority "$PRIORITY" --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+      continue
     fi
     poll_sentinels
     min_epoch=$(read_min_epoch)

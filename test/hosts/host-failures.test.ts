@@ -3,6 +3,8 @@ import { once } from "node:events";
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
+import { shellQuote } from "../../src/base/shell-quote.ts";
+import { getHostUnitName } from "../../src/config/settings/host-settings.ts";
 import { cutPower, fillDisk, partition, wipeHost } from "../support/host-faults.ts";
 import { HostWriters, measureWritesOnHosts, type HostWriteReport } from "../support/host-writers.ts";
 import { HostsCluster } from "../support/hosts-cluster.ts";
@@ -13,6 +15,7 @@ import { waitFor } from "../support/wait-timeout.ts";
 
 /** Longer than `downAfter`, so that the Sentinels would have failed over. */
 const LONG_FAULT_MS = 12_000;
+const DAMAGE_SCRIPT = "/var/lib/vedette-test-damage.sh";
 
 let cluster: HostsCluster;
 let masterHost: string;
@@ -182,6 +185,30 @@ async function cutPowerWithMasterLast(work: () => Promise<void>): Promise<void> 
   await controlHost("start", masterHost);
 }
 
+/**
+ * Cuts the power of all hosts. During the next boot, before the data node starts, the given hosts run `script` with `$aof`
+ * set to their last incremental AOF file.
+ */
+async function cutPowerAndDamageAof(hosts: readonly string[], script: string): Promise<void> {
+  for (const host of hosts) {
+    const { dataDir } = cluster.topology.redis.nodes.find(({ hostName }) => hostName === host)!;
+    const damage = `aof=$(ls -t ${dataDir}/appendonlydir/*.incr.aof | head -n 1); ${script}; rm ${DAMAGE_SCRIPT}`;
+    const unit = [
+      `[Unit]\nConditionPathExists=${DAMAGE_SCRIPT}\nBefore=${getHostUnitName(cluster.name, "redis")}`,
+      `[Service]\nType=oneshot\nExecStart=/bin/sh ${DAMAGE_SCRIPT}\n[Install]\nWantedBy=multi-user.target`,
+    ].join("\n");
+    await runScriptOnHost(
+      host,
+      `printf %s ${shellQuote(damage)} >${DAMAGE_SCRIPT}
+       printf %s ${shellQuote(unit)} >/etc/systemd/system/test-damage-aof.service
+       systemctl enable test-damage-aof.service && sync`,
+    );
+  }
+  await cutPower(cluster.hosts);
+  for (const host of hosts)
+    await runScriptOnHost(host, `timeout 120 sh -c 'while [ -e ${DAMAGE_SCRIPT} ]; do sleep 0.1; done'`);
+}
+
 describe.runIf(CAN_INJECT_FAULTS)("host failures with durability: confirmed", () => {
   useCluster("durability: confirmed");
 
@@ -191,6 +218,31 @@ describe.runIf(CAN_INJECT_FAULTS)("host failures with durability: confirmed", ()
 
   it("loses no confirmed write when all hosts lose power and the master's host returns first", async () => {
     await expectSafeWrites(() => cutPower([masterHost, ...replicaHosts]));
+  });
+
+  it("recovers without a command if a power cut leaves null bytes at the end of every AOF", async () => {
+    await expectSafeWrites(() => cutPowerAndDamageAof(cluster.hosts, 'head -c 12 /dev/zero >>"$aof"'));
+    expect(await cluster.getMasterHost()).toBe(masterHost);
+  });
+
+  it("continues with the command that status prints if a power cut damages the master's AOF", async () => {
+    await expectSafeWrites(async () => {
+      await cutPowerAndDamageAof([masterHost], 'printf "damage\\r\\n" >>"$aof"');
+      const runAdvice = (description: string, pattern: RegExp) =>
+        waitFor(
+          description,
+          async () => {
+            const { out } = await cluster.runOn(replicaHosts[0], "status", "--json");
+            const args = pattern.exec(out)?.[1]?.split(" ");
+            return args !== undefined && cluster.run(...args, "--yes");
+          },
+          { timeoutMs: 120_000, intervalMs: 1_000 },
+        );
+      // This command exits with 1, because the damaged node is still down afterward.
+      await runAdvice("advice to force a master", /"action": ?"vedette (up --force-master [\w-]+)"/);
+      await runAdvice("advice to rebuild the damaged node", /"action": ?"vedette (reinit [\w-]+)"/);
+    });
+    expect(await cluster.getMasterHost()).not.toBe(masterHost);
   });
 
   it("waits for the master's host if it returns last, and says how to continue without it", async () => {

@@ -94,7 +94,7 @@ async function modifyAofFile(
 }
 
 const corruptIncrementalAof = (cluster: LiveCluster, id: string) =>
-  modifyAofFile(cluster, id, ".incr.aof", (file) => appendFileSync(file, "\0\0\0\0"));
+  modifyAofFile(cluster, id, ".incr.aof", (file) => appendFileSync(file, "damage\r\n"));
 
 /** Overwrites the format version in the header of an RDB file. */
 function setRdbVersion(file: string, version: string): void {

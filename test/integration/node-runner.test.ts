@@ -235,10 +235,13 @@ it("reports a replica as ready only once it has rewritten its AOF after a start 
   await waitForCompleteAof(cluster.ctx, replica.id, new AbortController().signal);
   const marker = `${cluster.runtime.paths.redis(replica.id)}/rdb-start`;
   await expect.poll(() => existsSync(marker), { timeout: 10_000 }).toBe(false);
-  writeFileSync(marker, readFileSync(`${replica.dataDir}/appendonlydir/appendonly.aof.manifest`));
+  writeFileSync(marker, "dump.rdb\n");
   onTestFinished(() => rm(marker));
+  await cluster.call(replica.id, "CONFIG", "SET", "appendonly", "no");
+  const readAofState = () => readFileSync(`${replica.dataDir}/vedette-aof-state`, "utf8");
+  await expect.poll(readAofState, { timeout: 20_000 }).toMatch(/^outdated/);
   await expect(runPodScript(replica.id, "ready")).rejects.toThrow("node-runner.sh");
-  await cluster.call(replica.id, "BGREWRITEAOF");
+  await cluster.call(replica.id, "CONFIG", "SET", "appendonly", "yes");
   await waitForCompleteAof(cluster.ctx, replica.id, new AbortController().signal);
   await runPodScript(replica.id, "ready");
 });

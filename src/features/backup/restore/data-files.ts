@@ -4,6 +4,12 @@ import type { ConfLine } from "../../../config/conf-parser.ts";
 import type { RedisNode } from "../../../config/topology.ts";
 
 /**
+ * Tells safe start that the files were installed on purpose and completely (`has_current_files` in
+ * assets/lib/file-evidence.sh). It must be the last file.
+ */
+const INSTALLED_MARKER: FileToInstall = { path: "vedette-installed", content: { text: "restore\n" } };
+
+/**
  * Returns the files to install so that a node loads the given RDB at startup.
  *
  * With AOF enabled, Redis loads only the AOF and ignores `dump.rdb`. Without an AOF it would start empty and,
@@ -15,11 +21,12 @@ import type { RedisNode } from "../../../config/topology.ts";
 export function planRdbInstallFiles(node: RedisNode, version: string | null, rdb: string): FileToInstall[] {
   const { file, dir } = getDataLocation(node.directives);
   if (dir === null || Number.parseInt(version ?? "7", 10) < 7)
-    return [{ path: file, content: { from: rdb } }];
+    return [{ path: file, content: { from: rdb } }, INSTALLED_MARKER];
   const base = `${file}.1.base.rdb`;
   return [
     { path: `${dir}/${base}`, content: { from: rdb } },
     { path: `${dir}/${file}.manifest`, content: { text: `file ${base} seq 1 type b\n` } },
+    INSTALLED_MARKER,
   ];
 }
 

@@ -31,20 +31,26 @@ describe("data files of a restore", () => {
         path: "appendonlydir/appendonly.aof.manifest",
         content: { text: "file appendonly.aof.1.base.rdb seq 1 type b\n" },
       },
+      { path: "vedette-installed", content: { text: "restore\n" } },
     ]);
     const customNames = createNode({ appendfilename: ["my.aof"], appenddirname: ["aof"] });
     expect(planRdbInstallFiles(customNames, null, "/w/dump.rdb").map(({ path }) => path)).toEqual([
       "aof/my.aof.1.base.rdb",
       "aof/my.aof.manifest",
+      "vedette-installed",
     ]);
   });
 
   it("installs a single AOF before Redis 7, and a plain RDB if AOF is disabled", () => {
     expect(planRdbInstallFiles(createNode({}), "6.2.14", "/w/dump.rdb").map(({ path }) => path)).toEqual([
       "appendonly.aof",
+      "vedette-installed",
     ]);
     const plain = createNode({ dbfilename: ["my.rdb"] }, "no");
-    expect(planRdbInstallFiles(plain, "7.0.15", "/w/dump.rdb").map(({ path }) => path)).toEqual(["my.rdb"]);
+    expect(planRdbInstallFiles(plain, "7.0.15", "/w/dump.rdb").map(({ path }) => path)).toEqual([
+      "my.rdb",
+      "vedette-installed",
+    ]);
   });
 
   it("selects only the files that a node loads", () => {

@@ -1,0 +1,205 @@
+# Evidence that a node's files are as new as its memory was. Redis does not record this: its AOF silently stays behind
+# during a full resync and the rewrite that follows it, while the AOF is disabled, and while writes to it fail.
+#
+# watch_files observes the running server and keeps two records, which has_current_files evaluates at the next start:
+#   aof_state_file  "current BASE" or "outdated BASE", where BASE is the sequence number of the AOF's base file. It is
+#                   synced to disk, and moves with the data.
+#   last_seen_file  "BOOT_ID DATA_ID BASE AOF_BYTES UNSAVED_AT REPLICATION_ID" of the last observation. It is not synced.
+#                   It stays outside the data directory, to detect files that were replaced with an older copy.
+# See docs/decisions/safe-start.md.
+#
+# Reads: node_dir, clean_stop_file, boot_id, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, PEERS_FILE
+# Sets:  installed_file, and the results listed at each function
+# shellcheck disable=SC2034,SC2154 # node-runner.sh uses only is_aof_complete
+
+aof_state_file=${DATA_DIR:-}/vedette-aof-state
+last_seen_file=$node_dir/last-seen
+# A restore writes this file next to the data that it installs (src/features/backup/restore/data-files.ts).
+installed_file=${DATA_DIR:-}/vedette-installed
+# Redis appends to this file instead of the AOF until the first rewrite after a full resync or after
+# `CONFIG SET appendonly yes` has completed (openNewIncrAofForAppend in the Redis source).
+temp_aof_file=${DATA_DIR:-}/${AOF_DIR:-}/temp-${AOF_FILE:-}.incr
+
+# is_number TEXT: succeeds if TEXT consists of digits.
+is_number() { case $1 in '' | *[!0-9]*) return 1 ;; esac; }
+
+# read_manifest: sets `aof_base` to the sequence number of the AOF's base file, which every completed rewrite increases
+# (0 without one), and `aof_incr` to the path of the incremental file that Redis appends to (empty without one).
+read_manifest() {
+  aof_base=0 aof_incr=''
+  [ -r "$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest" ] || return 0
+  while read -r manifest_line; do
+    sequence=${manifest_line##* seq }
+    sequence=${sequence%% *}
+    is_number "$sequence" || continue
+    case $manifest_line in
+      *' type b'*) aof_base=$sequence ;;
+      *' type i'*) aof_incr=$DATA_DIR/$AOF_DIR/$AOF_FILE.$sequence.incr.aof ;;
+    esac
+  done <"$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest"
+}
+
+# read_rdb_position: sets `rdb_time` (Unix seconds), `rdb_repl_id` and `rdb_offset` from the auxiliary fields at the start
+# of the RDB file (rdbSaveInfoAuxFields in the Redis source). A missing field is "-".
+read_rdb_position() {
+  read -r rdb_time rdb_repl_id rdb_offset <<FIELDS
+$(head -c 512 "$DATA_DIR/$RDB_FILE" 2>/dev/null | od -An -v -tu1 | awk '
+  function read_string(size, text, i) {
+    size = byte[at++]
+    if (size >= 192 && size <= 194) { # a little-endian integer of 1, 2 or 4 bytes
+      size = 2 ^ (size - 192)
+      for (i = size - 1; i >= 0; i--) text = text * 256 + byte[at + i]
+      text = sprintf("%.0f", text)
+    } else if (size < 64) for (i = 0; i < size; i++) text = text sprintf("%c", byte[at + i] + 0)
+    else size = count # a long or compressed string, which these fields never are
+    at += size
+    return text
+  }
+  function field(name) { return aux[name] ~ /^[0-9a-f]+$/ ? aux[name] : "-" }
+  { for (i = 1; i <= NF; i++) byte[count++] = $i + 0 }
+  END {
+    for (at = 9; byte[at++] == 250; ) { key = read_string(); aux[key] = read_string() }
+    print field("ctime"), field("repl-id"), field("repl-offset")
+  }')
+FIELDS
+}
+
+# read_last_seen: sets `seen_boot_id`, `seen_base`, `seen_bytes`, `seen_unsaved_at` and `seen_repl_id` from the last
+# observation. Fails if that record is missing or damaged, or describes another data set.
+read_last_seen() {
+  read -r seen_boot_id seen_data_id seen_base seen_bytes seen_unsaved_at seen_repl_id 2>/dev/null <"$last_seen_file" &&
+    read -r data_id 2>/dev/null <"$DATA_DIR/vedette-data-id" && [ "$seen_data_id" = "$data_id" ] &&
+    is_number "$seen_base" && is_number "$seen_bytes" && is_number "$seen_unsaved_at" && return 0
+  seen_boot_id='' seen_repl_id=''
+  return 1
+}
+
+# is_aof_complete: succeeds if the server was appending to its AOF at the last observation, or has completed a rewrite
+# since. A rewrite with the AOF disabled leaves no incremental file. Sets the results of read_manifest.
+is_aof_complete() {
+  read_manifest
+  [ ! -e "$temp_aof_file" ] && read -r recorded_state recorded_base 2>/dev/null <"$aof_state_file" &&
+    is_number "$recorded_base" || return 1
+  if [ "$aof_base" -eq "$recorded_base" ]; then
+    [ "$recorded_state" = current ]
+  else
+    [ "$aof_base" -gt "$recorded_base" ] && [ -n "$aof_incr" ]
+  fi
+}
+
+# has_aof_shrunk: succeeds if the AOF is older or shorter than at the last observation. A power cut may remove its last
+# bytes, which lost_unsynced_writes covers. Call read_manifest first.
+has_aof_shrunk() {
+  read_last_seen && [ "$aof_base" -le "$seen_base" ] || return 1
+  [ "$aof_base" -eq "$seen_base" ] || return 0
+  [ "$seen_boot_id" = "$boot_id" ] || [ -e "$clean_stop_file" ] || return 1
+  aof_bytes=0
+  for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.base.* "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.incr.aof; do
+    [ ! -f "$file" ] || aof_bytes=$((aof_bytes + $(wc -c <"$file")))
+  done
+  [ "$aof_bytes" -lt "$seen_bytes" ]
+}
+
+# has_current_files: succeeds if there is evidence that the node's files lack at most the writes that Redis had not yet
+# written or synced (see may_lack_last_writes). Otherwise sets `loss_reason`.
+has_current_files() {
+  [ ! -e "$installed_file" ] || return 0
+  if [ "$APPEND_ONLY" = yes ]; then
+    loss_reason='its AOF was being rebuilt, disabled or failing when it stopped'
+    [ -e "$aof_state_file" ] || loss_reason='there is no record that its AOF was current when it stopped'
+    is_aof_complete || return 1
+    loss_reason='its AOF is older or shorter than when it stopped'
+    ! has_aof_shrunk
+  else
+    loss_reason='it did not shut down cleanly and appendonly is disabled'
+    [ -e "$clean_stop_file" ] || return 1
+    loss_reason='its RDB file may be older than its last writes'
+    read_rdb_position
+    read_last_seen && is_number "$rdb_time" && [ "$rdb_time" -ge "$seen_unsaved_at" ]
+  fi
+}
+
+# record_aof_state STATE BASE: saves the state of the AOF durably, unless it is unchanged. If that fails, as on a full
+# disk, it deletes the record, because no evidence is safer than wrong evidence.
+record_aof_state() {
+  if read -r recorded_line 2>/dev/null <"$aof_state_file" && [ "$recorded_line" = "$1 $2" ]; then return 0; fi
+  { stage_file "$aof_state_file" "$1 $2" && commit_files "$aof_state_file"; } 2>/dev/null || rm -f "$aof_state_file" "$aof_state_file.tmp.$$"
+}
+
+# record_observation AOF_BYTES: writes `last_seen_file`. Overwrites it in place, which needs no subprocess.
+record_observation() {
+  read -r data_id 2>/dev/null <"$DATA_DIR/vedette-data-id" || return 0
+  { printf '%s\n' "$boot_id $data_id $aof_base $1 $unsaved_at $own_repl_id" >"$last_seen_file"; } 2>/dev/null
+}
+
+# reset_evidence ROLE: replaces the evidence of the previous run before the server starts. A master's files define the
+# data from now on. A replica's AOF is outdated until it is rewritten after the sync; the empty base file that Redis
+# creates at its first start does not count as a rewrite. The caller must sync DATA_DIR.
+reset_evidence() {
+  read_manifest
+  if [ "$1" != replica ] && [ "$APPEND_ONLY" = yes ]; then
+    record_aof_state current "$aof_base"
+  else
+    record_aof_state outdated $((aof_base > 0 ? aof_base : 1))
+  fi
+  remove_files "$temp_aof_file" "$installed_file"
+  unsaved_at=0 own_repl_id=-
+  [ "$APPEND_ONLY" = yes ] || { read_rdb_position && is_number "$rdb_time" && unsaved_at=$rdb_time; }
+  record_observation 0
+}
+
+# parse_info: sets `aof_size`, `server_time` (Unix seconds), `unsaved_changes` and `own_repl_id` from `info`.
+parse_info() {
+  aof_size=0 server_time=0 unsaved_changes='' own_repl_id=-
+  for field in $info; do
+    field=${field%?} # the carriage return
+    case $field in
+      aof_current_size:*) aof_size=${field#*:} ;;
+      server_time_usec:*) field=${field#*:} && server_time=${field%??????} ;;
+      rdb_changes_since_last_save:*) unsaved_changes=${field#*:} ;;
+      master_replid:*) own_repl_id=${field#*:} ;;
+    esac
+  done
+}
+
+# observe_files: updates both records from `info`, the server's reply to INFO. An ordinary rewrite leaves the AOF
+# complete, so it changes no evidence. Neither does a broken link, so that a promoted replica keeps its evidence.
+observe_files() {
+  read_manifest
+  parse_info
+  observed_state='' observed_bytes=0
+  case $info in
+    *aof_enabled:0* | *aof_rewrite_scheduled:1* | *aof_last_write_status:err* | *master_sync_in_progress:1*) observed_state=outdated ;;
+    *aof_rewrite_in_progress:1*) [ ! -e "$temp_aof_file" ] || observed_state=outdated ;;
+    *"${nl}loading:1"*) ;;
+    *role:master* | *master_link_status:up*) observed_state=current observed_bytes=$aof_size ;;
+  esac
+  if [ -n "$observed_state" ]; then
+    record_aof_state "$observed_state" "$aof_base"
+    [ "$recorded_line" = "$observed_state $aof_base" ] || sync "$DATA_DIR" 2>/dev/null
+  fi
+  [ "$unsaved_changes" = 0 ] || unsaved_at=$server_time
+  record_observation "$observed_bytes"
+}
+
+# watch_files: runs observe_files until the server exits: every 3 s on a replica in sync, and otherwise every second. A
+# server that does not reply keeps its evidence. Runs in the background.
+# shellcheck source=/dev/null
+watch_files() {
+  trap '' HUP
+  info='' interval=1
+  while sleep "$interval" && is_server_alive; do
+    # `vedette up` can change the port, the password and TLS while the server runs.
+    [ ! -s "$node_dir/start.env" ] || . "$node_dir/start.env"
+    [ ! -s "${PEERS_FILE:-}" ] || . "$PEERS_FILE"
+    # A scan is expensive, and a server that has replied keeps its port.
+    [ -n "$info" ] || { enable_listener_check; scan_listeners; }
+    info=$(query_self INFO server persistence replication </dev/null) interval=1
+    case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
+    observe_files
+    case $info in
+      *role:master*) mark_files_served ;;
+      *master_link_status:up*) [ "$observed_state" != current ] || interval=3 ;;
+    esac
+  done
+}

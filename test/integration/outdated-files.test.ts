@@ -1,0 +1,271 @@
+import { execSync } from "node:child_process";
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
+import type { Finding } from "../../src/cluster/finding.ts";
+import type { NodeId } from "../../src/config/topology.ts";
+import { startNode, stopNode } from "../../src/features/lifecycle/node-operations.ts";
+import { runVedetteInProcess } from "../support/cli.ts";
+import { CURRENT_SERVERS } from "../support/current-servers.ts";
+import { EXTENDED, itExtended } from "../support/extended-tests.ts";
+import { LiveCluster } from "../support/live-cluster.ts";
+
+// Each test leaves the master's files older than its memory, crashes the whole host, and expects every key to survive.
+
+const SERVERS = [{ name: "the installed server", yaml: "", isSkipped: false }, ...CURRENT_SERVERS];
+const [MASTER, REPLICA, OTHER_REPLICA] = ["redis-master", "redis-slave-1", "redis-slave-2"];
+const RDB_ONLY_YAML = "redis: { port: BASE, replicas: 2, config: { appendonly: 'no' } }\n";
+
+for (const server of SERVERS)
+  describe.skipIf(server.isSkipped)(`a host crash on ${server.name}`, () => {
+    const startCluster = async (yaml = "", supervisor = false) => {
+      const cluster = await LiveCluster.createAndStart(server.yaml + yaml, { supervisor });
+      onTestFinished(() => cluster.destroy());
+      await writeKeys(cluster, "first", 100);
+      return cluster;
+    };
+
+    it("keeps all keys if the master was promoted before it had rewritten its AOF after a full resync", async () => {
+      const cluster = await startCluster();
+      await cluster.kill(REPLICA);
+      await writeKeys(cluster, "missed", 4000, 1);
+      const conf = getConfPath(cluster, REPLICA);
+      appendFileSync(conf, "\nrdb-key-save-delay 50000\n");
+      await startNode(cluster.ctx, REPLICA, false);
+      await cluster.waitForConvergence();
+      await runOrFail(cluster, "switchover", "--to", REPLICA, "--yes");
+      await writeKeys(cluster, "last", 100);
+      await crashHost(cluster);
+      writeFileSync(conf, readFileSync(conf, "utf8").replaceAll(/^rdb-key-save-delay .*$/gm, ""));
+      await recoverAsAdvised(cluster);
+      await expectKeysEverywhere(cluster, 4200);
+    });
+
+    itExtended("recovers without a command, twice, and deletes the kept files", async () => {
+      const cluster = await startCluster("", true);
+      await cluster.call(MASTER, "BGREWRITEAOF");
+      for (const round of [1, 2]) {
+        await writeKeys(cluster, `round-${round}`, 100);
+        await waitForObservation(cluster, MASTER);
+        await crashHost(cluster);
+        await cluster.up({ supervisor: true });
+        expect(await cluster.getMaster()).toBe(MASTER);
+        await expectKeysEverywhere(cluster, 100 + round * 100);
+        await cluster.waitFor("no files are kept", () => listKeptSets(cluster).length === 0);
+        expect((await cluster.observe()).newerKeptFiles).toBeNull();
+      }
+    });
+
+    itExtended(
+      "shows what each node holds if the master's AOF was disabled, and continues as advised",
+      async () => {
+        const cluster = await startCluster();
+        await cluster.call(MASTER, "CONFIG", "SET", "appendonly", "no");
+        await writeKeys(cluster, "last", 100);
+        await waitForObservation(cluster, MASTER);
+        await crashHost(cluster);
+        const finding = await recoverAsAdvised(cluster);
+        expect(finding?.message).toMatch(
+          /disabled.* the files of redis-master were last written .* redis-slave-1 has 200 keys .* redis-slave-2 has 200 keys/,
+        );
+        await expectKeysEverywhere(cluster, 200);
+      },
+    );
+
+    itExtended("lets the supervisor promote a replica if the master's AOF was disabled", async () => {
+      const cluster = await startCluster("", true);
+      await cluster.call(MASTER, "CONFIG", "SET", "appendonly", "no");
+      await writeKeys(cluster, "last", 100);
+      await waitForObservation(cluster, MASTER);
+      await waitForPositions(cluster, 200);
+      await crashHost(cluster);
+      await cluster.up({ supervisor: true });
+      await expectKeysEverywhere(cluster, 200);
+    });
+
+    itExtended("does not start a master whose data directory was replaced with an older copy", async () => {
+      const cluster = await startCluster();
+      const [dataDir, copy] = [getDataDir(cluster, MASTER), join(cluster.dir, "copy")];
+      cpSync(dataDir, copy, { recursive: true, preserveTimestamps: true });
+      await writeKeys(cluster, "last", 100);
+      await waitForObservation(cluster, MASTER);
+      await runOrFail(cluster, "down", "--yes");
+      rmSync(dataDir, { recursive: true });
+      cpSync(copy, dataDir, { recursive: true, preserveTimestamps: true });
+      expect((await recoverAsAdvised(cluster))?.message).toContain("older or shorter");
+      await expectKeysEverywhere(cluster, 200);
+    });
+
+    it.each([
+      ["a replica", REPLICA],
+      ["the master", MASTER],
+    ])("recovers the newest RDB file without a command if %s has it", EXTENDED, async (_, newest) => {
+      const cluster = await startCluster(RDB_ONLY_YAML, true);
+      for (const id of cluster.listDataNodeIds()) await cluster.call(id, "SAVE");
+      await writeKeys(cluster, "last", 100);
+      await cluster.call(newest, "SAVE");
+      await waitForPositions(cluster, 200);
+      await crashHost(cluster);
+      await cluster.up({ supervisor: true });
+      expect(await cluster.getMaster()).toBe(newest);
+      await expectKeysEverywhere(cluster, 200);
+    });
+
+    itExtended("removes null bytes from the end of the AOF, and keeps the original file", async () => {
+      const cluster = await startCluster();
+      await crashHost(cluster);
+      const originals = [MASTER, REPLICA].map((id, index) => {
+        const file = join(getDataDir(cluster, id), "appendonlydir", findIncrFile(cluster, id));
+        appendFileSync(file, Buffer.alloc(index === 0 ? 12 : 100_000));
+        return { id, content: readFileSync(file) };
+      });
+      await cluster.up();
+      await expectKeysEverywhere(cluster, 100);
+      for (const { id, content } of originals)
+        expect(readFileSync(join(getDataDir(cluster, id), "held/null-tail.aof")).equals(content)).toBe(true);
+    });
+
+    itExtended(
+      "reports and restores the replicas' files if a master with older data has erased them",
+      async () => {
+        const cluster = await startCluster();
+        await stopNode(cluster.ctx, OTHER_REPLICA, false);
+        await writeKeys(cluster, "last", 100, 1);
+        await crashHost(cluster);
+        // The master's files and its evidence go back together, as with a snapshot of the whole disk.
+        const file = join(getDataDir(cluster, MASTER), "appendonlydir", findIncrFile(cluster, MASTER));
+        const [aof, writtenAt] = [readFileSync(file, "latin1"), statSync(file).mtimeMs / 1000 - 1];
+        writeFileSync(file, aof.slice(0, aof.lastIndexOf("*", aof.indexOf("last:1\r"))), "latin1");
+        utimesSync(file, writtenAt, writtenAt);
+        rmSync(join(cluster.runtime.paths.redis(MASTER), "last-seen"), { force: true });
+        await cluster.up({ supervisor: true });
+        await expectKeysEverywhere(cluster, 100);
+        const finding = await waitForFinding(cluster, ({ code }) => code === "NEWER_DATA_KEPT");
+        expect(finding).toMatchObject({ node: REPLICA, severity: "error" });
+        const [, path = ""] = /vedette restore (\S+);/.exec(finding.action) ?? [];
+        const reinit = await runVedetteInProcess(cluster.dir, "reinit", REPLICA, "--yes");
+        expect(reinit.err).toContain("it has kept files that are newer");
+        await runOrFail(cluster, "restore", path, "--yes");
+        await expectKeysEverywhere(cluster, 200);
+        await cluster.waitFor(
+          "the finding has ended",
+          (each) => each.newerKeptFiles?.[0]?.isSetAside === true,
+        );
+        await runOrFail(cluster, "restore", "--rollback", "--yes");
+        await waitForFinding(cluster, ({ code }) => code === "NEWER_DATA_KEPT");
+        execSync(finding.action.replace(/.* to discard them, run /, ""));
+        await cluster.waitFor("the finding has ended", ({ newerKeptFiles }) => newerKeptFiles === null);
+      },
+    );
+  });
+
+/** Writes `count` keys, and waits until the replicas have them. */
+async function writeKeys(cluster: LiveCluster, prefix: string, count: number, replicas = 2): Promise<void> {
+  const script = "for i = 1, ARGV[2] do redis.call('SET', ARGV[1] .. ':' .. i, i) end";
+  const master = await cluster.getMaster();
+  await cluster.call(master, "EVAL", script, "0", prefix, String(count - 1));
+  await cluster.call(master, "SET", `${prefix}:0`, "0");
+  const expected = { db0: await cluster.call(master, "DBSIZE") };
+  const hasKeys = ({ keys }: { keys: object | null }) => JSON.stringify(keys) === JSON.stringify(expected);
+  await cluster.waitFor("the replicas have the keys", ({ nodes }) => nodes.filter(hasKeys).length > replicas);
+  // With `appendfsync everysec`, Redis postpones its writes to the AOF while a sync is running.
+  for (const { node } of (await cluster.observe()).nodes.filter(hasKeys))
+    await expect
+      .poll(() => cluster.call(node, "INFO", "persistence"), { timeout: 20_000 })
+      .not.toMatch(/aof_buffer_length:[1-9]/);
+}
+
+/** Waits until the start script has observed the node in its current state. */
+async function waitForObservation(cluster: LiveCluster, id: NodeId): Promise<void> {
+  const file = join(cluster.runtime.paths.redis(id), "last-seen");
+  for (const _ of [1, 2]) {
+    rmSync(file, { force: true });
+    await cluster.waitFor(`${id} was observed`, () => existsSync(file) && readFileSync(file, "utf8") !== "");
+  }
+}
+
+async function waitForPositions(cluster: LiveCluster, keyCount: number): Promise<void> {
+  const readKeyCounts = async () =>
+    Object.values((await cluster.runtime.nodeRecords.read()).positions?.nodes ?? {}).map(({ keys }) => keys);
+  await expect.poll(readKeyCounts, { timeout: 30_000 }).toEqual([keyCount, keyCount, keyCount]);
+}
+
+/** Kills every process of the cluster at once, including the servers' children and the start scripts' helpers. */
+async function crashHost(cluster: LiveCluster): Promise<void> {
+  await cluster.runtime.supervisor.stop(5_000);
+  for (const { pid } of await cluster.runtime.nodes.inspect())
+    if (pid !== null) process.kill(-pid, "SIGKILL");
+  await cluster.killAll();
+  cluster.disconnect();
+}
+
+/**
+ * Starts all nodes without the supervisor. If the cluster then waits for an operator, runs the command that `status`
+ * prints, and returns that finding.
+ */
+async function recoverAsAdvised(cluster: LiveCluster): Promise<Finding | undefined> {
+  await cluster.start(...cluster.listSentinelIds(), ...cluster.listDataNodeIds());
+  const isAdvice = ({ action, message }: Finding) =>
+    /^vedette up --force-master \S+$/.test(action) && message.includes("may have newer writes");
+  const snapshot = await cluster.waitFor(
+    "the master runs, or status names a command",
+    (each) =>
+      each.nodes.some(({ role }) => role === "master") ||
+      evaluateFindings(cluster.topology, each).some(isAdvice),
+  );
+  const finding = evaluateFindings(cluster.topology, snapshot).find(isAdvice);
+  await runOrFail(cluster, ...(finding?.action.split(" ").slice(1) ?? ["up"]), "--yes");
+  return finding;
+}
+
+async function waitForFinding(
+  cluster: LiveCluster,
+  matches: (finding: Finding) => boolean,
+): Promise<Finding> {
+  const snapshot = await cluster.waitFor("the finding", (each) =>
+    evaluateFindings(cluster.topology, each).some(matches),
+  );
+  return evaluateFindings(cluster.topology, snapshot).find(matches)!;
+}
+
+async function expectKeysEverywhere(cluster: LiveCluster, count: number): Promise<void> {
+  await cluster.waitForConvergence();
+  for (const id of cluster.listDataNodeIds()) expect(await cluster.call(id, "DBSIZE"), id).toBe(count);
+}
+
+async function runOrFail(cluster: LiveCluster, ...args: string[]): Promise<void> {
+  const { code, out, err } = await runVedetteInProcess(cluster.dir, ...args);
+  expect(code, out + err).toBe(0);
+}
+
+function listKeptSets(cluster: LiveCluster): string[] {
+  return cluster
+    .listDataNodeIds()
+    .flatMap((id) => ["1", "2"].map((set) => join(getDataDir(cluster, id), "held/unclean-stop", set)))
+    .filter((dir) => existsSync(dir));
+}
+
+function findIncrFile(cluster: LiveCluster, id: NodeId): string {
+  return readdirSync(join(getDataDir(cluster, id), "appendonlydir")).find((name) =>
+    name.endsWith(".incr.aof"),
+  )!;
+}
+
+function getDataDir(cluster: LiveCluster, id: NodeId): string {
+  return cluster.topology.redis.nodes.find((node) => node.id === id)!.dataDir;
+}
+
+function getConfPath(cluster: LiveCluster, id: NodeId): string {
+  return join(cluster.runtime.paths.redis(id), "redis.conf");
+}
