@@ -128,7 +128,7 @@ export function getDataNodeAclRules(user: AclUser, application: ApplicationAcl):
     case "replication":
       // Valkey's dual-channel replication fetches the RDB with SYNC, which exposes nothing that PSYNC does
       // not. Redis gets the same rules, so that they stay valid during an upgrade from one product to the
-      // other.
+      // other. ACLs cannot deny `PSYNC … FAILOVER` or `REPLCONF ACK`; see docs/concepts/threat-model.md.
       return allowOnly("psync", "sync", "replconf", "ping");
     case "sentinel":
       return [
@@ -141,7 +141,7 @@ export function getDataNodeAclRules(user: AclUser, application: ApplicationAcl):
       // CONFIG GET is excluded because it reveals `masterauth`, which allows replicating all data.
       return allowOnly(...EXPORTER_NODE_COMMANDS);
     case "backup":
-      return ["~*", "resetchannels", "-@all", "+@read", ...BACKUP_COMMANDS.map((command) => `+${command}`)];
+      return ["~*", ...allowOnly("@read"), "-@dangerous", ...BACKUP_COMMANDS.map((command) => `+${command}`)];
   }
 }
 
@@ -218,27 +218,21 @@ const EXPORTER_NODE_COMMANDS = [
 ];
 
 /**
- * The commands for `vedette backup` and for a remote `redis-cli --rdb`.
+ * The commands that `vedette backup` needs besides reading keys.
  *
- * REPLCONF is excluded; `redis-cli --rdb` tries it but works without it. With REPLCONF, an attacker could
- * register as a replica, and the Sentinels would authenticate to it and could promote it. `+replconf|capa`
- * would not prevent that, because one REPLCONF accepts many option pairs (`replconfCommand`). CONFIG GET is
- * excluded because it reveals `masterauth`, the password of a user that may send REPLCONF.
+ * All replication commands are excluded. `PSYNC … FAILOVER` promotes a replica, and a client that has sent SYNC
+ * counts toward `min-replicas-to-write` (`syncCommand`, `refreshGoodSlavesCount`). CONFIG GET is excluded because
+ * it reveals `masterauth`, the password of a user that may send them.
  */
 const BACKUP_COMMANDS = [
   "ping",
   "info",
-  "role",
   "time",
   "select",
   "multi",
   "exec",
-  "discard",
   "bgsave",
   "eval", // Computes a digest of each sampled key. A script has only its user's permissions.
-  "lastsave",
-  "psync",
-  "sync",
 ];
 
 const SENTINEL_QUERY_COMMANDS = [

@@ -1,4 +1,3 @@
-import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { get } from "node:https";
 import { join } from "node:path";
@@ -223,35 +222,18 @@ describe("cluster with ACL users and TLS", () => {
     expect(allowedCommands["replication"]).toEqual(["PSYNC ? -1"]);
     expect(allowedCommands["sentinel"]).toEqual(["PUBLISH __sentinel__:hello x"]);
     expect(allowedCommands["exporter"]).toEqual([]);
-    expect(allowedCommands["backup"]).toEqual(["GET key", "KEYS *", "PSYNC ? -1"]);
+    expect(allowedCommands["backup"]).toEqual(["GET key"]);
   });
 
-  it("allows the backup user to download the dataset but not to register as a replica", async () => {
+  it("does not let the backup user promote a replica or pose as one", async () => {
     const node = listNodes().find(({ id }) => id === "redis-slave-1") as ClusterNode;
     const backup = cluster.ctx.getAccess("backup");
-    // `REPLCONF` accepts several option pairs, so an ACL rule that allows one first argument would allow
-    // every option after it.
-    for (const args of ["listening-port 1", "capa eof listening-port 1", "rdb-only 1 listening-port 1"])
-      expect(await tryNodeCommand(node, backup, ["REPLCONF", ...args.split(" ")])).toMatch(/NOPERM/);
-    expect(await tryNodeCommand(node, backup, ["CONFIG", "GET", "masterauth"])).toMatch(/NOPERM/);
-    const file = join(cluster.dir, "copy.rdb");
-    const { ca, cert, key } = cluster.ctx.secrets.tls?.files ?? { ca: "", cert: "", key: "" };
-    const connectionArgs = [
-      "--tls",
-      "--cacert",
-      ca,
-      "--cert",
-      cert,
-      "--key",
-      key,
-      "--user",
-      backup.username ?? "",
-    ];
-    execFileSync("redis-cli", ["-h", node.host, "-p", String(node.port), ...connectionArgs, "--rdb", file], {
-      env: { ...process.env, REDISCLI_AUTH: backup.password ?? "" },
-      stdio: "ignore",
-    });
-    expect(readFileSync(file, "latin1").startsWith("REDIS")).toBe(true);
+    const replId = /master_replid:(\w+)/.exec(String(await cluster.call(node.id, "INFO")))?.[1];
+    for (const command of [`PSYNC ${replId} 1 FAILOVER`, "SYNC", "REPLCONF ACK 1", "CONFIG GET masterauth"])
+      expect(await tryNodeCommand(node, backup, command.split(" ") as [string, ...string[]])).toMatch(
+        /NOPERM/,
+      );
+    expect(await cluster.call(node.id, "INFO", "replication")).toContain("role:slave");
   });
 
   it("preserves writes from transactions and scripts across a restart, which a plain `user default off` would lose", async () => {

@@ -25,7 +25,7 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
       bzpopmin client|caching client|getname client|getredir client|help client|id client|info
       client|no-touch client|reply client|setinfo client|trackinginfo cluster|info
       cluster|nodes cluster|shards cluster|slots command|count command|docs command|getkeys
-      command|getkeysandflags command|help command|info command|list copy decr decrby del echo eval_ro
+      command|getkeysandflags command|help command|info command|list copy decr decrby del discard echo eval_ro
       evalsha evalsha_ro expire expireat fcall fcall_ro geoadd georadius georadiusbymember geosearchstore
       getdel getex getset hdel hexpire hexpireat hincrby hincrbyfloat hmset hpersist hpexpire hpexpireat
       hset hsetnx incr incrby incrbyfloat linsert lmove lmpop lpop lpush lpushx lrem lset ltrim move mset
@@ -42,7 +42,7 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
   {
     serverKind: "redis",
     users: ["application", "backup"],
-    commands: `bitcount bitfield_ro bitpos dbsize discard dump eval exists expiretime geodist geohash geopos
+    commands: `bitcount bitfield_ro bitpos dbsize dump eval exists expiretime geodist geohash geopos
       georadius_ro georadiusbymember_ro geosearch get getbit getrange hexists hexpiretime hget hgetall
       hkeys hlen hmget hpexpiretime hpttl hrandfield hscan hstrlen httl hvals lcs lindex llen lpos lrange
       memory|usage mget object|encoding object|freq object|idletime object|refcount pexpiretime pfcount
@@ -62,12 +62,12 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
   {
     serverKind: "redis",
     users: ["application", "sentinel"],
-    commands: `publish subscribe`,
+    commands: `publish role subscribe`,
   },
   {
     serverKind: "redis",
     users: ["application", "sentinel", "backup"],
-    commands: `exec multi role`,
+    commands: `exec multi`,
   },
   {
     serverKind: "redis",
@@ -84,7 +84,7 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
   {
     serverKind: "redis",
     users: ["backup"],
-    commands: `bgsave keys lastsave lolwut sort_ro`,
+    commands: `bgsave lolwut`,
   },
   /** Latency statistics and the slow log's length, but not the slow log's entries. */
   {
@@ -92,17 +92,11 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
     users: ["exporter"],
     commands: `latency|histogram latency|latest slowlog|len`,
   },
-  /** Commands that transfer the entire dataset. */
-  {
-    serverKind: "redis",
-    users: ["replication", "backup"],
-    commands: `psync sync`,
-  },
-  /** A replica that announces its listening port with REPLCONF can be promoted. */
+  /** Replication. These commands can also promote a replica, and make a client count as one. */
   {
     serverKind: "redis",
     users: ["replication"],
-    commands: `replconf`,
+    commands: `psync replconf sync`,
   },
   /**
    * Commands for a failover: pause writes, promote a replica, disconnect the old master's clients, and kill a
@@ -134,7 +128,7 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
       latency|reset memory|doctor memory|help memory|malloc-stats memory|purge memory|stats migrate
       module|help module|list module|load module|loadex module|unload monitor pfdebug pfselftest
       pubsub|help replicaof restore restore-asking save script|debug script|flush script|help sflush
-      shutdown slowlog|get slowlog|help slowlog|reset sort swapdb`,
+      keys lastsave shutdown slowlog|get slowlog|help slowlog|reset sort sort_ro swapdb`,
   },
   /** The application uses these commands to discover the master and subscribe to Sentinel events. */
   {
