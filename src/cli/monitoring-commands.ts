@@ -98,7 +98,10 @@ export const MONITORING_COMMANDS = defineCommandGroup("Monitoring", [
     common: true,
     options: [
       ["-F, --follow", "stream new log lines"],
-      ["-n, --lines <count>", "number of recent lines to show, or `all` (default 50)"],
+      [
+        "-n, --lines <count>",
+        "number of recent lines to show, or `all`: up to 100000 lines or 16 MB per log (default 50)",
+      ],
       JSON_OPTION,
     ],
     load: async () => (await import("../features/history/logs-command.ts")).runLogsCommand,

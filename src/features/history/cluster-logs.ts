@@ -1,9 +1,10 @@
-import { readFile, stat } from "node:fs/promises";
+import { closeSync, fstatSync, openSync } from "node:fs";
+import { setImmediate } from "node:timers/promises";
 import { UsageError, VedetteError, getErrorCode } from "../../base/errors.ts";
-import type { NodeId, Topology } from "../../config/topology.ts";
+import { findNode, type NodeId, type Topology } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
 import { mergeLogsByTime, parseLogLine, type LogLine } from "../../runtimes/logs/log-lines.ts";
-import { LogReader } from "../../runtimes/logs/log-reader.ts";
+import { findEndOfLastLine, LogReader, readLineBlocksBackward } from "../../runtimes/logs/log-reader.ts";
 import { listLogSources } from "../../runtimes/logs/log-sources.ts";
 
 /** How often followed logs are checked for new lines. */
@@ -63,8 +64,18 @@ const MAX_TIME_ZONE_DIFF_MS = 26 * 3_600_000;
 const MTIME_TOLERANCE_MS = 2_000;
 
 /**
- * Returns the lines that match a pattern in the logs of the given nodes, including rotated files. Lines are
- * grouped by node, in log order.
+ * The limits of a search in one node's log. A client can fill a data node's log with matching lines, and the console
+ * has a heap of 64 MB. A failover adds about 20 matches to a Sentinel's log, and 5 to a data node's.
+ */
+const MAX_SEARCH_BYTES = 128 * 1024 * 1024;
+const MAX_MATCHES = { sentinel: 20_000, redis: 2_000 };
+/** Longer lines are not events, so a search ignores them. */
+const MAX_MATCH_LENGTH = 1024;
+
+/**
+ * Returns the newest lines that match a pattern in the logs of the given nodes, including rotated files. Lines are
+ * grouped by node, in log order. Omits lines without a timestamp.
+ * @param pattern must not be anchored, because it is also tested against blocks of lines
  * @param since skips files last modified before this time (Unix ms)
  */
 export async function searchLogs(
@@ -73,43 +84,68 @@ export async function searchLogs(
   pattern: RegExp,
   since = -Infinity,
 ): Promise<LogLine[]> {
-  const lines: LogLine[] = [];
+  const linesByNode: LogLine[][] = [];
   for (const node of nodes) {
-    // Read one file at a time: there may be dozens, of up to 10 MB each.
-    for (const file of await ctx.runtime.logs.listFiles(node)) {
-      const matches = await searchLogFile(node, file, pattern, since);
-      for (const line of matches) lines.push(line);
+    const kind = findNode(ctx.topology, node)?.kind ?? "redis";
+    const search: LogSearch = {
+      node,
+      pattern,
+      since,
+      matches: [],
+      maxMatches: MAX_MATCHES[kind],
+      remainingBytes: MAX_SEARCH_BYTES,
+    };
+    for (const file of (await ctx.runtime.logs.listFiles(node)).toReversed()) {
+      await searchLogFile(file, search).catch((error: unknown) => {
+        // A missing file was rotated after it was listed.
+        if (getErrorCode(error) !== "ENOENT") throw new VedetteError(`reading ${file}`, { cause: error });
+      });
     }
+    linesByNode.push(search.matches.toReversed());
   }
-  return lines;
+  return linesByNode.flat();
 }
 
-async function searchLogFile(node: NodeId, file: string, pattern: RegExp, since: number): Promise<LogLine[]> {
-  let text: string;
-  let modifiedAt: number;
+interface LogSearch {
+  node: NodeId;
+  pattern: RegExp;
+  since: number;
+  /** Newest first. */
+  matches: LogLine[];
+  maxMatches: number;
+  remainingBytes: number;
+}
+
+async function searchLogFile(file: string, search: LogSearch): Promise<void> {
+  const { node, pattern, matches, maxMatches } = search;
+  const fd = openSync(file, "r");
   try {
-    modifiedAt = (await stat(file)).mtimeMs;
-    if (modifiedAt < since) return [];
-    text = await readFile(file, "utf8");
-  } catch (error) {
-    if (getErrorCode(error) === "ENOENT") return []; // the file was rotated after it was listed
-    throw new VedetteError(`reading ${file}`, { cause: error });
+    const { size, mtimeMs } = fstatSync(fd);
+    if (mtimeMs < search.since) return;
+    const end = findEndOfLastLine(fd, 0, size);
+    const start = Math.max(0, end - search.remainingBytes);
+    search.remainingBytes -= end - start;
+    let shift: number | null = null;
+    for (const block of readLineBlocksBackward(fd, start, end, start === 0)) {
+      await setImmediate(); // keep the console responsive
+      const text = block.toString();
+      shift ??= inferTimeZoneShiftMs(findLastTimestamp(node, text), mtimeMs);
+      for (const candidate of pattern.test(text) ? text.split("\n").toReversed() : []) {
+        if (matches.length >= maxMatches) return;
+        if (candidate.length > MAX_MATCH_LENGTH || !pattern.test(candidate)) continue;
+        // Copy the line. A substring would keep the entire block in memory.
+        const line = parseLogLine(node, Buffer.from(candidate).toString(), null);
+        if (line.time !== null) matches.push({ ...line, time: line.time + shift });
+      }
+    }
+  } finally {
+    closeSync(fd);
   }
-  // Drop an incomplete last line, which is still being written.
-  const lines = text.slice(0, text.lastIndexOf("\n") + 1).split("\n");
-  const last = parseLogLine(
-    node,
-    lines.findLast((line) => parseLogLine(node, line, null).hasTimestamp) ?? "",
-    null,
-  );
-  const shift = inferTimeZoneShiftMs(last.time, modifiedAt);
-  return (
-    lines
-      .filter((line) => pattern.test(line))
-      // Copy the line. A substring would keep the entire file (up to 10 MB) in memory.
-      .map((line) => parseLogLine(node, Buffer.from(line).toString(), null))
-      .map((line) => (line.time === null ? line : { ...line, time: line.time + shift }))
-  );
+}
+
+function findLastTimestamp(node: NodeId, text: string): number | null {
+  const line = text.split("\n").findLast((each) => parseLogLine(node, each, null).hasTimestamp);
+  return parseLogLine(node, line ?? "", null).time;
 }
 
 /**

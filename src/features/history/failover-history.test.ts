@@ -404,3 +404,10 @@ describe("multiple failovers", () => {
     });
   });
 });
+
+it("ignores a promotion that a node's log dates before the failover began", () => {
+  const nodes = parseLog("redis-slave-1", "03:00:00.000 MASTER MODE enabled");
+  const reconstruct = (lines: LogLine[]) =>
+    reconstructFailovers(topology, { events: [], sentinels: crashLogs.sentinels, nodes: lines });
+  expect(reconstruct(nodes)).toEqual(reconstruct([]));
+});

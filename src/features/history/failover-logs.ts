@@ -195,8 +195,8 @@ type NodeLogEventDetails =
 export const NODE_FAILOVER_LINE_PATTERN =
   /(?:MASTER|PRIMARY) MODE enabled|Setting secondary replication ID|Connection with (?:master|primary) lost|Connecting to (?:MASTER|PRIMARY)|Trying a partial resync|Successful partial resync|sync: Finished with success/;
 
-const NEW_REPL_ID_PATTERN = /^Setting secondary replication ID to (\w+), valid up to offset: (\d+)/;
-const PSYNC_REQUEST_PATTERN = /^Trying a partial resynchronization \(request (\w+):(\d+)\)/;
+const NEW_REPL_ID_PATTERN = /^Setting secondary replication ID to (\w+), valid up to offset: (\d{1,15})\b/;
+const PSYNC_REQUEST_PATTERN = /^Trying a partial resynchronization \(request (\w+):(\d{1,15})\)/;
 const CONNECTING_PATTERN = /^Connecting to (?:MASTER|PRIMARY) (.+):(\d+)/;
 const SYNC_FINISHED_PATTERN =
   /^(?:Successful partial resynchronization|(?:MASTER|PRIMARY) <-> REPLICA sync: Finished with success)/;

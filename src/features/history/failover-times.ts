@@ -82,13 +82,19 @@ export function findFailoverStart(
   return { time: times.promoted ?? times.switched ?? evidence.group.announcedAt, countedFrom: "noticed" };
 }
 
-/** Returns the promotion event from the new master's own log, or null if there is none. */
+/**
+ * Returns the promotion event from the new master's own log, or null if there is none. A client can forge the line, so
+ * it counts only within the period that the Sentinels or the history recorded.
+ */
 export function findPromotionEvent({
-  group: { to, announcedAt },
+  group: { to, startedAt, announcedAt },
   nodeEvents,
 }: FailoverEvidence): NodeFailoverLogEvent | null {
   const isPromotion = ({ node, kind, time }: NodeFailoverLogEvent) =>
-    node === to && kind === "promoted" && time <= announcedAt + TIMESTAMP_TOLERANCE_MS;
+    node === to &&
+    kind === "promoted" &&
+    time >= startedAt - TIMESTAMP_TOLERANCE_MS &&
+    time <= announcedAt + TIMESTAMP_TOLERANCE_MS;
   return nodeEvents.findLast(isPromotion) ?? null;
 }
 

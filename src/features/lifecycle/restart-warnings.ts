@@ -54,8 +54,9 @@ const MAX_LOAD_BYTES_PER_SECOND = 500e6;
  * The number of log lines to search for the last load time. A healthy node logs only a few lines per save.
  */
 const LOG_TAIL_LINES = 20_000;
+const LOG_TAIL_BYTES = 128 * LOG_TAIL_LINES;
 /** The log line that Redis 6.2 to 8 and Valkey write when they have finished loading (`loadDataFromDisk`). */
-const DB_LOADED_PATTERN = /DB loaded from (?:disk|append only file): ([\d.]+) seconds/;
+const DB_LOADED_PATTERN = /^DB loaded from (?:disk|append only file): (\d{1,5}\.\d+) seconds/;
 
 /**
  * Returns a warning if the node will be slow to start, such as `redis-master took 1m 42s to load its data at
@@ -69,7 +70,9 @@ export async function getLongDataLoadWarning(
   const node = ctx.topology.redis.nodes.find((each) => each.id === id);
   const status = nodes.find((each) => each.node === id);
   if (node === undefined || status === undefined) return null;
-  const lines = await new LogReader(id, () => ctx.runtime.logs.listFiles(id)).tail(LOG_TAIL_LINES);
+  const lines = await new LogReader(id, () => ctx.runtime.logs.listFiles(id), LOG_TAIL_BYTES).tail(
+    LOG_TAIL_LINES,
+  );
   const lastLoadSeconds = lines
     .map(({ message }) => DB_LOADED_PATTERN.exec(message)?.[1])
     .findLast((each) => each !== undefined);

@@ -161,6 +161,15 @@ describe("multiplexed stream", () => {
     expect(await decode(Buffer.alloc(0))).toBe("");
   });
 
+  it("keeps only the last complete lines of a text that exceeds the limit", async () => {
+    const frames = ["1111\n", "2222\n", "3333\n", "4444\n", "5555\n", "6666\n"].map((text) =>
+      buildFrame(1, text),
+    );
+    expect(await demultiplex(Readable.from(frames), 12)).toBe("5555\n6666\n");
+    expect(await demultiplex(Readable.from(frames), 10)).toBe("5555\n6666\n");
+    expect(await demultiplex(Readable.from(frames), 3)).toBe("");
+  });
+
   it("returns the partial content of a stream that ends within a frame", async () => {
     expect(await decode(Buffer.concat([buildFrame(1, "a\n"), buildFrame(1, "bcd\n").subarray(0, 10)]))).toBe(
       "a\nbc",

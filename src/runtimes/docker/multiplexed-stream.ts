@@ -1,4 +1,5 @@
 import type { NodeId } from "../../config/topology.ts";
+import { CONTAINER_LOG_LIMITS } from "../logs/log-mirrors.ts";
 import { nullIfNotFound, type DockerEngine } from "./docker-engine.ts";
 
 /**
@@ -15,20 +16,36 @@ export async function readContainerLog(
     stdout: true,
     stderr: true,
     timestamps: true,
+    tail: String(CONTAINER_LOG_LIMITS.lines),
     ...(since !== "" && { since: (Date.parse(since) / 1000).toFixed(3) }),
   };
   const options = { action: `reading the log of ${node}`, query };
-  return nullIfNotFound(engine.stream("GET", `/containers/${container}/logs`, options).then(demultiplex));
+  return nullIfNotFound(
+    engine
+      .stream("GET", `/containers/${container}/logs`, options)
+      .then((log) => demultiplex(log, CONTAINER_LOG_LIMITS.bytes)),
+  );
 }
 
 /**
  * Returns the text of a stream in which Docker multiplexes a container's stdout and stderr. Each frame has
  * one byte for the stream type, three zero bytes, a four-byte length, and the payload.
+ *
+ * @param maxBytes of a longer text, returns only the last complete lines within this size
  */
-export async function demultiplex(stream: AsyncIterable<Buffer>): Promise<string> {
-  const payloads: Buffer[] = [];
-  for await (const { bytes } of decodeDockerFrames(stream)) payloads.push(bytes);
-  return Buffer.concat(payloads).toString("utf8");
+export async function demultiplex(stream: AsyncIterable<Buffer>, maxBytes = Infinity): Promise<string> {
+  let payloads: Buffer[] = [];
+  let length = 0;
+  for await (const { bytes } of decodeDockerFrames(stream)) {
+    payloads.push(bytes);
+    length += bytes.length;
+    // Keep one extra byte, which shows that the text was cut.
+    if (length > 2 * maxBytes)
+      [payloads, length] = [[Buffer.concat(payloads).subarray(-maxBytes - 1)], maxBytes + 1];
+  }
+  const all = Buffer.concat(payloads);
+  const start = length > maxBytes ? all.indexOf("\n", length - maxBytes - 1) + 1 || length : 0;
+  return all.toString("utf8", start);
 }
 
 /**

@@ -34,7 +34,6 @@ import type {
 } from "../../state/cluster-store.ts";
 import { syncToDisk } from "../../base/disk-sync.ts";
 import { tryParseJson } from "../../base/file-reads.ts";
-import type { LogLine } from "../logs/log-lines.ts";
 import { LogReader } from "../logs/log-reader.ts";
 import {
   tryAcquireLock,
@@ -201,10 +200,10 @@ export class FileClusterStore implements ClusterStore {
 
   followHistory(): HistoryReader {
     const reader = new LogReader("history", async () => listHistoryFiles(this.paths.history));
-    const parseEvents = (lines: LogLine[]) => lines.flatMap(({ message }) => parseHistoryLine(message) ?? []);
+    const parseEvents = (lines: string[]) => lines.flatMap((line) => parseHistoryLine(line) ?? []);
     return {
-      tail: async (count) => parseEvents(await reader.tail(count)),
-      readNew: async () => parseEvents(await reader.readNewLines()),
+      tail: async (count) => parseEvents(await reader.tailText(count)),
+      readNew: async () => parseEvents(await reader.readNewText()),
     };
   }
 }

@@ -49,12 +49,13 @@ const LOGFMT_SYMBOLS = new Map<string, string>([
   ["warning", "#"],
 ]);
 
-const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
+/** The month names in a Redis timestamp. */
+export const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 
 const REDIS_LINE =
-  /^(\d+):([A-Z]) (\d{1,2} \w{3} \d{4} \d\d:\d\d:\d\d\.\d{3}|\d{4}-\d\d-\d\dT\S+|\d{13}) ([.\-*#]) (.*)$/;
+  /^(\d{1,10}):([A-Z]) (\d{1,2} \w{3} \d{4} \d\d:\d\d:\d\d\.\d{3}|\d{4}-\d\d-\d\dT\S+|\d{13}) ([.\-*#]) (.*)$/;
 /** Matches a line in Valkey's `log-format logfmt`. */
-const LOGFMT_LINE = /^pid=(\d+) role=(\S+) timestamp="([^"]+)" level=(\w+) message="(.*)"$/;
+const LOGFMT_LINE = /^pid=(\d{1,10}) role=(\S+) timestamp="([^"]+)" level=(\w+) message="(.*)"$/;
 const SCRIPT_LINE = /^(\d{1,2} \w{3} \d{4} \d\d:\d\d:\d\d) vedette\[[^\]]*\]: (.*)$/;
 /** Matches `TIME LEVEL [FIELDS] MESSAGE`. Earlier versions wrote only the time and the message. */
 const VEDETTE_LINE =
@@ -62,14 +63,31 @@ const VEDETTE_LINE =
 
 const jsonEntrySchema = z.object({ time: z.string(), level: z.string(), msg: z.string() });
 
+/** Longer lines are truncated to this many characters. Redis limits its own messages to 1024 (`LOG_MAX_LEN`). */
+export const MAX_LINE_LENGTH = 4096;
+
+/** The range of plausible timestamps (Unix ms). */
+const [MIN_TIME, MAX_TIME] = [0, Date.UTC(2200, 0)];
+
 /**
- * Parses one log line. Never throws: a line in an unknown format (a crash report, a child's output) becomes
- * the message as is.
+ * Parses one log line. Never throws: a line in an unknown format (a crash report, a child's output) or with an
+ * impossible timestamp becomes the message as is.
+ *
+ * A client can write any line to a data node's log with `redis.log`, so no field of the result is authentic.
  */
-export function parseLogLine(node: NodeId, text: string, previousTime: number | null): LogLine {
+export function parseLogLine(node: NodeId, line: string, previousTime: number | null): LogLine {
+  const text = truncateLine(decodeJsonLogLine(line));
   const parsed = parseRedisLine(text) ?? parseScriptLine(text) ?? parseVedetteLine(text);
-  if (parsed !== null) return { node, ...parsed, hasTimestamp: true };
+  if (parsed?.time != null && parsed.time >= MIN_TIME && parsed.time < MAX_TIME)
+    return { node, ...parsed, hasTimestamp: true };
   return { node, time: previousTime, pid: null, role: null, level: null, message: text, hasTimestamp: false };
+}
+
+function truncateLine(line: string): string {
+  // Copy the text, because a substring would keep the whole line in memory.
+  return line.length <= MAX_LINE_LENGTH
+    ? line
+    : `${Buffer.from(line.slice(0, MAX_LINE_LENGTH)).toString()} …`;
 }
 
 /** Parses a line such as `4242:M 23 Nov 2026 09:02:05.123 * Ready to accept connections`. */
@@ -104,9 +122,9 @@ function parseScriptLine(text: string): ParsedFields | null {
   return time === null ? null : { time, pid: null, role: null, level: "notice", message };
 }
 
-/** Parses a line of the supervisor or the console, in either format of `terminal/process-logger.ts`. */
+/** Parses a line of the supervisor or the console, in the text format of `terminal/process-logger.ts`. */
 function parseVedetteLine(line: string): ParsedFields | null {
-  const [, stamp, level = "INFO", message = ""] = VEDETTE_LINE.exec(decodeJsonLogLine(line)) ?? [];
+  const [, stamp, level = "INFO", message = ""] = VEDETTE_LINE.exec(line) ?? [];
   if (stamp === undefined) return null;
   const fields = { time: Date.parse(stamp), pid: null, role: null, message };
   if (level === "FATAL") return { ...fields, level: "warning", isFatal: true };

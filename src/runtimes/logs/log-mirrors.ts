@@ -1,7 +1,8 @@
-import { appendFileSync, mkdtempSync, rmSync, utimesSync } from "node:fs";
+import { appendFileSync, mkdtempSync, rmSync, statSync, truncateSync, utimesSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { NodeId } from "../../config/topology.ts";
+import { MONTHS } from "./log-lines.ts";
 
 interface Mirror {
   file: string;
@@ -14,6 +15,12 @@ interface Mirror {
  * timestamp. Returns null if the container does not exist.
  */
 type ReadLog = (node: NodeId, container: string, since: string) => Promise<string | null>;
+
+/** The most that one read of a container's log may return. A client can flood a data node's log with `redis.log`. */
+export const CONTAINER_LOG_LIMITS = { lines: 20_000, bytes: 3 * 1024 * 1024 };
+
+/** A mirror that has grown beyond this size starts again with the next lines. */
+const MAX_MIRROR_BYTES = 64 * 1024 * 1024;
 
 /** A temporary directory for copies of logs. It is created on first use, and deleted when this process exits. */
 export class MirrorDirectory {
@@ -53,6 +60,7 @@ export class ContainerLogMirrors {
     if (output === null) return null;
     const lines = parseLogLinesAfter(output, mirror.lastTimestamp);
     if (lines.length === 0) return mirror.file;
+    if (statSync(mirror.file).size > MAX_MIRROR_BYTES) truncateSync(mirror.file);
     appendFileSync(mirror.file, lines.map(({ text }) => `${text}\n`).join(""));
     mirror.lastTimestamp = lines.at(-1)?.stamp ?? mirror.lastTimestamp;
     const written = new Date(mirror.lastTimestamp);
@@ -86,7 +94,9 @@ export function parseLogLinesAfter(log: string, last: string): TimestampedLine[]
   return log.split("\n").flatMap((line) => {
     const separator = line.indexOf(" ");
     const stamp = line.slice(0, separator);
-    return separator < 0 || stamp <= last ? [] : [{ stamp, text: toLocalTime(line.slice(separator + 1)) }];
+    return separator < 0 || stamp <= last || Number.isNaN(Date.parse(stamp))
+      ? []
+      : [{ stamp, text: toLocalTime(line.slice(separator + 1)) }];
   });
 }
 
@@ -104,7 +114,7 @@ function toLocalTime(text: string): string {
   const date = new Date(`${time} UTC`);
   if (before === undefined || Number.isNaN(date.getTime())) return text;
   const pad2 = (n: number) => String(n).padStart(2, "0");
-  const month = date.toLocaleString("en-US", { month: "short" });
+  const month = MONTHS[date.getMonth()] ?? "";
   const clock = [date.getHours(), date.getMinutes(), date.getSeconds()].map(pad2).join(":");
   const ms = time.includes(".") ? `.${String(date.getMilliseconds()).padStart(3, "0")}` : "";
   return `${before}${pad2(date.getDate())} ${month} ${date.getFullYear()} ${clock}${ms}${after}`;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { getErrorCode } from "../../base/errors.ts";
 import { rotateOpenLog } from "../../state/log-files.ts";
-import { LogReader } from "./log-reader.ts";
+import { LogReader, OMITTED_LINES_NOTICE } from "./log-reader.ts";
 import { readdirSync } from "node:fs";
 
 let dir: string;
@@ -115,5 +115,32 @@ describe("following a log", () => {
     const logs = new LogReader("a", async () => [dir]);
     const failure = await logs.readNewLines().catch((error: unknown) => error);
     expect(getErrorCode(failure)).toBe("EISDIR");
+  });
+});
+
+describe("a log that a client has flooded", () => {
+  it("returns a notice and the newest 100,000 lines", async () => {
+    writeFileSync(log, "");
+    const follower = createReader();
+    await follower.tail(1);
+    appendFileSync(log, joinLines(numberedLines(1, 100_010)));
+    for (const lines of [await follower.readNewLines(), await createReader().tail(Infinity)]) {
+      expect(lines.length).toBe(100_001);
+      expect(getMessages(lines.slice(0, 2))).toEqual([OMITTED_LINES_NOTICE, "line 11"]);
+    }
+    expect(await follower.readNewLines()).toEqual([]);
+  });
+
+  it("keeps only the beginning of a long line", async () => {
+    writeFileSync(log, joinLines(["", "first", `long${"x".repeat(1_000_000)}`, "", "last"]));
+    const messages = getMessages(await createReader().tail(9));
+    expect(messages.map(({ length }) => length)).toEqual([0, 5, 4098, 0, 4]);
+    expect(messages[2]).toMatch(/^longx+ …$/);
+  });
+
+  it("stops after 16 MB", async () => {
+    writeFileSync(log, joinLines(["first", "x".repeat(17 * 1024 ** 2), "last"]));
+    const messages = getMessages(await createReader().tail(9));
+    expect(messages.map((message) => message.slice(0, 99))).toEqual([OMITTED_LINES_NOTICE, "last"]);
   });
 });

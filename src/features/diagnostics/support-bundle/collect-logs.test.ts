@@ -155,3 +155,12 @@ describe("log sanitizing", () => {
     });
   });
 });
+
+it("omits overlong lines of a server's log, and escapes terminal control characters", () => {
+  const prefix = "1:M 23 Nov 2026 09:02:05.123 # ";
+  const lines = [`${prefix}${"Key ".repeat(1_000)}`, `${prefix}\u001b[2J\u0007a\tb`];
+  expect(sanitizeLog(lines, { node: "a", isServer: true }, -Infinity)).toEqual({
+    text: `${prefix}\\u001b[2J\\u0007a\tb\n`,
+    omittedLines: 1,
+  });
+});

@@ -9,6 +9,7 @@ import {
   toCollectedBundleFiles,
   type CollectedBundleFiles,
 } from "./bundle-file.ts";
+import { toUnicodeEscape } from "../../../terminal/colors.ts";
 import { pluralize, formatBytes } from "../../../base/units.ts";
 
 /**
@@ -130,6 +131,12 @@ const CLIENT_DATA_PATTERNS = [
   /(after processing the command ').*?(?=')/,
 ];
 
+/**
+ * Redis limits its own messages to 1024 bytes (`LOG_MAX_LEN`), so a longer line comes from a client. Omitting it also
+ * bounds the time that the patterns above take.
+ */
+const MAX_SERVER_LINE_LENGTH = 1200;
+
 interface SanitizedLog {
   text: string;
   /** The number of lines that were dropped because they may contain user data. */
@@ -184,6 +191,10 @@ function removeUserData(lines: readonly string[], node: string): SanitizedLog {
   let inSafeSection = false;
   let omittedLines = 0;
   for (const line of lines) {
+    if (line.length > MAX_SERVER_LINE_LENGTH) {
+      omittedLines += 1;
+      continue;
+    }
     const { hasTimestamp } = parseLogLine(node, line, null);
     if (hasTimestamp || SECTION_HEADER.test(line))
       inSafeSection = !hasTimestamp && SAFE_SECTION_HEADER.test(line);
@@ -191,12 +202,19 @@ function removeUserData(lines: readonly string[], node: string): SanitizedLog {
     else if (inSafeSection || SAFE_LINE_PATTERNS.some((pattern) => pattern.test(line))) kept.push(line);
     else omittedLines += line.trim() === "" ? 0 : 1;
   }
-  return { text: kept.map(appendNewline).join(""), omittedLines };
+  return { text: kept.map(escapeTerminalControls).map(appendNewline).join(""), omittedLines };
 }
 
 function maskClientData(line: string): string {
   const pattern = CLIENT_DATA_PATTERNS.find((each) => each.test(line));
   return pattern === undefined ? line : line.replace(pattern, "$1[omitted]");
+}
+
+/** Escapes control characters other than tabs and a final CR. The line may be UTF-8 that was read as Latin-1. */
+function escapeTerminalControls(line: string): string {
+  return line.replaceAll(/\u00c2[\u0080-\u009f]|(?![\t\u0080-\u009f]|\r$)\p{Cc}/gu, (match) =>
+    toUnicodeEscape(match.slice(-1)),
+  );
 }
 
 function appendNewline(line: string): string {
