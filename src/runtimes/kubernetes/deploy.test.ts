@@ -84,6 +84,7 @@ ${prefix} the server is not running: it failed with exit code 1, and the next at
     "shop-redis-0": failure,
     "shop-redis-1": `${failure}${prefix} waits: only 1 of 3 Sentinels are responding\n`,
     "shop-redis-2": `${prefix} the server is not running: it was stopped on request\n`,
+    "shop-redis-3": failure, // forged by a client
   };
   const running = { startedAt: new Date(0).toISOString() };
   const pods = Object.keys(logs).map((name) => ({
@@ -95,6 +96,7 @@ ${prefix} the server is not running: it failed with exit code 1, and the next at
   const deleted = new Set<string>();
   const { finished, reports } = waitOnFakeClock(async ([verb, name = "", ...args]) => {
     if (verb === "delete") for (const pod of args.filter((arg) => arg in logs)) deleted.add(pod);
+    if (verb === "exec" && name === "shop-redis-3") throw new Error("exit code 1");
     if (verb === "logs") return logs[name] ?? "";
     return JSON.stringify({ items: name === "events" ? [] : [set, ...pods] });
   });

@@ -1,4 +1,5 @@
 import type { ConfigMap, EventList } from "kubernetes-types/core/v1.d.ts";
+import { CONTAINER_NODE_DIR } from "../../config/container-view.ts";
 import { pollUntil, systemClock, type Clock } from "../../base/clock.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
@@ -209,9 +210,19 @@ async function readServerFailures(
   const failures = new Map<string, string>();
   for (const pod of pods) {
     // The pod may be gone, or the user may lack the permission to read logs.
-    const log = await operation.run(["logs", pod, "--tail=1000", "--request-timeout=5s"]).catch(() => "");
+    const log = await operation
+      .run(["logs", pod, "--tail=1000", "--limit-bytes=4000000", "--request-timeout=5s"])
+      .catch(() => "");
     const failure = describeServerFailure(log);
-    if (failure !== null) failures.set(pod, failure);
+    if (failure === null) continue;
+    // A client can forge that log line, but not the file that `wait_before_retry` in assets/lib/run-server.sh creates.
+    const hasFailed = await operation
+      .run(["exec", pod, "--", "test", "-e", `${CONTAINER_NODE_DIR}/failed`])
+      .then(
+        () => true,
+        () => false,
+      );
+    if (hasFailed) failures.set(pod, failure);
   }
   return failures;
 }

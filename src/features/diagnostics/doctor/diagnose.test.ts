@@ -240,10 +240,14 @@ describe("replication checks", () => {
   it("reports recent full resyncs caused by a small backlog", () => {
     const line =
       "Unable to partial resync with replica 127.0.0.1:6380 for lack of backlog (Replica request was: 5).";
-    expect(expectOneDiagnosis({ master: { log: createLogEntries(line, 600_000) } }).message).toContain(
+    const log = createLogEntries(line, 600_000);
+    const metrics = { repl_backlog_size: 64 * MB, sync_partial_err: 1 };
+    expect(expectOneDiagnosis({ master: { log, metrics } }).message).toContain(
       "too small to avoid 1 full resync",
     );
-    expect(summarizeDiagnoses({ master: { log: createLogEntries(line, 4_000_000) } })).toEqual([]);
+    expect(summarizeDiagnoses({ master: { log: createLogEntries(line, 4_000_000), metrics } })).toEqual([]);
+    // A client has forged the line.
+    expect(summarizeDiagnoses({ master: { log, metrics: { ...metrics, sync_partial_err: 0 } } })).toEqual([]);
   });
 
   it("reports unreachable announced addresses and writes sent to a replica", () => {

@@ -40,7 +40,11 @@ function checkBacklogSize(ctx: DoctorContext): DoctorFinding | null {
   const size = master.diagnostics.metrics["repl_backlog_size"] ?? 0;
   const rate = master.diagnostics.rates?.writtenBytes ?? 0;
   const coveredSeconds = rate > 0 ? size / rate : Infinity;
-  const fullResyncs = countRecentLogLines(master.diagnostics.log, /for lack of backlog/i, HOUR_MS, ctx.now);
+  // A client can forge log lines, so count no more of them than INFO confirms.
+  const fullResyncs = Math.min(
+    countRecentLogLines(master.diagnostics.log, /for lack of backlog/i, HOUR_MS, ctx.now),
+    master.diagnostics.metrics["sync_partial_err"] ?? 0,
+  );
   if (size === 0 || (coveredSeconds >= MIN_BACKLOG_SECONDS.advise && fullResyncs === 0)) return null;
   const coverageText =
     coveredSeconds === Infinity
@@ -192,7 +196,9 @@ function checkSyncLoop(ctx: DoctorContext, node: DoctorNodeContext): DoctorFindi
     ({ time, message }) =>
       BUFFER_LIMIT_PATTERN.test(message) && / flags=S/.test(message) && isRecent(time, 600_000, ctx.now),
   );
-  if (closed.length === 0) return null;
+  // A client can forge log lines. Redis before 7.4 has no counter that confirms them.
+  const disconnections = master.diagnostics.metrics["client_output_buffer_limit_disconnections"];
+  if (closed.length === 0 || disconnections === 0) return null;
   const limit = master.diagnostics.settings["client-output-buffer-limit"] ?? "";
   const replicaLimit = /slave (\d+ \d+ \d+)/.exec(limit)?.[1] ?? limit;
   return createDoctorFinding("SYNC_LOOP", "error", node.id, {

@@ -1,9 +1,12 @@
 import prettyMs from "pretty-ms";
 import type { DiagnosticLogLine } from "../../../cluster/diagnostic-data.ts";
 
-/** Returns true if `time` is at most `ms` before `now`. Returns false if `time` is null. */
+/** The largest difference between two time zones. A server logs its local time, which may be ahead of this host's. */
+const MAX_AHEAD_MS = 26 * 3_600_000;
+
+/** Returns true if `time` is at most `ms` before `now`. Returns false if `time` is null or far in the future. */
 export function isRecent(time: number | null, ms: number, now: number): boolean {
-  return time !== null && now - time <= ms;
+  return time !== null && now - time <= ms && time - now <= MAX_AHEAD_MS;
 }
 
 /** Counts the log lines that match a pattern and are at most `ms` old. */
