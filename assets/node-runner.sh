@@ -44,6 +44,12 @@ secret_file=$node_dir/secret
 
 query_timeout=3
 
+# A host has other users, who can listen on the node's port while safe start waits. A pod has its own network.
+if [ -z "${IN_POD:-}" ]; then
+  enable_listener_check
+  scans_each_query=yes
+fi
+
 # log_to_server TEXT...: writes a log line to the server's stdout, which is the pod's log or the node's log file.
 log_to_server() { log_message "$@" >>"/proc/$(cut -d' ' -f1 "$PID_FILE")/fd/1"; }
 

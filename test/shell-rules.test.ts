@@ -323,6 +323,49 @@ describe.skipIf(endianness() !== "LE")("port ownership", () => {
     const uid = findUidInSocketTables(Buffer.from(table), client!, server!);
     expectResults({ shell, typescript: uid !== UIDS.foreign }, expected);
   });
+
+  const writeListeners = (listeners: Listeners) => {
+    const rows = Object.entries(listeners).map(
+      ([host, owner]) => `0: ${HEX[host as Host]}:18EB 0:0000 0A 0:0 0:0 0 ${UIDS[owner]} 0 1\n`,
+    );
+    writeTestFile("tcp", rows.join(""));
+    writeTestFile("secret", "password");
+  };
+  const ON_HOST = { SEPARATE_HOSTS: "yes", ADDRESS: "a.example 6379" };
+
+  it.each<[string, Record<string, string>, Listeners, boolean]>([
+    ["a.example", ON_HOST, { "0.0.0.0": "own" }, true],
+    ["a.example", ON_HOST, { "0.0.0.0": "foreign" }, false],
+    ["a.example", ON_HOST, {}, false],
+    ["b.example", ON_HOST, { "0.0.0.0": "foreign" }, true],
+    ["a.example", { ADDRESS: "a.example 6379" }, {}, true], // containers that announce their host's name
+    ["a.example", { SINGLE_HOST: "yes" }, { "127.0.0.1": "own", "127.0.0.2": "foreign" }, false],
+    ["a.example", { SINGLE_HOST: "yes" }, { "127.0.0.2": "own", "127.0.0.1": "foreign" }, true],
+    ["localhost", {}, { "127.0.0.1": "own" }, true],
+    ["localhost", {}, { "127.0.0.1": "own", "::1": "foreign" }, false],
+  ])(
+    "decides whether the name %s may receive the password with %j and the listeners %j",
+    (host, env, listeners, expected) => {
+      writeListeners(listeners);
+      const condition = `enable_listener_check; scan_listeners; is_trusted_listener ${host} 6379`;
+      expect(isTrueInShell(condition, { KERNEL_NET: dir, ...env })).toBe(expected);
+    },
+  );
+
+  it.each([
+    ["own", true],
+    ["foreign", false],
+  ] as const)("lets the runner of a host query a port whose listener is %s: %s", (owner, isQueried) => {
+    writeListeners({ "127.0.0.1": owner });
+    const cli = writeTestFile("cli", "#!/bin/sh\necho PONG\n");
+    writeTestFile("start.env", `PORT=6379 REDIS_CLI=${cli} KERNEL_NET=${dir}`);
+    const env = { PATH: process.env["PATH"], ...buildContainerStartEnv(topology, ownNode), DATA_DIR: dir };
+    const { status, stderr } = spawnSync("sh", ["assets/node-runner.sh", dir, "started"], {
+      env,
+      encoding: "utf8",
+    });
+    expect({ isQueried: status === 0, stderr }).toEqual({ isQueried, stderr: "" });
+  });
 });
 
 it.each([

@@ -1,15 +1,18 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import { once } from "node:events";
 import { connect, Socket } from "node:net";
-import { endianness } from "node:os";
+import { endianness, networkInterfaces } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+import { tryOrNull } from "../base/errors.ts";
 import { RedisError } from "./redis-error.ts";
 
 /**
  * Checks that the other end of a connection belongs to one of the trusted UIDs, before a password is sent.
  * Any local user can listen on the port of a stopped node, and may also hold a certificate from a shared CA.
- * Remote peers and systems without /proc cannot be checked.
+ * Remote peers, and systems other than Linux, are not checked.
  *
- * @throws `RedisError` of the kind `foreign-listener`
+ * @throws `RedisError` of the kind `foreign-listener` for another user's listener, or of the kind `other` for a
+ *   local listener whose owner is unknown
  */
 export async function assertTrustedSocketOwner(
   stream: unknown,
@@ -17,7 +20,7 @@ export async function assertTrustedSocketOwner(
 ): Promise<void> {
   if (trustedUids === undefined) return;
   if (!(stream instanceof Socket)) return;
-  const uid = await findPeerUid(stream);
+  const uid = await requireLocalPeerUid(stream, { host, port });
   if (uid === null || trustedUids.includes(uid)) return;
   const reason = `the port belongs to a process of another user (uid ${uid}), so no password was sent`;
   throw new RedisError("foreign-listener", `authenticating to ${host}:${port}`, reason);
@@ -25,16 +28,56 @@ export async function assertTrustedSocketOwner(
 
 /**
  * Connects to a server and returns the UID of the local user who runs it. Returns null if the server is
- * remote or its owner cannot be determined.
+ * remote, or if this system is not Linux.
+ *
+ * @throws if the connection fails, or if the server is local and its owner is unknown
  */
 export async function findServerUid(server: { host: string; port: number }): Promise<number | null> {
   const socket = connect(server);
   try {
     await once(socket, "connect");
-    return await findPeerUid(socket);
+    return await requireLocalPeerUid(socket, server);
   } finally {
     socket.destroy();
   }
+}
+
+/** The delay before the second lookup of an owner, in ms. */
+const LOOKUP_RETRY_MS = 10;
+
+/**
+ * Returns the UID that owns the other end of a socket. Returns null if there is nothing to check: the peer is
+ * remote, the socket is closed or a Unix socket, or this system is not Linux.
+ *
+ * @throws `RedisError` if the peer is local and its owner is unknown
+ */
+async function requireLocalPeerUid(
+  socket: Socket,
+  { host, port }: { host: string; port: number },
+): Promise<number | null> {
+  const { localAddress, localPort, remoteAddress, remotePort } = socket;
+  if (process.platform !== "linux" || !localAddress || !localPort || !remoteAddress || !remotePort)
+    return null;
+  const client = { address: localAddress, port: localPort };
+  const server = { address: remoteAddress, port: remotePort };
+  const isLocal = () => remoteAddress === localAddress || isLocalAddress(remoteAddress);
+  const uid = await findPeerUid(client, server, isLocal);
+  if (uid !== null || !socket.writable || !isLocal()) return uid;
+  // A table that changes during a read can omit rows, and a server that has just exited has none.
+  await sleep(LOOKUP_RETRY_MS);
+  const secondUid = await findPeerUid(client, server, isLocal);
+  if (secondUid !== null || !socket.writable) return secondUid;
+  const reason = `the owner of this local port is unknown, so no password was sent; check that ${IPV4_TABLE_PATH} is readable, and if a firewall rule redirects the port, use the server's own address`;
+  throw new RedisError("other", `authenticating to ${host}:${port}`, reason);
+}
+
+function isLocalAddress(text: string): boolean {
+  const address = normalizeIpAddress(text);
+  if (address.startsWith("127.") || address === "::1") return true;
+  // A sandbox may forbid the listing. The caller also compares the socket's own address, which covers the usual case.
+  return Object.values(tryOrNull(networkInterfaces) ?? {})
+    .flatMap((addresses) => addresses ?? [])
+    .some((each) => normalizeIpAddress(each.address) === address);
 }
 
 /** The initial buffer size for reading a socket table. Enough for several hundred connections. */
@@ -48,36 +91,31 @@ const NEWLINE = 0x0a;
  * 2 ms and would dominate the cost of connecting. Reading therefore stops at the connection's row, and the
  * IPv6 table is read only if the IPv4 table has no match.
  */
-async function findPeerUid({
-  localAddress,
-  localPort,
-  remoteAddress,
-  remotePort,
-}: Socket): Promise<number | null> {
-  // A Unix socket has no addresses.
-  if (!localAddress || !localPort || !remoteAddress || !remotePort) return null;
-  const client = { address: localAddress, port: localPort };
-  const server = { address: remoteAddress, port: remotePort };
+async function findPeerUid(
+  client: TcpEndpoint,
+  server: TcpEndpoint,
+  isLocal: () => boolean,
+): Promise<number | null> {
   const hasPeerRow: StopCondition = (table, page) =>
-    page.includes(`:${formatHexPort(localPort)} `) && findUidInSocketTables(table, client, server) !== null;
+    page.includes(`:${formatHexPort(client.port)} `) && findUidInSocketTables(table, client, server) !== null;
   const v4 = await readIpv4Table(hasPeerRow);
-  return (
-    findUidInSocketTables(v4, client, server) ??
-    findUidInSocketTables(Buffer.concat([v4, await readIpv6Table(hasPeerRow)]), client, server)
-  );
+  const v4Uid = findUidInSocketTables(v4, client, server);
+  if (v4Uid !== null) return v4Uid;
+  const tables = Buffer.concat([v4, await readIpv6Table(hasPeerRow)]);
+  const uid = findUidInSocketTables(tables, client, server);
+  if (uid !== null || !isLocal()) return uid;
+  // The server's end of a local connection has no row while the listener defers it (TCP_DEFER_ACCEPT with SYN
+  // cookies), or if the kernel redirects it. Docker redirects a published port, and also listens on it as root.
+  return findListenerUid(tables, server, [server.address.includes(":") ? "::" : "0.0.0.0"]);
 }
 
 /** Returns the UID and inode of each socket that listens on a local port, on any address. */
 export function listPortListeners(port: number): Pick<SocketRow, "uid" | "inode">[] {
-  const findListeners = (table: Buffer) =>
-    findSocketLines(table, formatHexPort(port), "0000")
-      .flatMap((line) => parseSocketRow(line) ?? [])
-      .filter(({ isListening }) => isListening);
   // Linux lists all listening sockets before the first connection.
   const isPastListeners: StopCondition = (table, page) =>
-    !page.includes(` ${LISTEN_STATE} `) && findListeners(table).length > 0;
+    !page.includes(` ${LISTEN_STATE} `) && findListeners(table, port).length > 0;
   return [IPV4_TABLE_PATH, IPV6_TABLE_PATH].flatMap((file) =>
-    findListeners(readSocketTable(file, isPastListeners)),
+    findListeners(readSocketTable(file, isPastListeners), port),
   );
 }
 
@@ -195,14 +233,23 @@ export function findUidInSocketTables(
       remote.address === clientAddress,
   );
   if (serverRow === undefined || serverRow.inode !== "0") return serverRow?.uid ?? null;
-  const listeners = rows.filter(({ local, isListening }) => isListening && local.port === server.port);
   // A listener on :: may also accept IPv4 connections, but one on 0.0.0.0 never accepts IPv6.
-  const wildcards = serverAddress.includes(":") ? ["::"] : ["0.0.0.0", "::"];
-  const bindAddresses = [serverAddress, ...wildcards];
-  const [first] = bindAddresses.flatMap((bindAddress) =>
+  return findListenerUid(tables, server, serverAddress.includes(":") ? ["::"] : ["0.0.0.0", "::"]);
+}
+
+/** Returns the UID that listens on the server's address, or else on the first of `wildcards` that has a listener. */
+function findListenerUid(tables: Buffer, server: TcpEndpoint, wildcards: readonly string[]): number | null {
+  const listeners = findListeners(tables, server.port);
+  const [first] = [normalizeIpAddress(server.address), ...wildcards].flatMap((bindAddress) =>
     listeners.filter(({ local }) => local.address === bindAddress),
   );
   return first?.uid ?? null;
+}
+
+function findListeners(tables: Buffer, port: number): SocketRow[] {
+  return findSocketLines(tables, formatHexPort(port), "0000")
+    .flatMap((line) => parseSocketRow(line) ?? [])
+    .filter(({ isListening }) => isListening);
 }
 
 /**

@@ -65,7 +65,7 @@ export async function isAddressOf(
 
 /**
  * Connects and authenticates to an external server. If an `owner` is recorded, the password is not sent when
- * another local user has since taken the port.
+ * another local user has since taken the port. A null `owner` (a remote server) trusts no local listener.
  *
  * @throws RedisError if the server is unreachable, rejects the credentials, or has another owner
  */
@@ -73,7 +73,7 @@ export function connectToExternalServer(
   { host, port, owner }: Address & { owner?: number | null | undefined },
   { username, password }: ExternalMasterCredentials,
 ): Promise<RedisConnection> {
-  const owners = owner == null ? {} : { trustedUids: [owner] };
+  const owners = owner === undefined ? {} : { trustedUids: owner === null ? [] : [owner] };
   return connect({ host, port, username, password, ...owners, timeoutMs: 3 * QUERY_TIMEOUT_MS });
 }
 
