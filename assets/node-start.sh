@@ -93,6 +93,7 @@ enable_listener_check
 acquire_pid_file
 # stop_server creates this file and then reads the PID file, so a stop cannot miss a retry that is just starting.
 if [ -n "${IN_POD:-}" ] && [ -e "$node_dir/stopped" ]; then exit 1; fi
+trap mark_starting EXIT # the script exits only after it has logged an error
 create_working_config
 # With an empty configuration the server would start as a master on the default port, without a password.
 if [ -e "$CONF" ] && [ ! -s "$CONF" ]; then

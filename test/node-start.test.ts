@@ -122,6 +122,16 @@ afterEach(async () => {
   rmSync(resolve(dir, ".."), { recursive: true, force: true });
 });
 
+/** Returns the environment for a socket table in which this user owns the ports of all Sentinels. */
+function trustSentinelListeners(): Record<string, string> {
+  const rows = topology.sentinel.nodes.map(
+    ({ port }) =>
+      `0: 00000000:${port.toString(16).toUpperCase()} 00000000:0000 0A 0:0 0:0 0 ${process.getuid?.()} 0 1\n`,
+  );
+  writeFileSync(join(stubDataDir, "tcp"), rows.join(""));
+  return { KERNEL_NET: stubDataDir };
+}
+
 function writeStub(name: string, text: string): void {
   writeFileSync(join(dir, "bin", name), text);
   chmodSync(join(dir, "bin", name), 0o755);
@@ -330,7 +340,7 @@ describe("role selection at startup", () => {
     const foreignMaster = { masterPort: 7777, epoch: 1 };
     setSentinelViews(foreignMaster, foreignMaster, foreignMaster);
     writeNodeFile("redis-slave-1", "secret", "password");
-    spawnScript("redis-slave-1", { KERNEL_NET: join(stubDataDir, "none") });
+    spawnScript("redis-slave-1", { ...trustSentinelListeners() });
     expect(await waitForOutcome("redis-slave-1")).toMatch(
       /^waits: .*127.0.0.1 7777 as master, but that address is not a node/,
     );
@@ -349,7 +359,7 @@ describe("role selection at startup", () => {
       writeNodeFile("redis-slave-1", "secret", "password");
       writeRedisConf("redis-slave-1", previousMasterPort);
       spawnScript("redis-slave-1", {
-        KERNEL_NET: join(stubDataDir, "none"),
+        ...trustSentinelListeners(),
         TRUST_CONFIGURED_MASTER: inContainer,
       });
       expect(await waitForOutcome("redis-slave-1")).toMatch(expected);
@@ -376,6 +386,35 @@ describe("role selection at startup", () => {
     await pollUntil(async () => getLastStartArgs(), { timeoutMs: 10_000, intervalMs: 10 });
     expect(readFileSync(join(stubDataDir, "heard"), "utf8").split("\n")).not.toContain(String(first));
   });
+
+  it.runIf(process.platform === "linux")(
+    "exits without sending the password if the socket table is unreadable",
+    async () => {
+      setSentinelViews(SELF, SELF, SELF);
+      writeNodeFile("redis-slave-1", "secret", "password");
+      const script = spawnScript("redis-slave-1", { KERNEL_NET: join(stubDataDir, "none") });
+      await pollUntil(async () => script.exitCode ?? getLastStartArgs(), {
+        timeoutMs: 10_000,
+        intervalMs: 10,
+      });
+      expect(script.exitCode).toBe(1);
+      expect(existsSync(join(stubDataDir, "heard"))).toBe(false);
+    },
+  );
+
+  it.each([false, true])(
+    "marks the node as starting until it has loaded its data (forced: %s)",
+    async (isForced) => {
+      setSentinelViews(SELF, SELF, SELF);
+      if (isForced) writeFileSync(paths.force("redis-master"), "");
+      await startNode("redis-master");
+      const isStarting = () => existsSync(paths.starting("redis-master"));
+      expect(isStarting()).toBe(true);
+      writeFileSync(join(stubDataDir, "6379.info"), "loading:0\r\nrole:master\r\n");
+      await pollUntil(async () => !isStarting(), { timeoutMs: 10_000, intervalMs: 10 });
+      expect(isStarting()).toBe(false);
+    },
+  );
 
   it("starts as a fenced master when a majority reports it as master", async () => {
     setSentinelViews(SELF, null, SELF);
@@ -1339,7 +1378,7 @@ describe("in a container", () => {
     spawnScript("redis-slave-1", {
       TEMPLATE: getTemplatePath(),
       SECRET_FILE: secret,
-      KERNEL_NET: join(stubDataDir, "none"),
+      ...trustSentinelListeners(),
     });
     expect(await waitForOutcome("redis-slave-1")).toBe(REPLICA_ARGS);
     expect(readRedisConf("redis-slave-1")).toBe(

@@ -1,13 +1,20 @@
 # Logging, file operations, the AOF files and the restart hold.
 #
-# Reads: node_dir, NODE, DATA_DIR, AOF_DIR, HOLD_FILE
-# Sets:  nl (a newline), rdb_start_file, hold_reason
+# Reads: node_dir, NODE, DATA_DIR, AOF_DIR, HOLD_FILE, WAIT_FILE
+# Sets:  nl (a newline), starting_file, rdb_start_file, hold_reason
 
 nl='
 '
 
 # log_message TEXT...: prints a log line with a timestamp and the node name.
 log_message() { printf '%s vedette[%s]: %s\n' "$(LC_ALL=C date '+%d %b %Y %H:%M:%S')" "$NODE" "$*"; }
+
+# Exists from just before a Redis server starts until it has loaded its data. No client can write to the log in that time
+# (redis.log), so Vedette believes a logged startup error only while this file exists (src/engine/log-reasons.ts).
+starting_file=${WAIT_FILE:+$WAIT_FILE.starting}
+
+# mark_starting: creates `starting_file`. Call it only after a log_message, which separates the earlier lines.
+mark_starting() { [ -z "$starting_file" ] || true 2>/dev/null >"$starting_file"; }
 
 # run_or_exit MESSAGE COMMAND...: runs COMMAND in a subshell. If it fails, logs MESSAGE with the system's error text, and
 # exits with 1. Vedette suggests a fix based on that text (src/cluster/failure-cause.ts), so it must be in English.

@@ -195,6 +195,7 @@ watch_files() {
     # A scan is expensive, and a server that has replied keeps its port.
     [ -n "$info" ] || { enable_listener_check; scan_listeners; }
     info=$(query_self INFO server persistence replication </dev/null) interval=1
+    case $info in *"${nl}loading:0"* | BUSY*) remove_files "$starting_file" ;; esac # a forced start has no finish_start
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
     observe_files
     case $info in

@@ -1,6 +1,6 @@
 # Runs and stops the server in a pod, and checks whether it has started and is ready.
 #
-# Reads: node_dir, KIND, PID_FILE, WAIT_FILE, DATA_DIR, IN_POD, owner_pid, isolated_file, preserved_dir
+# Reads: node_dir, KIND, PID_FILE, WAIT_FILE, DATA_DIR, IN_POD, owner_pid, isolated_file, preserved_dir, starting_file
 # Sets:  leaving_file
 
 stopped_file=$node_dir/stopped
@@ -62,7 +62,8 @@ wait_before_retry() {
   [ "$2" -lt 600 ] || retry_delay=1
   rm -f "$ready_file"
   true >"$failed_file"
-  log_message "the server is not running: it failed with exit code $1, and the next attempt is in $retry_delay s"
+  if [ -e "$starting_file" ]; then phase=' during startup'; else phase=''; fi
+  log_message "the server is not running: it failed with exit code $1$phase, and the next attempt is in $retry_delay s"
   seconds_left=$retry_delay
   while [ -z "$terminating" ] && [ ! -e "$stopped_file" ] && [ "$seconds_left" -gt 0 ]; do
     sleep 1 &

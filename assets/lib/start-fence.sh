@@ -10,7 +10,7 @@
 is_server_alive() { kill -0 "$server_pid" 2>/dev/null && read_identity "$server_pid" && [ "$identity" = "$server_identity" ]; }
 
 # read_own_state: sets `state` from this node's INFO: "master", "slave up" (a replica in sync) or "slave". `state` is
-# empty while the server is loading or unreachable.
+# empty while the server is loading or unreachable. Deletes `starting_file` once the server runs client commands.
 read_own_state() {
   state=''
   scan_listeners
@@ -19,7 +19,8 @@ read_own_state() {
 $(query_self INFO)"
   case $info in
     *"
-loading:0"*) ;;
+loading:0"*) remove_files "$starting_file" ;;
+    "${nl}BUSY"*) remove_files "$starting_file"; return ;;
     *) return ;;
   esac
   case $info in

@@ -212,6 +212,7 @@ exec_redis() {
   reset_evidence "$role"
   remove_files "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file" "$node_dir/bootstrap"
   sync_directories
+  mark_starting
   read_identity $$
   server_pid=$$ server_identity=$identity
   # Fork twice. The server would never reap a direct child, which would remain a zombie.

@@ -45,14 +45,21 @@ clean_stop_file=${CLEAN_STOP_FILE:-$node_dir/clean-stop}
 # --- assets/lib/common.sh ---
 # Logging, file operations, the AOF files and the restart hold.
 #
-# Reads: node_dir, NODE, DATA_DIR, AOF_DIR, HOLD_FILE
-# Sets:  nl (a newline), rdb_start_file, hold_reason
+# Reads: node_dir, NODE, DATA_DIR, AOF_DIR, HOLD_FILE, WAIT_FILE
+# Sets:  nl (a newline), starting_file, rdb_start_file, hold_reason
 
 nl='
 '
 
 # log_message TEXT...: prints a log line with a timestamp and the node name.
 log_message() { printf '%s vedette[%s]: %s\n' "$(LC_ALL=C date '+%d %b %Y %H:%M:%S')" "$NODE" "$*"; }
+
+# Exists from just before a Redis server starts until it has loaded its data. No client can write to the log in that time
+# (redis.log), so Vedette believes a logged startup error only while this file exists (src/engine/log-reasons.ts).
+starting_file=${WAIT_FILE:+$WAIT_FILE.starting}
+
+# mark_starting: creates `starting_file`. Call it only after a log_message, which separates the earlier lines.
+mark_starting() { [ -z "$starting_file" ] || true 2>/dev/null >"$starting_file"; }
 
 # run_or_exit MESSAGE COMMAND...: runs COMMAND in a subshell. If it fails, logs MESSAGE with the system's error text, and
 # exits with 1. Vedette suggests a fix based on that text (src/cluster/failure-cause.ts), so it must be in English.
@@ -209,8 +216,9 @@ acquire_pid_file() {
 # Sends commands to Redis nodes and Sentinels, and keeps the password from untrusted listeners.
 #
 # Reads: node_dir, secret_file, REDIS_CLI, CLI_USER, TLS_CA, TLS_CERT, TLS_KEY, LOCAL_HOST, PORT, SINGLE_HOST,
-#        KERNEL_NET, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG
-# Sets:  query_timeout (which callers may change), trusted_uids, local_addresses, trusted_listeners
+#        SEPARATE_HOSTS, IN_POD, ADDRESS, KERNEL_NET, MIN_REPLICAS, MIN_REPLICAS_MAX_LAG
+# Sets:  query_timeout (which callers may change), trusted_uids, local_addresses, trusted_listeners,
+#        foreign_listeners
 
 # The limit for each redis-cli call in seconds, so that an unresponsive server cannot block the script.
 query_timeout=2
@@ -218,35 +226,58 @@ timeout_command=$(command -v timeout)
 
 proc_net=${KERNEL_NET:-/proc/net}
 trusted_uids='' # empty while the listener check is disabled
+scans_each_query='' # if set, query_server calls scan_listeners itself
 
 # enable_listener_check: makes query_server connect to a local address only if the listener belongs to root, to this
 # user or to the owner of the node directory. Any local user can listen on the port of a stopped node and would receive
 # the password. TLS does not replace this check, because redis-cli accepts every certificate that the CA has issued.
-# Does nothing without a password or without /proc/net.
+# Does nothing without a password, or on a system other than Linux. Exits with 1 if Linux hides its socket table.
 enable_listener_check() {
-  [ -s "$secret_file" ] && [ -r "$proc_net/tcp" ] || return 0
+  [ -s "$secret_file" ] || return 0
+  if [ ! -r "$proc_net/tcp" ]; then
+    [ "$(uname)" = Linux ] || return 0
+    log_message "cannot read $proc_net/tcp, which shows whether a local port may receive the password; make it readable for user $(id -u)"
+    exit 1
+  fi
   # shellcheck disable=SC2012 # stat differs between platforms
   trusted_uids=" 0 $(id -u) $(ls -ldn "$node_dir" | awk '{ print $3 }') "
   # shellcheck disable=SC2046,SC2005 # echo joins the lines with spaces
   local_addresses=" $(echo $(awk '$1 == "|--" { address = $2 } /host LOCAL/ { print address }' "$proc_net/fib_trie" 2>/dev/null)) "
 }
 
-# scan_listeners: sets `trusted_listeners` to the "HOST:PORT" of each listening socket that a trusted user owns.
-# Runs once per poll, not per query, because it starts a subprocess. The kernel prints addresses in the CPU's byte
-# order, so each IPv4 address is listed in both orders.
+# scan_listeners: sets `trusted_listeners` and `foreign_listeners` to the "HOST:PORT" of each listening socket that a
+# trusted user or another user owns. Runs once per poll, not per query, because it starts a subprocess. The kernel prints
+# addresses in the CPU's byte order, so each IPv4 address is listed in both orders.
 scan_listeners() {
-  [ -z "$trusted_uids" ] || trusted_listeners=" $(awk -v owners="$trusted_uids" '
+  [ -n "$trusted_uids" ] || return 0
+  trusted_listeners=$(awk -v owners="$trusted_uids" '
     function number(hex, n, i) {
       for (i = 1; i <= length(hex); i++) n = n * 16 + index("0123456789ABCDEF", substr(hex, i, 1)) - 1
       return n
     }
     function byte(at) { return number(substr($2, at, 2)) }
-    $4 == "0A" && index(owners, " " $8 " ") {
+    function add_listener() {
       split($2, end, ":")
       port = number(end[2])
-      if (length(end[1]) > 8) printf "%s:%d ", end[1] ~ /^0*$/ ? "::" : end[1] ~ /^0*10*$/ ? "::1" : "-", port
-      else printf "%d.%d.%d.%d:%d %d.%d.%d.%d:%d ", byte(7), byte(5), byte(3), byte(1), port, byte(1), byte(3), byte(5), byte(7), port
-    }' "$proc_net/tcp" "$proc_net/tcp6" 2>/dev/null)"
+      if (length(end[1]) > 8) entry = sprintf("%s:%d ", end[1] ~ /^0*$/ ? "::" : end[1] ~ /^0*(01000000|00000001)$/ ? "::1" : "-", port)
+      else entry = sprintf("%d.%d.%d.%d:%d %d.%d.%d.%d:%d ", byte(7), byte(5), byte(3), byte(1), port, byte(1), byte(3), byte(5), byte(7), port)
+      if (index(owners, " " $8 " ")) trusted = trusted entry
+      else foreign = foreign entry
+    }
+    BEGIN {
+      # Linux lists all listening sockets before the first connection.
+      for (table = 1; table < ARGC; table++)
+        while ((getline <ARGV[table]) > 0 && ($1 == "sl" || $4 == "0A")) if ($4 == "0A") add_listener()
+      print " " trusted "| " foreign
+    }' "$proc_net/tcp" "$proc_net/tcp6" 2>/dev/null)
+  foreign_listeners=${trusted_listeners#*|} trusted_listeners=${trusted_listeners%|*}
+}
+
+# is_local_name HOST: succeeds if a host name or IPv6 address stands for this host: all nodes share the host, the node
+# binds to it, or it is the address of this plain host. Containers and pods may share an announced address.
+is_local_name() {
+  if [ -n "${SINGLE_HOST:-}" ] || [ "$1" = "${LOCAL_HOST:-}" ]; then return 0; fi
+  [ -n "${SEPARATE_HOSTS:-}" ] && [ -z "${IN_POD:-}" ] && [ "${ADDRESS:-}" = "$1 ${PORT:-}" ]
 }
 
 # is_trusted_listener HOST PORT: succeeds if the password may be sent to this address. Call scan_listeners first.
@@ -254,15 +285,22 @@ is_trusted_listener() {
   [ -n "$trusted_uids" ] || return 0
   wildcard=0.0.0.0
   case $1 in
-    localhost) set -- 127.0.0.1 "$2" ;;
+    localhost)
+      case $foreign_listeners in *" ::1:$2 "* | *" :::$2 "*) return 1 ;; esac # redis-cli may prefer IPv6
+      set -- 127.0.0.1 "$2"
+      ;;
     ::1) wildcard=:: ;; # Redis listens with IPV6_V6ONLY, so :: covers IPv6 addresses only
     127.*) ;;
     *)
       case $local_addresses in
         *" $1 "*) ;;
         *)
-          # A host name, an IPv6 address or a remote address. If all nodes share this host, compare the port alone.
-          [ -n "${SINGLE_HOST:-}" ] || return 0
+          is_local_name "$1" || return 0
+          # The name may stand for any address of this host, so no other user may listen on the port. The exceptions are
+          # 127.0.0.1 and ::1, where an unrelated Redis listens by default.
+          for listener in $foreign_listeners; do
+            case $listener in 127.0.0.1:* | 1.0.0.127:* | ::1:*) ;; *":$2") return 1 ;; esac
+          done
           case $trusted_listeners in *":$2 "*) return 0 ;; *) return 1 ;; esac
           ;;
       esac
@@ -276,6 +314,7 @@ is_trusted_listener() {
 # in the environment.
 # Call this function only in a subshell: it replaces the shell with redis-cli.
 query_server() {
+  [ -z "$scans_each_query" ] || scan_listeners
   is_trusted_listener "$1" "$2" || return 1
   query_host=$1 query_port=$2
   shift 2
@@ -784,6 +823,7 @@ watch_files() {
     # A scan is expensive, and a server that has replied keeps its port.
     [ -n "$info" ] || { enable_listener_check; scan_listeners; }
     info=$(query_self INFO server persistence replication </dev/null) interval=1
+    case $info in *"${nl}loading:0"* | BUSY*) remove_files "$starting_file" ;; esac # a forced start has no finish_start
     case $info in *aof_enabled:*) is_server_alive || return ;; *) info='' && continue ;; esac
     observe_files
     case $info in
@@ -1019,7 +1059,7 @@ finish_rdb_start() {
 is_server_alive() { kill -0 "$server_pid" 2>/dev/null && read_identity "$server_pid" && [ "$identity" = "$server_identity" ]; }
 
 # read_own_state: sets `state` from this node's INFO: "master", "slave up" (a replica in sync) or "slave". `state` is
-# empty while the server is loading or unreachable.
+# empty while the server is loading or unreachable. Deletes `starting_file` once the server runs client commands.
 read_own_state() {
   state=''
   scan_listeners
@@ -1028,7 +1068,8 @@ read_own_state() {
 $(query_self INFO)"
   case $info in
     *"
-loading:0"*) ;;
+loading:0"*) remove_files "$starting_file" ;;
+    "${nl}BUSY"*) remove_files "$starting_file"; return ;;
     *) return ;;
   esac
   case $info in
@@ -1324,6 +1365,7 @@ exec_redis() {
   reset_evidence "$role"
   remove_files "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file" "$node_dir/bootstrap"
   sync_directories
+  mark_starting
   read_identity $$
   server_pid=$$ server_identity=$identity
   # Fork twice. The server would never reap a direct child, which would remain a zombie.
@@ -1522,6 +1564,7 @@ enable_listener_check
 acquire_pid_file
 # stop_server creates this file and then reads the PID file, so a stop cannot miss a retry that is just starting.
 if [ -n "${IN_POD:-}" ] && [ -e "$node_dir/stopped" ]; then exit 1; fi
+trap mark_starting EXIT # the script exits only after it has logged an error
 create_working_config
 # With an empty configuration the server would start as a master on the default port, without a password.
 if [ -e "$CONF" ] && [ ! -s "$CONF" ]; then

@@ -51,6 +51,7 @@ import { LostWritesExtractionTask } from "../features/lost-writes/lost-writes-ta
 import { listScheduledJobs, ScheduledJobLauncher } from "../features/backup/schedule-task.ts";
 import { ScheduledSwitchoverLauncher } from "../features/failover/switchover/run-scheduled-switchover.ts";
 import { startPrometheusMetricsPublisher } from "../features/monitoring/metrics-task.ts";
+import { createSlowLogMetricsTask } from "../features/monitoring/slowlog-metrics-task.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../engine/supervisor-task.ts";
 import type { NodeObserver } from "../runtimes/node-host.ts";
 import type { SupervisableRuntime } from "../runtimes/runtime.ts";
@@ -119,6 +120,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
     );
     const createLeadTasks = () => [
       ...createGuardTasks(ctx, pool),
+      ...(publisher === null ? [] : [createSlowLogMetricsTask(ctx, publisher.metrics)]),
       new WriteOutageMonitor(
         ctx,
         () => environment.holdsLock(),

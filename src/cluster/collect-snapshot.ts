@@ -65,13 +65,12 @@ export async function collectSnapshot(
   });
 }
 
-// CONFIG GET accepts several parameters, and INFO several sections, only since Redis 7.0.
+// CONFIG GET accepts several parameters, and INFO several sections, only since Redis 7.0. Add no command whose
+// reply a client controls, such as SLOWLOG GET: a huge client name would make the node look unreachable.
 const REDIS_STATUS_COMMANDS: BatchCommand[] = [
   ["INFO"],
   ["CONFIG", "GET", "replica-priority"],
   ["CONFIG", "GET", "min-replicas-to-write"],
-  // Only the entry ID is used. Exporters may not run SLOWLOG GET, because it exposes keys and values.
-  ["SLOWLOG", "GET", "1"],
 ];
 
 function listSentinelStatusCommands(name: string): BatchCommand[] {

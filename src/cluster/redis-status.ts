@@ -14,7 +14,6 @@ import {
   type ServerInfo,
 } from "../redis/info.ts";
 import { isPasswordlessDefaultUser } from "../redis/access.ts";
-import { parseSlowlog } from "../redis/diagnostic-replies.ts";
 import type { RedisError } from "../redis/redis-error.ts";
 import { START_FENCE_MIN_REPLICAS } from "../config/settings/durability.ts";
 import type { RedisNode } from "../config/topology.ts";
@@ -31,7 +30,7 @@ export const LOADING_STATE = { state: "loading", reason: "loading the data set i
  */
 export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: NodeBatchResult): RedisStatus {
   if ("error" in reply) return buildUnavailableStatus(node, process, reply.error);
-  const [text, priority, minReplicas, slowLog, defaultUser] = reply.replies;
+  const [text, priority, minReplicas, defaultUser] = reply.replies;
   const info = parseInfo(typeof text === "string" ? text : "");
   const toWrite = parseConfigNumber(minReplicas);
   const replication = getReplicationInfo(info);
@@ -67,7 +66,6 @@ export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: N
     evictionPolicy: memory.policy,
     clients: clients.connected,
     maxClients: clients.max,
-    lastSlowLogId: parseSlowlog(slowLog)[0]?.id ?? null,
     opsPerSecond: stats.opsPerSecond,
     evictedKeys: stats.evictedKeys,
     trackedKeys: stats.trackedKeys,
@@ -110,7 +108,6 @@ function buildUnavailableStatus(node: RedisNode, process: NodeProcess, error: Re
     evictionPolicy: null,
     clients: null,
     maxClients: null,
-    lastSlowLogId: null,
     opsPerSecond: null,
     evictedKeys: null,
     keys: null,
@@ -126,7 +123,7 @@ function buildUnavailableStatus(node: RedisNode, process: NodeProcess, error: Re
  * section, or null if the node did not reply.
  */
 export function buildProcessStatus(
-  { state, pid, isInBackoff, isUnitStopped, crashLoop, shouldRun }: NodeProcess,
+  { state, pid, isInBackoff, isUnitStopped, hasFailedToStart, crashLoop, shouldRun }: NodeProcess,
   server: ServerInfo | null,
 ) {
   return {
@@ -140,6 +137,7 @@ export function buildProcessStatus(
     pid: server?.pid ?? pid,
     ...(state === "unknown" && { isProcessUnknown: true }),
     ...(isUnitStopped && { isUnitStopped }),
+    ...(hasFailedToStart && { hasFailedToStart }),
     isInBackoff,
     ...(crashLoop && { crashLoop }),
     shouldRun,

@@ -46,6 +46,11 @@ export interface NodeProcess {
   hostName?: string;
   /** True if an administrator has stopped the process's systemd unit, so that Vedette cannot start it. */
   isUnitStopped?: boolean;
+  /**
+   * True if a data node's last process exited before it had loaded its data, according to the start script. Only then
+   * is the end of its log free of lines that a client has written.
+   */
+  hasFailedToStart?: boolean;
   /** True if Kubernetes is terminating the process's pod. */
   isTerminating?: boolean;
   /** True if the state is unknown because the operator excluded the host (`--exclude-host`). */
@@ -144,6 +149,8 @@ interface ServerStatus extends Address {
   isProcessUnknown?: boolean;
   /** See `NodeProcess.isUnitStopped`. */
   isUnitStopped?: boolean;
+  /** See `NodeProcess.hasFailedToStart`. */
+  hasFailedToStart?: boolean;
   isInBackoff: boolean;
   /** Null or absent unless the server's process exits repeatedly. */
   crashLoop?: CrashLoop | null;
@@ -196,8 +203,6 @@ export interface RedisStatus extends ServerStatus {
   scriptBytes?: number | null;
   /** The effective `maxmemory-policy`. */
   evictionPolicy: string | null;
-  /** The ID of the newest slow log entry. IDs count up and reset when the server restarts. */
-  lastSlowLogId: number | null;
   opsPerSecond: number | null;
   evictedKeys: number | null;
   /** The number of keys in the `CLIENT TRACKING` table. Null or absent if unknown. */

@@ -1,6 +1,7 @@
 import type {
   AuxServiceStatus,
   NodeLogErrors,
+  NodeProcess,
   RedisStatus,
   SentinelStatus,
   Snapshot,
@@ -13,11 +14,12 @@ import {
   findAuxServiceError,
   findCorruptFilesInAuxServiceLog,
   describeExitReason,
+  describeLoggedCrash,
   findReplicationError,
   findRdbSaveError,
 } from "../runtimes/logs/log-errors.ts";
 import type { ObservingRuntime } from "../runtimes/runtime.ts";
-import type { NodeId } from "../config/topology.ts";
+import type { NodeId, ClusterNode } from "../config/topology.ts";
 
 type LogSource = Pick<ObservingRuntime, "logs">;
 
@@ -31,10 +33,12 @@ const LOG_TAIL_BYTES = 256 * LOG_TAIL_LINES;
  */
 export async function addNodeLogErrorsToSnapshot(source: LogSource, snapshot: Snapshot): Promise<Snapshot> {
   const [nodes, sentinels] = await Promise.all([
-    Promise.all(snapshot.nodes.map((node) => addNodeLogErrors(source, node, listFailureKinds(node)))),
+    Promise.all(
+      snapshot.nodes.map((node) => addNodeLogErrors(source, "redis", node, listFailureKinds(node))),
+    ),
     Promise.all(
       snapshot.sentinels.map((node) =>
-        addNodeLogErrors(source, node, hasExitedUnexpectedly(node) ? ["exit"] : []),
+        addNodeLogErrors(source, "sentinel", node, hasExitedUnexpectedly(node) ? ["exit"] : []),
       ),
     ),
   ]);
@@ -70,8 +74,28 @@ async function addAuxServiceExitReason(
  * Returns the logged reason why a node's last process failed to start or crashed, or null if the log has
  * none.
  */
-export async function readNodeExitReason(source: LogSource, node: NodeId): Promise<string | null> {
-  return describeExitReason(await readLogTail(source, node));
+export async function readNodeExitReason(
+  source: LogSource,
+  kind: ClusterNode["kind"],
+  process: ExitedProcess,
+): Promise<string | null> {
+  return findExitReason(await readLogTail(source, process.node), kind, process);
+}
+
+type ExitedProcess = Pick<NodeProcess, "node" | "hasFailedToStart">;
+
+/**
+ * The exit reason selects the restart delay and the repair advice, so it must not come from a client. A client can
+ * write any line to the log of a data node that has loaded its data (`redis.log`). Sentinels run no scripts.
+ */
+function findExitReason(
+  lines: readonly LogLine[],
+  kind: ClusterNode["kind"],
+  { hasFailedToStart }: ExitedProcess,
+): string | null {
+  return kind === "sentinel" || hasFailedToStart === true
+    ? describeExitReason(lines)
+    : describeLoggedCrash(lines);
 }
 
 /**
@@ -87,8 +111,10 @@ export async function findCorruptAuxServiceFiles(source: LogSource, service: Nod
   return findCorruptFilesInAuxServiceLog(await readLogTail(source, service));
 }
 
-const ERROR_EXTRACTORS: Record<keyof NodeLogErrors, (lines: readonly LogLine[]) => string | null> = {
-  exit: describeExitReason,
+const ERROR_EXTRACTORS: Record<
+  Exclude<keyof NodeLogErrors, "exit">,
+  (lines: readonly LogLine[]) => string | null
+> = {
   link: findReplicationError,
   save: findRdbSaveError,
   aofWrite: findAofWriteError,
@@ -116,6 +142,7 @@ function hasExitedUnexpectedly(status: RedisStatus | SentinelStatus): boolean {
 
 async function addNodeLogErrors<T extends RedisStatus | SentinelStatus>(
   source: LogSource,
+  serverKind: ClusterNode["kind"],
   status: T,
   kinds: readonly (keyof NodeLogErrors)[],
 ): Promise<T> {
@@ -123,7 +150,8 @@ async function addNodeLogErrors<T extends RedisStatus | SentinelStatus>(
   const lines = await readLogTail(source, status.node);
   const logErrors: NodeLogErrors = {};
   for (const kind of kinds) {
-    const message = ERROR_EXTRACTORS[kind](lines);
+    const message =
+      kind === "exit" ? findExitReason(lines, serverKind, status) : ERROR_EXTRACTORS[kind](lines);
     if (message !== null) logErrors[kind] = message;
   }
   // Prefer the logged error to an exit code or a connection error. Keep the existing reason if the supervisor
@@ -136,7 +164,9 @@ async function addNodeLogErrors<T extends RedisStatus | SentinelStatus>(
 async function readLogTail({ logs }: LogSource, node: NodeId): Promise<LogLine[]> {
   if (logs === null) return [];
   try {
-    return await new LogReader(node, () => logs.listFiles(node, LOG_TAIL_BYTES)).tail(LOG_TAIL_LINES);
+    return await new LogReader(node, () => logs.listFiles(node, LOG_TAIL_BYTES), LOG_TAIL_BYTES).tail(
+      LOG_TAIL_LINES,
+    );
   } catch {
     return []; // an observation must not fail; a user who then opens the log gets the error
   }

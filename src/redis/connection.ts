@@ -1,5 +1,6 @@
 import { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
+import { getHeapStatistics } from "node:v8";
 import { Redis } from "ioredis";
 import { parseInfo, type ParsedInfo } from "./info.ts";
 import {
@@ -332,12 +333,13 @@ export async function queryInfo(redis: RedisConnection, ...section: [] | [string
   return parseInfo(String(await redis.call("INFO", ...section)));
 }
 
-/** The maximum size of a reply, in bytes. Far larger than any reply that Vedette expects. */
-const MAX_REPLY_BYTES = 128 * 1024 * 1024;
+/** The maximum size of a reply, in bytes. It is lower in the supervisor and the console, which have small heaps. */
+const MAX_REPLY_BYTES = Math.min(128 * 1024 * 1024, getHeapStatistics().heap_size_limit / 4);
 
 /**
- * Closes the connection if a reply exceeds `MAX_REPLY_BYTES`. Replies are buffered in memory, and an attacker
- * could listen at the address of a node that is down and send an endless one.
+ * Closes the connection if a reply exceeds `MAX_REPLY_BYTES`. Replies are buffered in memory. An attacker
+ * could listen at the address of a node that is down and send an endless one, and `CLIENT LIST`, `SLOWLOG GET` and
+ * `ACL LOG` contain client names, which have no length limit.
  * @returns a function that resets the byte count; call it after every command completes
  */
 function limitReplySize(redis: Redis): () => void {

@@ -11,9 +11,12 @@ export interface SlowlogEntry {
   command: string[];
   /** The client's address, such as `127.0.0.1:50000`; null before Redis 4. */
   client: string | null;
-  /** The name set with `CLIENT SETNAME`, or null if there is none. */
+  /** The name set with `CLIENT SETNAME`, truncated, or null if there is none. */
   clientName: string | null;
 }
+
+/** Redis truncates the arguments in an entry, but not the name. */
+const MAX_CLIENT_NAME_LENGTH = 128;
 
 /** Parses a `SLOWLOG GET` reply, in which the newest entry is first. */
 export function parseSlowlog(reply: unknown): SlowlogEntry[] {
@@ -28,7 +31,7 @@ export function parseSlowlog(reply: unknown): SlowlogEntry[] {
         durationMicros: micros,
         command: args,
         client: toNonEmptyString(client),
-        clientName: toNonEmptyString(name),
+        clientName: toNonEmptyString(name)?.slice(0, MAX_CLIENT_NAME_LENGTH) ?? null,
       },
     ];
   });

@@ -195,3 +195,11 @@ describe("parseInfo with arbitrary input", () => {
     expect(new Set(Object.values(rest))).toEqual(new Set([null]));
   });
 });
+
+it("keeps a bounded number of error statistics, and the sections after them", () => {
+  const errors = Array.from({ length: 10_000 }, (_, index) => `errorstat_E${index}:count=1\r\n`).join("");
+  const info = parseInfo(`# Errorstats\r\n${errors}\r\n# Keyspace\r\ndb0:keys=1\r\n`);
+  expect(info.get("errorstats")?.get("errorstat_E0")).toBe("count=1");
+  expect(info.get("errorstats")?.size).toBeLessThan(1_000);
+  expect(info.get("keyspace")?.get("db0")).toBe("keys=1");
+});

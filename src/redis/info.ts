@@ -15,7 +15,7 @@ export type ParsedInfo = Map<string, Map<string, string>>;
 export function parseInfo(text: string): ParsedInfo {
   const info: ParsedInfo = new Map();
   let section = "";
-  for (const line of text.split(/\r?\n/)) {
+  for (const line of truncateErrorStats(text).split(/\r?\n/)) {
     if (line.startsWith("#")) {
       section = line.slice(1).trim().toLowerCase();
       continue;
@@ -27,6 +27,18 @@ export function parseInfo(text: string): ParsedInfo {
     info.set(section, fields);
   }
   return info;
+}
+
+const MAX_ERROR_STATS_LENGTH = 16 * 1024;
+
+/** Shortens the `errorstats` section. A script adds a line with each new error code, without a limit in Redis 7.0. */
+function truncateErrorStats(text: string): string {
+  const start = text.indexOf("# Errorstats");
+  if (start === -1) return text;
+  const nextSection = text.indexOf("\n#", start);
+  const end = nextSection === -1 ? text.length : nextSection;
+  if (end - start <= MAX_ERROR_STATS_LENGTH) return text;
+  return text.slice(0, text.lastIndexOf("\n", start + MAX_ERROR_STATS_LENGTH) + 1) + text.slice(end + 1);
 }
 
 export type ReplicationInfo = ReturnType<typeof getReplicationInfo>;

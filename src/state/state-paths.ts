@@ -41,6 +41,8 @@ export function getStatePaths(topology: Topology) {
       join(run, "locks", name),
     pid: (node: NodeId) => join(run, `${node}.pid`),
     wait: (node: NodeId) => join(run, `${node}.wait`),
+    /** See `starting_file` in assets/lib/common.sh. */
+    starting: (node: NodeId) => join(run, `${node}.wait.starting`),
     hold: (node: NodeId) => join(run, `${node}.hold`),
     force: (node: NodeId) => join(run, `${node}.force`),
     log: (node: NodeId) => join(root, "log", `${node}.log`),

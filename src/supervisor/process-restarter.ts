@@ -38,7 +38,7 @@ export interface ProcessExitDescriber {
   /** Describes the exit code or signal. */
   describeExit(node: NodeId, pid: number | null): string | null;
   /** Returns the exit reason from the process's log. */
-  readExitReason(node: NodeId): Promise<string | null>;
+  readExitReason(process: NodeProcess): Promise<string | null>;
 }
 
 interface WatchedProcess {
@@ -97,19 +97,20 @@ export class ProcessRestarter {
       if (!canAct && process.pid === null) watched.exitedAt = this.ctx.clock.monotonic();
       const managesRestarts = this.ctx.runtime.autoRestarts !== "always"; // Kubernetes restarts it with its own backoff
       if (process.state === "stopped" && process.shouldRun && canAct && managesRestarts) {
-        await this.restartIfDue(process.node, watched, snapshot);
+        await this.restartIfDue(process, watched, snapshot);
       }
     }
   }
 
   /** Reports a process exit, with its exit status and the reason from its log. */
-  private async reportExit({ node, pid, shouldRun }: NodeProcess): Promise<void> {
+  private async reportExit(process: NodeProcess): Promise<void> {
+    const { node, pid, shouldRun } = process;
     const previousPid = this.watched.get(node)?.pid ?? null;
     // A changed PID also counts as an exit, because Docker can restart a container between two passes.
     if (previousPid === null || pid === previousPid || (pid !== null && !this.ctx.runtime.autoRestarts))
       return;
     if (!shouldRun && pid === null) return this.events.onDown(node, STOPPED_ON_REQUEST);
-    const reason = await this.exitInfo.readExitReason(node);
+    const reason = await this.exitInfo.readExitReason(process);
     const exitStatus = this.exitInfo.describeExit(node, previousPid) ?? "the process no longer exists";
     this.events.onDown(node, reason === null ? exitStatus : `${exitStatus}: ${reason}`);
   }
@@ -154,17 +155,18 @@ export class ProcessRestarter {
   }
 
   private async restartIfDue(
-    node: NodeId,
+    process: NodeProcess,
     watched: WatchedProcess,
     snapshot: Snapshot | null,
   ): Promise<void> {
     if (getActiveOperation(await this.ctx.runtime.store.getOperation()) !== null) return; // the active operation manages the nodes
+    const { node } = process;
     const { supervisor, sentinel } = this.ctx.topology;
     const { clock } = this.ctx;
     const { at, crashLoopReason } = decideRestart({
       now: clock.monotonic(),
       exitedAt: watched.exitedAt ?? 0,
-      exitReason: await this.exitInfo.readExitReason(node),
+      exitReason: await this.exitInfo.readExitReason(process),
       restarts: watched.restarts,
       crashLoopRetries: watched.crashLoop?.tries ?? null,
       limit: { restarts: supervisor.restarts, windowMs: supervisor.windowMs },

@@ -19,7 +19,7 @@ export interface RestartPolicyInput {
   now: number;
   /** When the exit was detected (monotonic ms). */
   exitedAt: number;
-  /** The exit reason from the node's log; null if the log gives none. */
+  /** The exit reason from `readNodeExitReason`, which contains no text from a client; null if there is none. */
   exitReason: string | null;
   /** Times of the node's earlier restarts (monotonic ms), oldest first. */
   restarts: readonly number[];

@@ -138,10 +138,14 @@ export class Supervisor {
     );
     const describeExit = (node: NodeId, pid: number | null) => environment.describeExit(node, pid);
     const { runtime } = ctx;
-    const nodeExits = { describeExit, readExitReason: (node: NodeId) => readNodeExitReason(runtime, node) };
+    const nodeExits = {
+      describeExit,
+      readExitReason: (process: NodeProcess) =>
+        readNodeExitReason(runtime, requireNode(ctx.topology, process.node).kind, process),
+    };
     const auxServiceExits = {
       describeExit,
-      readExitReason: (node: NodeId) => readAuxServiceExitReason(runtime, node),
+      readExitReason: ({ node }: NodeProcess) => readAuxServiceExitReason(runtime, node),
     };
     const managed = canControlNodes(ctx) ? ctx : null;
     this.nodeRestarter = managed && new ProcessRestarter(managed, this.createRestarterCallbacks(), nodeExits);

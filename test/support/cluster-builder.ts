@@ -448,7 +448,6 @@ function createHealthyStatus(id: string, host: string, port: number, index: numb
     evictionPolicy: "allkeys-lru",
     clients: 7,
     maxClients: 10_000,
-    lastSlowLogId: null,
     certificateExpiresAt: null,
     opsPerSecond: 4,
     evictedKeys: 0,

@@ -199,12 +199,15 @@ export class SupervisorMetrics {
     for (const { node, up } of snapshot.sentinels) this.nodeUp.set({ node }, Number(up));
     this.recordDesiredState(snapshot);
     this.recordCertificates(snapshot);
-    for (const { node, role, maxClients, lastSlowLogId } of snapshot.nodes) {
+    for (const { node, role, maxClients } of snapshot.nodes) {
       if (role !== null) this.recordRole(node, role);
       if (maxClients !== null) this.maxClients.set({ node }, maxClients);
-      // Slow log IDs start at 0, so -1 stands for an empty log.
-      if (role !== null) this.lastSlowId.set({ node }, lastSlowLogId ?? -1);
     }
+  }
+
+  /** Records the ID of a node's newest slow log entry, or null if its slow log is empty. */
+  recordLastSlowLogId(node: NodeId, id: number | null): void {
+    this.lastSlowId.set({ node }, id ?? -1); // IDs start at 0
   }
 
   /** Updates the metrics from the latest write probe and the snapshot that it is based on. */

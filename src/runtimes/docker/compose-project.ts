@@ -68,6 +68,7 @@ const SHARED_DIR_MODE = 0o777;
 
 type SharedFile =
   | "wait"
+  | "wait.starting"
   | "hold"
   | "force"
   | "clean-stop"

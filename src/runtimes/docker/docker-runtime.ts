@@ -210,9 +210,19 @@ function createNodeObserver({
       return listAllNodes(topology).map((node) => {
         const container = containers.find((each) => each.node === node.id) ?? null;
         const waitReason = readText(project.getSharedPath(node.id, "wait"));
-        return suspendedSentinels.adjustProcessStatus(
-          getContainerProcessStatus(node.id, container, waitReason, cache.getExitReason(node.id), facts),
+        const status = getContainerProcessStatus(
+          node.id,
+          container,
+          waitReason,
+          cache.getExitReason(node.id),
+          facts,
         );
+        const hasFailedToStart =
+          status.pid === null && existsSync(project.getSharedPath(node.id, "wait.starting"));
+        return suspendedSentinels.adjustProcessStatus({
+          ...status,
+          ...(hasFailedToStart && { hasFailedToStart }),
+        });
       });
     },
 

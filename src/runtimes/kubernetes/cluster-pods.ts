@@ -10,8 +10,9 @@ import {
   SUPERVISOR_COMPONENT,
 } from "../../render/kubernetes/object-helpers.ts";
 import { probeConnect } from "../host/port-probes.ts";
+import { CONTAINER_LOG_LIMITS } from "../logs/log-mirrors.ts";
 import { isServerNotRunningLine } from "../logs/log-errors.ts";
-import { parseLogLine, type LogLine } from "../logs/log-lines.ts";
+import { MAX_LINE_LENGTH, parseLogLine, type LogLine } from "../logs/log-lines.ts";
 import { KubernetesApi, nullOnHttpStatus, type PodShell } from "./kubernetes-api.ts";
 
 /** The timeout of a label update, in ms. It is short, because a new master's label waits for that update. */
@@ -88,7 +89,11 @@ export class ClusterPods {
         const hasJustExited = Date.now() - (this.exitedAt.get(id) ?? 0) < RECENT_EXIT_MS;
         const lastLine = hasJustExited ? null : await this.readLastLogLine(id);
         if (lastLine !== null && isServerNotRunningLine(lastLine))
-          return { ...stopped, reason: lastLine.message.replace(/^.*?: /, "") };
+          return {
+            ...stopped,
+            reason: lastLine.message.replace(/^.*?: /, ""),
+            ...(lastLine.message.includes(" during startup") && { hasFailedToStart: true }),
+          };
         const waitReason = /(?<=^waits: ).*/.exec(lastLine?.message ?? "")?.[0] ?? null;
         if (waitReason === null && status.state !== "waiting")
           return { ...stopped, reason: "the server process exited" };
@@ -139,7 +144,11 @@ export class ClusterPods {
 
   /** Returns the pod's last log line, which says why its server is not running. */
   private async readLastLogLine(id: NodeId): Promise<LogLine> {
-    const query = { container: this.getContainerName(id), tailLines: "1" };
+    const query = {
+      container: this.getContainerName(id),
+      tailLines: "1",
+      limitBytes: String(MAX_LINE_LENGTH),
+    };
     const action = `reading the log of ${id}`;
     // the pod may be gone
     const lastLine = await this.api
@@ -191,19 +200,27 @@ export class ClusterPods {
     const query = {
       container: this.getContainerName(id),
       timestamps: "true",
+      limitBytes: String(CONTAINER_LOG_LIMITS.bytes),
       ...(since !== "" && { sinceTime: since }),
     };
-    const read = (extraQuery: Record<string, string>) =>
-      this.api
+    const read = async (
+      extraQuery: Record<string, string>,
+      lineCount = CONTAINER_LOG_LIMITS.lines,
+    ): Promise<string | null> => {
+      const text = await this.api
         .text(`pods/${pod}/log`, {
           action,
-          query: { ...query, ...extraQuery },
+          query: { ...query, ...extraQuery, tailLines: String(lineCount) },
           timeoutMs: LOG_READ_TIMEOUT_MS,
         })
         .catch(() => null); // no such log exists
+      // `limitBytes` drops the newest lines, which matter most, so ask for fewer lines instead.
+      const isCut = text !== null && Buffer.byteLength(text) >= CONTAINER_LOG_LIMITS.bytes;
+      return isCut && lineCount > 1 ? read(extraQuery, Math.ceil(lineCount / 16)) : text;
+    };
     const previous = since === "" ? await read({ previous: "true" }) : null;
     const current = await read({});
-    return previous === null ? current : `${previous}${current ?? ""}`;
+    return previous === null ? current : `${previous}\n${current ?? ""}`;
   }
 
   /** Returns a shell in the container of a node's server. */

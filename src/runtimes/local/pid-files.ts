@@ -90,6 +90,7 @@ export function getLocalProcessStatus(
     reason: waitReason?.trim() ?? nodeRestartState?.reason ?? null,
     shouldRun: desired[node.id] === true,
     ...getCrashLoopStatus(nodeRestartState, process?.pid ?? null),
+    ...(process === null && existsSync(paths.starting(node.id)) && { hasFailedToStart: true }),
     serverPid: process?.pid ?? null, // the start script execs the server, so they share the PID
   };
 }

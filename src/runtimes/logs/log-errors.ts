@@ -46,7 +46,7 @@ export interface LoggedExitReason {
  * Returns the logged reason why a node's last process crashed or exited during startup.
  *
  * Returns null if the log gives no reason. A killed process logs nothing, and if the start is not among
- * `lines`, only a crash can be identified.
+ * `lines`, only a crash can be identified. If the server has served clients, use `describeLoggedCrash` instead.
  *
  * @param lines the last lines of the node's log
  */
@@ -74,6 +74,19 @@ export function findLoggedExitReason(log: readonly LogLine[]): LoggedExitReason 
   if (fatalIndex > startIndex) return parseConfigError(processLines);
   const cause = findCrashMessage(processLines) ?? (startIndex === -1 ? null : findStartupError(processLines));
   return cause === null ? null : { message: shortenMessage(cause), configLine: null };
+}
+
+/**
+ * Returns the kind of crash that the log of a data node reports for its last process, or null. A client may have
+ * written any of the lines (`redis.log`), so the result is a fixed text with at most a signal number from the log.
+ */
+export function describeLoggedCrash(lines: readonly LogLine[]): string | null {
+  const startIndex = lines.findLastIndex(({ message }) => START_PATTERN.test(message));
+  const message = findCrashMessage(lines.slice(startIndex + 1));
+  if (message === null) return null;
+  const [, signal] = /crashed by signal: (\d{1,2})\b/.exec(message) ?? [];
+  if (signal !== undefined) return `its log reports a crash by signal ${signal}`;
+  return `its log reports ${message.includes("OUT OF MEMORY") ? "that it ran out of memory" : "an internal error"}`;
 }
 
 /** Returns true if a pod logged this line because its server has failed or was stopped. */
