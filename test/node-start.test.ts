@@ -410,7 +410,8 @@ describe("role selection at startup", () => {
       await startNode("redis-master");
       const isStarting = () => existsSync(paths.starting("redis-master"));
       expect(isStarting()).toBe(true);
-      writeFileSync(join(stubDataDir, "6379.info"), "loading:0\r\nrole:master\r\n");
+      const reply = isForced ? "6379.watched" : "6379.info";
+      writeFileSync(join(stubDataDir, reply), "# Persistence\r\nloading:0\r\nrole:master\r\n");
       await pollUntil(async () => !isStarting(), { timeoutMs: 10_000, intervalMs: 10 });
       expect(isStarting()).toBe(false);
     },
@@ -992,13 +993,9 @@ describe("evidence that the AOF is current", () => {
       writeFileSync(getDataPath(`held/unclean-stop/${set}/description`), "earlier");
     }
     expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
-    expect(readdirSync(getDataPath("held/unclean-stop"), { recursive: true }).sort()).toEqual([
-      "1",
-      "1/description",
-      "2",
-      "2/description",
-      "served",
-    ]);
+    expect(
+      readdirSync(getDataPath("held/unclean-stop"), { recursive: true, encoding: "utf8" }).sort(),
+    ).toEqual(["1", "1/description", "2", "2/description", "served"]);
   });
 
   it.each([

@@ -176,7 +176,12 @@ export class ContainerNodeConfigFiles {
       template,
       initialMaster,
     );
-    await writeNodeFiles(disk, { [getConfFileName(node)]: live, [getRenderedFileName(node)]: template });
+    await writeNodeFiles(disk, {
+      [getConfFileName(node)]: live,
+      [getRenderedFileName(node)]: template,
+      // The data was replaced on purpose, so safe start must not compare it with the previous files.
+      ...(node.kind === "redis" && { "last-seen": "" }),
+    });
     await this.resetStartRecords(disk);
   }
 

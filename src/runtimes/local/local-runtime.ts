@@ -262,6 +262,8 @@ function createNodeConfigManager(host: ControlHostState): NodeConfigManager {
           throw new VedetteError(`setting the initial master of ${id}: the node is still running`);
         getWorkingCopy(host, id).createDirs();
         getWorkingCopy(host, id).setInitialMaster(initialMaster);
+        // The data was replaced on purpose, so safe start must not compare it with the previous files.
+        rmSync(`${paths.nodeDir(node)}/last-seen`, { force: true });
       }
       for (const recordFile of ["started", "sentinels"])
         rmSync(`${paths.nodeDir(node)}/${recordFile}`, { force: true });
