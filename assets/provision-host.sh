@@ -5,7 +5,9 @@
 # The print_* functions change nothing. They print one fact per line, as "KIND VALUE...", which host-facts.ts parses.
 # All other functions are idempotent.
 #
-# Root must not execute or follow anything that the user `vedette` can write, so such paths go through `as_vedette`.
+# The user `vedette` can replace its directories with links at any time, and can kill or control a process that runs as
+# that user. So root reaches the cluster's directories only through `walk_path`, leaves their content to `as_vedette`, and
+# never gains a permission from the result of such a process.
 set -eu
 umask 022
 export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
@@ -22,9 +24,52 @@ die() {
 # Unlike `echo` in dash, this does not expand `\n`, with which any user could forge a fact through a process's name.
 print_line() { printf '%s\n' "$1"; }
 has_command() { command -v "$1" >/dev/null; }
-as_vedette() { setpriv --reuid vedette --regid vedette --clear-groups --no-new-privs "$@"; }
-as_unprivileged() { setpriv --reuid 65534 --regid 65534 --clear-groups --no-new-privs "$@"; }
+# as_user USER COMMAND...: runs a command without root's environment and without the host's lock.
+as_user() {
+  user=$1
+  shift
+  env -i "PATH=$PATH" LC_ALL=C setpriv --reuid "$user" --regid "$user" --clear-groups --no-new-privs "$@" 9>&-
+}
+as_vedette() { as_user vedette "$@"; }
+as_unprivileged() { as_user 65534 "$@"; }
 get_main_pid() { systemctl show --property MainPID --value "$1"; }
+
+# walk_path PATH [create]: enters an absolute path one name at a time, as far as it can. Call it in a subshell, and then
+# act on ".", which no rename can replace. It follows a link only in a directory that only root can change. With `create`,
+# it creates the missing directories that are not below one of `vedette`. Sets these variables:
+#   walked        reached, missing, file, denied (as on NFS with root_squash), or link (also for a replaced directory)
+#   here          the path that was entered last; `name` is the last name that was examined
+#   is_delegated  true if `vedette` owns a directory above that name
+#   link_count    the number of links that were followed
+walk_path() {
+  cd /
+  rest=$1/ here='' is_delegated=false link_count=0
+  while [ -n "$rest" ]; do
+    next=${rest%%/*} rest=${rest#*/}
+    case $next in '' | .) continue ;; esac
+    name=$next walked=link
+    owner=$(stat -c %U .) || die "cannot read the owner of $here/"
+    [ "$owner" != vedette ] || is_delegated=true
+    if [ -L "./$name" ]; then
+      [ "$link_count" -lt 40 ] && [ -n "$(find . -maxdepth 0 -uid "$(id -u)" ! -perm /022)" ] || return 0
+      link_count=$((link_count + 1))
+      rest=$(readlink "./$name")/$rest
+      case $rest in /*) cd / && here='' ;; esac
+      continue
+    fi
+    [ -e "./$name" ] || [ "${2:-}" != create ] || $is_delegated || mkdir "./$name"
+    [ -e "./$name" ] || { walked=missing && return; }
+    [ -d "./$name" ] || { walked='file' && return; }
+    if [ "$name" = .. ]; then next=${here%/*}; else next=$here/$name; fi
+    cd -P "./$name" 2>/dev/null || { walked=denied && return; }
+    [ "$(env pwd -P)" = "${next:-/}" ] || return 0 # the shell's own `pwd` may not ask the kernel
+    here=$next
+  done
+  walked=reached
+}
+
+is_empty_here() { entry=$(find . -mindepth 1 -maxdepth 1 ! -name lost+found -print -quit) && [ -z "$entry" ]; }
+die_at_link() { die "$1: $here/$name is a symbolic link that a user other than root could have created; inspect and delete it"; }
 
 # --- Facts ------------------------------------------------------------------------------------------------------------
 
@@ -74,16 +119,19 @@ print_cluster() {
   [ "${pid:-0}" = 0 ] || tr '\0' '\n' <"/proc/$pid/environ" | sed -n 's/^VEDETTE_DEPLOYMENT=/deployment /p'
 }
 
-# print_directory PATH: prints a directory's owner ("-" if it is missing), whether it is empty, and its free space (KiB).
-print_directory() {
-  existing=$1 owner=- content=empty
-  while [ ! -e "$existing" ]; do existing=$(dirname "$existing"); done
-  if [ "$existing" = "$1" ]; then
-    owner=$(stat -L -c %U "$1")
-    [ -d "$1" ] && [ -z "$(find -H "$1" -mindepth 1 -maxdepth 1 ! -name lost+found -print -quit)" ] || content=used
-  fi
-  print_line "directory $owner $content $(df -Pk "$existing" | awk 'NR == 2 { print $4 }') $1"
-}
+# print_directory PATH: prints a directory's owner ("-" if it is missing), its content (empty, used, or link if root cannot
+# reach it safely), and its free space (KiB).
+print_directory() (
+  walk_path "$1"
+  owner=- content=empty
+  case $walked in
+    reached) owner=$(stat -c %U .) && is_empty_here || content=used ;;
+    file) owner=$(stat -c %U "./$name") content=used ;;
+    denied) [ -n "$rest" ] || owner=$(stat -c %U "./$name") ;;
+    link) content='link' ;;
+  esac
+  print_line "directory $owner $content $(df -Pk . | awk 'NR == 2 { print $4 }') $1"
+)
 
 # print_package PACKAGE COMMAND...: prints the package if one of its commands exists, unless dpkg was interrupted.
 print_package() {
@@ -105,7 +153,7 @@ print_group() { ! getent group "$1" >/dev/null || echo "group $1"; }
 # print_redis [DIRECTORY]: prints the version of the Redis in DIRECTORY or on PATH, or else the one that apt offers.
 print_redis() {
   # `upgrade --rollback` may select the copy of a replaced server in the state directory, which has no redis-cli.
-  if [ "$(stat -c %U "${1:-/}" 2>/dev/null)" = vedette ]; then
+  if (walk_path "${1:-/}/redis-server" && $is_delegated); then
     as_vedette "$1/redis-server" --version 2>/dev/null | sed -n 's/.* v=\([0-9.]*\).*/redis-installed \1/p'
     return
   fi
@@ -198,24 +246,27 @@ finish_build() {
 
 require_build() { [ -x "$builds_dir/$1/node" ] || die "$builds_dir/$1 was deleted by another command in the meantime"; }
 
-# is_controlled_by_vedette DIR: succeeds if the user `vedette` owns or can write to a directory or one of its parents.
-is_controlled_by_vedette() {
-  as_vedette test -w "$1" || as_vedette test -O "$1" || { [ "$1" != / ] && is_controlled_by_vedette "$(dirname "$1")"; }
-}
-
 # create_directory PATH: creates a directory for the user `vedette`, or gives it an empty one, such as a mount point.
-create_directory() {
-  parent=$(dirname "$1")
-  while [ ! -e "$parent" ]; do parent=$(dirname "$parent"); done
-  if is_controlled_by_vedette "$parent"; then
-    (umask 077 && as_vedette mkdir -p "$1")
-  else
-    mkdir -p "$1"
-    chmod 700 "$1"
-    chown vedette:vedette "$1"
+create_directory() (
+  walk_path "$1" create
+  if [ "$walked" = denied ]; then
+    umask 077 && as_vedette mkdir -p "$1"
+    return
   fi
-  sync -f "$parent"
-}
+  if [ "$walked" = missing ] && $is_delegated; then
+    (umask 077 && as_vedette mkdir -p "$1")
+    walk_path "$1"
+  fi
+  [ "$walked" != link ] || die_at_link "cannot create $1"
+  [ "$walked" = reached ] || die "cannot create $1: $here/$name is not a directory"
+  if [ "$(stat -c %U .)" != vedette ]; then
+    ! $is_delegated || die "cannot give $1 to the user vedette, who could have moved it there; inspect it, and run: chown -h vedette: $1"
+    is_empty_here || die "cannot give $1 to the user vedette: it already contains files; use a new or empty directory"
+    chmod 700 .
+    chown vedette:vedette .
+  fi
+  sync -f .
+)
 
 # write_file PATH MODE OWNER: replaces a file atomically and durably with the Base64 text on stdin.
 write_file() {
@@ -232,7 +283,7 @@ write_file() {
 
 # validate_config DIR BUILD: prints the result of `vedette validate --json` for a staged configuration, and deletes it.
 validate_config() {
-  result=$(as_vedette env -i "PATH=$PATH" "$builds_dir/$2/node" "$builds_dir/$2/dist/vedette.js" validate --json -f "$1/vedette.yaml") || true
+  result=$(as_vedette "$builds_dir/$2/node" "$builds_dir/$2/dist/vedette.js" validate --json -f "$1/vedette.yaml") || true
   rm -rf "$1"
   [ -n "$result" ] && echo "$result"
 }
@@ -303,11 +354,17 @@ kill_cluster() {
 }
 
 # delete_directory PATH: deletes a directory of the user `vedette`. A mount point is only emptied.
-delete_directory() {
-  [ "$(stat -L -c %U "$1" 2>/dev/null)" = vedette ] || return 0
-  as_vedette find -H "$1" -mindepth 1 -maxdepth 1 ! -name lost+found -exec rm -rf {} +
-  rmdir "$1" 2>/dev/null || true
-}
+delete_directory() (
+  walk_path "$1"
+  [ "$walked" != link ] || die_at_link "cannot delete $1"
+  if [ "$walked" = denied ] && as_vedette test -O "$1"; then
+    as_vedette find -H "$1" -mindepth 1 -maxdepth 1 ! -name lost+found -exec rm -rf {} +
+  fi
+  [ "$walked" = reached ] && [ "$(stat -c %U .)" = vedette ] || return 0
+  as_vedette find . -mindepth 1 -maxdepth 1 ! -name lost+found -exec rm -rf {} +
+  # Keep the target of the administrator's link.
+  [ "$link_count" != 0 ] || { cd -P .. && rmdir "./$name" 2>/dev/null; } || true
+)
 
 # stop_data_node NAME: lets the data node save and exit. A master switches over first.
 stop_data_node() {
@@ -316,11 +373,13 @@ stop_data_node() {
 
 # delete_state_except_data STATE_DIR DATA_DIR: deletes a removed host's passwords, keys and roles. Keeps its data, its
 # logs, and the lost writes that only this host may have.
-delete_state_except_data() {
-  [ -d "$1" ] || return 0
+delete_state_except_data() (
+  walk_path "$1"
+  [ "$walked" != link ] || die_at_link "cannot delete the passwords in $1"
+  [ "$walked" = reached ] || [ "$walked" = denied ] || return 0
   as_vedette find -H "$1" \( -path "$2" -o -path "$1/redis/*/data" -o -path "$1/log" -o -path "$1/lost-writes" \) -prune \
     -o ! -type d -exec rm -f {} +
-}
+)
 
 # delete_configuration NAME: deletes the launcher and then the configuration, which an interrupted `clean` needs.
 delete_configuration() {

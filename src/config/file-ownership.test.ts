@@ -1,5 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { assertTrustedFileOwners, MustRunAsClusterOwnerError, type PathOwnership } from "./file-ownership.ts";
+import { parseTestTopology } from "../../test/support/topology-text.ts";
+import {
+  assertTrustedFileOwners,
+  listOwnerCheckedDirectories,
+  MustRunAsClusterOwnerError,
+  type PathOwnership,
+} from "./file-ownership.ts";
 
 const [ROOT, ALICE, BOB] = [0, 1000, 1001];
 type Owners = Partial<Record<PathOwnership["role"], number>>;
@@ -36,4 +42,12 @@ describe("assertTrustedFileOwners", () => {
   ])("decides for uid %i and owners %j: %s", (currentUid, owners, decision) => {
     expect(decide(currentUid, owners)).toBe(decision);
   });
+});
+
+it("checks all directories above the state directory if root opens a cluster on a plain host", () => {
+  const { topology } = parseTestTopology("hosts: [a, b, c]\nstateDir: /srv/own/state");
+  const listPaths = (uid: number) =>
+    listOwnerCheckedDirectories({ ...topology, localHost: "a" }, uid).map(({ path }) => path);
+  expect(listPaths(ROOT)).toContain("/srv/own");
+  expect(listPaths(ALICE)).not.toContain("/srv/own");
 });

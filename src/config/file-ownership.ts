@@ -1,5 +1,5 @@
-import { dirname } from "node:path";
 import { UsageError } from "../base/errors.ts";
+import { listParentDirs } from "../base/paths.ts";
 import { isOnWorkstation, type Topology } from "./topology.ts";
 
 const ROOT_UID = 0;
@@ -20,18 +20,25 @@ export interface PathOwnership {
  * Returns the directories whose owners must be trusted. These include `baseDir`, because relative paths are
  * resolved against it.
  */
-export function listOwnerCheckedDirectories(topology: Topology): Omit<PathOwnership, "uid">[] {
+export function listOwnerCheckedDirectories(
+  topology: Topology,
+  currentUid: number,
+): Omit<PathOwnership, "uid">[] {
   const { baseDir, stateDir } = topology;
   if (isOnWorkstation(topology)) return [{ path: baseDir, role: "topology" }];
+  // On a plain host, the service user may own a higher directory, and could replace the state directory after the check.
+  const isRootOnHost = currentUid === ROOT_UID && topology.localHost !== null;
   return [
     { path: baseDir, role: "topology" },
     { path: stateDir, role: "state" },
-    { path: dirname(stateDir), role: "other" },
+    ...listParentDirs(stateDir)
+      .slice(0, isRootOnHost ? undefined : 1)
+      .map((path) => ({ path, role: "other" as const })),
   ];
 }
 
 /**
- * Thrown when root opens another user's cluster. The CLI switches to `uid` and reruns the command; all other
+ * Thrown when root opens another user's cluster. The CLI reruns the command as `uid`; all other
  * callers treat it as a failure.
  */
 export class MustRunAsClusterOwnerError extends UsageError {

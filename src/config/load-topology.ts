@@ -113,7 +113,7 @@ function readTopologyFiles(
 }
 
 function assertTrustedFiles(currentUid: number, topology: Topology, opened: readonly OpenedFile[]): void {
-  const directories = listOwnerCheckedDirectories(topology);
+  const directories = listOwnerCheckedDirectories(topology, currentUid);
   const writable =
     opened.find(({ mode }) => (mode & WORLD_WRITABLE) !== 0) ??
     // `assertStateDirUsable` applies a stricter rule to the state directory.

@@ -1,7 +1,19 @@
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { randomUUID } from "node:crypto";
+import {
+  fchmodSync,
+  fchownSync,
+  fsyncSync,
+  lstatSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import writeFileAtomic from "write-file-atomic";
 import { getErrorCode, VedetteError } from "../base/errors.ts";
+import { withOpenFile } from "../base/file-reads.ts";
 import type { RenderedFile } from "../render/monitoring/monitoring-files.ts";
 
 /**
@@ -49,9 +61,28 @@ export function writeChangedRenderedFiles(
 export function writePublicFileAtomic(file: string, content: string): void {
   try {
     mkdirSync(dirname(file), { recursive: true });
-    writeFileAtomic.sync(file, content, { mode: PUBLIC_FILE_MODE });
+    if (process.geteuid?.() === 0) replaceDirectoryEntry(file, content);
+    else writeFileAtomic.sync(file, content, { mode: PUBLIC_FILE_MODE });
   } catch (cause) {
     throw new VedetteError(`writing ${file}`, { cause });
+  }
+}
+
+/** Replaces a file and keeps its owner. Replaces a symbolic link too, which the directory's owner may have planted. */
+function replaceDirectoryEntry(file: string, content: string): void {
+  const previous = lstatSync(file, { throwIfNoEntry: false });
+  const temporary = `${file}.${randomUUID()}`;
+  const write = (fd: number) => {
+    fchmodSync(fd, PUBLIC_FILE_MODE);
+    writeFileSync(fd, content);
+    if (previous?.isFile() === true) fchownSync(fd, previous.uid, previous.gid);
+    fsyncSync(fd);
+  };
+  try {
+    withOpenFile(temporary, write, "wx");
+    renameSync(temporary, file);
+  } finally {
+    rmSync(temporary, { force: true });
   }
 }
 

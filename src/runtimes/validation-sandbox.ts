@@ -1,9 +1,10 @@
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import type { Topology } from "../config/topology.ts";
 import { replaceFile } from "../state/state-files.ts";
 import { tryOrNull } from "../base/errors.ts";
+import { findUntrustedComponent } from "./host/binaries.ts";
 
 /** File contents by relative path. */
 export type SandboxFiles = ReadonlyMap<string, string>;
@@ -39,17 +40,21 @@ const MAX_CACHE_ENTRIES = 1_000;
 export const configValidationCache: Pick<ConfigValidationSandbox, "readCache" | "writeCache"> = {
   readCache: (key) => tryOrNull(() => readFileSync(join(getCacheDir(), key), "utf8")),
   writeCache(key, result) {
-    const dir = getCacheDir();
     try {
+      const dir = getCacheDir();
       if (existsSync(dir) && readdirSync(dir).length >= MAX_CACHE_ENTRIES)
         rmSync(dir, { recursive: true, force: true });
       replaceFile(join(dir, key), result);
     } catch {
-      // Without a writable home directory, nothing is cached and every validation runs again.
+      // Without a safe and writable home directory, nothing is cached and every validation runs again.
     }
   },
 };
 
+/** Throws for root if another user can change the path, as with the `HOME` that `sudo -E` keeps. */
 function getCacheDir(): string {
-  return join(process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "vedette", "config-tests");
+  const dir = resolve(process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "vedette", "config-tests");
+  const problem = process.geteuid?.() === 0 ? findUntrustedComponent(dir) : null;
+  if (problem !== null) throw new Error(problem);
+  return dir;
 }

@@ -32,8 +32,14 @@ export interface HostFacts {
   /** The distribution's redis-server.service, if it runs or starts at boot. */
   distributionRedis: { port: number; isUsed: boolean } | null;
   listeners: { port: number; unit: string | null; program: string }[];
-  /** `owner` is null if the directory does not exist. */
-  directories: { path: string; owner: string | null; isEmpty: boolean; freeBytes: number }[];
+  /** `owner` is null if the directory does not exist, or if its path has a link that root does not follow. */
+  directories: {
+    path: string;
+    owner: string | null;
+    isEmpty: boolean;
+    hasUntrustedLink: boolean;
+    freeBytes: number;
+  }[];
   /** The ports and directories of all clusters on the host. `kind` is `port` or the kind of a directory. */
   resources: { cluster: string; kind: string; value: string }[];
   /** The cluster's deployed files. */
@@ -121,6 +127,7 @@ export function parseHostFacts(output: string, sentAt: number, receivedAt: numbe
       path: path.join(" "),
       owner: owner === "-" ? null : owner,
       isEmpty: content === "empty",
+      hasUntrustedLink: content === "link",
       freeBytes: Number(freeKib) * 1024,
     })),
     resources: list("resource").map(([cluster = "", kind = "", ...value]) => ({

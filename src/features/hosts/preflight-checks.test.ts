@@ -72,6 +72,7 @@ describe("checkHost", () => {
     [["resource cart port 9121"], "(monitoring.exporters.port) needs, belongs to cluster cart"],
     [["resource cart backup /var/backups/vedette"], "overlaps /var/backups/vedette of cluster cart"],
     [["directory redis used 4000000 /var/lib/vedette/shop"], "already contains files, and belongs to redis"],
+    [["directory - link 4000000 /var/lib/vedette/shop"], "has a symbolic link that a user other than root"],
     [["directory - empty 1024 /opt/vedette"], "/opt/vedette has 1mb of free space"],
   ])("names the host and the problem for %j", (lines, expected) => {
     const messages = check(createHostFacts(...lines));

@@ -195,6 +195,11 @@ function* checkDirectories(topology: Topology, { name, facts, deployed }: Inspec
         `the ${kind} directory ${path} overlaps ${claim.value} of cluster ${claim.cluster}`,
         "give each cluster its own directories in vedette.yaml",
       ];
+    else if (found?.hasUntrustedLink === true)
+      yield [
+        `the path of the ${kind} directory ${path} has a symbolic link that a user other than root could have created`,
+        `inspect it with \`namei -l ${path}\`, and replace the link with a directory or a bind mount`,
+      ];
     else if (found?.isEmpty === false && found.owner !== HOST_USER)
       yield [
         `the ${kind} directory ${path} already contains files, and belongs to ${found.owner}`,

@@ -99,7 +99,7 @@ export function assertTrustedBinaries(dir: string): void {
 }
 
 /** Resolves `path` one component at a time, as the kernel does. Returns why another user can change it, or null. */
-function findUntrustedComponent(path: string): string | null {
+export function findUntrustedComponent(path: string): string | null {
   const pending = path.split("/");
   let current = "/";
   let symlinks = 0;

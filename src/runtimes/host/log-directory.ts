@@ -20,6 +20,7 @@ import {
 import { dirname, join } from "node:path";
 import { describeError, getErrorCode, tryOrNull, UsageError, VedetteError } from "../../base/errors.ts";
 import { tryReadDir, tryReadLink, tryReadText } from "../../base/file-reads.ts";
+import { listParentDirs } from "../../base/paths.ts";
 import { getLogFileMode, type LogSettings } from "../../config/settings/log-settings.ts";
 import { createPrivateDir, replaceFileIfChanged } from "../../state/state-files.ts";
 import { isInsideDir, resolveRealPath } from "../../state/state-marker.ts";
@@ -71,7 +72,7 @@ export function assertLogDirUsable({ dir, group }: LogSettings, paths: StatePath
  * @param readerGid the ID of `logs.group`, whose members may only read the logs
  */
 function findParentProblem(dir: string, readerGid: number | null): string | null {
-  const parents = [...listParents(dir), ...listParents(resolveRealPath(dir))];
+  const parents = [...listParentDirs(dir), ...listParentDirs(resolveRealPath(dir))];
   for (const parent of parents.filter((each) => existsSync(each))) {
     const stats = statSync(parent);
     const foreignUid = [stats.uid, lstatSync(parent).uid].find(
@@ -90,15 +91,10 @@ function findParentProblem(dir: string, readerGid: number | null): string | null
   return null;
 }
 
-/** Lists the ancestors of an absolute path, nearest first. */
-function listParents(path: string): string[] {
-  return path === dirname(path) ? [] : [dirname(path), ...listParents(dirname(path))];
-}
-
 function findDirProblem(dir: string, paths: StatePaths): string | null {
   if (isInsideDir(dir, paths.root)) return "it is inside the state directory";
   const stats = tryOrNull(() => lstatSync(dir));
-  if (stats === null) return findWriteProblem(listParents(dir).find((each) => existsSync(each)) ?? "/");
+  if (stats === null) return findWriteProblem(listParentDirs(dir).find((each) => existsSync(each)) ?? "/");
   if (stats.isSymbolicLink()) return "it is a symbolic link";
   if (!stats.isDirectory()) return "it is not a directory";
   if (stats.uid !== process.geteuid?.()) return `it belongs to another user (uid ${stats.uid})`;
@@ -193,7 +189,7 @@ export function applyLogDirSettings(settings: LogSettings, paths: StatePaths): v
 
 function claimDir(dir: string, settings: LogSettings, paths: StatePaths): void {
   if (!existsSync(dir)) {
-    const created = listParents(dir).filter((parent) => !existsSync(parent));
+    const created = listParentDirs(dir).filter((parent) => !existsSync(parent));
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     assertLogDirUsable(settings, paths); // in a directory such as /tmp, another user may have been faster
     for (const parent of created) chmodSync(parent, 0o755); // the group must be able to reach the directory
