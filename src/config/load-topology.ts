@@ -27,6 +27,9 @@ const STICKY = 0o1000;
 /** The environment variable that holds the namespace in the supervisor's pod. */
 export const POD_NAMESPACE_ENV = "VEDETTE_NAMESPACE";
 
+/** The files that the kubelet and the chart's init container put in that pod. Elsewhere, only root can create them. */
+export const POD_FILES = ["/var/run/secrets/kubernetes.io/serviceaccount/namespace", "/state/vedette.yaml"];
+
 /**
  * Loads the configuration file at `file`. If `file` is null, loads `vedette.yaml` or `vedette.yml` from
  * `cwd`, or the built-in defaults if neither exists.
@@ -68,9 +71,12 @@ export function loadUntrustedTopology(
   return requireValidTopology(readTopologyFiles(file, cwd, runtime).checked);
 }
 
-/** Returns whether this process runs in the supervisor's pod. */
+/**
+ * Returns whether this process runs in the pod of the supervisor or the role labeler. File owners are not checked
+ * there, so the variable is not enough.
+ */
 export function isInSupervisorPod(): boolean {
-  return process.env[POD_NAMESPACE_ENV] !== undefined;
+  return process.env[POD_NAMESPACE_ENV] !== undefined && POD_FILES.every((file) => existsSync(file));
 }
 
 /**
@@ -162,8 +168,9 @@ export function parseTopology(
   absolute: string,
   display: string,
   runtime?: RuntimeKind,
+  read: ReadFile = readFile,
 ): ResolvedTopology {
-  return requireValidTopology(validateConfigText(text, absolute, display, readFile, runtime));
+  return requireValidTopology(validateConfigText(text, absolute, display, read, runtime));
 }
 
 function findDefaultFile(cwd: string): string {

@@ -155,6 +155,7 @@ export function loadClientTls(files: TlsFiles): NonNullable<Secrets["tls"]> {
   return {
     files,
     options: {
+      rejectUnauthorized: true, // the default depends on NODE_TLS_REJECT_UNAUTHORIZED
       ...(ca && { ca }),
       ...(sendCertificate && cert && key && { cert, key }),
       ...(certificate && { checkServerIdentity: createServerIdentityCheck(certificate) }),
