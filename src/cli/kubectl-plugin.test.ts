@@ -37,3 +37,9 @@ it("names an invalid deployed configuration as the reason why pods cannot start"
     assertDeployedConfigValid("cache", "name: cache\nredis: { config: { replicaof: a 1 } }"),
   ).toThrow(/new pods cannot start: vedette\.yaml:2:.*replicaof/);
 });
+
+it("reads no file of the workstation that the deployed configuration includes", () => {
+  expect(() => assertDeployedConfigValid("cache", "redis: { config: { include: /dev/null } }")).toThrow(
+    "includes /dev/null",
+  );
+});

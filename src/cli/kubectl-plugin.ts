@@ -95,8 +95,13 @@ async function withClusterConfigFile(
  * why pods do not start.
  */
 export function assertDeployedConfigValid(name: string, text: string): void {
+  const included: string[] = [];
+  const recordInclude = (file: string) => {
+    included.push(file);
+    return "";
+  };
   try {
-    parseTopology(text, join(POD_STATE_DIR, TOPOLOGY_FILE), TOPOLOGY_FILE, "kubernetes");
+    parseTopology(text, join(POD_STATE_DIR, TOPOLOGY_FILE), TOPOLOGY_FILE, "kubernetes", recordInclude);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     throw new UsageError(
@@ -106,6 +111,14 @@ export function assertDeployedConfigValid(name: string, text: string): void {
       },
     );
   }
+  // The cluster must not choose which files of this workstation are read.
+  if (included.length > 0)
+    throw new UsageError(
+      `the deployed configuration of ${name} includes ${included.join(", ")}, which is not read here`,
+      {
+        next: "copy the directives from the included files into the chart value `config`, and run `helm upgrade`",
+      },
+    );
 }
 
 async function listClusterNames(kubectl: Kubectl): Promise<string[]> {

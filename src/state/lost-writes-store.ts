@@ -127,7 +127,8 @@ export type KeyDigests = z.infer<typeof KeyDigests>;
 const MAX_DIVERGENCE_POINTS = 50;
 
 /** This folder contains user keys and values, so on Kubernetes none of it is stored in the ConfigMap. */
-const LOST_WRITES_FOLDER = "lost-writes";
+/** The folder in the state directory with the records of lost writes, and with all blobs. */
+export const LOST_WRITES_FOLDER = "lost-writes";
 
 const DIVERGENCE_POINTS_RECORD: StateRecord<DivergencePoint[]> = {
   name: `${LOST_WRITES_FOLDER}/divergence-points`,

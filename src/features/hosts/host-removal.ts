@@ -15,6 +15,7 @@ import {
   checkSingleHostChange,
   getRemovalWriteWarning,
   isRemovalStarted,
+  isSshDestinationConfirmed,
   listClusterMembers,
   type MembershipStatus,
 } from "./plan-membership.ts";
@@ -153,6 +154,8 @@ async function findRemovedHost(
   sshConfig: string | null,
 ): Promise<ConnectedHost | { name: string; reason: string }> {
   const { name } = host;
+  if (!isSshDestinationConfirmed(host, deployment.topology.hosts, hosts))
+    return { name, reason: `only one host names its SSH destination ${host.ssh}, so it was not contacted` };
   try {
     const found = await inspectHost(new SshSession(host, sshConfig), deployment.topology);
     const isSameHost =

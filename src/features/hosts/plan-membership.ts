@@ -71,6 +71,21 @@ export function planMembershipChange(
   };
 }
 
+/**
+ * Returns true if the workstation may connect to a removed host. Its SSH destination comes from the hosts' copies of the
+ * configuration, and one host alone must not choose where the operator's SSH keys and sudo rights are used.
+ *
+ * @param desired the hosts in the workstation's file
+ */
+export function isSshDestinationConfirmed(
+  { ssh }: ClusterHost,
+  desired: readonly ClusterHost[],
+  hosts: readonly DeployedHost[],
+): boolean {
+  const isIn = (list: readonly ClusterHost[]) => list.some((host) => host.ssh === ssh);
+  return isIn(desired) || hosts.filter(({ deployed }) => isIn(deployed?.hosts ?? [])).length >= 2;
+}
+
 /** Returns true if the change adds, removes or converts a host. */
 export function hasMembershipChange({
   added,

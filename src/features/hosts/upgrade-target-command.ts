@@ -1,5 +1,6 @@
-import { isAbsolute } from "node:path";
-import { UsageError } from "../../base/errors.ts";
+import { dirname, isAbsolute, resolve } from "node:path";
+import { UsageError, VedetteError } from "../../base/errors.ts";
+import { isPlainRelativePath } from "../../base/paths.ts";
 import type { ConfirmationPrompt } from "../../engine/operation.ts";
 import { getLauncherPath } from "../../render/systemd/host-layout.ts";
 import { confirmAction } from "../../terminal/io.ts";
@@ -45,6 +46,11 @@ export async function runUpgradeToTargetCommand(
     if (code === 0) throw error;
     return code;
   }
+  if (!isExpectedBinaryDir(plan.binaries, options.to))
+    throw new VedetteError(
+      `upgrading ${topology.name}: host ${session.host.name} selected the unexpected directory ${JSON.stringify(plan.binaries)}; nothing was changed`,
+      { next: "set `binaries` in vedette.yaml yourself, and run `vedette upgrade`" },
+    );
   if (plan.question !== null && options.yes !== true) {
     io.log(plan.output);
     if (!(await confirmAction(io, false, plan.question, topology.name))) return 1;
@@ -60,4 +66,14 @@ export async function runUpgradeToTargetCommand(
   }
   const confirmedArgv = plan.question === null ? argv : [...argv, "--yes"];
   return runDeployingCommand({ ...invocation, topology: change.topology }, confirmedArgv);
+}
+
+/**
+ * Returns true if a host's value for `binaries` may be saved in the workstation's file and deployed to all hosts.
+ * @param to the value of `--to`, which names the directory or a file in it; undefined for a rollback
+ */
+export function isExpectedBinaryDir(binaries: unknown, to: string | undefined): boolean {
+  if (typeof binaries !== "string") return binaries === null;
+  if (to !== undefined) return [resolve(to), dirname(resolve(to))].includes(binaries);
+  return binaries.startsWith("/") && isPlainRelativePath(binaries.slice(1));
 }

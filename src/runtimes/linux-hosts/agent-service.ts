@@ -1,12 +1,13 @@
 import { randomUUID } from "node:crypto";
 import { createReadStream, createWriteStream, existsSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { VedetteError } from "../../base/errors.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import { findNode, isOnLocalHost, listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
 import { listLogFiles } from "../../state/log-files.ts";
+import { LOST_WRITES_FOLDER } from "../../state/lost-writes-store.ts";
 import { createPrivateDir, removeTree } from "../../state/state-files.ts";
 import { getStatePaths, type StatePaths } from "../../state/state-paths.ts";
 import type { Secrets } from "../credentials.ts";
@@ -20,6 +21,7 @@ import { readLocalDataSetIds } from "../local/local-records.ts";
 import type { RestartHolds } from "../node-host.ts";
 import type { Runtime } from "../runtime.ts";
 import type { AgentApi, RemoteLogFile } from "./agent-api.ts";
+import { createUnsafeNameError } from "./agent-arguments.ts";
 import type { AgentLocks } from "./agent-locks.ts";
 import { probeAuxService, withVirtualIp } from "./hosts-aux-services.ts";
 import { createHostFactsReader } from "./host-facts.ts";
@@ -57,6 +59,11 @@ export function createAgentService(
       reason: process.pid === null ? "its systemd unit was stopped" : process.reason,
     }),
   });
+  const uploadDir = join(paths.root, "uploads");
+  const getBlob = (name: string) => {
+    if (dirname(name) !== LOST_WRITES_FOLDER) throw createUnsafeNameError("accessing lost writes", name);
+    return store.getBlob(name);
+  };
   return {
     nodes: { inspect: async () => (await local.nodes.inspect()).filter(isOwnNode).map(withUnitState) },
     control: local.control,
@@ -95,8 +102,13 @@ export function createAgentService(
         "pinFile",
         "unpinFiles",
         "readConfig",
-        "install",
       ]),
+      install: async (id, files) => {
+        for (const { content } of files)
+          if (!("text" in content) && dirname(content.from) !== uploadDir)
+            throw createUnsafeNameError(`installing data on ${id}`, content.from);
+        await local.data.install(id, files);
+      },
       pinAofFiles: createSingleAofPinner(local.data),
     },
     auxServices: {
@@ -124,12 +136,12 @@ export function createAgentService(
     },
     logs: createLogAccess(paths),
     host: createHostFactsReader(topology),
-    uploads: createUploadArea(join(paths.root, "uploads")),
+    uploads: createUploadArea(uploadDir),
     backups,
     blobs: {
-      exists: (name) => store.getBlob(name).exists(),
-      read: async (name) => Readable.from(store.getBlob(name).read()),
-      delete: (name) => store.getBlob(name).delete(),
+      exists: async (name) => getBlob(name).exists(),
+      read: async (name) => Readable.from(getBlob(name).read()),
+      delete: async (name) => getBlob(name).delete(),
     },
     locks: pickMethods(locks, ["acquire", "setWaiting", "isRepairRunning", "release"]),
     replica: pickMethods(replica, [

@@ -48,6 +48,28 @@ describe("calls to an agent", () => {
     expect(await api.data.unpinFiles("x", "backup", null)).toEqual(["x", "backup", null]);
   });
 
+  it("refuses text that could lead out of a directory, in any argument of any method", async () => {
+    const echo = async (...args: unknown[]) => args.length;
+    const api = await serve({
+      blobs: { read: echo },
+      data: { unpinFiles: echo, setAside: echo },
+      backups: { create: echo, replace: echo },
+      supervisor: { setDesiredState: echo },
+      locks: { acquire: echo },
+    });
+    for (const call of [
+      () => api.blobs.read("lost-writes/../../../etc/passwd"),
+      () => api.data.unpinFiles("redis-a", "backup", ["x", "../../dump.rdb"]),
+      () => api.data.setAside("redis-a", "/../../x" as never),
+      () => api.backups.create("..", 1, "shop", Readable.from([])),
+      () => api.supervisor.setDesiredState({ "../x": false }),
+      () => api.locks.acquire({ task: "../x" } as never),
+    ])
+      await expect(call()).rejects.toThrow("a peer sent the invalid name");
+    expect(await api.backups.replace("a.json", 1, "see /../ here")).toBe(3);
+    expect(await api.locks.acquire({ name: "restore a/../dump.rdb" } as never)).toBe(1);
+  });
+
   it("streams uploads and downloads", async () => {
     const content = "x".repeat(1_000_000);
     const api = await serve({

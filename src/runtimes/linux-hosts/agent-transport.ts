@@ -12,6 +12,7 @@ import { AGENT_KEY_FILE, AGENT_KEY_PATTERN } from "../../config/settings/host-se
 import type { Topology } from "../../config/topology.ts";
 import { readText } from "../../state/state-files.ts";
 import type { AgentApi } from "./agent-api.ts";
+import { assertSafeArguments } from "./agent-arguments.ts";
 
 // Calls between hosts: `POST /PART/METHOD` over HTTPS, with the arguments and the result as JSON. A last argument or
 // a result that is a stream is sent as the body. Both sides authenticate with the cluster's pre-shared key, which
@@ -150,16 +151,16 @@ async function handleCall(parts: object, call: IncomingMessage, response: Server
 
 async function invokeMethod(parts: object, call: IncomingMessage): Promise<unknown> {
   const header = call.headers[ARGS_HEADER];
-  const args = (
-    typeof header === "string" ? [...JSON.parse(decodeURIComponent(header)), call] : await json(call)
-  ) as unknown[];
+  const hasStream = typeof header === "string";
+  const args = (hasStream ? JSON.parse(decodeURIComponent(header)) : await json(call)) as unknown[];
   const [, part = "", name = ""] = (call.url ?? "").split("/");
   const method = getOwnProperty(getOwnProperty(parts, part), name);
   if (typeof method !== "function")
     throw new VedetteError(`the agent does not support ${part}.${name}`, {
       next: "run `vedette up` from a workstation, so that all hosts have the same version of Vedette",
     });
-  return (method as (...values: unknown[]) => unknown)(...args);
+  assertSafeArguments(`${part}.${name}`, args);
+  return (method as (...values: unknown[]) => unknown)(...args, ...(hasStream ? [call] : []));
 }
 
 function getOwnProperty(object: unknown, name: string): unknown {

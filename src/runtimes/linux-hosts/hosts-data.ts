@@ -1,5 +1,6 @@
 import { createReadStream, createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
+import { isPlainFileName } from "../../base/paths.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import type { BackupHost } from "../backup-hosts.ts";
 import { getTaskHardLinkDir, type FileToInstall, type NodeDataFileManager } from "../node-data.ts";
@@ -26,7 +27,10 @@ export function createHostsDataFileManager(
     restoreAside: async (id, stamp) => getData(id).restoreAside(id, stamp),
     deleteAside: async (id, stamp) => getData(id).deleteAside(id, stamp),
     deleteCurrent: async (id) => getData(id).deleteCurrent(id),
-    list: async (id, dir) => getHost(id).callQuickly((api) => api.data.list(id, dir)),
+    list: async (id, dir) =>
+      (await getHost(id).callQuickly((api) => api.data.list(id, dir))).filter(({ name }) =>
+        isPlainFileName(name),
+      ),
     read: async (id, path, start, end) => getData(id).read(id, path, start, end),
     pinFile: async (id, task, path) => getData(id).pinFile(id, task, path),
     pinAofFiles: async (id, task, dir, prefix) => getData(id).pinAofFiles(id, task, dir, prefix),

@@ -21,3 +21,12 @@ it("fetches the end of a rotated log without a partial first line", async () => 
   const file = await new RemoteLogMirrors().fetchTail(host, "redis-b", "e\ntwo\nthree\n".length);
   expect(readFileSync(file, "utf8")).toBe("two\nthree\n");
 });
+
+it("writes no mirror outside its directory for a log identity that a peer has chosen", async () => {
+  const logs: AgentApi["logs"] = {
+    list: async () => [{ path: "", identity: "/../planted", bytes: 1, modifiedAtMs: 0 }],
+    read: async () => Readable.from(["x"]),
+  };
+  const host = new HostAgent("b", { createProxy: () => ({ logs }) as AgentApi });
+  expect(await new RemoteLogMirrors().listFiles(host, "redis-b")).toEqual([]);
+});

@@ -85,10 +85,13 @@ describe("replicated state records", () => {
     expect(await readEverywhere(hosts)).toEqual([{ since: 2 }, { since: 2 }, { since: 2 }]);
   });
 
-  it("rejects a path outside the state directory", async () => {
-    const entry = { path: "../x", version: 1, writer: "b", content: "x" };
-    await expect(new InMemoryHosts().getAgent("a").replica.receive([entry], true)).rejects.toThrow(/path/);
-  });
+  it.each(["../x.json", "bin/node-start.sh", "run/supervisor.launch"])(
+    "rejects the path %s",
+    async (path) => {
+      const entry = { path, version: 1, writer: "b", content: "x" };
+      await expect(new InMemoryHosts().getAgent("a").replica.receive([entry], true)).rejects.toThrow(/path/);
+    },
+  );
 });
 
 describe("replicated secrets", () => {

@@ -25,8 +25,8 @@ import {
   type HostResult,
 } from "./host-group.ts";
 
-/** Matches a path relative to the state directory that cannot leave it. */
-const SHARED_PATH_PATTERN = /^(?:\w[\w.@-]*\/)?\w[\w.@-]*$/;
+/** Matches the path of a state record, password or certificate in the state directory, but no script or launch file. */
+const SHARED_PATH_PATTERN = /^(?:(?:secrets|tls)\/\w[\w.@-]*|(?:\w[\w.@-]*\/)?\w[\w.@-]*\.json)$/;
 
 const entrySchema: z.ZodType<SharedFileEntry> = z.object({
   path: z.string().regex(SHARED_PATH_PATTERN),

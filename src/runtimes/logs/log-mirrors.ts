@@ -1,6 +1,8 @@
 import { appendFileSync, mkdtempSync, rmSync, statSync, truncateSync, utimesSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { VedetteError } from "../../base/errors.ts";
+import { isPlainFileName } from "../../base/paths.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { MONTHS } from "./log-lines.ts";
 
@@ -26,7 +28,10 @@ const MAX_MIRROR_BYTES = 64 * 1024 * 1024;
 export class MirrorDirectory {
   private dir: string | null = null;
 
+  /** @throws {VedetteError} unless the name is a plain file name; parts of it come from other hosts */
   getPath(fileName: string): string {
+    if (!isPlainFileName(fileName))
+      throw new VedetteError(`copying a log: ${JSON.stringify(fileName)} is not a valid file name`);
     if (this.dir === null) {
       const dir = mkdtempSync(join(tmpdir(), "vedette-logs-"));
       process.once("exit", () => rmSync(dir, { recursive: true, force: true }));

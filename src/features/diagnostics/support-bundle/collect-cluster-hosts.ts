@@ -1,5 +1,6 @@
 import { execFile } from "node:child_process";
 import { describeError } from "../../../base/errors.ts";
+import { isPlainRelativePath } from "../../../base/paths.ts";
 import type { NodeProcess, Snapshot } from "../../../cluster/snapshot.ts";
 import type { Topology } from "../../../config/topology.ts";
 import type { Context } from "../../../engine/context.ts";
@@ -51,9 +52,17 @@ async function fetchHostFiles(
   for (const { path, reason } of collected.unreadableSecrets)
     secrets.unreadable.push({ path: `${path} on host ${hostName}`, reason });
   const facts = createJsonBundleFile("facts.json", "the facts that doctor checks", await host.getFacts());
+  // `tar` would extract a name such as `../x` outside the host's directory.
+  const files = collected.files.filter(({ name }) => isPlainRelativePath(name));
+  const refused = collected.files
+    .filter((file) => !files.includes(file))
+    .map(({ name }) => ({ path: "", reason: `the host sent the invalid name ${JSON.stringify(name)}` }));
   return {
-    files: [facts, ...collected.files].map((file) => ({ ...file, name: `hosts/${hostName}/${file.name}` })),
-    missing: collected.missing.map(({ path, reason }) => ({ path: `hosts/${hostName}/${path}`, reason })),
+    files: [facts, ...files].map((file) => ({ ...file, name: `hosts/${hostName}/${file.name}` })),
+    missing: [...collected.missing, ...refused].map(({ path, reason }) => ({
+      path: `hosts/${hostName}/${path}`,
+      reason,
+    })),
   };
 }
 
