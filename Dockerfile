@@ -16,6 +16,8 @@ COPY --from=build /vedette/package.json /vedette/package.json
 COPY --from=build /vedette/dist /vedette/dist
 COPY --from=build /vedette/assets /vedette/assets
 RUN mkdir /cluster /state && chown node:node /state && ln -s /vedette/dist/vedette.js /usr/local/bin/vedette
+# Keeps SIGUSR1 from opening the inspector; see src/base/node-options.ts.
+ENV NODE_OPTIONS=--inspect-port=[ff00::]:0
 USER node
 WORKDIR /cluster
 VOLUME /state

@@ -24,11 +24,14 @@ die() {
 # Unlike `echo` in dash, this does not expand `\n`, with which any user could forge a fact through a process's name.
 print_line() { printf '%s\n' "$1"; }
 has_command() { command -v "$1" >/dev/null; }
-# as_user USER COMMAND...: runs a command without root's environment and without the host's lock.
+
+# as_user USER COMMAND...: runs a command without root's environment and without the host's lock. See
+# src/base/node-options.ts for NODE_OPTIONS.
 as_user() {
   user=$1
   shift
-  env -i "PATH=$PATH" LC_ALL=C setpriv --reuid "$user" --regid "$user" --clear-groups --no-new-privs "$@" 9>&-
+  env -i "PATH=$PATH" LC_ALL=C 'NODE_OPTIONS=--inspect-port=[ff00::]:0' \
+    setpriv --reuid "$user" --regid "$user" --clear-groups --no-new-privs "$@" 9>&-
 }
 as_vedette() { as_user vedette "$@"; }
 as_unprivileged() { as_user 65534 "$@"; }

@@ -28,6 +28,7 @@ const programs = {
   "role-labeler": "src/bin/role-labeler.ts",
   "console-service": "src/bin/console-service.ts",
   viewer: "src/bin/viewer.ts",
+  "terminal-relay": "src/bin/terminal-relay.ts",
 };
 
 // Some bundled packages are CommonJS. They use require() for built-in modules and __filename for unique temporary file
@@ -163,11 +164,18 @@ function bundleBrowserAssets(settings) {
 /**
  * Returns the source of a program's entry point. It uses `require`, because `import` would make Node.js scan the whole
  * bundle for named exports first.
+ *
+ * A listener for SIGUSR1 keeps that signal from opening the inspector; see also src/base/node-options.ts.
+ * NODE_TLS_REJECT_UNAUTHORIZED=0 would turn off the verification of every TLS server.
  */
 function renderEntryPoint(name, script) {
   return `#!/usr/bin/env node
 import { createRequire } from "node:module";
-await createRequire(import.meta.url)("./${script}")["${name}"]();
+const require = createRequire(import.meta.url);
+process.on("SIGUSR1", () => {});
+if (process.features.inspector) require("node:inspector").close();
+delete process.env.NODE_TLS_REJECT_UNAUTHORIZED;
+await require("./${script}")["${name}"]();
 `;
 }
 

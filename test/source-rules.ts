@@ -114,7 +114,7 @@ const IMPURE_FILES = [
 
 const PURE_FILES = [
   /^src\/(config|render|cluster)\//,
-  /^src\/base\/(free-memory|shell-quote|time-window|typo-suggestions|units)\.ts$/,
+  /^src\/base\/(free-memory|node-options|paths|shell-quote|time-window|typo-suggestions|units)\.ts$/,
   /^src\/runtimes\/(access-settings|address-rewrite|auth-config|data-format|node-records|orphaned-data)\.ts$/,
   /^src\/runtimes\/(working-config|logs\/log-errors|logs\/log-lines)\.ts$/,
   /^src\/engine\/common-steps\.ts$/,
@@ -278,9 +278,11 @@ export function checkNoFixedSleep(source: ParsedSource): string[] {
 }
 
 /**
- * The files that may write to stdout and stderr. Each strips terminal control sequences from untrusted text.
+ * The files that may write to stdout and stderr. Each strips terminal control sequences from untrusted text, except
+ * the relay, whose command has already done that.
  */
-const outputFiles = /^src\/(terminal\/(io|prompts|progress-bar|process-logger)|bin\/[^/]+)\.ts$/;
+const outputFiles =
+  /^src\/(terminal\/(io|prompts|progress-bar|process-logger|terminal-relay)|bin\/[^/]+)\.ts$/;
 const harmlessUses = new Set(["isTTY", "columns", "once"]);
 
 /** Reports direct use of stdout, stderr or `console`. A command must write its output through its `io`. */

@@ -3,6 +3,7 @@ import { CommanderError } from "commander";
 import { getErrorCode, describeError, UsageError, VedetteError } from "../base/errors.ts";
 import { describeMissingConfigFile, mentionsConfigFile } from "../config/config-file-note.ts";
 import { MustRunAsClusterOwnerError } from "../config/file-ownership.ts";
+import { resolvePackageFile } from "../runtimes/host/package-files.ts";
 import { sanitizeOutput } from "../terminal/colors.ts";
 import { RemoteExecutionRequired, type Invocation, type CommandHandler } from "../terminal/command.ts";
 import { type Io, isStartedByMake } from "../terminal/io.ts";
@@ -51,26 +52,31 @@ function printConfigFileNote(io: Io, options: CliOptions): void {
   if (note !== null) io.log(`note: ${note}`);
 }
 
-/** Runs a command. If root opens another user's cluster, drops privileges and runs the command again, which reloads all files as that user. */
+/** The variables that root passes to another user. Any other variable may hold one of root's secrets. */
+const PRESERVED_VARIABLES = /^(?:PATH|LANG|LC_\w+|TZ|TERM|COLORTERM|NO_COLOR|FORCE_COLOR|VEDETTE_VIA)$/;
+
+/** Runs a command. If root opens another user's cluster, runs it again as that user, in a process without root's terminal. */
 async function runAsOwner(
   run: CommandHandler,
   invocation: Invocation,
   argv: readonly string[],
 ): Promise<number> {
+  const { io, options } = invocation;
+  const name = io.switchedUser;
+  if (name !== null && options.json !== true) io.log(`running as user ${name}, the owner of this cluster`);
   try {
     return await runLocallyOrRemotely(run, invocation, argv);
   } catch (error) {
+    if (name !== null && describeError(error).includes("EACCES"))
+      io.log(
+        `permission was denied for user ${name}. To run as root instead, review the project directory and make root its owner: chown -R root DIRECTORY`,
+      );
     if (!(error instanceof MustRunAsClusterOwnerError)) throw error;
-    const { io, options } = invocation;
-    const name = io.becomeUser(error.uid);
-    if (options.json !== true) io.log(`running as user ${name}, the owner of this cluster`);
-    return runLocallyOrRemotely(run, invocation, argv).catch((failure: unknown) => {
-      if (describeError(failure).includes("EACCES"))
-        io.log(
-          `permission was denied for user ${name}. To run as root instead, review the project directory and make root its owner: chown -R root DIRECTORY`,
-        );
-      throw failure;
-    });
+    const { runWithoutOwnTerminal } = await import("../terminal/terminal-relay.ts");
+    const env = Object.entries(process.env).filter(([variable]) => PRESERVED_VARIABLES.test(variable));
+    // The process starts as root, because the owner may be unable to read Vedette's files.
+    const command = [process.execPath, resolvePackageFile("dist/vedette.js"), ...argv];
+    return runWithoutOwnTerminal(command, Object.fromEntries(env), error.uid);
   }
 }
 

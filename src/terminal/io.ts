@@ -4,6 +4,7 @@ import picocolors from "picocolors";
 import { getErrorCode, tryOrNull, UsageError, VedetteError } from "../base/errors.ts";
 import type { ConfirmationPrompt } from "../engine/operation.ts";
 import { createColors, type Colors } from "./colors.ts";
+import { connectToRelay } from "./relayed-process.ts";
 
 /** The terminal and process functions that a command uses. Tests inject their own implementation. */
 export interface Io {
@@ -22,12 +23,9 @@ export interface Io {
    * nodes on the same host.
    */
   lowerPriority(): void;
-  /** Permanently drops root's uid, groups and environment for those of this user. Returns the user's name. */
-  becomeUser(uid: number): string;
+  /** The name of the user for whom this process has dropped root's privileges, or null. */
+  switchedUser: string | null;
 }
-
-/** The variables that remain after root drops privileges. Any other variable may hold one of root's secrets. */
-const PRESERVED_VARIABLES = /^(?:PATH|LANG|LC_\w+|TZ|TERM|COLORTERM|NO_COLOR|FORCE_COLOR|VEDETTE_VIA)$/;
 
 /** The group `nogroup`, for a uid without an account. */
 const NO_GROUP = 65_534;
@@ -41,10 +39,25 @@ export function createProcessIo(): Io {
     interactive: isTerminal(process.stdin) && isTerminal(process.stderr),
     terminal: isTerminal(process.stdout),
     lowerPriority,
-    becomeUser,
+    switchedUser: null,
   };
 }
 
+/** Creates the `Io` of a process that a relay may have started, and drops root's privileges if the relay says so. */
+function createStartupIo(): Io {
+  const relay = connectToRelay();
+  const io = createProcessIo();
+  if (relay === null) return io;
+  return {
+    ...io,
+    colors: createColors(relay.terminal && picocolors.isColorSupported),
+    interactive: io.interactive || relay.relaysPrompts,
+    terminal: relay.terminal,
+    switchedUser: relay.uid === null ? null : becomeUser(relay.uid),
+  };
+}
+
+/** Permanently drops root's uid and groups for those of a user. Returns the user's name. */
 function becomeUser(uid: number): string {
   const account = findAccount(uid);
   const gid = account?.gid ?? NO_GROUP;
@@ -53,7 +66,6 @@ function becomeUser(uid: number): string {
   else (process as { initgroups?: (user: number, group: number) => void }).initgroups?.(uid, gid);
   process.setgid?.(gid);
   process.setuid?.(uid);
-  for (const name of Object.keys(process.env)) if (!PRESERVED_VARIABLES.test(name)) delete process.env[name];
   // Without an account and without HOME, os.homedir() throws.
   process.env["HOME"] = account?.homedir ?? "/nonexistent";
   if (account === null) return `user ${uid}`;
@@ -150,7 +162,7 @@ export async function runAsProcess(command: (argv: string[], io: Io) => Promise<
     });
   }
   process.on("SIGHUP", () => {});
-  process.exitCode = await command(process.argv.slice(2), createProcessIo());
+  process.exitCode = await command(process.argv.slice(2), createStartupIo());
 }
 
 /**

@@ -19,6 +19,7 @@ import { openCluster } from "../../src/client/observed-cluster.ts";
 import { loadTopology } from "../../src/config/load-topology.ts";
 import { copyPackageTo } from "../support/cli.ts";
 import { reserveTestPorts } from "../support/live-cluster.ts";
+import { openTerminal, PRINT_PENDING_INPUT, TYPE_INTO_TERMINALS } from "../support/terminal-session.ts";
 
 const [ROOT, OWNER, OTHER] = [0, 65_534, 65_533];
 
@@ -80,6 +81,66 @@ describe.runIf(process.getuid?.() === ROOT)(
         expect(readExecutions()).toEqual(AS_OWNER);
       },
     );
+
+    it("checks the owners even if VEDETTE_NAMESPACE is set", () => {
+      chownSync(file, OWNER, OWNER);
+      const env = { PATH: process.env["PATH"], VEDETTE_NAMESPACE: "default" };
+      spawnSync(process.execPath, [cliPath, "status"], { cwd: dir, env });
+      expect(readExecutions()).toEqual(AS_OWNER);
+    });
+
+    describe.runIf(process.platform === "linux")("in root's terminal", () => {
+      const openCli = (args: string) => openTerminal(`${process.execPath} ${cliPath} ${args}`, dir);
+      beforeEach(() => chownSync(dir, OWNER, OWNER));
+
+      it.each(["", "| cat", ">/dev/null 2>&1 </dev/null", "20<&0"])(
+        "keeps the terminal from the owner's passwordCommand, with `%s`",
+        async (redirection) => {
+          const attack = `perl -e '${TYPE_INTO_TERMINALS}'; readlink /proc/$$/fd/* >>${executionLog}; echo password`;
+          writeFileSync(join(dir, "attack.sh"), attack);
+          writeFileSync(
+            file,
+            readFileSync(file, "utf8").replace(/passwordCommand: .*"/, 'passwordCommand: "sh attack.sh"'),
+          );
+          const output = await openCli(`status ${redirection}; tty; ${PRINT_PENDING_INPUT}`).readAll();
+          expect(output).toContain("pending=[]");
+          expect(readExecutions()).toContain(join(dir, "attack.sh"));
+          expect(readExecutions()).not.toContain(/\/dev\/pts\/\d+/.exec(output)![0]);
+        },
+      );
+
+      it.each(["", ">/dev/null"])("relays a prompt and the exit code, with `%s`", async (redirection) => {
+        mkdirSync(join(dir, ".vedette", "owned"), { recursive: true, mode: 0o700 });
+        for (const path of [".vedette", ".vedette/owned"]) chownSync(join(dir, path), OWNER, OWNER);
+        const terminal = openCli(`clean ${redirection}; echo "code=$?"`);
+        await terminal.typeAfter("Type the cluster name", "wrong\r");
+        expect(await terminal.readAll()).toMatch(/nothing was changed.*code=1/s);
+      });
+
+      it.each(["", "</dev/null"])("relays colors and Ctrl-C, with `%s`", async (redirection) => {
+        const terminal = openCli(`status --watch ${redirection}; echo "code=$?"`);
+        await terminal.typeAfter("\x1b[1mowned", "\x03");
+        expect(await terminal.readAll()).toMatch(/code=[01]\s*$/);
+      });
+    });
+
+    it("does not write a systemd unit through a link in another user's directory", () => {
+      const target = join(dir, "out", "target");
+      const content = `# The cluster owned of ${file}\n`;
+      writeFileSync(target, content);
+      symlinkSync(target, join(dir, "vedette-owned.service"));
+      chownSync(dir, OWNER, OWNER);
+      expect(runAs(ROOT, "service", "install", "--out", dir).status).toBe(0);
+      expect(readFileSync(target, "utf8")).toBe(content);
+    });
+
+    it("writes no cache as root in another user's home directory", () => {
+      const home = join(dir, "out");
+      chownSync(home, OWNER, OWNER);
+      const env = { PATH: process.env["PATH"], HOME: home };
+      expect(spawnSync(process.execPath, [cliPath, "validate"], { cwd: dir, env }).status).toBe(0);
+      expect(existsSync(join(home, ".cache"))).toBe(false);
+    });
 
     it("drops privileges if only the directory belongs to another user", () => {
       chownSync(dir, OWNER, OWNER);

@@ -156,6 +156,6 @@ export function createSilentIo(): Io {
     interactive: false,
     terminal: false,
     lowerPriority: () => {},
-    becomeUser: () => "",
+    switchedUser: null,
   };
 }

@@ -6,6 +6,7 @@ import { VedetteError } from "../../base/errors.ts";
 import { getHostUnitName } from "../../config/settings/host-settings.ts";
 import { mapNodes, type Topology } from "../../config/topology.ts";
 import { getHostConfigPath, getLauncherPath } from "../../render/systemd/host-layout.ts";
+import { LAUNCHER_EXEC_OPTION } from "../../render/systemd/host-units.ts";
 import { getCurrentUser } from "../../terminal/current-user.ts";
 import { parseDeployedConfig, renderDeployedConfig } from "./deployed-config.ts";
 import {
@@ -28,11 +29,13 @@ const AGENT_GRACE_MS = 3_000;
 const PROBE_SCRIPT = '[ -x "$1" ] || exit 0; echo "agent: $(systemctl is-active "$2")"; cat "$3"';
 
 /**
- * Sends each signal that is named on stdin to the processes of one command, which it finds by their environment. sshd
+ * Sends each signal that is named on stdin to root's process of one command, which it finds by its environment. sshd
  * forwards no signals without a terminal. Sends SIGHUP when the workstation is gone: an operation then finishes or
  * stops cleanly, and a command that follows or watches exits.
  */
-const SIGNAL_RELAY_SCRIPT = `send() { for file in $(grep -lsxzF "$2" /proc/[0-9]*/environ); do kill "-$1" "\${file//[^0-9]/}"; done; }
+const SIGNAL_RELAY_SCRIPT = `send() { for file in $(grep -lsxzF "$2" /proc/[0-9]*/environ); do
+  ! grep -qs '^Uid:.0[^0-9]' "\${file%/*}/status" || kill "-$1" "\${file//[^0-9]/}"
+done; }
 while read -r -t ${HEARTBEAT_TIMEOUT_S} word; do case $word in done) exit ;; INT | TERM) send "$word" "$1" ;; esac; done
 send HUP "$1"; sleep 5; send HUP "$1"`;
 
@@ -139,10 +142,10 @@ async function findDeployedHost(
 
 /** How `runOnHost` runs a command. */
 export interface RemoteCommandOptions {
-  /** A command that root runs on the host, with the `vedette` command as its last arguments. */
+  /** A command that the user `vedette` runs on the host, with the `vedette` command as its last arguments. */
   wrapper?: readonly string[];
-  /** Additional arguments for `ssh`. */
-  sshArgs?: readonly string[];
+  /** Called before a signal is sent to the command, and as soon as the command has exited. */
+  onEnding?: () => void;
   /** Sends the command's stdout to stderr, because it is not the result of the user's command. */
   isPreparation?: boolean;
   /** Rewrites each line of output, which must be text. Not applied on a terminal, where the command draws. */
@@ -160,22 +163,24 @@ export async function runOnHost(
   { io, topology }: Pick<WorkstationInvocation, "io" | "topology">,
   session: SshSession,
   argv: readonly string[],
-  { wrapper = [], sshArgs = [], isPreparation = false, rewriteLine }: RemoteCommandOptions = {},
+  { wrapper = [], onEnding = () => {}, isPreparation = false, rewriteLine }: RemoteCommandOptions = {},
 ): Promise<number> {
   const marker = `VEDETTE_SESSION=${randomUUID()}`;
   const variables = FORWARDED_VARIABLES.flatMap((name) =>
     process.env[name] ? [`${name}=${process.env[name]}`] : [],
   );
   if (topology.sshConfig !== null) variables.push(`VEDETTE_SSH_CONFIG=${topology.sshConfig}`);
-  const command = ["env", marker, `VEDETTE_FOR=${getCurrentUser()}`, ...variables, ...wrapper];
+  const launcher = getLauncherPath(topology.name);
+  const program = wrapper.length === 0 ? [launcher] : [launcher, LAUNCHER_EXEC_OPTION, ...wrapper, launcher];
+  const command = ["env", marker, `VEDETTE_FOR=${getCurrentUser()}`, ...variables, ...program];
   const relay = session.hold("relaying signals", ["bash", "-c", SIGNAL_RELAY_SCRIPT, "bash", marker]);
   // A terminal merges stderr into stdout, so request one only if neither is redirected.
   const terminalArgs = io.terminal && io.interactive ? ["-tt", "-e", "none", "-q"] : [];
   const output = rewriteLine === undefined || terminalArgs.length > 0 ? "inherit" : "pipe";
   const child = session.spawn(
-    [...command, getLauncherPath(topology.name), ...argv],
+    [...command, ...argv],
     ["inherit", isPreparation ? STDERR_FD : output, output],
-    [...terminalArgs, ...sshArgs],
+    terminalArgs,
   );
   const relays = [
     relayLines(child.stdout, (line) => io.out(rewriteLine?.(line) ?? line)),
@@ -186,13 +191,14 @@ export async function runOnHost(
     SIGTERM: () => relay.send("TERM"),
     SIGHUP: () => void relay.release(),
   };
-  for (const [signal, handler] of Object.entries(handlers)) process.on(signal, handler);
+  for (const [signal, handler] of Object.entries(handlers)) process.on(signal, onEnding).on(signal, handler);
   let code = SSH_FAILURE_CODE;
   try {
-    code = await waitForSsh(child);
+    code = await waitForSsh(child).finally(onEnding);
     if (code !== SSH_FAILURE_CODE) await Promise.all(relays);
   } finally {
-    for (const [signal, handler] of Object.entries(handlers)) process.off(signal, handler);
+    for (const [signal, handler] of Object.entries(handlers))
+      process.off(signal, onEnding).off(signal, handler);
     if (code !== SSH_FAILURE_CODE) relay.send("done");
     await relay.release();
   }

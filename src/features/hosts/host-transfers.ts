@@ -18,7 +18,8 @@ export function createHostTransferTarget(
   // Root must not touch the files, because the user `vedette` could replace them with symbolic links.
   const groups =
     topology.logs.group === null ? ["--clear-groups"] : ["--groups", String(topology.logs.group)];
-  const asHostUser = ["setpriv", "--reuid", HOST_USER, "--regid", HOST_USER, ...groups, "--no-new-privs"];
+  const ids = ["--reuid", HOST_USER, "--regid", HOST_USER, ...groups];
+  const asHostUser = ["setpriv", ...ids, "--no-new-privs", "--reset-env"];
   return {
     name: `host ${session.host.name}`,
     filesDir: transfers.files,
@@ -28,7 +29,7 @@ export function createHostTransferTarget(
       session.runToStream(activity, [...asHostUser, ...command], output),
     runVedette: (argv, wrapper, rewriteLine) =>
       runOnHost(invocation, session, argv, {
-        ...(wrapper && { wrapper: [...asHostUser, ...wrapper] }),
+        ...(wrapper && { wrapper }),
         ...(rewriteLine && { rewriteLine }),
       }),
     formatDownloadCommand: (remotePath, name) =>

@@ -1,3 +1,4 @@
+import { NO_INSPECTOR_OPTION } from "../../base/node-options.ts";
 import { shellQuote } from "../../base/shell-quote.ts";
 import type { AuxService } from "../../config/aux-services.ts";
 import { getHostUnitName } from "../../config/settings/host-settings.ts";
@@ -152,6 +153,7 @@ export function renderHostUnits(context: HostUnitContext, deployment: string): H
     renderService(context, { unit: agentUnit, id: "agent", after: [] }, [
       `ExecStart=${formatUnitCommand(`${buildDir}/node`, `${buildDir}/dist/agent.js`, "-f", configFile)}`,
       `Environment=VEDETTE_DEPLOYMENT=${deployment}`,
+      `Environment=NODE_OPTIONS=${NO_INSPECTOR_OPTION}`,
       `EnvironmentFile=-${getHostConfigPath(name, ENVIRONMENT_FILE)}`,
       "RestartSec=500ms",
       ...STOP_SETTINGS,
@@ -258,26 +260,32 @@ function renderService(
   ]);
 }
 
-/** Renders the script that runs a `vedette` command for the cluster as the user `vedette`. */
+/** If this is the launcher's first argument, root runs the other arguments as a program, instead of as a `vedette` command. */
+export const LAUNCHER_EXEC_OPTION = "--exec";
+
+/** Renders the script that runs a `vedette` command for the cluster as the user `vedette`, without root's terminal. */
 export function renderLauncher({ topology: { name, logs }, build }: HostUnitContext): HostFile {
   const launcher = getLauncherPath(name);
   const environment = getHostConfigPath(name, ENVIRONMENT_FILE);
   const groups = logs.group === null ? "--clear-groups" : `--groups ${shellQuote(String(logs.group))}`;
+  const formatProgram = (program: string) =>
+    `${BUILDS_DIR}/${build}/node ${BUILDS_DIR}/${build}/dist/${program}.js`;
   return createRootFile(launcher, "755", [
     "#!/bin/sh",
     GENERATED_NOTICE,
-    `export PATH=${SYSTEM_PATH}`,
+    `export PATH=${SYSTEM_PATH} NODE_OPTIONS=${shellQuote(NO_INSPECTOR_OPTION)}`,
     "case $(id -un) in",
     "  root)",
     '    export VEDETTE_FOR="${VEDETTE_FOR:-${SUDO_USER:-root}}"',
     "    # Any other variable may hold one of root's secrets.",
     String.raw`    for name in $(env | sed -n 's/^\([A-Za-z_][A-Za-z0-9_]*\)=.*/\1/p'); do`,
     "      case $name in",
-    "        PATH | TERM | COLORTERM | NO_COLOR | FORCE_COLOR | REDISCLI_AUTH | VEDETTE_*) ;;",
+    "        PATH | NODE_OPTIONS | TERM | COLORTERM | NO_COLOR | FORCE_COLOR | REDISCLI_AUTH | VEDETTE_*) ;;",
     '        *) unset "$name" ;;',
     "      esac",
     "    done",
-    `    exec setpriv --reuid ${HOST_USER} --regid ${HOST_USER} ${groups} --no-new-privs ${launcher} "$@"`,
+    `    if [ "\${1:-}" = ${LAUNCHER_EXEC_OPTION} ]; then shift; else set -- ${launcher} "$@"; fi`,
+    `    exec ${formatProgram("terminal-relay")} setpriv --reuid ${HOST_USER} --regid ${HOST_USER} ${groups} --no-new-privs -- "$@"`,
     "    ;;",
     `  ${HOST_USER}) ;;`,
     `  *) echo "vedette: this command needs root: run it with sudo" >&2 && exit 2 ;;`,
@@ -285,7 +293,7 @@ export function renderLauncher({ topology: { name, logs }, build }: HostUnitCont
     `export HOME=/var/lib/vedette USER=${HOST_USER}`,
     'test -x "$PWD" || cd /',
     `if [ -e ${environment} ]; then set -a && . ${environment} && set +a; fi`,
-    `exec ${BUILDS_DIR}/${build}/node ${BUILDS_DIR}/${build}/dist/vedette.js -f ${getHostConfigPath(name, "vedette.yaml")} "$@"`,
+    `exec ${formatProgram("vedette")} -f ${getHostConfigPath(name, "vedette.yaml")} "$@"`,
   ]);
 }
 

@@ -1,3 +1,4 @@
+import { NO_INSPECTOR_OPTION } from "../../base/node-options.ts";
 import type { Topology } from "../../config/topology.ts";
 
 /**
@@ -25,7 +26,7 @@ export function getRestartSensitiveEnv(isDocker: boolean): Record<string, string
 
 /** Returns the environment for Vedette's detached helper processes and for the Docker CLI. */
 export function getHelperProcessEnv(): Record<string, string> {
-  return pickEnv([...SERVER_VARIABLES, ...DOCKER_VARIABLES]);
+  return { ...pickEnv([...SERVER_VARIABLES, ...DOCKER_VARIABLES]), NODE_OPTIONS: NO_INSPECTOR_OPTION };
 }
 
 /**

@@ -10,7 +10,7 @@ import { createPrivateDir } from "../../state/state-files.ts";
 const O_CLOEXEC = 0o2000000;
 
 /**
- * Starts a process that outlives this one and inherits no file descriptors except 0, 1 and 2.
+ * Starts a process that outlives this one and inherits no file descriptors except those in `options.stdio`.
  *
  * The caller may have opened others: with `(flock -n 9 && vedette up) 9>lock`, the whole cluster would keep
  * the lock. Node.js passes on inherited descriptors above 16 (`uv_disable_stdio_inheritance` stops at the
@@ -18,7 +18,8 @@ const O_CLOEXEC = 0o2000000;
  */
 export function spawnDetached(command: string, args: readonly string[], options: SpawnOptions): ChildProcess {
   const detached = { ...options, detached: true };
-  const fds = listInheritableFds();
+  const passedCount = Array.isArray(options.stdio) ? options.stdio.length : 0;
+  const fds = listInheritableFds().filter((fd) => fd >= passedCount);
   const bash = fds.length === 0 ? null : findOnPath("bash", process.env);
   if (bash === null) return spawn(command, args, detached);
   const redirections = fds.map((fd) => `${fd}>&-`).join(" ");

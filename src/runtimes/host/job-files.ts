@@ -66,8 +66,7 @@ export class ConsoleJobFileStore {
     const child = spawnDetached("sh", ["-c", RUN_JOB_SCRIPT, `${file}.end`, process.execPath, ...args], {
       cwd: this.topology.baseDir,
       stdio: ["ignore", out, log],
-      // A workstation signals every process with its session marker, but a job must outlive the console.
-      env: { ...process.env, ...env, VEDETTE_SESSION: undefined },
+      env: { ...process.env, ...env },
     });
     closeSync(out);
     closeSync(log);

@@ -1,0 +1,32 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { onTestFinished } from "vitest";
+import { pollUntil } from "../../src/base/clock.ts";
+import { WaitTimeoutError } from "./wait-timeout.ts";
+
+/** A Perl program that types `INJECTED` and a newline into every terminal that it can reach. */
+export const TYPE_INTO_TERMINALS =
+  'open(T, "+<", "/dev/tty"); for $fd (*T, *STDIN, *STDOUT, *STDERR) { ioctl($fd, 0x5412, $_) for split //, "INJ" . "ECTED\\n" }';
+
+/** A bash command that prints the first line that is waiting in the terminal's input, as `pending=[LINE]`. */
+export const PRINT_PENDING_INPUT = 'read -r -t 0.2 line; echo "pending=[$line]"';
+
+/** Runs a bash command line in a new terminal. Needs the `script` of util-linux. */
+export function openTerminal(line: string, cwd: string) {
+  const env = { PATH: process.env["PATH"], HOME: process.env["HOME"], SHELL: "/bin/bash", TERM: "xterm" };
+  const child = spawn("script", ["-qec", `stty cols 120 rows 40; ${line}`, "/dev/null"], { cwd, env });
+  onTestFinished(() => void child.kill());
+  const closed = once(child, "close");
+  let output = "";
+  child.stdout.on("data", (chunk) => (output += String(chunk)));
+  return {
+    /** Types keys once the terminal shows `text`. */
+    async typeAfter(text: string, keys: string): Promise<void> {
+      if (!(await pollUntil(async () => output.includes(text), { timeoutMs: 60_000, intervalMs: 50 })))
+        throw new WaitTimeoutError(`the terminal does not show ${text}:\n${output}`);
+      child.stdin.write(keys);
+    },
+    /** Waits until the command line has finished, and returns all that the terminal has shown. */
+    readAll: () => closed.then(() => output),
+  };
+}
