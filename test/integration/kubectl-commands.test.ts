@@ -63,6 +63,15 @@ it("sends a read-only user's `history --since` with the user's UTC offset", () =
   expect(result).toMatchObject({ code: 0, out: expect.stringContaining('"since":"2026-01-31T12:00+05:45"') });
 });
 
+it("shows the console's own address instead of the pod's text, and stops forwarding when the console exits", () => {
+  const result = runWithFakeKubectl(
+    `case "$*" in *port-forward*) echo 'Forwarding from 127.0.0.1:6500'; touch forwarding; exec sleep 600 ;; esac
+    echo file:///etc/passwd; until [ -e forwarding ]; do sleep 0.1; done; exit 1`,
+    "console",
+  );
+  expect(result).toMatchObject({ code: 1, out: "http://127.0.0.1:6500\n" });
+});
+
 it.each([
   [
     `echo '{"canceled":{"state":"pending","at":"TIME"}}'`,

@@ -2,9 +2,9 @@ import { pollUntil } from "../../base/clock.ts";
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import { READY_PATHS } from "../../config/aux-services.ts";
 import { DEFAULT_CONSOLE_SETTINGS, getConsoleUrl } from "../../config/settings/console-settings.ts";
-import { probeListen } from "../../runtimes/host/port-probes.ts";
 import type { Io } from "../../terminal/io.ts";
 import { openInBrowser } from "../../terminal/open-in-browser.ts";
+import { ConsoleTunnel } from "./console-tunnel.ts";
 import { runOnHost, selectCommandHost } from "./forward-command.ts";
 import type { WorkstationInvocation } from "./host-inspection.ts";
 
@@ -12,7 +12,7 @@ import type { WorkstationInvocation } from "./host-inspection.ts";
 const TUNNEL_TIMEOUT_MS = 30_000;
 
 /**
- * Implements `vedette console` on a workstation: runs the console on one host until Ctrl-C, and forwards its port.
+ * Implements `vedette console` on a workstation: runs the console on one host until Ctrl-C, and forwards its port meanwhile.
  * Both sides use the same address, so the links that the host prints also work here.
  *
  * @throws {VedetteError} if the port is in use here, or the connection to the host is lost
@@ -26,33 +26,50 @@ export async function serveConsoleOverSsh(invocation: WorkstationInvocation): Pr
       next: "specify a fixed port, because this workstation and the host use the same one",
     });
   const url = getConsoleUrl({ bind, port });
-  const cause = await probeListen({ host: bind, port });
-  if (cause !== null)
+  const tunnel = new ConsoleTunnel();
+  await tunnel.listen(bind, port).catch((cause: unknown) => {
     throw new VedetteError(`forwarding the console to ${url}`, {
       cause,
       next: "use another port, for example `vedette console --port 6501`",
     });
-  const session = await selectCommandHost(invocation);
-  const address = `${new URL(url).hostname}:${port}`;
-  // Use a connection of its own, because the shared one would keep the port after this command has exited.
-  const sshArgs = ["-S", "none", "-o", "ExitOnForwardFailure=yes", "-L", `${address}:${address}`];
-  const argv = [
-    "console",
-    "--port",
-    String(port),
-    ...(options.newPassword === true ? ["--new-password"] : []),
-  ];
+  });
   const finished = new AbortController();
-  void openWhenReachable(io, url, finished.signal);
+  const closeTunnel = () => {
+    tunnel.close();
+    finished.abort();
+  };
   try {
-    return await runOnHost(invocation, session, argv, { sshArgs });
-  } catch (error) {
-    throw new VedetteError("serving the console", {
-      cause: error,
-      next: "run `vedette console` again; it selects a host that is reachable",
+    const session = await selectCommandHost(invocation);
+    // The console prints its URL once it has the port.
+    const out = (line: string) => {
+      io.out(line);
+      if (line === url) {
+        tunnel.open(() => session.connect(`${new URL(url).hostname}:${port}`));
+        void openWhenReachable(io, url, finished.signal);
+      } else if (/^https?:/.test(line)) {
+        io.log(
+          `warning: the console is not forwarded, because it does not listen on ${url}; run \`vedette up\``,
+        );
+      }
+    };
+    const argv = [
+      "console",
+      "--port",
+      String(port),
+      ...(options.newPassword === true ? ["--new-password"] : []),
+    ];
+    const remote = { io: { ...io, out, terminal: false }, topology };
+    return await runOnHost(remote, session, argv, {
+      rewriteLine: (line) => line,
+      onEnding: closeTunnel,
+    }).catch((cause: unknown) => {
+      throw new VedetteError("serving the console", {
+        cause,
+        next: "run `vedette console` again; it selects a host that is reachable",
+      });
     });
   } finally {
-    finished.abort();
+    closeTunnel();
   }
 }
 

@@ -1,4 +1,9 @@
-import { spawn, type ChildProcess, type StdioOptions } from "node:child_process";
+import {
+  spawn,
+  type ChildProcess,
+  type ChildProcessWithoutNullStreams,
+  type StdioOptions,
+} from "node:child_process";
 import { createHash } from "node:crypto";
 import { lstatSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -133,6 +138,11 @@ export class SshSession {
     const hasTerminal = sshArgs.includes("-tt");
     const args = [...this.listConnectionArgs(), ...(hasTerminal ? [] : ["-T"]), ...sshArgs];
     return spawn("ssh", [...args, "--", this.host.ssh, remote], { stdio, detached: !hasTerminal });
+  }
+
+  /** Starts `ssh` with its standard input and output connected to `HOST:PORT`, as the host resolves it. */
+  connect(address: string): ChildProcessWithoutNullStreams {
+    return spawn("ssh", [...this.listConnectionArgs(), "-W", address, "--", this.host.ssh]);
   }
 
   /** Returns the options that make `ssh` use the shared connection. */

@@ -80,11 +80,13 @@ async function serveConsoleViaPortForward(invocation: OutOfClusterInvocation): P
     ["console", "--port", port, ...extraArgs],
     EXIT_ON_STDIN_CLOSE,
   );
-  let onListening = (_url: string) => {};
-  const listening = new Promise<string>((resolve) => (onListening = resolve));
+  // The console prints its URL once it has the port. The browser never opens text that the pod has chosen.
+  const url = `http://127.0.0.1:${Number(port)}`;
+  let onListening = () => {};
+  const listening = new Promise<boolean>((resolve) => (onListening = () => resolve(true)));
   const failures: ExecFailure[] = [];
   const serving = kubectl.runUntilAborted(activity, command, controller.signal, {
-    onStdout: onListening,
+    onStdout: () => onListening(),
     onStderr: (line) => {
       const failure = parseExecFailure(line);
       if (failure === null) io.log(line);
@@ -93,8 +95,8 @@ async function serveConsoleViaPortForward(invocation: OutOfClusterInvocation): P
   });
   // Start the port forward only once the console listens. kubectl exits on the first connection
   // that the pod refuses, such as one from a browser tab that is still open.
-  const forwarding = Promise.race([listening, serving]).then(async (url) => {
-    if (url === undefined || controller.signal.aborted) return;
+  const forwarding = Promise.race([listening, serving]).then(async (isListening) => {
+    if (isListening !== true || controller.signal.aborted) return;
     const onLine = (output: string) => {
       if (!output.startsWith("Forwarding from 127.0.0.1")) return;
       io.out(url);
@@ -102,7 +104,7 @@ async function serveConsoleViaPortForward(invocation: OutOfClusterInvocation): P
     };
     await kubectl.runUntilAborted(
       activity,
-      ["port-forward", `pod/${getSupervisorPodName(topology)}`, `${port}:${port}`],
+      ["port-forward", "--address=127.0.0.1", `pod/${getSupervisorPodName(topology)}`, `${port}:${port}`],
       controller.signal,
       {
         onStdout: onLine,

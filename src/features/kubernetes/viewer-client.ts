@@ -26,6 +26,9 @@ import { openInBrowser } from "../../terminal/open-in-browser.ts";
 
 type ViewerInvocation = Invocation & { topology: Topology };
 
+/** Matches the link of a read-only console in the pod, with its port and path. */
+const SHARE_LINK = /^http:\/\/127\.0\.0\.1:(\d+)(\/share\/[\w-]+)$/;
+
 /** The time in which the supervisor must send its first message, in ms. */
 const RESPONSE_TIMEOUT_MS = 30_000;
 
@@ -68,7 +71,11 @@ export async function serveViewerConsole(
   };
   const code = await withViewerTunnel(topology, (tunnel) => {
     const publishLink = async (linkInPod: string) => {
-      const { port, pathname } = new URL(linkInPod);
+      const [, port, pathname] = SHARE_LINK.exec(linkInPod) ?? [];
+      if (pathname === undefined)
+        throw new VedetteError(`serving the console: the supervisor sent the invalid link ${linkInPod}`, {
+          next: "use the version of Vedette that the cluster runs",
+        });
       const link = `http://127.0.0.1:${await tunnel.forward(`${localPort}:${port}`)}${pathname}`;
       io.out(link);
       io.log("  this console is read-only, because your Kubernetes role does not allow pods/exec");
