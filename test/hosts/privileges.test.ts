@@ -1,0 +1,122 @@
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { shellQuote } from "../../src/base/shell-quote.ts";
+import { resolvePackageFile } from "../../src/runtimes/host/package-files.ts";
+import { probeListen } from "../../src/runtimes/host/port-probes.ts";
+import { spawnVedette } from "../support/cli.ts";
+import { HostsCluster } from "../support/hosts-cluster.ts";
+import { reserveTestPorts } from "../support/live-cluster.ts";
+import { openTerminal, PRINT_PENDING_INPUT, TYPE_INTO_TERMINALS } from "../support/terminal-session.ts";
+import { HAS_HOSTS, HOST_NAMES, runOnHost, runScriptOnHost, SSH_CONFIG } from "../support/test-hosts.ts";
+
+const [FIRST = ""] = HOST_NAMES;
+const POLL = { timeout: 60_000, interval: 250 };
+const STATE_DIR = "/var/lib/vedette/test";
+
+describe.runIf(HAS_HOSTS)("an unprivileged attacker on a host", () => {
+  const cluster = new HostsCluster();
+  const workstationCli = `${process.execPath} ${resolvePackageFile("dist/vedette.js")}`;
+
+  beforeAll(() => cluster.create("logs: { dir: /srv/vedette-test/logs }"));
+  afterAll(() => cluster.destroy());
+
+  /** Runs a bash command line as root, in a terminal on the first host. */
+  function openRootTerminal(line: string) {
+    const remote = `sudo bash -c ${shellQuote(line)}`;
+    return openTerminal(`ssh -tt -F ${SSH_CONFIG} ${FIRST} ${shellQuote(remote)}`, cluster.dir);
+  }
+
+  it("gets no directory of root through a link", async () => {
+    const [parent, target] = ["/srv/vedette-test", "/srv/vedette-test-target"];
+    onTestFinished(async () => {
+      const restore = `cd ${parent}; rm logs; mv moved logs; chown root: .; rmdir ${target}`;
+      await runScriptOnHost(FIRST, restore);
+    });
+    await runScriptOnHost(
+      FIRST,
+      `mkdir -m 755 ${target}; cd ${parent}; chown vedette: .; runuser -u vedette -- sh -c 'mv logs moved; ln -s ${target} logs'`,
+    );
+    expect(await cluster.run("up")).toMatchObject({
+      code: 1,
+      err: expect.stringContaining(`${parent}/logs has a symbolic link`),
+    });
+    expect(await runScriptOnHost(FIRST, `stat -c '%U %a' ${target}`)).toBe("root 755");
+  });
+
+  it("cannot open the inspector of any process", async () => {
+    const terminal = openRootTerminal('vedette-test history --follow; echo "code=$?"');
+    await terminal.typeAfter("press Ctrl-C", "");
+    const signalAll =
+      "runuser -u vedette -- pkill -c -USR1 -u vedette -x node; sleep 2; ss -Hltn sport = :9229";
+    expect(await runScriptOnHost(FIRST, signalAll)).toBe("3"); // the agent, the supervisor and the command
+    await terminal.typeAfter("", "\x03");
+    expect(await terminal.readAll()).toContain("code=0");
+  });
+
+  it("cannot open the inspector while Node.js starts", async () => {
+    const script = `runuser -u vedette -- timeout 8 sh -c 'while :; do pkill -USR1 -u vedette -x node; done' &
+      for run in 1 2 3 4 5 6 7 8; do vedette-test version 2>&1 || true; done; wait`;
+    expect(await runScriptOnHost(FIRST, script)).not.toContain("Debugger listening");
+    await cluster.waitUntilHealthy();
+  });
+
+  it.each(["", "| cat", "</dev/null"])("cannot type into root's terminal, with `%s`", async (redirection) => {
+    const attack = `perl -e ${shellQuote(`${TYPE_INTO_TERMINALS} print "ran as $<\\n"`)}`;
+    const output = await openRootTerminal(
+      `vedette-test --exec ${attack} ${redirection}; ${PRINT_PENDING_INPUT}`,
+    ).readAll();
+    expect(output).toMatch(/ran as [1-9].*pending=\[\]/s);
+  });
+
+  it.each([
+    ["the launcher", (args: string) => openRootTerminal(`vedette-test ${args}`)],
+    ["a workstation", (args: string) => openTerminal(`${workstationCli} ${args}`, cluster.dir)],
+  ])("does not cost the operator prompts, colors, Ctrl-C or exit codes through %s", async (_, open) => {
+    const prompt = open('switchover; echo "code=$?"');
+    await prompt.typeAfter("Yes", "n");
+    expect(await prompt.readAll()).toMatch(/\[1mswitchover of test.*nothing was changed.*code=1/s);
+    const follow = open('history --follow; echo "code=$?"');
+    await follow.typeAfter("press Ctrl-C", "\x03");
+    expect(await follow.readAll()).toContain("code=0");
+  });
+
+  it("does not keep a command with a file transfer from cleaning up", async () => {
+    await cluster.vedette("support-bundle", "--output", "bundle.tar.gz");
+    expect(await runScriptOnHost(FIRST, `find ${STATE_DIR}/transfers -type f`)).toBe("");
+  });
+
+  it("gets no request through the tunnel by listening on the console's port", async () => {
+    const port = await reserveTestPorts(1);
+    const server = `http.createServer((_, response) => response.end("attacker")).listen(${port}, "127.0.0.1")`;
+    const node = "$(find /opt/vedette -maxdepth 2 -name node | head -n 1)";
+    await runScriptOnHost(FIRST, `systemd-run --unit attacker --uid nobody ${node} -e '${server}'`);
+    onTestFinished(async () => void (await runOnHost(FIRST, "systemctl", "stop", "attacker")));
+    await expect.poll(() => runScriptOnHost(FIRST, `ss -Hltn sport = :${port}`), POLL).not.toBe("");
+    const child = spawnVedette(cluster.dir, "console", "--port", String(port));
+    onTestFinished(() => void child.kill());
+    const stderr = text(child.stderr!);
+    const pages: string[] = [];
+    const requestUntilExit = async () => {
+      await fetch(`http://127.0.0.1:${port}/`).then(
+        async (response) => pages.push(await response.text()),
+        () => {},
+      );
+      return pages.length > 0 || child.exitCode !== null;
+    };
+    await expect.poll(requestUntilExit, { ...POLL, interval: 20 }).toBe(true);
+    expect([pages, child.exitCode]).toEqual([[], 1]);
+    expect(await stderr).toContain("use another port");
+  });
+
+  it("cannot keep the tunnel open by killing the console while a browser is connected", async () => {
+    const port = await reserveTestPorts(1);
+    const child = spawnVedette(cluster.dir, "console", "--port", String(port));
+    onTestFinished(() => void child.kill());
+    const exited = once(child, "exit");
+    await expect.poll(async () => (await fetch(`http://127.0.0.1:${port}/login`)).status, POLL).toBe(200);
+    await runScriptOnHost(FIRST, "pkill -KILL -u vedette -f 'vedette.js .* consol[e]'");
+    await exited;
+    expect(await probeListen({ host: "127.0.0.1", port })).toBeNull();
+  });
+});
