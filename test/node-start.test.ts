@@ -972,6 +972,7 @@ describe("evidence that the AOF is current", () => {
   });
 
   it("counts the AOF as outdated from a start as a replica, and keeps the files of the unclean stop", async () => {
+    writeLastSeen(NODE, { base: 2, bootId: "earlier" });
     writeTempAof();
     setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
     expect(await startNode(NODE)).toBe(REPLICA_ARGS);
