@@ -1,6 +1,7 @@
 import { findNodeByAddress, type NodeId, type Topology } from "../config/topology.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
 import { formatNodeOrAddress, isSameNode } from "./cluster-view.ts";
+import { describePromotionEviction } from "./eviction.ts";
 
 /**
  * Lists the conditions that keep the cluster from being fully healthy, one message each. The list is empty
@@ -19,7 +20,7 @@ export function listConvergenceIssues(topology: Topology, observed: Snapshot): s
       "no master is reported by a majority of the Sentinels yet",
     ];
   return [
-    ...snapshot.nodes.flatMap((node) => listDataNodeIssues(topology, node, master)),
+    ...snapshot.nodes.flatMap((node) => listDataNodeIssues(topology, node, snapshot)),
     ...snapshot.sentinels.flatMap((sentinel) => listSentinelIssues(topology, sentinel, snapshot)),
   ];
 }
@@ -43,7 +44,7 @@ export function summarizeConvergenceWait(topology: Topology, snapshot: Snapshot)
   const isSentinelOk = (status: SentinelStatus) =>
     status.up && status.quorumOk !== false && getFailureFlags(status).length === 0;
   if (!nodes.every(isNodeOk) || !sentinels.every(isSentinelOk)) return null;
-  const pending = nodes.filter((node) => listDataNodeIssues(topology, node, master).length > 0);
+  const pending = nodes.filter((node) => listDataNodeIssues(topology, node, snapshot).length > 0);
   if (pending.some(({ node }) => node === master.node))
     return `the Sentinels to confirm ${master.node} as master`;
   if (pending.length > 0) return `${pending.length} ${pending.length === 1 ? "replica" : "replicas"} to sync`;
@@ -54,16 +55,13 @@ export function summarizeConvergenceWait(topology: Topology, snapshot: Snapshot)
  * Lists the conditions that keep one data node or Sentinel from being ready, regardless of the health of the
  * other nodes.
  */
-export function listNodeConvergenceIssues(
-  topology: Topology,
-  { nodes, sentinels, master }: Snapshot,
-  id: NodeId,
-): string[] {
+export function listNodeConvergenceIssues(topology: Topology, snapshot: Snapshot, id: NodeId): string[] {
+  const { nodes, sentinels } = snapshot;
   const sentinel = sentinels.find(({ node }) => node === id);
   if (sentinel !== undefined)
     return [...listReachabilityIssues(sentinel), ...listPendingPeerLinks(topology, sentinel, sentinels)];
   const status = nodes.find(({ node }) => node === id);
-  return status === undefined ? [] : listDataNodeIssues(topology, status, master);
+  return status === undefined ? [] : listDataNodeIssues(topology, status, snapshot);
 }
 
 /** Returns true if the message contains one of the node IDs as a complete word. */
@@ -72,7 +70,8 @@ export function doesMentionNode(message: string, nodes: readonly NodeId[]): bool
   return nodes.some((node) => words.has(node));
 }
 
-function listDataNodeIssues(topology: Topology, status: RedisStatus, master: Snapshot["master"]): string[] {
+function listDataNodeIssues(topology: Topology, status: RedisStatus, snapshot: Snapshot): string[] {
+  const { master } = snapshot;
   if (status.state !== "up")
     return [`${status.node} is ${status.state}${status.reason === null ? "" : `: ${status.reason}`}`];
   if (status.node === master?.node) {
@@ -91,9 +90,14 @@ function listDataNodeIssues(topology: Topology, status: RedisStatus, master: Sna
   if (master !== null && status.replicaOf !== null && !isSameNode(topology, status.replicaOf, master))
     return [`${status.node} still replicates from ${formatNodeOrAddress(topology, status.replicaOf)}`];
   const configuredPriority = topology.redis.nodes.find((node) => node.id === status.node)?.priority ?? 0;
-  return status.priority === 0 && configuredPriority > 0
+  return status.priority === 0 && configuredPriority > 0 && !wouldEvictKeys(snapshot, status)
     ? [`${status.node} is not eligible for promotion yet`]
     : [];
+}
+
+/** Such a replica stays ineligible until an operator changes its settings, so waiting for it is pointless. */
+function wouldEvictKeys(snapshot: Snapshot, status: RedisStatus): boolean {
+  return describePromotionEviction(snapshot, status) !== null;
 }
 
 function listSentinelIssues(topology: Topology, status: SentinelStatus, snapshot: Snapshot): string[] {
@@ -164,7 +168,8 @@ function getFailureFlags({ flags }: SentinelStatus): string[] {
  * because they are reported separately.
  */
 function listIneligibleReplicas(topology: Topology, status: SentinelStatus, snapshot: Snapshot): string[] {
-  const up = new Set(snapshot.nodes.filter(({ state }) => state === "up").map(({ node }) => node));
+  const expected = snapshot.nodes.filter((node) => node.state === "up" && !wouldEvictKeys(snapshot, node));
+  const up = new Set(expected.map(({ node }) => node));
   return topology.redis.nodes
     .filter((node) => node.id !== snapshot.master?.node && !node.hidden && up.has(node.id))
     .flatMap((node) => {

@@ -1,26 +1,74 @@
-import { getDirectiveValue, type RedisNode } from "../config/topology.ts";
-import { parseSize } from "../base/units.ts";
-import type { RedisStatus } from "./snapshot.ts";
+import { getDirectiveValue, getMaxMemory, type RedisNode } from "../config/topology.ts";
+import { formatBytes } from "../base/units.ts";
+import type { RedisStatus, Snapshot } from "./snapshot.ts";
 
-type MemoryStatus = Pick<RedisStatus, "memoryBytes" | "maxMemoryBytes" | "evictionPolicy">;
+/** The settings that determine whether a master evicts keys. Null stands for the Redis default. */
+export type MemorySettings = Pick<RedisStatus, "maxMemoryBytes" | "evictionPolicy">;
+
+/** The directives behind `MemorySettings`. */
+export const EVICTION_SETTINGS: ReadonlySet<string> = new Set(["maxmemory", "maxmemory-policy"]);
+
+type MemoryStatus = MemorySettings & Pick<RedisStatus, "memoryBytes">;
+
+/** Returns the memory settings that `vedette.yaml` gives a node. */
+export function getMemorySettings(node: RedisNode): MemorySettings {
+  return {
+    maxMemoryBytes: getMaxMemory(node),
+    evictionPolicy: getDirectiveValue(node, "maxmemory-policy")?.toLowerCase() ?? NO_EVICTION,
+  };
+}
 
 /**
- * Estimates how many additional bytes of keys a running node would evict immediately if its configured memory
- * settings were applied.
+ * Estimates how many bytes of keys a master would evict immediately with the `next` settings, in addition to
+ * those that its current settings evict. With a `volatile-*` policy, this is an upper bound.
  *
  * Redis accepts a `maxmemory` below the current usage and evicts keys until the limit is met.
  */
-export function estimateEvictedBytes(node: RedisNode, status: MemoryStatus): number {
-  const getSetting = (name: string, fallback: string) => getDirectiveValue(node, name) ?? fallback;
-  const used = status.memoryBytes ?? 0;
-  const currentExcess = getEvictableBytes(used, status.maxMemoryBytes ?? 0, status.evictionPolicy);
-  const newExcess = getEvictableBytes(
-    used,
-    parseSize(getSetting("maxmemory", "0")) ?? 0,
-    getSetting("maxmemory-policy", NO_EVICTION),
-  );
-  return Math.max(0, newExcess - currentExcess);
+export function estimateEvictedBytes(next: MemorySettings, current: MemoryStatus): number {
+  const used = current.memoryBytes ?? 0;
+  return Math.max(0, Math.min(used, getComparableLimit(current, next)) - getEvictionLimit(next));
 }
+
+/** Returns true if some data set would lose more keys with the `next` settings than with the `current` ones. */
+export function canEvictMore(next: MemorySettings, current: MemorySettings): boolean {
+  return getEvictionLimit(next) < getComparableLimit(current, next);
+}
+
+/** Formats settings such as `maxmemory 256 MiB and allkeys-lru`. */
+export function formatMemorySettings({ maxMemoryBytes, evictionPolicy }: MemorySettings): string {
+  return `maxmemory ${formatBytes(maxMemoryBytes ?? 0)} and ${evictionPolicy ?? NO_EVICTION}`;
+}
+
+/**
+ * Estimates how many bytes of keys a replica would evict after its promotion that its master keeps. A replica
+ * ignores `maxmemory` until then (`replica-ignore-maxmemory`), so nothing else reveals a limit that is too low.
+ *
+ * @returns null if the replica is above its limit and the master's settings are unknown. The replicas of a full
+ *   cache are often slightly above the limit, so that alone proves nothing.
+ */
+export function estimatePromotionEviction(
+  { nodes, master }: Pick<Snapshot, "nodes" | "master">,
+  replica: RedisStatus,
+): number | null {
+  const { memoryBytes } = replica;
+  const current = nodes.find(({ node, role }) => node === master?.node && role === "master");
+  if (current !== undefined) return estimateEvictedBytes(replica, { ...current, memoryBytes });
+  return (memoryBytes ?? 0) > getEvictionLimit(replica) ? null : 0;
+}
+
+/** Describes the eviction that promoting a replica is known to cause. Returns null if there is none. */
+export function describePromotionEviction(
+  snapshot: Pick<Snapshot, "nodes" | "master">,
+  replica: RedisStatus,
+): string | null {
+  const bytes = estimatePromotionEviction(snapshot, replica) ?? 0;
+  if (bytes === 0) return null;
+  return `${replica.node} has ${formatMemorySettings(replica)}, so as master it would evict ${formatBytes(bytes)} of keys`;
+}
+
+/** The remediation for `describePromotionEviction`. */
+export const PROMOTION_EVICTION_HINT =
+  "give every node the master's maxmemory and maxmemory-policy in vedette.yaml, then run `vedette up` and `vedette doctor --fix`";
 
 /**
  * Sorts setting changes so that no intermediate state evicts keys.
@@ -44,6 +92,13 @@ export function sortConfigSetsToAvoidEviction<T>(
 
 const NO_EVICTION = "noeviction";
 
-function getEvictableBytes(used: number, limit: number, policy: string | null): number {
-  return limit === 0 || (policy ?? NO_EVICTION) === NO_EVICTION ? 0 : Math.max(0, used - limit);
+/** Returns the memory usage above which keys are evicted, in bytes, or Infinity if they never are. */
+function getEvictionLimit({ maxMemoryBytes, evictionPolicy }: MemorySettings): number {
+  return (evictionPolicy ?? NO_EVICTION) === NO_EVICTION ? Infinity : maxMemoryBytes || Infinity;
+}
+
+/** Like `getEvictionLimit`, but a `volatile-*` policy sets no limit on the keys that only `next` can evict. */
+function getComparableLimit(current: MemorySettings, next: MemorySettings): number {
+  const isVolatile = ({ evictionPolicy }: MemorySettings) => evictionPolicy?.startsWith("volatile-") === true;
+  return isVolatile(current) && !isVolatile(next) ? Infinity : getEvictionLimit(current);
 }

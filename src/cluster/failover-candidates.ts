@@ -14,6 +14,7 @@ import { findFailoverBlocker } from "./failover-readiness.ts";
 import { isFlaggedUnreachable } from "./sentinel-entries.ts";
 import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
 import { isOlderRelease } from "./version-compatibility.ts";
+import { describePromotionEviction, PROMOTION_EVICTION_HINT } from "./eviction.ts";
 
 /**
  * Maximum replication lag of a switchover target, in bytes. Writes stay paused while the target catches up.
@@ -42,6 +43,7 @@ export function checkSwitchoverTarget(view: SnapshotWithTopology, id: NodeId): O
     return { reason: `${id} is already the master`, next: "run `vedette status`" };
   return (
     checkConfiguredPriority(config) ??
+    checkPromotionKeepsKeys(view, status) ??
     checkReplicaState(status) ??
     checkReplicationSource(view, status) ??
     checkEligibleForSentinels(view, status)
@@ -59,6 +61,15 @@ function checkConfiguredPriority({ id, priority }: RedisNode): OperationRefusal 
   if (priority > 0) return null;
   const reason = `${id} has replica-priority 0 in vedette.yaml, so it must never be promoted`;
   return { reason, next: "choose another replica with --to" };
+}
+
+/** Refuses a replica whose memory settings would evict keys that the master keeps. */
+export function checkPromotionKeepsKeys(
+  { snapshot }: SnapshotWithTopology,
+  status: RedisStatus,
+): OperationRefusal | null {
+  const reason = describePromotionEviction(snapshot, status);
+  return reason === null ? null : { reason, next: PROMOTION_EVICTION_HINT };
 }
 
 function checkReplicaState(status: RedisStatus): OperationRefusal | null {
@@ -182,7 +193,7 @@ export type SentinelReplicaChoiceQuality =
   | "draining"
   /**
    * The Sentinel's last poll (up to 10 s old) would make it promote a replica that has less data than
-   * another.
+   * another, or one whose priority is now 0.
    */
   | "stale";
 
@@ -197,6 +208,8 @@ export function evaluateSentinelReplicaChoice(
   sentinel: SentinelStatus,
   snapshot: Snapshot,
 ): SentinelReplicaChoiceQuality {
+  const choice = predictSentinelReplicaChoice(topology, sentinel);
+  if (snapshot.nodes.some(({ node, priority }) => node === choice && priority === 0)) return "stale";
   const promotable = snapshot.nodes.filter(
     (node) => node.state === "up" && node.role === "replica" && (node.priority ?? 0) > 0,
   );
@@ -206,7 +219,7 @@ export function evaluateSentinelReplicaChoice(
   const highest = Math.max(...contenders.map(getOffset));
   if (contenders.every((node) => getOffset(node) === highest)) return "good";
   if (contenders.some((node) => node.link === "up")) return "draining";
-  const chosen = contenders.find((node) => node.node === predictSentinelReplicaChoice(topology, sentinel));
+  const chosen = contenders.find((node) => node.node === choice);
   return chosen !== undefined && getOffset(chosen) === highest ? "good" : "stale";
 }
 

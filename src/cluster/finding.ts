@@ -97,6 +97,7 @@ export const STATUS_FINDINGS = {
     risk: "promoting this replica loses the writes that it has not received, and its reads are stale",
   },
   REPLICA_NOT_PROMOTABLE: { group: "node", risk: "the replica is never promoted in a failover" },
+  REPLICA_WOULD_EVICT: { group: "memory", risk: "a failover evicts keys, or has one candidate fewer" },
   FOREIGN_REPLICA: {
     group: "sentinels",
     risk: "the next failover may promote the unmanaged replica and send all clients to it",

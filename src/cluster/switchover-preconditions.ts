@@ -1,5 +1,9 @@
 import type { NodeId, Topology } from "../config/topology.ts";
-import { selectFailoverCandidate, checkSwitchoverTarget } from "./failover-candidates.ts";
+import {
+  selectFailoverCandidate,
+  checkPromotionKeepsKeys,
+  checkSwitchoverTarget,
+} from "./failover-candidates.ts";
 import {
   checkFailoverCandidateExists,
   checkReportedMasterUp,
@@ -127,12 +131,18 @@ function checkCooldownElapsed(
 
 function checkAnyReplicaEligible(view: SnapshotWithTopology): OperationRefusal | null {
   return selectFailoverCandidate(view) === null
-    ? (checkFailoverCandidateExists(view) ??
+    ? (checkAnyReplicaKeepsKeys(view) ??
+        checkFailoverCandidateExists(view) ??
         checkFirstLinkedReplica(view) ?? {
           reason: "no replica is eligible for promotion",
           next: START_NODES_HINT,
         })
     : null;
+}
+
+function checkAnyReplicaKeepsKeys(view: SnapshotWithTopology): OperationRefusal | null {
+  const refusals = listConnectedReplicas(view).map((replica) => checkPromotionKeepsKeys(view, replica));
+  return refusals.includes(null) ? null : (refusals[0] ?? null);
 }
 
 function checkFirstLinkedReplica(view: SnapshotWithTopology): OperationRefusal | null {

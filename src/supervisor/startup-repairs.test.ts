@@ -185,3 +185,31 @@ describe("trackSafeStartConfigReverts", () => {
     expect(firstDueSecond(observe)).toBe(1);
   });
 });
+
+describe("a replica that would evict keys as master", () => {
+  const small = { memoryBytes: 300, maxMemoryBytes: 256, evictionPolicy: "allkeys-lru" };
+  const listSettings = ({ topology, snapshot }: ReturnType<typeof createClusterBuilder>) =>
+    findSafeStartConfigReverts(topology, snapshot).map(({ settings }) => settings.slice(0, 2).join(" "));
+  const build = (replica: object) =>
+    createClusterBuilder()
+      .master("m", { ...small, maxMemoryBytes: 1024 })
+      .replica("r", { ...small, ...replica })
+      .sentinels(3);
+
+  it("has priority 0 until its data fits", () => {
+    expect(listSettings(build({}))).toEqual(["replica-priority 0"]);
+    expect(listSettings(build({ priority: 0 }))).toEqual([]);
+    expect(listSettings(build({ priority: 0, maxMemoryBytes: 512 }))).toEqual(["replica-priority 100"]);
+  });
+
+  it.each([0, 100])("keeps priority %i while the master's settings are unknown", (priority) => {
+    expect(
+      listSettings(
+        createClusterBuilder()
+          .down("m")
+          .replica("r", { ...small, priority })
+          .sentinels(3),
+      ),
+    ).toEqual([]);
+  });
+});

@@ -1,9 +1,11 @@
 import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
 import { getSentinelMajority, type NodeId, type RedisNode, type Topology } from "../config/topology.ts";
 import type { RestartHolds } from "../runtimes/node-host.ts";
+import { describePromotionEviction, estimatePromotionEviction } from "../cluster/eviction.ts";
 
 /**
- * A repair that reverts temporary settings that safe start left on a node.
+ * A repair that reverts temporary settings that safe start left on a node, or that keeps a replica from being
+ * promoted (`planEvictionGuard`).
  *
  * The start script's helper normally reverts them, and the supervisor does so if that helper died. Both set
  * the same values, so running both is harmless.
@@ -61,7 +63,7 @@ export function findSafeStartConfigReverts(
     if (node === undefined || status.state !== "up" || heldNodes.includes(node.id)) return [];
     return status.role === "master"
       ? planFenceRepair(topology, node, status, snapshot)
-      : planPriorityRepair(node, status);
+      : [...planEvictionGuard(status, snapshot), ...planPriorityRepair(node, status, snapshot)];
   });
 }
 
@@ -121,11 +123,31 @@ function planFenceRepair(
   ];
 }
 
-function planPriorityRepair(node: RedisNode, status: RedisStatus): SafeStartConfigRevert[] {
+/**
+ * Makes a replica ineligible while it would evict keys as master. The priority is the only way to influence a
+ * failover that Sentinel starts itself. `planPriorityRepair` restores it.
+ */
+function planEvictionGuard(status: RedisStatus, snapshot: Snapshot): SafeStartConfigRevert[] {
+  if (status.priority === 0 || describePromotionEviction(snapshot, status) === null) return [];
+  // The reason identifies the repair across observations, so it must not contain a size.
+  const reason = "as master, it would evict keys that the current master keeps";
+  const settings = ["replica-priority", "0"];
+  return [{ node: status.node, settings, reason, delayMs: 0, generation: `${status.runId}` }];
+}
+
+function planPriorityRepair(
+  node: RedisNode,
+  status: RedisStatus,
+  snapshot: Snapshot,
+): SafeStartConfigRevert[] {
   if (status.link !== "up" || status.priority !== 0 || node.priority === 0) return [];
   // A replica that started from its RDB has its AOF disabled (assets/lib/rdb-start.sh).
   const aof = node.appendOnly && status.persistence?.aofEnabled === false ? ["appendonly", "yes"] : [];
-  const settings = [...aof, "replica-priority", String(node.priority), ...getMinReplicasSettings(node)];
+  const keepsKeys = estimatePromotionEviction(snapshot, status) === 0;
+  const settings = keepsKeys
+    ? [...aof, "replica-priority", String(node.priority), ...getMinReplicasSettings(node)]
+    : aof;
+  if (settings.length === 0) return [];
   return [
     {
       node: node.id,

@@ -12,6 +12,7 @@ import { formatReasonSuffix, getLinkDownHint, getDiskWriteHint } from "./remedia
 import { formatBytes } from "../../base/units.ts";
 import { getDirectiveValue } from "../../config/topology.ts";
 import { checkNodeAvailability } from "./availability-checks.ts";
+import { describePromotionEviction, PROMOTION_EVICTION_HINT } from "../eviction.ts";
 
 /** The replication lag above which a replica is reported, because promoting it would lose too much data. */
 const LAG_LIMIT = { bytes: 10e6, seconds: 10 };
@@ -48,7 +49,7 @@ function checkReplica(view: SnapshotWithTopology, node: RedisStatus): Finding | 
   if (node.link === "sync" && node.logErrors.link === undefined) return createSyncingFinding(node);
   if (!view.masterUp) return null;
   if (node.link !== "up") return createLinkDownFinding(view, node);
-  return checkReplicaLag(node) ?? checkReplicaPriority(view, node);
+  return checkPromotionEviction(view, node) ?? checkReplicaLag(node) ?? checkReplicaPriority(view, node);
 }
 
 function checkReplicaSource(
@@ -89,6 +90,18 @@ function checkReplicaLag({ node, lagBytes, lagSeconds }: RedisStatus): Finding |
   return createFinding("REPLICA_LAGS", "warning", node, {
     message: `${node} is ${prettyBytes(bytes)} behind and last received data from the master ${seconds} s ago (limits: ${prettyBytes(LAG_LIMIT.bytes)}, ${LAG_LIMIT.seconds} s)`,
     action: `vedette logs ${node}`,
+  });
+}
+
+/** Reports a replica that would evict keys as master. The supervisor sets the priority of such a replica to 0. */
+function checkPromotionEviction(view: SnapshotWithTopology, node: RedisStatus): Finding | null {
+  const eviction = describePromotionEviction(view.snapshot, node);
+  const isPromotable = node.priority !== 0;
+  if (eviction === null || (!isPromotable && findRedisNodeConfig(view, node.node)?.priority === 0))
+    return null;
+  return createFinding("REPLICA_WOULD_EVICT", isPromotable ? "error" : "warning", node.node, {
+    message: `${eviction}; ${isPromotable ? "a failover can still promote it" : "its replica-priority is 0 until that is fixed"}`,
+    action: PROMOTION_EVICTION_HINT.replaceAll("`", ""),
   });
 }
 

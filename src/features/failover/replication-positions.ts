@@ -7,6 +7,7 @@ import type {
   ClusterOnDiskState,
 } from "../../runtimes/node-records.ts";
 import { getSentinelMajority, type NodeId, type RedisNode, type Topology } from "../../config/topology.ts";
+import { estimatePromotionEviction } from "../../cluster/eviction.ts";
 
 /** How much older than the last write a position may be (ms). The supervisor records positions at least every 2 s. */
 const MAX_POSITION_AGE_MS = 5_000;
@@ -188,9 +189,15 @@ function hasRecordedData(id: NodeId, records: ClusterOnDiskState, positions: Rep
   return record !== undefined && record.hasData && dataId !== null && record.dataId === dataId;
 }
 
+/** Excludes a replica that may have priority 0 because it would evict keys. */
 function isWaitingReplica(snapshot: Snapshot, id: NodeId): boolean {
   return snapshot.nodes.some(
-    (node) => node.node === id && node.state === "up" && node.role === "replica" && node.priority === 0,
+    (node) =>
+      node.node === id &&
+      node.state === "up" &&
+      node.role === "replica" &&
+      node.priority === 0 &&
+      estimatePromotionEviction(snapshot, node) === 0,
   );
 }
 

@@ -2,7 +2,7 @@ import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts
 import type { Directive } from "../../../config/topology.ts";
 import { isSensitiveDirective } from "../../../config/reserved-directives.ts";
 import { parseSize, formatBytes } from "../../../base/units.ts";
-import { estimateEvictedBytes } from "../../../cluster/eviction.ts";
+import { estimateEvictedBytes, EVICTION_SETTINGS, getMemorySettings } from "../../../cluster/eviction.ts";
 import {
   createDoctorFinding,
   type DoctorContext,
@@ -26,7 +26,7 @@ export function checkSettingDrift(ctx: DoctorContext, node: DoctorNodeContext): 
   const peerDrift = findPeerDrift(ctx, node);
   const differences = [...configDrift, ...peerDrift];
   if (differences.length === 0) return null;
-  const evictedBytes = estimateEvictedBytes(node.node, node.status);
+  const evictedBytes = estimateEvictedBytes(getMemorySettings(node.node), node.status);
   const fixable = configDrift.filter(
     ({ name }) => !IMMUTABLE_SETTINGS.has(name) && !(evictedBytes > 0 && EVICTION_SETTINGS.has(name)),
   );
@@ -64,9 +64,6 @@ function describeDifferences(differences: readonly SettingDifference[]): string 
     .map(({ name, actual, expected }) => `${name} is ${actual || '""'}, expected ${expected || '""'}`)
     .join("; ");
 }
-
-/** Settings whose change can evict keys. */
-const EVICTION_SETTINGS = new Set(["maxmemory", "maxmemory-policy"]);
 
 interface DriftReport {
   /** The differences that can be corrected at runtime without losing data. */

@@ -146,6 +146,13 @@ export const REPLICATION_FINDINGS = {
       "A replica has completed its sync but still has `replica-priority 0`, so no failover can promote it.",
     action: "Run `vedette up` or `vedette doctor --fix` to restore the configured priority.",
   },
+  REPLICA_WOULD_EVICT: {
+    severities: ["warning", "error"],
+    meaning:
+      "As master, a replica would evict keys that the current master keeps, because its `maxmemory` is lower or its `maxmemory-policy` differs. The supervisor sets its `replica-priority` to 0. Until then, the finding is an error.",
+    action:
+      "Give every node the master's `maxmemory` and `maxmemory-policy` in `vedette.yaml`, and run `vedette up`. If a setting was changed with `CONFIG SET`, also run `vedette doctor --fix`. The supervisor then restores the priority.",
+  },
   FOREIGN_REPLICA: {
     severities: ["warning", "info"],
     meaning:
