@@ -7,6 +7,8 @@ import { renderAuthLines } from "./auth-config.ts";
 import { parseSentinelOnDiskState } from "./node-records.ts";
 import type { InitialMaster } from "./node-host.ts";
 import { restoreAccessSettings } from "./access-settings.ts";
+import { affectsDataLoading } from "./orphaned-data.ts";
+import { EVICTION_SETTINGS } from "../cluster/eviction.ts";
 
 /**
  * A node's working configuration (`live`), which Redis or Sentinel rewrites, and the template that was last
@@ -40,6 +42,14 @@ export function listPendingConfChanges(
   template: string,
 ): ConfChange[] {
   return live === null || appliedTemplate === null ? [] : diffConfTemplates(appliedTemplate, template);
+}
+
+/**
+ * Returns true if one of the changes can lose data, so that only a command that has checked it may apply it. The
+ * supervisor's `vedette.yaml` may have an edit that the operator has declined, or lack one that is already applied.
+ */
+export function needsCheckBeforeApply(changes: readonly ConfChange[]): boolean {
+  return affectsDataLoading(changes) || changes.some(({ name }) => EVICTION_SETTINGS.has(name));
 }
 
 /**

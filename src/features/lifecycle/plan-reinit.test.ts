@@ -12,6 +12,7 @@ describe("replica reinit", () => {
       "set-desired-state",
       "stop",
       "set-aside",
+      "prepare",
       "start",
       "await-synced",
       "delete-aside",
@@ -21,6 +22,7 @@ describe("replica reinit", () => {
       "stop",
       "set-aside",
       "delete-aside",
+      "prepare",
       "start",
       "await-synced",
     ]);

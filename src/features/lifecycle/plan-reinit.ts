@@ -34,6 +34,7 @@ export function planReinit(
     createStopStep(node, appendOnly ? "kill" : "graceful"),
     { do: "set-aside", node, stamp },
     ...(keepOldData ? [] : [deleteOldData]),
+    { do: "prepare", node, initialMaster: null },
     { do: "start", node, force: false },
     { do: "await-synced", node, stallTimeoutMs: SYNC_STALL_TIMEOUT_MS },
     ...(keepOldData ? [deleteOldData] : []),

@@ -36,7 +36,7 @@ import type {
   BinaryRunOptions,
   RedisBinaryName,
 } from "../runtime.ts";
-import { affectsDataLoading } from "../orphaned-data.ts";
+import { needsCheckBeforeApply } from "../working-config.ts";
 import type { WorkingConfig } from "../working-config.ts";
 import {
   applyConfiguredNodeAddresses,
@@ -267,7 +267,7 @@ function createNodeControl(docker: DockerCluster, effectiveConfig: EffectiveConf
         };
       suspendedSentinels.clearSuspension(id);
       const copy = await volumes.readWorkingCopy(node);
-      if (!affectsDataLoading(files.getPendingChanges(copy, node)))
+      if (!needsCheckBeforeApply(files.getPendingChanges(copy, node)))
         await updateNodeConfig(docker, id, copy, null);
       rmSync(project.getSharedPath(id, "wait"), { force: true });
       clearRestartState(id, paths);

@@ -27,7 +27,7 @@ import {
 import { formatRestartHold, isRestartHoldActive } from "../../render/node-start-env.ts";
 import type { StateDirectoryBinding, SupervisableRuntime } from "../runtime.ts";
 import { readTemporaryConfigOverrides } from "../temporary-overrides.ts";
-import { affectsDataLoading } from "../orphaned-data.ts";
+import { needsCheckBeforeApply } from "../working-config.ts";
 import {
   applyConfiguredNodeAddresses,
   createCertificateManager,
@@ -304,7 +304,7 @@ function createNodeControl(
       if (options.force && isStarting) replaceFile(paths.force(id), "");
       else rmSync(paths.force(id), { force: true });
       if (running !== null) return { pid: running.pid, alreadyRunning: true };
-      if (!affectsDataLoading(await config.getPendingChanges(id))) await config.prepare(id, null);
+      if (!needsCheckBeforeApply(await config.getPendingChanges(id))) await config.prepare(id, null);
       rmSync(paths.wait(id), { force: true });
       clearRestartState(id, paths);
       const dir = paths.nodeDir(node);
