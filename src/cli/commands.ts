@@ -17,6 +17,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     common: true,
     options: [
       ["--force-master <node>", "start with this node as master, ignoring the recorded state"],
+      ["--accept <risk>", "`eviction`: apply a maxmemory or eviction policy that evicts existing keys"],
       ["--no-supervisor", "do not start the supervisor"],
       [
         "--commit",
@@ -51,8 +52,9 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    // The workstation passes --reboot-phase to a host during `restart --reboot`.
-    hiddenFlags: ["--reboot-phase <phase>", ...CONSOLE_JOB_FLAGS],
+    // The workstation passes --reboot-phase to a host during `restart --reboot`, and --eviction-checked after it has
+    // stopped the cluster.
+    hiddenFlags: ["--reboot-phase <phase>", "--eviction-checked", ...CONSOLE_JOB_FLAGS],
     load: async () => (await import("../features/lifecycle/restart-command.ts")).runRestartCommand,
   },
   {

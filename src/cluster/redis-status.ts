@@ -16,10 +16,11 @@ import {
 import { isPasswordlessDefaultUser } from "../redis/access.ts";
 import type { RedisError } from "../redis/redis-error.ts";
 import { START_FENCE_MIN_REPLICAS } from "../config/settings/durability.ts";
-import type { RedisNode } from "../config/topology.ts";
+import type { NodeId, RedisNode } from "../config/topology.ts";
 import type { NodeBatchResult } from "./batch-query.ts";
 import { classifyQueryFailure, NOT_LISTENING_YET_REASON } from "./failure-cause.ts";
 import type { NodeProcess, NodeState, Progress, RedisStatus } from "./snapshot.ts";
+import type { MasterMemory } from "./memory-change.ts";
 
 /** The state and reason of a node that is still loading its data set. */
 export const LOADING_STATE = { state: "loading", reason: "loading the data set into memory" } as const;
@@ -75,6 +76,14 @@ export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: N
     persistence: getPersistenceStatus(info),
     ...buildProcessStatus(process, getServerInfo(info)),
   };
+}
+
+/** Reads a node's `INFO`. Returns null unless it is a master that has loaded its data. */
+export function toMasterMemory(node: NodeId, info: ParsedInfo): MasterMemory | null {
+  if (getReplicationInfo(info).role !== "master" || getPersistenceInfo(info).loading === true) return null;
+  const { usedBytes, maxBytes, policy } = getMemoryInfo(info);
+  const keys = getKeyspaceInfo(info);
+  return { node, memoryBytes: usedBytes, maxMemoryBytes: maxBytes, evictionPolicy: policy, keys };
 }
 
 function buildUnavailableStatus(node: RedisNode, process: NodeProcess, error: RedisError): RedisStatus {

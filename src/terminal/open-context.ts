@@ -1,5 +1,5 @@
 import { loadContextForRunningNodes, createContext, type Context } from "../engine/context.ts";
-import { VedetteError } from "../base/errors.ts";
+import { tryOrNull, VedetteError } from "../base/errors.ts";
 import { NO_SECRETS, type Secrets } from "../runtimes/credentials.ts";
 import { ensureSecrets, readSecrets, readAvailableSecrets } from "../runtimes/host/cluster-secrets.ts";
 import { ensureSharedSecrets } from "../runtimes/linux-hosts/hosts-runtime.ts";
@@ -12,9 +12,10 @@ import { RUNTIME_TRAITS } from "../config/runtime-traits.ts";
 import type { Io } from "./io.ts";
 import { loadTopologyWithRuntime, openRuntime, parseRuntimeKind } from "./open-runtime.ts";
 import type { CliOptions } from "./options.ts";
-import { RemoteExecutionRequired } from "./command.ts";
+import { RemoteExecutionRequired, type Invocation } from "./command.ts";
 import type { SupervisableRuntime } from "../runtimes/runtime.ts";
 import { assertHostsAvailable } from "../engine/preconditions.ts";
+import type { Operation } from "../engine/operation.ts";
 
 /**
  * Loads the topology from the configuration file that the options select. Throws one error that lists all
@@ -102,7 +103,47 @@ export async function openContextForStart(
   options: CliOptions,
   warn: (line: string) => void = () => {},
 ): Promise<ManagedClusterContext> {
+  return createContextForStart(io, options, resolveTopology(options, warn));
+}
+
+/**
+ * Creates a context like `openContextForStart`, but leaves the missing secrets to `withGeneratedSecrets`, so that a
+ * plan that is declined or refused creates none. Generates them now if planning needs them: if some of the
+ * passwords are missing, and on a plain host, which may have to fetch them from the others.
+ */
+export async function openContextForPlan(
+  io: Io,
+  options: CliOptions,
+  warn: (line: string) => void = () => {},
+): Promise<ManagedClusterContext> {
   const topology = resolveTopology(options, warn);
+  assertStateDirUsable(topology, getStatePaths(topology));
+  const secrets = topology.localHost === null ? tryOrNull(() => readSecrets(topology)) : null;
+  return secrets === null
+    ? createContextForStart(io, options, topology)
+    : createCliContext(io, options, topology, secrets);
+}
+
+/** Returns an operation that generates the secrets that `openContextForPlan` has left out, before it runs. */
+export function withGeneratedSecrets<Request, Plan extends object, Result extends object>(
+  { io, options }: Pick<Invocation, "io" | "options">,
+  operation: Operation<Request, Plan, Result>,
+): Operation<Request, Plan, Result> {
+  return {
+    ...operation,
+    run: async (ctx, ...args) =>
+      operation.run(
+        ctx.topology.localHost === null ? await createContextForStart(io, options, ctx.topology) : ctx,
+        ...args,
+      ),
+  };
+}
+
+async function createContextForStart(
+  io: Io,
+  options: CliOptions,
+  topology: Topology,
+): Promise<ManagedClusterContext> {
   assertStateDirUsable(topology, getStatePaths(topology));
   const ensure = () => ensureSecrets(topology, Date.now(), (line) => io.log(line));
   await (topology.localHost === null

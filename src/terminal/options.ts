@@ -43,6 +43,8 @@ export interface CliOptions {
   reboot?: boolean;
   /** The part of `restart --reboot` that the workstation asks a host to run. */
   rebootPhase?: "plan" | "drain" | "rejoin";
+  /** Passed by the workstation to `restart` on a host. */
+  evictionChecked?: boolean;
   serving?: boolean;
   wait?: string;
   lines?: string;
@@ -71,7 +73,7 @@ export interface CliOptions {
   /** Used by `console`. */
   port?: string;
   newPassword?: boolean;
-  /** The comma-separated risk names of `--accept NAMES`, used by `adopt` and `upgrade`. */
+  /** The comma-separated risk names of `--accept NAMES`, used by `adopt`, `upgrade` and `up`. */
   accept?: string;
   /** Used by `adopt`. */
   sentinels?: string;

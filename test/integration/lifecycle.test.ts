@@ -327,7 +327,9 @@ describe("configuration changes", () => {
     expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).code).toBe(0);
     expect(await cluster.call(promoted, "EXISTS", "large")).toBe(1);
     editConfig((text) => text.replace(", maxmemory-policy: noeviction", ""));
-    expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor", "--yes")).code).toBe(0);
+    expect(
+      (await runVedetteInProcess(cluster.dir, "up", "--no-supervisor", "--accept", "eviction")).code,
+    ).toBe(0);
     expect(await cluster.call(promoted, "EXISTS", "large")).toBe(0);
   });
 

@@ -42,7 +42,7 @@ it("keeps writes made while the AOF was off across a restart with changed ports 
   editConfig((text) => text.replace("replicas: 1", `replicas: 1, ${lowMemoryConfig}`));
   expect(await runVedetteInProcess(cluster.dir, "restart", "--all-at-once")).toMatchObject({
     code: 2,
-    err: expect.stringMatching(/With the new maxmemory, [^]*nothing was changed/),
+    err: expect.stringMatching(/will immediately evict [^]*nothing was changed/),
   });
   editConfig((text) => text.replace(`, ${lowMemoryConfig}`, ""));
   expect(await readKeyAfter("ports", "restart", "--all-at-once", "--yes")).toBe("moved");

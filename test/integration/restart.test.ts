@@ -77,26 +77,6 @@ it("restarts every node without losing writes, and restarts the master last, aft
   expect(await writer.findLostWrites(true)).toEqual([]);
 });
 
-it("requires confirmation and changes nothing when a lower maxmemory would evict keys", async () => {
-  const master = await cluster.getMaster();
-  await cluster.call(master, "SET", "large", "x".repeat(8 * 1024 * 1024));
-  const file = join(cluster.dir, "vedette.yaml");
-  const text = readFileSync(file, "utf8");
-  const before = await listPids();
-  writeFileSync(
-    file,
-    text.replace("port: ", "config: { maxmemory: 4mb, maxmemory-policy: allkeys-lru }, port: "),
-  );
-  const refused = await runVedetteInProcess(cluster.dir, "restart");
-  writeFileSync(file, text);
-  expect(refused).toMatchObject({
-    code: 2,
-    err: expect.stringMatching(/will immediately evict .* MiB of keys/),
-  });
-  expect(await listPids()).toEqual(before);
-  expect(await cluster.call(master, "EXISTS", "large")).toBe(1);
-});
-
 it("refuses --all-at-once without stopping any node when another process uses a new port", async () => {
   await cluster.waitForConvergence();
   const file = join(cluster.dir, "vedette.yaml");

@@ -1,9 +1,10 @@
 import { parseImageRelease } from "../../cluster/version-compatibility.ts";
 import { pollUntil } from "../../base/clock.ts";
-import { createRefusalError, VedetteError } from "../../base/errors.ts";
+import { createRefusalError, describeError, VedetteError } from "../../base/errors.ts";
 import {
   assertRollingUpdatePossible,
   getDeployedImages,
+  listUndeployedMemoryChanges,
   recordRollbackImage,
   type DeployedImages,
 } from "../../runtimes/kubernetes/deployment-checks.ts";
@@ -18,6 +19,14 @@ import {
   type PreflightReport,
 } from "../upgrade/preflight/preflight-report.ts";
 import { createImpactConfirmationPrompt, type Operation } from "../../engine/operation.ts";
+import { getMemorySettings, sortConfigSetsToAvoidEviction } from "../../cluster/eviction.ts";
+import { describeEviction } from "../../cluster/memory-change.ts";
+import {
+  createEvictionRefusal,
+  parseMasterMemory,
+  type EvictionConsent,
+} from "../lifecycle/eviction-check.ts";
+import { createUpPrompt } from "../lifecycle/up.ts";
 
 /** The context of an operation that runs outside Kubernetes and reaches the cluster only through kubectl. */
 export type KubectlContext = Pick<Context, "topology" | "report">;
@@ -29,22 +38,56 @@ const SETTLE_TIMEOUT = "2m";
 /** How long to wait for the Sentinels to discover each other once their pods are ready, in ms. */
 const QUORUM_TIMEOUT_MS = 120_000;
 
-/**
- * Applies the topology to Kubernetes and returns whether the cluster is healthy afterward.
- *
- * @param isRollback true when rolling back an upgrade; the rollback target is then left unchanged, so that
- *   repeating the command does not upgrade again
- */
-export async function startOnKubernetes(
+/** Describes the keys that deploying the topology would evict, or returns null if all are kept. */
+export async function getPodEvictionWarning(topology: Topology): Promise<string | null> {
+  const changes = await listUndeployedMemoryChanges(topology);
+  if (changes.length === 0) return null;
+  // A failure leaves the size unknown, which `describeEviction` reports.
+  const output = await runInSupervisorPod(topology, "measuring the data", "info", "--json").catch(() => "");
+  return describeEviction(changes, parseMasterMemory(output));
+}
+
+/** Deploys the topology. Asks first if that would evict keys. */
+export const startPodsOperation: Operation<
+  EvictionConsent,
+  { evictsKeys: boolean },
+  { healthy: boolean },
+  KubectlContext
+> = {
+  propose: async ({ topology, report }, consent) => {
+    const eviction = await getPodEvictionWarning(topology);
+    const question = createUpPrompt(topology, { force: null, eviction: consent }, eviction);
+    if (eviction !== null && question === null) report(`warning: ${eviction}`);
+    return { plan: { evictsKeys: eviction !== null }, question };
+  },
+  run: async (ctx, _, plan) => ({ healthy: await startOnKubernetes(ctx, plan) }),
+};
+
+interface KubernetesStartOptions {
+  /**
+   * True when rolling back an upgrade. The rollback target is then left unchanged, so that repeating the command
+   * does not upgrade again.
+   */
+  isRollback?: boolean;
+  /** True if the user has accepted the result of `getPodEvictionWarning`. */
+  evictsKeys?: boolean;
+  /** Runs after the last check that can refuse the deployment, and before the first change. */
+  onChecked?: () => void;
+}
+
+/** Applies the topology to Kubernetes and returns whether the cluster is healthy afterward. */
+async function startOnKubernetes(
   { topology, report }: KubectlContext,
-  isRollback = false,
+  { isRollback = false, evictsKeys = false, onChecked }: KubernetesStartOptions = {},
 ): Promise<boolean> {
   const images = await getDeployedImages(topology);
   const pods = images?.podCount ?? 0;
   await assertRollingUpdatePossible(topology, images?.podCount ?? null);
   if (images !== null) checkImageChange(topology, images, topology.images.redis);
   const objects = await renderDeployableObjects(topology);
+  onChecked?.();
   await prepareImageUpgrade({ topology, report }, images, isRollback);
+  if (evictsKeys && pods > 0) await applyMemorySettings({ topology, report });
   // All pods terminate at once, and a removed master waits only a minute for the first node to restart and resync.
   if (pods > 1 && topology.redis.nodes.length === 1)
     await moveMasterToFirstNode({ topology, report }, "it is the only node that remains");
@@ -56,6 +99,33 @@ export async function startOnKubernetes(
   // makes the Sentinels forget nodes that were removed from the topology
   await succeedsInSupervisorPod(topology, "sentinel", "reset", "--yes");
   return succeedsInSupervisorPod(topology, "health", "--wait", SETTLE_TIMEOUT);
+}
+
+/**
+ * Applies the memory settings to the running nodes. A replaced pod refuses settings that would evict keys which the
+ * master keeps (`assertPodKeepsKeys`). Only reports a failure, because the deployment may be what repairs a node.
+ */
+async function applyMemorySettings({ topology, report }: KubectlContext): Promise<void> {
+  for (const node of topology.redis.nodes) {
+    const { maxMemoryBytes, evictionPolicy } = getMemorySettings(node);
+    const settings = [`maxmemory ${maxMemoryBytes}`, `maxmemory-policy ${evictionPolicy}`];
+    const action = `applying the memory settings to ${node.id}`;
+    try {
+      for (const setting of sortConfigSetsToAvoidEviction(settings, String))
+        await runInSupervisorPod(
+          topology,
+          action,
+          "connect",
+          node.id,
+          "--",
+          "CONFIG",
+          "SET",
+          ...setting.split(" "),
+        );
+    } catch (error) {
+      report(describeError(error));
+    }
+  }
 }
 
 /**
@@ -160,6 +230,8 @@ export const upgradePodsOperation: Operation<
     const [from, to] = [images.current, resolveTargetImage(topology, request, images)];
     prepareServerVersionChange(topology, to); // throws if the image name is invalid
     const preflight = checkImageChange(topology, images, to);
+    const eviction = await getPodEvictionWarning(topology);
+    if (eviction !== null) throw createEvictionRefusal(`upgrading ${topology.name}`, eviction);
     const changeRisks = [
       "an older major or minor version may be unable to load data written by a newer one, so a rollback may require a backup (`vedette backup`)",
       ...(images.isRolledOut ? [] : [PODS_NOT_READY_RISK]),
@@ -185,8 +257,11 @@ export const upgradePodsOperation: Operation<
     if (current !== images.to && !isRolledOut && !costs.includes(PODS_NOT_READY_RISK))
       throw createRefusal(`the cluster changed after the upgrade was planned: ${PODS_NOT_READY_RISK}`);
     const { topology, write } = prepareServerVersionChange(ctx.topology, images.to);
-    if (images.to !== ctx.topology.images.redis) write();
-    return { images, preflight, healthy: await startOnKubernetes({ ...ctx, topology }, rollback) };
+    const options = {
+      isRollback: rollback,
+      ...(images.to !== ctx.topology.images.redis && { onChecked: write }),
+    };
+    return { images, preflight, healthy: await startOnKubernetes({ ...ctx, topology }, options) };
   },
 };
 

@@ -3,7 +3,12 @@ import {
   stopPodsOperation,
   restartPodsOperation,
 } from "./pod-operations.ts";
-import { startOnKubernetes, upgradePodsOperation, type KubectlContext } from "./kubernetes-up.ts";
+import {
+  getPodEvictionWarning,
+  startPodsOperation,
+  upgradePodsOperation,
+  type KubectlContext,
+} from "./kubernetes-up.ts";
 import { previewDeployChanges } from "../../runtimes/kubernetes/deploy.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { renderRestartResult, renderRestartPlan, parseRestartRequest } from "../lifecycle/restart-command.ts";
@@ -15,6 +20,7 @@ import {
   createUnsupportedOnKubernetesError,
   type OutOfClusterInvocation,
 } from "./pod-exec.ts";
+import { getEvictionConsent } from "../lifecycle/eviction-check.ts";
 
 /**
  * Implements `vedette up` on Kubernetes: applies the cluster's objects and prints its status. Returns 1 if
@@ -33,13 +39,23 @@ export async function runKubernetesUpCommand(invocation: OutOfClusterInvocation)
       "up --no-supervisor",
       "omit --no-supervisor: all commands run in the supervisor's pod",
     );
+  const consent = getEvictionConsent(invocation);
   if (options.dryRun === true) {
     const changes = await previewDeployChanges(topology);
+    const eviction = await getPodEvictionWarning(topology);
+    if (eviction !== null) io.log(`warning: ${eviction}`);
     if (options.json === true) printJson(io, { schema: 1, cluster: topology.name, changes });
     else io.out(changes.join("\n") || "no changes: the Kubernetes objects match vedette.yaml");
     return 0;
   }
-  const isHealthy = await startOnKubernetes(createRemoteContext(invocation));
+  let isHealthy: boolean | undefined;
+  // The output of `status` is this command's result.
+  const silent = { io: { ...io, out: () => {} }, options };
+  const code = await runOperationInCli(silent, createRemoteContext(invocation), startPodsOperation, consent, {
+    result: () => "",
+    afterResult: ({ healthy }) => void (isHealthy = healthy),
+  });
+  if (isHealthy === undefined) return code;
   const statusCode = await runInSupervisorPod(
     invocation,
     options.json === true ? ["status", "--json"] : ["status"],

@@ -52,17 +52,12 @@ describe("stop", () => {
 });
 
 describe("restart", () => {
-  const restart = (
-    { topology, snapshot }: Cluster,
-    ids: string[],
-    overrides: Partial<RestartPlan> = {},
-    eviction: string | null = null,
-  ) =>
+  const restart = ({ topology, snapshot }: Cluster, ids: string[], overrides: Partial<RestartPlan> = {}) =>
     previewRestart(
       topology,
       snapshot,
       { ...planRollingRestart(topology, snapshot, ids), ...overrides },
-      { eviction, slowStart: null },
+      null,
     );
 
   it("has the same impacts when write load changes the order of the replicas", () => {
@@ -92,12 +87,6 @@ describe("restart", () => {
       severity: "destructive",
       text: expect.stringContaining("paused"),
     });
-  });
-
-  it("is destructive if the new configuration evicts keys", () => {
-    expect(
-      summarize(restart(buildDefaultCluster(), ["redis-slave-1"], {}, "keys are evicted").impacts),
-    ).toContain("destructive data");
   });
 });
 

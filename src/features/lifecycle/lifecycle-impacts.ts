@@ -40,23 +40,21 @@ export function listStopImpacts(topology: Topology, snapshot: Snapshot, id: Node
 /**
  * Describes a restart plan. The impacts do not depend on the order of the replicas, which changes under write
  * load.
- * @param warnings the results of `getEvictionWarning` and, for the master, `getLongDataLoadWarning`
+ * @param slowStart the result of `getLongDataLoadWarning` for the master
  */
 export function previewRestart(
   topology: Topology,
   snapshot: Snapshot,
   { strategy, order, switchoverFrom, asMaster }: RestartPlan,
-  warnings: { eviction: string | null; slowStart: string | null },
+  slowStart: string | null,
 ): OperationPreview {
   if (strategy === "start") return { steps: ["start the cluster, which is not running"], impacts: [] };
   const running = order.filter((id) => !isStopped(snapshot, id));
   const clients = order.length === 1 ? `the clients of ${order[0]}` : "the clients of each node";
-  const impacts = [
-    ...(running.length === 0
+  const impacts =
+    running.length === 0
       ? []
-      : [createDisruptiveImpact("connections", `${clients} are disconnected when it restarts`)]),
-    ...listEvictionImpacts(warnings.eviction),
-  ];
+      : [createDisruptiveImpact("connections", `${clients} are disconnected when it restarts`)];
   if (strategy === "all-at-once" || asMaster === true) {
     const master = snapshot.master?.node ?? null;
     const outage =
@@ -64,7 +62,7 @@ export function previewRestart(
         ? describeMasterRestart(topology, snapshot)
         : "clients cannot read or write for several seconds";
     impacts.push(createDestructiveImpact("writes", outage));
-    if (warnings.slowStart !== null) impacts.push(createDestructiveImpact("writes", warnings.slowStart));
+    if (slowStart !== null) impacts.push(createDestructiveImpact("writes", slowStart));
     if (master !== null) impacts.push(...listDataLossImpacts(topology, snapshot, master));
     return { steps: [`stop ${order.join(", ")}`, `start ${order.join(", ")}`], impacts };
   }
@@ -123,11 +121,6 @@ export function listStartupImpacts(steps: readonly Step[], forcedMaster: NodeId 
   if (forcedMaster === null) return impacts;
   const overwrite = `the other nodes resync from ${forcedMaster} and no longer serve their current data`;
   return [createDestructiveImpact("data", overwrite), ...impacts];
-}
-
-/** Converts the result of `getEvictionWarning` to a list of impacts. */
-export function listEvictionImpacts(evictionWarning: string | null): Impact[] {
-  return evictionWarning === null ? [] : [createDestructiveImpact("data", evictionWarning)];
 }
 
 function isStopped({ nodes, sentinels }: Snapshot, id: NodeId): boolean {

@@ -20,6 +20,7 @@ import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-ru
 import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
 import { assertImpactsConfirmed, type Operation } from "../../engine/operation.ts";
+import { assertNoEviction } from "./eviction-check.ts";
 
 export interface ReinitPlan {
   steps: Step[];
@@ -83,6 +84,7 @@ async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Sna
     throw new VedetteError(`${activity}: it has kept files that are newer than the master's data`, {
       next: "run `vedette status`, and restore or delete those files first",
     });
+  await assertNoEviction(ctx, activity, [request.node]);
   const [processes, records] = await Promise.all([
     ctx.runtime.nodes.inspect(),
     ctx.runtime.nodeRecords.read(),

@@ -3,7 +3,12 @@ import { restartOperation, type RestartResult, type RestartRequest } from "./res
 import type { RestartPlan } from "./plan-restart.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { loadTopologyFromOptions, openContext, openContextForStart } from "../../terminal/open-context.ts";
+import {
+  loadTopologyFromOptions,
+  openContext,
+  openContextForPlan,
+  withGeneratedSecrets,
+} from "../../terminal/open-context.ts";
 import { parseWaitOption } from "../../terminal/options.ts";
 import { createInterruptAbortSignal, printJson } from "../../terminal/io.ts";
 import { drainLocalHost, prepareRollingReboot, waitForLocalHostRejoin } from "./reboot-phases.ts";
@@ -14,8 +19,8 @@ export async function runRestartCommand(invocation: Invocation): Promise<number>
   if (options.rebootPhase !== undefined) return runRebootPhase(invocation);
   if (options.reboot === true) assertRebootPossible(invocation);
   const request = parseRestartRequest(invocation);
-  const ctx = await openContextForStart(io, options);
-  return runOperationInCli(invocation, ctx, restartOperation, request, {
+  const ctx = await openContextForPlan(io, options);
+  return runOperationInCli(invocation, ctx, withGeneratedSecrets(invocation, restartOperation), request, {
     plan: renderRestartPlan,
     result: renderRestartResult,
     createSignal: (plan) =>
@@ -67,7 +72,12 @@ export function parseRestartRequest({ args, options }: Invocation): RestartReque
     throw new UsageError("--wait applies only when restarting a single node", {
       next: "specify a node, or omit --wait to wait for each node as long as its sync makes progress",
     });
-  return { node: args[0] ?? null, allAtOnce: options.allAtOnce === true, waitMs };
+  return {
+    node: args[0] ?? null,
+    allAtOnce: options.allAtOnce === true,
+    waitMs,
+    ...(options.evictionChecked === true && { isEvictionChecked: true }),
+  };
 }
 
 /** Describes a restart plan in one line, including any switchover that it needs. */

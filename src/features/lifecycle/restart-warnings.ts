@@ -1,47 +1,9 @@
 import prettyBytes from "pretty-bytes";
 import prettyMs from "pretty-ms";
-import { estimateEvictedBytes } from "../../cluster/eviction.ts";
-import { loadContextForRunningNodes, type Context } from "../../engine/context.ts";
-import { observeCluster } from "../../engine/observe-cluster.ts";
-import { formatBytes } from "../../base/units.ts";
+import type { Context } from "../../engine/context.ts";
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { getDirectiveValue, type NodeId, type RedisNode } from "../../config/topology.ts";
 import { LogReader } from "../../runtimes/logs/log-reader.ts";
-import { canBeRunning } from "../../cluster/host-status.ts";
-
-/**
- * Returns a warning if a changed `maxmemory` setting would make Redis evict keys, or null if all keys would
- * be kept.
- */
-export async function getEvictionWarning(ctx: Context): Promise<string | null> {
-  if (!(await hasPendingMemoryChange(ctx))) return null;
-  const { nodes, master: reportedMaster } = await observeCluster(await loadContextForRunningNodes(ctx));
-  // the master is no longer in the topology, which another check refuses
-  if (reportedMaster !== null && reportedMaster.node === null) return null;
-  const master = nodes.find(({ role }) => role === "master");
-  if (master === undefined) {
-    const isAnyRunning = nodes.some(canBeRunning);
-    return isAnyRunning
-      ? "no master is responding, so it is unknown whether the data fits in the new maxmemory; Redis will evict keys that do not fit"
-      : null;
-  }
-  const node = ctx.topology.redis.nodes.find(({ id }) => id === master.node);
-  const bytes = node === undefined ? 0 : estimateEvictedBytes(node, master);
-  if (bytes === 0) return null;
-  const evictedSize = formatBytes(bytes);
-  return `with the new maxmemory, ${master.node} will immediately evict ${evictedSize} of keys, which also deletes them on its replicas`;
-}
-
-async function hasPendingMemoryChange({ runtime, topology }: Context): Promise<boolean> {
-  const processes = topology.hosts.length === 0 ? [] : await runtime.nodes.inspect();
-  const excluded = processes.filter(({ isExcluded }) => isExcluded).map(({ node }) => node);
-  const pending = await Promise.all(
-    topology.redis.nodes
-      .filter(({ id }) => !excluded.includes(id))
-      .map(({ id }) => runtime.config.getPendingChanges(id)),
-  );
-  return pending.flat().some(({ name }) => name.startsWith("maxmemory"));
-}
 
 /**
  * A start that takes at least this long, which is longer than a failover, triggers a warning before a

@@ -9,7 +9,8 @@ import { awaitCluster } from "../../engine/actions/await-cluster.ts";
 import { loadContextForRunningNodes, requireNode, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { bringClusterDown } from "./down.ts";
-import { getEvictionWarning, getLongDataLoadWarning } from "./restart-warnings.ts";
+import { assertNoEviction } from "./eviction-check.ts";
+import { getLongDataLoadWarning } from "./restart-warnings.ts";
 import { previewRestart } from "./lifecycle-impacts.ts";
 import { assertNodeCanRestart, restartNode } from "./node-operations.ts";
 import { switchOverBeforeRestart, performRollingRestart } from "./rolling-restart.ts";
@@ -33,6 +34,8 @@ export interface RestartRequest {
    * progress.
    */
   waitMs: number | null;
+  /** True if the workstation has checked that the data fits, before it stopped the cluster. */
+  isEvictionChecked?: boolean;
 }
 
 export interface RestartResult {
@@ -58,10 +61,8 @@ export const restartOperation: Operation<RestartRequest, RestartPlan, RestartRes
   preview: async (ctx, _, plan) => {
     const snapshot = await observeCluster(await loadContextForRunningNodes(ctx));
     const master = snapshot.master?.node ?? null;
-    return previewRestart(ctx.topology, snapshot, plan, {
-      eviction: await getEvictionWarning(ctx),
-      slowStart: master === null ? null : await getLongDataLoadWarning(ctx, snapshot, master),
-    });
+    const slowStart = master === null ? null : await getLongDataLoadWarning(ctx, snapshot, master);
+    return previewRestart(ctx.topology, snapshot, plan, slowStart);
   },
   run: async (ctx, { node, waitMs }, plan, signal) => {
     const startedAt = ctx.clock.monotonic();
@@ -82,11 +83,11 @@ async function proposeClusterRestart(ctx: Context, request: RestartRequest): Pro
   const planDefaults = { order: everyNode, switchoverFrom: null };
   if ([...running.nodes, ...running.sentinels].every(({ pid }) => pid === null)) {
     assertStopTargetsManagedNodes(ctx, running);
+    if (request.isEvictionChecked !== true) await assertNoEviction(ctx, activity);
     return { plan: { strategy: "start", ...planDefaults, costs: [] }, question: null };
   }
   if (request.allAtOnce) {
     await assertClusterCanRestart(ctx);
-    const evictionWarning = await getEvictionWarning(ctx);
     const { master } = running;
     if (master !== null && master.node === null)
       throw createRefusalError(
@@ -95,29 +96,14 @@ async function proposeClusterRestart(ctx: Context, request: RestartRequest): Pro
       );
     const slowStartWarning =
       master?.node == null ? null : await getLongDataLoadWarning(ctx, running, master.node);
-    const costs = [
-      "clients cannot read or write for several seconds",
-      slowStartWarning,
-      evictionWarning,
-    ].filter((cost) => cost !== null);
+    const costs = ["clients cannot read or write for several seconds", slowStartWarning].filter(
+      (cost) => cost !== null,
+    );
     const question = createImpactConfirmationPrompt(costs, `Restart all nodes of ${topology.name} at once?`);
     return { plan: { strategy: "all-at-once", ...planDefaults, costs }, question };
   }
-  const plan = await prepareRollingRestart(ctx, await assertReadyForRollingRestart(ctx, activity), everyNode);
+  const plan = planRollingRestart(topology, await assertReadyForRollingRestart(ctx, activity), everyNode);
   return { plan, question: createImpactConfirmationPrompt(plan.costs, "Restart the nodes one at a time?") };
-}
-
-/**
- * Plans a rolling restart of the given nodes, from a snapshot that `assertReadyForRollingRestart` returned.
- */
-export async function prepareRollingRestart(
-  ctx: Context,
-  snapshot: Snapshot,
-  nodes: readonly NodeId[],
-): Promise<RestartPlan> {
-  const plan = planRollingRestart(ctx.topology, snapshot, nodes);
-  const evictionWarning = await getEvictionWarning(ctx);
-  return evictionWarning === null ? plan : { ...plan, costs: [...plan.costs, evictionWarning] };
 }
 
 /**
@@ -192,27 +178,25 @@ async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<Re
   // Fail now, so that the master is not moved for a restart that cannot succeed.
   await assertNodeCanRestart(ctx, id);
   const snapshot = await observeCluster(await loadContextForRunningNodes(ctx));
-  const evictionWarning = await getEvictionWarning(ctx);
   const plan: RestartPlan = {
     strategy: "rolling",
     order: [id],
     switchoverFrom: null,
-    costs: evictionWarning === null ? [] : [evictionWarning],
+    costs: [],
   };
-  const question = createImpactConfirmationPrompt(plan.costs, `Restart ${id}?`);
-  if (snapshot.master?.node !== id) return { plan, question };
-  if (findReachableMaster(snapshot)?.node !== id) return { plan: { ...plan, asMaster: true }, question };
+  if (snapshot.master?.node !== id) return { plan, question: null };
+  if (findReachableMaster(snapshot)?.node !== id)
+    return { plan: { ...plan, asMaster: true }, question: null };
   const refusal = checkPreconditions(ctx.topology, await observeCluster(ctx), {
     operation: "switchover",
     to: null,
     lastMoveAt: null,
   });
-  if (refusal === null) return { plan: { ...plan, switchoverFrom: id }, question };
+  if (refusal === null) return { plan: { ...plan, switchoverFrom: id }, question: null };
   const slowStartWarning = await getLongDataLoadWarning(ctx, snapshot, id);
   const costs = [
     `${id} is the master, and a switchover is not currently possible: ${refusal.reason}`,
     `clients cannot write until ${id} has restarted${slowStartWarning === null ? "" : `, and ${slowStartWarning}`}`,
-    ...plan.costs,
   ];
   return {
     plan: { ...plan, asMaster: true, costs },

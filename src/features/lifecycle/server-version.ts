@@ -18,14 +18,18 @@ export function resolveUpgradeImage({ images }: Topology, target: string): strin
   return VERSION_TAG_PATTERN.test(target) ? `${images.redis.replace(/:[^/:]+$/, "")}:${target}` : target;
 }
 
+/** An edit of `vedette.yaml` that is not saved yet. */
+export interface ConfigEdit {
+  topology: Topology;
+  text: string;
+  write: () => void;
+}
+
 /**
  * Returns the topology with a different server binary directory or image. The configuration file is changed
  * only when `write` is called.
  */
-export function prepareServerVersionChange(
-  topology: Topology,
-  value: string | null,
-): { topology: Topology; write: () => void } {
+export function prepareServerVersionChange(topology: Topology, value: string | null): ConfigEdit {
   const { file: configuredFile, baseDir, runtime } = topology;
   const file = configuredFile ?? join(baseDir, "vedette.yaml");
   const key = RUNTIME_TRAITS[runtime].usesImages ? (["images", "redis"] as const) : (["binaries"] as const);
@@ -39,6 +43,7 @@ export function prepareServerVersionChange(
   };
   return {
     topology: parseTopology(text, file, formatDisplayPath(file, process.cwd()), runtime).topology,
+    text,
     write,
   };
 }

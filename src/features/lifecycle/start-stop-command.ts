@@ -1,14 +1,19 @@
 import { startOperation, stopNodeOperation } from "./node-operations.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { openContextForStart, openPasswordOptionalContext } from "../../terminal/open-context.ts";
+import {
+  openContextForPlan,
+  openPasswordOptionalContext,
+  withGeneratedSecrets,
+} from "../../terminal/open-context.ts";
 
 /** Implements `vedette start`: starts one node. */
 export async function runStartCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
   const [node = ""] = args;
   const request = { node, force: options.forceMaster === true };
-  return runOperationInCli(invocation, await openContextForStart(io, options), startOperation, request, {
+  const ctx = await openContextForPlan(io, options);
+  return runOperationInCli(invocation, ctx, withGeneratedSecrets(invocation, startOperation), request, {
     ...(options.dryRun === true && { plan: () => `start ${node}` }),
     result: () => `${node} is starting. To check its progress, run \`vedette status\``,
   });

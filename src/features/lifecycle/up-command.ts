@@ -10,7 +10,7 @@ import { usesExpiringS3Credentials } from "../../runtimes/host/child-environment
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { isStartedByMake } from "../../terminal/io.ts";
-import { openContext, openContextForStart } from "../../terminal/open-context.ts";
+import { openContext, openContextForPlan, withGeneratedSecrets } from "../../terminal/open-context.ts";
 import {
   type MonitoringPasswordFiles,
   renderAuxServiceUrls,
@@ -19,6 +19,7 @@ import {
 import { renderPlanSteps } from "../../terminal/render-steps.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { upOperation } from "./up.ts";
+import { getEvictionConsent } from "./eviction-check.ts";
 
 /** Implements `vedette up`: starts the cluster, or its missing parts, and applies configuration changes. */
 export async function runUpCommand(invocation: Invocation): Promise<number> {
@@ -28,14 +29,17 @@ export async function runUpCommand(invocation: Invocation): Promise<number> {
   const ctx =
     options.dryRun || isRecovery
       ? openContext(io, options, warn)
-      : await openContextForStart(io, options, warn);
+      : await openContextForPlan(io, options, warn);
   const force = typeof options.forceMaster === "string" ? options.forceMaster : null;
-  const request = { force, supervisor: options.supervisor !== false, commit, isRecovery };
+  // A recovery continues an `up` that was already confirmed.
+  const eviction = isRecovery ? "accepted" : getEvictionConsent(invocation);
+  const request = { force, supervisor: options.supervisor !== false, commit, isRecovery, eviction };
   if (!options.dryRun && request.supervisor && usesExpiringS3Credentials(ctx.topology, process.env))
     io.log(
       "the temporary AWS credentials (AWS_SESSION_TOKEN) expire within hours, after which every scheduled backup will fail; run `vedette up` with long-lived credentials, such as those of a dedicated backup user, or use the host's IAM role",
     );
-  return runOperationInCli(invocation, ctx, upOperation, request, {
+  const operation = isRecovery ? upOperation : withGeneratedSecrets(invocation, upOperation);
+  return runOperationInCli(invocation, ctx, operation, request, {
     plan: ({ steps }, colors) => renderPlanSteps("up", steps, colors),
     result: ({ steps, ms, snapshot }, colors) =>
       renderUpSummary(ctx.topology, snapshot, {

@@ -3,7 +3,7 @@ import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
 import { toStatusJson } from "../../cluster/status-json.ts";
 import { probeAvailability } from "../../engine/probe-availability.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
-import type { NodeId } from "../../config/topology.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
 import {
   assertLegacyAccessUnchanged,
   assertNoResourceConflicts,
@@ -21,19 +21,25 @@ import { concludeSwitchover } from "../failover/switchover/conclude-switchover.t
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { PortForwarders } from "../security/access-migration/port-forwarders.ts";
-import { getEvictionWarning } from "./restart-warnings.ts";
+import {
+  assertNoEviction,
+  createEvictionRefusal,
+  getEvictionWarning,
+  type EvictionConsent,
+} from "./eviction-check.ts";
 import {
   shouldEndLegacyAccess,
   getAccessMigrationSteps,
   type AccessMigrationOptions,
 } from "../security/access-migration/access-migration.ts";
-import { listEvictionImpacts, listStartupImpacts } from "./lifecycle-impacts.ts";
+import { listStartupImpacts } from "./lifecycle-impacts.ts";
 import { planUp } from "./plan-up.ts";
 import { assertServerCanLoadData } from "./data-compatibility.ts";
 import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-run.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import { describeVisibleSteps, type Step } from "../../engine/steps.ts";
 import {
+  createDestructiveImpact,
   createImpactConfirmationPrompt,
   type ConfirmationPrompt,
   type Operation,
@@ -53,6 +59,8 @@ export interface UpOptions extends AccessMigrationOptions {
    * user has stopped in the meantime.
    */
   isRecovery?: boolean;
+  /** Used only by `upOperation`. The default is `refuse`. */
+  eviction?: EvictionConsent;
 }
 
 /** Returns the steps that `up` would run now. Throws without changing anything if a precondition fails. */
@@ -139,6 +147,7 @@ export async function assertClusterCanRestart(ctx: Context, rebuilt: readonly No
   await assertHostsAvailable(ctx, `restarting ${ctx.topology.name}`, "all");
   await assertNoInterruptedRestore(ctx);
   await assertConfigDryRunPasses(ctx);
+  await assertNoEviction(ctx, `restarting ${ctx.topology.name}`);
   await assertLegacyAccessUnchanged(ctx);
   await assertNewPortsFree(ctx);
   const [processes, records] = await Promise.all([
@@ -236,17 +245,23 @@ interface UpResult {
 export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
   propose: async (ctx, request, isShown) => {
     await assertHostsAvailableForUp(ctx, request);
+    const eviction = await getEvictionWarning(ctx);
+    const question = createUpPrompt(ctx.topology, request, eviction);
+    if (eviction !== null && (isShown || request.eviction === "accepted")) ctx.report(`warning: ${eviction}`);
     return {
       plan: { steps: isShown ? await getUpSteps(ctx, request) : [] },
-      question: createUpPrompt(request.force, await getEvictionWarning(ctx)),
+      question,
     };
   },
   preview: async (ctx, request, plan) => {
     const steps = plan.steps.length > 0 ? plan.steps : await getUpSteps(ctx, request);
-    const eviction = listEvictionImpacts(await getEvictionWarning(ctx));
+    const eviction = await getEvictionWarning(ctx);
     return {
       steps: describeVisibleSteps(steps),
-      impacts: [...listStartupImpacts(steps, request.force), ...eviction],
+      impacts: [
+        ...listStartupImpacts(steps, request.force),
+        ...(eviction === null ? [] : [createDestructiveImpact("data", eviction)]),
+      ],
     };
   },
   run: async (ctx, request) => {
@@ -260,8 +275,19 @@ export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
   toJson: ({ status }) => status,
 };
 
-function createUpPrompt(force: NodeId | null, evictionWarning: string | null): ConfirmationPrompt | null {
-  const costs = evictionWarning === null ? [] : [evictionWarning];
+/**
+ * Returns the question that `up` asks, or null if it needs none.
+ * @param eviction the result of `describeEviction`
+ * @throws {UsageError} if keys would be evicted, and the user has not accepted that and cannot be asked
+ */
+export function createUpPrompt(
+  { name }: Topology,
+  { force, eviction: consent = "refuse" }: Pick<UpOptions, "force" | "eviction">,
+  eviction: string | null,
+): ConfirmationPrompt | null {
+  if (eviction !== null && consent === "refuse")
+    throw createEvictionRefusal(`applying vedette.yaml to ${name}`, eviction);
+  const costs = eviction !== null && consent === "ask" ? [eviction] : [];
   if (force === null) return createImpactConfirmationPrompt(costs, "Continue?");
   const text = `Start the cluster with ${force} as master? The other nodes will resync from it. A copy of their current data is kept, but is no longer served.`;
   return createImpactConfirmationPrompt(costs, text) ?? { text, answer: "yes" };

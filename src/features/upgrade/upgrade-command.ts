@@ -13,7 +13,7 @@ import { PREVIOUS_BINARY_RECORD } from "../../state/state-records.ts";
 import { findOnPath, assertTrustedBinaries } from "../../runtimes/host/binaries.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
-import { createCliContext, openContextForStart } from "../../terminal/open-context.ts";
+import { createCliContext, openContextForPlan, withGeneratedSecrets } from "../../terminal/open-context.ts";
 import type { CliOptions } from "../../terminal/options.ts";
 import { createInterruptAbortSignal } from "../../terminal/io.ts";
 import { formatPreflight, parseAcceptedRisks, reportPreflightRefusal } from "./preflight/render-preflight.ts";
@@ -24,7 +24,7 @@ import { formatPreflight, parseAcceptedRisks, reportPreflightRefusal } from "./p
  */
 export async function runUpgradeCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
-  const ctx = await openContextForStart(io, options);
+  const ctx = await openContextForPlan(io, options);
   const interruptMessage = "waiting for the current node to finish; no other node will be restarted";
   const presenter = {
     plan: renderUpgradePlan,
@@ -36,7 +36,13 @@ export async function runUpgradeCommand(invocation: Invocation): Promise<number>
     return reportPreflightRefusal(
       invocation,
       ctx.topology.name,
-      runOperationInCli(invocation, ctx, upgradeOperation, request, presenter),
+      runOperationInCli(
+        invocation,
+        ctx,
+        withGeneratedSecrets(invocation, upgradeOperation),
+        request,
+        presenter,
+      ),
     );
   assertSingleUpgradeTarget(options);
   const { topology, write } = prepareServerVersionChange(
@@ -67,7 +73,7 @@ export async function runUpgradeCommand(invocation: Invocation): Promise<number>
   const command = runOperationInCli(
     invocation,
     createCliContext(io, options, topology),
-    operation,
+    withGeneratedSecrets(invocation, operation),
     request,
     presenter,
   );

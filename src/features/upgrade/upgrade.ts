@@ -26,12 +26,8 @@ import {
 import { preflightUpgrade } from "./preflight/preflight.ts";
 import { findNodesWithTooNewDataFormat } from "../lifecycle/data-compatibility.ts";
 import { reinitReplica } from "../lifecycle/reinit.ts";
-import {
-  assertReadyForRollingRestart,
-  prepareRollingRestart,
-  type RestartResult,
-} from "../lifecycle/restart.ts";
-import type { RestartPlan } from "../lifecycle/plan-restart.ts";
+import { assertReadyForRollingRestart, type RestartResult } from "../lifecycle/restart.ts";
+import { planRollingRestart, type RestartPlan } from "../lifecycle/plan-restart.ts";
 import { assertClusterCanRestart } from "../lifecycle/up.ts";
 import { createImpactConfirmationPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
 import { findReachableMaster } from "../../cluster/cluster-view.ts";
@@ -199,7 +195,7 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
   );
   if (from.length + restartFirst.length === 0) return emptyProposal;
   const pending = from.map(({ node }) => node).filter((node) => !restartFirst.includes(node));
-  const { order, switchoverFrom, costs: restartCosts } = await prepareRollingRestart(ctx, current, pending);
+  const { order, switchoverFrom, costs: restartCosts } = planRollingRestart(topology, current, pending);
   const rebuildCosts = rebuilt.map(
     (node) => `${node} needs a full resync from the master, because ${to.version} cannot read its data`,
   );

@@ -7,6 +7,7 @@ import { parseTopology } from "../../config/load-topology.ts";
 import type { Topology } from "../../config/topology.ts";
 import { Kubectl, KubectlOperation } from "./kubectl.ts";
 import { computeRolloutStatus } from "./rollout.ts";
+import { listMemoryChanges, type MemoryChange } from "../../cluster/memory-change.ts";
 
 /**
  * Returns the StatefulSet of the data nodes, or null if there is none. Throws if a Helm release manages the
@@ -51,6 +52,12 @@ export function readDeployedConfig(kubectl: Kubectl, name: string): Promise<stri
     path,
   ];
   return kubectl.run(`reading the deployed configuration of ${name}`, args);
+}
+
+/** Lists the memory settings that differ from the deployed configuration. Empty if none is deployed. */
+export async function listUndeployedMemoryChanges(topology: Topology): Promise<MemoryChange[]> {
+  const text = await readDeployedConfig(new Kubectl(topology.kubernetes), topology.name);
+  return text === "" ? [] : listMemoryChanges(tryParseDeployedConfig(text), topology);
 }
 
 /**

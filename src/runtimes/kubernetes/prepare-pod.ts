@@ -37,21 +37,28 @@ import { readRotationPasswordFiles } from "../host/password-rotation-files.ts";
 import { resolvePackageFile } from "../host/package-files.ts";
 import { readSecrets } from "../host/cluster-secrets.ts";
 import { formatModuleList } from "./pod-binaries.ts";
-import { buildUpdatedWorkingConfig, buildWorkingConfigTemplate } from "../working-config.ts";
+import {
+  buildUpdatedWorkingConfig,
+  buildWorkingConfigTemplate,
+  listPendingConfChanges,
+} from "../working-config.ts";
 import { copyMountedPasswordsToStateDir } from "./password-secrets.ts";
 import {
   assertPeersCompatible,
+  assertPodKeepsKeys,
   findActiveMaster,
   probeRunningPeers,
   type RunningPeer,
 } from "./running-peers.ts";
+import { listPendingMemoryChanges } from "../../cluster/memory-change.ts";
 
 /**
  * Runs in each pod's init container. Installs the configuration file, the passwords, the shell scripts and,
  * for a node, its Redis or Sentinel configuration. Preserves what the server has rewritten.
  *
  * @param podName the pod's name
- * @throws {VedetteError} if the configuration is invalid, or the pod could not communicate with the running nodes
+ * @throws {VedetteError} if the configuration is invalid, the pod could not communicate with the running nodes, or
+ *   its new settings would evict keys
  */
 export async function preparePod(podName: string): Promise<void> {
   createPrivateDir(POD_STATE_DIR);
@@ -99,6 +106,8 @@ function prepareNode(topology: Topology, node: ClusterNode, peers: readonly Runn
     [],
     secrets,
   );
+  if (node.kind === "redis")
+    assertPodKeepsKeys(peers, listPendingMemoryChanges(node, listPendingConfChanges(copy, template)));
   // Do not override the master of a Sentinel that already has one, because it may be a server that is being
   // adopted.
   const hasMaster =

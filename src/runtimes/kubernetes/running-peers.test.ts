@@ -7,6 +7,7 @@ import { NO_CREDENTIALS, type ConnectionCredentials } from "../../redis/access.t
 import { NO_SECRETS, type Secrets } from "../credentials.ts";
 import {
   assertPeersCompatible,
+  assertPodKeepsKeys,
   classifyPeer,
   findActiveMaster,
   probeRunningPeers,
@@ -103,4 +104,16 @@ it("finds the master only if exactly one has a replica", () => {
   expect(findActiveMaster([createMaster(0), createMaster(2)])).toBe(node);
   expect(findActiveMaster([createMaster(0)])).toBeNull();
   expect(findActiveMaster([createMaster(1), createMaster(1)])).toBeNull();
+});
+
+it("refuses to start a pod whose new memory settings would evict the running master's keys", () => {
+  const changes = [{ node, from: { maxMemoryBytes: 0, evictionPolicy: "noeviction" } }];
+  const probeMaster = (maxmemory: number) => {
+    const info = `# Server\r\ntcp_port:6379\r\n# Memory\r\nused_memory:300000000\r\nmaxmemory:${maxmemory}\r\nmaxmemory_policy:allkeys-lru\r\n# Replication\r\nrole:master\r\n`;
+    return [classifyPeer(node, ACL, { info }, AUTH)!];
+  };
+  expect(() => assertPodKeepsKeys(probeMaster(0), changes)).toThrow(/evict up to 30.1 MiB/);
+  expect(() => assertPodKeepsKeys(probeMaster(256 * 2 ** 20), changes)).not.toThrow();
+  expect(() => assertPodKeepsKeys(probeMaster(0), [])).not.toThrow();
+  expect(() => assertPodKeepsKeys([], changes)).not.toThrow();
 });

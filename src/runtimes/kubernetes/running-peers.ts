@@ -5,6 +5,14 @@ import { NO_CREDENTIALS, type ConnectionCredentials } from "../../redis/access.t
 import { withConnection } from "../../redis/connection.ts";
 import { RedisError, type RedisErrorKind } from "../../redis/redis-error.ts";
 import { getUserConnectionCredentials, type Secrets } from "../credentials.ts";
+import {
+  describeEviction,
+  selectLargestMaster,
+  type MasterMemory,
+  type MemoryChange,
+} from "../../cluster/memory-change.ts";
+import { parseInfo } from "../../redis/info.ts";
+import { toMasterMemory } from "../../cluster/redis-status.ts";
 
 /**
  * Compares a starting pod's settings with the nodes that are running. A rollback or a GitOps tool can change
@@ -29,6 +37,8 @@ export interface RunningPeer {
   difference: keyof typeof DIFFERENCES | null;
   /** True if the node is a master with a connected replica. */
   isActiveMaster: boolean;
+  /** Set if the node is a master. */
+  memory?: MasterMemory;
 }
 
 /** A node's reply to `INFO`, or the kind of the failure. */
@@ -97,7 +107,9 @@ export function classifyPeer(
   }
   const { info } = configured;
   if (Number(/^tcp_port:(\d+)/m.exec(info)?.[1]) !== node.port) return differ("port");
-  return { node, difference: null, isActiveMaster: /^role:master\s+connected_slaves:[1-9]/m.test(info) };
+  const isActiveMaster = /^role:master\s+connected_slaves:[1-9]/m.test(info);
+  const memory = toMasterMemory(node.id, parseInfo(info));
+  return { node, difference: null, isActiveMaster, ...(memory && { memory }) };
 }
 
 /**
@@ -120,6 +132,19 @@ export function assertPeersCompatible(peers: readonly RunningPeer[], isNode: boo
       next: "a rolling update cannot change the ports, authentication or TLS. Revert the change, for example with `helm rollback`. To change authentication or TLS, stop all pods first",
     },
   );
+}
+
+/**
+ * Throws if a starting pod's new memory settings would evict the data of the running master. Without a master, the
+ * pod starts: it could never learn the size otherwise.
+ */
+export function assertPodKeepsKeys(peers: readonly RunningPeer[], changes: readonly MemoryChange[]): void {
+  const master = selectLargestMaster(peers.flatMap(({ memory }) => memory ?? []));
+  const eviction = master && describeEviction(changes, master);
+  if (eviction === null) return;
+  throw new VedetteError(`this pod does not apply its new memory settings: ${eviction}`, {
+    next: "revert the change, for example with `helm rollback`. To accept the loss, first set the same maxmemory and maxmemory-policy on the master: `vedette connect-master -- CONFIG SET NAME VALUE`",
+  });
 }
 
 /** Returns the node that the replicas replicate from, or null unless there is exactly one. */

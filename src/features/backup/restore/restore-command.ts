@@ -39,6 +39,7 @@ import {
   type RestoreResult,
   type RestorePlan,
 } from "./restore.ts";
+import { assertNoEviction } from "../../lifecycle/eviction-check.ts";
 
 /** The inputs of a restore: the context of the target cluster, and the backup to restore from. */
 interface RestoreArgs {
@@ -75,6 +76,8 @@ export async function runRestoreCommand(invocation: Invocation): Promise<number>
           `the restore of ${sourceName} is committed; the previous data was deleted`,
       },
     );
+  // The nodes restart with vedette.yaml, and a rollback must find room for the current data.
+  if (options.resume !== true && options.inspect !== true) await assertNoEviction(ctx, "restoring");
   if (options.rollback === true)
     return runOperationInCli(
       invocation,
