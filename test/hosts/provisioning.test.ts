@@ -5,20 +5,12 @@ import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { pollUntil } from "../../src/base/clock.ts";
 import { resolvePackageFile } from "../../src/runtimes/host/package-files.ts";
-import { HostsCluster } from "../support/hosts-cluster.ts";
+import { HostsCluster, readProvisionedState } from "../support/hosts-cluster.ts";
 import { HAS_HOSTS, HOST_NAMES, runOnHost, runScriptOnHost, SSH_CONFIG } from "../support/test-hosts.ts";
 import { WaitTimeoutError } from "../support/wait-timeout.ts";
 
 const [FIRST = "", SECOND = "", THIRD = ""] = HOST_NAMES;
 const OTHER_PORTS = "redis: { port: 7000 }\nsentinel: { port: 27000 }\n";
-
-/** Lists every provisioned file with its inode and modification time, and every unit with its process. */
-function readProvisionedState(): Promise<string[]> {
-  const script = `find /etc/vedette /opt/vedette /usr/local/bin /etc/systemd/system -type f -printf '%p %i %T@\\n' 2>/dev/null | sort
-    ls /var/lib/vedette 2>/dev/null || true
-    systemctl show --property Id,MainPID 'vedette-*' | grep . | paste - - | sort`;
-  return Promise.all(HOST_NAMES.map((host) => runScriptOnHost(host, script)));
-}
 
 function readDataNodePids({ name }: HostsCluster): Promise<string[]> {
   const script = `systemctl show --property MainPID --value vedette-redis@${name}.service`;

@@ -8,7 +8,14 @@ import { getHostNodeId } from "../../src/config/settings/host-settings.ts";
 import { findNode, type NodeId, type Topology } from "../../src/config/topology.ts";
 import type { LostWrites } from "../../src/state/lost-writes-store.ts";
 import { runVedetteAsync, type CliResult } from "./cli.ts";
-import { HOST_NAMES, requireSuccess, restoreHosts, runOnHost, SSH_CONFIG } from "./test-hosts.ts";
+import {
+  HOST_NAMES,
+  requireSuccess,
+  restoreHosts,
+  runOnHost,
+  runScriptOnHost,
+  SSH_CONFIG,
+} from "./test-hosts.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
 /** A test cluster on the hosts in `TEST_HOSTS`. This machine is its workstation. */
@@ -136,4 +143,12 @@ export class HostsCluster {
       if (code === 0) this.lostWrites.push(report);
     }
   }
+}
+
+/** Lists every provisioned file with its inode and modification time, and every unit with its process. */
+export function readProvisionedState(): Promise<string[]> {
+  const script = `find /etc/vedette /opt/vedette /usr/local/bin /etc/systemd/system -type f -printf '%p %i %T@\\n' 2>/dev/null | sort
+    ls /var/lib/vedette 2>/dev/null || true
+    systemctl show --property Id,MainPID 'vedette-*' | grep . | paste - - | sort`;
+  return Promise.all(HOST_NAMES.map((host) => runScriptOnHost(host, script)));
 }

@@ -36,18 +36,34 @@ import {
   hasMembershipChange,
   listClusterMembers,
 } from "./plan-membership.ts";
+import type { ConfigEdit } from "../lifecycle/server-version.ts";
+import {
+  assertRestartCanDeploy,
+  confirmRemotePlan,
+  confirmUp,
+  getDeploymentEvictionWarning,
+  planOnHost,
+  type Confirmation,
+} from "./confirm-command.ts";
+import { findPreviousDeployment, revertDeployment } from "./revert-deployment.ts";
+
+/** A command that deploys `vedette.yaml` before it runs on a host. */
+export interface DeployingCommand {
+  /** The command line for the host. */
+  argv: readonly string[];
+  /** True for `up`, the only command that adds and removes hosts, or evicts keys. */
+  isUp?: boolean;
+  /** An edit whose plan the user has confirmed. It is deployed, and saved once the command is about to run. */
+  edit?: ConfigEdit;
+}
 
 /**
  * Implements `up`, `restart` and `upgrade` on a workstation: checks and provisions the hosts, and then runs the
- * command on one of them.
- *
- * @param argv the command line for the host
- * @param mayChangeHosts true for `up`, the only command that adds and removes hosts
+ * command on one of them. Asks all questions before it changes a host.
  */
 export async function runDeployingCommand(
   invocation: WorkstationInvocation,
-  argv: readonly string[],
-  mayChangeHosts = false,
+  command: DeployingCommand,
 ): Promise<number> {
   const { io, options, topology } = invocation;
   const report = (line: string) => (options.json === true ? undefined : io.log(`  ${line}`));
@@ -56,20 +72,25 @@ export async function runDeployingCommand(
   if (problems.length > 0 || options.dryRun === true)
     return showPlan(
       invocation,
-      await requirePreflight(invocation, connected, problems, mayChangeHosts),
-      argv,
+      await requirePreflight(invocation, connected, problems, command),
+      command.argv,
     );
   return withProvisioningLock(topology.name, connected, report, async (assertLocked) => {
-    const preflight = await requirePreflight(invocation, connected, [], mayChangeHosts);
+    const preflight = await requirePreflight(invocation, connected, [], command);
     const removal = await planHostRemoval(invocation, preflight);
     for (const change of listSettingChanges(preflight.deployment, preflight.hosts)) report(change);
+    // A host can test the configuration only with this version of Vedette.
+    const needsBuild = listClusterMembers(preflight.hosts).some(({ plan }) => plan.needsBuild);
+    if (!needsBuild) await validateOnHost(preflight);
+    const answers = await confirmCommand(invocation, preflight, command);
+    if (typeof answers === "number") return answers;
     if (!(await confirmS3Credentials(invocation, preflight))) return 1;
     if (!(await confirmHostRemoval(invocation, removal))) return 1;
     const session = selectSession(preflight);
     const mustStop = preflight.restartOnlyChanges.length > 0;
     if (mustStop && !(await confirmFullRestart(invocation, preflight))) return 1;
     await installSoftware(preflight, report);
-    await validateOnHost(preflight);
+    if (needsBuild) await validateOnHost(preflight);
     assertLocked();
     await uninstallRemovedHosts(preflight, removal, report);
     // The running nodes accept only the deployed addresses and credentials, so stop them before replacing those.
@@ -77,10 +98,60 @@ export async function runDeployingCommand(
     if (downCode !== 0) return downCode;
     await deployFiles(preflight, report);
     assertLocked();
+    const argv = await confirmDeployed(invocation, preflight, {
+      ...command,
+      argv: [...command.argv, ...answers],
+    });
+    if (typeof argv === "number") return argv;
+    command.edit?.write();
     const code = await runOnHost(invocation, session, argv);
     if (code === 0) await removeLeftovers(preflight);
     return lockOutLostHosts(invocation, session, removal, code);
   });
+}
+
+/** Obtains the host's questions and refusals before the deployment. If there is nothing to deploy, the host asks. */
+async function confirmCommand(
+  invocation: WorkstationInvocation,
+  preflight: Preflight,
+  { argv, isUp, edit }: DeployingCommand,
+): Promise<Confirmation> {
+  if (preflight.hosts.every(({ plan }) => describeHostPlan(plan).length === 0)) return [];
+  const eviction = await getDeploymentEvictionWarning(preflight);
+  if (isUp === true) return confirmUp(invocation, eviction);
+  assertRestartCanDeploy(preflight, eviction);
+  // The host cannot measure the data of a stopped cluster. `confirmFullRestart` asks the only question.
+  if (preflight.restartOnlyChanges.length > 0) return ["--eviction-checked"];
+  if (edit !== undefined) return [];
+  const plan = await planOnHost(invocation, selectSession(preflight), argv);
+  return typeof plan === "number" ? plan : confirmRemotePlan(invocation, plan);
+}
+
+/**
+ * Plans the command again after an edit was deployed, because some refusals and questions depend on the new file. If
+ * the command does not proceed, deploys the previous file again.
+ *
+ * @returns the command line for the host, or the exit code
+ */
+async function confirmDeployed(
+  invocation: WorkstationInvocation,
+  preflight: Preflight,
+  { argv, isUp }: DeployingCommand,
+): Promise<readonly string[] | number> {
+  const previous = findPreviousDeployment(preflight);
+  if (previous === null) return argv;
+  let answers: Confirmation = 1;
+  try {
+    const plan = await planOnHost(invocation, selectSession(preflight), argv);
+    if (typeof plan === "number") answers = plan;
+    else answers = isUp === true || argv.includes("--yes") ? [] : await confirmRemotePlan(invocation, plan);
+    return typeof answers === "number" ? answers : [...argv, ...answers];
+  } finally {
+    if (typeof answers === "number") {
+      await revertDeployment(preflight, previous);
+      invocation.io.log("the hosts have their previous vedette.yaml again");
+    }
+  }
 }
 
 /**
@@ -91,10 +162,10 @@ async function requirePreflight(
   invocation: WorkstationInvocation,
   connected: readonly SshSession[],
   connectionProblems: readonly HostProblem[],
-  mayChangeHosts: boolean,
+  { isUp, edit }: DeployingCommand,
 ): Promise<Preflight> {
   const { topology, options } = invocation;
-  const preflight = await runPreflight(topology, connected);
+  const preflight = await runPreflight(topology, connected, edit?.text);
   const deployedHosts = preflight.hosts.flatMap(({ deployed }) => deployed?.hosts ?? []);
   const problems = [
     ...connectionProblems,
@@ -119,7 +190,7 @@ async function requirePreflight(
       connectionProblems.length > 0 ? advice : null,
     );
   const changes = preflight.restartOnlyChanges.join(", ");
-  if (hasMembershipChange(preflight.membership) && (!mayChangeHosts || changes !== ""))
+  if (hasMembershipChange(preflight.membership) && (isUp !== true || changes !== ""))
     throw new UsageError(
       "deploying vedette.yaml: it adds, removes or converts a host, which only `vedette up` can do; nothing was changed",
       {
@@ -189,7 +260,8 @@ async function showPlan(
   const { steps: removalSteps, costs: removalCosts } = await planHostRemoval(invocation, preflight);
   const settingChanges = listSettingChanges(preflight.deployment, preflight.hosts);
   const s3Warning = getS3CredentialsWarning(preflight.deployment, preflight.hosts);
-  const costs = s3Warning === null ? removalCosts : [...removalCosts, s3Warning];
+  const eviction = await getDeploymentEvictionWarning(preflight);
+  const costs = [...removalCosts, s3Warning, eviction].filter((cost) => cost !== null);
   const output = [
     ...settingChanges,
     ...(restartOnlyChanges.length > 0 ? [`stop all nodes, to apply: ${restartOnlyChanges.join(", ")}`] : []),

@@ -42,10 +42,17 @@ export interface Preflight {
 const S3_VARIABLE =
   /^AWS_(?:ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN|(?:DEFAULT_)?REGION|ENDPOINT_URL(?:_S3)?)$/;
 
-/** Inspects the hosts concurrently, checks them and plans their changes. Changes nothing. */
-export async function runPreflight(topology: Topology, sessions: readonly SshSession[]): Promise<Preflight> {
+/**
+ * Inspects the hosts concurrently, checks them and plans their changes. Changes nothing.
+ * @param text replaces the content of the workstation's `vedette.yaml`
+ */
+export async function runPreflight(
+  topology: Topology,
+  sessions: readonly SshSession[],
+  text?: string,
+): Promise<Preflight> {
   const inspected = await runOnAllHosts(sessions, (session) => inspectHost(session, topology));
-  const deployment = createDeployment(topology, inspected, process.env);
+  const deployment = createDeployment(topology, inspected, process.env, text);
   const target = deployment.topology;
   const localPackage = readLocalPackage();
   const hostProblems = await runOnAllHosts(inspected, async (host) => {
@@ -80,9 +87,10 @@ export function createDeployment(
   topology: Topology,
   hosts: readonly InspectedHost[],
   env: NodeJS.ProcessEnv,
+  text = readFileSync(topology.file ?? "", "utf8"),
 ): Deployment {
   const read = (file: string) => readFileSync(file, "utf8");
-  const config = renderDeployedConfig(topology, read(topology.file ?? ""), selectDefaultAddresses(hosts));
+  const config = renderDeployedConfig(topology, text, selectDefaultAddresses(hosts));
   const copies = new Map(config.copies.map((copy) => [copy.target, readCopiedFile(copy, read)]));
   const findDeployed = (name: string) => hosts.map(({ facts }) => facts.contents[name]).find(Boolean);
   const s3Environment = env["AWS_ACCESS_KEY_ID"] ? renderS3Environment(env) : findDeployed(ENVIRONMENT_FILE);

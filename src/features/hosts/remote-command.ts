@@ -28,15 +28,15 @@ export async function runHostsCommand(
   const selectTarget = async () => createHostTransferTarget(invocation, await selectCommandHost(invocation));
   switch (command) {
     case "up":
-      return runDeployingCommand(invocation, hostArgs, true);
+      return runDeployingCommand(invocation, { argv: hostArgs, isUp: true });
     case "restart":
       return reboot === true
         ? runRollingRebootCommand(invocation)
-        : runDeployingCommand(invocation, hostArgs);
+        : runDeployingCommand(invocation, { argv: hostArgs });
     case "upgrade":
       return to !== undefined || rollback === true
         ? runUpgradeToTargetCommand(invocation, hostArgs)
-        : runDeployingCommand(invocation, hostArgs);
+        : runDeployingCommand(invocation, { argv: hostArgs });
     case "console":
       return serveConsoleOverSsh(invocation);
     case "clean":

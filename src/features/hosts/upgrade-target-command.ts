@@ -1,24 +1,15 @@
 import { dirname, isAbsolute, resolve } from "node:path";
 import { UsageError, VedetteError } from "../../base/errors.ts";
 import { isPlainRelativePath } from "../../base/paths.ts";
-import type { ConfirmationPrompt } from "../../engine/operation.ts";
-import { getLauncherPath } from "../../render/systemd/host-layout.ts";
-import { confirmAction } from "../../terminal/io.ts";
 import { prepareServerVersionChange } from "../lifecycle/server-version.ts";
 import { runDeployingCommand } from "./deploy-command.ts";
 import { runOnHost, selectCommandHost } from "./forward-command.ts";
 import type { WorkstationInvocation } from "./host-inspection.ts";
-
-/** The fields of `vedette upgrade --dry-run --json` that the workstation needs. */
-interface RemoteUpgradePlan {
-  binaries: string | null;
-  question: ConfirmationPrompt | null;
-  output: string;
-}
+import { confirmRemotePlan, planOnHost } from "./confirm-command.ts";
 
 /**
  * Implements `upgrade --to` and `upgrade --rollback` on a workstation. A host checks the target and plans the upgrade.
- * After the confirmation, `binaries` is saved in the workstation's file and deployed, and the host runs the upgrade.
+ * After the confirmation, `binaries` is deployed and saved in the workstation's file, and the host runs the upgrade.
  *
  * @param argv the command line for the host
  */
@@ -36,36 +27,30 @@ export async function runUpgradeToTargetCommand(
     );
   const session = await selectCommandHost(invocation);
   if (options.dryRun === true) return runOnHost(invocation, session, argv);
-  let plan: RemoteUpgradePlan;
-  try {
-    const command = [getLauncherPath(topology.name), ...argv, "--dry-run", "--json"];
-    plan = JSON.parse(await session.run("planning the upgrade", command)) as RemoteUpgradePlan;
-  } catch (error) {
-    // Let the host print its refusal, which may include the preflight report, in the requested format.
-    const code = await runOnHost(invocation, session, [...argv, "--dry-run"]);
-    if (code === 0) throw error;
-    return code;
-  }
+  const plan = await planOnHost(invocation, session, argv);
+  if (typeof plan === "number") return plan;
   if (!isExpectedBinaryDir(plan.binaries, options.to))
     throw new VedetteError(
       `upgrading ${topology.name}: host ${session.host.name} selected the unexpected directory ${JSON.stringify(plan.binaries)}; nothing was changed`,
       { next: "set `binaries` in vedette.yaml yourself, and run `vedette upgrade`" },
     );
-  if (plan.question !== null && options.yes !== true) {
-    io.log(plan.output);
-    if (!(await confirmAction(io, false, plan.question, topology.name))) return 1;
-  }
-  const change = prepareServerVersionChange(topology, plan.binaries);
-  if (plan.binaries !== topology.binaries) {
-    change.write();
+  const answers = await confirmRemotePlan(invocation, plan);
+  if (typeof answers === "number") return answers;
+  const { binaries = null } = plan;
+  const edit = prepareServerVersionChange(topology, binaries);
+  const write = () => {
+    if (binaries === topology.binaries) return;
+    edit.write();
     io.log(
-      plan.binaries === null
+      binaries === null
         ? "removed `binaries` from vedette.yaml"
-        : `set \`binaries: ${plan.binaries}\` in vedette.yaml`,
+        : `set \`binaries: ${binaries}\` in vedette.yaml`,
     );
-  }
-  const confirmedArgv = plan.question === null ? argv : [...argv, "--yes"];
-  return runDeployingCommand({ ...invocation, topology: change.topology }, confirmedArgv);
+  };
+  return runDeployingCommand(
+    { ...invocation, topology: edit.topology },
+    { argv: [...argv, ...answers], edit: { ...edit, write } },
+  );
 }
 
 /**

@@ -1,0 +1,111 @@
+import { UsageError } from "../../base/errors.ts";
+import { describeEviction, listMemoryChanges, type MemoryChange } from "../../cluster/memory-change.ts";
+import type { ConfirmationPrompt } from "../../engine/operation.ts";
+import { getLauncherPath } from "../../render/systemd/host-layout.ts";
+import { confirmAction } from "../../terminal/io.ts";
+import {
+  createEvictionRefusal,
+  EVICTION_RISK,
+  getEvictionConsent,
+  parseMasterMemory,
+} from "../lifecycle/eviction-check.ts";
+import { createUpPrompt } from "../lifecycle/up.ts";
+import { parseDeployedConfig } from "./deployed-config.ts";
+import { runOnHost } from "./forward-command.ts";
+import type { WorkstationInvocation } from "./host-inspection.ts";
+import { listClusterMembers } from "./plan-membership.ts";
+import type { Preflight } from "./preflight.ts";
+import type { SshSession } from "./ssh-session.ts";
+
+// A host runs a command only after the deployment. These functions obtain its questions and refusals before that.
+
+/** The options that pass the user's answers on to the host, or the exit code of a declined or refused command. */
+export type Confirmation = string[] | number;
+
+/** The fields of `--dry-run --json` that the workstation needs. */
+export interface RemotePlan {
+  question: ConfirmationPrompt | null;
+  output: string;
+  /** The value that `upgrade --to` or `--rollback` selects. */
+  binaries?: string | null;
+}
+
+/** Plans a command with the configuration that a host has now. If the host refuses it, returns the exit code. */
+export async function planOnHost(
+  invocation: WorkstationInvocation,
+  session: SshSession,
+  argv: readonly string[],
+): Promise<RemotePlan | number> {
+  try {
+    const command = [getLauncherPath(invocation.topology.name), ...argv, "--dry-run", "--json"];
+    return JSON.parse(await session.run("planning the command", command)) as RemotePlan;
+  } catch (error) {
+    // Let the host print its refusal, which may include the preflight report, in the requested format.
+    const code = await runOnHost(invocation, session, [...argv, "--dry-run"]);
+    if (code === 0) throw error;
+    return code;
+  }
+}
+
+/** Asks the question of a host's plan on the workstation. */
+export async function confirmRemotePlan(
+  { io, options, topology }: WorkstationInvocation,
+  { question, output }: RemotePlan,
+): Promise<Confirmation> {
+  if (question === null || options.yes === true) return [];
+  if (options.json !== true) io.log(output);
+  return (await confirmAction(io, false, question, topology.name)) ? ["--yes"] : 1;
+}
+
+/**
+ * Asks the question of `up`. The deployed configuration is not used to plan it, because `up` may be what repairs it.
+ * @param eviction the result of `getDeploymentEvictionWarning`
+ */
+export async function confirmUp(
+  invocation: WorkstationInvocation,
+  eviction: string | null,
+): Promise<Confirmation> {
+  const { io, options, topology } = invocation;
+  const force = typeof options.forceMaster === "string" ? options.forceMaster : null;
+  const question = createUpPrompt(topology, { force, eviction: getEvictionConsent(invocation) }, eviction);
+  if (question === null) return [];
+  if (!(await confirmAction(io, options.yes === true, question, topology.name))) return 1;
+  return eviction === null ? ["--yes"] : ["--yes", "--accept", EVICTION_RISK];
+}
+
+/**
+ * Throws if `restart` or `upgrade` must not deploy the configuration.
+ * @param eviction the result of `getDeploymentEvictionWarning`
+ */
+export function assertRestartCanDeploy({ deployment, hosts }: Preflight, eviction: string | null): void {
+  const activity = `deploying vedette.yaml to ${deployment.topology.name}`;
+  if (eviction !== null) throw createEvictionRefusal(activity, eviction);
+  if (listClusterMembers(hosts).length === 0)
+    throw new UsageError(`${activity}: no host has the cluster yet; nothing was changed`, {
+      next: "run `vedette up`",
+    });
+}
+
+/** Describes the keys that the deployment would evict, or returns null if all are kept. */
+export async function getDeploymentEvictionWarning(preflight: Preflight): Promise<string | null> {
+  const changes = listDeploymentMemoryChanges(preflight);
+  if (changes.length === 0) return null;
+  const command = [getLauncherPath(preflight.deployment.topology.name), "info", "--json"];
+  for (const { session } of listClusterMembers(preflight.hosts)) {
+    // A failure leaves the size unknown, which `describeEviction` reports.
+    const master = parseMasterMemory(await session.run("measuring the data", command).catch(() => ""));
+    if (master !== null) return describeEviction(changes, master);
+  }
+  return describeEviction(changes, null);
+}
+
+/** Compares the deployment with every member's copy, which differ after an interrupted `up`. */
+function listDeploymentMemoryChanges({ deployment: { topology, copies }, hosts }: Preflight): MemoryChange[] {
+  const isInclude = (path: string) => /\.config\.include\.\d+$/.test(path);
+  return listClusterMembers(hosts).flatMap(({ facts, plan }) => {
+    // The workstation knows only the checksum of a deployed include file.
+    const isReadable = ![...plan.writtenFiles.map(({ path }) => path), ...plan.deletedFiles].some(isInclude);
+    const text = facts.contents["vedette.yaml"] ?? "";
+    return listMemoryChanges(isReadable ? parseDeployedConfig(topology.name, text, copies) : null, topology);
+  });
+}
