@@ -98,7 +98,8 @@ describe("vedette doctor on common issues", () => {
     const file = join(cluster.dir, "vedette.yaml");
     const text = readFileSync(file, "utf8");
     writeFileSync(file, text.replace("256mb", "40mb"));
-    expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor", "--yes")).code).toBe(0);
+    const up = await runVedetteInProcess(cluster.dir, "up", "--no-supervisor", "--accept", "eviction");
+    expect(up.code, up.err).toBe(0);
     const output = await waitForDoctorFinding("MEMORY_HIGH");
     expect(output).toMatch(/MiB of 40(\.0)? MiB maxmemory/);
     expect(output).toContain("raise maxmemory in vedette.yaml, then run vedette up");
