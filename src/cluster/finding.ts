@@ -100,7 +100,7 @@ export const STATUS_FINDINGS = {
   REPLICA_WOULD_EVICT: { group: "memory", risk: "a failover evicts keys, or has one candidate fewer" },
   FOREIGN_REPLICA: {
     group: "sentinels",
-    risk: "the next failover may promote the unmanaged replica and send all clients to it",
+    risk: "a failover may promote the unmanaged replica, or lose writes that only it has acknowledged",
   },
   SAVE_FAILING: {
     group: "persistence",

@@ -9,7 +9,7 @@ import { describeFailoverPause } from "./failover-pause.ts";
 import {
   checkAddressMismatch,
   getPreventPromotionHint,
-  checkForeignReplicas,
+  checkForeignReplicaEntries,
 } from "./checks/foreign-server-checks.ts";
 import { checkUnfinishedRestore } from "./checks/unfinished-operation-checks.ts";
 import { formatList, type OperationRefusal, type SnapshotWithTopology } from "./cluster-view.ts";
@@ -234,7 +234,7 @@ export function checkNoFailoverInProgress({ isFailingOver }: SnapshotWithTopolog
  * Refuses if the Sentinels could promote an unmanaged server, because clients would then be directed to it.
  */
 export function checkNoPromotableForeignReplica(view: SnapshotWithTopology): OperationRefusal | null {
-  const finding = checkForeignReplicas(view).find(({ severity }) => severity !== "info");
+  const finding = checkForeignReplicaEntries(view).find(({ severity }) => severity !== "info");
   if (finding !== undefined) return { reason: finding.message, next: finding.action };
   const [foreignReplica] = view.reachableSentinels.flatMap((sentinel) =>
     listPromotableForeignReplicas(view.topology, sentinel),

@@ -60,6 +60,7 @@ export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: N
     priority: parseConfigNumber(priority) ?? replication.priority,
     fenced: isMaster && toWrite !== null && toWrite >= START_FENCE_MIN_REPLICAS,
     connectedReplicas: isMaster ? countOnlineReplicas(replication) : null,
+    ...(isMaster && { replicaLinks: replication.replicas.filter(({ state }) => state === "online") }),
     minReplicas: getMinReplicasStatus(replication, toWrite),
     memoryBytes: memory.usedBytes,
     maxMemoryBytes: memory.maxBytes,

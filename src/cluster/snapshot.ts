@@ -192,6 +192,11 @@ export interface RedisStatus extends ServerStatus {
    */
   connectedReplicas: number | null;
   /**
+   * The online replication connections of a master, including tools without a port and replicas that the Sentinels do
+   * not announce. `offset` (bytes) and `lagSeconds` describe the last acknowledgment. Absent on other nodes.
+   */
+  replicaLinks?: (Address & { offset: number | null; lagSeconds: number | null })[];
+  /**
    * The effective `min-replicas-to-write`, and the number of replicas that the master counts as acknowledging
    * in time. Null if the setting is disabled.
    */

@@ -103,6 +103,8 @@ function parseConnectedReplicas(fields: ReadonlyMap<string, string>) {
       port,
       /** The replication state, such as `online`, `wait_bgsave` or `send_bulk`. */
       state: parts.get("state") ?? "",
+      /** The last acknowledged replication offset, in bytes; 0 if the replica has acknowledged nothing. */
+      offset: parseCount(parts.get("offset")),
       /** Seconds since the replica's last acknowledgment. */
       lagSeconds: parseCount(parts.get("lag")),
     };

@@ -50,17 +50,19 @@ export class ExternalServer implements Address {
     readonly password: string | null,
     readonly file: string,
     private readonly flags: string[],
+    private readonly binary: string,
   ) {}
 
   static async start(
     password: string | null,
     lines: string[] = [],
     flags: string[] = [],
+    binary = "redis-server",
   ): Promise<ExternalServer> {
     const port = await reserveTestPorts(1);
     const dir = mkdtempSync(join(tmpdir(), "vedette-external-"));
     mkdirSync(join(dir, "conf"));
-    const server = new ExternalServer(port, password, join(dir, "conf", "server.conf"), flags);
+    const server = new ExternalServer(port, password, join(dir, "conf", "server.conf"), flags, binary);
     const auth = password === null ? [] : [`requirepass ${password}`];
     writeFileSync(
       server.file,
@@ -118,7 +120,7 @@ export class ExternalServer implements Address {
 
   async restart(): Promise<void> {
     await this.stop();
-    this.child = spawn("redis-server", [this.file, ...this.flags], { stdio: "ignore" });
+    this.child = spawn(this.binary, [this.file, ...this.flags], { stdio: "ignore" });
     await waitForText(() => this.call("PING"), "PONG");
   }
 

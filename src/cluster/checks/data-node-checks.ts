@@ -108,12 +108,17 @@ function checkPromotionEviction(view: SnapshotWithTopology, node: RedisStatus): 
 /**
  * Reports a synced replica that still has priority 0. Safe start sets priority 0 until the initial sync
  * completes and should then restore the configured value.
+ *
+ * With `durability: confirmed`, it is an error, because the replica acknowledges `WAIT` but cannot be elected. It stays
+ * a warning while a start is still creating the node's AOF.
  */
 function checkReplicaPriority(view: SnapshotWithTopology, node: RedisStatus): Finding | null {
-  const priority = findRedisNodeConfig(view, node.node)?.priority ?? 0;
+  const { priority = 0, appendOnly = false } = findRedisNodeConfig(view, node.node) ?? {};
   if (node.priority !== 0 || priority === 0) return null;
-  return createFinding("REPLICA_NOT_PROMOTABLE", "warning", node.node, {
-    message: `${node.node} has synced but its replica-priority is still 0, expected ${priority}, so it cannot be promoted`,
+  const isStarting = node.persistence?.firstAofPending || (appendOnly && !node.persistence?.aofEnabled);
+  const canLoseWrites = view.topology.durability === "confirmed" && !isStarting;
+  return createFinding("REPLICA_NOT_PROMOTABLE", canLoseWrites ? "error" : "warning", node.node, {
+    message: `${node.node} has synced but its replica-priority is still 0, expected ${priority}, so it cannot be promoted${canLoseWrites ? "; a failover can lose the writes that only it has confirmed" : ""}`,
     action: "vedette up",
   });
 }

@@ -1,9 +1,11 @@
-import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { describe, expect, it } from "vitest";
+import { buildDefaultCluster, createClusterBuilder } from "../../../test/support/cluster-builder.ts";
 import { findStaleSentinelEntries } from "../../features/failover/plan-sentinel-reset.ts";
 import { checkPreconditions } from "../check-preconditions.ts";
 import { evaluateFindings } from "../evaluate-findings.ts";
 import { canSentinelsReplaceMaster } from "../failover-readiness.ts";
+import type { RedisStatus } from "../snapshot.ts";
+import type { Durability } from "../../config/settings/durability.ts";
 
 type ClusterBuilder = ReturnType<typeof buildDefaultCluster>;
 
@@ -133,4 +135,58 @@ it("allows a switchover from an unmanaged master to a managed replica", () => {
   expect(checkPreconditions(topology, snapshot, { operation: "testFailover" })?.reason).toContain(
     "which is not a node of this cluster",
   );
+});
+
+describe("replicas that count toward the durability level", () => {
+  const NODE_LINK = { host: "127.0.0.1", port: 6380, offset: 500, lagSeconds: 0 };
+  const FOREIGN_LINK = { ...NODE_LINK, host: "10.0.0.9", port: 6379 };
+  const buildCluster = (durability: Durability, link: object, replica: Partial<RedisStatus> = {}) => {
+    const { topology, snapshot } = createClusterBuilder()
+      .master("redis-master", { replicaLinks: [NODE_LINK, { ...FOREIGN_LINK, ...link }] })
+      .replica("redis-slave-1")
+      .replica("redis-slave-2", replica)
+      .sentinels(3);
+    return { topology: { ...topology, durability }, snapshot };
+  };
+  const listErrors = ({ topology, snapshot }: ReturnType<typeof buildCluster>) =>
+    evaluateFindings(topology, snapshot).filter(({ severity }) => severity === "error");
+
+  it.each([
+    ["a server that no Sentinel lists", {}, "10.0.0.9:6379"],
+    ["a tool without a port", { port: 0 }, "a tool on 10.0.0.9"],
+    ["a server that announces a replica's address", NODE_LINK, "the address of redis-slave-1"],
+    ["a server that announces the master's address", { host: "127.0.0.1" }, "the address of redis-master"],
+  ])("reports %s as an error, except with durability: async", (_, link, name) => {
+    for (const durability of ["fenced", "confirmed"] as const)
+      expect(listErrors(buildCluster(durability, link))).toMatchObject([
+        { code: "FOREIGN_REPLICA", message: expect.stringContaining(name) },
+      ]);
+    expect(listErrors(buildCluster("async", link))).toEqual([]);
+  });
+
+  it.each([
+    ["Vedette's backlog reader", { ...NODE_LINK, offset: 0 }],
+    ["redis-cli --replica, which stops acknowledging", { port: 0, offset: 0, lagSeconds: 11 }],
+    ["the dead connection of a node that has reconnected", { ...NODE_LINK, lagSeconds: 11 }],
+  ])("reports no error for %s", (_, link) => {
+    expect(listErrors(buildCluster("confirmed", link))).toEqual([]);
+  });
+
+  it("advises committing for an adopted server, and still allows a switchover", () => {
+    const { topology, snapshot } = buildCluster("confirmed", {});
+    const adopting = { ...snapshot, externalMaster: { host: "10.0.0.9", port: 6379, isSynced: true } };
+    expect(listErrors({ topology, snapshot: adopting })[0]?.action).toContain("vedette adopt --commit");
+    const switchover = { operation: "switchover", to: null, lastMoveAt: null } as const;
+    expect(checkPreconditions(topology, adopting, switchover)).toBeNull();
+  });
+
+  it("reports a node with priority 0 as an error with durability: confirmed, unless it is starting", () => {
+    const link = { ...NODE_LINK, port: 6381 };
+    expect(listErrors(buildCluster("confirmed", link, { priority: 0 }))).toMatchObject([
+      { code: "REPLICA_NOT_PROMOTABLE", node: "redis-slave-2" },
+    ]);
+    expect(listErrors(buildCluster("fenced", link, { priority: 0 }))).toEqual([]);
+    const persistence = { aofEnabled: false, lastSaveOk: true, lastAofWriteOk: true, lastAofRewriteOk: true };
+    expect(listErrors(buildCluster("confirmed", link, { priority: 0, persistence }))).toEqual([]);
+  });
 });

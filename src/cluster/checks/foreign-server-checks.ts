@@ -6,7 +6,13 @@ import {
   canHaveLeakedPasswords,
 } from "../foreign-listeners.ts";
 import type { Address, RedisStatus, SentinelStatus } from "../snapshot.ts";
-import { isSameNode, formatList, type SnapshotWithTopology } from "../cluster-view.ts";
+import {
+  findRedisNodeConfig,
+  findRedisNodeIdAt,
+  isSameNode,
+  formatList,
+  type SnapshotWithTopology,
+} from "../cluster-view.ts";
 import { getAddressOrAccessDriftAdvice } from "../../config/drift-advice.ts";
 import { listForeignSentinels, listRedisCliReplicaHosts, listForeignReplicas } from "../sentinel-entries.ts";
 import type { Topology } from "../../config/topology.ts";
@@ -104,9 +110,57 @@ type ReplicaEntry = SentinelStatus["replicas"][number];
 
 /**
  * Reports unmanaged servers that replicate from the master. Sentinel treats them like any other replica and
- * may promote one.
+ * may promote one, and the master counts them for the durability level.
  */
 export function checkForeignReplicas(view: SnapshotWithTopology): Finding[] {
+  const counted = view.snapshot.nodes.flatMap((master) => listCountedForeignReplicas(view, master));
+  if (counted.length > 0) return [createCountedReplicasFinding(view, counted)];
+  return checkForeignReplicaEntries(view);
+}
+
+/**
+ * Returns the foreign connections that a master counts toward `durability: fenced` or `confirmed`.
+ *
+ * `min-replicas-to-write` and `WAIT` count every online replica that acknowledges, whatever its priority or port
+ * (refreshGoodSlavesCount, replicationCountAcksByOffset). Only the master lists all of them: a Sentinel omits a replica
+ * with `replica-announced no`, and considers one down that it cannot reach.
+ */
+function listCountedForeignReplicas(view: SnapshotWithTopology, master: RedisStatus): Address[] {
+  const { topology } = view;
+  if (topology.durability === "async") return [];
+  const maxLag = findRedisNodeConfig(view, master.node)?.minReplicas.maxLag ?? Infinity;
+  const links = (master.replicaLinks ?? []).filter(({ lagSeconds }) => (lagSeconds ?? 0) <= maxLag);
+  // A server with a copy of a node's configuration announces that node's address. So does Vedette's backlog reader,
+  // but it acknowledges nothing.
+  const acknowledging = links.filter(({ offset }) => offset !== 0);
+  const distinct = dedupeAddresses(topology, acknowledging);
+  return links.filter(
+    (link) =>
+      findRedisNodeIdAt(topology, link) === null ||
+      (acknowledging.includes(link) && (!distinct.includes(link) || isSameNode(topology, link, master))),
+  );
+}
+
+function createCountedReplicasFinding(
+  { topology, snapshot }: SnapshotWithTopology,
+  replicas: readonly Address[],
+): Finding {
+  const names = replicas.map((replica) => {
+    const node = findRedisNodeIdAt(topology, replica);
+    if (node !== null) return `another server that announces the address of ${node}`;
+    return replica.port === 0 ? `a tool on ${replica.host}` : `${replica.host}:${replica.port}`;
+  });
+  const isAdopted = replicas.some((replica) => isExternalMaster(snapshot, replica));
+  return createFinding("FOREIGN_REPLICA", "error", null, {
+    message: `durability: ${topology.durability} is not guaranteed, because the master counts replicas outside this cluster for min-replicas-to-write and WAIT: ${formatList([...new Set(names)])}; a failover can lose the writes that only they have acknowledged`,
+    action: isAdopted
+      ? "stop the old server and its replicas, then run vedette adopt --commit"
+      : 'stop each of them, then run vedette sentinel reset; to keep one, see "Replicas outside the cluster" in docs/concepts/durability.md',
+  });
+}
+
+/** Reports the unmanaged replicas that the Sentinels list. A finding is a warning if a failover may promote the replica. */
+export function checkForeignReplicaEntries(view: SnapshotWithTopology): Finding[] {
   const { topology, reachableSentinels, snapshot } = view;
   const all = reachableSentinels
     .flatMap((sentinel) => listForeignReplicas(topology, sentinel))
@@ -148,10 +202,12 @@ function createForeignReplicaFinding(
 }
 
 /** Returns advice on how to prevent an unmanaged replica from being promoted. */
-export function getPreventPromotionHint({ security }: Topology, { host, port }: Address): string {
+export function getPreventPromotionHint({ security, durability }: Topology, { host, port }: Address): string {
   // Changing its priority would require authenticating to the unmanaged server.
   if (security.auth !== "off")
     return "stop it, and run vedette rotate password unless you know how it got the password; if it should be part of this cluster, add it to vedette.yaml";
+  // With priority 0, it would still count toward the durability level.
+  if (durability !== "async") return "stop it; if it should be part of this cluster, add it to vedette.yaml";
   return `stop it, or run redis-cli -h ${host} -p ${port} CONFIG SET replica-priority 0; if it should be part of this cluster, add it to vedette.yaml`;
 }
 

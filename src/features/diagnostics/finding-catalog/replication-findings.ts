@@ -141,9 +141,9 @@ export const REPLICATION_FINDINGS = {
     action: "Run `vedette doctor` to see the likely cause, and check the replica's log, disk and network.",
   },
   REPLICA_NOT_PROMOTABLE: {
-    severities: ["warning"],
+    severities: ["error", "warning"],
     meaning:
-      "A replica has completed its sync but still has `replica-priority 0`, so no failover can promote it.",
+      "A replica has completed its sync but still has `replica-priority 0`, so no failover can promote it. With `durability: confirmed`, the finding is an error, because the replica still confirms writes.",
     action: "Run `vedette up` or `vedette doctor --fix` to restore the configured priority.",
   },
   REPLICA_WOULD_EVICT: {
@@ -154,11 +154,11 @@ export const REPLICATION_FINDINGS = {
       "Give every node the master's `maxmemory` and `maxmemory-policy` in `vedette.yaml`, and run `vedette up`. If a setting was changed with `CONFIG SET`, also run `vedette doctor --fix`. The supervisor then restores the priority.",
   },
   FOREIGN_REPLICA: {
-    severities: ["warning", "info"],
+    severities: ["error", "warning", "info"],
     meaning:
-      "A server that is not part of this cluster replicates from the master, and a failover may promote it. The finding is informational if the server has `replica-priority 0`, or is a tool such as `redis-cli --rdb`.",
+      "A server that is not part of this cluster replicates from the master. With `durability: fenced` or `confirmed`, the finding is an error, because the master counts that server's acknowledgments. Otherwise it is a warning if a failover may promote the server, and informational if the server has `replica-priority 0` or is a tool such as `redis-cli --rdb`.",
     action:
-      "Stop the server or set its `replica-priority` to 0. If authentication is enabled and you do not know how it got the password, run `vedette rotate password`. After it has disconnected, run `vedette sentinel reset`.",
+      "Stop the server. With `durability: async`, you can set its `replica-priority` to 0 instead. If authentication is enabled and you do not know how it got the password, run `vedette rotate password`. After it has disconnected, run `vedette sentinel reset`.",
   },
   BACKLOG_SMALL: {
     severities: ["info", "warning"],
