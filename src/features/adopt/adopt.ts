@@ -1,13 +1,9 @@
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
-import { getReportedMasterIdOrAddress, type OperationRefusal } from "../../cluster/cluster-view.ts";
+import { getReportedMasterIdOrAddress } from "../../cluster/cluster-view.ts";
 import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
-import { queryInfo } from "../../redis/connection.ts";
-import { getReplicationInfo } from "../../redis/info.ts";
-import { RedisError } from "../../redis/redis-error.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import { EXTERNAL_MASTER_RECORD, type ExternalMaster } from "../../state/state-records.ts";
 import { LEGACY_ACCESS_RECORD, listLegacyUsers } from "../../state/legacy-access-record.ts";
-import { listAllNodes, findNodeByAddress } from "../../config/topology.ts";
 import { applyProxyOverrides } from "../../engine/actions/aux-service-steps.ts";
 import { withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
@@ -28,30 +24,22 @@ import { assertDataSetFits } from "../backup/restore/assert-capacity.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import { createImpactConfirmationPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
 import { appendAdoptionWarningsToError, type AdoptionWarningsAndProblems } from "./adoption-report.ts";
+import { commitAdoption, proposeAdoptionCommit } from "./adoption-commit.ts";
 import {
-  commitAdoption,
   rollBackAdoption,
   proposeAdoptionRollback,
-  proposeAdoptionCommit,
   getRepointMasterSteps,
   type AdoptionStageResult,
 } from "./adoption-rollback.ts";
 import { awaitAdoptionInitialSync, countFullResyncs, AdoptionInitialSyncError } from "./initial-sync.ts";
+import { confirmPeers, inspectAdoptionSource, type SourceInspection } from "./inspect-source.ts";
 import { readOldReplicaStates } from "./old-replicas.ts";
 import {
   planSentinelAccessGrants,
   grantAccessOnOldSentinels,
-  discoverSentinels,
-  listMonitoredReplicas,
   restoreOldSentinelAuth,
 } from "./old-sentinels.ts";
-import {
-  checkAdoptionPeersAllowlisted,
-  checkNamedSentinelsSendHello,
-  hasAddress,
-  type SentinelHello,
-  type AdoptedSentinelsAndReplicas,
-} from "./adoption-peers.ts";
+import { hasAddress, type AdoptedSentinelsAndReplicas } from "./adoption-peers.ts";
 import {
   assertNoPasswordRotation,
   beginRevokingExternalAccess,
@@ -64,7 +52,6 @@ import {
   countAdoptionKeys,
   restoreExternalMasterSettings,
   connectWithClusterCredentials,
-  inspectExternalMaster,
   deleteExternalMasterRecords,
   recordExternalMaster,
   resolveServerAddress,
@@ -72,12 +59,7 @@ import {
   type ExternalMasterCredentials,
 } from "./external-master.ts";
 import { planExternalAclGrant, listUsersToGrant } from "./access-grants.ts";
-import {
-  formatKeyCount,
-  formatHostPort,
-  checkAdoptionPreconditions,
-  type ExternalMasterStatus,
-} from "./adoption-preconditions.ts";
+import { formatKeyCount, formatHostPort, checkAdoptionPreconditions } from "./adoption-preconditions.ts";
 import { sumKeyCounts } from "../backup/backup-manifest.ts";
 
 export interface AdoptRequest {
@@ -256,80 +238,6 @@ async function assertAdoptable(
     return { ...inspection, replicas, preflight };
   } finally {
     redis.close();
-  }
-}
-
-/**
- * Throws unless the operator has named every Sentinel and replica. No password is sent to a Sentinel before all of them are named.
- *
- * @returns the old server's replicas, as it and its Sentinels report them
- */
-async function confirmPeers(
-  ctx: Context,
-  server: Address,
-  { sentinels, replicas }: AdoptedSentinelsAndReplicas,
-  namedPeers: AdoptedSentinelsAndReplicas,
-  request: AdoptRequest,
-): Promise<Address[]> {
-  const assertNone = (refusal: OperationRefusal | null) => {
-    if (refusal !== null)
-      throw createRefusalError(`adopting ${request.server}: ${refusal.reason}`, refusal.next);
-  };
-  // Port 0 indicates a tool such as `redis-cli --rdb`, to which Sentinel never connects.
-  const filterForeign = (all: readonly Address[]) =>
-    all.filter(({ host, port }) => port > 0 && findNodeByAddress(ctx.topology, host, port) === null);
-  assertNone(checkAdoptionPeersAllowlisted({ sentinels, replicas: filterForeign(replicas) }, namedPeers));
-  assertNone(checkNamedSentinelsSendHello(sentinels, request.peers.sentinels));
-  const all = filterForeign([
-    ...replicas,
-    ...(await listMonitoredReplicas(ctx, sentinels, server, request.login)),
-  ]);
-  assertNone(checkAdoptionPeersAllowlisted({ sentinels, replicas: all }, namedPeers));
-  return [...new Map(all.map((each) => [formatHostPort(each), each])).values()];
-}
-
-/**
- * The result of inspecting the server to adopt, including its replicas and any Sentinels that already monitor
- * it.
- */
-type SourceInspection = ExternalMasterStatus & { sentinels: SentinelHello[]; replicas: Address[] };
-
-async function inspectAdoptionSource(
-  ctx: Context,
-  server: Address,
-  login: ExternalMasterCredentials,
-  namedSentinels: readonly Address[],
-  activity: string,
-): Promise<SourceInspection> {
-  try {
-    const redis = await connectToExternalServer(server, login);
-    const inspect = async () => {
-      const status = await inspectExternalMaster(redis);
-      const managedNodes = listAllNodes(ctx.topology);
-      const isManaged = ({ host, port }: Address) =>
-        managedNodes.some((node) => node.port === port && node.host === host);
-      const { replicas } = getReplicationInfo(await queryInfo(redis, "replication"));
-      const sentinels = (await discoverSentinels(ctx, redis, namedSentinels)).filter(
-        (each) => !isManaged(each),
-      );
-      const trusted = sentinels.filter((each) => hasAddress(namedSentinels, each));
-      return {
-        ...status,
-        sentinels,
-        replicas,
-        monitoredAs: trusted[0]?.master ?? null,
-        sentinelCount: trusted.length,
-      };
-    };
-    return await inspect().finally(() => redis.close());
-  } catch (cause) {
-    const isAuthError = cause instanceof RedisError && cause.kind === "auth";
-    throw new VedetteError(`${activity}: ${describeError(cause)}; nothing was changed`, {
-      cause,
-      next: isAuthError
-        ? "set REDISCLI_AUTH to the server's password, and pass the name of an admin user with --user"
-        : "check that the server is running and reachable from this host",
-    });
   }
 }
 

@@ -10,7 +10,8 @@ import {
   type ExternalMaster,
   type ReplicationErrorCounters,
 } from "../../state/state-records.ts";
-import { commitAdoption, findKeyCountMismatch, findRejectedReplicatedWrites } from "./adoption-rollback.ts";
+import { commitAdoption } from "./adoption-commit.ts";
+import { findKeyCountMismatch, findRejectedReplicatedWrites } from "./adoption-rollback.ts";
 
 it("keeps the old server's record if the Sentinel reset is refused, so that the command can be repeated", async () => {
   const externalMaster: ExternalMaster = {

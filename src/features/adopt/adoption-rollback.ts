@@ -1,11 +1,10 @@
 import { pollUntil } from "../../base/clock.ts";
 import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
-import { isExternalMaster } from "../../cluster/external-master.ts";
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";
 import { parseReplicationErrorCounters } from "../../engine/actions/replication-errors.ts";
-import { requireNode, withLease, withNodeConnection, queryNode, type Context } from "../../engine/context.ts";
+import { requireNode, withNodeConnection, queryNode, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { createImpactConfirmationPrompt, type Proposal } from "../../engine/operation.ts";
 import {
@@ -15,19 +14,16 @@ import {
 } from "../../engine/preconditions.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
-import { NO_CREDENTIALS } from "../../redis/access.ts";
 import { queryInfo, type RedisConnection } from "../../redis/connection.ts";
 import { getKeyspaceInfo, parseInfo, getReplicationInfo, type ParsedInfo } from "../../redis/info.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import {
   EXTERNAL_MASTER_RECORD,
-  EXTERNAL_MASTER_LOGIN_RECORD,
   type ExternalMaster,
   type ReplicationErrorCounters,
 } from "../../state/state-records.ts";
 import { computeRestoreEpoch } from "../backup/restore/plan-restore.ts";
-import { resetSentinels } from "../failover/reset-sentinels.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
 import type { AdoptionWarningsAndProblems } from "./adoption-report.ts";
 import {
@@ -36,16 +32,13 @@ import {
   restoreExternalMasterSettings,
   connectWithClusterCredentials,
   deleteExternalMasterRecords,
+  requireExternalMaster,
+  resolveLogin,
   type AdoptionKeyCounts,
   type ExternalMasterCredentials,
 } from "./external-master.ts";
 import { restoreOldReplicas } from "./old-replicas.ts";
-import {
-  waitForOldSentinelsToFailBack,
-  retireOldSentinels,
-  resetOldSentinels,
-  restoreOldSentinelAuth,
-} from "./old-sentinels.ts";
+import { waitForOldSentinelsToFailBack, resetOldSentinels, restoreOldSentinelAuth } from "./old-sentinels.ts";
 import { planMasterReassignment, type AdoptPlan } from "./plan-adopt.ts";
 import {
   assertNoPasswordRotation,
@@ -331,85 +324,6 @@ async function assertSameData(
 async function hasReachedOffset(redis: RedisConnection, offset: number): Promise<boolean> {
   const { replicaOffset, linkUp } = getReplicationInfo(await queryInfo(redis, "replication"));
   return linkUp === true && (replicaOffset ?? 0) >= offset;
-}
-
-/**
- * Plans `adopt --commit`. Throws if the old server is still running or a password rotation is in progress.
- */
-export async function proposeAdoptionCommit(ctx: Context): Promise<Proposal<AdoptPlan>> {
-  const externalMaster = await requireExternalMaster(ctx);
-  await assertOldServerStopped(ctx, externalMaster);
-  await assertNoPasswordRotation(ctx, `committing the adoption of ${formatHostPort(externalMaster)}`);
-  const question = createImpactConfirmationPrompt(
-    await previewPostAdoptionAclReset(ctx),
-    "Finish the adoption?",
-  );
-  return { plan: { server: formatHostPort(externalMaster), keys: null, bytes: null, steps: [] }, question };
-}
-
-/**
- * Finishes an adoption: resets the Sentinels one at a time so that they forget the old server, starts
- * revoking the shared passwords, and deletes the server's record.
- */
-export async function commitAdoption(
-  ctx: Context,
-  providedLogin: ExternalMasterCredentials,
-): Promise<AdoptionStageResult> {
-  const externalMaster = await requireExternalMaster(ctx);
-  await assertOldServerStopped(ctx, externalMaster);
-  await assertNoPasswordRotation(ctx, `committing the adoption of ${formatHostPort(externalMaster)}`);
-  await retireOldSentinels(ctx, externalMaster, await resolveLogin(ctx, providedLogin));
-  // A reset may be refused, so the record is deleted only afterwards and the command can be repeated.
-  // Reset each Sentinel as soon as the previous one has rediscovered its peers: until then, entries for
-  // stopped old Sentinels may prevent a failover majority.
-  // Reset all of them: a forged peer that still answers is not stale, and would receive the rotated password.
-  await resetSentinels(ctx, { all: true, spacingMs: 0 });
-  const warnings = await withLease(ctx, "adopt --commit", "change", () => beginRevokingExternalAccess(ctx));
-  await deleteExternalMasterRecords(ctx);
-  return { keys: null, problems: [], warnings };
-}
-
-/**
- * Throws if the old server is still running, because the Sentinels would rediscover it and clients may still
- * read from it.
- */
-async function assertOldServerStopped(ctx: Context, externalMaster: ExternalMaster): Promise<void> {
-  // Connect without credentials, because another process may own the port now.
-  const redis = await connectToExternalServer(externalMaster, NO_CREDENTIALS).catch(() => null);
-  if (redis === null) return;
-  redis.close();
-  const { master } = await observeCluster(ctx);
-  if (master !== null && isExternalMaster({ externalMaster }, master))
-    throw createRefusalError(
-      `committing the adoption of ${formatHostPort(externalMaster)}: the old server is still the master`,
-      "run `vedette switchover` first to promote a cluster node",
-    );
-  throw createRefusalError(
-    `committing the adoption of ${formatHostPort(externalMaster)}: the old server is still running`,
-    "stop the old server when no clients use it, then retry",
-  );
-}
-
-/**
- * Returns the login that the user provided or, if it has no password, the one saved when the server was
- * adopted.
- */
-async function resolveLogin(
-  { runtime }: Context,
-  providedLogin: ExternalMasterCredentials,
-): Promise<ExternalMasterCredentials> {
-  return providedLogin.password === null
-    ? ((await runtime.store.read(EXTERNAL_MASTER_LOGIN_RECORD)) ?? providedLogin)
-    : providedLogin;
-}
-
-async function requireExternalMaster({ runtime, topology }: Context): Promise<ExternalMaster> {
-  const externalMaster = await runtime.store.read(EXTERNAL_MASTER_RECORD);
-  if (externalMaster !== null) return externalMaster;
-  throw createRefusalError(
-    `no server is being adopted into ${topology.name}`,
-    "run `vedette adopt HOST:PORT` to start an adoption",
-  );
 }
 
 /**

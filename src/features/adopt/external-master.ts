@@ -1,6 +1,6 @@
 import { lookup } from "node:dns/promises";
 import type { Address } from "../../cluster/snapshot.ts";
-import { VedetteError } from "../../base/errors.ts";
+import { createRefusalError, VedetteError } from "../../base/errors.ts";
 import type { ConnectionCredentials } from "../../redis/access.ts";
 import { connect, queryInfo, type RedisConnection } from "../../redis/connection.ts";
 import { getKeyspaceInfo, getMemoryInfo, getReplicationInfo } from "../../redis/info.ts";
@@ -206,4 +206,27 @@ export async function countAdoptionKeys(
   const externalStatus = await inspectExternalMaster(redis).finally(() => redis.close());
   const [first] = (await observeCluster(ctx)).nodes;
   return { external: sumKeyCounts(externalStatus.keys), cluster: sumKeyCounts(first?.keys ?? {}) };
+}
+
+/**
+ * Returns the login that the user provided or, if it has no password, the one saved when the server was
+ * adopted.
+ */
+export async function resolveLogin(
+  { runtime }: Context,
+  providedLogin: ExternalMasterCredentials,
+): Promise<ExternalMasterCredentials> {
+  return providedLogin.password === null
+    ? ((await runtime.store.read(EXTERNAL_MASTER_LOGIN_RECORD)) ?? providedLogin)
+    : providedLogin;
+}
+
+/** Returns the record of the server that is being adopted, and throws a refusal if there is none. */
+export async function requireExternalMaster({ runtime, topology }: Context): Promise<ExternalMaster> {
+  const externalMaster = await runtime.store.read(EXTERNAL_MASTER_RECORD);
+  if (externalMaster !== null) return externalMaster;
+  throw createRefusalError(
+    `no server is being adopted into ${topology.name}`,
+    "run `vedette adopt HOST:PORT` to start an adoption",
+  );
 }
