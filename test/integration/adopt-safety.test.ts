@@ -151,13 +151,15 @@ itExtended(
 );
 
 itExtended(
-  "rotates the internal passwords if the external server rejects the command that contains one",
+  "rotates the internal passwords if the external server denies the cluster's user a command after the grant",
   async () => {
     const { cluster, old, attempt } = await setUp(ACL, PASSWORD);
-    await old.call("ACL", "SETUSER", "default", "-config|set");
+    // A server that has all of these users is another Vedette cluster, so the users keep their permissions.
+    for (const user of ["operator", "replication", "sentinel", "exporter", "backup"])
+      await old.call("ACL", "SETUSER", user, "on", "allchannels", "+@all", "-replicaof");
     expect(await attempt("adopt", old.name)).toMatchObject({
       code: 1,
-      err: expect.stringContaining("CONFIG SET"),
+      err: expect.stringContaining("ACL SETUSER operator +replicaof"),
     });
     expect(await cluster.runtime.store.read(EXTERNAL_MASTER_RECORD)).toBeNull();
     const { passwords } = LiveCluster.open(cluster.dir).ctx.secrets;

@@ -1,5 +1,5 @@
 import type { Address, Snapshot } from "../../cluster/snapshot.ts";
-import { getReportedMasterIdOrAddress } from "../../cluster/cluster-view.ts";
+import { getReportedMasterIdOrAddress, type OperationRefusal } from "../../cluster/cluster-view.ts";
 import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import { EXTERNAL_MASTER_RECORD, type ExternalMaster } from "../../state/state-records.ts";
@@ -33,6 +33,11 @@ import {
 } from "./adoption-rollback.ts";
 import { awaitAdoptionInitialSync, countFullResyncs, AdoptionInitialSyncError } from "./initial-sync.ts";
 import { confirmPeers, inspectAdoptionSource, type SourceInspection } from "./inspect-source.ts";
+import {
+  checkCommandsAvailable,
+  findUnavailableCommands,
+  listClusterCommands,
+} from "./source-requirements.ts";
 import { readOldReplicaStates } from "./old-replicas.ts";
 import {
   planSentinelAccessGrants,
@@ -265,7 +270,7 @@ async function startAdoption(
     try {
       await grantAccessOnExternalMaster(ctx, redis, externalMaster);
       await grantAccessOnOldSentinels(ctx, externalMaster.sentinels, request.login);
-      await assertNodesCanAuthenticate(ctx, externalMaster);
+      await assertClusterHasAccess(ctx, externalMaster);
     } catch (error) {
       if (recorded !== null) throw error;
       // Remove the settings that the server has received so far. This is best effort, because a server that
@@ -344,11 +349,13 @@ async function rollBackFailedSync(
   }
 }
 
-/** Throws unless the external master accepts the credentials that the cluster's nodes use. */
-async function assertNodesCanAuthenticate(ctx: Context, externalMaster: ExternalMaster): Promise<void> {
+/** Throws unless the external master accepts the cluster's credentials, and allows the commands that are sent with them. */
+async function assertClusterHasAccess(ctx: Context, externalMaster: ExternalMaster): Promise<void> {
+  let refusal: OperationRefusal | null;
   try {
-    const connection = await connectWithClusterCredentials(ctx, externalMaster);
-    await connection.call("PING").finally(() => connection.close());
+    const redis = await connectWithClusterCredentials(ctx, externalMaster);
+    const unavailable = await findUnavailableCommands(redis, listClusterCommands(ctx.topology));
+    refusal = checkCommandsAvailable(externalMaster, ctx.access.username, unavailable);
   } catch (cause) {
     const { name, security } = ctx.topology;
     throw new VedetteError(
@@ -362,4 +369,8 @@ async function assertNodesCanAuthenticate(ctx: Context, externalMaster: External
       },
     );
   }
+  if (refusal !== null)
+    throw new VedetteError(`adopting ${formatHostPort(externalMaster)}: ${refusal.reason}`, {
+      next: refusal.next,
+    });
 }

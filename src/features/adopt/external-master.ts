@@ -146,7 +146,8 @@ export async function deleteExternalMasterRecords({ runtime: { store } }: Contex
   await store.write(EXTERNAL_MASTER_LOGIN_RECORD, null);
 }
 
-async function getConfigValue(redis: RedisConnection, name: string): Promise<string | null> {
+/** Returns the value of a setting, or null if the server does not have it. */
+export async function getConfigValue(redis: RedisConnection, name: string): Promise<string | null> {
   const reply = await redis.call("CONFIG", "GET", name);
   return Array.isArray(reply) && reply[1] !== undefined ? String(reply[1]) : null;
 }

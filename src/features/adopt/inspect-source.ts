@@ -3,7 +3,7 @@ import type { OperationRefusal } from "../../cluster/cluster-view.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 import { findNodeByAddress, listAllNodes } from "../../config/topology.ts";
 import type { Context } from "../../engine/context.ts";
-import { queryInfo } from "../../redis/connection.ts";
+import { queryInfo, type RedisConnection } from "../../redis/connection.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import {
@@ -20,9 +20,18 @@ import {
   type ExternalMasterCredentials,
 } from "./external-master.ts";
 import { discoverSentinels, listMonitoredReplicas } from "./old-sentinels.ts";
+import {
+  checkCommandsAvailable,
+  checkSourceRequirements,
+  findUnavailableCommands,
+  isTlsPort,
+  OLD_REPLICA_COMMANDS,
+  TLS_ONLY_REFUSAL,
+} from "./source-requirements.ts";
 
 /**
- * Throws unless the operator has named every Sentinel and replica. No password is sent to a Sentinel before all of them are named.
+ * Throws unless the operator has named every Sentinel and replica, and a rollback could restore the replicas. No
+ * password is sent to a Sentinel before all of them are named.
  *
  * @returns the old server's replicas, as it and its Sentinels report them
  */
@@ -47,7 +56,20 @@ export async function confirmPeers(
     ...(await listMonitoredReplicas(ctx, sentinels, server, request.login)),
   ]);
   assertNone(checkAdoptionPeersAllowlisted({ sentinels, replicas: all }, namedPeers));
-  return [...new Map(all.map((each) => [formatHostPort(each), each])).values()];
+  const distinct = [...new Map(all.map((each) => [formatHostPort(each), each])).values()];
+  for (const replica of distinct) assertNone(await checkOldReplicaCommands(replica, request.login));
+  return distinct;
+}
+
+/** Checks that a rollback could restore a replica. One that cannot be queried passes: the rollback reports it. */
+async function checkOldReplicaCommands(
+  replica: Address,
+  login: ExternalMasterCredentials,
+): Promise<OperationRefusal | null> {
+  const unavailable = await connectToExternalServer(replica, login)
+    .then((redis) => findUnavailableCommands(redis, OLD_REPLICA_COMMANDS))
+    .catch(() => null);
+  return unavailable && checkCommandsAvailable(replica, login.username, unavailable);
 }
 
 /**
@@ -56,7 +78,10 @@ export async function confirmPeers(
  */
 export type SourceInspection = ExternalMasterStatus & { sentinels: SentinelHello[]; replicas: Address[] };
 
-/** Inspects the server to adopt without changing it. Throws a refusal if it cannot be queried. */
+/**
+ * Inspects the server to adopt without changing it. Throws a refusal if it cannot be queried, or lacks something that
+ * a later stage needs.
+ */
 export async function inspectAdoptionSource(
   ctx: Context,
   server: Address,
@@ -64,34 +89,42 @@ export async function inspectAdoptionSource(
   namedSentinels: readonly Address[],
   activity: string,
 ): Promise<SourceInspection> {
-  try {
-    const redis = await connectToExternalServer(server, login);
-    const inspect = async () => {
-      const status = await inspectExternalMaster(redis);
-      const managedNodes = listAllNodes(ctx.topology);
-      const isManaged = ({ host, port }: Address) =>
-        managedNodes.some((node) => node.port === port && node.host === host);
-      const { replicas } = getReplicationInfo(await queryInfo(redis, "replication"));
-      const sentinels = (await discoverSentinels(ctx, redis, namedSentinels)).filter(
-        (each) => !isManaged(each),
-      );
-      const trusted = sentinels.filter((each) => hasAddress(namedSentinels, each));
-      return {
-        ...status,
-        sentinels,
-        replicas,
-        monitoredAs: trusted[0]?.master ?? null,
-        sentinelCount: trusted.length,
-      };
-    };
-    return await inspect().finally(() => redis.close());
-  } catch (cause) {
-    const isAuthError = cause instanceof RedisError && cause.kind === "auth";
-    throw new VedetteError(`${activity}: ${describeError(cause)}; nothing was changed`, {
-      cause,
-      next: isAuthError
+  const connect = () => connectToExternalServer(server, login);
+  const refuse = ({ reason, next }: OperationRefusal, cause?: unknown) =>
+    new VedetteError(`${activity}: ${reason}; nothing was changed`, { cause, next });
+  const explainFailure = async (cause: unknown): Promise<never> => {
+    const kind = cause instanceof RedisError ? cause.kind : null;
+    if (kind === "closed" && (await isTlsPort(server))) throw refuse(TLS_ONLY_REFUSAL, cause);
+    const next =
+      kind === "auth" || describeError(cause).includes("NOPERM")
         ? "set REDISCLI_AUTH to the server's password, and pass the name of an admin user with --user"
-        : "check that the server is running and reachable from this host",
-    });
-  }
+        : "check that the server is running and reachable from this host";
+    throw refuse({ reason: describeError(cause), next }, cause);
+  };
+  const refusal = await checkSourceRequirements(ctx.topology, connect, login.username).catch(explainFailure);
+  if (refusal !== null) throw refuse(refusal);
+  return connect()
+    .then((redis) => readSourceState(ctx, redis, namedSentinels).finally(() => redis.close()))
+    .catch(explainFailure);
+}
+
+async function readSourceState(
+  ctx: Context,
+  redis: RedisConnection,
+  namedSentinels: readonly Address[],
+): Promise<SourceInspection> {
+  const status = await inspectExternalMaster(redis);
+  const managedNodes = listAllNodes(ctx.topology);
+  const isManaged = ({ host, port }: Address) =>
+    managedNodes.some((node) => node.port === port && node.host === host);
+  const { replicas } = getReplicationInfo(await queryInfo(redis, "replication"));
+  const sentinels = (await discoverSentinels(ctx, redis, namedSentinels)).filter((each) => !isManaged(each));
+  const trusted = sentinels.filter((each) => hasAddress(namedSentinels, each));
+  return {
+    ...status,
+    sentinels,
+    replicas,
+    monitoredAs: trusted[0]?.master ?? null,
+    sentinelCount: trusted.length,
+  };
 }
