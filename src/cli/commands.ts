@@ -165,7 +165,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       ["--replicas <addresses>", "the server's replicas (HOST:PORT,...); required if it has any"],
       ["--rollback", "undo the last step: make the server master again, or detach from it"],
       ["--commit", "complete the migration after the server has been permanently stopped"],
-      ["--accept <names>", "continue despite these risks from the preflight report (comma-separated)"],
+      ["--accept <names>", "continue despite these risks, which a refusal has named (comma-separated)"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],

@@ -30,7 +30,7 @@ import {
 import { checkHostIsolated, checkUnreachableHosts, isCausedByUnreachableHost } from "./checks/host-checks.ts";
 import { checkKeptFiles } from "./checks/kept-files-checks.ts";
 import { checkLostWrites } from "./checks/lost-writes-checks.ts";
-import { checkMaster } from "./checks/master-checks.ts";
+import { checkMaster, isCausedByAdoptedMaster } from "./checks/master-checks.ts";
 import { checkDataNodes } from "./checks/data-node-checks.ts";
 import {
   checkUnfinishedRestore,
@@ -96,6 +96,7 @@ function runChecks(topology: Topology, snapshot: Snapshot): Finding[] {
   ].filter((finding) => finding !== null);
   return mergeDuplicateFindings(all)
     .filter((finding) => shouldReportFinding(snapshot, finding) && !isCausedByUnreachableHost(view, finding))
+    .filter((finding) => !isCausedByAdoptedMaster(view, finding))
     .sort(createSeverityComparator(FINDING_CODES));
 }
 

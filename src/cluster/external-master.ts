@@ -1,5 +1,5 @@
 import type { OperationRefusal } from "./cluster-view.ts";
-import type { Address } from "./snapshot.ts";
+import type { Address, Snapshot } from "./snapshot.ts";
 import type { ExternalMasterStatus } from "./maintenance-status.ts";
 
 /**
@@ -33,5 +33,32 @@ export function checkInterruptedAdoption({
   return {
     reason: `the adoption of ${server} was interrupted`,
     next: `run vedette adopt ${server} to continue, or vedette adopt --rollback to return that server to its original state`,
+  };
+}
+
+/**
+ * Returns true if, during an adoption, the master is a server of the old deployment and every Sentinel that reports it
+ * considers it down.
+ */
+export function isAdoptedMasterDown({ externalMaster, master, sentinels }: Snapshot): boolean {
+  if (externalMaster == null || master === null || master.node !== null) return false;
+  const reporting = sentinels.filter(
+    (each) => each.master?.host === master.host && each.master.port === master.port,
+  );
+  return reporting.length > 0 && reporting.every(({ flags }) => flags.includes("s_down"));
+}
+
+/**
+ * Returns a refusal with the command that recovers from a master for which `isAdoptedMasterDown` holds, or null. No
+ * other operation helps then: stopped old Sentinels still count toward the majority, and a reset needs a master.
+ */
+export function checkAdoptedMasterUp({ snapshot }: { snapshot: Snapshot }): OperationRefusal | null {
+  const { externalMaster, master } = snapshot;
+  if (externalMaster == null || master === null || !isAdoptedMasterDown(snapshot)) return null;
+  return {
+    reason: `the Sentinels consider the adopted master ${master.host}:${master.port} down, and no node has replaced it`,
+    next: externalMaster.isSynced
+      ? "if that server is permanently stopped, run vedette adopt --commit, which promotes a node; add --accept unreachable if its host is off"
+      : `the initial sync did not complete: start that server and run vedette adopt ${externalMaster.host}:${externalMaster.port}; if its data is gone, run vedette adopt --commit --accept incomplete-sync`,
   };
 }

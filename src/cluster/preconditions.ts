@@ -4,7 +4,7 @@ import {
   listNodesWithAddressTaken,
   describeForeignListeners,
 } from "./foreign-listeners.ts";
-import { isExternalMaster } from "./external-master.ts";
+import { checkAdoptedMasterUp, isExternalMaster } from "./external-master.ts";
 import { describeFailoverPause } from "./failover-pause.ts";
 import {
   checkAddressMismatch,
@@ -14,7 +14,7 @@ import {
 import { checkUnfinishedRestore } from "./checks/unfinished-operation-checks.ts";
 import { formatList, type OperationRefusal, type SnapshotWithTopology } from "./cluster-view.ts";
 import type { RedisStatus, SentinelStatus } from "./snapshot.ts";
-import { listPromotableForeignReplicas } from "./sentinel-entries.ts";
+import { isFlaggedUnreachable, listPromotableForeignReplicas } from "./sentinel-entries.ts";
 import { isAtMaxClients } from "./failure-cause.ts";
 import { canBeRunning } from "./host-status.ts";
 
@@ -154,7 +154,8 @@ export function checkQuorumAvailable({ snapshot }: SnapshotWithTopology): Operat
     reachable < needed || refusing === undefined
       ? `${reachable} of ${snapshot.sentinels.length} Sentinels are reachable, but a failover requires ${needed}`
       : `${refusing.node} cannot reach a quorum: ${refusing.quorumMessage ?? "no reason given"}`;
-  return { reason, next: "run `vedette up`, then `vedette health`" };
+  const hasStalePeers = reachable >= needed && (refusing?.otherSentinels ?? 0) >= snapshot.sentinels.length;
+  return { reason, next: hasStalePeers ? "run `vedette sentinel reset`, then retry" : START_NODES_HINT };
 }
 
 /**
@@ -185,10 +186,12 @@ export function checkReportedMasterUp({ snapshot, master }: SnapshotWithTopology
   }
   if (master === null) {
     const { host, port } = snapshot.master;
-    return {
-      reason: `the Sentinels report ${host}:${port} as master, which is not a node of this cluster`,
-      next: "run `vedette sentinel-status`",
-    };
+    return (
+      checkAdoptedMasterUp({ snapshot }) ?? {
+        reason: `the Sentinels report ${host}:${port} as master, which is not a node of this cluster`,
+        next: "run `vedette sentinel-status`",
+      }
+    );
   }
   if (isAtMaxClients(master))
     return {
@@ -203,6 +206,17 @@ export function checkReportedMasterUp({ snapshot, master }: SnapshotWithTopology
     reason: `the Sentinels report ${master.node} as master, but it is a replica`,
     next: "run `vedette status`",
   };
+}
+
+/**
+ * Refuses a Sentinel reset unless the master is up, because a Sentinel rediscovers everything through it. An adopted
+ * master qualifies: if its own Sentinels have stopped, only a reset restores the majority for the switchover.
+ */
+export function checkMasterUpForReset(view: SnapshotWithTopology): OperationRefusal | null {
+  const { snapshot } = view;
+  const isAdopted = snapshot.master !== null && isExternalMaster(snapshot, snapshot.master);
+  const isUpForAll = view.reachableSentinels.every(({ flags }) => !isFlaggedUnreachable(flags));
+  return isAdopted && isUpForAll ? null : checkReportedMasterUp(view);
 }
 
 /** Refuses if more than one unfenced node has the master role. */

@@ -1,7 +1,13 @@
 import { expect, it } from "vitest";
 import { countOnlineReplicas } from "./redis-status.ts";
 
-const createReplica = (port: number, state = "online") => ({ host: "127.0.0.1", port, state, lagSeconds: 0 });
+const createReplica = (port: number, state = "online") => ({
+  host: "127.0.0.1",
+  port,
+  state,
+  offset: 0,
+  lagSeconds: 0,
+});
 
 it("does not count the backlog reader, tools or replicas that are still syncing", () => {
   const replicas = [

@@ -19,7 +19,7 @@ import {
   checkMasterWritable,
   type Precondition,
 } from "./preconditions.ts";
-import { checkInterruptedAdoption, isExternalMaster } from "./external-master.ts";
+import { checkAdoptedMasterUp, checkInterruptedAdoption, isExternalMaster } from "./external-master.ts";
 import { getForcedFailoverCommand } from "./checks/foreign-server-checks.ts";
 import type { OperationRefusal, SnapshotWithTopology } from "./cluster-view.ts";
 
@@ -37,6 +37,7 @@ export function listSwitchoverPreconditions(request: {
     checkNoForeignListeners,
     checkNoOtherOperation,
     checkFailoverNotPaused,
+    checkAdoptedMasterUp,
     checkQuorumAvailable,
     checkMasterDemotable,
     checkAdoptionComplete,

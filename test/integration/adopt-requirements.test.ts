@@ -1,10 +1,13 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { connect } from "../../src/redis/connection.ts";
 import { EXTERNAL_MASTER_RECORD } from "../../src/state/state-records.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { CURRENT_SERVERS } from "../support/current-servers.ts";
 import { ExternalServer, waitForText } from "../support/external-deployment.ts";
+import { hasOpenssl } from "../support/external-tls-cluster.ts";
+import { itExtended } from "../support/extended-tests.ts";
 import { LiveCluster, NO_AUTH_YAML, ONE_SENTINEL_YAML, reserveTestPorts } from "../support/live-cluster.ts";
 
 const DEFAULT_SERVER = { name: "the Redis on PATH", binDir: "", yaml: "", isSkipped: false };
@@ -32,7 +35,7 @@ for (const server of [DEFAULT_SERVER, ...CURRENT_SERVERS])
       return err.replaceAll(/\s+/g, " ");
     };
 
-    it.each(["REPLICAOF", "SLAVEOF", "CONFIG", "CLIENT", "PSYNC", "PUBLISH", "MULTI", "EXEC"])(
+    it.each(["REPLICAOF", "SLAVEOF", "CONFIG", "CLIENT", "PSYNC", "SUBSCRIBE", "MULTI", "EXEC"])(
       "names a renamed %s, and executes none of the probed commands",
       async (command) => {
         const source = await startSource(`rename-command ${command} hidden`);
@@ -55,7 +58,7 @@ for (const server of [DEFAULT_SERVER, ...CURRENT_SERVERS])
         "-client|pause",
       );
       const refusal = await getRefusal(source.name);
-      expect(refusal).toContain("PUBLISH, SUBSCRIBE, SLAVEOF, REPLICAOF and CLIENT PAUSE");
+      expect(refusal).toContain("PUBLISH, SLAVEOF, REPLICAOF, CLIENT PAUSE and SUBSCRIBE");
       await source.call("ACL", ...(/run ACL (.*), then retry/.exec(refusal)?.[1]?.split(" ") ?? []));
       expect(await dryRun(source.name)).toMatchObject({ code: 0 });
     });
@@ -72,22 +75,35 @@ for (const server of [DEFAULT_SERVER, ...CURRENT_SERVERS])
       );
     });
 
-    it.each(["TLSv1.2", "TLSv1.3"])("names a %s port and TLS replication", async (protocol) => {
-      const [key, certificate] = [join(cluster.dir, "old.key"), join(cluster.dir, "old.crt")];
-      const request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=old".split(" ");
-      execFileSync("openssl", [...request, "-keyout", key, "-out", certificate], { stdio: "ignore" });
-      const tlsPort = await reserveTestPorts(1);
-      const source = await startSource(
-        `tls-port ${tlsPort}`,
-        `tls-protocols ${protocol}`,
-        `tls-key-file ${key}`,
-        `tls-cert-file ${certificate}`,
-        `tls-ca-cert-file ${certificate}`,
-        "tls-replication yes",
-      );
-      expect(await getRefusal(`${source.host}:${tlsPort}`)).toContain("accepts only TLS connections");
-      expect(await getRefusal(source.name)).toContain("CONFIG SET tls-replication no");
-      await source.call("CONFIG", "SET", "tls-replication", "no");
-      expect(await dryRun(source.name)).toMatchObject({ code: 0 });
+    itExtended("refuses a server with a silent subscriber, which may be a hung Sentinel", async () => {
+      const source = await startSource();
+      const subscriber = await connect({ host: source.host, port: source.port, timeoutMs: 3_000 });
+      onTestFinished(() => subscriber.close());
+      await subscriber.subscribe("__sentinel__:hello", () => {});
+      expect(await getRefusal(source.name)).toContain("may have more Sentinels");
     });
+
+    it.runIf(hasOpenssl()).each(["TLSv1.2", "TLSv1.3"])(
+      "names a %s port and TLS replication",
+      async (protocol) => {
+        const [key, certificate] = [join(cluster.dir, "old.key"), join(cluster.dir, "old.crt")];
+        const request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=old".split(
+          " ",
+        );
+        execFileSync("openssl", [...request, "-keyout", key, "-out", certificate], { stdio: "ignore" });
+        const tlsPort = await reserveTestPorts(1);
+        const source = await startSource(
+          `tls-port ${tlsPort}`,
+          `tls-protocols ${protocol}`,
+          `tls-key-file ${key}`,
+          `tls-cert-file ${certificate}`,
+          `tls-ca-cert-file ${certificate}`,
+          "tls-replication yes",
+        );
+        expect(await getRefusal(`${source.host}:${tlsPort}`)).toContain("accepts only TLS connections");
+        expect(await getRefusal(source.name)).toContain("CONFIG SET tls-replication no");
+        await source.call("CONFIG", "SET", "tls-replication", "no");
+        expect(await dryRun(source.name)).toMatchObject({ code: 0 });
+      },
+    );
   });

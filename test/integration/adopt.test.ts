@@ -203,19 +203,18 @@ itExtended(
     }
     expect(await external.call("CONFIG", "GET", "masterauth")).toEqual(["masterauth", password]);
 
-    const messages: string[] = [];
-    const ctx = { ...running.ctx, report: (line: string) => void messages.push(line) };
     const recordedSentinels = externalSentinels.map((address) => ({ ...address, users: [], shared: [] }));
-    const stopMonitoring = () =>
-      retireOldSentinels(ctx, { sentinels: recordedSentinels }, { username: null, password });
-    await stopMonitoring();
+    const stopMonitoring = (login = password) =>
+      retireOldSentinels(running.ctx, { sentinels: recordedSentinels }, { username: null, password: login });
+    expect(await stopMonitoring("wrong")).toEqual(
+      externalSentinels.map(() => expect.stringContaining("may still monitor")),
+    );
+    expect(await stopMonitoring()).toEqual([]);
     for (const address of externalSentinels)
       await expect(query(address, "SENTINEL", "MASTER", name)).rejects.toThrow("No such");
-    await stopMonitoring();
-    expect(messages).toEqual([]);
+    expect(await stopMonitoring()).toEqual([]);
     await external.stop();
-    await stopMonitoring();
-    expect(messages).toEqual(externalSentinels.map(() => expect.stringContaining("may still monitor")));
+    expect(await stopMonitoring()).toEqual([]);
   },
 );
 

@@ -132,7 +132,7 @@ it("adopts a Bitnami chart release, and the old Sentinels direct clients to the 
   await retryUntilResolved(async () =>
     expect(await cluster.kubectl("get", "pods", "-l", "app=shop", "-o", "name")).toBe(""),
   );
-  await cluster.vedette("adopt", "--commit", "--yes");
+  await cluster.vedette("adopt", "--commit", "--accept", "unreachable", "--yes");
   await cluster.waitUntilHealthy();
   expect(await cluster.vedette("connect-master", "--", "MGET", "from", "until")).toBe("before\nthe end");
   expect(await cluster.vedette("drill", "kill", "--yes")).toContain("1 of 1 drill passed");

@@ -1,7 +1,7 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
-import { createServer, type AddressInfo, type Socket } from "node:net";
+import { connect as connectSocket, createServer, type AddressInfo, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished, vi } from "vitest";
@@ -122,6 +122,24 @@ export class ExternalServer implements Address {
     await this.stop();
     this.child = spawn(this.binary, [this.file, ...this.flags], { stdio: "ignore" });
     await waitForText(() => this.call("PING"), "PONG");
+  }
+
+  /** Freezes or resumes the process. */
+  signal(signal: "SIGSTOP" | "SIGCONT"): void {
+    this.child?.kill(signal);
+  }
+
+  /** Freezes the process and fills its accept queue, so that new connections time out as if its host were off. */
+  async dropConnections(): Promise<void> {
+    this.signal("SIGSTOP");
+    for (let isAccepted = true; isAccepted;) {
+      const socket = connectSocket(this.port, HOST).on("error", () => {});
+      onTestFinished(() => void socket.destroy());
+      isAccepted = await once(socket, "connect", { signal: AbortSignal.timeout(900) }).then(
+        () => true,
+        () => false,
+      );
+    }
   }
 
   async stop(): Promise<void> {

@@ -1,8 +1,13 @@
 import prettyMs from "pretty-ms";
-import { createFinding, type Finding } from "../finding.ts";
+import { createFinding, type Finding, type FindingCode } from "../finding.ts";
 import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
-import { checkInterruptedAdoption, isExternalMaster } from "../external-master.ts";
 import { describeNodeData, needsDataChoice, suggestNewestNode } from "../data-choice.ts";
+import {
+  checkAdoptedMasterUp,
+  checkInterruptedAdoption,
+  isAdoptedMasterDown,
+  isExternalMaster,
+} from "../external-master.ts";
 import { isFlaggedUnreachable } from "../sentinel-entries.ts";
 import { describeFailoverPause } from "../failover-pause.ts";
 import { classifyNodeError, isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
@@ -86,6 +91,9 @@ function checkAdoption({ topology, snapshot, reachableSentinels }: SnapshotWithT
   const server = `${externalMaster.host}:${externalMaster.port}`;
   const createAdoptionFinding = (severity: Finding["severity"], message: string, action: string) =>
     createFinding("ADOPTING", severity, null, { message, action });
+  const down = checkAdoptedMasterUp({ snapshot });
+  if (down !== null)
+    return createFinding("MASTER_DOWN", "error", null, { message: down.reason, action: down.next });
   const interrupted = checkInterruptedAdoption(externalMaster);
   if (interrupted !== null) return createAdoptionFinding("warning", interrupted.reason, interrupted.next);
   if (master !== null && isExternalMaster(snapshot, master))
@@ -121,6 +129,23 @@ function checkAdoption({ topology, snapshot, reachableSentinels }: SnapshotWithT
     `the adopted server ${server} was replaced by ${topology.name} and replicates from the master, so a rollback is still possible`,
     "when no client uses that server, stop it and run vedette adopt --commit; to make it master again, run vedette adopt --rollback",
   );
+}
+
+/** The findings that follow from a stopped old deployment. Their own advice does not work without a master. */
+const OLD_DEPLOYMENT_CONSEQUENCES: readonly FindingCode[] = [
+  "MASTER_UNKNOWN",
+  "FAILOVER_IN_PROGRESS",
+  "SENTINEL_STALE_ENTRY",
+];
+
+/** Returns true if the finding is only a consequence of an adopted master that is down. */
+export function isCausedByAdoptedMaster(
+  { snapshot }: SnapshotWithTopology,
+  { code, node }: Finding,
+): boolean {
+  // `NO_QUORUM` without a node means that the cluster's own Sentinels are missing.
+  const isConsequence = OLD_DEPLOYMENT_CONSEQUENCES.includes(code) || (code === "NO_QUORUM" && node !== null);
+  return isConsequence && isAdoptedMasterDown(snapshot);
 }
 
 /**

@@ -31,7 +31,13 @@ import {
   getRepointMasterSteps,
   type AdoptionStageResult,
 } from "./adoption-rollback.ts";
-import { awaitAdoptionInitialSync, countFullResyncs, AdoptionInitialSyncError } from "./initial-sync.ts";
+import {
+  awaitAdoptionInitialSync,
+  countFullResyncs,
+  restoreNodePriorities,
+  suspendNodePriorities,
+  AdoptionInitialSyncError,
+} from "./initial-sync.ts";
 import { confirmPeers, inspectAdoptionSource, type SourceInspection } from "./inspect-source.ts";
 import {
   checkCommandsAvailable,
@@ -110,16 +116,19 @@ export const adoptOperation: Operation<AdoptRequest, AdoptPlan, AdoptResult> = {
       "all",
     );
     if (request.do === "copy") return proposeCopy(ctx, request);
-    return request.do === "rollback" ? proposeAdoptionRollback(ctx) : proposeAdoptionCommit(ctx);
+    return request.do === "rollback"
+      ? proposeAdoptionRollback(ctx)
+      : proposeAdoptionCommit(ctx, request.accept ?? []);
   },
-  run: async (ctx, request, { server, isDetach, preflight = null }) => {
+  run: async (ctx, request, plan) => {
+    const { server, isDetach, preflight = null } = plan;
     const startedAt = ctx.clock.monotonic();
     const work = (lease: Lease) =>
       request.do === "copy"
         ? startAdoption(ctx, request, lease)
         : rollBackAdoption(ctx, lease, request.login, isDetach);
     const running =
-      request.do === "commit" ? commitAdoption(ctx, request.login) : withLease(ctx, "adopt", "change", work);
+      request.do === "commit" ? commitAdoption(ctx, request, plan) : withLease(ctx, "adopt", "change", work);
     const outcome = await running.catch(async (error: unknown) => {
       // A server that failed to join has received passwords, too.
       const report = await finishRevokingExternalAccess(request.reopen).catch((cause: unknown) => ({
@@ -218,10 +227,15 @@ async function assertAdoptable(
     replicas: [...request.peers.replicas, ...(recorded?.replicas ?? [])],
   };
   const inspection = await inspectAdoptionSource(ctx, server, request.login, namedPeers.sentinels, activity);
-  const refusal = checkAdoptionPreconditions(ctx.topology, snapshot, server, inspection, recorded !== null);
+  const refusal = checkAdoptionPreconditions(ctx.topology, snapshot, server, inspection);
   if (refusal !== null) throw createRefusalError(`${activity}: ${refusal.reason}`, refusal.next);
   const replicas = await confirmPeers(ctx, server, inspection, namedPeers, request);
-  const bytes = inspection.bytes ?? 0;
+  const { bytes } = inspection;
+  if (bytes === null)
+    throw createRefusalError(
+      `${activity}: the server does not report its memory usage, so it is unknown whether its data fits`,
+      "load its RDB file with `vedette restore` instead",
+    );
   const highestDatabase = Math.max(
     0,
     ...Object.keys(inspection.keys).map((database) => Number(database.slice(2))),
@@ -273,14 +287,18 @@ async function startAdoption(
       await assertClusterHasAccess(ctx, externalMaster);
     } catch (error) {
       if (recorded !== null) throw error;
-      // Remove the settings that the server has received so far. This is best effort, because a server that
-      // refused them may refuse this too.
-      await restoreOldSentinelAuth(ctx, externalMaster, request.login).catch(() => {});
-      await restoreExternalMasterSettings(ctx, redis, externalMaster).catch(() => {});
+      // Remove the settings that the server has received so far. A server that refused them may refuse this too.
+      const describeLeftovers = (cause: unknown) => [
+        `the old deployment may still have the cluster's users, masterauth and replica-priority 0 (${describeError(cause)}): check them there`,
+      ];
+      const problems = [
+        ...(await restoreOldSentinelAuth(ctx, externalMaster, request.login).catch(describeLeftovers)),
+        ...(await restoreExternalMasterSettings(ctx, redis, externalMaster).catch(describeLeftovers)),
+      ];
       const report = await beginRevokingExternalAccess(ctx).then(
-        (warnings) => ({ problems: [], warnings }),
+        (warnings) => ({ problems, warnings }),
         (cause: unknown) => ({
-          problems: [`${describeError(cause)}; run vedette rotate password`],
+          problems: [...problems, `${describeError(cause)}; run vedette rotate password`],
           warnings: [],
         }),
       );
@@ -294,12 +312,16 @@ async function startAdoption(
     // When two groups of Sentinels disagree, the higher config epoch wins.
     const epoch = Math.max(0, ...sentinels.map((each) => each.epoch));
     const baseline = await countFullResyncs(ctx, externalMaster);
-    await runSteps(ctx, "adopt", lease, await getRepointMasterSteps(ctx, snapshot, server, epoch), {
+    const steps = await getRepointMasterSteps(ctx, snapshot, server, epoch);
+    await runSteps(ctx, "adopt", lease, steps, {
       beforeStep: async (step) => {
-        if (step.do === "await" && step.condition === "settled")
-          await lease.whileWaiting(() =>
-            awaitAdoptionInitialSync(ctx, externalMaster, baseline, step.stallTimeoutMs),
-          );
+        if (step.do === "set-replicaof" && step.node === ctx.topology.redis.nodes[0].id)
+          await suspendNodePriorities(ctx);
+        if (step.do !== "await" || step.condition !== "settled") return;
+        await lease.whileWaiting(() =>
+          awaitAdoptionInitialSync(ctx, externalMaster, baseline, step.stallTimeoutMs),
+        );
+        await restoreNodePriorities(ctx, lease);
       },
     });
     await store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, isSynced: true, isRollingBack: false });

@@ -14,7 +14,7 @@ const STATUS: ExternalMasterStatus = {
 };
 
 it("accepts an unmonitored master if the cluster is empty", () => {
-  expect(checkAdoptionPreconditions(topology, snapshot, SERVER, STATUS, false)).toBeNull();
+  expect(checkAdoptionPreconditions(topology, snapshot, SERVER, STATUS)).toBeNull();
 });
 
 it.each<[string, Partial<ExternalMasterStatus>, string]>([
@@ -31,20 +31,33 @@ it.each<[string, Partial<ExternalMasterStatus>, string]>([
   ],
   ["a server with more Sentinels than the cluster", { sentinelCount: 5 }, "sentinel.count: 5"],
 ])("refuses %s", (_, change, next) => {
-  expect(
-    checkAdoptionPreconditions(topology, snapshot, SERVER, { ...STATUS, ...change }, false)?.next,
-  ).toContain(next);
+  expect(checkAdoptionPreconditions(topology, snapshot, SERVER, { ...STATUS, ...change })?.next).toContain(
+    next,
+  );
 });
 
 it("refuses a node of the cluster, a server that cannot reach the nodes, and a cluster that holds keys", () => {
-  const getRefusalReason = (server: typeof SERVER, observed = snapshot, isResumed = false) =>
-    checkAdoptionPreconditions(topology, observed, server, STATUS, isResumed)?.reason ?? null;
+  const getRefusalReason = (server: typeof SERVER, observed = snapshot) =>
+    checkAdoptionPreconditions(topology, observed, server, STATUS)?.reason ?? null;
   expect(getRefusalReason(topology.redis.nodes[0])).toContain("is already a node of");
   expect(getRefusalReason({ host: "10.0.0.5", port: 6379 })).toContain("loopback");
   const populated = createClusterBuilder()
     .master("redis-master", { keys: { db0: 7 } })
     .sentinels(3).snapshot;
   expect(getRefusalReason(SERVER, populated)).toContain("has 7 keys");
-  // When the adoption is resumed, the keys came from the external master.
-  expect(getRefusalReason(SERVER, populated, true)).toBeNull();
+});
+
+it("accepts keys on replicas when an adoption resumes, but not on a node that has become master", () => {
+  const check = (role: "master" | "replica", status = STATUS) => {
+    const resumed = createClusterBuilder()
+      .replica("redis-master", { keys: { db0: 7 } })
+      .replica("redis-slave-1", { role, keys: { db0: 8 } })
+      .sentinels(3)
+      .reportedMaster({ ...SERVER, node: null });
+    return checkAdoptionPreconditions(resumed.topology, resumed.snapshot, SERVER, status);
+  };
+  expect(check("replica")).toBeNull();
+  expect(check("master")?.reason).toContain("has 8 keys");
+  const demoted = { ...STATUS, replicaOf: { host: "127.0.0.1", port: 6380 } };
+  expect(check("master", demoted)?.next).toContain("vedette adopt --rollback");
 });

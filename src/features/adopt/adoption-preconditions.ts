@@ -25,26 +25,32 @@ export const formatKeyCount = (count: number) => `${count} ${count === 1 ? "key"
 /**
  * Returns the reason why the server cannot be adopted into the cluster in its current state, or null if it
  * can.
- *
- * @param isResumed true if an earlier run started this adoption, so the cluster may already hold the server's
- *   keys and monitor it
  */
 export function checkAdoptionPreconditions(
   topology: Topology,
   snapshot: Snapshot,
   server: Address,
   status: ExternalMasterStatus,
-  isResumed: boolean,
 ): OperationRefusal | null {
   const { name, security, sentinel } = topology;
-  const master = snapshot.nodes.find(({ node }) => node === snapshot.master?.node);
-  const keyCount = sumKeyCounts(master?.keys ?? {});
+  // When an adoption resumes, the replicas' keys came from the server. Clients may have written a master's keys.
+  const masters = snapshot.nodes.filter(({ role }) => role === "master");
+  const keyCount = Math.max(0, ...masters.map(({ keys }) => sumKeyCounts(keys ?? {})));
   if (findNodeByAddress(topology, server.host, server.port) !== null)
     return {
       reason: `the server is already a node of ${name}`,
       next: "run `vedette switchover` to promote another node to master",
     };
-  if (keyCount > 0 && !isResumed)
+  // This comes before the advice to flush, because the flush would reach the server.
+  if (
+    status.replicaOf !== null &&
+    findNodeByAddress(topology, status.replicaOf.host, status.replicaOf.port) !== null
+  )
+    return {
+      reason: `the server already replicates from a node of ${name}`,
+      next: "if a failover interrupted its adoption, run `vedette adopt --rollback` to make it master again, then retry",
+    };
+  if (keyCount > 0)
     return {
       reason: `${name} has ${formatKeyCount(keyCount)}, which the adoption would delete`,
       next: "run `vedette backup` and then `vedette flush-all`, or adopt the server into a new cluster",

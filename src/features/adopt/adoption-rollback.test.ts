@@ -1,39 +1,14 @@
 import { expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
-import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import { parseReplicationErrorCounters } from "../../engine/actions/replication-errors.ts";
-import type { Context } from "../../engine/context.ts";
-import { NO_CREDENTIALS } from "../../redis/access.ts";
 import { parseInfo } from "../../redis/info.ts";
-import {
-  EXTERNAL_MASTER_RECORD,
-  type ExternalMaster,
-  type ReplicationErrorCounters,
-} from "../../state/state-records.ts";
-import { commitAdoption } from "./adoption-commit.ts";
-import { findKeyCountMismatch, findRejectedReplicatedWrites } from "./adoption-rollback.ts";
+import type { ReplicationErrorCounters } from "../../state/state-records.ts";
+import { findKeyCountMismatch, findRejectedReplicatedWrites, hasCaughtUp } from "./adoption-rollback.ts";
 
-it("keeps the old server's record if the Sentinel reset is refused, so that the command can be repeated", async () => {
-  const externalMaster: ExternalMaster = {
-    host: "127.0.0.1",
-    port: 1, // a closed port
-    since: 0,
-    priority: "100",
-    users: [],
-    shared: [],
-    owner: null,
-    isSynced: true,
-    sentinels: [],
-  };
-  const store = createMemoryStore();
-  await store.write(EXTERNAL_MASTER_RECORD, externalMaster);
-  const lease = () => Promise.reject(new Error("another command is in progress"));
-  const ctx = {
-    topology: buildDefaultCluster().topology,
-    runtime: { store, stateDirectory: { acquireLease: lease } },
-  } as unknown as Context;
-  await expect(commitAdoption(ctx, NO_CREDENTIALS)).rejects.toThrow("another command is in progress");
-  expect(await store.read(EXTERNAL_MASTER_RECORD)).toEqual(externalMaster);
+it("does not accept the offset of a server that replicates from another master", () => {
+  const master = { replId: "a", masterOffset: 10 };
+  expect(hasCaughtUp({ linkUp: true, replId: "a", replicaOffset: 10 }, master)).toBe(true);
+  expect(hasCaughtUp({ linkUp: true, replId: "a", replicaOffset: 9 }, master)).toBe(false);
+  expect(hasCaughtUp({ linkUp: true, replId: "b", replicaOffset: 99 }, master)).toBe(false);
 });
 
 const BASELINE: ReplicationErrorCounters = { runId: "a", rejected: 2, markerCalls: 1 };

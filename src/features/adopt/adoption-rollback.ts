@@ -15,7 +15,13 @@ import {
 import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
 import { queryInfo, type RedisConnection } from "../../redis/connection.ts";
-import { getKeyspaceInfo, parseInfo, getReplicationInfo, type ParsedInfo } from "../../redis/info.ts";
+import {
+  getKeyspaceInfo,
+  parseInfo,
+  getReplicationInfo,
+  type ParsedInfo,
+  type ReplicationInfo,
+} from "../../redis/info.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { Lease } from "../../state/cluster-store.ts";
 import {
@@ -37,6 +43,7 @@ import {
   type AdoptionKeyCounts,
   type ExternalMasterCredentials,
 } from "./external-master.ts";
+import { restoreNodePriorities } from "./initial-sync.ts";
 import { restoreOldReplicas } from "./old-replicas.ts";
 import { waitForOldSentinelsToFailBack, resetOldSentinels, restoreOldSentinelAuth } from "./old-sentinels.ts";
 import { planMasterReassignment, type AdoptPlan } from "./plan-adopt.ts";
@@ -48,6 +55,8 @@ import {
 
 /** The duration of the write pause during a rollback, after which Redis ends it by itself. */
 const WRITE_PAUSE_MS = 30_000;
+/** The part of the write pause that is reserved for demoting the paused master. */
+const DEMOTION_MARGIN_MS = 5_000;
 const CATCH_UP_TIMEOUT_MS = 5_000;
 
 /** The result of one stage of an adoption. */
@@ -100,13 +109,22 @@ export async function rollBackAdoption(
   const login = await resolveLogin(ctx, providedLogin);
   if (!detaches) {
     await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, isRollingBack: false });
+    const steps = await getRepointMasterSteps(ctx, snapshot, externalMaster);
+    const demoteBy = ctx.clock.monotonic() + WRITE_PAUSE_MS - DEMOTION_MARGIN_MS;
     const problems = await promoteOldServer(ctx, snapshot, externalMaster);
-    await runSteps(
-      ctx,
-      "adopt --rollback",
-      lease,
-      await getRepointMasterSteps(ctx, snapshot, externalMaster),
-    );
+    await runSteps(ctx, "adopt --rollback", lease, steps, {
+      beforeStep: (step) => {
+        if (
+          step.do === "set-replicaof" &&
+          step.node === snapshot.master?.node &&
+          ctx.clock.monotonic() > demoteBy
+        )
+          throw new VedetteError(
+            `rolling back to ${formatHostPort(externalMaster)}: the write pause on ${step.node} may have ended, so it stays the master and keeps its newer writes`,
+            { next: "run `vedette up`, and retry when the old server replicates from the master again" },
+          );
+      },
+    });
     // Wait for the Sentinels first: one that still reports a cluster node as master would attach the replicas
     // to it again.
     problems.push(
@@ -127,12 +145,18 @@ export async function rollBackAdoption(
   await runSteps(ctx, "adopt --rollback", lease, steps.slice(0, detachedIndex));
   const redis = await connectUnlessDetached(ctx, externalMaster);
   if (redis !== null)
-    await restoreExternalMasterSettings(ctx, redis, externalMaster).finally(() => redis.close());
+    problems.push(
+      ...(await restoreExternalMasterSettings(ctx, redis, externalMaster).finally(() => redis.close())),
+    );
   problems.push(...(await saveOriginalConfig(externalMaster, login)));
   // Separate the old Sentinels before the cluster's Sentinels announce their own master. Those still
   // subscribed to the cluster's nodes would adopt it.
   problems.push(...(await resetOldSentinels(ctx, externalMaster, login)));
-  await runSteps(ctx, "adopt --rollback", lease, steps.slice(detachedIndex));
+  await runSteps(ctx, "adopt --rollback", lease, steps.slice(detachedIndex), {
+    beforeStep: async (step) => {
+      if (step.do === "await" && step.condition === "settled") await restoreNodePriorities(ctx, lease);
+    },
+  });
   const warnings = await beginRevokingExternalAccess(ctx);
   if (externalMaster.sentinels.length > 0 && ctx.secrets.passwords !== null)
     warnings.push(
@@ -241,7 +265,10 @@ async function connectUnlessDetached(
   } catch (error) {
     if (externalMaster.isRollingBack === true && error instanceof RedisError && error.kind === "auth")
       return null;
-    throw error;
+    throw new VedetteError(`rolling back to ${formatHostPort(externalMaster)}: ${describeError(error)}`, {
+      cause: error,
+      next: "a rollback needs the old server; if it is permanently stopped, run `vedette adopt --commit` instead",
+    });
   }
 }
 
@@ -300,13 +327,16 @@ async function assertSameData(
   node: Address & { id: NodeId },
   pausedInfo: ParsedInfo,
 ): Promise<void> {
-  const pausedOffset = getReplicationInfo(pausedInfo).masterOffset ?? Infinity;
+  const paused = getReplicationInfo(pausedInfo);
   if (
-    !(await pollUntil(() => hasReachedOffset(redis, pausedOffset), {
-      timeoutMs: CATCH_UP_TIMEOUT_MS,
-      intervalMs: 2,
-      clock: ctx.clock,
-    }))
+    !(await pollUntil(
+      async () => hasCaughtUp(getReplicationInfo(await queryInfo(redis, "replication")), paused),
+      {
+        timeoutMs: CATCH_UP_TIMEOUT_MS,
+        intervalMs: 2,
+        clock: ctx.clock,
+      },
+    ))
   )
     throw new VedetteError(
       `${formatHostPort(externalMaster)} has not replicated all writes from ${node.id}; nothing was changed`,
@@ -321,9 +351,14 @@ async function assertSameData(
   if (reason !== null) throw createDivergedError(externalMaster, reason);
 }
 
-async function hasReachedOffset(redis: RedisConnection, offset: number): Promise<boolean> {
-  const { replicaOffset, linkUp } = getReplicationInfo(await queryInfo(redis, "replication"));
-  return linkUp === true && (replicaOffset ?? 0) >= offset;
+/** Returns true if a replica has all of a master's writes. The offset of another master's replica proves nothing. */
+export function hasCaughtUp(
+  replica: Pick<ReplicationInfo, "linkUp" | "replId" | "replicaOffset">,
+  master: Pick<ReplicationInfo, "replId" | "masterOffset">,
+): boolean {
+  const isSameHistory =
+    replica.linkUp === true && replica.replId !== null && replica.replId === master.replId;
+  return isSameHistory && (replica.replicaOffset ?? 0) >= (master.masterOffset ?? Infinity);
 }
 
 /**

@@ -174,19 +174,28 @@ export async function grantAccessOnExternalMaster(
   ]);
 }
 
-/** Restores the settings and ACL users that `grantAccessOnExternalMaster` has changed. */
+/**
+ * Restores the settings and ACL users that `grantAccessOnExternalMaster` has changed.
+ *
+ * @returns a message if the original replication credentials are unknown
+ */
 export async function restoreExternalMasterSettings(
   ctx: Context,
   redis: RedisConnection,
   externalMaster: ExternalMaster,
-): Promise<void> {
+): Promise<string[]> {
   const original = await ctx.runtime.store.read(EXTERNAL_MASTER_LOGIN_RECORD);
   await callAllOrThrow(redis, [
     ["CONFIG", "SET", "replica-priority", externalMaster.priority],
     ["CONFIG", "SET", "masteruser", original?.masteruser ?? ""],
     ["CONFIG", "SET", "masterauth", original?.masterauth ?? ""],
-    ...buildAclRevokeCommands(listUsersToGrant(ctx, "redis"), externalMaster),
   ]);
+  // Only after the settings succeeded: a resumed rollback takes the removed users as proof that they did.
+  await callAllOrThrow(redis, buildAclRevokeCommands(listUsersToGrant(ctx, "redis"), externalMaster));
+  if (original !== null) return [];
+  return [
+    `the original masteruser and masterauth of ${formatHostPort(externalMaster)} are unknown: if it had any, set them with CONFIG SET there`,
+  ];
 }
 
 /**

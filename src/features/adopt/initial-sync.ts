@@ -1,10 +1,13 @@
-import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import { VedetteError } from "../../base/errors.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { getReplicationInfo, getStatsInfo } from "../../redis/info.ts";
 import type { ExternalMaster } from "../../state/state-records.ts";
 import { awaitCluster } from "../../engine/actions/await-cluster.ts";
-import type { Context } from "../../engine/context.ts";
+import { queryNode, type Context } from "../../engine/context.ts";
+import { setNodeConfig } from "../../engine/actions/node-settings.ts";
+import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
+import type { Lease } from "../../state/cluster-store.ts";
 import { connectWithClusterCredentials } from "./external-master.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
 
@@ -20,6 +23,35 @@ const POLL_INTERVAL_MS = 500;
  * detached from it.
  */
 export class AdoptionInitialSyncError extends VedetteError {}
+
+/**
+ * Sets `replica-priority 0` on all nodes before they are attached to the adopted server. If that server stalled during
+ * the initial sync, the Sentinels would otherwise promote an empty node and resync the server from it.
+ */
+export async function suspendNodePriorities(ctx: Context): Promise<void> {
+  for (const node of ctx.topology.redis.nodes)
+    await queryNode(ctx, node, "CONFIG", "SET", "replica-priority", "0");
+}
+
+/**
+ * Waits for the running nodes to sync, and restores the configured priority of the master and of each replica that is
+ * in sync. The caller's wait for a healthy cluster reports the others.
+ */
+export async function restoreNodePriorities(ctx: Context, lease: Lease): Promise<void> {
+  const isInSync = ({ role, link }: RedisStatus) => role === "master" || link === "up";
+  const listPending = ({ nodes }: Snapshot) =>
+    nodes
+      .filter((status) => status.priority === 0 && !isInSync(status))
+      .map(({ node }) => `${node} is not in sync`);
+  const { snapshot } = await lease.whileWaiting(() =>
+    awaitCluster(ctx, { missing: listPending, stallTimeoutMs: SETTLE_TIMEOUT_MS, reportProgress: true }),
+  );
+  for (const { id, priority } of ctx.topology.redis.nodes) {
+    const status = snapshot.nodes.find(({ node }) => node === id);
+    if (priority > 0 && status?.priority === 0 && isInSync(status))
+      await setNodeConfig(ctx, id, [["replica-priority", String(priority)]]);
+  }
+}
 
 /** Returns how many full resyncs the adopted server has served since it started. */
 export async function countFullResyncs(ctx: Context, externalMaster: ExternalMaster): Promise<number> {

@@ -38,7 +38,7 @@ import {
 export async function confirmPeers(
   ctx: Context,
   server: Address,
-  { sentinels, replicas }: AdoptedSentinelsAndReplicas,
+  { sentinels, replicas, silentCount }: SourceInspection,
   namedPeers: AdoptedSentinelsAndReplicas,
   request: { server: string | null; login: ExternalMasterCredentials; peers: AdoptedSentinelsAndReplicas },
 ): Promise<Address[]> {
@@ -51,6 +51,11 @@ export async function confirmPeers(
     all.filter(({ host, port }) => port > 0 && findNodeByAddress(ctx.topology, host, port) === null);
   assertNone(checkAdoptionPeersAllowlisted({ sentinels, replicas: filterForeign(replicas) }, namedPeers));
   assertNone(checkNamedSentinelsSendHello(sentinels, request.peers.sentinels));
+  if (silentCount > 0)
+    assertNone({
+      reason: `${silentCount} of the clients that subscribe to __sentinel__:hello sent no hello message, so the server may have more Sentinels`,
+      next: "find them with CLIENT LIST TYPE pubsub on the server, restart or disconnect them (CLIENT KILL ID), then retry",
+    });
   const all = filterForeign([
     ...replicas,
     ...(await listMonitoredReplicas(ctx, sentinels, server, request.login)),
@@ -76,7 +81,12 @@ async function checkOldReplicaCommands(
  * The result of inspecting the server to adopt, including its replicas and any Sentinels that already monitor
  * it.
  */
-export type SourceInspection = ExternalMasterStatus & { sentinels: SentinelHello[]; replicas: Address[] };
+export type SourceInspection = ExternalMasterStatus & {
+  sentinels: SentinelHello[];
+  replicas: Address[];
+  /** The number of subscribers of the hello channel that did not identify themselves. */
+  silentCount: number;
+};
 
 /**
  * Inspects the server to adopt without changing it. Throws a refusal if it cannot be queried, or lacks something that
@@ -118,12 +128,14 @@ async function readSourceState(
   const isManaged = ({ host, port }: Address) =>
     managedNodes.some((node) => node.port === port && node.host === host);
   const { replicas } = getReplicationInfo(await queryInfo(redis, "replication"));
-  const sentinels = (await discoverSentinels(ctx, redis, namedSentinels)).filter((each) => !isManaged(each));
+  const { hellos, silentCount } = await discoverSentinels(ctx, redis, namedSentinels);
+  const sentinels = hellos.filter((each) => !isManaged(each));
   const trusted = sentinels.filter((each) => hasAddress(namedSentinels, each));
   return {
     ...status,
     sentinels,
     replicas,
+    silentCount,
     monitoredAs: trusted[0]?.master ?? null,
     sentinelCount: trusted.length,
   };

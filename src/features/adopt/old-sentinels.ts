@@ -3,7 +3,7 @@ import type { Address } from "../../cluster/snapshot.ts";
 import { describeError, createRefusalError, VedetteError } from "../../base/errors.ts";
 import type { RedisConnection } from "../../redis/connection.ts";
 import { findServerUid } from "../../redis/socket-owner.ts";
-import { RedisError } from "../../redis/redis-error.ts";
+import { RedisError, type RedisErrorKind } from "../../redis/redis-error.ts";
 import { parseMasterAddress, parseSentinelReplicas } from "../../redis/sentinel-replies.ts";
 import { EXTERNAL_MASTER_LOGIN_RECORD, type ExternalMaster } from "../../state/state-records.ts";
 import type { Context } from "../../engine/context.ts";
@@ -18,7 +18,8 @@ import {
 } from "./access-grants.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
 
-const HELLO_CHANNEL = "__sentinel__:hello";
+/** The channel on which Sentinels announce themselves and their master. */
+export const HELLO_CHANNEL = "__sentinel__:hello";
 /**
  * How long to listen for hello messages, in ms. Each Sentinel sends one every two seconds
  * (SENTINEL_PUBLISH_PERIOD).
@@ -32,23 +33,28 @@ const REDISCOVERY_TIMEOUT_MS = 20_000;
  *
  * The connection stays in subscriber mode and cannot be used for other commands afterwards.
  * @param named the Sentinels that the operator has listed; waits for each of them until the timeout
+ * @returns the Sentinels, and the number of subscribers that sent no hello message in time and may be Sentinels too
  */
 export async function discoverSentinels(
   { clock }: Context,
   redis: RedisConnection,
   named: readonly Address[],
-): Promise<SentinelHello[]> {
+): Promise<{ hellos: SentinelHello[]; silentCount: number }> {
   const [, subscriberCount] = (await redis.call("PUBSUB", "NUMSUB", HELLO_CHANNEL)) as [string, number];
   const hellos = new Map<string, SentinelHello>();
-  if (subscriberCount === 0) return [];
+  // A Sentinel subscribes once for each name under which it monitors the server.
+  const subscriptions = new Set<string>();
+  if (subscriberCount === 0) return { hellos: [], silentCount: 0 };
   await redis.subscribe(HELLO_CHANNEL, (message) => {
     const hello = parseSentinelHello(message);
-    if (hello !== null) hellos.set(formatHostPort(hello), hello);
+    if (hello === null) return;
+    hellos.set(formatHostPort(hello), hello);
+    subscriptions.add(`${formatHostPort(hello)} ${hello.master}`);
   });
   const isComplete = async () =>
-    hellos.size >= subscriberCount && named.every((sentinel) => hellos.has(formatHostPort(sentinel)));
+    subscriptions.size >= subscriberCount && named.every((sentinel) => hellos.has(formatHostPort(sentinel)));
   await pollUntil(isComplete, { timeoutMs: HELLO_TIMEOUT_MS, intervalMs: 50, clock });
-  return [...hellos.values()];
+  return { hellos: [...hellos.values()], silentCount: Math.max(0, subscriberCount - subscriptions.size) };
 }
 
 /**
@@ -187,17 +193,17 @@ export async function restoreOldSentinelAuth(
   const problems: string[] = [];
   if (ctx.secrets.passwords === null) return problems;
   const { name } = ctx.topology;
-  const original = await ctx.runtime.store.read(EXTERNAL_MASTER_LOGIN_RECORD);
+  const original = (await ctx.runtime.store.read(EXTERNAL_MASTER_LOGIN_RECORD)) ?? login;
   for (const sentinel of sentinels)
     await withOldSentinel(sentinel, login, async (redis) => {
       await callAllOrThrow(redis, [
-        ["SENTINEL", "SET", name, "auth-user", original?.username ?? ""],
-        ["SENTINEL", "SET", name, "auth-pass", original?.password ?? ""],
+        ["SENTINEL", "SET", name, "auth-user", original.username ?? ""],
+        ["SENTINEL", "SET", name, "auth-pass", original.password ?? ""],
         ...buildAclRevokeCommands(listUsersToGrant(ctx, "sentinel"), sentinel),
         ["SENTINEL", "FLUSHCONFIG"],
       ]);
     }).catch((error: unknown) => {
-      if (isAuthFailure(error)) throw error; // The Sentinel is running and would consider its master down.
+      if (isCausedBy(error, "auth")) throw error; // The Sentinel is running and would consider its master down.
       problems.push(
         `the Sentinel ${formatHostPort(sentinel)} still has the cluster's credentials (${describeError(error)}): set auth-user and auth-pass with SENTINEL SET ${name} there`,
       );
@@ -226,11 +232,15 @@ export async function resetOldSentinels(
         const others = await redis.call("SENTINEL", "SENTINELS", name);
         return Array.isArray(others) && others.length >= sentinels.length - 1;
       };
-      await pollUntil(hasRediscoveredPeers, {
+      const isComplete = await pollUntil(hasRediscoveredPeers, {
         timeoutMs: REDISCOVERY_TIMEOUT_MS,
         intervalMs: 200,
         clock: ctx.clock,
       });
+      if (isComplete !== true)
+        problems.push(
+          `the Sentinel ${formatHostPort(sentinel)} has not rediscovered all other old Sentinels: run SENTINEL CKQUORUM ${name} there to check that it can fail over`,
+        );
     }).catch((error: unknown) =>
       problems.push(
         `the Sentinel ${formatHostPort(sentinel)} may still count the cluster's Sentinels (${describeError(error)}): run SENTINEL RESET ${name} there`,
@@ -242,31 +252,37 @@ export async function resetOldSentinels(
 
 /**
  * Removes the master and the cluster's credentials from the old Sentinels, so that only the cluster's
- * Sentinels monitor it. Reports failures instead of throwing.
+ * Sentinels monitor it.
+ *
+ * @returns one warning for each Sentinel that is neither retired nor known to be stopped
  */
 export async function retireOldSentinels(
   ctx: Context,
   { sentinels }: Pick<ExternalMaster, "sentinels">,
   login: ExternalMasterCredentials,
-): Promise<void> {
-  const { topology, report } = ctx;
-  const { name } = topology;
-  for (const sentinel of sentinels)
-    await withOldSentinel(sentinel, login, async (redis) => {
+): Promise<string[]> {
+  const { name } = ctx.topology;
+  const warnings = sentinels.map((sentinel) =>
+    withOldSentinel(sentinel, login, async (redis): Promise<string[]> => {
       await callAllOrThrow(redis, buildAclRevokeCommands(listUsersToGrant(ctx, "sentinel"), sentinel));
       await redis.call("SENTINEL", "REMOVE", name).catch((error: unknown) => {
         // An earlier run has already removed the master.
         if (!describeError(error).includes("No such master")) throw error;
       });
+      return [];
     }).catch((error: unknown) =>
-      report(
-        `the old Sentinel ${formatHostPort(sentinel)} may still monitor the master and take part in failovers (run SENTINEL REMOVE ${name} on it): ${describeError(error)}`,
-      ),
-    );
+      isCausedBy(error, "refused")
+        ? []
+        : [
+            `the old Sentinel ${formatHostPort(sentinel)} may still monitor the master and take part in failovers (${describeError(error)}): unless it is permanently stopped, run SENTINEL REMOVE ${name} there`,
+          ],
+    ),
+  );
+  return (await Promise.all(warnings)).flat();
 }
 
-function isAuthFailure(error: unknown): boolean {
-  return error instanceof Error && error.cause instanceof RedisError && error.cause.kind === "auth";
+function isCausedBy(error: unknown, kind: RedisErrorKind): boolean {
+  return error instanceof Error && error.cause instanceof RedisError && error.cause.kind === kind;
 }
 
 async function withOldSentinel<T>(

@@ -42,7 +42,7 @@ export function planMasterReassignment(topology: Topology, to: Address | NodeId,
   const sentinels = sentinel.nodes.map(({ id }) => id);
   return [
     // Stop the Sentinels first: while they monitor the old master, they would point the nodes back to it.
-    ...sentinels.map((node): Step => ({ do: "stop", node, mode: "graceful", timeoutMs: STOP_TIMEOUT_MS })),
+    ...planSentinelStops(topology),
     ...(managedMaster === null
       ? []
       : [{ do: "set-replicaof", node: managedMaster.id, master: null } as const]),
@@ -58,4 +58,14 @@ export function planMasterReassignment(topology: Topology, to: Address | NodeId,
     { do: "await", condition: "settled", stallTimeoutMs: SYNC_STALL_TIMEOUT_MS },
     { do: "set-periods" },
   ];
+}
+
+/** Plans stopping all Sentinels. */
+export function planSentinelStops({ sentinel }: Topology): Step[] {
+  return sentinel.nodes.map(({ id }) => ({
+    do: "stop",
+    node: id,
+    mode: "graceful",
+    timeoutMs: STOP_TIMEOUT_MS,
+  }));
 }

@@ -10,6 +10,7 @@ import { getServerInfo } from "../../redis/info.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
 import { getConfigValue } from "./external-master.ts";
+import { HELLO_CHANNEL } from "./old-sentinels.ts";
 
 /**
  * The commands that an adoption sends to the old servers, each with arguments for `findUnavailableCommands`. Where
@@ -31,16 +32,15 @@ const PROBE_ARGUMENTS = {
   INFO: [],
   PING: [],
   PSYNC: ["?", "none"],
-  PUBLISH: ["__sentinel__:hello", ""],
+  PUBLISH: [HELLO_CHANNEL, ""],
   "PUBSUB NUMSUB": [],
   REPLCONF: ["none"],
   REPLICAOF: ["none", "none"],
   ROLE: [],
   SLAVEOF: ["none", "none"],
-  SUBSCRIBE: ["__sentinel__:hello"],
 } satisfies Record<string, string[]>;
 
-type ProbedCommand = keyof typeof PROBE_ARGUMENTS;
+type ProbedCommand = keyof typeof PROBE_ARGUMENTS | "SUBSCRIBE";
 
 const CONFIG_COMMANDS = ["CONFIG GET", "CONFIG SET", "CONFIG REWRITE"] as const;
 
@@ -95,13 +95,22 @@ export async function findUnavailableCommands(
       if (recordRejection(name, reply)) return unavailable;
       if (reply instanceof Error) throw reply;
     }
-    const replies = await redis.callPipelined(
-      commands.map((name) => {
+    const queued = commands.filter((name) => name !== "SUBSCRIBE");
+    const replies = await redis.callPipelined([
+      ...queued.map((name) => {
         const [command = "", ...subcommand] = name.split(" ");
-        return [command, ...subcommand, ...PROBE_ARGUMENTS[name]];
+        return [command, ...subcommand, ...PROBE_ARGUMENTS[name]] as const;
       }),
-    );
-    commands.forEach((name, index) => recordRejection(name, replies[index]));
+      ["DISCARD"],
+    ]);
+    queued.forEach((name, index) => recordRejection(name, replies[index]));
+    // ioredis cannot queue SUBSCRIBE, and running it changes nothing.
+    if (commands.includes("SUBSCRIBE") && replies.at(-1) === "OK")
+      await redis
+        .subscribe(HELLO_CHANNEL, () => {})
+        .catch((error: unknown) => {
+          if (!recordRejection("SUBSCRIBE", error)) throw error;
+        });
     return unavailable;
   } finally {
     redis.close();

@@ -18,7 +18,7 @@ export const REPLICATION_FINDINGS = {
     meaning:
       "The master is not running, does not respond, or is waiting to start. The message says whether a failover will follow.",
     action:
-      "Follow the failover with `vedette status --watch`. If no failover is possible, run `vedette start NODE` for a stopped master, or `vedette restart NODE` for a frozen one.",
+      "Follow the failover with `vedette status --watch`. If no failover is possible, run `vedette start NODE` for a stopped master, or `vedette restart NODE` for a frozen one. If the master is an adopted server that is permanently stopped, run `vedette adopt --commit`.",
   },
   MASTER_IS_REPLICA: {
     severities: ["error"],
