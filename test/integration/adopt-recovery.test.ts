@@ -257,3 +257,13 @@ it("keeps the master's writes if the write pause ends during a rollback", async 
   await succeed("adopt", "--rollback");
   expect(await old.call("GET", "after")).toBe("pause");
 });
+
+it("names the commit if up cannot start a cluster whose adopted master is gone", async () => {
+  const { old, sentinels, succeed, expectRefusal, adopt, expectRecovered } = await setUp();
+  await adopt();
+  await stopAll([old, ...sentinels]);
+  await succeed("down");
+  await expectRefusal(["up"], "vedette adopt --commit");
+  await succeed("adopt", "--commit");
+  await expectRecovered();
+});
