@@ -176,7 +176,7 @@ logs:
   keep: 5
 
 # In a failover, writes that the old master accepted but the new master never received are saved for
-# `vedette lost-writes`. These keys limit their total size and how long they are kept.
+# `vedette lost-writes`. These keys limit their size per failover and how long they are kept.
 lostWrites:
   maxSize: 1gb
   keep: 30d

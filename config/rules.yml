@@ -322,7 +322,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: a failover dropped writes that {{ $labels.node }} had acknowledged"
-          description: The old master accepted writes that never reached the new master. Run `vedette lost-writes` to see whether they were saved and can be replayed.
+          description: The old master accepted writes that never reached the new master. Run `vedette lost-writes` to list and replay them.
           runbook_url: http://127.0.0.1:9092/user/runbooks/VedetteWritesDropped.md
       - alert: VedetteKeyCountDrop
         expr: max by (cluster) (vedette_findings{job="vedette", severity="warning", code="KEY_COUNT_DROP"}) > 0

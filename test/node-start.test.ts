@@ -1069,7 +1069,7 @@ describe("a master whose host lost power", () => {
     setInfoReply(id, ["loading:0", "role:slave", `slave_priority:${priority}`, "db0:keys=1,expires=0"]);
   const listMarkers = () => {
     const held = join(getNode("redis-master").dataDir, "held/lost-writes");
-    return existsSync(held) ? readdirSync(held).filter((name) => name.startsWith("power-cut.")) : [];
+    return existsSync(held) ? readdirSync(held).filter((name) => name.includes("power-cut")) : [];
   };
 
   beforeEach(() => {
@@ -1096,16 +1096,10 @@ describe("a master whose host lost power", () => {
     expect(readFileSync(join(paths.redis("redis-master"), "boot-id"), "utf8")).not.toContain("earlier-boot");
   });
 
-  it("records the power cut when it rejoins as a replica", async () => {
+  it.each(["", "yes"])("records the power cut when it rejoins as a replica (IN_POD=%s)", async (IN_POD) => {
     setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
-    expect(await startNode("redis-master", ON_HOSTS)).toBe(REPLICA_ARGS);
-    expect(listMarkers()).toEqual(["power-cut.earlier-boot"]);
-  });
-
-  it("leaves no marker in a pod, where nothing would delete it", async () => {
-    setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
-    expect(await startNode("redis-master", { ...ON_HOSTS, IN_POD: "yes" })).toBe(REPLICA_ARGS);
-    expect(listMarkers()).toEqual([]);
+    expect(await startNode("redis-master", { ...ON_HOSTS, IN_POD })).toBe(REPLICA_ARGS);
+    expect(listMarkers()).toEqual(["1.power-cut"]);
   });
 
   it.each([

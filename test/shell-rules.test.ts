@@ -201,7 +201,7 @@ describe("preserving the old master's AOF", () => {
     },
   };
 
-  describe.each(Object.entries(implementations))("in %s", (_, preserve) => {
+  describe.each(Object.entries(implementations))("in %s", (implementation, preserve) => {
     it.each<[string, { files: string[]; existing?: string[]; runs?: number }]>([
       ["links every file under the epoch's prefix", { files: AOF_FILES }],
       ["succeeds if the links already exist", { files: AOF_FILES, runs: 2 }],
@@ -216,6 +216,8 @@ describe("preserving the old master's AOF", () => {
       for (const name of existing) writeTestFile(`held/lost-writes/${name}`, "earlier");
       for (let run = 0; run < runs; run++) await preserve();
       const names = new Set(readdirSync(join(dir, "held/lost-writes")));
+      // Only the start script knows that the master's process has ended.
+      expect(names.delete("7.exited")).toBe(implementation === "the start script" && files.length > 0);
       expect(names).toEqual(new Set([...existing, ...files.map((name) => `7.${name}`)]));
       const getInode = (path: string) => statSync(join(dir, path)).ino;
       for (const name of files)

@@ -365,7 +365,7 @@ alerts:
         severity: warning
       annotations:
         summary: "{{ $labels.cluster }}: a failover dropped writes that {{ $labels.node }} had acknowledged"
-        description: The old master accepted writes that never reached the new master. Run `vedette lost-writes` to see whether they were saved and can be replayed.
+        description: The old master accepted writes that never reached the new master. Run `vedette lost-writes` to list and replay them.
         runbook_url: "{{ $externalURL }}/alerts?search=VedetteWritesDropped"
   - rule:
       alert: VedetteKeyCountDrop

@@ -600,9 +600,10 @@ lost_unsynced_writes() {
 may_lack_last_writes() { [ ! -e "$clean_stop_file" ] && [ ! -e "$installed_file" ] && ! syncs_every_write; }
 
 # record_power_cut: leaves a marker for `vedette lost-writes` if this node was master when it lost its unsynced writes.
-# Fails if the marker cannot be written. Pods leave none, because only plain hosts collect the markers.
+# Fails if the marker cannot be written. After a failover, the marker of preserve_aof is enough.
 record_power_cut() {
-  [ -z "${IN_POD:-}" ] && lost_unsynced_writes && [ -z "$(read_configured_master)" ] || return 0
+  lost_unsynced_writes && [ -z "$(read_configured_master)" ] || return 0
+  [ ! -e "$DATA_DIR/held/lost-writes/${epoch:-}.power-cut" ] || return 0
   power_cut_file=$DATA_DIR/held/lost-writes/power-cut.$last_boot_id
   mkdir -p "${power_cut_file%/*}" && true >"$power_cut_file" && sync "$power_cut_file"
 }
@@ -618,10 +619,12 @@ assign_data_id() {
 
 # preserve_aof: hard-links the AOF files of a former master into `held/lost-writes` before it starts as a replica. The
 # full resync replaces these files, and the new master may lack their last writes. `vedette lost-writes` reads the
-# links. Their names start with the config epoch, to separate them from the files of earlier failovers.
+# links. Their names start with the config epoch, to separate them from the files of earlier failovers. A marker says
+# how the process ended, and proves that the files contain nothing that the node received as a replica afterward.
 preserve_aof() {
-  [ -z "$(read_configured_master)" ] || return 0
-  link_aof_files "$DATA_DIR/held/lost-writes" "$epoch." ||
+  [ -z "$(read_configured_master)" ] && has_files "$DATA_DIR/$AOF_DIR" || return 0
+  if lost_unsynced_writes; then process_end=power-cut; else process_end=exited; fi
+  { link_aof_files "$DATA_DIR/held/lost-writes" "$epoch." && true >"$DATA_DIR/held/lost-writes/$epoch.$process_end"; } ||
     log_message "cannot preserve the AOF files: any writes that were not replicated to $reported_master are lost"
 }
 

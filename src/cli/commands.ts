@@ -226,13 +226,13 @@ const CONNECTION_COMMANDS = defineCommandGroup("Connecting", [
 const DATA_COMMANDS = defineCommandGroup("Data", [
   {
     usage: "lost-writes [id]",
-    summary: "show or replay writes that were lost in a failover",
-    argument: "ID of the writes that one failover lost (default: all)",
+    summary: "show whether failovers lost writes, or replay those writes",
+    argument: "ID of one failover (default: all)",
     options: [
       ["--values", "show values as well as keys"],
       ["--export <file>", "export the writes in RESP format, for redis-cli --pipe"],
       ["--apply", "show and then replay the writes whose keys have not changed since"],
-      ["--delete", "permanently delete the saved writes"],
+      ["--delete", "permanently delete the saved writes and kept files"],
       JSON_OPTION,
     ],
     load: async () => (await import("../features/lost-writes/lost-writes-command.ts")).runLostWritesCommand,

@@ -110,6 +110,10 @@ export const STATUS_FINDINGS = {
     group: "failover",
     risk: "writes that were acknowledged to clients are missing from the data",
   },
+  LOST_WRITES_UNKNOWN: {
+    group: "failover",
+    risk: "acknowledged writes may be missing, and the kept files use disk space",
+  },
   NEWER_DATA_KEPT: {
     group: "persistence",
     risk: "the cluster serves older data, and restoring the kept files discards every write from now on",

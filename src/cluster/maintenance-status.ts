@@ -87,17 +87,25 @@ export interface LostWritesStatus {
   /** `node` is the old master, which had the only copy of the writes; `to` is the new master. */
   node: NodeId;
   to: NodeId;
-  /** The number of lost commands, or null if it cannot be determined. */
-  commands: number | null;
-  /** A lower bound for the number of lost commands that can no longer be recovered. */
-  unrecoverable: number;
+  commands: number;
+  /** Why more writes may be lost than `commands`, or null if the count is exact. */
+  incompleteReason: string | null;
   bytes: number;
   cause: string;
   advice: string;
 }
 
 /** A lost-writes record that is corrupt or unreadable, with the reason. */
-export type UnreadableLostWrites = Pick<LostWritesStatus, "id" | "node"> & { reason: string };
+export type UnreadableLostWrites = { id: string; reason: string };
+
+/** A failover for which neither a loss nor its absence could be proven. See `FailoverEntry`. */
+export interface UnknownLossStatus {
+  id: string;
+  epoch: number | null;
+  from: NodeId | null;
+  to: NodeId | null;
+  reason: string;
+}
 
 /** Records that the application is blocked from running scripts because too many of them had to be killed. */
 export interface ScriptingDisabledStatus {
@@ -244,6 +252,8 @@ export interface RecordedOperationsAndIncidents {
   /** Absent if there are no unresolved lost writes. */
   lostWrites?: LostWritesStatus[];
   unreadableLostWrites?: UnreadableLostWrites[];
+  /** Oldest first. Excludes the failovers that wait for their check, and those that the operator has closed. */
+  unknownLosses?: UnknownLossStatus[];
   /** Null or absent unless a switchover is scheduled, or the last scheduled one was dropped or failed. */
   switchoverSchedule?: SwitchoverSchedule | null;
   /** The state of scheduled backups. Null or absent before the first one. */

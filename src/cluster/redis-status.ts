@@ -222,7 +222,6 @@ function getPersistenceStatus(info: ParsedInfo): RedisStatus["persistence"] {
   const persistence = getPersistenceInfo(info);
   if (persistence.aofEnabled === null) return null;
   const { aofBytes: bytes, aofBaseBytes: rewritten } = persistence;
-  const { changesSinceSave: changes, lastSaveTime: savedAt } = persistence;
   return {
     aofEnabled: persistence.aofEnabled,
     lastSaveOk: persistence.lastSaveOk ?? true,
@@ -230,7 +229,6 @@ function getPersistenceStatus(info: ParsedInfo): RedisStatus["persistence"] {
     lastAofRewriteOk: persistence.lastAofRewriteOk ?? true,
     firstAofPending: isFirstAofPending(persistence),
     aofSize: bytes === null || rewritten === null ? null : { bytes, baseBytes: rewritten },
-    sinceLastSave: changes === null || savedAt === null ? null : { changes, savedAt },
   };
 }
 

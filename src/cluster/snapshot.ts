@@ -227,8 +227,6 @@ export interface RedisStatus extends ServerStatus {
     firstAofPending?: boolean;
     /** The current size of the AOF and its size after the last rewrite, in bytes. */
     aofSize?: { bytes: number; baseBytes: number } | null;
-    /** The number of changes since the last RDB save, and the time of that save in Unix seconds. */
-    sinceLastSave?: { changes: number; savedAt: number } | null;
   } | null;
 }
 

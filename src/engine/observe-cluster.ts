@@ -14,6 +14,7 @@ import type { UncommittedRestoreStatus, PasswordRotationStatus } from "../cluste
 import { describeMissingMaster } from "../cluster/cluster-view.ts";
 import { describeError, VedetteError } from "../base/errors.ts";
 import type { ConnectionPool } from "../redis/connection-pool.ts";
+import { readFailoverLog } from "../state/failover-log.ts";
 import { scanLostWrites } from "../state/lost-writes-store.ts";
 import {
   APPLICATION_OVERLOAD_RECORD,
@@ -202,6 +203,9 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     externalMaster: runtime.store.read(EXTERNAL_MASTER_RECORD),
     legacyAccess: readOldPortsAndUsersKeptOpen(runtime.store),
     dropped: scanLostWrites(runtime.store),
+    unknownLosses: readFailoverLog(runtime.store).then((log) =>
+      log.filter(({ answer, state }) => answer === "unknown" && state === "open"),
+    ),
     switchoverSchedule: runtime.store.read(SWITCHOVER_SCHEDULE_RECORD),
     backup: runtime.store.read(getScheduledRunRecord("backup")),
     prune: runtime.store.read(getScheduledRunRecord("prune")),

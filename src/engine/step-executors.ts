@@ -1,6 +1,7 @@
 import { VedetteError } from "../base/errors.ts";
 import { checkPreconditions } from "../cluster/check-preconditions.ts";
-import type { NodeId } from "../config/topology.ts";
+import { findNodeByAddress, type NodeId } from "../config/topology.ts";
+import { recordAssignedEpoch } from "../state/failover-log.ts";
 import { FAILOVER_PAUSE_RECORD } from "../state/state-records.ts";
 import {
   awaitAuxServices,
@@ -143,7 +144,11 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   "restore-aside": async (ctx, step) => ctx.runtime.data.restoreAside(step.node, step.stamp),
   "delete-data": async (ctx, step) => ctx.runtime.data.deleteCurrent(step.node),
   "install-data": async (ctx, step) => ctx.runtime.data.install(step.node, step.files),
-  "set-initial-master": async (ctx, step) => ctx.runtime.config.resetRole(step.node, step.initialMaster),
+  "set-initial-master": async ({ topology, runtime, clock }, { node, initialMaster }) => {
+    const master = findNodeByAddress(topology, initialMaster.master.host, initialMaster.master.port);
+    await recordAssignedEpoch(runtime.store, initialMaster.epoch, master?.id ?? null, clock.now());
+    await runtime.config.resetRole(node, initialMaster);
+  },
   "await-synced": async (ctx, step) => waitForReplicaSync(ctx, step.node, step.stallTimeoutMs),
   "delete-aside": async (ctx, step) => ctx.runtime.data.deleteAside(step.node, step.stamp),
   "renew-certificates": async (ctx) => ctx.runtime.certificates.renew(),

@@ -195,7 +195,6 @@ export function getPersistenceInfo(info: ParsedInfo) {
     saveTotalKeys: field.count("current_save_keys_total"),
     lastSaveOk: field.oneOf("rdb_last_bgsave_status", "ok", "err"),
     /** Unix time, in seconds. */
-    lastSaveTime: field.count("rdb_last_save_time"),
     changesSinceSave: field.count("rdb_changes_since_last_save"),
     aofRewriteInProgress: field.flag("aof_rewrite_in_progress"),
     /** True if an AOF rewrite will start when the current background save finishes. */

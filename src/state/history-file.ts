@@ -37,6 +37,7 @@ export interface HistoryEvent {
     | "crash-loop"
     | "failover"
     | "lost-writes"
+    | "lost-writes-unknown"
     | "writes-stopped"
     | "writes-resumed"
     | "discovery-lost"
@@ -79,6 +80,8 @@ export interface HistoryEvent {
   candidates?: RecordedPromotionCandidate[];
   /** For a failover, set if an operator had explicitly stopped the old master. */
   onRequest?: true;
+  /** For a switchover, set if the new master was verified to have every write. */
+  lossless?: true;
   /** The availability periods that this event ends or saves. */
   periods?: RecordedPeriod[];
   /** The initiator, such as `vedette up` or `supervisor`. */

@@ -348,11 +348,9 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
         node: id,
         to: id,
         commands: 1,
-        unrecoverable: 0,
         bytes: 1,
       };
       const details = {
-        uncertainCount: 0,
         incompleteReason: null,
         cause: "the master's process exited",
         advice: "a test",

@@ -4,7 +4,7 @@ import { listRedisCliReplicaHosts, listStaleSentinelEntries } from "../../src/cl
 import { AofScanner } from "../../src/redis/aof-format.ts";
 import { scanBacklog } from "../../src/features/lost-writes/record-divergence.ts";
 import { switchover } from "../../src/features/failover/switchover/switchover.ts";
-import { readDivergencePoints } from "../../src/state/lost-writes-store.ts";
+import { readFailoverLog } from "../../src/state/failover-log.ts";
 import { LostWritesRecorder } from "../../src/features/lost-writes/lost-writes-recorder.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
@@ -60,9 +60,9 @@ it("does not read the backlog after a lossless switchover", async () => {
   const snapshot = await cluster.waitForConvergence();
   const before = await countPartialResyncs();
   await runTasks(tracker.tasks, snapshot);
-  const recorded = await pollUntil(async () => (await readDivergencePoints(cluster.runtime.store))[0], {
+  const recorded = await pollUntil(async () => (await readFailoverLog(cluster.runtime.store))[0], {
     timeoutMs: 20_000,
   });
   expect(await countPartialResyncs()).toBe(before);
-  expect(recorded).toMatchObject({ to: snapshot.master?.node, didFullResync: false });
+  expect(recorded).toMatchObject({ to: snapshot.master?.node, answer: "none" });
 });

@@ -10,11 +10,8 @@ import { queryNode, requireNode, withNodeConnection } from "../../src/engine/con
 import { observeCluster } from "../../src/engine/observe-cluster.ts";
 import type { RedisConnection } from "../../src/redis/connection.ts";
 import { getSupervisorLock } from "../../src/runtimes/host/supervisor-process.ts";
-import {
-  readDivergencePoints,
-  readLostWrites,
-  updateDivergencePoints,
-} from "../../src/state/lost-writes-store.ts";
+import { readFailoverLog, updateFailoverLog } from "../../src/state/failover-log.ts";
+import { readLostWrites } from "../../src/state/lost-writes-store.ts";
 import { getStatePaths } from "../../src/state/state-paths.ts";
 import { LoopbackHosts } from "../support/loopback-hosts.ts";
 import { WaitTimeoutError } from "../support/wait-timeout.ts";
@@ -149,7 +146,7 @@ it("reports the unreplicated writes of a crashed master once, and replays them o
   for (const name of hosts.names) {
     const { store } = hosts.openContext(name).runtime;
     expect(await readLostWrites(store)).toMatchObject([{ node, commands: 3 }]);
-    expect((await readDivergencePoints(store)).filter(({ from }) => from === node)).toHaveLength(1);
+    expect((await readFailoverLog(store)).filter(({ from }) => from === node)).toHaveLength(1);
   }
   // A supervisor that learns of the failover late pins the files of the full resync.
   const { epoch } = await waitForConvergence();
@@ -173,7 +170,8 @@ it("deletes only the AOF files that were preserved during a switchover at shutdo
   await hosts.boot(host);
   await waitForConvergence();
   expect(readdirSync(heldDir)).toEqual(["earlier"]);
-  expect(await runOn(otherHosts[0]!, "lost-writes")).toContain("no lost writes");
+  await runOn(otherHosts[0]!, "lost-writes");
+  expect(await readLostWrites(hosts.openContext(host).runtime.store)).toEqual([]);
 });
 
 it("reports no lost writes from files that are preserved after a switchover at shutdown and a restart", async () => {
@@ -184,19 +182,20 @@ it("reports no lost writes from files that are preserved after a switchover at s
   const { epoch } = await waitForConvergence();
   await setOrder("after");
   const { store, data } = hosts.openContext(otherHosts[0]!).runtime;
-  await waitFor("the resync is recorded", async () =>
-    (await readDivergencePoints(store)).some((each) => each.epoch === epoch && each.didFullResync !== null),
-  );
+  const findEntry = async () => (await readFailoverLog(store)).find((each) => each.epoch === epoch);
+  await waitFor("the failover is recorded", async () => (await findEntry())?.divergence != null);
   // A supervisor that starts late pins the replica's files, and can no longer observe the partial resync.
-  await updateDivergencePoints(store, (points) =>
-    points.map((each) => (each.epoch === epoch ? { ...each, didFullResync: true } : each)),
+  await updateFailoverLog(store, (log) =>
+    log.map((each) =>
+      each.epoch === epoch ? { ...each, answer: "unknown", state: "pending", updatedAt: 0 } : each,
+    ),
   );
   await data.pinAofFiles(node, "lost-writes", "appendonlydir", `${epoch}.`);
   await waitFor("the files are released", async () => {
     await hosts.run(host, "lost-writes");
     return (await data.list(node, "held/lost-writes")).length === 0;
   });
-  expect(await readLostWrites(store)).toEqual([]);
+  expect(await findEntry()).toMatchObject({ answer: "none" });
 });
 
 it("restores a lost cluster's backup that was copied to one host of a new cluster", async () => {

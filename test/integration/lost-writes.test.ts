@@ -8,7 +8,8 @@ import { checkDroppedClientWrites } from "../../src/features/drills/run-drill.ts
 import { collectLostWrites } from "../../src/features/lost-writes/collect-lost-writes.ts";
 import { replayLostWritesOperation } from "../../src/features/lost-writes/replay-lost-writes.ts";
 import { connect } from "../../src/redis/connection.ts";
-import { readLostWrites, readDivergencePoints } from "../../src/state/lost-writes-store.ts";
+import { readFailoverLog } from "../../src/state/failover-log.ts";
+import { readLostWrites } from "../../src/state/lost-writes-store.ts";
 import type { NodeDataFileManager } from "../../src/runtimes/node-data.ts";
 import { LostWritesRecorder } from "../../src/features/lost-writes/lost-writes-recorder.ts";
 import { getConnectTarget, type NodeId } from "../../src/config/topology.ts";
@@ -70,6 +71,15 @@ async function waitForLostWrites(node: NodeId) {
   return entry;
 }
 
+/** Waits until the last failover is checked, and returns its entry. */
+async function waitForAnswer(node: NodeId) {
+  const findEntry = async () => {
+    const last = (await readFailoverLog(getCluster().runtime.store)).at(-1);
+    return last?.from === node && last.state !== "pending" ? last : null;
+  };
+  return pollUntil(findEntry, { timeoutMs: 60_000 });
+}
+
 const run = (...args: string[]) => runVedetteInProcess(getCluster().dir, ...args);
 const readKey = async (key: string) => getCluster().call(await getCluster().getMaster(), "GET", key);
 
@@ -122,6 +132,20 @@ describe("lost writes with the AOF enabled", () => {
     expect((await run("status")).code).toBe(0);
   });
 
+  it("answers that none were lost when a master crashes with every write replicated", async () => {
+    await getCluster().waitForConvergence();
+    const oldMaster = await getCluster().getMaster();
+    await getCluster().writeReplicated("shared", "4");
+    await waitForAofFlush(oldMaster);
+    await getCluster().runtime.control.injectFault(oldMaster, "kill");
+    await getCluster().waitForNewMaster(oldMaster);
+    expect(await waitForAnswer(oldMaster)).toMatchObject({ answer: "none", files: [] });
+    const isReleased = async () =>
+      (await getCluster().runtime.data.list(oldMaster, "held/lost-writes")).length === 0;
+    expect(await pollUntil(isReleased, { timeoutMs: 20_000 })).toBe(true);
+    await getCluster().waitForConvergence();
+  });
+
   it("reports a corrupt record, exports its writes, and deletes it only by ID", async () => {
     const id = "20260101-000000-redis-master";
     const dir = join(getCluster().topology.stateDir, "lost-writes");
@@ -129,7 +153,7 @@ describe("lost writes with the AOF enabled", () => {
     writeFileSync(join(dir, `${id}.json`), '{ "schema": 1, "id');
     writeFileSync(join(dir, `${id}.aof`), "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n");
     const mentionsRecord = expect.stringContaining(`${id}.json`);
-    expect(await run("lost-writes")).toEqual({ code: 1, out: "", err: mentionsRecord });
+    expect(await run("lost-writes")).toMatchObject({ code: 1, err: mentionsRecord });
     expect(JSON.parse((await run("lost-writes", "--json")).out).unreadable).toMatchObject([
       { id, reason: mentionsRecord },
     ]);
@@ -140,7 +164,6 @@ describe("lost writes with the AOF enabled", () => {
     const readFindings = async () => JSON.parse((await run("status", "--json")).out).findings;
     const finding = expect.objectContaining({
       code: "WRITES_DROPPED",
-      node: "redis-master",
       message: mentionsRecord,
     });
     expect(await readFindings()).toContainEqual(finding);
@@ -171,47 +194,41 @@ describe("lost writes with the AOF enabled", () => {
     expect(await readKey("same")).toBe("57");
   });
 
-  itExtended(
-    "collects writes made after a full resync of all replicas, although no backlog shows the divergence point",
-    async () => {
-      await getCluster().waitForConvergence();
-      const master = await getCluster().getMaster();
-      const { host, port } = requireNode(getCluster().topology, master);
-      const { pid } = await getCluster().runtime.supervisor.getStatus();
-      process.kill(pid ?? NaN, "SIGSTOP"); // keeps the supervisor from recording offsets
-      try {
-        await getCluster().call(master, "INCR", "copied");
-        for (const id of getCluster().listDataNodeIds()) {
-          if (id === master) continue;
-          await getCluster().call(id, "REPLICAOF", "NO", "ONE");
-          await getCluster().call(id, "SET", "own", "history");
-          await getCluster().call(id, "REPLICAOF", host, String(port));
-        }
-        const areAllResynced = ({ nodes }: Snapshot) =>
-          nodes.every(
-            ({ node, replicaOf, link }) => node === master || (replicaOf?.port === port && link === "up"),
-          );
-        await getCluster().waitFor("the replicas have completed a full resync", areAllResynced);
-        for (const id of getCluster().listDataNodeIds())
-          if (id !== master) await getCluster().call(id, "REPLICAOF", "127.0.0.1", "1");
-        for (const key of ["last-1", "last-2"]) await getCluster().call(master, "SET", key, "1");
-        await waitForAofFlush(master);
-        await getCluster().runtime.control.injectFault(master, "kill");
-        await getCluster().waitForNewMaster(master);
-      } finally {
-        process.kill(pid ?? NaN, "SIGCONT");
+  itExtended("answers unknown and counts nothing if no backlog shows the divergence point", async () => {
+    await getCluster().waitForConvergence();
+    const master = await getCluster().getMaster();
+    const { host, port } = requireNode(getCluster().topology, master);
+    const { pid } = await getCluster().runtime.supervisor.getStatus();
+    process.kill(pid ?? NaN, "SIGSTOP"); // keeps the supervisor from recording offsets
+    try {
+      await getCluster().call(master, "INCR", "copied");
+      for (const id of getCluster().listDataNodeIds()) {
+        if (id === master) continue;
+        await getCluster().call(id, "REPLICAOF", "NO", "ONE");
+        await getCluster().call(id, "SET", "own", "history");
+        await getCluster().call(id, "REPLICAOF", host, String(port));
       }
-      const { id, commands, incompleteReason } = await waitForLostWrites(master);
-      expect(incompleteReason).toBeNull();
-      expect(commands).toBeGreaterThanOrEqual(2);
-      // The divergence point is uncertain: the new master may already have the first write, and reapplying it
-      // would count it twice.
-      expect((await run("lost-writes", id)).out).toMatch(/INCR +copied\n[^]*SET +last-1\n[^]*SET +last-2\n/);
-      expect((await run("lost-writes", "--apply", "--yes")).err).toContain("0 writes can be replayed");
-      expect(await readKey("copied")).toBe("1");
-      expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
-    },
-  );
+      const areAllResynced = ({ nodes }: Snapshot) =>
+        nodes.every(
+          ({ node, replicaOf, link }) => node === master || (replicaOf?.port === port && link === "up"),
+        );
+      await getCluster().waitFor("the replicas have completed a full resync", areAllResynced);
+      for (const id of getCluster().listDataNodeIds())
+        if (id !== master) await getCluster().call(id, "REPLICAOF", "127.0.0.1", "1");
+      await waitForAofFlush(master);
+      await getCluster().runtime.control.injectFault(master, "kill");
+      await getCluster().waitForNewMaster(master);
+    } finally {
+      process.kill(pid ?? NaN, "SIGCONT");
+    }
+    await getCluster().waitForConvergence();
+    const entry = await waitForAnswer(master);
+    // The new master has the write, and a replay would count it twice.
+    expect(await readLostWrites(getCluster().runtime.store)).toEqual([]);
+    expect(entry).toMatchObject({ answer: "unknown", files: [{ node: master }] });
+    expect(await readKey("copied")).toBe("1");
+    expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
+  });
 
   it("collects a write that finishes after its master was failed over", async () => {
     await getCluster().waitForConvergence();
@@ -276,13 +293,11 @@ describe("lost writes with the AOF enabled", () => {
       const checks = await checkDroppedClientWrites(stubbedCtx, oldMaster, "a drill", Infinity);
       return checks.map(({ measured }) => measured);
     };
+    await getCluster().waitForConvergence();
     expect(await measureDropped(async () => [])).toEqual([]);
     const failingList = () => Promise.reject(new Error("input/output error"));
     expect(await measureDropped(failingList)).toEqual(["unknown: input/output error"]);
     expect(await measureDropped(failingList, null), "no writes are lost without a failover").toEqual([]);
-    expect(
-      await measureDropped(async () => [{ name: "0.appendonly.aof.1.incr.aof", bytes: 9, modifiedAtMs: 0 }]),
-    ).toEqual(["unknown: the files of redis-master have not been scanned for lost writes yet"]);
   });
 });
 
@@ -301,7 +316,7 @@ itExtended("collects and reapplies lost writes with a state store that is not fi
   await dedicated.kill(oldMaster);
   await runTasks(tracker.tasks, await dedicated.waitForNewMaster(oldMaster));
   expect(
-    await pollUntil(async () => (await readDivergencePoints(store))[0], { timeoutMs: 30_000 }),
+    await pollUntil(async () => (await readFailoverLog(store))[0]?.divergence, { timeoutMs: 30_000 }),
   ).not.toBeNull();
   await dedicated.start(oldMaster);
   // Advance the clock, so that the collection does not wait for other nodes to narrow down the divergence
@@ -369,33 +384,15 @@ describe("lost writes with the AOF disabled", () => {
     expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
   });
 
-  it("reports the unreplicated writes of a killed master as unrecoverable", async () => {
+  it("answers unknown for a killed master, whose last writes were only in memory", async () => {
     const oldMaster = await writeUnreplicated(["SET", "alone", "1"]);
-    // The supervisor must record the offset both before and after the write that is certain to be lost.
-    const waitForOffsetRecorded = async () => {
-      const { offset } = (await getCluster().observe()).nodes.find(({ node }) => node === oldMaster) ?? {};
-      const isRecorded = async () =>
-        ((await getCluster().runtime.nodeRecords.read()).positions?.nodes[oldMaster]?.offset ?? 0) >=
-        (offset ?? Infinity);
-      expect(await pollUntil(isRecorded, { timeoutMs: 10_000 })).toBe(true);
-    };
-    await waitForOffsetRecorded();
-    await getCluster().call(oldMaster, "MSET", "alone", "2", "beside", "2");
-    await waitForOffsetRecorded();
     await getCluster().runtime.control.injectFault(oldMaster, "kill");
-    expect(await waitForLostWrites(oldMaster)).toMatchObject({
-      commands: null,
-      unrecoverable: 2,
-      incompleteReason: expect.stringContaining("no append-only file"),
-    });
-    const status = JSON.parse((await run("status", "--json")).out);
-    expect(status.findings).toContainEqual(
-      expect.objectContaining({
-        code: "WRITES_DROPPED",
-        message: expect.stringContaining("at least 2 writes"),
-      }),
+    await getCluster().waitForNewMaster(oldMaster);
+    expect(await waitForAnswer(oldMaster)).toMatchObject({ answer: "unknown", files: [] });
+    const { findings } = JSON.parse((await run("status", "--json")).out);
+    expect(findings).toContainEqual(
+      expect.objectContaining({ code: "LOST_WRITES_UNKNOWN", severity: "info" }),
     );
-    expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
-    expect((await run("lost-writes")).out).toContain("no lost writes to replay or delete");
+    expect(findings).not.toContainEqual(expect.objectContaining({ code: "WRITES_DROPPED" }));
   });
 });

@@ -51,8 +51,6 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     const times = { at, from: at, until: at };
     const counts = {
       commands: 1,
-      uncertainCount: 0,
-      unrecoverable: 0,
       bytes: aof.length,
       incompleteReason: null,
     };

@@ -1,12 +1,13 @@
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createReadStream, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { pollUntil } from "../../src/base/clock.ts";
 import { requireNode, withNodeConnection } from "../../src/engine/context.ts";
 import { getMaxPersistenceDelayMs } from "../../src/features/drills/drill-workload.ts";
-import { readLostWriteCommands } from "../../src/features/lost-writes/stored-commands.ts";
+import { parseWriteCommands, readLostWriteCommands } from "../../src/features/lost-writes/stored-commands.ts";
 import { connect, type RedisArgument, type RedisConnection } from "../../src/redis/connection.ts";
-import { readLostWrites, readDivergencePoints } from "../../src/state/lost-writes-store.ts";
+import { readFailoverLog } from "../../src/state/failover-log.ts";
+import { readLostWrites } from "../../src/state/lost-writes-store.ts";
 import type { NodeId } from "../../src/config/topology.ts";
 import { runVedetteSync } from "./cli.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "./live-cluster.ts";
@@ -106,9 +107,7 @@ class DurabilitySoak {
 
   async collectLogs(): Promise<string> {
     const { topology, runtime } = this.cluster;
-    const divergencePoints = (await readDivergencePoints(runtime.store)).map((point) =>
-      JSON.stringify({ ...point, lastSharedCommands: point.lastSharedCommands.length }),
-    );
+    const failovers = (await readFailoverLog(runtime.store)).map((entry) => JSON.stringify(entry));
     const lostWrites = (await readLostWrites(runtime.store)).map((entry) => JSON.stringify(entry));
     const logFile = join(runtime.paths.logs, "lost-writes.log");
     const logTail = existsSync(logFile) ? readFileSync(logFile, "utf8").slice(-3_000) : "";
@@ -118,8 +117,8 @@ class DurabilitySoak {
     });
     return [
       this.cluster.collectLogs(),
-      "--- divergence points",
-      ...divergencePoints,
+      "--- failovers",
+      ...failovers,
       "--- kept",
       ...lostWrites,
       "--- held",
@@ -327,6 +326,14 @@ class DurabilitySoak {
     for (const entry of await readLostWrites(store))
       for await (const { argv } of readLostWriteCommands(store, entry, 64))
         captured.add(Number(String(argv[1]).slice(2)));
+    // If the answer is unknown, the writes must be in the files that are kept.
+    for (const { id, answer, files } of await readFailoverLog(store)) {
+      if (answer !== "unknown" || files.length === 0) continue;
+      const file = join(this.cluster.dir, `${id}.resp`);
+      if (!existsSync(file)) runVedetteSync(this.cluster.dir, "lost-writes", id, "--export", file);
+      for await (const { argv } of parseWriteCommands(createReadStream(file), 64))
+        captured.add(Number(String(argv[1]).slice(2)));
+    }
     return captured;
   }
 

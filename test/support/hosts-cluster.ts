@@ -23,7 +23,7 @@ export class HostsCluster {
   readonly dir = mkdtempSync(join(tmpdir(), "vedette-workstation-"));
   readonly file = join(this.dir, "vedette.yaml");
   /** The lost writes that `waitUntilHealthy` found and deleted. */
-  readonly lostWrites: LostWrites[] = [];
+  readonly lostWrites: { id: string; commands: number | null; cause: string }[] = [];
 
   constructor(readonly name = "test") {}
 
@@ -120,8 +120,8 @@ export class HostsCluster {
   }
 
   /**
-   * Returns whether `vedette lost-writes` accounts for `count` lost writes within a minute. A report that writes may
-   * be lost accounts for any number.
+   * Returns whether `vedette lost-writes` accounts for `count` lost writes within a minute. An unknown answer
+   * or an incomplete count accounts for any number.
    *
    * @param firstIndex the number of earlier reports in `lostWrites`, which do not count
    */
@@ -137,8 +137,21 @@ export class HostsCluster {
   async collectLostWrites(): Promise<void> {
     const observer = this.firstHost;
     const { out } = await this.runOn(observer, "lost-writes", "--json");
-    const { lostWrites = [] } = JSON.parse(out || "{}") as { lostWrites?: LostWrites[] };
-    for (const report of lostWrites) {
+    const { failovers = [], lostWrites = [] } = JSON.parse(out || "{}") as {
+      failovers?: { id: string; answer: string; reason: string }[];
+      lostWrites?: LostWrites[];
+    };
+    const reports = [
+      ...lostWrites.map(({ id, commands, incompleteReason, cause }) => ({
+        id,
+        commands: incompleteReason === null ? commands : null,
+        cause,
+      })),
+      ...failovers
+        .filter(({ answer, reason }) => answer === "unknown" && !reason.includes("not been checked"))
+        .map(({ id, reason }) => ({ id, commands: null, cause: reason })),
+    ];
+    for (const report of reports.filter(({ id }) => !this.lostWrites.some((each) => each.id === id))) {
       const { code } = await this.runOn(observer, "lost-writes", report.id, "--delete", "--yes");
       if (code === 0) this.lostWrites.push(report);
     }

@@ -1,59 +1,60 @@
 import prettyBytes from "pretty-bytes";
 import { createFinding, type Finding } from "../finding.ts";
-import type { LostWritesStatus, UnreadableLostWrites } from "../maintenance-status.ts";
+import { pluralize } from "../../base/units.ts";
+import type { LostWritesStatus, UnknownLossStatus, UnreadableLostWrites } from "../maintenance-status.ts";
 import type { SnapshotWithTopology } from "../cluster-view.ts";
 
 /** Formats the amount of lost writes, for example `1 write (80 B)`. */
-export function formatLostWriteAmount({
-  commands,
-  unrecoverable,
-  bytes,
-}: Pick<LostWritesStatus, "commands" | "unrecoverable" | "bytes">): string {
-  if (commands !== null) return `${formatWriteCount(commands)} (${prettyBytes(bytes)})`;
-  return unrecoverable > 0 ? `at least ${formatWriteCount(unrecoverable)}` : "an unknown number of writes";
-}
-
-function formatWriteCount(count: number): string {
-  return `${count} ${count === 1 ? "write" : "writes"}`;
+export function formatLostWriteAmount({ commands, bytes, incompleteReason }: LostWritesStatus): string {
+  return `${incompleteReason === null ? "" : "at least "}${pluralize(commands, "write")} (${prettyBytes(bytes)})`;
 }
 
 /**
  * Describes a loss of writes, for example `the failover to redis-slave-1 lost 1 write (80 B) from redis-master`.
  */
-export function describeLostWrites(
-  lost: Pick<LostWritesStatus, "node" | "to" | "commands" | "unrecoverable" | "bytes">,
-): string {
-  const { node, to, commands, unrecoverable } = lost;
-  if (commands === null && unrecoverable === 0)
-    return node === to
-      ? `the restart of ${node} may have lost its last writes`
-      : `the failover to ${to} may have lost unreplicated writes from ${node}`;
-  return `the failover to ${to} lost ${formatLostWriteAmount(lost)} from ${node}`;
+export function describeLostWrites(lost: LostWritesStatus): string {
+  return `the failover to ${lost.to} lost ${formatLostWriteAmount(lost)} from ${lost.node}`;
+}
+
+/** Names a failover, for example `the failover from redis-master to redis-slave-1 (config epoch 1)`. */
+export function describeFailover({
+  epoch,
+  from,
+  to,
+}: Pick<UnknownLossStatus, "epoch" | "from" | "to">): string {
+  if (epoch === null) return `the incident on ${from}`;
+  // Only the epoch that names the current master is certain to be a completed failover.
+  const subject = to === null ? "the failover or failed attempt" : "the failover";
+  return `${subject}${from === null ? "" : ` from ${from}`}${to === null ? "" : ` to ${to}`} (config epoch ${epoch})`;
 }
 
 /**
- * Reports writes that were lost in a failover. Redis discards them silently, although it had acknowledged
- * them to clients.
+ * Reports writes that were lost in a failover, and the failovers for which that is unknown. Redis discards such
+ * writes silently, although it had acknowledged them to clients.
  */
 export function checkLostWrites({
-  snapshot: { lostWrites = [], unreadableLostWrites = [] },
+  snapshot: { lostWrites = [], unreadableLostWrites = [], unknownLosses = [] },
 }: SnapshotWithTopology): Finding[] {
   return [
     ...lostWrites.map(createLostWritesFinding),
     ...unreadableLostWrites.map(createUnreadableLostWritesFinding),
+    ...unknownLosses.slice(-1).map((last) => createUnknownLossFinding(last, unknownLosses.length - 1)),
   ];
 }
 
 function createLostWritesFinding(lost: LostWritesStatus): Finding {
-  const { id, node, commands, unrecoverable, cause, advice } = lost;
-  const isRecoverable = commands !== null;
-  const recoveryText =
-    isRecoverable || unrecoverable > 0 ? ` (${isRecoverable ? "saved for replay" : "not recoverable"})` : "";
-  return createFinding("WRITES_DROPPED", "warning", node, {
-    message: `${describeLostWrites(lost)}${recoveryText}: ${cause}`,
-    action: isRecoverable
-      ? `run vedette lost-writes ${id} to show the writes, and add --apply to replay them or --delete to delete them; ${advice}`
-      : `the writes cannot be replayed; run vedette lost-writes ${id} --delete to clear this finding; ${advice}`,
+  return createFinding("WRITES_DROPPED", "warning", lost.node, {
+    message: `${describeLostWrites(lost)} (saved for replay): ${lost.cause}`,
+    action: `run vedette lost-writes ${lost.id} to show the writes, and add --apply to replay them or --delete to delete them; ${lost.advice}`,
+  });
+}
+
+function createUnknownLossFinding(last: UnknownLossStatus, earlierCount: number): Finding {
+  const earlier =
+    earlierCount === 0 ? "" : `; the same is unknown for ${pluralize(earlierCount, "earlier failover")}`;
+  return createFinding("LOST_WRITES_UNKNOWN", "info", null, {
+    message: `it is unknown whether ${describeFailover(last)} lost writes: ${last.reason}${earlier}`,
+    action: "run vedette lost-writes to list the entries, and to export or delete the files that were kept",
   });
 }
 
@@ -61,9 +62,9 @@ function createLostWritesFinding(lost: LostWritesStatus): Finding {
  * Creates the finding for lost writes whose record is unreadable. They cannot be replayed, because the record
  * is needed to determine which keys have changed since.
  */
-export function createUnreadableLostWritesFinding({ id, node, reason }: UnreadableLostWrites): Finding {
-  return createFinding("WRITES_DROPPED", "warning", node, {
-    message: `a failover lost writes from ${node}, and they cannot be shown or replayed: ${reason}`,
+export function createUnreadableLostWritesFinding({ id, reason }: UnreadableLostWrites): Finding {
+  return createFinding("WRITES_DROPPED", "warning", null, {
+    message: `a failover lost writes, and they cannot be shown or replayed: ${reason}`,
     action: `make that file readable; if it is corrupt, run vedette lost-writes ${id} with --export FILE to save the writes or --delete to delete them`,
   });
 }

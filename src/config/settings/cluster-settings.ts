@@ -150,8 +150,8 @@ const KEYS = {
   logs: LOGS_SECTION,
   lostWrites: defineSection(
     {
-      maxBytes: defineSizeKey("maxSize", "1gb", "The maximum total size of the saved writes"),
-      keepMs: defineDurationKey("keep", "30d", "How long the saved writes are kept"),
+      maxBytes: defineSizeKey("maxSize", "1gb", "The maximum size of the writes saved from one failover"),
+      keepMs: defineDurationKey("keep", "30d", "How long saved writes and preserved files are kept"),
     },
     "Retention of writes that were lost in a failover and saved for `vedette lost-writes`",
   ),

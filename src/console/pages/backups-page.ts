@@ -1,6 +1,6 @@
 import { html } from "hono/html";
 import { formatBytes, pluralize } from "../../base/units.ts";
-import { describeLostWrites } from "../../cluster/checks/lost-writes-checks.ts";
+import { describeFailover, describeLostWrites } from "../../cluster/checks/lost-writes-checks.ts";
 import { STATUS_FINDINGS } from "../../cluster/finding.ts";
 import type { BackupList } from "../../features/backup/catalog/backup-coverage.ts";
 import { findLastRestoreDrillTime } from "../../features/diagnostics/doctor/last-verified.ts";
@@ -107,7 +107,7 @@ const formatAge = ({ snapshot }: ConsolePageModel, time: number) =>
 
 /** Renders the overview's card on backups, the last restore drill, and writes that a failover has lost. */
 export function renderDataSafetyCard(view: ConsolePageModel): Html {
-  const { lostWrites = [], unreadableLostWrites = [] } = view.snapshot;
+  const { lostWrites = [], unreadableLostWrites = [], unknownLosses = [] } = view.snapshot;
   const lostWriteRecordCount = lostWrites.length + unreadableLostWrites.length;
   const restoreVerifiedAt = findLastRestoreDrillTime(view.history);
   const newestVerified = getLoadedValue(view.backups)?.newestVerified;
@@ -125,11 +125,12 @@ export function renderDataSafetyCard(view: ConsolePageModel): Html {
     <div class="tiles">
       ${renderTile(backupText, "last verified backup", newestVerified === null ? " bad" : "")}
       ${renderTile(restoreVerifiedAt === null ? "never" : formatAge(view, restoreVerifiedAt), "last successful restore drill")}
-      ${renderTile(["none", "once"][lostWriteRecordCount] ?? `${lostWriteRecordCount} times`, "writes lost in a failover and not yet replayed", lostWriteRecordCount > 0 ? " bad" : "")}
+      ${renderTile([unknownLosses.length === 0 ? "none" : "unknown", "once"][lostWriteRecordCount] ?? `${lostWriteRecordCount} times`, "writes lost in a failover and not yet replayed", lostWriteRecordCount > 0 ? " bad" : "")}
     </div>
     ${renderLoaded("the list of backups", view.backups, renderBackupNotes)}
     ${restoreVerifiedAt === null ? html`<p class="soft">No restore drill has passed yet. Run <code>vedette drill restore --sandbox</code> to test a restore on a copy of the cluster.</p>` : null}
     ${lostWrites.map((lost) => html`<p class="note">${describeLostWrites(lost)}: <code>vedette lost-writes ${lost.id}</code></p>`)}
-    ${unreadableLostWrites.map(({ id, node }) => html`<p class="note">The record of writes lost on ${node} cannot be read. Run <code>vedette lost-writes ${id}</code> for details.</p>`)}
+    ${unreadableLostWrites.map(({ id }) => html`<p class="note">A record of lost writes cannot be read. Run <code>vedette lost-writes ${id}</code> for details.</p>`)}
+    ${unknownLosses.slice(-3).map((each) => html`<p class="soft">It is unknown whether ${describeFailover(each)} lost writes: <code>vedette lost-writes ${each.id}</code></p>`)}
   </section>`;
 }

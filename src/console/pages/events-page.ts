@@ -46,6 +46,7 @@ const KIND_BADGES: Record<HistoryEvent["kind"], [tone: BadgeTone, label: string]
   "switchover-dropped": ["warn", "Switchover dropped"],
   "switchover-failed": ["bad", "Switchover failed"],
   "lost-writes": ["bad", "Lost writes"],
+  "lost-writes-unknown": ["warn", "Write loss unknown"],
   "writes-stopped": ["bad", "Writes failing"],
   "writes-resumed": ["good", "Writes resumed"],
   "discovery-lost": ["bad", "Discovery lost"],

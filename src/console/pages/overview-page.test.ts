@@ -145,12 +145,22 @@ it("shows the backup status, or the error if backups cannot be listed", async ()
 
 it("counts lost-write records that cannot be read and shows the command to inspect them", async () => {
   const { snapshot } = buildDefaultCluster();
-  const lostWritesUnread = [{ id: "20260101-000000-redis-master", node: "redis-master", reason: "damaged" }];
+  const lostWritesUnread = [{ id: "20260101-000000-redis-master", reason: "damaged" }];
   const text = await renderOverview(buildDefaultCluster(), {
     snapshot: { ...snapshot, unreadableLostWrites: lostWritesUnread },
   });
   expect(text).toMatch(/tile bad">\s*<b[^>]*>once<.*writes lost in a failover/s);
   expect(text).toContain("cannot be read. Run <code>vedette lost-writes 20260101-000000-redis-master</code>");
+});
+
+it("shows an unknown answer neither as a loss nor as none", async () => {
+  const { snapshot } = buildDefaultCluster();
+  const unknownLosses = [
+    { id: "20260101-000000-epoch-1", epoch: 1, from: "a", to: "b", reason: "unobserved" },
+  ];
+  const text = await renderOverview(buildDefaultCluster(), { snapshot: { ...snapshot, unknownLosses } });
+  expect(text).toMatch(/class="tile">\s*<b[^>]*>unknown<\/b>\s*<[^>]*>writes lost in a failover/);
+  expect(text).toContain("vedette lost-writes 20260101-000000-epoch-1");
 });
 
 it("renders a self-contained monthly report and states when a month has no data", async () => {

@@ -36,9 +36,10 @@ import { requireHealthyCluster } from "./drill-step-runner.ts";
 import { hasPassedDrillChecks, evaluateDrillChecks } from "./drill-checks.ts";
 import { getMaxPersistenceDelayMs } from "./drill-workload.ts";
 import { formatLostWriteAmount } from "../../cluster/checks/lost-writes-checks.ts";
+import { readFailoverLog } from "../../state/failover-log.ts";
 import { readLostWrites } from "../../state/lost-writes-store.ts";
 import type { NodeId } from "../../config/topology.ts";
-import { collectLostWrites, hasUncollectedLostWrites } from "../lost-writes/collect-lost-writes.ts";
+import { collectLostWrites } from "../lost-writes/collect-lost-writes.ts";
 
 export interface DrillRunRequest {
   scenario: DrillScenario;
@@ -269,15 +270,14 @@ async function observeAfterCatchUp(ctx: Context, key: string): Promise<Snapshot>
 }
 
 /**
- * How long to wait for lost writes to be collected, in ms. This exceeds the supervisor's search for the
- * divergence point (`isDivergenceSearchPending`). The supervisor may also be collecting, and the two must
- * take turns.
+ * How long to wait for the drill's failovers to be checked, in ms. This exceeds `EVIDENCE_WAIT_MS`. The supervisor
+ * may also be checking them, and the two must take turns.
  */
 const COLLECT_TIMEOUT_MS = 20_000;
 
 /**
- * Returns informational checks for the writes of other clients that the drill's failover dropped and that
- * were saved. Returns none if there are no such writes.
+ * Returns informational checks for the writes of other clients that the drill's failovers lost, and for the failovers
+ * for which that is unknown. Returns none if it is proven that no such write was lost.
  *
  * @param oldMaster the master that was replaced; null if there was no failover
  */
@@ -287,34 +287,31 @@ export async function checkDroppedClientWrites(
   action: string,
   since: number,
 ): Promise<DrillCheck[]> {
+  const { store } = ctx.runtime;
+  const listUnknown = async () =>
+    (await readFailoverLog(store)).filter(
+      ({ at, from, answer }) => at >= since && answer === "unknown" && [oldMaster, null].includes(from),
+    );
   const collect = async () => {
     await collectLostWrites(ctx, action);
-    // Collection skips a node that it could not observe, and a node whose divergence point is not yet known.
-    return oldMaster !== null && (await hasUncollectedLostWrites(ctx, oldMaster))
-      ? `the files of ${oldMaster} have not been scanned for lost writes yet`
-      : null;
+    return (await listUnknown()).find(({ state }) => state === "pending")?.reason ?? null;
   };
   const pendingReason = await pollLastValue(
     () => collect().catch(describeError),
-    (last) => last === null,
+    (last) => last === null || oldMaster === null,
     { timeoutMs: COLLECT_TIMEOUT_MS, intervalMs: 200, clock: ctx.clock },
   );
-  const checks = (await readLostWrites(ctx.runtime.store))
+  const checks = (await readLostWrites(store))
     .filter(({ at }) => at >= since)
-    .map(({ id, node, ...lost }) =>
+    .map((lost) =>
       createDroppedCheck(
-        `${formatLostWriteAmount(lost)} on ${node}`,
-        `run \`vedette lost-writes ${id}\` to list them, and add --apply to replay them`,
+        `${formatLostWriteAmount(lost)} on ${lost.node}`,
+        `run \`vedette lost-writes ${lost.id}\` to list them, and add --apply to replay them`,
       ),
     );
-  if (pendingReason === null || oldMaster === null) return checks;
-  return [
-    ...checks,
-    createDroppedCheck(
-      `unknown: ${pendingReason}`,
-      "run `vedette lost-writes` later to check for lost writes",
-    ),
-  ];
+  const reason = pendingReason ?? (await listUnknown()).findLast(({ state }) => state === "open")?.reason;
+  if (reason === undefined || oldMaster === null) return checks;
+  return [...checks, createDroppedCheck(`unknown: ${reason}`, "run `vedette lost-writes` for details")];
 }
 
 function createDroppedCheck(measured: string, expected: string): DrillCheck {

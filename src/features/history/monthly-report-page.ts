@@ -115,6 +115,7 @@ function renderSummaryTiles({
   drills,
   backups,
   lostWrites,
+  unknownLosses,
 }: MonthlyAvailabilityReport): Html {
   const longestGap = findLongestGap(gaps);
   const unplanned = failovers.filter(({ kind }) => kind === "failover").length;
@@ -122,7 +123,7 @@ function renderSummaryTiles({
   const failedBackups = backups.failed === 0 ? "" : `; failed scheduled attempts: ${backups.failed}`;
   return html`<div class="tiles">
     ${renderTile(longestGap === null ? "none" : formatSpanDuration(longestGap), "longest time without writes")}
-    ${renderTile(`${unplanned}`, `failovers; planned switchovers: ${failovers.length - unplanned}${lostWrites === 0 ? "" : `; incidents with lost writes: ${lostWrites}`}`)}
+    ${renderTile(`${unplanned}`, `failovers; planned switchovers: ${failovers.length - unplanned}${lostWrites === 0 ? "" : `; incidents with lost writes: ${lostWrites}`}${unknownLosses === 0 ? "" : `; write loss unknown: ${unknownLosses}`}`)}
     ${renderTile(drills.length === 0 ? "0" : `${passed} of ${drills.length}`, drills.length === 0 ? "drills run" : "drills passed", passed < drills.length ? " bad" : "")}
     ${renderTile(backups.created === 0 ? "0" : `${backups.verified} of ${backups.created}`, `${backups.created === 0 ? "backups created" : "backups verified"}${failedBackups}`, backups.verified < backups.created || backups.created === 0 || backups.failed > 0 ? " bad" : "")}
   </div>`;

@@ -29,6 +29,8 @@ export interface MonthlyAvailabilityReport extends AvailabilityTotals {
   backups: { created: number; verified: number; failed: number };
   /** Number of failovers that lost writes. */
   lostWrites: number;
+  /** Number of failovers for which it is unknown whether they lost writes. */
+  unknownLosses: number;
   roles: ReadonlyMap<NodeId, readonly StatePeriod[]>;
 }
 
@@ -83,6 +85,12 @@ export function buildMonthlyAvailabilityReport(
     },
     // An entry for replayed writes has no epoch, and is not counted.
     lostWrites: monthEvents.filter(({ kind, epoch }) => kind === "lost-writes" && epoch !== undefined).length,
+    unknownLosses: monthEvents.filter(
+      // Files that arrive late can still prove a loss.
+      ({ kind, epoch }) =>
+        kind === "lost-writes-unknown" &&
+        !monthEvents.some((each) => each.kind === "lost-writes" && each.epoch === epoch),
+    ).length,
     roles: new Map([...timelines].map(([node, roles]) => [node, clipPeriods(roles, span)])),
   };
 }
@@ -104,7 +112,7 @@ export function describeAvailability({ availability, monitoredMs }: Availability
 
 /** Returns the output of `vedette report --json`, as specified in docs/reference/json-output.md. */
 export function toMonthlyAvailabilityReportJson(month: MonthlyAvailabilityReport) {
-  const { cluster, periods, failovers, drills, backups, lostWrites } = month;
+  const { cluster, periods, failovers, drills, backups, lostWrites, unknownLosses } = month;
   const toIsoString = (time: number) => new Date(time).toISOString();
   return {
     schema: 1,
@@ -114,6 +122,7 @@ export function toMonthlyAvailabilityReportJson(month: MonthlyAvailabilityReport
     failovers: failovers.filter(({ kind }) => kind === "failover").length,
     switchovers: failovers.filter(({ kind }) => kind === "switchover").length,
     lostWrites,
+    unknownLosses,
     drills: drills.map(({ time, ...drill }) => ({ time: toIsoString(time), ...drill })),
     backups,
   };

@@ -40,10 +40,14 @@ export async function runReportCommand({ io, args, options }: Invocation): Promi
 
 /** Renders the monthly report as text. */
 export function renderMonthSummary(month: MonthlyAvailabilityReport): string {
-  const { cluster, gaps, failovers, drills, backups, lostWrites } = month;
+  const { cluster, gaps, failovers, drills, backups, lostWrites, unknownLosses } = month;
   const coveredSpan = month.periods.span;
   if (coveredSpan.fromMs === coveredSpan.toMs) return `no data is available for ${cluster} in ${month.month}`;
   const unplanned = failovers.filter(({ kind }) => kind === "failover").length;
+  const losses = [
+    ...(lostWrites === 0 ? [] : [`in ${lostWrites} incident(s)`]),
+    ...(unknownLosses === 0 ? [] : [`unknown for ${unknownLosses} failover(s)`]),
+  ];
   return [
     `${cluster} in ${month.month}, from ${formatDateAndMinute(coveredSpan.fromMs)} to ${formatDateAndMinute(coveredSpan.toMs)}`,
     "",
@@ -51,7 +55,7 @@ export function renderMonthSummary(month: MonthlyAvailabilityReport): string {
     ...describeAvailabilityTotals(month).map(([label, duration]) => `             ${label}: ${duration}`),
     `writes       ${describeWriteGaps(gaps)}`,
     `failovers    ${unplanned} unplanned, ${failovers.length - unplanned} planned (switchovers)`,
-    `lost writes  ${lostWrites === 0 ? "none" : `in ${lostWrites} incident(s); run \`vedette lost-writes\``}`,
+    `lost writes  ${losses.length === 0 ? "none" : `${losses.join(", ")}; run \`vedette lost-writes\``}`,
     `drills       ${drills.length === 0 ? "none" : `${drills.filter(({ ok }) => ok).length} of ${drills.length} passed`}`,
     `backups      ${backups.created === 0 ? "none" : `${backups.verified} of ${backups.created} verified`}; failed scheduled attempts: ${backups.failed}`,
   ].join("\n");

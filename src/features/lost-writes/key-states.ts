@@ -9,12 +9,8 @@ import {
   buildKeyDigestCommand,
 } from "../backup/verification/key-digest.ts";
 import type { Context } from "../../engine/context.ts";
-import {
-  isDataCommand,
-  scanBacklog,
-  fetchReplicationInfo,
-  type BacklogSourceNode,
-} from "./record-divergence.ts";
+import { isDataCommand } from "./locate-divergence.ts";
+import { scanBacklog, fetchReplicationInfo, type BacklogSourceNode } from "./record-divergence.ts";
 import { findAffectedKeys } from "./written-keys.ts";
 
 /** Larger values get no digest, because reading them would block the server. */

@@ -1,169 +1,82 @@
-import { describe, expect, it } from "vitest";
-import type { DivergencePoint } from "../../state/lost-writes-store.ts";
-import { AofScanner } from "../../redis/aof-format.ts";
-import { locateDivergenceInAof, type IncrementalAofFile } from "./locate-divergence.ts";
-import { fingerprintCommand } from "./record-divergence.ts";
+import { Readable } from "node:stream";
+import { expect, it } from "vitest";
+import { encodeRespCommand } from "../../redis/replication-stream.ts";
+import type { Divergence } from "../../state/failover-log.ts";
+import { CommandDigest, locateDivergenceInAof } from "./locate-divergence.ts";
 
-const encodeCommand = (...args: string[]) =>
-  `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join("")}`;
-const encodeSet = (key: string) => encodeCommand("SET", key, "v");
+const BASE = { bytes: 1_001, modifiedAtMs: 10 };
+const [SELECT, INCR, SET] = ["SELECT 3", "INCR same", "SET other v"];
+const encode = (commands: string[]) =>
+  Buffer.concat(commands.map((each) => encodeRespCommand(each.split(" "))));
 
-/** Size of the base file. No command has this length. */
-const BASE_BYTES = 1_001;
-
-/** Creates an incremental file that is read in small chunks, as from a disk. */
-function createIncrement(text: string): IncrementalAofFile {
-  async function* read() {
-    for (let offset = 0; offset < text.length; offset += 7) yield Buffer.from(text.slice(offset, offset + 7));
-  }
-  return { bytes: text.length, read: async () => read() };
-}
-
-function getFingerprints(...commands: string[]): string[] {
-  const fingerprints: string[] = [];
-  const scan = new AofScanner({
-    maxArgBytes: 256,
-    onCommand: (each) => fingerprints.push(fingerprintCommand(each)),
-  });
-  scan.push(Buffer.from(commands.join("")));
-  return fingerprints;
-}
-
-function createDivergence(
-  place: DivergencePoint["aofPosition"],
-  ending: string[],
-  around: DivergencePoint["checkpoints"] = null,
-): DivergencePoint {
+/**
+ * Returns the commands after the divergence point and their database, or null if the point is not found.
+ *
+ * @param observed the commands in the AOF at the checkpoint
+ * @param shared the later commands that the new master received
+ */
+async function findTail(
+  files: string[][],
+  observed: string[],
+  shared: string[],
+  change: Partial<Divergence["aof"]> = {},
+) {
+  const digest = new CommandDigest();
+  for (const command of shared) digest.add({ argv: command.split(" ").map((arg) => Buffer.from(arg)) });
+  const bytes = BASE.bytes + encode(observed).length;
+  const checkpoint = {
+    bytes,
+    baseBytes: BASE.bytes,
+    lastBytes: bytes,
+    observedAt: 20,
+    commands: digest.commands,
+    digest: digest.finish(),
+    ...change,
+  };
+  const contents = files.map(encode);
+  const increments = contents.map((content) => ({
+    bytes: content.length,
+    read: async () => Readable.from([content]),
+  }));
+  const position = await locateDivergenceInAof(checkpoint, { base: BASE, increments });
+  if (position === null) return null;
   return {
-    epoch: 1,
-    from: "a",
-    to: "b",
-    at: 0,
-    offset: 0,
-    aofPosition: place,
-    checkpoints: around,
-    lastSharedCommands: ending,
-    db: null,
-    minLostChanges: 0,
-    replId: null,
-    didFullResync: null,
+    db: position.db,
+    tail: Buffer.concat(contents.slice(position.fileIndex)).subarray(position.byteOffset),
   };
 }
 
-/** Returns the content of the old master's files after the divergence point, or null if it is not found. */
-async function findLostText(divergence: DivergencePoint, ...files: string[]): Promise<string | null> {
-  const position = await locateDivergenceInAof(divergence, {
-    baseBytes: BASE_BYTES,
-    increments: files.map(createIncrement),
+it("counts commands from the checkpoint, even if all commands are identical", async () => {
+  const file = [SELECT, INCR, INCR, INCR, INCR, INCR];
+  expect(await findTail([file], [SELECT, INCR], [INCR, "PING", INCR])).toEqual({
+    db: 3,
+    tail: encode([INCR, INCR]),
   });
-  if (position === null) return null;
-  return [files[position.fileIndex]?.slice(position.byteOffset), ...files.slice(position.fileIndex + 1)].join(
-    "",
-  );
-}
-
-const createCheckpoint = (text: string, commands: number, rewritten = BASE_BYTES) => ({
-  bytes: (rewritten === 0 ? 0 : BASE_BYTES) + text.length,
-  baseBytes: rewritten,
-  commands,
-  observedAt: 0,
 });
 
-describe("locating the divergence point", () => {
-  const incr = encodeCommand("INCR", "same");
+it("finds a point at the checkpoint, at the start or end of a file, and in the next file", async () => {
+  expect((await findTail([[SELECT, INCR, SET]], [SELECT, INCR], []))?.tail).toEqual(encode([SET]));
+  expect((await findTail([[SELECT, SET]], [], []))?.tail).toEqual(encode([SELECT, SET]));
+  expect((await findTail([[SELECT, INCR]], [SELECT], [INCR]))?.tail).toEqual(encode([]));
+  const files = [
+    [SELECT, INCR],
+    [SELECT, INCR, SET],
+  ];
+  expect((await findTail(files, [SELECT], [INCR, INCR]))?.tail).toEqual(encode([SET]));
+  expect((await findTail(files, [SELECT, INCR, SELECT, INCR], []))?.tail).toEqual(encode([SET]));
+});
 
-  it("counts commands from a checkpoint, even if all commands are identical", async () => {
-    const before = incr.repeat(5);
-    const divergence = createDivergence(createCheckpoint(before, 3), getFingerprints(incr, incr, incr));
-    expect(await findLostText(divergence, before + incr.repeat(3) + incr.repeat(2))).toBe(incr.repeat(2));
-    // A server that started without files excludes its base file from the size.
-    const fresh = createDivergence(createCheckpoint(before, 3, 0), getFingerprints(incr, incr, incr));
-    expect(await findLostText(fresh, before + incr.repeat(5))).toBe(incr.repeat(2));
-  });
+it("excludes the first base file from the size of a server that started without files", async () => {
+  const change = { baseBytes: 0, bytes: encode([SELECT]).length, lastBytes: 0 };
+  expect((await findTail([[SELECT, INCR, SET]], [], [INCR], change))?.tail).toEqual(encode([SET]));
+});
 
-  it("finds a point at the checkpoint, at the end of the file, or in the next file", async () => {
-    const before = encodeSet("a");
-    expect(
-      await findLostText(createDivergence(createCheckpoint(before, 0), []), before + encodeSet("b")),
-    ).toBe(encodeSet("b"));
-    expect(await findLostText(createDivergence(createCheckpoint(before, 0), []), before)).toBe("");
-    const next = createDivergence(
-      createCheckpoint(before, 2),
-      getFingerprints(encodeSet("b"), encodeSet("c")),
-    );
-    expect(
-      await findLostText(
-        next,
-        before + encodeSet("b"),
-        encodeCommand("SELECT", "0") + encodeSet("c") + encodeSet("d"),
-      ),
-    ).toBe(encodeSet("d"));
-    // The master was killed before it wrote everything that its replicas had received.
-    expect(await findLostText(next, before + encodeSet("b"))).toBe("");
-  });
-
-  it("matches the last shared commands if the files were rewritten since the checkpoint", async () => {
-    const ending = getFingerprints(encodeSet("x"), encodeSet("y"), encodeSet("z"));
-    const text =
-      encodeSet("z") + encodeSet("x") + encodeSet("y") + encodeSet("z") + encodeSet("lost") + encodeSet("z");
-    expect(await findLostText(createDivergence(null, ending), text)).toBe(encodeSet("lost") + encodeSet("z"));
-    // The same fallback applies if the checkpoint is wrong.
-    expect(await findLostText(createDivergence(createCheckpoint(encodeSet("z"), 1), ending), text)).toBe(
-      encodeSet("lost") + encodeSet("z"),
-    );
-    expect(await findLostText(createDivergence(null, ending), encodeSet("other"))).toBeNull();
-    expect(await findLostText(createDivergence(null, []), encodeSet("other"))).toBeNull();
-  });
-
-  describe("estimation from byte counts when the shared commands are unavailable", () => {
-    const pingBytes = encodeCommand("PING").length;
-    const [before, common, unreplicated] = [
-      encodeSet("a"),
-      encodeSet("b") + encodeSet("c"),
-      encodeSet("d") + encodeSet("e"),
-    ];
-    const createBounds = (stream: number, after: NonNullable<DivergencePoint["checkpoints"]>["after"]) => ({
-      bytes: BASE_BYTES + before.length,
-      baseBytes: BASE_BYTES,
-      observedAt: 0,
-      streamBytes: stream,
-      after,
-    });
-    const createSecondObservation = (text: string, overheadBytes: number) => ({
-      bytes: BASE_BYTES + before.length + text.length,
-      streamBytes: text.length + overheadBytes,
-    });
-    const files = [before + common, encodeCommand("SELECT", "0") + unreplicated];
-    const locate = async (bounds: DivergencePoint["checkpoints"]) =>
-      locateDivergenceInAof(createDivergence(null, [], bounds), {
-        baseBytes: BASE_BYTES,
-        increments: files.map(createIncrement),
-      });
-
-    it("finds the exact position if the stream contained only writes", async () => {
-      const bounds = createBounds(common.length, createSecondObservation(common, 0));
-      expect(await findLostText(createDivergence(null, [], bounds), ...files)).toBe(files[1]);
-      expect(await locate(bounds)).toMatchObject({ uncertainCommands: 0 });
-    });
-
-    it("errs on the early side if the position of other stream traffic is unknown", async () => {
-      const bounds = createBounds(common.length + pingBytes, createSecondObservation(common, pingBytes));
-      expect(await findLostText(createDivergence(null, [], bounds), ...files)).toBe(files[1]);
-      const select = encodeCommand("SELECT", "0");
-      const late = createBounds(
-        common.length,
-        createSecondObservation(common + select + encodeSet("d"), pingBytes - select.length),
-      );
-      expect(await findLostText(createDivergence(null, [], late), ...files)).toBe(encodeSet("c") + files[1]);
-      expect(await locate(late)).toMatchObject({ uncertainCommands: 1 });
-      // There is no second observation.
-      const unbounded = createBounds(common.length, null);
-      expect(await findLostText(createDivergence(null, [], unbounded), ...files)).toBe(common + files[1]);
-      expect(await locate(unbounded)).toMatchObject({ uncertainCommands: 2 });
-    });
-
-    it("returns null if the files were rewritten since the observation", async () => {
-      expect(await locate({ ...createBounds(1, null), bytes: BASE_BYTES - 1 })).toBeNull();
-    });
-  });
+it.each<[string, string[], Partial<Divergence["aof"]>]>([
+  ["an earlier shared command differs", [SET, INCR], {}],
+  ["the files end before the shared commands", [INCR, INCR, INCR, INCR], {}],
+  ["the files are smaller than they were observed to be", [INCR], { lastBytes: 9_999 }],
+  ["the base file is newer than the checkpoint", [INCR], { observedAt: 9 }],
+  ["the checkpoint is inside a command", [], { bytes: BASE.bytes + 5 }],
+])("finds no point if %s", async (_, shared, change) => {
+  expect(await findTail([[SELECT, INCR, INCR, INCR]], [SELECT], shared, change)).toBeNull();
 });

@@ -5,9 +5,9 @@ import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
 import { pluralize } from "../../base/units.ts";
 import {
   createUnreadableLostWritesFinding,
+  describeFailover,
   describeLostWrites,
 } from "../../cluster/checks/lost-writes-checks.ts";
-import type { UnreadableLostWrites as Unread } from "../../cluster/maintenance-status.ts";
 import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
 import { withNodeConnection, type Context } from "../../engine/context.ts";
 import { getCommandName } from "../../redis/aof-format.ts";
@@ -18,6 +18,12 @@ import {
   type RedisCommandTable,
   isDataWrite,
 } from "../../redis/command-table.ts";
+import { ignoreUnreachableBlob } from "../../state/cluster-store.ts";
+import {
+  getSavedReplicationStreamBlob,
+  readFailoverLog,
+  type FailoverEntry,
+} from "../../state/failover-log.ts";
 import { scanLostWrites, type LostWrites, type LostWritesStoreScan } from "../../state/lost-writes-store.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import type { Invocation } from "../../terminal/command.ts";
@@ -25,8 +31,9 @@ import { printJson, type Io } from "../../terminal/io.ts";
 import { openContext, openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { renderTable } from "../../terminal/table.ts";
-import { collectLostWrites } from "./collect-lost-writes.ts";
+import { collectLostWrites, listKeptSets } from "./collect-lost-writes.ts";
 import { parseKeyId } from "./key-states.ts";
+import { PRESERVED_DIR, readPreservedFile } from "./preserved-files.ts";
 import {
   countReplayedWrites,
   deleteLostWritesOperation,
@@ -35,7 +42,7 @@ import {
   type LostWritesReplayResult,
 } from "./replay-lost-writes.ts";
 import {
-  assertLostWritesStored,
+  parseWriteCommands,
   toLostWritesJson,
   readLostWriteCommands,
   type LostWritesListing,
@@ -44,8 +51,8 @@ import {
   type LostWriteCommand,
 } from "./stored-commands.ts";
 
-/** The number of writes shown per failover, unless one failover is selected by ID. */
-const PREVIEW_COMMAND_COUNT = 20;
+/** The number of closed failovers, and of writes per failover, that the text output shows without an ID. */
+const PREVIEW_COUNT = 20;
 /** The maximum length shown of each command argument, in bytes. */
 const MAX_SHOWN_ARG_BYTES = 200;
 
@@ -61,74 +68,95 @@ export async function runLostWritesCommand(invocation: Invocation): Promise<numb
   const isComplete = await tryCollectLostWrites(io, ctx);
   // The supervisor only needs the writes collected. Skip the listing, which could read gigabytes.
   if (isStartedBySupervisor()) return isComplete ? 0 : 1;
-  const { entries, unreadable } = await selectLostWrites(ctx, id);
-  if (id !== undefined && unreadable[0] !== undefined)
-    return handleUnreadableEntry(invocation, ctx, unreadable[0]);
-  for (const { message, action } of unreadable.map(createUnreadableLostWritesFinding))
-    io.log(`${message}; ${action}`);
-  const code = await runSelectedAction(invocation, ctx, entries, unreadable);
+  const selection = await selectEntries(ctx, id);
+  const problems = selection.unreadable.map(createUnreadableLostWritesFinding);
+  // Exporting and deleting need no record. The user must name the entry, because it may be only temporarily unreadable.
+  if (id !== undefined && problems[0] !== undefined) {
+    if (options.delete || options.export !== undefined)
+      return runSelectedAction(invocation, ctx, selection, [id]);
+    throw new VedetteError(problems[0].message, { next: problems[0].action });
+  }
+  for (const { message, action } of problems) io.log(`${message}; ${action}`);
+  const code = await runSelectedAction(
+    invocation,
+    ctx,
+    selection,
+    selection.entries.map((entry) => entry.id),
+  );
   const isList = !options.apply && !options.delete && options.export === undefined;
-  return unreadable.length > 0 || (isList && !isComplete) ? 1 : code;
+  return problems.length > 0 || (isList && !isComplete) ? 1 : code;
 }
 
+type Selection = LostWritesStoreScan & { failovers: FailoverEntry[] };
+
+/** @param savedIds the entries whose saved writes are exported or deleted */
 async function runSelectedAction(
   invocation: Invocation,
   ctx: Context,
-  entries: LostWrites[],
-  skipped: Unread[],
+  { failovers, entries, unreadable }: Selection,
+  savedIds: string[],
 ): Promise<number> {
   const { io, args, options } = invocation;
-  const request = { entries };
+  const open = failovers.filter(
+    ({ id, state }) => state === "open" && !unreadable.some((each) => each.id === id),
+  );
+  // The files of an unknown answer also contain replicated writes, so they are never mixed with lost ones.
+  const unknown = args[0] === undefined ? undefined : failovers.find(({ answer }) => answer === "unknown");
+  if (options.apply && unknown !== undefined)
+    throw new VedetteError(
+      `replaying ${unknown.id}: it is unknown whether writes were lost: ${unknown.reason}`,
+      {
+        next: `run \`vedette lost-writes ${unknown.id}\` to see which files were kept`,
+      },
+    );
   if (options.apply)
-    return runOperationInCli(invocation, ctx, replayLostWritesOperation, request, {
-      plan: ({ previews }) => renderLostWritesReplayReport(previews, false),
-      result: ({ results }) =>
-        countReplayedWrites(results) === 0
-          ? "no writes were replayed"
-          : renderLostWritesReplayReport(results, true),
-    });
-  if (options.delete)
+    return runOperationInCli(
+      invocation,
+      ctx,
+      replayLostWritesOperation,
+      { entries },
+      {
+        plan: ({ previews }) => renderLostWritesReplayReport(previews, false),
+        result: ({ results }) =>
+          countReplayedWrites(results) === 0
+            ? "no writes were replayed"
+            : renderLostWritesReplayReport(results, true),
+      },
+    );
+  if (options.delete) {
+    const ids = [...new Set([...savedIds, ...open.map(({ id }) => id)])];
+    const request = { ids, count: entries.reduce((sum, { commands }) => sum + commands, 0) };
     return runOperationInCli(invocation, ctx, deleteLostWritesOperation, request, {
       result: ({ deleted, count }) =>
         deleted.length === 0
           ? "nothing was deleted"
           : `deleted ${describeDeletedWrites(count, deleted.length)}`,
     });
-  if (options.export !== undefined) return exportLostWrites(io, ctx, entries, resolve(options.export));
+  }
+  if (options.export !== undefined) {
+    const sources =
+      unknown === undefined
+        ? savedIds.map((id) => readLostWriteCommands(ctx.runtime.store, { id }, Infinity))
+        : await openKeptFiles(io, ctx, unknown);
+    return exportWrites(io, ctx, sources, resolve(options.export), unknown === undefined);
+  }
   const commandTable = entries.length === 0 ? null : await fetchCommandTable(ctx).catch(() => null);
-  const limit = args[0] === undefined && !options.json ? PREVIEW_COMMAND_COUNT : Infinity;
-  const shownEntries = await Promise.all(
+  const limit = args[0] === undefined && !options.json ? PREVIEW_COUNT : Infinity;
+  const listings = await Promise.all(
     entries.map(async (entry) => readEntryForDisplay(ctx, entry, commandTable, limit)),
   );
   const values = options.values === true;
   if (options.json)
-    printJson(io, { ...toLostWritesJson(ctx.topology.name, shownEntries, values), unreadable: skipped });
-  else if (shownEntries.length > 0 || skipped.length === 0)
-    io.out(renderLostWrites(shownEntries, values, io.colors));
+    printJson(io, { ...toLostWritesJson(ctx.topology.name, failovers, listings, values), unreadable });
+  else if (failovers.length + listings.length === 0 && unreadable.length === 0)
+    io.out("no failover is recorded");
+  else
+    io.out(
+      [...renderFailovers(failovers, io.colors), ...renderLostWrites(listings, values, io.colors)].join(
+        "\n\n",
+      ),
+    );
   return 0;
-}
-
-/**
- * Exports or deletes an entry whose record is unreadable; neither action needs the record. The user must name
- * the entry explicitly, because it may be intact and only temporarily unreadable.
- */
-async function handleUnreadableEntry(
-  invocation: Invocation,
-  ctx: Context,
-  unreadable: Unread,
-): Promise<number> {
-  const { io, options } = invocation;
-  const entries = [{ id: unreadable.id, commands: 0 }];
-  if (options.export !== undefined) return exportLostWrites(io, ctx, entries, resolve(options.export));
-  const { message, action } = createUnreadableLostWritesFinding(unreadable);
-  if (!options.delete) throw new VedetteError(message, { next: action });
-  return runOperationInCli(
-    invocation,
-    ctx,
-    deleteLostWritesOperation,
-    { entries },
-    { result: () => `${unreadable.id} was deleted` },
-  );
 }
 
 /**
@@ -148,17 +176,18 @@ async function tryCollectLostWrites(io: Io, ctx: Context): Promise<boolean> {
 }
 
 /**
- * Returns the lost writes of one failover, or of all failovers if no ID is given.
+ * Returns the answer and the saved writes of one failover, or of all failovers if no ID is given.
  * @throws UsageError if the ID is unknown
  */
-async function selectLostWrites({ runtime }: Context, id: string | undefined): Promise<LostWritesStoreScan> {
+async function selectEntries({ runtime }: Context, id: string | undefined): Promise<Selection> {
   const { entries, unreadable } = await scanLostWrites(runtime.store);
-  const ids = [...entries, ...unreadable].map((entry) => entry.id);
-  const isSelected = (entry: { id: string }) => id === undefined || entry.id === id;
-  if (id === undefined || ids.includes(id))
-    return { entries: entries.filter(isSelected), unreadable: unreadable.filter(isSelected) };
+  const failovers = (await readFailoverLog(runtime.store)).filter(({ state }) => state !== "assigned");
+  const select = <T extends { id: string }>(all: T[]) =>
+    all.filter((each) => id === undefined || each.id === id);
+  if (id === undefined || select([...failovers, ...entries, ...unreadable]).length > 0)
+    return { failovers: select(failovers), entries: select(entries), unreadable: select(unreadable) };
   throw new UsageError(`looking up lost writes ${id}: no entry has that ID`, {
-    next: ids.length === 0 ? "no lost writes are currently saved" : `choose one of: ${ids.join(", ")}`,
+    next: "run `vedette lost-writes` to list the entries",
   });
 }
 
@@ -209,33 +238,56 @@ async function readEntryForDisplay(
   return { entry, commands };
 }
 
-async function exportLostWrites(
+/** Opens the incremental AOF files, oldest first, and the replication stream that were kept for an unknown answer. */
+async function openKeptFiles(
   io: Io,
   ctx: Context,
-  entries: Pick<LostWrites, "id" | "commands">[],
+  entry: FailoverEntry,
+): Promise<AsyncIterable<LostWriteCommand>[]> {
+  async function* parse(name: string, open: () => AsyncIterable<Buffer> | Promise<AsyncIterable<Buffer>>) {
+    const damagedAt = yield* parseWriteCommands(await open(), Infinity);
+    if (damagedAt !== null) io.log(`${name} is damaged after byte ${damagedAt}; omitted the rest of it`);
+  }
+  const files = (await listKeptSets(ctx, entry)).flatMap((set) =>
+    set.files
+      .filter(({ name }) => /\.incr(\.aof)?$/.test(name))
+      .toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }))
+      .map(({ name }) => [`${name} of ${set.node}`, () => readPreservedFile(ctx, set, name)] as const),
+  );
+  // Several sets can link the same file, which the map keeps once.
+  const sources = [...new Map(files)].map(([name, open]) => parse(name, open));
+  const stream = getSavedReplicationStreamBlob(ctx.runtime.store, entry);
+  const hasStream = await (sources.length === 0
+    ? stream.exists()
+    : stream.exists().catch(ignoreUnreachableBlob));
+  return hasStream ? [...sources, parse("the saved backlog", () => stream.read())] : sources;
+}
+
+async function exportWrites(
+  io: Io,
+  ctx: Context,
+  sources: AsyncIterable<LostWriteCommand>[],
   file: string,
+  areLost: boolean,
 ): Promise<number> {
-  const exportable = entries.filter(({ commands }) => commands !== null);
-  if (exportable.length === 0)
-    throw new UsageError(`cannot write ${file}: there are no lost writes to export`);
+  if (sources.length === 0)
+    throw new UsageError(`cannot write ${file}: there are no saved writes to export`, {
+      next: "run `vedette lost-writes`; to export the files of an unknown answer, name its ID",
+    });
   if (existsSync(file))
     throw new UsageError(`writing ${file}: the file already exists`, {
       next: "choose a different file name",
     });
-  for (const entry of exportable) await assertLostWritesStored(ctx.runtime.store, entry);
   const table = await fetchCommandTable(ctx);
   const omitted = new Set<string>();
-  async function* encodeEntries() {
-    for (const entry of exportable)
-      yield* encodeLostWritesForExport(
-        readLostWriteCommands(ctx.runtime.store, entry, Infinity),
-        table,
-        omitted,
-      );
+  async function* encodeSources() {
+    for (const source of sources) yield* encodeLostWritesForExport(source, table, omitted);
   }
-  await pipeline(encodeEntries, createWriteStream(file, { mode: 0o600, flags: "wx" }));
+  await pipeline(encodeSources, createWriteStream(file, { mode: 0o600, flags: "wx" }));
   io.out(
-    `exported the lost writes to ${file} in RESP format; to replay all of them, run \`redis-cli --pipe < ${file}\``,
+    areLost
+      ? `exported the lost writes to ${file} in RESP format; to replay all of them, run \`redis-cli --pipe < ${file}\``
+      : `exported the old master's last writes to ${file} in RESP format; the cluster may have all of them, so do not replay them there`,
   );
   if (omitted.size === 0) return 0;
   io.log(
@@ -249,6 +301,29 @@ const MAX_CELL_WIDTH = 60;
 /** How many key names are listed before "and N more". */
 const MAX_LISTED_KEYS = 10;
 
+const ANSWER_LABELS = { none: "none lost", lost: "writes lost", unknown: "unknown" };
+
+/** Renders the answer for each failover. Older entries are shown only until they are closed. */
+function renderFailovers(failovers: readonly FailoverEntry[], colors: Colors): string[] {
+  return failovers
+    .filter(({ state }, index) => state !== "closed" || index >= failovers.length - PREVIEW_COUNT)
+    .map((entry) => {
+      const { id, answer, reason, state, files } = entry;
+      const nodes = [...new Set(files.map(({ node }) => node))].join(", ");
+      const command = `vedette lost-writes ${id}`;
+      return [
+        `${colors.bold(id)}: ${ANSWER_LABELS[answer]}`,
+        `  ${describeFailover(entry)}: ${reason}`,
+        ...(nodes === "" ? [] : [`  files are kept in ${PRESERVED_DIR} in the data directory of ${nodes}`]),
+        ...(state === "open"
+          ? [
+              `  run \`${command} --export FILE\` to export any saved writes, or \`${command} --delete\` to close the entry`,
+            ]
+          : []),
+      ].join("\n");
+    });
+}
+
 /**
  * Renders the lost writes of each failover. Values are shown only on request, because others may be able to
  * see the terminal.
@@ -257,8 +332,8 @@ function renderLostWrites(
   entries: readonly LostWritesListing[],
   showValues: boolean,
   colors: Colors,
-): string {
-  if (entries.length === 0) return "no lost writes to replay or delete";
+): string[] {
+  if (entries.length === 0) return [];
   const blocks = entries.map(({ entry, commands }) => {
     const rows = commands.map(({ time, db, command, keys, argv: args }) => [
       formatLocalTime(time),
@@ -267,28 +342,23 @@ function renderLostWrites(
       ...(showValues ? [toSafeCell(args.slice(1).join(" "))] : []),
     ]);
     const columns = ["TIME", "COMMAND", "KEY", ...(showValues ? ["ARGUMENTS"] : [])];
-    const hiddenCount = (entry.commands ?? 0) - commands.length;
+    const hiddenCount = entry.commands - commands.length;
     return [
-      colors.bold(entry.id),
+      `${colors.bold(entry.id)}: saved writes`,
       `  ${formatLostWritesSummary(entry)}`,
       `  cause: ${entry.cause}`,
       `  advice: ${entry.advice}`,
-      ...(entry.uncertainCount > 0
-        ? [`  ${entry.to} may already have received the first ${entry.uncertainCount} of these writes`]
-        : []),
-      ...(entry.incompleteReason === null
-        ? []
-        : [`  ${entry.commands === null ? "no" : "not all"} writes were saved: ${entry.incompleteReason}`]),
+      ...(entry.incompleteReason === null ? [] : [`  more writes may be lost: ${entry.incompleteReason}`]),
       ...(rows.length === 0 ? [] : renderTable(columns, rows).map((line) => `  ${line}`)),
       ...(hiddenCount > 0
         ? [`  and ${hiddenCount} more; run \`vedette lost-writes ${entry.id}\` to list them`]
         : []),
     ].join("\n");
   });
-  const next = entries.some(({ entry }) => entry.commands !== null)
-    ? "run `vedette lost-writes --apply` to replay the writes whose keys are unchanged since the failover,\nor `vedette lost-writes --delete` to delete the saved writes"
-    : "no writes can be replayed; run `vedette lost-writes --delete` to clear the WRITES_DROPPED warning";
-  return `${blocks.join("\n\n")}\n\n${next}`;
+  return [
+    ...blocks,
+    "run `vedette lost-writes --apply` to replay the writes whose keys are unchanged since the failover,\nor `vedette lost-writes --delete` to delete the saved writes",
+  ];
 }
 
 function formatLostWritesSummary(lost: LostWrites): string {

@@ -1,30 +1,41 @@
+import { dirname } from "node:path/posix";
 import { pollUntil } from "../../base/clock.ts";
 import { describeError, VedetteError } from "../../base/errors.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { findNode, isOnLocalHost, type NodeId, type RedisNode } from "../../config/topology.ts";
-import { type ObservingContext, withNodeConnection } from "../../engine/context.ts";
+import type { ObservingContext } from "../../engine/context.ts";
 import { ErrorDeduplicator, type SupervisorTask } from "../../engine/supervisor-task.ts";
 import { getReplicationInfo } from "../../redis/info.ts";
 import { encodeRespCommand, type ReplicationRange } from "../../redis/replication-stream.ts";
 import type { ReplicationPositions } from "../../runtimes/node-records.ts";
 import {
-  updateDivergencePoints,
-  readDivergencePoints,
-  type DivergencePoint,
   getSavedReplicationStreamBlob,
-} from "../../state/lost-writes-store.ts";
+  readFailoverLog,
+  updateFailoverLog,
+  type FailoverEntry,
+} from "../../state/failover-log.ts";
+import { getStartupDataPath } from "../backup/restore/data-files.ts";
+import { getSentinelMajorityMaster, type SentinelMajorityMaster } from "../failover/stale-masters.ts";
 import { SWITCHOVER_RECORD, type SwitchoverRecord } from "../failover/switchover/switchover-record.ts";
-import { getAofDir } from "./collect-lost-writes.ts";
+import { LOSSLESS_SWITCHOVER } from "./check-failover.ts";
+import {
+  addMasterChange,
+  addResyncEvidence,
+  EVIDENCE_WAIT_MS,
+  type MasterChange,
+} from "./failover-evidence.ts";
 import { appendOffsetCheckpoint, type OffsetCheckpointLog } from "./offset-checkpoints.ts";
 import {
-  recordDivergence,
-  type MasterChange,
-  type MasterChangeWriteLoss,
+  fetchDivergence,
+  fetchReplicationInfo,
   getNumericReplicationField,
   readBacklog,
-  fetchReplicationInfo,
+  readSharedCommands,
 } from "./record-divergence.ts";
-import { hasFullyResynced } from "./unreplicated-tail.ts";
+import { END_OF_WRITES } from "./save-lost-writes.ts";
+
+/** A longer time between two observations of a master is a gap, in which anything may have happened. In ms. */
+const MAX_OBSERVATION_GAP_MS = 15_000;
 
 /**
  * Preserves the data needed to recover the writes that a failover drops. Works in the background.
@@ -38,17 +49,23 @@ import { hasFullyResynced } from "./unreplicated-tail.ts";
  */
 export class LostWritesRecorder {
   readonly tasks: SupervisorTask[] = [
-    { name: "lost-writes-resync", timeoutMs: 30_000, run: (snapshot) => this.checkRejoinedMasters(snapshot) },
     {
       name: "lost-writes-divergence",
       timeoutMs: 5 * 60_000,
       observe: (snapshot) => this.observe(snapshot),
-      run: (snapshot) => this.recordPendingDivergence(snapshot),
+      run: (snapshot) => this.recordMasterChange(snapshot),
     },
+    { name: "lost-writes-resync", timeoutMs: 30_000, run: (snapshot) => this.recordResyncs(snapshot) },
   ];
-  private checkpoints: OffsetCheckpointLog | null;
-  /** The offset checkpoints of a replaced master, kept until its divergence point is recorded. */
-  private oldMasterCheckpoints: OffsetCheckpointLog | null = null;
+  /** The master that was last observed, and its offset checkpoints. */
+  private decision: SentinelMajorityMaster | null = null;
+  private checkpoints: OffsetCheckpointLog | null = null;
+  /** The last change of master with the old master's checkpoints, kept until its divergence point is recorded. */
+  private change: (MasterChange & { checkpoints: OffsetCheckpointLog; at: number }) | null = null;
+  /** The config epochs in which a master was replaced, including those between two observations. */
+  private readonly announcedEpochs = new Set<number>();
+  /** The start and end of the current period of observations without a gap (Unix ms). */
+  private watched = { since: Infinity, until: -Infinity };
   /**
    * Old masters whose files could not be set aside while they were unreachable, with the epoch in which they
    * were replaced.
@@ -56,8 +73,6 @@ export class LostWritesRecorder {
   private readonly pendingPreservation = new Map<NodeId, number>();
   /** Whether each node had AOF enabled when it was last observed as master. */
   private readonly aofEnabled = new Map<NodeId, boolean>();
-  /** True while an old master has not yet been observed as a replica. */
-  private awaitingRejoin = true;
   private readonly errors = new ErrorDeduplicator((reason) =>
     this.ctx.report(`saving the writes lost in a failover: ${reason}`, { level: "error" }),
   );
@@ -67,25 +82,30 @@ export class LostWritesRecorder {
     recorded: ReplicationPositions | null,
   ) {
     const last = recorded?.nodes[recorded.master ?? ""];
-    this.checkpoints =
-      last === undefined || recorded?.master == null
-        ? null
-        : {
-            master: recorded.master,
-            replId: last.replId,
-            checkpoints: [
-              { at: last.at, offset: last.offset, appended: last.aofSize ?? null, changed: null },
-            ],
-          };
+    if (last === undefined || recorded?.master == null) return;
+    const { master, epoch } = recorded;
+    const checkpoints = [{ at: last.at, offset: last.offset, appended: last.aofSize ?? null }];
+    this.decision = { master, epoch };
+    this.checkpoints = { master, replId: last.replId, runId: null, checkpoints };
   }
 
   private observe(snapshot: Snapshot): void {
     for (const { node, role, persistence } of snapshot.nodes)
       if (role === "master" && persistence !== null) this.aofEnabled.set(node, persistence.aofEnabled);
-    const before = this.checkpoints;
-    this.checkpoints = appendOffsetCheckpoint(before, snapshot);
-    if (this.checkpoints?.master !== before?.master)
-      this.oldMasterCheckpoints = this.isLocalNode(this.checkpoints?.master) ? before : null;
+    const after = getSentinelMajorityMaster(this.ctx.topology, snapshot.sentinels);
+    if (after === null) return;
+    const at = snapshot.observedAt;
+    const isWatched = at - this.watched.until <= MAX_OBSERVATION_GAP_MS;
+    this.watched = { since: isWatched ? this.watched.since : at, until: at };
+    const { decision: before, checkpoints } = this;
+    if (before !== null && after.epoch > before.epoch) {
+      const announcedEpochs = isWatched ? this.announcedEpochs : null;
+      const canRecord = checkpoints?.master === before.master && this.isLocalNode(after.master);
+      this.change = canRecord ? { before, after, announcedEpochs, checkpoints, at } : null;
+      this.checkpoints = null;
+    }
+    this.decision = after;
+    this.checkpoints = appendOffsetCheckpoint(this.checkpoints, snapshot);
   }
 
   private isLocalNode(id: NodeId | null | undefined): boolean {
@@ -93,48 +113,45 @@ export class LostWritesRecorder {
     return isOnLocalHost(topology, findNode(topology, id ?? "") ?? {});
   }
 
-  private async recordPendingDivergence(snapshot: Snapshot): Promise<void> {
-    const { oldMasterCheckpoints } = this;
-    if (oldMasterCheckpoints === null) return;
-    const isComplete = await recordDivergence(this.ctx, snapshot, oldMasterCheckpoints, async (move) => {
-      // A corrupt switchover record proves nothing, so the backlog is read.
-      const record = await this.ctx.runtime.store.read(SWITCHOVER_RECORD).catch(() => null);
-      return classifyMasterChangeWriteLoss(record, move, this.ctx.clock.now());
-    });
-    if (isComplete && this.oldMasterCheckpoints === oldMasterCheckpoints) this.oldMasterCheckpoints = null;
-    this.awaitingRejoin = true;
-  }
-
-  private async checkRejoinedMasters(snapshot: Snapshot): Promise<void> {
-    if (!this.awaitingRejoin || !this.isLocalNode(snapshot.master?.node)) return;
+  /** Records the last change of master. Each observation retries until the evidence is complete or overdue. */
+  private async recordMasterChange(snapshot: Snapshot): Promise<void> {
+    const { change, ctx } = this;
+    if (change === null) return;
+    const { before, after, checkpoints } = change;
+    const { store } = ctx.runtime;
+    const save = (evidence: Partial<FailoverEntry>) =>
+      updateFailoverLog(store, (log) => addMasterChange(log, change, evidence, change.at));
+    let isComplete = ctx.clock.now() - change.at >= EVIDENCE_WAIT_MS;
     try {
-      await this.recordFullResyncs(snapshot);
-    } catch (error) {
-      this.awaitingRejoin = true;
-      throw error;
+      const divergence = await fetchDivergence(ctx, after.master, checkpoints).catch(() => null);
+      if (divergence === null) return void (await save({}));
+      // A corrupt switchover record proves nothing, so the backlog is read.
+      const record = await store.read(SWITCHOVER_RECORD).catch(() => null);
+      const move = { from: before.master, to: after.master, epoch: after.epoch, offset: divergence.offset };
+      const outcome = classifyMasterChangeWriteLoss(record, move, ctx.clock.now());
+      const shared =
+        outcome === "may-have-lost"
+          ? await readSharedCommands(ctx, snapshot, divergence, checkpoints).catch((error: unknown) => {
+              this.errors.reportOnce(describeError(error));
+              return null;
+            })
+          : null;
+      await save({
+        divergence: { ...divergence, ...shared },
+        ...(outcome === "lossless" && LOSSLESS_SWITCHOVER),
+      });
+      isComplete ||= outcome === "lossless" || shared !== null;
+    } finally {
+      if (isComplete && this.change === change) this.change = null;
     }
   }
 
-  /**
-   * Records whether each old master did a full resync, at the first observation of it as a replica. After the
-   * next failover this can no longer be determined.
-   */
-  private async recordFullResyncs({ nodes }: Snapshot): Promise<void> {
-    const { store } = this.ctx.runtime;
-    const withResyncResults = (divergences: DivergencePoint[]) =>
-      divergences.map((divergence, index) => {
-        const isLast = !divergences
-          .slice(index + 1)
-          .some(({ from, to }) => from === divergence.from || to === divergence.from);
-        const status = isLast ? nodes.find(({ node }) => node === divergence.from) : undefined;
-        return { ...divergence, didFullResync: hasFullyResynced(divergence, status) };
-      });
-    this.awaitingRejoin = false; // clear first, so that a concurrently recorded divergence sets it again
-    const divergences = await readDivergencePoints(store);
-    const next = withResyncResults(divergences);
-    if (next.some(({ didFullResync }, index) => didFullResync !== divergences[index]?.didFullResync))
-      await updateDivergencePoints(store, withResyncResults);
-    this.awaitingRejoin ||= next.some(({ didFullResync }) => didFullResync === null);
+  /** Records how old masters rejoined. After the next failover, the nodes no longer show it. */
+  private async recordResyncs(snapshot: Snapshot): Promise<void> {
+    if (!this.isLocalNode(snapshot.master?.node)) return;
+    await updateFailoverLog(this.ctx.runtime.store, (log) =>
+      addResyncEvidence(log, snapshot, this.watched.since),
+    );
   }
 
   /**
@@ -146,6 +163,7 @@ export class LostWritesRecorder {
   onMasterReplaced(id: NodeId, epoch: number): (() => Promise<void>) | null {
     const node = this.ctx.topology.redis.nodes.find((each) => each.id === id);
     if (node === undefined) return null;
+    this.announcedEpochs.add(epoch);
     if (this.aofEnabled.get(id) ?? node.appendOnly) {
       this.preserveAofFiles(node, epoch).catch(() => this.pendingPreservation.set(id, epoch));
       return null;
@@ -176,8 +194,8 @@ export class LostWritesRecorder {
     const process = (await runtime.nodes.inspect()).find((each) => each.node === node.id);
     if (process?.state === "unknown")
       throw new VedetteError(`preserving the AOF of ${node.id}: host ${process.hostName} is unreachable`);
-    if (process?.pid != null)
-      await runtime.data.pinAofFiles(node.id, "lost-writes", getAofDir(node), `${epoch}.`);
+    const aofDir = dirname(getStartupDataPath(node.directives));
+    if (process?.pid != null) await runtime.data.pinAofFiles(node.id, "lost-writes", aofDir, `${epoch}.`);
   }
 }
 
@@ -195,9 +213,9 @@ const SWITCHOVER_WAIT_MS = 10_000;
  */
 export function classifyMasterChangeWriteLoss(
   record: SwitchoverRecord | null,
-  move: MasterChange,
+  move: { from: NodeId; to: NodeId; epoch: number; offset: number },
   now: number,
-): MasterChangeWriteLoss {
+): "lossless" | "undecided" | "may-have-lost" {
   if (record?.from !== move.from) return "may-have-lost";
   const { moved, state, startedAt } = record;
   if (!moved) {
@@ -222,19 +240,20 @@ const BACKLOG_SAVE_TIMEOUT_MS = 2_000;
  */
 async function saveUnreplicatedBacklog(ctx: ObservingContext, node: RedisNode): Promise<void> {
   const { clock, runtime } = ctx;
-  const findDivergence = async () =>
-    (await readDivergencePoints(runtime.store)).findLast(({ from }) => from === node.id);
-  const divergence = await pollUntil(findDivergence, { timeoutMs: BACKLOG_SAVE_TIMEOUT_MS, clock });
-  if (divergence === null)
+  const info = await fetchReplicationInfo(ctx, node.id);
+  const { role, replId } = getReplicationInfo(info);
+  // On plain hosts, another supervisor may have saved the backlog and demoted the node already.
+  if (role !== "master") return;
+  const findEntry = async () =>
+    (await readFailoverLog(runtime.store)).findLast(({ divergence }) => divergence?.replId === replId);
+  const entry = await pollUntil(findEntry, { timeoutMs: BACKLOG_SAVE_TIMEOUT_MS, clock });
+  const divergence = entry?.divergence;
+  if (!entry || !divergence)
     throw new VedetteError(
       `reading the last writes of ${node.id}: the point at which the new master diverged from it was not recorded`,
     );
-  const info = await fetchReplicationInfo(ctx, node.id);
-  // On plain hosts, another supervisor may have saved the backlog and demoted the node already.
-  if (getReplicationInfo(info).role !== "master") return;
-  const replId = getReplicationInfo(info).replId ?? "";
   const range = {
-    replId,
+    replId: divergence.replId,
     from: divergence.offset + 1,
     until: getNumericReplicationField(info, "master_repl_offset") + 1,
   };
@@ -245,38 +264,23 @@ async function saveUnreplicatedBacklog(ctx: ObservingContext, node: RedisNode): 
       `reading the last writes of ${node.id}: its replication backlog starts ${missingBytes} bytes after the first lost write`,
       { next: "increase repl-backlog-size so that the backlog holds more writes" },
     );
-  const commands = readBacklogWithinLimits(
-    ctx,
-    node,
-    range,
-    divergence.db ?? (await findFirstUsedDatabase(ctx, node)),
-  );
+  const commands = readBacklogWithinLimits(ctx, node, range);
   // skip fsync: the node's clients are waiting
-  await getSavedReplicationStreamBlob(runtime.store, divergence).write(commands, { synced: false });
+  await getSavedReplicationStreamBlob(runtime.store, entry).write(commands, { synced: false });
 }
 
 async function* readBacklogWithinLimits(
   ctx: ObservingContext,
   node: RedisNode,
   range: ReplicationRange,
-  db: number,
 ): AsyncGenerator<Buffer> {
   const { clock, topology } = ctx;
   const deadline = clock.monotonic() + BACKLOG_SAVE_TIMEOUT_MS;
   let bytes = 0;
-  yield encodeRespCommand(["SELECT", String(db)]);
   for await (const chunk of readBacklog(ctx, node.id, range, BACKLOG_SAVE_TIMEOUT_MS)) {
     yield chunk;
     bytes += chunk.length;
     if (bytes > topology.lostWrites.maxBytes || clock.monotonic() > deadline) return;
   }
-}
-
-/**
- * Returns the first database that has keys. The replication stream contains `SELECT` only when the database
- * changes, so with a single database the backlog may no longer contain one.
- */
-async function findFirstUsedDatabase(ctx: ObservingContext, node: RedisNode): Promise<number> {
-  const text = String(await withNodeConnection(ctx, node, (redis) => redis.call("INFO", "keyspace")));
-  return Number(/^db(\d+):/m.exec(text)?.[1] ?? 0);
+  yield encodeRespCommand([...END_OF_WRITES]);
 }

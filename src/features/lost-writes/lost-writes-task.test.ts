@@ -1,74 +1,40 @@
 import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { createMemoryStore } from "../../../test/support/memory-store.ts";
-import { pollUntil } from "../../base/clock.ts";
 import type { Context } from "../../engine/context.ts";
-import { updateDivergencePoints } from "../../state/lost-writes-store.ts";
-import { LostWritesExtractionTask } from "./lost-writes-task.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
+import { readFailoverLog, updateFailoverLog } from "../../state/failover-log.ts";
+import { EVIDENCE_WAIT_MS } from "./failover-evidence.ts";
+import { LostWritesExtractionTask } from "./lost-writes-task.ts";
 
-it("retries until an old master's files are processed, even if they appear late and one run misses them", async () => {
+it("checks an unobserved failover after the wait for evidence, retries a missed run, and then rests", async () => {
   const { topology, snapshot } = buildDefaultCluster();
+  const sentinels = snapshot.sentinels.map((each) => ({ ...each, epoch: 1 }));
   const store = createMemoryStore();
-  const master = snapshot.master?.node ?? "";
-  const from = "redis-slave-1";
-  const divergence = {
-    offset: 1,
-    aofPosition: null,
-    checkpoints: null,
-    lastSharedCommands: ["x"],
-    db: null,
-    minLostChanges: 0,
-    replId: "a",
-    didFullResync: true,
-  };
-  await updateDivergencePoints(store, () => [{ epoch: 1, from, to: master, at: 1, ...divergence }]);
-
-  let savedFiles: string[] = [];
-  const list = async (id: string) =>
-    id === from ? savedFiles.map((name) => ({ name, bytes: 1, modifiedAtMs: 0 })) : [];
-  const runtime = { paths: { logs: "/nowhere" }, data: { list }, store } as unknown as SupervisableRuntime;
-  let commands = 0;
-  const run = async () => {
-    commands += 1;
-    if (commands === 2) savedFiles = [];
-    return null;
-  };
-  const ctx = { topology, runtime, clock: { now: () => 0 } } as unknown as Context;
-  const task = new LostWritesExtractionTask(ctx, runtime, run);
-  let now = snapshot.observedAt;
-  const observeOnce = async () => {
-    await task.run({ ...snapshot, observedAt: (now += 1_000) });
-  };
-
-  await observeOnce();
-  await observeOnce();
-  expect(commands).toBe(0);
-  savedFiles = ["1.appendonly.aof.1.incr.aof"];
-  await observeOnce();
-  expect(commands, "the manifest is still missing").toBe(0);
-  savedFiles.push("1.appendonly.aof.manifest");
-  const isProcessed = async () => {
-    await observeOnce();
-    return savedFiles.length === 0;
-  };
-  expect(await pollUntil(isProcessed, { timeoutMs: 5_000, intervalMs: 1 })).toBe(true);
-  expect(commands).toBe(2);
-});
-
-it("does not search for files until the divergence point is recorded or the wait times out", async () => {
-  const { topology, snapshot } = buildDefaultCluster();
-  let listCalls = 0;
+  let [now, listCalls, commands] = [snapshot.observedAt, 0, 0];
   const list = async () => {
     listCalls += 1;
     return [];
   };
-  const runtime = { data: { list }, store: createMemoryStore() } as unknown as SupervisableRuntime;
-  const task = new LostWritesExtractionTask({ topology, runtime } as unknown as Context, runtime);
-  const observeAfter = async (ms: number) => {
-    await task.run({ ...snapshot, epoch: 1, observedAt: snapshot.observedAt + ms });
-    return listCalls;
+  const runtime = { paths: { logs: "/nowhere" }, data: { list }, store } as unknown as SupervisableRuntime;
+  const runCommand = async () => {
+    commands += 1;
+    if (commands === 2)
+      await updateFailoverLog(store, (log) => log.map((each) => ({ ...each, state: "open" })));
+    return null;
   };
-  expect([await observeAfter(0), await observeAfter(30_000)]).toEqual([0, 0]);
-  expect(await observeAfter(30_001)).toBeGreaterThan(0);
+  const ctx = { topology, runtime, clock: { now: () => now } } as unknown as Context;
+  const task = new LostWritesExtractionTask(ctx, runtime, runCommand);
+  const observeAfter = async (ms: number) => {
+    await task.run({ ...snapshot, sentinels, epoch: 1, observedAt: (now += ms) });
+    return commands;
+  };
+
+  expect(await observeAfter(0)).toBe(0);
+  expect(await readFailoverLog(store)).toMatchObject([{ epoch: 1, answer: "unknown" }]);
+  expect(await observeAfter(EVIDENCE_WAIT_MS - 1)).toBe(0);
+  expect([await observeAfter(60_000), await observeAfter(1), await observeAfter(1)]).toEqual([1, 2, 2]);
+  const callsBefore = listCalls;
+  await observeAfter(60_000);
+  expect(listCalls).toBe(callsBefore);
 });

@@ -1,39 +1,29 @@
-import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
-import type { Context } from "../../engine/context.ts";
-import { findMasterPowerCuts } from "./power-cuts.ts";
-import { findUnreplicatedTails } from "./unreplicated-tail.ts";
-import { readDivergencePoints } from "../../state/lost-writes-store.ts";
-import type { NodeId } from "../../config/topology.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
 import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
+import type { Context } from "../../engine/context.ts";
 import type { SupervisorTask } from "../../engine/supervisor-task.ts";
 import type { SupervisableRuntime } from "../../runtimes/runtime.ts";
+import { findDueWork } from "./collect-lost-writes.ts";
+import { EVIDENCE_WAIT_MS } from "./failover-evidence.ts";
+
+/** The delay before a retry after a failure, in ms. */
+const RETRY_DELAY_MS = 30_000;
+/** How long to look for work after a change of roles, in ms. Evidence and files arrive late. */
+const SETTLE_MS = 2 * EVIDENCE_WAIT_MS + 5_000;
+/** How often to look for work otherwise, in ms. Listing a node's files runs a command in its container. */
+const IDLE_INTERVAL_MS = 10 * 60_000;
 
 /**
- * How long to wait for the divergence point to be recorded, and the delay before a retry after a failure, in
- * ms.
- */
-const WAIT_TIMEOUT_MS = 30_000;
-/**
- * How long to keep checking a node after its role changes, in ms. Its files may still be moving, the
- * divergence point may not be recorded yet, and on a busy host the command may not have reached any node.
- */
-const ROLE_SETTLE_MS = 20_000;
-
-/**
- * A supervisor task that runs `vedette lost-writes` to extract an old master's unreplicated writes once that
- * node is a replica. Uses a separate process, because there may be gigabytes to read and the supervisor must
- * stay ready for the next failover.
+ * A supervisor task that runs `vedette lost-writes` when a failover can be checked. Uses a separate process, because
+ * there may be gigabytes to read and the supervisor must stay ready for the next failover.
  */
 export class LostWritesExtractionTask implements SupervisorTask {
   readonly name = "lost-writes-extraction";
   readonly timeoutMs = 3_600_000;
-  /**
-   * For each node: its role and run ID, when they last changed, and whether all of its saved files have been
-   * processed.
-   */
-  private readonly nodeStates = new Map<NodeId, { key: string; since: number; isDone: boolean }>();
-  private waitingSince: number | null = null;
-  private nextAttemptAt = 0;
+  private roles = "";
+  private activeUntil = 0;
+  private lastRunAt = 0;
+  private retryAt = 0;
 
   constructor(
     private readonly ctx: Context,
@@ -42,57 +32,20 @@ export class LostWritesExtractionTask implements SupervisorTask {
   ) {}
 
   async run(snapshot: Snapshot): Promise<void> {
-    if (snapshot.observedAt < this.nextAttemptAt) return;
-    const pending = snapshot.nodes.flatMap((status) => this.trackPendingNode(status, snapshot.observedAt));
-    if (pending.length === 0) return;
-    try {
-      const isComplete = await this.collect(snapshot);
-      for (const state of pending)
-        state.isDone = isComplete && snapshot.observedAt - state.since >= ROLE_SETTLE_MS;
-    } catch (error) {
-      this.nextAttemptAt = snapshot.observedAt + WAIT_TIMEOUT_MS;
-      throw error;
-    }
-  }
-
-  private trackPendingNode(
-    { node, role, link, runId }: RedisStatus,
-    now: number,
-  ): { since: number; isDone: boolean }[] {
-    if (role !== "master" && (role !== "replica" || link !== "up")) return [];
-    const key = `${role} ${runId}`;
-    const previous = this.nodeStates.get(node);
-    const state = previous?.key === key ? previous : { key, since: now, isDone: false };
-    this.nodeStates.set(node, state);
-    return state.isDone ? [] : [state];
-  }
-
-  /**
-   * Returns true if the divergence point for the current master is recorded, or if the wait for it has timed
-   * out.
-   */
-  private async isDivergenceRecorded({ master, epoch, observedAt }: Snapshot): Promise<boolean> {
-    const last = (await readDivergencePoints(this.runtime.store)).at(-1);
-    if (last === undefined ? epoch === 0 : last.to === master?.node) {
-      this.waitingSince = null;
-      return true;
-    }
-    this.waitingSince ??= observedAt;
-    return observedAt - this.waitingSince > WAIT_TIMEOUT_MS;
-  }
-
-  /**
-   * Runs `vedette lost-writes` if any node has an unreplicated tail or lost power as master. Returns true if there
-   * was nothing to process.
-   */
-  private async collect(snapshot: Snapshot): Promise<boolean> {
-    if ((await findMasterPowerCuts(this.ctx, snapshot)).length === 0) {
-      if (!(await this.isDivergenceRecorded(snapshot))) return false;
-      if ((await findUnreplicatedTails(this.ctx, snapshot)).length === 0) return true;
-    }
-    const logFile = `${this.runtime.paths.logs}/lost-writes.log`;
-    const failure = await this.runCommand(this.ctx.topology, logFile, "lost-writes");
-    if (failure !== null) throw new Error(failure);
-    return false;
+    const { observedAt: now, epoch, master, nodes, operation } = snapshot;
+    if (now < this.retryAt) return;
+    const states = nodes.map(({ role, link, runId }) => [role, link, runId]);
+    const roles = JSON.stringify([epoch, master?.node, operation?.kind, states]);
+    if (roles !== this.roles) [this.roles, this.activeUntil] = [roles, now + SETTLE_MS];
+    // The last run starts after `activeUntil`, however long a busy host delays it.
+    if (this.lastRunAt > this.activeUntil && now - this.lastRunAt < IDLE_INTERVAL_MS) return;
+    this.retryAt = now + RETRY_DELAY_MS;
+    const work = await findDueWork(this.ctx, snapshot);
+    if (work !== null && work.due.length + work.expired.length > 0) {
+      const logFile = `${this.runtime.paths.logs}/lost-writes.log`;
+      const failure = await this.runCommand(this.ctx.topology, logFile, "lost-writes");
+      if (failure !== null) throw new Error(failure);
+    } else this.lastRunAt = now;
+    this.retryAt = 0;
   }
 }

@@ -1,12 +1,6 @@
 import { expect, it } from "vitest";
 import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
-import {
-  countKeyChangesAfterOffset,
-  selectBacklogRange,
-  appendOffsetCheckpoint,
-  type OffsetCheckpoint,
-  type OffsetCheckpointLog,
-} from "./offset-checkpoints.ts";
+import { appendOffsetCheckpoint, type OffsetCheckpointLog } from "./offset-checkpoints.ts";
 
 const createSnapshot = (masterOffset: number, replicaOffset: number, link: "up" | "down" = "up") =>
   createClusterBuilder()
@@ -16,15 +10,15 @@ const createSnapshot = (masterOffset: number, replicaOffset: number, link: "up" 
 
 const getOffsets = (log: OffsetCheckpointLog | null) => log?.checkpoints.map(({ offset }) => offset);
 
-it("keeps the last checkpoint that every replica has reached, and all later ones", () => {
+it("keeps the last checkpoint that every replica has reached, three before it, and all later ones", () => {
   let log = appendOffsetCheckpoint(null, createSnapshot(10, 10));
   log = appendOffsetCheckpoint(log, createSnapshot(20, 15));
   log = appendOffsetCheckpoint(log, createSnapshot(30, 25));
-  expect(getOffsets(log)).toEqual([20, 30]);
+  expect(getOffsets(log)).toEqual([10, 20, 30]);
   // A disconnected replica may be promoted with the offset it had when its link broke.
   for (const offset of [40, 50]) log = appendOffsetCheckpoint(log, createSnapshot(offset, offset, "down"));
-  expect(getOffsets(log)).toEqual([20, 30, 40, 50]);
-  expect(getOffsets(appendOffsetCheckpoint(log, createSnapshot(60, 60)))).toEqual([60]);
+  expect(getOffsets(log)).toEqual([10, 20, 30, 40, 50]);
+  expect(getOffsets(appendOffsetCheckpoint(log, createSnapshot(60, 60)))).toEqual([30, 40, 50, 60]);
 });
 
 it("starts a new log for a new master, and keeps the log while there is no master", () => {
@@ -49,42 +43,4 @@ it("limits the number of checkpoints while a replica is disconnected", () => {
   expect(log?.checkpoints.length).toBeLessThanOrEqual(400);
   expect(getOffsets(log)?.[0]).toBe(1);
   expect(getOffsets(log)?.at(-1)).toBe(1_999);
-});
-
-it("returns a lower bound on the changes after a replication offset", () => {
-  const createCheckpoint = (offset: number, changes: number, savedAt = 1): OffsetCheckpoint => ({
-    at: offset,
-    offset,
-    appended: null,
-    changed: { changes, savedAt },
-  });
-  const checkpoints = [
-    createCheckpoint(10, 5),
-    createCheckpoint(20, 7),
-    createCheckpoint(30, 9),
-    createCheckpoint(40, 12),
-  ];
-  expect(
-    countKeyChangesAfterOffset(checkpoints, 15),
-    "changes before the checkpoint at 20 may precede offset 15",
-  ).toBe(5);
-  expect(countKeyChangesAfterOffset(checkpoints, 35)).toBe(0);
-  expect(countKeyChangesAfterOffset(checkpoints, 50)).toBe(0);
-  expect(
-    countKeyChangesAfterOffset([...checkpoints, createCheckpoint(50, 2, 2)], 15),
-    "a save resets the change counter",
-  ).toBe(0);
-  expect(countKeyChangesAfterOffset([], 15)).toBe(0);
-});
-
-it("reads the backlog from a checkpoint, or from its start if it contains no checkpoint", () => {
-  const checkpoints = [10, 20, 30].map((offset): OffsetCheckpoint => ({
-    at: 0,
-    offset,
-    appended: null,
-    changed: null,
-  }));
-  expect(selectBacklogRange(checkpoints, 5, 25)).toMatchObject({ lastCheckpoint: { offset: 20 }, from: 11 });
-  expect(selectBacklogRange(checkpoints, 21, 25)).toMatchObject({ lastCheckpoint: { offset: 20 }, from: 21 });
-  expect(selectBacklogRange(checkpoints, 22, 25)).toEqual({ lastCheckpoint: null, from: 22 });
 });

@@ -3,16 +3,12 @@ import { finished } from "node:stream/promises";
 import { VedetteError } from "../../base/errors.ts";
 import type { RedisArgument, RedisConnection } from "../../redis/connection.ts";
 import { readRedisCommandTable } from "../../redis/command-table.ts";
-import {
-  deleteLostWritesEntry,
-  readKeyDigests,
-  type KeyDigests,
-  type LostWrites,
-} from "../../state/lost-writes-store.ts";
+import { readKeyDigests, type KeyDigests, type LostWrites } from "../../state/lost-writes-store.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { withLease, withNodeConnection, appendHistory, type Context } from "../../engine/context.ts";
 import { requireMaster } from "../../engine/observe-cluster.ts";
 import type { Operation } from "../../engine/operation.ts";
+import { discardEntryData } from "./collect-lost-writes.ts";
 import {
   buildKeyStateCommand,
   isKeyUnchanged,
@@ -109,27 +105,25 @@ async function processInOrder(
   return results;
 }
 
-/** Describes what `--delete` deletes. Some entries, such as the report of a power cut, have no saved writes. */
+/** Describes what `--delete` deletes. An entry with an unknown answer has files instead of counted writes. */
 export function describeDeletedWrites(writeCount: number, entryCount: number): string {
-  return writeCount === 0
-    ? pluralize(entryCount, "lost-write report")
-    : `${pluralize(writeCount, "saved write")} from ${pluralize(entryCount, "failover")}`;
+  const writes = writeCount === 0 ? "" : `${pluralize(writeCount, "saved write")} and `;
+  return `${writes}all files kept for ${pluralize(entryCount, "failover")}`;
 }
 
-/** Permanently deletes the stored lost writes of the given entries. */
+/** Permanently deletes the saved writes and kept files of the given entries. `count` is the number of those writes. */
 export const deleteLostWritesOperation: Operation<
-  { entries: readonly Pick<LostWrites, "id" | "commands">[] },
+  { ids: string[]; count: number },
   { count: number },
   { deleted: string[]; count: number }
 > = {
-  propose: async (_, { entries }) => {
-    const count = entries.reduce((sum, { commands }) => sum + (commands ?? 0), 0);
-    const text = `Permanently delete ${describeDeletedWrites(count, entries.length)}?`;
-    return { plan: { count }, question: entries.length === 0 ? null : { text, answer: "yes" } };
+  propose: async (_, { ids, count }) => {
+    const text = `Permanently delete ${describeDeletedWrites(count, ids.length)}?`;
+    return { plan: { count }, question: ids.length === 0 ? null : { text, answer: "yes" } };
   },
-  run: async ({ runtime }, { entries }, { count }) => {
-    for (const entry of entries) await deleteLostWritesEntry(runtime.store, entry);
-    return { deleted: entries.map(({ id }) => id), count };
+  run: async (ctx, { ids, count }) => {
+    for (const id of ids) await discardEntryData(ctx, id);
+    return { deleted: ids, count };
   },
 };
 

@@ -36,7 +36,7 @@ it("stops reading at damaged data, so that the rest is not buffered in memory", 
 });
 
 it("throws at an inline command after yielding the preceding commands", async () => {
-  const [store, entry] = [createMemoryStore(), { id: "20260101-000000-a", commands: 1 }];
+  const [store, entry] = [createMemoryStore(), { id: "20260101-000000-a" }];
   await getLostCommandsBlob(store, entry).write(
     Readable.from([encodeRespCommand(["DEL", "a"]), Buffer.from("CONFIG SET port 1\r\n")]),
   );
@@ -46,7 +46,7 @@ it("throws at an inline command after yielding the preceding commands", async ()
 });
 
 it("throws if the writes were deleted after they were listed", async () => {
-  const commands = readLostWriteCommands(createMemoryStore(), { id: "20260101-000000-a", commands: 1 }, 10);
+  const commands = readLostWriteCommands(createMemoryStore(), { id: "20260101-000000-a" }, 10);
   await expect(commands.next()).rejects.toMatchObject({
     message: expect.stringContaining("the saved writes no longer exist"),
     next: expect.stringContaining("vedette lost-writes 20260101-000000-a --delete"),

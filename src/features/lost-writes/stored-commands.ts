@@ -1,6 +1,7 @@
 import { VedetteError } from "../../base/errors.ts";
 import type { RedisCommandTable } from "../../redis/command-table.ts";
 import type { ClusterStore } from "../../state/cluster-store.ts";
+import type { FailoverEntry } from "../../state/failover-log.ts";
 import {
   getLostCommandsBlob,
   deleteLostWritesEntry,
@@ -8,7 +9,7 @@ import {
   type LostWrites,
 } from "../../state/lost-writes-store.ts";
 import { AofScanner, getCommandName } from "../../redis/aof-format.ts";
-import { isDataCommand } from "./record-divergence.ts";
+import { isDataCommand } from "./locate-divergence.ts";
 import { findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 
@@ -24,17 +25,6 @@ export interface LostWriteCommand {
   time: number | null;
 }
 
-/** Throws if the commands of a lost-writes entry are no longer in the store. */
-export async function assertLostWritesStored(
-  store: ClusterStore,
-  { id }: Pick<LostWrites, "id">,
-): Promise<void> {
-  if (await getLostCommandsBlob(store, { id }).exists()) return;
-  throw new VedetteError(`reading the lost writes ${id}: the saved writes no longer exist`, {
-    next: `if \`vedette status\` still reports them, run \`vedette lost-writes ${id} --delete\``,
-  });
-}
-
 /**
  * Reads the commands of a lost-writes entry, omitting those written by drills.
  * @param maxArgBytes the length to which each argument is truncated, in bytes
@@ -42,12 +32,30 @@ export async function assertLostWritesStored(
  */
 export async function* readLostWriteCommands(
   store: ClusterStore,
-  entry: Pick<LostWrites, "id" | "commands">,
+  { id }: Pick<LostWrites, "id">,
   maxArgBytes: number,
 ): AsyncGenerator<LostWriteCommand> {
-  if (entry.commands === null) return;
-  await assertLostWritesStored(store, entry);
-  let parsed: LostWriteCommand[] = [];
+  const blob = getLostCommandsBlob(store, { id });
+  if (!(await blob.exists()))
+    throw new VedetteError(`reading the lost writes ${id}: the saved writes no longer exist`, {
+      next: `if \`vedette status\` still reports them, run \`vedette lost-writes ${id} --delete\``,
+    });
+  const damagedAt = yield* parseWriteCommands(blob.read(), maxArgBytes);
+  if (damagedAt !== null)
+    throw new VedetteError(`reading the lost writes ${id}: the file is corrupt after byte ${damagedAt}`, {
+      next: `run \`vedette lost-writes ${id} --export FILE\` to export the writes before that byte, or use --delete to delete all of them`,
+    });
+}
+
+/**
+ * Yields the writes in an AOF, omitting those of drills.
+ * @returns the byte offset at which damaged data ended the scan, or null
+ */
+export async function* parseWriteCommands(
+  chunks: AsyncIterable<Buffer>,
+  maxArgBytes: number,
+): AsyncGenerator<LostWriteCommand, number | null> {
+  const parsed: LostWriteCommand[] = [];
   const scan = new AofScanner({
     maxArgBytes,
     onCommand: (command) => {
@@ -56,18 +64,12 @@ export async function* readLostWriteCommands(
         parsed.push({ db: db ?? 0, argv, time: time === null ? null : time * 1000 });
     },
   });
-  for await (const chunk of getLostCommandsBlob(store, entry).read()) {
+  for await (const chunk of chunks) {
     scan.push(chunk);
-    yield* parsed;
-    parsed = [];
-    if (scan.parseError !== null)
-      throw new VedetteError(
-        `reading the lost writes ${entry.id}: the file is corrupt after byte ${scan.completeBytes}`,
-        {
-          next: `run \`vedette lost-writes ${entry.id} --export FILE\` to export the writes before that byte, or use --delete to delete all of them`,
-        },
-      );
+    yield* parsed.splice(0);
+    if (scan.parseError !== null) return scan.completeBytes;
   }
+  return null;
 }
 
 /**
@@ -169,6 +171,7 @@ export interface LostWritesListing {
 /** Returns the output of `vedette lost-writes --json`. */
 export function toLostWritesJson(
   cluster: string,
+  failovers: readonly FailoverEntry[],
   listings: readonly LostWritesListing[],
   includeValues: boolean,
 ) {
@@ -176,6 +179,16 @@ export function toLostWritesJson(
   return {
     schema: 1,
     cluster,
+    failovers: failovers.map(({ id, at, epoch, from, to, answer, reason, files }) => ({
+      id,
+      at: toIso(at),
+      epoch,
+      from,
+      to,
+      answer,
+      reason,
+      filesKeptOn: [...new Set(files.map(({ node }) => node))],
+    })),
     lostWrites: listings.map(({ entry: { schema: _stored, ...entry }, commands }) => ({
       ...entry,
       at: toIso(entry.at),

@@ -17,7 +17,7 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
     expr: () => 'max by (cluster, node) (vedette_findings{job="vedette", code="WRITES_DROPPED"}) > 0',
     summary: "{{ $labels.cluster }}: a failover dropped writes that {{ $labels.node }} had acknowledged",
     description:
-      "The old master accepted writes that never reached the new master. Run `vedette lost-writes` to see whether they were saved and can be replayed.",
+      "The old master accepted writes that never reached the new master. Run `vedette lost-writes` to list and replay them.",
   },
   VedetteKeyCountDrop: {
     expr: () =>

@@ -74,9 +74,16 @@ export const REPLICATION_FINDINGS = {
   WRITES_DROPPED: {
     severities: ["warning"],
     meaning:
-      "A failover lost writes that the old master had acknowledged but not replicated. The message says whether Vedette saved them. The finding stays until you replay or delete them.",
+      "A failover lost writes that the old master had acknowledged but not replicated. Vedette has saved them. The finding stays until you replay or delete them.",
     action:
       "Run `vedette lost-writes` to show the writes. Add `--apply` to replay those whose keys have not changed since, or `--delete` to discard them.",
+  },
+  LOST_WRITES_UNKNOWN: {
+    severities: ["info"],
+    meaning:
+      "Vedette could prove neither that a failover lost writes nor that it lost none, for example because no supervisor observed it. Any files of the old master are kept until you delete the entry.",
+    action:
+      "Run `vedette lost-writes` to list the entries. Add an entry's ID and `--export FILE` to export the old master's last writes, or `--delete` to release the files.",
   },
   NODE_CRASH_LOOP: {
     severities: ["error"],

@@ -328,6 +328,7 @@ async function recordSwitchover(
     to: moved.promoted,
     epoch: moved.epoch,
     cause: reason === null ? lost : `${reason}; ${lost}`,
+    ...(moved.lost === 0 && moved.promoted === to && { lossless: true }),
     requestedAt: moved.requestedAt,
     candidates: moved.candidates,
     durationsMs: { paused: moved.pausedMs, ...moved.durationsMs, total: Math.round(totalMs) },

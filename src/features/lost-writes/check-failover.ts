@@ -1,0 +1,107 @@
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Context } from "../../engine/context.ts";
+import { encodeRespCommand } from "../../redis/replication-stream.ts";
+import { ignoreUnreachableBlob, type StoredBlob } from "../../state/cluster-store.ts";
+import { getSavedReplicationStreamBlob, type FailoverEntry } from "../../state/failover-log.ts";
+import { AofScanner } from "../../redis/aof-format.ts";
+import { locateDivergenceInAof, type AofLayout, type AofPosition } from "./locate-divergence.ts";
+import { findProcessEnd, readAofLayout, type PreservedSet } from "./preserved-files.ts";
+import { END_OF_WRITES, saveUnreplicatedWrites, type Verdict } from "./save-lost-writes.ts";
+import { filterCompleteCommands } from "./stored-commands.ts";
+
+/** The verdict for a switchover that verified that it lost nothing. */
+export const LOSSLESS_SWITCHOVER: Verdict = {
+  answer: "none",
+  reason: "the switchover waited until the new master had every write",
+  state: "closed",
+};
+
+const createUnknownVerdict = (reason: string): Verdict => ({ answer: "unknown", reason, state: "open" });
+
+/**
+ * Decides whether a failover lost writes, and stores the writes if it did. Answers `unknown` unless there is proof.
+ *
+ * @param sets the preserved files that belong to the entry
+ * @throws {BlobUnreachableError} if only an unreachable host can have the writes; a later call retries
+ */
+export async function checkFailover(
+  ctx: Context,
+  snapshot: Snapshot,
+  log: readonly FailoverEntry[],
+  entry: FailoverEntry,
+  sets: readonly PreservedSet[],
+): Promise<Verdict & Partial<FailoverEntry>> {
+  const { store } = ctx.runtime;
+  const { epoch, from, to, divergence } = entry;
+  if (epoch === null)
+    return createUnknownVerdict(
+      sets.some((set) => set.epoch === null)
+        ? "its host lost power or crashed while it was master, possibly before its last writes were on disk"
+        : "its files were preserved because it may have acted as master, but they match no recorded failover",
+    );
+  const switchover = (await store.readHistory()).findLast((event) => event.lossless && event.epoch === epoch);
+  if (switchover !== undefined && (to === null || to === switchover.to))
+    return { ...LOSSLESS_SWITCHOVER, from: switchover.from ?? from, to: switchover.to ?? to };
+  if (from === null || to === null || divergence === null)
+    return createUnknownVerdict(
+      "no supervisor recorded where the new master's history diverged from the old master's",
+    );
+  const oldMaster = ctx.topology.redis.nodes.find(({ id }) => id === from);
+  if (oldMaster === undefined) return createUnknownVerdict("the old master is no longer part of the cluster");
+  // `record_final_offset` in assets/lib/shutdown-switchover.sh creates these markers.
+  for (const { name } of await ctx.runtime.data.list(from, "held/switchover")) {
+    const [, replId, offset] = /^(\w+)\.(\d+)$/.exec(name) ?? [];
+    if (replId === divergence.replId && Number(offset) <= divergence.offset) return LOSSLESS_SWITCHOVER;
+  }
+  const isContinued = log.every(
+    (each) => (each.epoch ?? 0) <= epoch || each.divergence !== null || each.answer === "none",
+  );
+  const failover = { ...entry, epoch, from, to, divergence, isContinued };
+  const ownSets = sets.filter(({ node }) => node === from);
+  const stream = getSavedReplicationStreamBlob(store, entry);
+  // Only a node without AOF has a stream, so an unreachable host must not block the check of other nodes.
+  if (await (oldMaster.appendOnly ? stream.exists().catch(ignoreUnreachableBlob) : stream.exists()))
+    return saveUnreplicatedWrites(ctx, snapshot, failover, readStreamTail(stream, divergence.db), undefined);
+  if (ownSets.length === 0)
+    return createUnknownVerdict("no copy of the old master's last writes was preserved");
+  if (divergence.aof === null)
+    return createUnknownVerdict(
+      "the position of the last replicated write in the old master's AOF was not recorded",
+    );
+  for (const set of ownSets) {
+    // After a partial resync, a running node appends the new master's writes to the same files.
+    if (!divergence.didFullResync && findProcessEnd([set]) === undefined) continue;
+    const layout = await readAofLayout(ctx, set);
+    const position = layout && (await locateDivergenceInAof(divergence.aof, layout));
+    if (layout && position)
+      return saveUnreplicatedWrites(
+        ctx,
+        snapshot,
+        failover,
+        readAofTail(layout, position),
+        findProcessEnd(ownSets),
+      );
+  }
+  return createUnknownVerdict(
+    "the preserved files do not prove where the old master's replicated writes end",
+  );
+}
+
+async function* readStreamTail(stream: StoredBlob, db: number | null): AsyncGenerator<Buffer> {
+  if (db !== null) yield encodeRespCommand(["SELECT", String(db)]);
+  yield* stream.read();
+}
+
+/** Yields the commands after a position. Drops a truncated last command, which Redis never acknowledged. */
+async function* readAofTail(
+  { increments }: AofLayout,
+  { fileIndex, byteOffset, db }: AofPosition,
+): AsyncGenerator<Buffer> {
+  yield encodeRespCommand(["SELECT", String(db)]);
+  for (const [index, increment] of increments.slice(fileIndex).entries()) {
+    const scan = new AofScanner();
+    yield* filterCompleteCommands(await increment.read(index === 0 ? byteOffset : 0), scan);
+    if (scan.parseError !== null) return;
+  }
+  yield encodeRespCommand([...END_OF_WRITES]);
+}

@@ -1,0 +1,101 @@
+import { describe, expect, it } from "vitest";
+import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import type { RedisStatus } from "../../cluster/snapshot.ts";
+import {
+  appendEpochs,
+  createFailoverEntry,
+  readFailoverLog,
+  recordAssignedEpoch,
+  type Divergence,
+  type FailoverEntry,
+} from "../../state/failover-log.ts";
+import { addMasterChange, addResyncEvidence, findOwningEntry } from "./failover-evidence.ts";
+
+const DIVERGENCE = {
+  replId: "old",
+  runId: "run",
+  aof: { observedAt: 50 },
+  didFullResync: false,
+} as Divergence;
+const createEntry = (
+  epoch: number,
+  from: string | null,
+  to: string | null,
+  fields: Partial<FailoverEntry> = {},
+) => createFailoverEntry(`epoch-${epoch}`, 0, { epoch, from, to, ...fields });
+const summarize = (log: FailoverEntry[]) =>
+  log.map(
+    ({ epoch, from, to, divergence }) => `${epoch} ${from}>${to}${divergence === null ? "" : " located"}`,
+  );
+
+describe("adding entries", () => {
+  const change = { before: { master: "a", epoch: 0 }, after: { master: "c", epoch: 2 } };
+  const add = (log: FailoverEntry[], announcedEpochs: Set<number> | null) =>
+    summarize(addMasterChange(log, { ...change, announcedEpochs }, { divergence: DIVERGENCE }, 0));
+
+  it("gives each unobserved epoch its own entry, and the evidence to none of them", () => {
+    expect(add([], null)).toEqual(["1 a>null", "2 null>c"]);
+    expect(add([], new Set([1]))).toEqual(["1 a>null", "2 null>c"]);
+    expect(appendEpochs([], { master: "a", epoch: 2 ** 50 }, 0)).toHaveLength(50);
+  });
+
+  it("omits a failed attempt, also if a command has already listed it", () => {
+    expect(add([], new Set())).toEqual(["2 a>c located"]);
+    expect(add(appendEpochs([], change.after, 0), new Set())).toEqual(["2 a>c located"]);
+  });
+
+  it("does not take the epoch of a restore or of an external master for a failover", async () => {
+    const store = createMemoryStore();
+    await recordAssignedEpoch(store, 17, null, 0);
+    await recordAssignedEpoch(store, 19, "a", 0);
+    const log = appendEpochs(await readFailoverLog(store), { epoch: 19, master: "a" }, 0);
+    expect(log.filter(({ state }) => state !== "assigned")).toMatchObject([{ epoch: 18, answer: "unknown" }]);
+  });
+});
+
+it.each<[string, Partial<RedisStatus>, number, string]>([
+  ["kept its old ID", { replId2: "old" }, Infinity, "none"],
+  ["kept its old ID after a restart", { replId2: "old", runId: "new" }, 0, "unknown"],
+  ["was watched during a full resync", {}, 50, "full resync"],
+  ["did a full resync after a gap in the observations", {}, 51, "unknown"],
+  ["is still syncing", { link: "sync" }, 0, "unknown"],
+])("concludes only what is proven when the old master %s", (_, change, watchedSince, expected) => {
+  const status = { node: "a", link: "up", runId: "run", replId2: "000", ...change } as RedisStatus;
+  const log = [createEntry(1, "a", "b", { divergence: DIVERGENCE })];
+  const [entry] = addResyncEvidence(log, { nodes: [status], observedAt: 60 }, watchedSince);
+  expect(entry?.divergence?.didFullResync ? "full resync" : entry?.answer).toBe(expected);
+});
+
+describe("the entry that owns a set of files", () => {
+  const lost = createEntry(1, "a", "b", { answer: "lost", state: "closed" });
+  const back = createEntry(2, "b", "a", { answer: "none", state: "closed" });
+  const unobserved = [lost, back, createEntry(3, "a", null), createEntry(4, null, "c")];
+
+  it.each<[string, FailoverEntry[], string, number | null, number | string | null]>([
+    ["is the failover in the files' epoch", unobserved, "a", 1, 1],
+    ["is the node's next failover if it was master in that epoch", unobserved, "a", 2, 3],
+    ["is never an earlier failover from the same node", unobserved, "a", 4, 3],
+    ["is an unobserved failover if no other names the node", unobserved, "b", 4, 4],
+    [
+      "is the unchecked failover of a node that returns late",
+      [createEntry(1, "a", "b"), createEntry(2, "b", "c")],
+      "a",
+      2,
+      1,
+    ],
+    [
+      "is the unobserved failover in the files' epoch",
+      appendEpochs([], { master: "c", epoch: 3 }, 0),
+      "a",
+      1,
+      1,
+    ],
+    ["is not known while the node is the last recorded master", [lost, back], "a", 2, "wait"],
+    ["is not known before the log reaches the epoch", [lost], "a", 3, "wait"],
+    ["is a new one if the node's last failover is closed", [lost, createEntry(2, "b", "c")], "a", 2, null],
+    ["is a new one for a power cut", [lost], "a", null, null],
+  ])("%s", (_, log, node, epoch, expected) => {
+    const owner = findOwningEntry(log, { node, prefix: `${epoch}.`, epoch });
+    expect(owner === null || owner === "wait" ? owner : owner.epoch).toBe(expected);
+  });
+});

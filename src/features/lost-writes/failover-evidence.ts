@@ -1,0 +1,106 @@
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { NodeId } from "../../config/topology.ts";
+import { appendEpochs, getLastEpoch, type FailoverEntry } from "../../state/failover-log.ts";
+import type { SentinelMajorityMaster } from "../failover/stale-masters.ts";
+
+/**
+ * How long evidence may still arrive after an entry's last update, in ms. Replicas must switch to the new master
+ * before their backlog can be read, and a fenced master publishes its files after it has rejoined.
+ */
+export const EVIDENCE_WAIT_MS = 15_000;
+
+/** A change of master between two observations. */
+export interface MasterChange {
+  before: SentinelMajorityMaster;
+  after: SentinelMajorityMaster;
+  /** The config epochs of all failovers in between. Null if the supervisor may have missed one. */
+  announcedEpochs: ReadonlySet<number> | null;
+}
+
+/**
+ * Adds a change of master to the log. `evidence` applies only if the change was a single failover.
+ *
+ * @param now Unix time in ms
+ */
+export function addMasterChange(
+  log: readonly FailoverEntry[],
+  { before, after, announcedEpochs }: MasterChange,
+  evidence: Partial<FailoverEntry>,
+  now: number,
+): FailoverEntry[] {
+  const isFailedAttempt = ({ epoch, state, to }: FailoverEntry) =>
+    epoch !== null &&
+    epoch > before.epoch &&
+    epoch < after.epoch &&
+    state === "pending" &&
+    to === null &&
+    announcedEpochs?.has(epoch) === false;
+  const entries = appendEpochs(appendEpochs(log, before, now), after, now).filter(
+    (each) => !isFailedAttempt(each),
+  );
+  const first = entries.find(({ epoch }) => epoch !== null && epoch > before.epoch);
+  return entries.map((each) => {
+    if (each !== first || each.answer !== "unknown" || each.state === "assigned") return each;
+    if (each.epoch !== after.epoch) return { ...each, from: before.master };
+    const masters = { from: before.master, to: after.master };
+    return { ...each, ...masters, state: "pending", updatedAt: now, ...evidence };
+  });
+}
+
+/**
+ * Adds what a snapshot proves about how old masters rejoined. After a partial resync, a node keeps its old
+ * replication ID as its secondary ID, and a full resync clears it (slaveTryPartialResynchronization and
+ * readSyncBulkPayload in the Redis source).
+ *
+ * @param watchedSince since when the caller has observed the cluster without a gap (Unix ms). In a gap, a full resync
+ *   can follow a partial one, which appends the new master's writes to the preserved files.
+ */
+export function addResyncEvidence(
+  log: readonly FailoverEntry[],
+  { nodes, observedAt }: Pick<Snapshot, "nodes" | "observedAt">,
+  watchedSince: number,
+): FailoverEntry[] {
+  return log.map((entry): FailoverEntry => {
+    const { divergence } = entry;
+    const status = nodes.find(({ node }) => node === entry.from);
+    if (entry.state !== "pending" || divergence === null || divergence.didFullResync) return entry;
+    // A restarted process may have loaded an old RDB file, so its resync says nothing about its last writes.
+    if (status?.link !== "up" || !status.replId2 || status.runId !== divergence.runId) return entry;
+    if (status.replId2 === divergence.replId)
+      return {
+        ...entry,
+        answer: "none",
+        state: "closed",
+        reason: "the old master needed only a partial resync",
+      };
+    const isWatched = (divergence.aof?.observedAt ?? -Infinity) >= watchedSince;
+    if (!isWatched || entry.epoch !== getLastEpoch(log).epoch) return entry;
+    return { ...entry, updatedAt: observedAt, divergence: { ...divergence, didFullResync: true } };
+  });
+}
+
+/**
+ * Returns the entry that a set of preserved files belongs to.
+ *
+ * @param epoch the config epoch in the files' names: one of the node's time as master, or a later one before the
+ *   node rejoined. Null for the marker of a power cut.
+ * @returns `wait` if that failover may not be in the log yet, or null if the files need an entry of their own
+ */
+export function findOwningEntry(
+  log: readonly FailoverEntry[],
+  { node, prefix, epoch }: { node: NodeId; prefix: string; epoch: number | null },
+): FailoverEntry | "wait" | null {
+  const keeper = log.find(({ files }) => files.some((each) => each.node === node && each.prefix === prefix));
+  if (keeper !== undefined || epoch === null) return keeper ?? null;
+  const last = getLastEpoch(log);
+  if (epoch > last.epoch || (epoch === last.epoch && (last.master ?? node) === node)) return "wait";
+  const earlier = log.filter((each) => each.epoch !== null && each.epoch <= epoch);
+  const next = log.find((each) => each.epoch !== null && each.epoch > epoch);
+  const sincePromotion = earlier.slice(earlier.findLastIndex(({ to }) => to === node) + 1);
+  // A checked failover is complete. Files from a later epoch come from another time as master.
+  const recent = sincePromotion.filter((each) => each.epoch === epoch || each.state === "pending");
+  const candidates = [...recent.toReversed(), ...(next === undefined ? [] : [next])].filter(
+    ({ state, to }) => state !== "assigned" && to !== node,
+  );
+  return candidates.find(({ from }) => from === node) ?? candidates.find(({ from }) => from === null) ?? null;
+}

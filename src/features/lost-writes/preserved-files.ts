@@ -1,0 +1,83 @@
+import { buffer } from "node:stream/consumers";
+import type { NodeId } from "../../config/topology.ts";
+import type { Context } from "../../engine/context.ts";
+import { parseAofManifest } from "../../redis/aof-format.ts";
+import { getTaskHardLinkDir, type DataFile } from "../../runtimes/node-data.ts";
+import type { AofLayout } from "./locate-divergence.ts";
+
+/** The directory of the preserved files, relative to a node's data directory. */
+export const PRESERVED_DIR = getTaskHardLinkDir("lost-writes");
+
+/**
+ * The files that were preserved together on one node: hard links named `EPOCH.FILE`, or the marker of a power cut.
+ * See `preserve_aof` and `record_power_cut` in assets/lib/node-data.sh.
+ */
+export interface PreservedSet {
+  node: NodeId;
+  prefix: string;
+  /** Null for the marker of a power cut. */
+  epoch: number | null;
+  /** The files, without the prefix in their names. */
+  files: DataFile[];
+}
+
+/** Lists the preserved sets of a node, lowest epoch first. */
+export async function listPreservedSets({ runtime }: Context, node: NodeId): Promise<PreservedSet[]> {
+  const sets = new Map<string, PreservedSet>();
+  for (const file of await runtime.data.list(node, PRESERVED_DIR)) {
+    const [prefix, epoch] = /^(\d+)\.|^power-cut\..*/.exec(file.name) ?? [];
+    if (prefix === undefined) continue;
+    const set = sets.get(prefix) ?? {
+      node,
+      prefix,
+      epoch: epoch === undefined ? null : Number(epoch),
+      files: [],
+    };
+    set.files.push({ ...file, name: file.name.slice(prefix.length) });
+    sets.set(prefix, set);
+  }
+  return [...sets.values()].toSorted((a, b) => (a.epoch ?? 0) - (b.epoch ?? 0));
+}
+
+/** Returns how the master's process ended, if the start script preserved one of these sets afterward. */
+export function findProcessEnd(sets: readonly PreservedSet[]): "power-cut" | "exited" | undefined {
+  const names = sets.flatMap(({ files }) => files.map(({ name }) => name));
+  return (["power-cut", "exited"] as const).find((marker) => names.includes(marker));
+}
+
+/** Removes the hard links of a set. */
+export function releasePreservedSet(
+  { runtime }: Context,
+  { node, prefix, files }: PreservedSet,
+): Promise<void> {
+  return runtime.data.unpinFiles(
+    node,
+    "lost-writes",
+    files.map(({ name }) => prefix + name),
+  );
+}
+
+/** Opens a file of a set at byte `start`. */
+export function readPreservedFile(
+  { runtime }: Context,
+  { node, prefix }: PreservedSet,
+  name: string,
+  start = 0,
+) {
+  return runtime.data.read(node, `${PRESERVED_DIR}/${prefix}${name}`, start);
+}
+
+/**
+ * Returns the append-only files of a set, or null if they are incomplete. During the first rewrite after a full
+ * resync, writes go to a temporary file that the manifest does not list (aof.c, openNewIncrAofForAppend).
+ */
+export async function readAofLayout(ctx: Context, set: PreservedSet): Promise<AofLayout | null> {
+  const manifest = set.files.find(({ name }) => name.endsWith(".manifest"));
+  if (manifest === undefined || set.files.some(({ name }) => name.startsWith("temp-"))) return null;
+  const listed = parseAofManifest(String(await buffer(await readPreservedFile(ctx, set, manifest.name))));
+  const base = set.files.find(({ name }) => name === listed?.base);
+  const increments = (listed?.increments ?? [])
+    .flatMap((name) => set.files.filter((file) => file.name === name))
+    .map(({ name, bytes }) => ({ bytes, read: (start: number) => readPreservedFile(ctx, set, name, start) }));
+  return base !== undefined && increments.length === listed?.increments.length ? { base, increments } : null;
+}

@@ -1,0 +1,212 @@
+import { describeError } from "../../base/errors.ts";
+import { formatDuration, formatSeconds } from "../../base/units.ts";
+import { formatLostWriteAmount } from "../../cluster/checks/lost-writes-checks.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { ClusterNode, NodeId } from "../../config/topology.ts";
+import { requireNode, withNodeConnection, type Context } from "../../engine/context.ts";
+import { AofScanner, getCommandName } from "../../redis/aof-format.ts";
+import { readRedisCommandTable, type RedisCommandTable } from "../../redis/command-table.ts";
+import { parseSlowlog } from "../../redis/diagnostic-replies.ts";
+import type { Divergence, FailoverEntry } from "../../state/failover-log.ts";
+import {
+  deleteLostWritesEntry,
+  getLostCommandsBlob,
+  saveKeyDigests,
+  saveLostWrites,
+  type KeyDigests,
+  type LostWrites,
+} from "../../state/lost-writes-store.ts";
+import { fetchKeyStates, findKeysWrittenSince } from "./key-states.ts";
+import { isDataCommand } from "./locate-divergence.ts";
+import { selectBacklogSourceNode } from "./record-divergence.ts";
+import { filterCompleteCommands } from "./stored-commands.ts";
+import { findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
+
+/** Maximum number of keys whose state on the new master is recorded. Any further keys count as modified. */
+const MAX_TRACKED_KEYS = 100_000;
+/** Longer keys are identified by a prefix of this length. */
+const MAX_KEY_BYTES = 4 * 1024;
+/** Long, because collection runs in the background and the node may be busy with a full resync. */
+const QUERY_TIMEOUT_MS = 10_000;
+/** A command that blocks the server for less than this is not considered the cause of a failover. */
+const MIN_STALL_MS = 500;
+
+/** The command that ends a complete copy of an old master's last writes. It changes no data. */
+export const END_OF_WRITES = ["PING", "vedette:end-of-writes"] as const;
+
+/** A failover whose divergence point is known. */
+export type ObservedFailover = FailoverEntry & {
+  epoch: number;
+  from: NodeId;
+  to: NodeId;
+  divergence: Divergence;
+  /** False if a later master may not descend from `to`, and so may have writes that `to` lacked. */
+  isContinued: boolean;
+};
+
+/** The answer for a failover. The state is `open` if its files must be kept. */
+export type Verdict = Pick<FailoverEntry, "answer" | "reason" | "state">;
+
+/**
+ * Counts and stores the writes that follow a failover's divergence point, and records the state of their keys on the
+ * current master.
+ *
+ * @param tail the old master's commands after that point, and `END_OF_WRITES` if none is missing
+ * @param processEnd how the old master's process ended, if it did
+ */
+export async function saveUnreplicatedWrites(
+  ctx: Context,
+  snapshot: Snapshot,
+  failover: ObservedFailover,
+  tail: AsyncIterable<Buffer>,
+  processEnd: "exited" | "power-cut" | undefined,
+): Promise<Verdict> {
+  const { store } = ctx.runtime;
+  const master = requireNode(ctx.topology, snapshot.master?.node ?? failover.to);
+  const table = await withNodeConnection(
+    ctx,
+    master,
+    (redis) => readRedisCommandTable(redis, master.directives),
+    QUERY_TIMEOUT_MS,
+  );
+  const keys = new Set<string>();
+  const found = { commands: 0, hasEnd: false, lacksDatabase: false };
+  const scan = new AofScanner({
+    maxArgBytes: MAX_KEY_BYTES,
+    onCommand: ({ db, argv }) => {
+      found.hasEnd = getCommandName({ argv }) === "ping" && String(argv[1]) === END_OF_WRITES[1];
+      if (
+        !isDataCommand({ argv }) ||
+        isDrillWrite({ argv }) ||
+        /^(multi|exec)$/.test(getCommandName({ argv }))
+      )
+        return;
+      found.commands += 1;
+      if (db === null) found.lacksDatabase = true;
+      else if (keys.size < MAX_TRACKED_KEYS)
+        for (const id of findKeysIfReplayable(table, { db, argv }) ?? []) keys.add(id);
+    },
+  });
+  async function* readWithinLimit(): AsyncGenerator<Buffer> {
+    let bytes = 0;
+    for await (const chunk of tail) {
+      yield chunk;
+      bytes += chunk.length;
+      if (bytes > ctx.topology.lostWrites.maxBytes) return;
+    }
+  }
+  await getLostCommandsBlob(store, failover).write(filterCompleteCommands(readWithinLimit(), scan));
+  const incompleteReason =
+    processEnd === "power-cut"
+      ? "the old master's host lost power or crashed, possibly before its last writes were on disk"
+      : found.hasEnd
+        ? null
+        : "the old master's last writes are damaged, were not read in time, or exceed lostWrites.maxSize";
+  const doubt = found.lacksDatabase
+    ? "the database of the old master's last writes is unknown"
+    : failover.isContinued
+      ? null
+      : "another failover followed, and its master may have the writes that this one lacked";
+  if (found.commands === 0 || doubt !== null) {
+    await deleteLostWritesEntry(store, failover);
+    const reason = found.commands === 0 ? incompleteReason : doubt;
+    if (reason !== null) return { answer: "unknown", reason, state: "open" };
+    return {
+      answer: "none",
+      reason: "the new master has every application write that the old master recorded",
+      state: "closed",
+    };
+  }
+  const { id, epoch, from: node, to, at, divergence } = failover;
+  const from = scan.firstTime === null ? (divergence.aof?.observedAt ?? at) : scan.firstTime * 1000;
+  const lost: LostWrites = {
+    schema: 1,
+    id,
+    at: ctx.clock.now(),
+    epoch,
+    node,
+    to,
+    from,
+    until: scan.lastTime === null ? at : scan.lastTime * 1000,
+    commands: found.commands,
+    bytes: scan.completeBytes,
+    incompleteReason,
+    ...(await diagnoseReplacement(ctx, node, divergence.aof?.observedAt ?? at, processEnd)),
+  };
+  await saveKeyDigests(
+    store,
+    lost,
+    await readSuccessorKeyStates(ctx, snapshot, failover, master, [...keys], table),
+  );
+  await saveLostWrites(store, lost);
+  const reason = `${formatLostWriteAmount(lost)} did not reach the new master; ${lost.cause}`;
+  return { answer: "lost", reason, state: incompleteReason === null ? "closed" : "open" };
+}
+
+/**
+ * Returns the state of each key on the new master, or null for a key that was or may have been modified since
+ * the failover.
+ */
+async function readSuccessorKeyStates(
+  ctx: Context,
+  snapshot: Snapshot,
+  { to, divergence: { offset } }: ObservedFailover,
+  successor: ClusterNode,
+  keys: readonly string[],
+  table: RedisCommandTable,
+): Promise<KeyDigests> {
+  // after a further failover, the replication stream of `to` is no longer available
+  const source = successor.id === to ? await selectBacklogSourceNode(ctx, snapshot) : null;
+  const states = await withNodeConnection(
+    ctx,
+    successor,
+    (redis) => fetchKeyStates(redis, keys),
+    QUERY_TIMEOUT_MS,
+  );
+  try {
+    if (source === null) return Object.fromEntries(keys.map((key) => [key, null]));
+    const written = await findKeysWrittenSince(ctx, source, offset, table);
+    return Object.fromEntries(
+      keys.map((key) => [key, written === null || written.has(key) ? null : (states.get(key) ?? null)]),
+    );
+  } catch (error) {
+    ctx.report(`could not determine which keys were modified since the failover: ${describeError(error)}`);
+    return Object.fromEntries(keys.map((key) => [key, null]));
+  }
+}
+
+/**
+ * Describes why a master was replaced, and the settings that would have protected its last writes.
+ *
+ * @param since when the master was last observed before the failover (Unix ms)
+ */
+async function diagnoseReplacement(
+  ctx: Context,
+  node: NodeId,
+  since: number,
+  processEnd: string | undefined,
+): Promise<Pick<LostWrites, "cause" | "advice">> {
+  const { durability, sentinel } = ctx.topology;
+  const advice =
+    durability === "confirmed"
+      ? "clients that wait for replica acknowledgment were notified that these writes were not replicated"
+      : "set `durability: confirmed` so that clients can detect unreplicated writes";
+  if (processEnd !== undefined) return { cause: "the master's process exited", advice };
+  const [slowlog] = await withNodeConnection(
+    ctx,
+    node,
+    (redis) => redis.callPipelined([["SLOWLOG", "GET", 50]]),
+    QUERY_TIMEOUT_MS,
+  );
+  // Allow one second of tolerance: slow log timestamps are in whole seconds.
+  const [longest] = parseSlowlog(slowlog)
+    .filter(({ time, durationMicros }) => time >= since - 1000 && durationMicros / 1000 >= MIN_STALL_MS)
+    .toSorted((a, b) => b.durationMicros - a.durationMicros);
+  if (longest === undefined)
+    return { cause: "the master was replaced while its process was running", advice };
+  // Omit the arguments, because this text goes into the history and into notifications.
+  return {
+    cause: `${longest.command[0]?.toUpperCase()} blocked the master for ${formatSeconds(longest.durationMicros / 1000)}`,
+    advice: `${advice}; setting sentinel.downAfter above ${formatDuration(sentinel.downAfterMs)} would have given the master more time to recover`,
+  };
+}

@@ -1,0 +1,186 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { pollUntil } from "../../src/base/clock.ts";
+import type { NodeId } from "../../src/config/topology.ts";
+import { runVedetteInProcess } from "../support/cli.ts";
+import { CURRENT_SERVERS } from "../support/current-servers.ts";
+import { EXTENDED } from "../support/extended-tests.ts";
+import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
+
+interface Listing {
+  failovers: { id: string; answer: string; reason: string; from: string | null; filesKeptOn: string[] }[];
+  lostWrites: { id: string; commands: number; writes: { keys: string[] }[] }[];
+}
+
+let cluster: LiveCluster;
+const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
+const list = async () => JSON.parse((await run("lost-writes", "--json")).out) as Listing;
+const listFindingCodes = async () =>
+  (JSON.parse((await run("status", "--json")).out).findings as { code: string }[]).map(({ code }) => code);
+
+async function startCluster(yaml: string, supervisor: boolean): Promise<void> {
+  const started = await LiveCluster.createAndStart(ONE_SENTINEL_YAML + yaml, { supervisor });
+  onTestFinished(() => started.destroy());
+  cluster = started;
+}
+
+/** Waits until the supervisor has observed the master with all replicas in sync. */
+async function waitForCheckpoint(): Promise<void> {
+  const { observedAt } = await cluster.waitForConvergence();
+  const isRecorded = async () => ((await cluster.runtime.nodeRecords.read()).positions?.at ?? 0) > observedAt;
+  expect(await pollUntil(isRecorded, { timeoutMs: 30_000 })).toBe(true);
+}
+
+/** Writes a key that only the master has, and returns the master. */
+async function writeUnreplicated(key: string): Promise<NodeId> {
+  await cluster.waitForConvergence();
+  const master = await cluster.getMaster();
+  // Nothing listens on port 1.
+  for (const id of cluster.listDataNodeIds())
+    if (id !== master) await cluster.call(id, "REPLICAOF", "127.0.0.1", "1");
+  await cluster.call(master, "SET", key, "1");
+  const isFlushed = async () =>
+    /^aof_buffer_length:0/m.test(String(await cluster.call(master, "INFO", "persistence")));
+  expect(await pollUntil(isFlushed, { timeoutMs: 10_000, intervalMs: 5 })).toBe(true);
+  return master;
+}
+
+/** Loses a key in a crash failover, and restarts the old master. For a cluster whose supervisor is not running. */
+async function loseInUnobservedCrash(key: string): Promise<NodeId> {
+  const master = await writeUnreplicated(key);
+  await cluster.forceFailover();
+  await cluster.start(master);
+  await cluster.waitForConvergence();
+  return master;
+}
+
+/** Waits until `count` failovers are listed and checked. */
+async function waitForAnswers(count: number): Promise<Listing> {
+  const isChecked = async () => {
+    const { failovers } = await list();
+    return failovers.length >= count && failovers.every(({ reason }) => !reason.includes("not been checked"));
+  };
+  await pollUntil(isChecked, { timeoutMs: 45_000, intervalMs: 500 });
+  return list();
+}
+
+async function exportEntry(id: string): Promise<string> {
+  const file = join(cluster.dir, `${id}.resp`);
+  expect(await run("lost-writes", id, "--export", file)).toMatchObject({ code: 0 });
+  return readFileSync(file, "latin1");
+}
+
+describe.each([{ name: "the server on PATH", yaml: "", isSkipped: false }, ...CURRENT_SERVERS])(
+  "on $name",
+  (server) => {
+    const test = it.skipIf(server.isSkipped);
+
+    test("answers for each failover without a supervisor, and keeps files until their entry is deleted", async () => {
+      await startCluster(`redis: { port: BASE, replicas: 1 }\n${server.yaml}`, false);
+      const first = await loseInUnobservedCrash("first-key");
+      const second = await loseInUnobservedCrash("second-key");
+      expect((await run("switchover", "--yes")).code).toBe(0);
+      await cluster.waitForConvergence();
+      const { failovers, lostWrites } = await list();
+      expect(lostWrites).toEqual([]);
+      expect(failovers.map(({ answer }) => answer)).toEqual(["unknown", "unknown", "none"]);
+      expect(failovers.flatMap(({ filesKeptOn }) => filesKeptOn).toSorted()).toEqual(
+        [first, second].toSorted(),
+      );
+      expect(await listFindingCodes()).toContain("LOST_WRITES_UNKNOWN");
+      expect(await listFindingCodes()).not.toContain("WRITES_DROPPED");
+      const findId = (node: NodeId) =>
+        failovers.find(({ filesKeptOn }) => filesKeptOn.includes(node))?.id ?? "";
+      expect((await run("lost-writes", findId(first), "--apply", "--yes")).code).toBe(1);
+      expect(await exportEntry(findId(first))).toContain("first-key");
+      expect((await run("lost-writes", findId(first), "--delete", "--yes")).code).toBe(0);
+      expect(await cluster.runtime.data.list(first, "held/lost-writes")).toEqual([]);
+      expect(await exportEntry(findId(second))).toContain("second-key");
+      expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
+      expect(await listFindingCodes()).not.toContain("LOST_WRITES_UNKNOWN");
+      expect((await run("report")).out).toContain("unknown for 2 failover(s)");
+    });
+
+    test("keeps an earlier entry's writes when the same master loses more unobserved", EXTENDED, async () => {
+      await startCluster(server.yaml, true);
+      await waitForCheckpoint();
+      const master = await writeUnreplicated("first-key");
+      await cluster.runtime.control.injectFault(master, "kill");
+      await cluster.waitForNewMaster(master);
+      await pollUntil(async () => (await list()).lostWrites.length > 0, {
+        timeoutMs: 45_000,
+        intervalMs: 500,
+      });
+      await cluster.waitForConvergence();
+      expect((await run("switchover", "--to", master, "--yes")).code).toBe(0);
+      await waitForCheckpoint();
+      await cluster.runtime.supervisor.stop(10_000);
+      await loseInUnobservedCrash("second-key");
+      await loseInUnobservedCrash("third-key");
+      await cluster.up({ supervisor: true });
+      const { failovers, lostWrites } = await waitForAnswers(4);
+      expect(lostWrites).toMatchObject([{ commands: 1, writes: [{ keys: ["first-key"] }] }]);
+      expect(failovers.map(({ answer }) => answer)).toEqual(["lost", "none", "unknown", "unknown"]);
+      expect(await exportEntry(failovers[2]?.id ?? "")).toContain("second-key");
+      expect(await exportEntry(failovers[3]?.id ?? "")).toContain("third-key");
+    });
+
+    test(
+      "answers unknown if a Sentinel replaced a running master while the supervisor was stopped",
+      EXTENDED,
+      async () => {
+        await startCluster(server.yaml, true);
+        await waitForCheckpoint();
+        await cluster.runtime.supervisor.stop(10_000);
+        const master = await writeUnreplicated("alone");
+        await cluster.call(cluster.listSentinelIds()[0] ?? "", "SENTINEL", "FAILOVER", cluster.topology.name);
+        await cluster.waitForNewMaster(master);
+        await cluster.waitForConvergence();
+        await cluster.up({ supervisor: true });
+        // Only the supervisor runs the check here.
+        const isReported = async () => (await listFindingCodes()).includes("LOST_WRITES_UNKNOWN");
+        expect(await pollUntil(isReported, { timeoutMs: 45_000, intervalMs: 1_000 })).toBe(true);
+        expect(await list()).toMatchObject({
+          failovers: [{ answer: "unknown", from: master }],
+          lostWrites: [],
+        });
+      },
+    );
+
+    test(
+      "counts only writes that are missing when the master and then its successor crash",
+      EXTENDED,
+      async () => {
+        await startCluster(server.yaml, true);
+        let [sequence, isWriting] = [0, true];
+        const write = async () =>
+          cluster.call(await cluster.getMaster(), "SET", `key-${(sequence += 1)}`, "1");
+        const writing = pollUntil(
+          async () =>
+            write().then(
+              () => !isWriting,
+              () => !isWriting,
+            ),
+          { timeoutMs: 300_000, intervalMs: 1 },
+        );
+        for (let round = 0; round < 3; round += 1) {
+          await waitForCheckpoint();
+          const master = await cluster.getMaster();
+          await cluster.runtime.control.injectFault(master, "kill");
+          const successor = (await cluster.waitForNewMaster(master)).master?.node ?? "";
+          await cluster.runtime.control.injectFault(successor, "kill");
+        }
+        isWriting = false;
+        await writing;
+        await cluster.waitForConvergence();
+        const failoverCount = await cluster.countMasterChanges();
+        const { failovers, lostWrites } = await waitForAnswers(failoverCount);
+        const master = await cluster.getMaster();
+        for (const key of lostWrites.flatMap(({ writes }) => writes.flatMap(({ keys }) => keys)))
+          expect(await cluster.call(master, "EXISTS", key), key).toBe(0);
+        expect(failovers.length).toBeGreaterThanOrEqual(failoverCount);
+      },
+    );
+  },
+);
