@@ -977,6 +977,7 @@ describe("evidence that the AOF is current", () => {
     setSentinelViews(...Array.from({ length: 3 }, () => ({ ...OTHER, epoch: 1 })));
     expect(await startNode(NODE)).toBe(REPLICA_ARGS);
     expect(readState()).toBe("outdated 2\n");
+    expect(readdirSync(getDataPath("held/lost-writes"))).toContain("1.outdated");
     expect(readdirSync(getDataPath("held/unclean-stop/1"))).toEqual([
       "appendonly.aof.1.incr.aof",
       "appendonly.aof.manifest",

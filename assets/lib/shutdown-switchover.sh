@@ -230,7 +230,7 @@ demote_self() {
 }
 
 # record_final_offset INFO: creates the marker held/switchover/REPLICATION_ID.OFFSET for this node's last write as master.
-# INFO is its reply to INFO replication from before the demotion. src/features/lost-writes/shutdown-marker.ts reads the
+# INFO is its reply to INFO replication from before the demotion. src/features/lost-writes/check-failover.ts reads the
 # marker to avoid a false report of lost writes.
 # Only a demoted node has a final offset, because the write pause can expire. A partial resync moves the old ID to
 # master_replid2 (slaveTryPartialResynchronization in the Redis source). A full resync discards it, and leaves no marker.

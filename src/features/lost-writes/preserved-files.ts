@@ -39,10 +39,14 @@ export async function listPreservedSets({ runtime }: Context, node: NodeId): Pro
   return [...sets.values()].toSorted((a, b) => (a.epoch ?? 0) - (b.epoch ?? 0));
 }
 
+/** The markers of `preserve_aof` in assets/lib/node-data.sh. Only `exited` shows that the AOF is complete. */
+const PROCESS_ENDS = ["power-cut", "outdated", "exited"] as const;
+export type ProcessEnd = (typeof PROCESS_ENDS)[number];
+
 /** Returns how the master's process ended, if the start script preserved one of these sets afterward. */
-export function findProcessEnd(sets: readonly PreservedSet[]): "power-cut" | "exited" | undefined {
+export function findProcessEnd(sets: readonly PreservedSet[]): ProcessEnd | undefined {
   const names = sets.flatMap(({ files }) => files.map(({ name }) => name));
-  return (["power-cut", "exited"] as const).find((marker) => names.includes(marker));
+  return PROCESS_ENDS.find((marker) => names.includes(marker));
 }
 
 /** Removes the hard links of a set. */

@@ -19,6 +19,7 @@ import {
 import { fetchKeyStates, findKeysWrittenSince } from "./key-states.ts";
 import { isDataCommand } from "./locate-divergence.ts";
 import { selectBacklogSourceNode } from "./record-divergence.ts";
+import type { ProcessEnd } from "./preserved-files.ts";
 import { filterCompleteCommands } from "./stored-commands.ts";
 import { findKeysIfReplayable, isDrillWrite } from "./written-keys.ts";
 
@@ -47,6 +48,12 @@ export type ObservedFailover = FailoverEntry & {
 /** The answer for a failover. The state is `open` if its files must be kept. */
 export type Verdict = Pick<FailoverEntry, "answer" | "reason" | "state">;
 
+const INCOMPLETE_AOF_REASONS: Record<ProcessEnd, string | null> = {
+  exited: null,
+  outdated: "the old master's AOF was being rebuilt, disabled or failing when it stopped",
+  "power-cut": "the old master's host lost power or crashed, possibly before its last writes were on disk",
+};
+
 /**
  * Counts and stores the writes that follow a failover's divergence point, and records the state of their keys on the
  * current master.
@@ -59,7 +66,7 @@ export async function saveUnreplicatedWrites(
   snapshot: Snapshot,
   failover: ObservedFailover,
   tail: AsyncIterable<Buffer>,
-  processEnd: "exited" | "power-cut" | undefined,
+  processEnd: ProcessEnd | undefined,
 ): Promise<Verdict> {
   const { store } = ctx.runtime;
   const master = requireNode(ctx.topology, snapshot.master?.node ?? failover.to);
@@ -97,11 +104,10 @@ export async function saveUnreplicatedWrites(
   }
   await getLostCommandsBlob(store, failover).write(filterCompleteCommands(readWithinLimit(), scan));
   const incompleteReason =
-    processEnd === "power-cut"
-      ? "the old master's host lost power or crashed, possibly before its last writes were on disk"
-      : found.hasEnd
-        ? null
-        : "the old master's last writes are damaged, were not read in time, or exceed lostWrites.maxSize";
+    INCOMPLETE_AOF_REASONS[processEnd ?? "exited"] ??
+    (found.hasEnd
+      ? null
+      : "the old master's last writes are damaged, were not read in time, or exceed lostWrites.maxSize");
   const doubt = found.lacksDatabase
     ? "the database of the old master's last writes is unknown"
     : failover.isContinued
