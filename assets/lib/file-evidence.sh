@@ -47,7 +47,7 @@ $(head -c 512 "$DATA_DIR/$RDB_FILE" 2>/dev/null | od -An -v -tu1 | awk '
   function read_string(size, text, i) {
     size = byte[at++]
     if (size >= 192 && size <= 194) { # a little-endian integer of 1, 2 or 4 bytes
-      size = 2 ^ (size - 192)
+      size = size == 194 ? 4 : size - 191
       for (i = size - 1; i >= 0; i--) text = text * 256 + byte[at + i]
       text = sprintf("%.0f", text)
     } else if (size < 64) for (i = 0; i < size; i++) text = text sprintf("%c", byte[at + i] + 0)
