@@ -188,7 +188,10 @@ done
 describe("preserving the old master's AOF", () => {
   const AOF_FILES = ["appendonly.aof.1.base.rdb", "appendonly.aof.1.incr.aof", "appendonly.aof.manifest"];
   const implementations: Record<string, () => unknown> = {
-    "the start script": () => runShell("epoch=7; preserve_aof", { CONF: writeTestFile("redis.conf", "") }),
+    "the start script": () =>
+      runShell("has_current_files() { true; }; epoch=7; preserve_aof", {
+        CONF: writeTestFile("redis.conf", ""),
+      }),
     "the local runtime": () => {
       const local = structuredClone(topology);
       local.redis.nodes[0].dataDir = dir;
