@@ -86,3 +86,10 @@ it("rounds availability down, so that an outage never shows as 100 %", () => {
     "90 %",
   ]);
 });
+
+it("counts a failover with an unknown loss once, however often it was checked", () => {
+  const history = [1, 1, 2, null, null].map((epoch) =>
+    createEvent(1, { kind: "lost-writes-unknown", epoch }),
+  );
+  expect(buildMonthlyAvailabilityReport(snapshot, history, [], month).unknownLosses).toBe(4);
+});

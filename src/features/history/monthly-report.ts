@@ -85,14 +85,20 @@ export function buildMonthlyAvailabilityReport(
     },
     // An entry for replayed writes has no epoch, and is not counted.
     lostWrites: monthEvents.filter(({ kind, epoch }) => kind === "lost-writes" && epoch !== undefined).length,
-    unknownLosses: monthEvents.filter(
-      // Files that arrive late can still prove a loss.
-      ({ kind, epoch }) =>
-        kind === "lost-writes-unknown" &&
-        !monthEvents.some((each) => each.kind === "lost-writes" && each.epoch === epoch),
-    ).length,
+    unknownLosses: countUnknownLosses(monthEvents),
     roles: new Map([...timelines].map(([node, roles]) => [node, clipPeriods(roles, span)])),
   };
+}
+
+/** Counts each failover once. New evidence repeats its check, which can also prove a loss. */
+function countUnknownLosses(events: readonly HistoryEvent[]): number {
+  const unknown = events.filter(
+    ({ kind, epoch }) =>
+      kind === "lost-writes-unknown" &&
+      !events.some((each) => each.kind === "lost-writes" && each.epoch === epoch),
+  );
+  // An incident without a failover has no epoch.
+  return new Set(unknown.map((event) => event.epoch ?? event)).size;
 }
 
 /**

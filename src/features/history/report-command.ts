@@ -15,6 +15,7 @@ import { observeCluster } from "../../engine/observe-cluster.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { printJson, writeOutputFile } from "../../terminal/io.ts";
 import { openPasswordOptionalContext } from "../../terminal/open-context.ts";
+import { pluralize } from "../../base/units.ts";
 import { formatDateAndMinute } from "../../base/time-format.ts";
 
 /**
@@ -45,8 +46,8 @@ export function renderMonthSummary(month: MonthlyAvailabilityReport): string {
   if (coveredSpan.fromMs === coveredSpan.toMs) return `no data is available for ${cluster} in ${month.month}`;
   const unplanned = failovers.filter(({ kind }) => kind === "failover").length;
   const losses = [
-    ...(lostWrites === 0 ? [] : [`in ${lostWrites} incident(s)`]),
-    ...(unknownLosses === 0 ? [] : [`unknown for ${unknownLosses} failover(s)`]),
+    ...(lostWrites === 0 ? [] : [`in ${pluralize(lostWrites, "failover")}`]),
+    ...(unknownLosses === 0 ? [] : [`unknown for ${pluralize(unknownLosses, "failover")}`]),
   ];
   return [
     `${cluster} in ${month.month}, from ${formatDateAndMinute(coveredSpan.fromMs)} to ${formatDateAndMinute(coveredSpan.toMs)}`,
