@@ -214,3 +214,17 @@ describe("summary of what a converging cluster is waiting for", () => {
     expect(summarizeConvergenceWait(topology, snapshot)).toBe(expected);
   });
 });
+
+it("lists a waiting master before the replicas that cannot reach it", () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const nodes = snapshot.nodes
+    .toReversed()
+    .map((status) =>
+      status.role === "master"
+        ? { ...status, state: "waiting" as const, reason: "its AOF is outdated" }
+        : { ...status, link: "down" as const },
+    );
+  expect(listConvergenceIssues(topology, { ...snapshot, nodes })[0]).toBe(
+    "redis-master is waiting: its AOF is outdated",
+  );
+});

@@ -19,8 +19,12 @@ export function listConvergenceIssues(topology: Topology, observed: Snapshot): s
       ...snapshot.sentinels.flatMap(listReachabilityIssues),
       "no master is reported by a majority of the Sentinels yet",
     ];
+  // Progress messages show only the first issue, and the master's usually causes the others.
+  const nodes = snapshot.nodes.toSorted(
+    (a, b) => Number(b.node === master.node) - Number(a.node === master.node),
+  );
   return [
-    ...snapshot.nodes.flatMap((node) => listDataNodeIssues(topology, node, snapshot)),
+    ...nodes.flatMap((node) => listDataNodeIssues(topology, node, snapshot)),
     ...snapshot.sentinels.flatMap((sentinel) => listSentinelIssues(topology, sentinel, snapshot)),
   ];
 }
