@@ -22,7 +22,7 @@ const describeEdit = (from: string, to: string, master: MasterMemory | null) =>
 
 it("says how much an outdated file would evict", () => {
   expect(describeEdit(STORE, "size: dev", MASTER)).toBe(
-    "with maxmemory 256 MiB and allkeys-lru, redis-master will immediately evict up to 64 MiB of keys (20% of the 320 MiB that hold 4346 keys), which also deletes them on its replicas",
+    "redis-master holds 4346 keys in 320 MiB; with maxmemory 256 MiB and allkeys-lru, redis-master will immediately evict up to 64 MiB of keys (20%), and its replicas will delete them too",
   );
 });
 

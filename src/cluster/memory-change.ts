@@ -82,12 +82,13 @@ export function describeEviction(
   const { node, bytes } = reported;
   const keyCount = Object.values(master.keys ?? {}).reduce((sum, count) => sum + count, 0);
   const share = Math.ceil((100 * bytes) / master.memoryBytes);
-  const amount = `up to ${formatBytes(bytes)} of keys (${share}% of the ${formatBytes(master.memoryBytes)} that hold ${keyCount} keys)`;
-  return `with ${formatMemorySettings(getMemorySettings(node))}, ${describeEffect(node.id, master.node, amount)}`;
+  const amount = `up to ${formatBytes(bytes)} of keys (${share}%)`;
+  const data = `${master.node} holds ${keyCount} keys in ${formatBytes(master.memoryBytes)}`;
+  return `${data}; with ${formatMemorySettings(getMemorySettings(node))}, ${describeEffect(node.id, master.node, amount)}`;
 }
 
 function describeEffect(node: NodeId, master: NodeId, amount: string): string {
   return node === master
-    ? `${node} will immediately evict ${amount}, which also deletes them on its replicas`
+    ? `${node} will immediately evict ${amount}, and its replicas will delete them too`
     : `${node} would evict ${amount} if it became master`;
 }

@@ -50,7 +50,7 @@ describe.for([{ name: "the installed server", yaml: "", isSkipped: false }, ...C
       ])
         expect(await run(...command.split(" "), "--yes"), command).toMatchObject({
           code: 2,
-          err: expect.stringMatching(/evict up to [\d.]+ MiB of keys .* 100 keys[^]*up --accept eviction/),
+          err: expect.stringMatching(/ 100 keys [^]*evict up to [\d.]+ MiB of keys[^]*up --accept eviction/),
         });
       expect(await listPids()).toEqual(pids);
 

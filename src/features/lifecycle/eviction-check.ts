@@ -39,8 +39,13 @@ export function getEvictionConsent({ io, options }: Pick<Invocation, "io" | "opt
 
 /** Creates the refusal for a result of `describeEviction`. */
 export function createEvictionRefusal(activity: string, eviction: string): UsageError {
-  return new UsageError(`${activity}: ${eviction}; nothing was changed`, {
-    next: `correct size, profile, maxmemory or maxmemory-policy in vedette.yaml; or, to accept the loss, run \`vedette up --accept ${EVICTION_RISK}\``,
+  const lines = [
+    `${activity}: the memory settings could evict keys`,
+    ...eviction.split("; "),
+    "nothing was changed",
+  ];
+  return new UsageError(lines.join("\n  "), {
+    next: `to keep the keys, change the memory settings in vedette.yaml (size, profile, maxmemory or maxmemory-policy); to accept the loss, run \`vedette up --accept ${EVICTION_RISK}\``,
   });
 }
 
