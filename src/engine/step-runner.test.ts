@@ -149,3 +149,9 @@ describe("step runner", () => {
     expect(existsSync(dir)).toBe(false);
   });
 });
+
+it("records an operation in several parts as done once", async () => {
+  await runSteps(ctx, "restore", createFakeLease(1), [createStartStep("a")], { isPartial: true });
+  await runSteps(ctx, "restore", createFakeLease(1), [createStartStep("b")]);
+  expect((await ctx.runtime.store.readHistory()).map(({ cause }) => cause)).toEqual(["restore: done"]);
+});

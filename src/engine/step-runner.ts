@@ -11,6 +11,8 @@ export interface RunStepsOptions {
   beforeStep?: (step: Step) => void | Promise<void>;
   /** Executors for the steps that belong to a feature and not to the engine. */
   executors?: Partial<StepExecutors>;
+  /** True if more steps of the operation follow, so that the history does not record it as done yet. */
+  isPartial?: boolean;
 }
 
 /**
@@ -25,7 +27,7 @@ export async function runSteps(
   operation: string,
   lease: Lease,
   steps: Step[],
-  { beforeStep, executors: featureExecutors }: RunStepsOptions = {},
+  { beforeStep, executors: featureExecutors, isPartial }: RunStepsOptions = {},
 ): Promise<void> {
   const executors: Partial<StepExecutors> = { ...coreStepExecutors, ...featureExecutors };
   const unsupported = steps.find((step) => executors[step.do] === undefined);
@@ -61,7 +63,7 @@ export async function runSteps(
     throw error;
   }
   // `clean` deletes the directory that holds the journal and the history.
-  if (!deletesState) await recordOutcome(ctx, journal);
+  if (!deletesState) await (isPartial ? writeJournal(store, journal) : recordOutcome(ctx, journal));
 }
 
 /**

@@ -212,7 +212,7 @@ export function describeStep(step: Step): string {
     case "delete-data":
       return `delete the current data of ${step.node}`;
     case "install-data":
-      return `install the data on ${step.node} as ${step.files.map(({ path }) => path).join(" and ")}`;
+      return `install the data on ${step.node}`;
     case "set-initial-master":
       return `configure ${step.node} to start with master ${step.initialMaster.master.host}:${step.initialMaster.master.port} at config epoch ${step.initialMaster.epoch}`;
     case "await-synced":

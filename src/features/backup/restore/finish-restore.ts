@@ -178,7 +178,8 @@ async function copyPreviousDataBack(
 ): Promise<RestoreRecord> {
   const { runtime, topology } = ctx;
   const beforeStep = createDowntimeRecorder(ctx, pending);
-  const run = (steps: Step[]) => runSteps(ctx, describeRollback(pending), lease, steps, { beforeStep });
+  const run = (steps: Step[]) =>
+    runSteps(ctx, describeRollback(pending), lease, steps, { beforeStep, isPartial: true });
   // Finish an interrupted move first, because the files that are still in place are part of the old data.
   if (pending.phase === "aside") await run(planMoveDataAside(topology, pending.stamp));
   const [snapshot, records] = [await observeCluster(ctx), await runtime.nodeRecords.read()];

@@ -358,6 +358,7 @@ async function installRestoredData(ctx: Context, lease: Lease, job: RestoreJob):
       },
       // The default executor prints a line for each node. One summary follows the first phase instead.
       executors: { "set-aside": (_, { node, stamp }) => runtime.data.setAside(node, stamp) },
+      isPartial: true,
     });
   const record =
     job.record.previousData === null ? await stopAndRecordData(ctx, job.record, run) : job.record;
