@@ -232,7 +232,7 @@ const DATA_COMMANDS = defineCommandGroup("Data", [
       ["--values", "show values as well as keys"],
       ["--export <file>", "export the writes in RESP format, for redis-cli --pipe"],
       ["--apply", "show and then replay the writes whose keys have not changed since"],
-      ["--delete", "permanently delete the saved writes and kept files"],
+      ["--delete", "close the entries and delete their saved writes and preserved files"],
       JSON_OPTION,
     ],
     load: async () => (await import("../features/lost-writes/lost-writes-command.ts")).runLostWritesCommand,

@@ -173,6 +173,9 @@ describe("master findings", () => {
       .replica("redis-slave-2")
       .sentinels(3);
     expect(listProblems(builder)).toEqual(["TWO_MASTERS redis-master"]);
+    expect(requireFinding(builder, "TWO_MASTERS").action).toMatch(
+      /^vedette backup --from redis-master .* restart/,
+    );
     expect(requireFinding(builder, "TWO_MASTERS").message).toContain(
       "the Sentinels report redis-slave-1 as master",
     );

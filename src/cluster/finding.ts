@@ -112,7 +112,7 @@ export const STATUS_FINDINGS = {
   },
   LOST_WRITES_UNKNOWN: {
     group: "failover",
-    risk: "acknowledged writes may be missing, and the kept files use disk space",
+    risk: "acknowledged writes may be missing, and any preserved files use disk space",
   },
   NEWER_DATA_KEPT: {
     group: "persistence",
@@ -120,7 +120,7 @@ export const STATUS_FINDINGS = {
   },
   AOF_OFF: {
     group: "persistence",
-    risk: "the node loses acknowledged writes in its next crash; if it is the master, its replicas lose them too",
+    risk: "after a crash, the node's AOF would lack all later writes",
   },
   AOF_FAILING: {
     group: "persistence",

@@ -100,7 +100,8 @@ export type UnreadableLostWrites = { id: string; reason: string };
 
 /** A failover for which neither a loss nor its absence could be proven. See `FailoverEntry`. */
 export interface UnknownLossStatus {
-  id: string;
+  /** Null until the failover is checked. */
+  id: string | null;
   epoch: number | null;
   from: NodeId | null;
   to: NodeId | null;
@@ -252,7 +253,7 @@ export interface RecordedOperationsAndIncidents {
   /** Absent if there are no unresolved lost writes. */
   lostWrites?: LostWritesStatus[];
   unreadableLostWrites?: UnreadableLostWrites[];
-  /** Oldest first. Excludes the failovers that wait for their check, and those that the operator has closed. */
+  /** Oldest first. Excludes the failovers whose check is imminent, and those that the operator has closed. */
   unknownLosses?: UnknownLossStatus[];
   /** Null or absent unless a switchover is scheduled, or the last scheduled one was dropped or failed. */
   switchoverSchedule?: SwitchoverSchedule | null;

@@ -14,6 +14,7 @@ import type { UncommittedRestoreStatus, PasswordRotationStatus } from "../cluste
 import { describeMissingMaster } from "../cluster/cluster-view.ts";
 import { describeError, VedetteError } from "../base/errors.ts";
 import type { ConnectionPool } from "../redis/connection-pool.ts";
+import { listUnknownLosses } from "./unknown-losses.ts";
 import { readFailoverLog } from "../state/failover-log.ts";
 import { scanLostWrites } from "../state/lost-writes-store.ts";
 import {
@@ -177,11 +178,14 @@ async function observeOnce(
   // A report waits for a lost host's agent and servers at the same time. An observation that leads to an action
   // reads the facts first, so that the replies are never older than the process states and the lease.
   const canOverlap = ctx.idleTimeoutMs !== undefined && ctx.topology.localHost !== null;
-  return collectSnapshot(
-    ctx.topology,
-    canOverlap ? facts : await facts,
-    createObserveOptions({ ...ctx, ...(pool && { pool }) }, timeoutMs),
-  );
+  const collect = async () =>
+    collectSnapshot(
+      ctx.topology,
+      canOverlap ? facts : await facts,
+      createObserveOptions({ ...ctx, ...(pool && { pool }) }, timeoutMs),
+    );
+  const [snapshot, log] = await Promise.all([collect(), readFailoverLog(ctx.runtime.store)]);
+  return { ...snapshot, unknownLosses: await listUnknownLosses(ctx.runtime.store, log, snapshot) };
 }
 
 async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndStoredState> {
@@ -203,9 +207,6 @@ async function collectRuntimeFacts(ctx: ObservingContext): Promise<ProcessAndSto
     externalMaster: runtime.store.read(EXTERNAL_MASTER_RECORD),
     legacyAccess: readOldPortsAndUsersKeptOpen(runtime.store),
     dropped: scanLostWrites(runtime.store),
-    unknownLosses: readFailoverLog(runtime.store).then((log) =>
-      log.filter(({ answer, state }) => answer === "unknown" && state === "open"),
-    ),
     switchoverSchedule: runtime.store.read(SWITCHOVER_SCHEDULE_RECORD),
     backup: runtime.store.read(getScheduledRunRecord("backup")),
     prune: runtime.store.read(getScheduledRunRecord("prune")),

@@ -40,16 +40,18 @@ const FailoverEntry = z.object({
   at: z.number(),
   updatedAt: z.number(),
   divergence: Divergence.nullable(),
+  /** True if the failover happened while the supervisor was not observing the cluster. */
+  isUnobserved: z.boolean().optional(),
   answer: z.enum(["none", "lost", "unknown"]),
   /** The evidence for the answer, or the evidence that is missing. */
   reason: z.string(),
   /**
    * - `pending`: the old master has not been checked yet.
-   * - `open`: the answer is unknown, or files are kept, and the operator has not deleted the entry.
+   * - `open`: the answer is unknown, or files are preserved, and the operator has not closed the entry.
    * - `assigned`: not a failover. A restore or an adoption set this epoch.
    */
   state: z.enum(["pending", "open", "closed", "assigned"]),
-  /** The sets of files in `held/lost-writes` that are kept for this entry, with their file count at the last check. */
+  /** The sets of files in `held/lost-writes` that are preserved for this entry, with their file count at the last check. */
   files: z.array(z.object({ node: z.string(), prefix: z.string(), count: z.number() })),
 });
 export type FailoverEntry = z.infer<typeof FailoverEntry>;

@@ -51,7 +51,7 @@ async function waitForFinding(
 async function runRecommendedAction(cluster: LiveCluster, { action }: Finding): Promise<void> {
   const commands =
     action.match(
-      /cp -a \S+ \S+ && redis-check-aof \S+ [^\s,]+|vedette [a-z-]+(?: (?:latest|--fix|[a-z]+-[a-z0-9-]+))*/g,
+      /cp -a \S+ \S+ && redis-check-aof \S+ [^\s,]+|vedette [a-z-]+(?: (?:latest|--fix|--from|[a-z]+-[a-z0-9-]+))*/g,
     ) ?? [];
   expect(commands.length, action).toBeGreaterThan(0);
   for (const command of commands) {

@@ -208,7 +208,7 @@ describe("master findings", () => {
     await cluster.call(other?.id ?? "", "REPLICAOF", "NO", "ONE");
     await cluster.call("redis-master", "REPLICAOF", "127.0.0.1", String(other?.port));
     const finding = await harness.waitForFinding(`STALE_MASTER ${other?.id}`);
-    expect(finding.action).toBe(`vedette restart ${other?.id}`);
+    expect(finding.action).toContain(`then vedette restart ${other?.id}`);
     await cluster.call("redis-master", "REPLICAOF", "NO", "ONE");
     expect(await runVedetteInProcess(cluster.dir, "stop", other?.id ?? "")).toMatchObject({
       code: 2,
@@ -231,6 +231,8 @@ describe("master findings", () => {
     await cluster.waitForNewMaster(oldMaster);
     await harness.waitForFinding(`NODE_DOWN ${oldMaster}`);
     await runUp();
+    await harness.waitForFinding("LOST_WRITES_UNKNOWN", /no supervisor is running/);
+    await runCommand("lost-writes", "--delete", "--yes");
     await harness.waitForBaseline();
   });
 });

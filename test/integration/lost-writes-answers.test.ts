@@ -76,12 +76,13 @@ describe.each([{ name: "the server on PATH", yaml: "", isSkipped: false }, ...CU
   (server) => {
     const test = it.skipIf(server.isSkipped);
 
-    test("answers for each failover without a supervisor, and keeps files until their entry is deleted", async () => {
+    test("answers for each failover without a supervisor, and preserves files until their entry is closed", async () => {
       await startCluster(`redis: { port: BASE, replicas: 1 }\n${server.yaml}`, false);
       const first = await loseInUnobservedCrash("first-key");
       const second = await loseInUnobservedCrash("second-key");
       expect((await run("switchover", "--yes")).code).toBe(0);
       await cluster.waitForConvergence();
+      expect(await listFindingCodes()).toContain("LOST_WRITES_UNKNOWN");
       const { failovers, lostWrites } = await list();
       expect(lostWrites).toEqual([]);
       expect(failovers.map(({ answer }) => answer)).toEqual(["unknown", "unknown", "none"]);
@@ -99,7 +100,7 @@ describe.each([{ name: "the server on PATH", yaml: "", isSkipped: false }, ...CU
       expect(await exportEntry(findId(second))).toContain("second-key");
       expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
       expect(await listFindingCodes()).not.toContain("LOST_WRITES_UNKNOWN");
-      expect((await run("report")).out).toContain("unknown for 2 failover(s)");
+      expect((await run("report")).out).toContain("unknown for 2 failovers");
     });
 
     test("keeps an earlier entry's writes when the same master loses more unobserved", EXTENDED, async () => {

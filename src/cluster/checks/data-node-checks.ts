@@ -217,7 +217,7 @@ function checkAofEnabled(
   const isStarting = priority === 0 && config.priority > 0;
   if (role !== "master" && (link !== "up" || isStarting)) return null;
   return createFinding("AOF_OFF", "error", node, {
-    message: `AOF is disabled on ${node} (appendonly is no, expected yes): after a crash, it would load the outdated AOF and lose all writes since AOF was disabled`,
+    message: `AOF is disabled on ${node} (appendonly is no, expected yes): after a crash, its AOF would lack all later writes`,
     action: "vedette doctor --fix",
   });
 }

@@ -54,7 +54,7 @@ function createUnknownLossFinding(last: UnknownLossStatus, earlierCount: number)
     earlierCount === 0 ? "" : `; the same is unknown for ${pluralize(earlierCount, "earlier failover")}`;
   return createFinding("LOST_WRITES_UNKNOWN", "info", null, {
     message: `it is unknown whether ${describeFailover(last)} lost writes: ${last.reason}${earlier}`,
-    action: "run vedette lost-writes to list the entries, and to export or delete the files that were kept",
+    action: "run vedette lost-writes to list the entries and the commands that close them",
   });
 }
 

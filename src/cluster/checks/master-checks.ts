@@ -284,11 +284,16 @@ function createTwoMastersFinding(
       : `the Sentinels report ${master.node} as master, so ${node.node} will be demoted and lose the writes that it accepts now`;
   return createFinding("TWO_MASTERS", "error", node.node, {
     message: `${names} each accept writes as master (split brain): ${consequence}`,
-    action:
-      master === null || master.node === node.node
-        ? "vedette sentinel-status"
-        : `vedette restart ${node.node}`,
+    action: master === null || master.node === node.node ? "vedette sentinel-status" : adviseDemotion(node),
   });
+}
+
+/**
+ * `vedette lost-writes` cannot recover the writes of a node without AOF, or of one that no failover replaced, so a backup
+ * comes first. The second backup keeps `restore latest` from selecting the stale data.
+ */
+function adviseDemotion({ node }: RedisStatus): string {
+  return `vedette backup --from ${node} to save its writes, then vedette restart ${node}, then vedette backup`;
 }
 
 function createStaleMasterFinding({ snapshot, topology }: SnapshotWithTopology, node: RedisStatus): Finding {
@@ -296,7 +301,7 @@ function createStaleMasterFinding({ snapshot, topology }: SnapshotWithTopology, 
     snapshot.master === null ? "no master" : formatNodeOrAddress(topology, snapshot.master);
   return createFinding("STALE_MASTER", "error", node.node, {
     message: `${node.node} accepts writes as master, but the Sentinels report ${reportedMaster}; writes to ${node.node} will be lost`,
-    action: `vedette restart ${node.node}`,
+    action: adviseDemotion(node),
   });
 }
 

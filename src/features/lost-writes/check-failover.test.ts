@@ -136,3 +136,11 @@ it("waits for an unreachable host only if it may have the last writes of a node 
   );
   expect(await check({ files: [] }, createStoreWithUnreachableBlobs())).toBe("unknown open");
 });
+
+it("names an outdated AOF as the reason, although no supervisor recorded the failover", async () => {
+  const ctx = { runtime: { store: createMemoryStore() } } as Context;
+  const files = [{ name: "outdated", bytes: 0, modifiedAtMs: 0 }];
+  const sets = [{ node: OLD_MASTER, prefix: "2.", epoch: 2, files }];
+  const { reason } = await checkFailover(ctx, buildDefaultCluster().snapshot, [UNOBSERVED], UNOBSERVED, sets);
+  expect(reason).toContain("AOF is outdated");
+});

@@ -6,7 +6,12 @@ import { getSavedReplicationStreamBlob, type FailoverEntry } from "../../state/f
 import { AofScanner } from "../../redis/aof-format.ts";
 import { locateDivergenceInAof, type AofLayout, type AofPosition } from "./locate-divergence.ts";
 import { findProcessEnd, readAofLayout, type PreservedSet } from "./preserved-files.ts";
-import { END_OF_WRITES, saveUnreplicatedWrites, type Verdict } from "./save-lost-writes.ts";
+import {
+  END_OF_WRITES,
+  OUTDATED_AOF_REASON,
+  saveUnreplicatedWrites,
+  type Verdict,
+} from "./save-lost-writes.ts";
 import { filterCompleteCommands } from "./stored-commands.ts";
 
 /** The verdict for a switchover that verified that it lost nothing. */
@@ -42,8 +47,11 @@ export async function checkFailover(
   const switchover = (await store.readHistory()).findLast((event) => event.lossless && event.epoch === epoch);
   if (switchover !== undefined && (to === null || to === switchover.to))
     return { ...LOSSLESS_SWITCHOVER, from: switchover.from ?? from, to: switchover.to ?? to };
+  // No further evidence could complete an outdated AOF, so that is the more useful reason.
+  const explainUnknown = (reason: string) =>
+    createUnknownVerdict(findProcessEnd(sets) === "outdated" ? OUTDATED_AOF_REASON : reason);
   if (from === null || to === null || divergence === null)
-    return createUnknownVerdict(
+    return explainUnknown(
       "no supervisor recorded where the new master's history diverged from the old master's",
     );
   const oldMaster = ctx.topology.redis.nodes.find(({ id }) => id === from);
@@ -65,7 +73,7 @@ export async function checkFailover(
   if (ownSets.length === 0)
     return createUnknownVerdict("no copy of the old master's last writes was preserved");
   if (divergence.aof === null)
-    return createUnknownVerdict(
+    return explainUnknown(
       "the position of the last replicated write in the old master's AOF was not recorded",
     );
   for (const set of ownSets) {
@@ -82,9 +90,7 @@ export async function checkFailover(
         findProcessEnd(ownSets),
       );
   }
-  return createUnknownVerdict(
-    "the preserved files do not prove where the old master's replicated writes end",
-  );
+  return explainUnknown("the preserved files do not prove where the old master's replicated writes end");
 }
 
 async function* readStreamTail(stream: StoredBlob, db: number | null): AsyncGenerator<Buffer> {

@@ -4,6 +4,7 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { Topology } from "../../config/topology.ts";
 import { withTaskLock, appendHistory, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
+import { hasRejoined } from "../../engine/unknown-losses.ts";
 import { ignoreUnreachableBlob } from "../../state/cluster-store.ts";
 import {
   appendEpochs,
@@ -93,14 +94,6 @@ export async function findDueWork(ctx: Context, snapshot: Snapshot): Promise<Due
   return { due, expired: [...new Set(expired.map(({ id }) => id))] };
 }
 
-/** Returns true if a node follows the current master or is that master, so that its preserved files are final. */
-function hasRejoined({ nodes, master }: Snapshot, id: string): boolean {
-  const status = nodes.find(({ node }) => node === id);
-  return (
-    status?.state === "up" && (status.link === "up" || (status.role === "master" && id === master?.node))
-  );
-}
-
 function isDue(
   topology: Topology,
   snapshot: Snapshot,
@@ -112,7 +105,7 @@ function isDue(
   const hasGrown = ({ node, prefix, files }: PreservedSet) =>
     entry.answer === "unknown" &&
     entry.files.some((each) => each.node === node && each.prefix === prefix && each.count < files.length);
-  if (entry.state !== "pending") return sets.some((set) => !isKept(entry, set) || hasGrown(set));
+  if (entry.state !== "pending") return sets.some((set) => !isSetOfEntry(entry, set) || hasGrown(set));
   if (entry.epoch === null) return sets.length > 0;
   const oldMaster = topology.redis.nodes.find(({ id }) => id === entry.from);
   if (oldMaster !== undefined && !hasRejoined(snapshot, oldMaster.id)) return false;
@@ -126,7 +119,7 @@ function isDue(
   );
 }
 
-function isKept({ files }: Pick<FailoverEntry, "files">, { node, prefix }: PreservedSet): boolean {
+function isSetOfEntry({ files }: Pick<FailoverEntry, "files">, { node, prefix }: PreservedSet): boolean {
   return files.some((each) => each.node === node && each.prefix === prefix);
 }
 
@@ -143,7 +136,7 @@ async function processEntry(
   if (before.answer === "unknown") {
     const verdict = await checkFailover(ctx, snapshot, await readFailoverLog(store), before, sets);
     const checked = sets.map(({ node, prefix, files }) => ({ node, prefix, count: files.length }));
-    const others = before.files.filter((each) => !sets.some((set) => isKept({ files: [each] }, set)));
+    const others = before.files.filter((each) => !sets.some((set) => isSetOfEntry({ files: [each] }, set)));
     const files = verdict.state === "open" ? [...others, ...checked] : [];
     const fields = { ...verdict, files, updatedAt: ctx.clock.now() };
     entry = { ...before, ...fields };
@@ -159,11 +152,11 @@ async function processEntry(
   }
   // The answer concerns only the old master. Another node's files get their own entry in the next run.
   for (const set of sets)
-    if (set.node === entry.from && !isKept(entry, set)) await releasePreservedSet(ctx, set);
+    if (set.node === entry.from && !isSetOfEntry(entry, set)) await releasePreservedSet(ctx, set);
 }
 
 /**
- * Deletes the saved writes and the kept files of an entry, and closes it.
+ * Deletes the saved writes and the preserved files of an entry, and closes it.
  *
  * @throws if a node or host with that data is unreachable; the entry then stays open
  */
@@ -172,14 +165,14 @@ export async function discardEntryData(ctx: Context, id: string): Promise<void> 
   const entry = (await readFailoverLog(store)).find((each) => each.id === id);
   if (entry?.answer !== "unknown") await deleteLostWritesEntry(store, { id });
   if (entry?.state !== "open") return;
-  for (const set of await listKeptSets(ctx, entry)) await releasePreservedSet(ctx, set);
+  for (const set of await listSetsOfEntry(ctx, entry)) await releasePreservedSet(ctx, set);
   await getSavedReplicationStreamBlob(store, entry).delete().catch(ignoreUnreachableBlob);
   await updateFailoverEntry(store, id, { state: "closed", files: [] });
 }
 
-/** Lists the sets that are kept for an entry, on the nodes that are still part of the cluster. */
-export async function listKeptSets(ctx: Context, entry: FailoverEntry): Promise<PreservedSet[]> {
+/** Lists the sets that are preserved for an entry, on the nodes that are still part of the cluster. */
+export async function listSetsOfEntry(ctx: Context, entry: FailoverEntry): Promise<PreservedSet[]> {
   const nodes = ctx.topology.redis.nodes.filter(({ id }) => entry.files.some(({ node }) => node === id));
   const sets = await Promise.all(nodes.map(({ id }) => listPreservedSets(ctx, id)));
-  return sets.flat().filter((set) => isKept(entry, set));
+  return sets.flat().filter((set) => isSetOfEntry(entry, set));
 }

@@ -9,7 +9,12 @@ import {
   type Divergence,
   type FailoverEntry,
 } from "../../state/failover-log.ts";
-import { addMasterChange, addResyncEvidence, findOwningEntry } from "./failover-evidence.ts";
+import {
+  addMasterChange,
+  addResyncEvidence,
+  addUnobservedFailovers,
+  findOwningEntry,
+} from "./failover-evidence.ts";
 
 const DIVERGENCE = {
   replId: "old",
@@ -98,4 +103,9 @@ describe("the entry that owns a set of files", () => {
     const owner = findOwningEntry(log, { node, prefix: `${epoch}.`, epoch });
     expect(owner === null || owner === "wait" ? owner : owner.epoch).toBe(expected);
   });
+});
+
+it("marks the failovers that happened before the supervisor's first observation", () => {
+  const log = addUnobservedFailovers([], { epoch: 2, master: "a" }, 0);
+  expect(log.map(({ isUnobserved }) => isUnobserved)).toEqual([true, true]);
 });

@@ -48,6 +48,23 @@ export function addMasterChange(
 }
 
 /**
+ * Adds the failovers up to `current` after a gap in the supervisor's observations, and marks those without evidence.
+ *
+ * @param now Unix time in ms
+ */
+export function addUnobservedFailovers(
+  log: readonly FailoverEntry[],
+  current: SentinelMajorityMaster,
+  now: number,
+): FailoverEntry[] {
+  return appendEpochs(log, current, now).map((each) =>
+    each.state === "pending" && each.divergence === null && (each.epoch ?? Infinity) <= current.epoch
+      ? { ...each, isUnobserved: true }
+      : each,
+  );
+}
+
+/**
  * Adds what a snapshot proves about how old masters rejoined. After a partial resync, a node keeps its old
  * replication ID as its secondary ID, and a full resync clears it (slaveTryPartialResynchronization and
  * readSyncBulkPayload in the Redis source).

@@ -18,7 +18,7 @@ import {
   type RedisCommandTable,
   isDataWrite,
 } from "../../redis/command-table.ts";
-import { ignoreUnreachableBlob } from "../../state/cluster-store.ts";
+import { ignoreUnreachableBlob, type ClusterStore } from "../../state/cluster-store.ts";
 import {
   getSavedReplicationStreamBlob,
   readFailoverLog,
@@ -31,13 +31,13 @@ import { printJson, type Io } from "../../terminal/io.ts";
 import { openContext, openPasswordOptionalContext } from "../../terminal/open-context.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import { renderTable } from "../../terminal/table.ts";
-import { collectLostWrites, listKeptSets } from "./collect-lost-writes.ts";
+import { collectLostWrites, listSetsOfEntry } from "./collect-lost-writes.ts";
 import { parseKeyId } from "./key-states.ts";
 import { PRESERVED_DIR, readPreservedFile } from "./preserved-files.ts";
 import {
   countReplayedWrites,
   deleteLostWritesOperation,
-  describeDeletedWrites,
+  describeClosing,
   replayLostWritesOperation,
   type LostWritesReplayResult,
 } from "./replay-lost-writes.ts";
@@ -106,7 +106,7 @@ async function runSelectedAction(
     throw new VedetteError(
       `replaying ${unknown.id}: it is unknown whether writes were lost: ${unknown.reason}`,
       {
-        next: `run \`vedette lost-writes ${unknown.id}\` to see which files were kept`,
+        next: `run \`vedette lost-writes ${unknown.id}\` to see whether files were preserved`,
       },
     );
   if (options.apply)
@@ -125,19 +125,27 @@ async function runSelectedAction(
     );
   if (options.delete) {
     const ids = [...new Set([...savedIds, ...open.map(({ id }) => id)])];
-    const request = { ids, count: entries.reduce((sum, { commands }) => sum + commands, 0) };
+    const count = entries.reduce((sum, { commands }) => sum + commands, 0);
+    const hasFiles =
+      savedIds.length > entries.length || (await listExportableIds(ctx.runtime.store, open)).length > 0;
+    const request = { ids, count, hasFiles };
     return runOperationInCli(invocation, ctx, deleteLostWritesOperation, request, {
-      result: ({ deleted, count }) =>
-        deleted.length === 0
-          ? "nothing was deleted"
-          : `deleted ${describeDeletedWrites(count, deleted.length)}`,
+      result: ({ deleted }) =>
+        deleted.length === 0 ? "nothing was deleted" : describeClosing(request, true),
     });
   }
   if (options.export !== undefined) {
     const sources =
       unknown === undefined
         ? savedIds.map((id) => readLostWriteCommands(ctx.runtime.store, { id }, Infinity))
-        : await openKeptFiles(io, ctx, unknown);
+        : await openPreservedFiles(io, ctx, unknown);
+    if (sources.length === 0)
+      throw new UsageError(`cannot write ${options.export}: there are no saved writes to export`, {
+        next:
+          unknown?.state === "open"
+            ? `no files were preserved; run \`vedette lost-writes ${unknown.id} --delete\` to close the entry`
+            : "run `vedette lost-writes`, which shows the export command for each entry with preserved files",
+      });
     return exportWrites(io, ctx, sources, resolve(options.export), unknown === undefined);
   }
   const commandTable = entries.length === 0 ? null : await fetchCommandTable(ctx).catch(() => null);
@@ -150,13 +158,23 @@ async function runSelectedAction(
     printJson(io, { ...toLostWritesJson(ctx.topology.name, failovers, listings, values), unreadable });
   else if (failovers.length + listings.length === 0 && unreadable.length === 0)
     io.out("no failover is recorded");
-  else
-    io.out(
-      [...renderFailovers(failovers, io.colors), ...renderLostWrites(listings, values, io.colors)].join(
-        "\n\n",
-      ),
-    );
+  else {
+    const exportableIds = await listExportableIds(ctx.runtime.store, open);
+    io.out(renderEntries({ failovers, listings, unreadable, exportableIds }, values, io.colors));
+  }
   return 0;
+}
+
+/** Returns the IDs of the entries with a preserved AOF or backlog. The marker of a power cut holds no writes. */
+async function listExportableIds(store: ClusterStore, entries: readonly FailoverEntry[]): Promise<string[]> {
+  const ids: string[] = [];
+  for (const entry of entries)
+    if (
+      entry.files.some(({ prefix }) => !prefix.startsWith("power-cut")) ||
+      (await getSavedReplicationStreamBlob(store, entry).exists().catch(ignoreUnreachableBlob))
+    )
+      ids.push(entry.id);
+  return ids;
 }
 
 /**
@@ -238,8 +256,8 @@ async function readEntryForDisplay(
   return { entry, commands };
 }
 
-/** Opens the incremental AOF files, oldest first, and the replication stream that were kept for an unknown answer. */
-async function openKeptFiles(
+/** Opens the incremental AOF files, oldest first, and the replication stream preserved for an unknown answer. */
+async function openPreservedFiles(
   io: Io,
   ctx: Context,
   entry: FailoverEntry,
@@ -248,7 +266,7 @@ async function openKeptFiles(
     const damagedAt = yield* parseWriteCommands(await open(), Infinity);
     if (damagedAt !== null) io.log(`${name} is damaged after byte ${damagedAt}; omitted the rest of it`);
   }
-  const files = (await listKeptSets(ctx, entry)).flatMap((set) =>
+  const files = (await listSetsOfEntry(ctx, entry)).flatMap((set) =>
     set.files
       .filter(({ name }) => /\.incr(\.aof)?$/.test(name))
       .toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }))
@@ -270,10 +288,6 @@ async function exportWrites(
   file: string,
   areLost: boolean,
 ): Promise<number> {
-  if (sources.length === 0)
-    throw new UsageError(`cannot write ${file}: there are no saved writes to export`, {
-      next: "run `vedette lost-writes`; to export the files of an unknown answer, name its ID",
-    });
   if (existsSync(file))
     throw new UsageError(`writing ${file}: the file already exists`, {
       next: "choose a different file name",
@@ -287,7 +301,7 @@ async function exportWrites(
   io.out(
     areLost
       ? `exported the lost writes to ${file} in RESP format; to replay all of them, run \`redis-cli --pipe < ${file}\``
-      : `exported the old master's last writes to ${file} in RESP format; the cluster may have all of them, so do not replay them there`,
+      : `exported the writes in the preserved files to ${file} in RESP format; the cluster may have all of them, so do not replay them there`,
   );
   if (omitted.size === 0) return 0;
   io.log(
@@ -303,61 +317,69 @@ const MAX_LISTED_KEYS = 10;
 
 const ANSWER_LABELS = { none: "none lost", lost: "writes lost", unknown: "unknown" };
 
-/** Renders the answer for each failover. Older entries are shown only until they are closed. */
-function renderFailovers(failovers: readonly FailoverEntry[], colors: Colors): string[] {
-  return failovers
-    .filter(({ state }, index) => state !== "closed" || index >= failovers.length - PREVIEW_COUNT)
-    .map((entry) => {
-      const { id, answer, reason, state, files } = entry;
-      const nodes = [...new Set(files.map(({ node }) => node))].join(", ");
-      const command = `vedette lost-writes ${id}`;
-      return [
-        `${colors.bold(id)}: ${ANSWER_LABELS[answer]}`,
-        `  ${describeFailover(entry)}: ${reason}`,
-        ...(nodes === "" ? [] : [`  files are kept in ${PRESERVED_DIR} in the data directory of ${nodes}`]),
-        ...(state === "open"
-          ? [
-              `  run \`${command} --export FILE\` to export any saved writes, or \`${command} --delete\` to close the entry`,
-            ]
-          : []),
-      ].join("\n");
-    });
+interface EntryList extends Pick<Selection, "failovers" | "unreadable"> {
+  listings: readonly LostWritesListing[];
+  exportableIds: readonly string[];
 }
 
-/**
- * Renders the lost writes of each failover. Values are shown only on request, because others may be able to
- * see the terminal.
- */
-function renderLostWrites(
-  entries: readonly LostWritesListing[],
+/** Renders one block for each failover. Older entries are shown only until they are closed. */
+export function renderEntries(
+  { failovers, listings, unreadable, exportableIds }: EntryList,
   showValues: boolean,
   colors: Colors,
-): string[] {
-  if (entries.length === 0) return [];
-  const blocks = entries.map(({ entry, commands }) => {
-    const rows = commands.map(({ time, db, command, keys, argv: args }) => [
-      formatLocalTime(time),
-      db === 0 ? toSafeCell(command) : `${toSafeCell(command)} (db ${db})`,
-      toSafeCell(keys.join(" ") || "-"),
-      ...(showValues ? [toSafeCell(args.slice(1).join(" "))] : []),
-    ]);
-    const columns = ["TIME", "COMMAND", "KEY", ...(showValues ? ["ARGUMENTS"] : [])];
-    const hiddenCount = entry.commands - commands.length;
-    return [
-      `${colors.bold(entry.id)}: saved writes`,
-      `  ${formatLostWritesSummary(entry)}`,
-      `  cause: ${entry.cause}`,
-      `  advice: ${entry.advice}`,
-      ...(entry.incompleteReason === null ? [] : [`  more writes may be lost: ${entry.incompleteReason}`]),
-      ...(rows.length === 0 ? [] : renderTable(columns, rows).map((line) => `  ${line}`)),
-      ...(hiddenCount > 0
-        ? [`  and ${hiddenCount} more; run \`vedette lost-writes ${entry.id}\` to list them`]
-        : []),
-    ].join("\n");
+): string {
+  const blocks = failovers.flatMap((entry, index) => {
+    const { id, answer, reason, state, files } = entry;
+    const saved = listings.find((each) => each.entry.id === id);
+    const isClosed = state === "closed" && saved === undefined && !unreadable.some((each) => each.id === id);
+    if (isClosed && index < failovers.length - PREVIEW_COUNT) return [];
+    const nodes = [...new Set(files.map(({ node }) => node))].join(", ");
+    const command = `vedette lost-writes ${id}`;
+    const canExport = answer === "unknown" && exportableIds.includes(id);
+    const lines = [
+      `${colors.bold(id)}: ${ANSWER_LABELS[answer]}${isClosed && answer !== "none" ? " (closed)" : ""}`,
+      ...(saved === undefined
+        ? [`${describeFailover(entry)}: ${reason}`]
+        : renderSavedWrites(saved, showValues)),
+      ...(nodes === "" ? [] : [`files are preserved in ${PRESERVED_DIR} in the data directory of ${nodes}`]),
+      ...(canExport ? [`run \`${command} --export FILE\` to export the preserved writes`] : []),
+      ...(state === "open" ? [`run \`${command} --delete\` to close the entry`] : []),
+    ];
+    return [lines.join("\n  ")];
   });
+  // Saved writes can outlive their entry in the failover log.
+  for (const saved of listings.filter(({ entry }) => !failovers.some(({ id }) => id === entry.id)))
+    blocks.push(
+      [`${colors.bold(saved.entry.id)}: ${ANSWER_LABELS.lost}`, ...renderSavedWrites(saved, showValues)].join(
+        "\n  ",
+      ),
+    );
+  if (listings.length > 0)
+    blocks.push(
+      "run `vedette lost-writes --apply` to replay the writes whose keys are unchanged since the failover,\nor `vedette lost-writes --delete` to delete the saved writes",
+    );
+  return blocks.join("\n\n");
+}
+
+/** Renders the lost writes of a failover. Values are shown only on request, because others may see the terminal. */
+function renderSavedWrites({ entry, commands }: LostWritesListing, showValues: boolean): string[] {
+  const rows = commands.map(({ time, db, command, keys, argv: args }) => [
+    formatLocalTime(time),
+    db === 0 ? toSafeCell(command) : `${toSafeCell(command)} (db ${db})`,
+    toSafeCell(keys.join(" ") || "-"),
+    ...(showValues ? [toSafeCell(args.slice(1).join(" "))] : []),
+  ]);
+  const columns = ["TIME", "COMMAND", "KEY", ...(showValues ? ["ARGUMENTS"] : [])];
+  const hiddenCount = entry.commands - commands.length;
   return [
-    ...blocks,
-    "run `vedette lost-writes --apply` to replay the writes whose keys are unchanged since the failover,\nor `vedette lost-writes --delete` to delete the saved writes",
+    formatLostWritesSummary(entry),
+    `cause: ${entry.cause}`,
+    `advice: ${entry.advice}`,
+    ...(entry.incompleteReason === null ? [] : [`more writes may be lost: ${entry.incompleteReason}`]),
+    ...(rows.length === 0 ? [] : renderTable(columns, rows)),
+    ...(hiddenCount > 0
+      ? [`and ${hiddenCount} more; run \`vedette lost-writes ${entry.id}\` to list them`]
+      : []),
   ];
 }
 

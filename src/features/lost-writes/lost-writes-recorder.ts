@@ -21,6 +21,7 @@ import { LOSSLESS_SWITCHOVER } from "./check-failover.ts";
 import {
   addMasterChange,
   addResyncEvidence,
+  addUnobservedFailovers,
   EVIDENCE_WAIT_MS,
   type MasterChange,
 } from "./failover-evidence.ts";
@@ -64,6 +65,8 @@ export class LostWritesRecorder {
   private change: (MasterChange & { checkpoints: OffsetCheckpointLog; at: number }) | null = null;
   /** The config epochs in which a master was replaced, including those between two observations. */
   private readonly announcedEpochs = new Set<number>();
+  /** The master at the first observation after a gap, until the failovers in that gap are logged. */
+  private afterGap: SentinelMajorityMaster | null = null;
   /** The start and end of the current period of observations without a gap (Unix ms). */
   private watched = { since: Infinity, until: -Infinity };
   /**
@@ -97,6 +100,7 @@ export class LostWritesRecorder {
     const at = snapshot.observedAt;
     const isWatched = at - this.watched.until <= MAX_OBSERVATION_GAP_MS;
     this.watched = { since: isWatched ? this.watched.since : at, until: at };
+    if (!isWatched && this.isLocalNode(after.master)) this.afterGap = after;
     const { decision: before, checkpoints } = this;
     if (before !== null && after.epoch > before.epoch) {
       const announcedEpochs = isWatched ? this.announcedEpochs : null;
@@ -115,10 +119,14 @@ export class LostWritesRecorder {
 
   /** Records the last change of master. Each observation retries until the evidence is complete or overdue. */
   private async recordMasterChange(snapshot: Snapshot): Promise<void> {
-    const { change, ctx } = this;
+    const { afterGap, change, ctx } = this;
+    const { store } = ctx.runtime;
+    if (afterGap !== null) {
+      await updateFailoverLog(store, (log) => addUnobservedFailovers(log, afterGap, snapshot.observedAt));
+      this.afterGap = null;
+    }
     if (change === null) return;
     const { before, after, checkpoints } = change;
-    const { store } = ctx.runtime;
     const save = (evidence: Partial<FailoverEntry>) =>
       updateFailoverLog(store, (log) => addMasterChange(log, change, evidence, change.at));
     let isComplete = ctx.clock.now() - change.at >= EVIDENCE_WAIT_MS;

@@ -1,9 +1,10 @@
 import { expect, it } from "vitest";
-import { describeDeletedWrites } from "./replay-lost-writes.ts";
+import { describeClosing } from "./replay-lost-writes.ts";
 
 it.each([
-  [0, 1, "all files kept for 1 failover"],
-  [3, 2, "3 saved writes and all files kept for 2 failovers"],
-])("describes the deletion of %i writes in %i entries", (writeCount, entryCount, expected) => {
-  expect(describeDeletedWrites(writeCount, entryCount)).toBe(expected);
+  [["a"], 0, false, "Close 1 entry?"],
+  [["a"], 3, false, "Close 1 entry, and permanently delete 3 saved writes?"],
+  [["a", "b"], 1, true, "Close 2 entries, and permanently delete 1 saved write and the preserved files?"],
+])("asks only about the data that exists (%j, %i writes, files: %s)", (ids, count, hasFiles, expected) => {
+  expect(describeClosing({ ids, count, hasFiles }, false)).toBe(expected);
 });

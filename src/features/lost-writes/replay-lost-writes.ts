@@ -105,22 +105,34 @@ async function processInOrder(
   return results;
 }
 
-/** Describes what `--delete` deletes. An entry with an unknown answer has files instead of counted writes. */
-export function describeDeletedWrites(writeCount: number, entryCount: number): string {
-  const writes = writeCount === 0 ? "" : `${pluralize(writeCount, "saved write")} and `;
-  return `${writes}all files kept for ${pluralize(entryCount, "failover")}`;
+/** The entries that `--delete` closes, the number of their saved writes, and whether they have preserved files. */
+interface DeleteRequest {
+  ids: string[];
+  count: number;
+  hasFiles: boolean;
 }
 
-/** Permanently deletes the saved writes and kept files of the given entries. `count` is the number of those writes. */
+/** Describes `--delete` as a question, or as a result if `isDone`. */
+export function describeClosing({ ids, count, hasFiles }: DeleteRequest, isDone: boolean): string {
+  const entries = ids.length === 1 ? "1 entry" : `${ids.length} entries`;
+  const data = [
+    ...(count === 0 ? [] : [pluralize(count, "saved write")]),
+    ...(hasFiles ? ["the preserved files"] : []),
+  ].join(" and ");
+  if (isDone) return data === "" ? `closed ${entries}` : `closed ${entries}, and deleted ${data}`;
+  return data === "" ? `Close ${entries}?` : `Close ${entries}, and permanently delete ${data}?`;
+}
+
+/** Closes the given entries, and permanently deletes their saved writes and preserved files. */
 export const deleteLostWritesOperation: Operation<
-  { ids: string[]; count: number },
+  DeleteRequest,
   { count: number },
   { deleted: string[]; count: number }
 > = {
-  propose: async (_, { ids, count }) => {
-    const text = `Permanently delete ${describeDeletedWrites(count, ids.length)}?`;
-    return { plan: { count }, question: ids.length === 0 ? null : { text, answer: "yes" } };
-  },
+  propose: async (_, request) => ({
+    plan: { count: request.count },
+    question: request.ids.length === 0 ? null : { text: describeClosing(request, false), answer: "yes" },
+  }),
   run: async (ctx, { ids, count }) => {
     for (const id of ids) await discardEntryData(ctx, id);
     return { deleted: ids, count };

@@ -45,12 +45,16 @@ export type ObservedFailover = FailoverEntry & {
   isContinued: boolean;
 };
 
-/** The answer for a failover. The state is `open` if its files must be kept. */
+/** The answer for a failover. The state is `open` if its files must stay preserved. */
 export type Verdict = Pick<FailoverEntry, "answer" | "reason" | "state">;
+
+/** The reason for an `outdated` marker. */
+export const OUTDATED_AOF_REASON =
+  "the old master's AOF is outdated, because it was being rebuilt, disabled or failing when the node stopped";
 
 const INCOMPLETE_AOF_REASONS: Record<ProcessEnd, string | null> = {
   exited: null,
-  outdated: "the old master's AOF was being rebuilt, disabled or failing when it stopped",
+  outdated: OUTDATED_AOF_REASON,
   "power-cut": "the old master's host lost power or crashed, possibly before its last writes were on disk",
 };
 

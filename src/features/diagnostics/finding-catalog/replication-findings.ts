@@ -31,13 +31,14 @@ export const REPLICATION_FINDINGS = {
     meaning:
       "Several nodes accept writes as master (split brain). A node loses the writes that it accepted when it is demoted.",
     action:
-      "Run `vedette sentinel-status` to see which master the Sentinels report. Run `vedette restart NODE` for each other master, which returns as a replica.",
+      "Run `vedette sentinel-status` to see which master the Sentinels report. Treat each other master as described for `STALE_MASTER`.",
   },
   STALE_MASTER: {
     severities: ["error"],
     meaning:
       "A node accepts writes as master, but the Sentinels report a different master. These writes will be lost.",
-    action: "Run `vedette restart NODE`.",
+    action:
+      "Run `vedette backup --from NODE`, because a restart can discard the writes that only this node has. Then run `vedette restart NODE`, and `vedette backup` so that the latest backup is not the stale one.",
   },
   MASTER_FENCED: {
     severities: ["error", "warning"],
@@ -81,9 +82,9 @@ export const REPLICATION_FINDINGS = {
   LOST_WRITES_UNKNOWN: {
     severities: ["info"],
     meaning:
-      "Vedette could prove neither that a failover lost writes nor that it lost none, for example because no supervisor observed it. Any files of the old master are kept until you delete the entry.",
+      "Vedette could prove neither that a failover lost writes nor that it lost none, for example because no supervisor observed it. Any files of the old master are preserved until you close the entry.",
     action:
-      "Run `vedette lost-writes` to list the entries. Add an entry's ID and `--export FILE` to export the old master's last writes, or `--delete` to release the files.",
+      "Run `vedette lost-writes` to list the entries. Add an entry's ID and `--delete` to close it. If it has preserved files, `--export FILE` exports their writes first.",
   },
   NODE_CRASH_LOOP: {
     severities: ["error"],

@@ -57,7 +57,7 @@ export const RESOURCE_FINDINGS = {
   AOF_OFF: {
     severities: ["error"],
     meaning:
-      "The append-only file (AOF) is disabled on a node, although `vedette.yaml` enables it. After a crash, the node would load the outdated AOF and lose all later writes.",
+      "The append-only file (AOF) is disabled on a node, although `vedette.yaml` enables it. After a crash, the node's AOF would lack all later writes.",
     action:
       "Run `vedette doctor --fix`. To disable the AOF permanently, set `appendonly: no` under `redis.config` and run `vedette up`.",
   },
