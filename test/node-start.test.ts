@@ -985,7 +985,7 @@ describe("evidence that the AOF is current", () => {
       "temp-appendonly.aof.incr",
     ]);
     expect(readFileSync(getDataPath("held/unclean-stop/1/description"), "utf8")).toMatch(
-      /^\d+ outdated yes - - 4 appendonly.aof.1.incr.aof\ndata$/,
+      /^outdated yes - - 4 appendonly.aof.1.incr.aof\ndata$/,
     );
   });
 
@@ -997,7 +997,7 @@ describe("evidence that the AOF is current", () => {
     expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
     expect(
       readdirSync(getDataPath("held/unclean-stop"), { recursive: true, encoding: "utf8" }).sort(),
-    ).toEqual(["1", "1/description", "2", "2/description", "served"]);
+    ).toEqual(["1", "1/description", "2", "2/description", "served", "served.at"]);
   });
 
   it.each([

@@ -845,7 +845,8 @@ watch_files() {
 # Sets:  nothing that other files read
 
 # Contains the sets of kept files, 1 and 2, and the description of the files that the node loaded at its last start:
-# `loaded` until it has synced or become master, and `served` if it has been master with that data.
+# `loaded` until it has synced or become master, and `served` if it has been master with that data. The modification time of
+# `loaded.at` or `served.at` is the time of that start, at the same resolution as the times that it is compared with.
 kept_dir=${DATA_DIR:-}/held/unclean-stop
 
 # measure_without_null_tail FILE: prints the size that FILE has without its trailing null bytes.
@@ -881,7 +882,7 @@ remove_null_tail() {
 }
 
 # describe_files FILE EVIDENCE: writes the description of the node's files that the supervisor compares. The first line
-# is "NOW EVIDENCE REBOOTED REPLICATION_ID OFFSET INCR_BYTES INCR_NAME", with "-" for a value that does not apply. The last
+# is "EVIDENCE REBOOTED REPLICATION_ID OFFSET INCR_BYTES INCR_NAME", with "-" for a value that does not apply. The last
 # 64 bytes of the AOF follow. The file's modification time is that of the node's last write to its files.
 describe_files() {
   rdb_repl_id=- rdb_offset=- newest_file=$DATA_DIR/$RDB_FILE last_incr='' incr_bytes=- rebooted=no
@@ -903,7 +904,7 @@ describe_files() {
   fi
   incr_name=${last_incr##*/}
   {
-    printf '%s\n' "$(date +%s) $2 $rebooted $rdb_repl_id $rdb_offset $incr_bytes ${incr_name:--}"
+    printf '%s\n' "$2 $rebooted $rdb_repl_id $rdb_offset $incr_bytes ${incr_name:--}"
     [ -z "$last_incr" ] || tail -c 64 "$last_incr"
   } >"$1.tmp.$$" || return 1
   if [ -s "$newest_file" ]; then touch -r "$newest_file" "$1.tmp.$$"; else touch -t 197001020000 "$1.tmp.$$"; fi &&
@@ -940,13 +941,15 @@ protect_files() {
   else
     remove_files "$kept_dir/loaded"
   fi
-  { [ -d "$kept_dir" ] || mkdir -p "$kept_dir"; } && describe_files "$description" "$2" &&
+  { [ -d "$kept_dir" ] || mkdir -p "$kept_dir"; } && echo >"$description.at" && describe_files "$description" "$2" &&
     { [ -e "$clean_stop_file" ] || [ -e "$installed_file" ] || ! has_data || keep_files "$description"; } ||
     log_message "cannot keep its files through the next full resync: $kept_dir is not writable, or already has two sets"
 }
 
 # mark_files_served: records that the node was promoted before it had synced, so that its files define the data.
-mark_files_served() { [ ! -e "$kept_dir/loaded" ] || mv -f "$kept_dir/loaded" "$kept_dir/served"; }
+mark_files_served() {
+  [ ! -e "$kept_dir/loaded" ] || { touch -r "$kept_dir/loaded.at" "$kept_dir/served.at" && mv -f "$kept_dir/loaded" "$kept_dir/served"; }
+}
 
 # mark_files_replaced: records that the node has synced, so that its data no longer comes from the files that it loaded.
 mark_files_replaced() { remove_files "$kept_dir/loaded"; }

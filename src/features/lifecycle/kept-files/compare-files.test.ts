@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { hasNewerData, parseFilesDescription, type FilesDescription } from "./compare-files.ts";
+import { hasNewerData, parseFilesDescription, type ServedFiles } from "./compare-files.ts";
 
 const CRASHED_AT = 100_000;
 
-const describeFiles = (fields: Partial<FilesDescription>): FilesDescription => ({
+const describeFiles = (fields: Partial<ServedFiles>): ServedFiles => ({
   startedAt: CRASHED_AT + 60_000,
   lastWriteAt: CRASHED_AT,
   isCurrent: true,
@@ -16,9 +16,8 @@ const describeFiles = (fields: Partial<FilesDescription>): FilesDescription => (
 
 describe("parseFilesDescription", () => {
   it("parses the header and keeps the binary tail", () => {
-    const content = Buffer.from("7 outdated yes - - 12 my log.aof\n\xff\n", "latin1");
+    const content = Buffer.from("outdated yes - - 12 my log.aof\n\xff\n", "latin1");
     expect(parseFilesDescription(content, 5)).toEqual({
-      startedAt: 7000,
       lastWriteAt: 5,
       isCurrent: false,
       isAfterPowerCut: true,
@@ -28,14 +27,14 @@ describe("parseFilesDescription", () => {
     });
   });
 
-  it.each(["", "\0\0\0", "7 current no - - 12 ../secret\n"])("rejects %j", (text) => {
+  it.each(["", "\0\0\0", "current no - - 12 ../secret\n"])("rejects %j", (text) => {
     expect(parseFilesDescription(Buffer.from(text), 5)).toBeNull();
   });
 });
 
 describe("hasNewerData", () => {
   // Each letter of the kept AOF is a write. The master's last write is B.
-  it.each<[string, aof: string, leadMs: number, master: Partial<FilesDescription>, boolean]>([
+  it.each<[string, aof: string, leadMs: number, master: Partial<ServedFiles>, boolean]>([
     ["ends with the same write", "AB", 5, {}, false],
     ["caught up long after the master's last write", "AB", 20_000, {}, false],
     ["was lagging", "A", 5, {}, false],
@@ -46,7 +45,7 @@ describe("hasNewerData", () => {
     ["has writes while the master has none", "A", 5, { tail: Buffer.alloc(0) }, true],
     ["lost less than the master in a power cut", "ABC", 900, { isAfterPowerCut: true }, false],
     ["is much newer after a power cut", "ABC", 20_000, { isAfterPowerCut: true }, true],
-    ["was written after that master had started", "XYZ", 90_000, {}, false],
+    ["was written after that master had started", "XYZ", 60_001, {}, false],
   ])("compares a kept AOF that %s", (_, aof, leadMs, master, expected) => {
     const kept = describeFiles({ lastWriteAt: CRASHED_AT + leadMs });
     expect(hasNewerData(kept, Buffer.from(aof), describeFiles(master))).toBe(expected);

@@ -2,8 +2,6 @@ import { LAST_WRITE_TOLERANCE_MS } from "../../../cluster/data-choice.ts";
 
 /** The files that a node loaded at a start, as `describe_files` in assets/lib/kept-files.sh records them. */
 export interface FilesDescription {
-  /** When the node started (Unix ms, rounded down to a second). */
-  startedAt: number;
   /** When the node had last written to the files (Unix ms). */
   lastWriteAt: number;
   /** True if safe start had evidence that the files were current. */
@@ -18,7 +16,10 @@ export interface FilesDescription {
   tail: Buffer;
 }
 
-const HEADER_PATTERN = /^(\d+) (current|outdated) (yes|no) (\w+|-) (\d+|-) (\d+|-) ([^/\n]+)\n/;
+/** The files with which a node became master, and the time of that start (Unix ms). */
+export type ServedFiles = FilesDescription & { startedAt: number };
+
+const HEADER_PATTERN = /^(current|outdated) (yes|no) (\w+|-) (\d+|-) (\d+|-) ([^/\n]+)\n/;
 
 /**
  * Parses a description. Returns null if it is damaged.
@@ -27,9 +28,8 @@ const HEADER_PATTERN = /^(\d+) (current|outdated) (yes|no) (\w+|-) (\d+|-) (\d+|
 export function parseFilesDescription(content: Buffer, lastWriteAt: number): FilesDescription | null {
   const match = HEADER_PATTERN.exec(content.toString("utf8"));
   if (match === null) return null;
-  const [header, startedAt, evidence, rebooted, replId = "-", offset, bytes, name = "-"] = match;
+  const [header, evidence, rebooted, replId = "-", offset, bytes, name = "-"] = match;
   return {
-    startedAt: Number(startedAt) * 1000,
     lastWriteAt,
     isCurrent: evidence === "current",
     isAfterPowerCut: rebooted === "yes",
@@ -49,8 +49,8 @@ export function parseFilesDescription(content: Buffer, lastWriteAt: number): Fil
  *
  * @param keptAofEnd the end of the kept `incr` file; empty without one
  */
-export function hasNewerData(kept: FilesDescription, keptAofEnd: Buffer, master: FilesDescription): boolean {
-  if (kept.lastWriteAt >= master.startedAt + 1000) return false; // written after it had synced with that master
+export function hasNewerData(kept: FilesDescription, keptAofEnd: Buffer, master: ServedFiles): boolean {
+  if (kept.lastWriteAt >= master.startedAt) return false; // written after it had synced with that master
   if (kept.position !== null && kept.position.replId === master.position?.replId)
     return kept.position.offset > master.position.offset;
   const leadMs = kept.lastWriteAt - master.lastWriteAt;

@@ -18,15 +18,16 @@ function setUpCluster() {
   const root = mkdtempSync(join(tmpdir(), "vedette-kept-"));
   onTestFinished(() => rmSync(root, { recursive: true }));
   for (const node of topology.redis.nodes) node.dataDir = join(root, node.id);
-  const write = (node: string, name: string, content: string, modifiedAt = 100) => {
+  const write = (node: string, name: string, content: string, modifiedAt = 100): void => {
     const path = join(root, node, "held/unclean-stop", name);
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, content);
     utimesSync(path, modifiedAt, modifiedAt);
+    if (name === "served" || name === "loaded") write(node, `${name}.at`, "", modifiedAt + 100);
   };
   write(REPLICA, "1/a.manifest", "");
   write(REPLICA, "1/a.aof", "ABC");
-  write(REPLICA, "1/description", "200 current no - - 3 a.aof\nC");
+  write(REPLICA, "1/description", "current no - - 3 a.aof\nC");
   const store = createMemoryStore();
   const data = new LocalNodeDataFileManager(topology, getStatePaths(topology));
   const check = async (fields: Partial<Snapshot> = {}) => {
@@ -38,7 +39,7 @@ function setUpCluster() {
   return { snapshot, write, check };
 }
 
-const [SAME_DATA, OLDER_DATA] = ["200 current no - - 3 a.aof\nC", "200 current no - - 2 a.aof\nB"];
+const [SAME_DATA, OLDER_DATA] = ["current no - - 3 a.aof\nC", "current no - - 2 a.aof\nB"];
 
 it("deletes kept files if the master started with the same data", async () => {
   const { write, check } = setUpCluster();
@@ -60,7 +61,7 @@ it("keeps reporting the files after the master has restarted with later writes",
   const { write, check } = setUpCluster();
   write("redis-master", "served", OLDER_DATA, 99);
   await check();
-  write("redis-master", "served", "400 current no - - 3 a.aof\nX", 300);
+  write("redis-master", "served", "current no - - 3 a.aof\nX", 300);
   expect(await check()).toEqual({ isKept: true, olderMasters: ["redis-master"] });
 });
 

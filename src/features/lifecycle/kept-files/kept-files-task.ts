@@ -8,7 +8,12 @@ import type { SupervisorTask } from "../../../engine/supervisor-task.ts";
 import { getTaskHardLinkDir, type DataFile } from "../../../runtimes/node-data.ts";
 import type { Runtime } from "../../../runtimes/runtime.ts";
 import { NEWER_KEPT_FILES_RECORD } from "../../../state/state-records.ts";
-import { hasNewerData, parseFilesDescription, type FilesDescription } from "./compare-files.ts";
+import {
+  hasNewerData,
+  parseFilesDescription,
+  type FilesDescription,
+  type ServedFiles,
+} from "./compare-files.ts";
 
 const KEPT_DIR = getTaskHardLinkDir("unclean-stop");
 /** The sets of kept files; see `keep_files` in assets/lib/kept-files.sh. */
@@ -22,8 +27,8 @@ const RECHECK_INTERVAL_MS = 5_000;
 /** The files with which a node became master, without having synced from another node first. */
 interface MasterStart {
   node: NodeId;
-  /** Null if the description is damaged. */
-  files: FilesDescription | null;
+  /** Null if the description is damaged or incomplete. */
+  files: ServedFiles | null;
 }
 
 /**
@@ -80,7 +85,12 @@ export class KeptFilesMonitor implements SupervisorTask {
       // The start script renames `loaded` to `served` up to a second after a promotion, so read them in that order.
       for (const name of node === master ? ["loaded", "served"] : ["served"]) {
         const files = await this.readDescription(node, KEPT_DIR, listing, name);
-        if (files !== undefined) starts.push({ node, files });
+        if (files === undefined) continue;
+        const startedAt = listing.find((each) => each.name === `${name}.at`)?.modifiedAtMs;
+        starts.push({
+          node,
+          files: files === null || startedAt === undefined ? null : { ...files, startedAt },
+        });
       }
     }
     return starts;
