@@ -1,7 +1,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { pollUntil, type Clock } from "../../base/clock.ts";
 import type { NodeProcess, OperationKind, Progress } from "../../cluster/snapshot.ts";
-import { VedetteError } from "../../base/errors.ts";
+import { tryOrNull, VedetteError } from "../../base/errors.ts";
 import type { ConfChange } from "../../render/redis/conf-merge.ts";
 import { listAllNodes, findNode, type NodeId, type Topology } from "../../config/topology.ts";
 import { hasNodeOrAuxService } from "../../config/aux-services.ts";
@@ -329,9 +329,13 @@ function createNodeControl(
       const progress = async () => (await processMonitor.getProgress(id))?.done;
       const resendSigterm = mode !== "kill" ? createSigtermRepeater(target.pid, clock) : () => {};
       const hasExited = async () => {
-        if (findLiveProcess(id, paths) === null) return true;
-        resendSigterm();
-        return false;
+        if (findLiveProcess(id, paths) !== null) {
+          resendSigterm();
+          return false;
+        }
+        // The start script's helpers share the server's process group, and would take seconds to notice the exit.
+        tryOrNull(() => process.kill(-target.pid, "SIGKILL"));
+        return true;
       };
       const waitForExit = () =>
         pollUntil(hasExited, { timeoutMs, intervalMs: mode === "restart" ? 5 : 20, progress });
