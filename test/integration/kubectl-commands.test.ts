@@ -158,10 +158,10 @@ it("prints JSON for down and clean", () => {
 
 /**
  * Returns a fake `kubectl` script that prints `first` on the first call and the second object on every later
- * call.
+ * call. It finds no ConfigMap.
  */
 const createChangingReply = (first: object, later: object) =>
-  `if [ "$(wc -l <calls)" -eq 1 ]; then echo '${JSON.stringify(first)}'; else echo '${JSON.stringify(later)}'; fi`;
+  `case $* in *configmap*) exit ;; esac; if [ "$(wc -l <calls)" -eq 1 ]; then echo '${JSON.stringify(first)}'; else echo '${JSON.stringify(later)}'; fi`;
 
 it("replaces no pod if the impact differs from the plan that was shown", () => {
   const plan = { strategy: "rolling", order: ["redis-1"], switchoverFrom: null, costs: [], question: null };
@@ -209,7 +209,7 @@ it.each([
     "--yes",
   );
   expect(result).toMatchObject({ code: 1, err: expect.stringMatching(`${reason}.*nothing was changed`) });
-  expect(result.calls().trim().split("\n")).toHaveLength(2);
+  expect(result.calls().match(/^(?!.*\bget\b).+$/gm)).toBeNull();
 });
 
 it.each([["upgrade", "--to", "valkey/valkey:9.1", "--yes"], ["up"]])(

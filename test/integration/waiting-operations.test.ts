@@ -20,7 +20,7 @@ describe("supervisor while an operation is waiting", () => {
     await cluster.killAll();
     const dir = join(cluster.topology.stateDir, "redis/redis-master/data/appendonlydir");
     const last = readdirSync(dir).find((file) => file.endsWith(".incr.aof")) ?? "";
-    appendFileSync(join(dir, last), Buffer.alloc(4096));
+    appendFileSync(join(dir, last), "damage\r\n");
 
     // `up` fails as soon as the supervisor reports a crash loop for the only node that is still down.
     const expectedError =
