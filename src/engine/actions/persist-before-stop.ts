@@ -161,6 +161,38 @@ export async function waitForCompleteAof(ctx: Context, id: NodeId, signal: Abort
   );
 }
 
+/**
+ * Saves an RDB file in the background and waits for it, so that the node has current files once its AOF is disabled.
+ * @throws {VedetteError} if the save fails or makes no progress; the AOF must then stay enabled
+ */
+export async function saveBeforeDisablingAof(
+  ctx: Context,
+  redis: RedisConnection,
+  id: NodeId,
+): Promise<void> {
+  let info = await queryPersistenceInfo(redis);
+  let hasStarted = false;
+  const hasEnded = async () => {
+    info = await queryPersistenceInfo(redis);
+    if (info.saveInProgress !== false || info.aofRewriteInProgress !== false) return false;
+    if (hasStarted) return true;
+    // Redis refuses if it has just started a save or a rewrite itself. Any other error fails the save as well.
+    const [reply] = await redis.callPipelined([["BGSAVE"]]);
+    hasStarted = !(reply instanceof RedisError && /in progress|child process/i.test(reply.message));
+    if (hasStarted && reply instanceof RedisError) throw reply;
+    return false;
+  };
+  const options = { timeoutMs: SAVE_STALL_TIMEOUT_MS, clock: ctx.clock, progress: () => info.savedKeys };
+  const saved = await withProgressReports(ctx, id, `${id} is saving its data`, pollUntil(hasEnded, options));
+  if (saved !== null && info.lastSaveOk === true) return;
+  throw new VedetteError(
+    `saving the data of ${id} before disabling its AOF: the save ${saved === null ? "made no progress" : "failed"}`,
+    {
+      next: `check free disk space and run \`vedette logs ${id}\`; the AOF is still enabled`,
+    },
+  );
+}
+
 /** Runs a blocking `SAVE`, during which the server answers no other client. */
 async function saveNow(ctx: Context, redis: RedisConnection, id: NodeId): Promise<void> {
   // The master stops first, and a replica without its master rejects `SAVE` with `MASTERDOWN` unless it may

@@ -8,6 +8,7 @@ import type { NodeId } from "../../config/topology.ts";
 import { isSensitiveDirective } from "../../config/reserved-directives.ts";
 import { requireNode, withNodeConnection, type Context } from "../context.ts";
 import { persistNodeConfig, buildSetUserCommand } from "./node-settings.ts";
+import { saveBeforeDisablingAof } from "./persist-before-stop.ts";
 import { FAILOVER_PAUSE_RECORD } from "../../state/state-records.ts";
 
 /** The directives that `SENTINEL SET` can change on a running Sentinel, mapped to their option names. */
@@ -50,6 +51,9 @@ async function reconfigureNode(ctx: Context, id: NodeId, results: ConfigChangeRe
   const paused =
     getActiveFailoverPause(await ctx.runtime.store.read(FAILOVER_PAUSE_RECORD), ctx.clock.now()) !== null;
   await withNodeConnection(ctx, node, async (redis) => {
+    // The next start loads only the RDB file from then on, which may be hours old or missing.
+    if (node.kind === "redis" && !node.appendOnly && changes.some(({ name }) => name === "appendonly"))
+      await saveBeforeDisablingAof(ctx, redis, id);
     for (const change of sortConfigSetsToAvoidEviction(
       changes,
       ({ name, to }) => `${name} ${to.join(" ")}`,
