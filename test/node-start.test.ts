@@ -244,7 +244,7 @@ function writeLastSeen(
   { bootId = getBootId(), base = 0, bytes = 0, unsavedAt = 0, replId = "-" },
 ): void {
   writeFileSync(join(getNode(id).dataDir, "vedette-data-id"), "id\n");
-  writeNodeFile(id, "last-seen", `${bootId} id ${base} ${bytes} ${unsavedAt} ${replId}\n`);
+  writeNodeFile(id, "last-seen", `${bootId} id ${base} ${bytes} ${unsavedAt} ${replId} 0\n`);
 }
 
 function spawnScript(id: string, env: Record<string, string> = {}): ChildProcess {
@@ -874,7 +874,8 @@ describe("a node without an append-only file", () => {
   it.each([
     ["the same offset", HISTORY, 70_000, HISTORY, FENCED_MASTER_ARGS],
     ["a higher offset", HISTORY, 70_001, HISTORY, "waits"],
-    ["an earlier history", EARLIER_HISTORY, 90_000, HISTORY, FENCED_MASTER_ARGS],
+    ["an earlier history", EARLIER_HISTORY, 60_000, HISTORY, FENCED_MASTER_ARGS],
+    ["loaded an AOF", EARLIER_HISTORY, 0, HISTORY, "waits"],
     ["a history that its own file lacks", EARLIER_HISTORY, 1, EARLIER_HISTORY, "waits"],
   ])(
     "compares RDB files after a crash of all nodes, if the others have %s",
@@ -985,7 +986,7 @@ describe("evidence that the AOF is current", () => {
       "temp-appendonly.aof.incr",
     ]);
     expect(readFileSync(getDataPath("held/unclean-stop/1/description"), "utf8")).toMatch(
-      /^outdated yes - - 4 appendonly.aof.1.incr.aof\ndata$/,
+      /^outdated yes 0 - - 4 appendonly.aof.1.incr.aof\ndata$/,
     );
   });
 
@@ -997,7 +998,7 @@ describe("evidence that the AOF is current", () => {
     expect(await startNode(NODE)).toBe(FENCED_MASTER_ARGS);
     expect(
       readdirSync(getDataPath("held/unclean-stop"), { recursive: true, encoding: "utf8" }).sort(),
-    ).toEqual(["1", "1/description", "2", "2/description", "served", "served.at"]);
+    ).toEqual(["1", "1/description", "2", "2/description", "served.1", "served.1.at"]);
   });
 
   it.each([
@@ -1210,7 +1211,12 @@ describe("a restart from the RDB file", () => {
       writeDataFile("vedette-aof-state", "outdated 2\n");
     });
 
-    it("starts from the AOF although CONFIG REWRITE has disabled it", async () => {
+    it("loads the RDB file again, because it is newer than the outdated AOF", async () => {
+      expect(await startNode(NODE)).toBe(RDB_ARGS);
+    });
+
+    it("starts from the AOF if the RDB file failed to load, although CONFIG REWRITE has disabled the AOF", async () => {
+      writeFileSync(paths.starting(NODE), "");
       disableAofInConf();
       expect(await startNode(NODE)).toBe(REPLICA_ARGS);
       expect(readRedisConf(NODE).match(/^appendonly .*/gm)).toEqual(["appendonly yes"]);

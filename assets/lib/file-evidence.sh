@@ -4,11 +4,14 @@
 # watch_files observes the running server and keeps two records, which has_current_files evaluates at the next start:
 #   aof_state_file  "current BASE" or "outdated BASE", where BASE is the sequence number of the AOF's base file. It is
 #                   synced to disk, and moves with the data.
-#   last_seen_file  "BOOT_ID DATA_ID BASE AOF_BYTES UNSAVED_AT REPLICATION_ID" of the last observation. It is not synced.
-#                   It stays outside the data directory, to detect files that were replaced with an older copy.
+#   last_seen_file  "BOOT_ID DATA_ID BASE AOF_BYTES UNSAVED_AT REPLICATION_ID ACTIVE_AT" of the last observation. The two
+#                   times (Unix seconds) say when the server last had unsaved changes, and when it was last a master or a
+#                   replica in sync. The file is not synced. It stays outside the data directory, to detect files that were
+#                   replaced with an older copy.
 # See docs/decisions/safe-start.md.
 #
-# Reads: node_dir, clean_stop_file, boot_id, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, PEERS_FILE
+# Reads: node_dir, clean_stop_file, boot_id, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, PEERS_FILE,
+#        starting_file, aof_options
 # Sets:  installed_file, and the results listed at each function
 # shellcheck disable=SC2034,SC2154 # node-runner.sh uses only is_aof_complete
 
@@ -39,11 +42,13 @@ read_manifest() {
   done <"$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest"
 }
 
-# read_rdb_position: sets `rdb_time` (Unix seconds), `rdb_repl_id` and `rdb_offset` from the auxiliary fields at the start
-# of the RDB file (rdbSaveInfoAuxFields in the Redis source). A missing field is "-".
+# read_rdb_position [FILE]: sets `rdb_time` (Unix seconds), `rdb_repl_id` and `rdb_offset` from the auxiliary fields at the
+# start of an RDB file (rdbSaveInfoAuxFields in the Redis source). A missing field is "-". Sets `rdb_content` to "empty" if
+# the file ends after those fields. FILE defaults to the node's RDB file.
+# shellcheck disable=SC2120 # node-runner.sh passes no file
 read_rdb_position() {
-  read -r rdb_time rdb_repl_id rdb_offset <<FIELDS
-$(head -c 512 "$DATA_DIR/$RDB_FILE" 2>/dev/null | od -An -v -tu1 | awk '
+  read -r rdb_time rdb_repl_id rdb_offset rdb_content <<FIELDS
+$(head -c 512 "${1:-$DATA_DIR/$RDB_FILE}" 2>/dev/null | od -An -v -tu1 | awk '
   function read_string(size, text, i) {
     size = byte[at++]
     if (size >= 192 && size <= 194) { # a little-endian integer of 1, 2 or 4 bytes
@@ -59,18 +64,18 @@ $(head -c 512 "$DATA_DIR/$RDB_FILE" 2>/dev/null | od -An -v -tu1 | awk '
   { for (i = 1; i <= NF; i++) byte[count++] = $i + 0 }
   END {
     for (at = 9; byte[at++] == 250; ) { key = read_string(); aux[key] = read_string() }
-    print field("ctime"), field("repl-id"), field("repl-offset")
+    print field("ctime"), field("repl-id"), field("repl-offset"), byte[at - 1] == 255 ? "empty" : "-"
   }')
 FIELDS
 }
 
-# read_last_seen: sets `seen_boot_id`, `seen_base`, `seen_bytes`, `seen_unsaved_at` and `seen_repl_id` from the last
-# observation. Fails if that record is missing or damaged, or describes another data set.
+# read_last_seen: sets `seen_boot_id`, `seen_base`, `seen_bytes`, `seen_unsaved_at`, `seen_repl_id` and `seen_active_at` from
+# the last observation. Fails if that record is missing or damaged, or describes another data set.
 read_last_seen() {
-  read -r seen_boot_id seen_data_id seen_base seen_bytes seen_unsaved_at seen_repl_id 2>/dev/null <"$last_seen_file" &&
+  read -r seen_boot_id seen_data_id seen_base seen_bytes seen_unsaved_at seen_repl_id seen_active_at 2>/dev/null <"$last_seen_file" &&
     read -r data_id 2>/dev/null <"$DATA_DIR/vedette-data-id" && [ "$seen_data_id" = "$data_id" ] &&
-    is_number "$seen_base" && is_number "$seen_bytes" && is_number "$seen_unsaved_at" && return 0
-  seen_boot_id='' seen_repl_id=''
+    is_number "$seen_base" && is_number "$seen_bytes" && is_number "$seen_unsaved_at" && is_number "$seen_active_at" && return 0
+  seen_boot_id='' seen_repl_id='' seen_active_at=0
   return 1
 }
 
@@ -129,7 +134,7 @@ record_aof_state() {
 # record_observation AOF_BYTES: writes `last_seen_file`. Overwrites it in place, which needs no subprocess.
 record_observation() {
   read -r data_id 2>/dev/null <"$DATA_DIR/vedette-data-id" || return 0
-  { printf '%s\n' "$boot_id $data_id $aof_base $1 $unsaved_at $own_repl_id" >"$last_seen_file"; } 2>/dev/null
+  { printf '%s\n' "$boot_id $data_id $aof_base $1 $unsaved_at $own_repl_id $active_at" >"$last_seen_file"; } 2>/dev/null
 }
 
 # reset_evidence ROLE: replaces the evidence of the previous run before the server starts. A master's files define the
@@ -137,13 +142,16 @@ record_observation() {
 # creates at its first start does not count as a rewrite. The caller must sync DATA_DIR.
 reset_evidence() {
   read_manifest
-  if [ "$1" != replica ] && [ "$APPEND_ONLY" = yes ]; then
+  if [ -n "$aof_options" ]; then
+    record_aof_state outdated "$aof_base"
+  elif [ "$1" != replica ] && [ "$APPEND_ONLY" = yes ]; then
     record_aof_state current "$aof_base"
   else
     record_aof_state outdated $((aof_base > 0 ? aof_base : 1))
   fi
   remove_files "$temp_aof_file" "$installed_file"
-  unsaved_at=0 own_repl_id=-
+  read_last_seen
+  unsaved_at=0 own_repl_id=- active_at=$seen_active_at
   [ "$APPEND_ONLY" = yes ] || { read_rdb_position && is_number "$rdb_time" && unsaved_at=$rdb_time; }
   record_observation 0
 }
@@ -179,6 +187,7 @@ observe_files() {
     [ "$recorded_line" = "$observed_state $aof_base" ] || sync "$DATA_DIR" 2>/dev/null
   fi
   [ "$unsaved_changes" = 0 ] || unsaved_at=$server_time
+  case $info in *role:master* | *master_link_status:up*) active_at=$server_time ;; esac
   record_observation "$observed_bytes"
 }
 

@@ -5,9 +5,9 @@
 # Reads: clean_stop_file, boot_id, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, and the results of file-evidence.sh
 # Sets:  nothing that other files read
 
-# Contains the sets of kept files, 1 and 2, and the description of the files that the node loaded at its last start:
-# `loaded` until it has synced or become master, and `served` if it has been master with that data. The modification time of
-# `loaded.at` or `served.at` is the time of that start, at the same resolution as the times that it is compared with.
+# Contains the sets of kept files, 1 and 2, and descriptions of the files that the node has started from: `loaded` until it
+# has synced or become master, and `served.N` if it has been master with that data. The modification time of `NAME.at` is
+# the time of that start, at the same resolution as the times that it is compared with.
 kept_dir=${DATA_DIR:-}/held/unclean-stop
 
 # measure_without_null_tail FILE: prints the size that FILE has without its trailing null bytes.
@@ -42,12 +42,13 @@ remove_null_tail() {
   log_message "removed null bytes from the end of ${aof_incr##*/}; the original file is $DATA_DIR/held/null-tail.aof"
 }
 
-# describe_files FILE EVIDENCE: writes the description of the node's files that the supervisor compares. The first line
-# is "EVIDENCE REBOOTED REPLICATION_ID OFFSET INCR_BYTES INCR_NAME", with "-" for a value that does not apply. The last
-# 64 bytes of the AOF follow. The file's modification time is that of the node's last write to its files.
+# describe_files FILE EVIDENCE [LATER_FILE]: writes the description of the node's files that the supervisor compares. The
+# first line is "EVIDENCE REBOOTED ACTIVE_AT REPLICATION_ID OFFSET INCR_BYTES NAME", with "-" for a value that does not apply.
+# NAME is the last incremental file, or the RDB file. The last 64 bytes of the AOF follow. The modification time is that of
+# the node's last write to the files that it loads, or to LATER_FILE if that has content.
 describe_files() {
   rdb_repl_id=- rdb_offset=- newest_file=$DATA_DIR/$RDB_FILE last_incr='' incr_bytes=- rebooted=no
-  if [ "$APPEND_ONLY" = yes ]; then
+  if loads_aof; then
     newest_file=''
     # shellcheck disable=SC3013 # dash and BusyBox support -nt
     for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.base.* "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.incr.aof; do
@@ -56,26 +57,35 @@ describe_files() {
       case $file in *.incr.aof) if [ -z "$last_incr" ] || ! [ "$last_incr" -nt "$file" ]; then last_incr=$file; fi ;; esac
     done
     [ -z "$last_incr" ] || incr_bytes=$(($(wc -c <"$last_incr")))
+    described_name=${last_incr##*/}
   else
     read_rdb_position
+    described_name=$RDB_FILE
   fi
+  [ ! -s "${3:-}" ] || newest_file=$3 rdb_repl_id=- rdb_offset=-
+  read_last_seen
   if [ ! -e "$clean_stop_file" ] && [ -e "$last_seen_file" ]; then
     read -r last_boot_id _ <"$last_seen_file" # a power cut may have left the file empty
     [ "$last_boot_id" = "$boot_id" ] || rebooted=yes
   fi
-  incr_name=${last_incr##*/}
   {
-    printf '%s\n' "$2 $rebooted $rdb_repl_id $rdb_offset $incr_bytes ${incr_name:--}"
+    printf '%s\n' "$2 $rebooted $seen_active_at $rdb_repl_id $rdb_offset $incr_bytes ${described_name:--}"
     [ -z "$last_incr" ] || tail -c 64 "$last_incr"
   } >"$1.tmp.$$" || return 1
   if [ -s "$newest_file" ]; then touch -r "$newest_file" "$1.tmp.$$"; else touch -t 197001020000 "$1.tmp.$$"; fi &&
     mv -f "$1.tmp.$$" "$1"
 }
 
-# keep_files DESCRIPTION: hard-links the node's files into a free set. The description is linked last, and marks the set as
+# has_keys_on_disk: succeeds unless the files that describe_files has just described are known to contain no key.
+has_keys_on_disk() {
+  if [ -n "$last_incr" ] || [ -s "$temp_aof_file" ]; then return 0; fi
+  [ -s "$newest_file" ] && read_rdb_position "$newest_file" && [ "$rdb_content" != empty ]
+}
+
+# keep_files EVIDENCE: hard-links the node's files into a free set. The description is written last, and marks the set as
 # complete. Two sets bound the disk space; a third unclean stop never replaces files that may be the last copy.
 keep_files() {
-  if [ "$APPEND_ONLY" = yes ]; then main_file=$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest; else main_file=$DATA_DIR/$RDB_FILE; fi
+  if loads_aof; then main_file=$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest; else main_file=$DATA_DIR/$RDB_FILE; fi
   free_set=''
   for kept_set in "$kept_dir/2" "$kept_dir/1"; do
     # shellcheck disable=SC3013 # dash and BusyBox support -ef
@@ -87,29 +97,41 @@ keep_files() {
     fi
   done
   [ -n "$free_set" ] && rm -rf "$free_set" && mkdir "$free_set" || return 1
-  if [ "$APPEND_ONLY" = yes ]; then link_aof_files "$free_set" ''; else ln "$main_file" "$free_set/"; fi &&
-    ln "$1" "$free_set/description" && sync "$1" "$free_set" "$kept_dir"
+  { [ "$APPEND_ONLY" != yes ] || link_aof_files "$free_set" ''; } && { loads_aof || ln "$main_file" "$free_set/"; } &&
+    describe_files "$free_set/description" "$1" "$temp_aof_file" && sync "$free_set/description" "$free_set" "$kept_dir"
+}
+
+# choose_served_file: sets `served_file` to a free name for the description of a master's files. The supervisor deletes these
+# files once it has compared them. Without a supervisor, the ninth is replaced, because the oldest matter most.
+choose_served_file() {
+  for served_number in 1 2 3 4 5 6 7 8 9; do
+    served_file=$kept_dir/served.$served_number
+    [ -e "$served_file" ] || break
+  done
 }
 
 # protect_files ROLE EVIDENCE: describes the files that the server is about to load, and keeps them after an unclean stop.
 # EVIDENCE is "current" or "outdated". A failure is logged and does not prevent the start, because this is only the
 # second line of defense.
 protect_files() {
-  description=$kept_dir/served
   if [ "$1" = replica ]; then
     description=$kept_dir/loaded
     has_data || { remove_files "$description"; return; }
   else
     remove_files "$kept_dir/loaded"
+    choose_served_file
+    description=$served_file
   fi
   { [ -d "$kept_dir" ] || mkdir -p "$kept_dir"; } && echo >"$description.at" && describe_files "$description" "$2" &&
-    { [ -e "$clean_stop_file" ] || [ -e "$installed_file" ] || ! has_data || keep_files "$description"; } ||
+    { [ -e "$clean_stop_file" ] || [ -e "$installed_file" ] || ! has_keys_on_disk || keep_files "$2"; } ||
     log_message "cannot keep its files through the next full resync: $kept_dir is not writable, or already has two sets"
 }
 
 # mark_files_served: records that the node was promoted before it had synced, so that its files define the data.
 mark_files_served() {
-  [ ! -e "$kept_dir/loaded" ] || { touch -r "$kept_dir/loaded.at" "$kept_dir/served.at" && mv -f "$kept_dir/loaded" "$kept_dir/served"; }
+  [ -e "$kept_dir/loaded" ] || return 0
+  choose_served_file
+  touch -r "$kept_dir/loaded.at" "$served_file.at" && mv -f "$kept_dir/loaded" "$served_file"
 }
 
 # mark_files_replaced: records that the node has synced, so that its data no longer comes from the files that it loaded.

@@ -64,15 +64,16 @@ read_min_epoch() {
   esac
 }
 
+# loads_aof: succeeds if the server will load its AOF, and not its RDB file. See prefer_newer_rdb.
+loads_aof() { [ "$APPEND_ONLY" = yes ] && [ -z "${prefers_rdb:-}" ]; }
+
 # has_data: succeeds if DATA_DIR contains data that Redis will load at startup.
 has_data() {
-  if [ "$APPEND_ONLY" = yes ]; then
-    # With `appendonly yes`, Redis loads only the AOF and ignores the RDB file. The AOF is a single file before Redis 7,
-    # and a directory since then.
-    [ -s "$DATA_DIR/$AOF_FILE" ] || has_files "$DATA_DIR/$AOF_DIR"
-  else
-    [ -s "$DATA_DIR/$RDB_FILE" ]
-  fi
+  loads_aof || { [ -s "$DATA_DIR/$RDB_FILE" ]; return; }
+  # With `appendonly yes`, Redis loads only the AOF and ignores the RDB file. The AOF is a single file before Redis 7, and
+  # a directory since then. The temporary file of an unfinished first rewrite is not part of it.
+  for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*; do [ ! -e "$file" ] || return 0; done
+  [ -s "$DATA_DIR/$AOF_FILE" ]
 }
 
 # has_only_ignored_rdb: succeeds if the node's only data is an RDB file that Redis will ignore because the AOF is

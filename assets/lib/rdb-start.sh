@@ -1,10 +1,10 @@
 # Starts a replica from the RDB file that it saved at shutdown, so that it needs only a partial resync. Redis reads the
 # replication ID and offset from an RDB file, but not from an AOF (loadDataFromDisk in the Redis source). The server
 # therefore starts with `appendonly no`, which leaves the AOF untouched, and finish_start enables the AOF again.
-# See docs/decisions/restart-from-rdb.md.
+# Any node also starts this way if its AOF is outdated and its RDB file is newer. See docs/decisions/restart-from-rdb.md.
 #
-# Reads: clean_stop_file, rdb_start_file, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, RDB_FILE, reported_master
-# Sets:  aof_options
+# Reads: clean_stop_file, rdb_start_file, starting_file, temp_aof_file, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, RDB_FILE, reported_master
+# Sets:  aof_options, prefers_rdb
 
 # The server options that disable the AOF. Empty unless the server starts from its RDB file and has yet to enable its AOF.
 aof_options=''
@@ -46,13 +46,33 @@ can_start_from_rdb() {
     has_data && has_current_rdb && is_rdb_in_master_history
 }
 
-# choose_data_file: sets `aof_options` for a start as a replica of `reported_master`. Before a start from the RDB file, it
-# creates `rdb_start_file` (see recover_from_rdb_start). If that fails, the node starts from its AOF.
+# prefer_newer_rdb: sets `prefers_rdb` if the AOF is known to be outdated and the RDB file was written after it, as by a full
+# resync or while the AOF was disabled. Redis would ignore that file, and overwrite it later. A replica that has just failed
+# to load its RDB file returns to its AOF. Call it before recover_from_rdb_start.
+prefer_newer_rdb() {
+  prefers_rdb=''
+  [ "$APPEND_ONLY" = yes ] && [ -s "$DATA_DIR/$RDB_FILE" ] && [ ! -e "$installed_file" ] && ! is_aof_complete || return 0
+  [ -e "$temp_aof_file" ] || [ "${recorded_state:-}" = outdated ] || return 0
+  if [ -e "$rdb_start_file" ] && [ -e "$starting_file" ] && [ -n "$(read_configured_master)" ] && has_data; then return 0; fi
+  for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.base.* "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.incr.aof; do
+    # shellcheck disable=SC3013 # dash and BusyBox support -nt
+    if [ -s "$file" ] && [ "$file" -nt "$DATA_DIR/$RDB_FILE" ]; then return 0; fi
+  done
+  prefers_rdb=yes
+}
+
+# choose_data_file ROLE: sets `aof_options` for a start. Before a start from the RDB file, it creates `rdb_start_file` (see
+# recover_from_rdb_start). If that fails, a node with a complete AOF starts from it; otherwise this function fails.
 choose_data_file() {
   aof_options=''
-  can_start_from_rdb && stage_file "$rdb_start_file" "$RDB_FILE" && commit_files "$rdb_start_file" || return 0
+  [ -n "$prefers_rdb" ] || { [ "$1" = replica ] && can_start_from_rdb; } || return 0
+  { stage_file "$rdb_start_file" "$RDB_FILE" && commit_files "$rdb_start_file"; } || { [ -z "$prefers_rdb" ]; return; }
   aof_options='--appendonly no'
-  log_message "loads $RDB_FILE for a partial resync; the AOF is disabled until the node is in sync"
+  if [ -n "$prefers_rdb" ]; then
+    log_message "loads $RDB_FILE, which is newer than its outdated AOF; the AOF is disabled until the node is in sync or is the master"
+  else
+    log_message "loads $RDB_FILE for a partial resync; the AOF is disabled until the node is in sync"
+  fi
 }
 
 # recover_from_rdb_start: cleans up if the server exited before finish_rdb_start was done. A CONFIG REWRITE, which Sentinel

@@ -51,10 +51,11 @@ NODES
 }
 
 # is_covered_by_rdb REPLICATION_ID OFFSET: succeeds if this node's RDB file has all the data of a node at that position.
-# A node with another ID has missed the history in which this node last ran. An AOF has no position to compare.
+# A node with another ID has missed the history in which this node last ran. A node that loaded its AOF has offset 0, and
+# cannot be compared.
 is_covered_by_rdb() {
-  [ "$rdb_repl_id" != - ] && is_number "$rdb_offset" && is_number "$2" || return 1
-  if [ "$1" = "$rdb_repl_id" ]; then [ "$2" -le "$rdb_offset" ]; else [ "$rdb_repl_id" = "$seen_repl_id" ]; fi
+  [ "$rdb_repl_id" != - ] && is_number "$rdb_offset" && is_number "$2" && [ "$2" -gt 0 ] && [ "$2" -le "$rdb_offset" ] &&
+    { [ "$1" = "$rdb_repl_id" ] || [ "$rdb_repl_id" = "$seen_repl_id" ]; }
 }
 
 # poll_peers: queries the other Redis nodes. Sets:
@@ -66,7 +67,7 @@ is_covered_by_rdb() {
 poll_peers() {
   peer_count=$(printf '%s\n' "$REDIS_NODES" | awk -v own="$NODE" '$1 != "" && $1 != own { n++ } END { print n + 0 }')
   peer_replies=0 peer_with_data='' newer_peer='' promotable_peer='' rdb_repl_id=-
-  [ "$APPEND_ONLY" = yes ] || { read_rdb_position; read_last_seen; }
+  loads_aof || { read_rdb_position; read_last_seen; }
   while read -r peer_name peer_keys peer_role peer_priority peer_offset peer_repl_id; do
     [ -n "$peer_name" ] || continue
     peer_replies=$((peer_replies + 1))
@@ -204,7 +205,7 @@ can_start_as_master() {
 exec_redis() {
   role=$1 master_address=$2 start_epoch=$3
   shift 3
-  record_start "$role" "$master_address" "$start_epoch" || { wait_after_record_failure; return; }
+  { choose_data_file "$role" && record_start "$role" "$master_address" "$start_epoch"; } || { wait_after_record_failure; return; }
   evidence=outdated
   if has_current_files; then evidence=current; fi
   protect_files "$role" "$evidence"
@@ -218,9 +219,10 @@ exec_redis() {
   # Fork twice. The server would never reap a direct child, which would remain a zombie.
   (
     watch_files &
-    [ "$role" = forced ] || { finish_start; finish_rdb_start; } &
+    { [ "$role" = forced ] || finish_start; finish_rdb_start; } &
   )
-  exec "$REDIS_SERVER" "$CONF" "$@"
+  # shellcheck disable=SC2086 # an option with a value
+  exec "$REDIS_SERVER" "$CONF" "$@" $aof_options
 }
 
 # start_redis: polls the Sentinels until the node can start safely, and then starts it as a replica or as a fenced
@@ -234,6 +236,7 @@ start_redis() {
   until remove_null_tail; do
     wait_with_reason "its AOF ends with null bytes, and a repaired copy cannot be written to $DATA_DIR/$AOF_DIR: is the disk full?"
   done
+  prefer_newer_rdb
   while :; do
     recover_from_rdb_start || { wait_after_record_failure; continue; }
     if [ -e "$FORCE_FILE" ] && has_only_ignored_rdb; then
@@ -263,11 +266,9 @@ start_redis() {
     elif ! is_trusted_master "$reported_master"; then
       wait_with_reason "the Sentinels report $reported_master as master, but that address is not a node of this cluster; replicating from it would disclose the password"
     elif [ "$reported_master" != "$ADDRESS" ]; then
-      choose_data_file
       log_message "starts as a replica of $reported_master (config epoch $epoch); not eligible for promotion until it is in sync"
       preserve_aof
-      # shellcheck disable=SC2086 # options with a value each
-      exec_redis replica "$reported_master" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG" $aof_options
+      exec_redis replica "$reported_master" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
     elif [ "$failover_pending" = yes ]; then
       wait_with_reason 'a failover is in progress, and the Sentinels have not reported the new master yet'
     elif can_start_as_master && [ -n "$restart_grace" ]; then

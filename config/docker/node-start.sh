@@ -562,15 +562,16 @@ read_min_epoch() {
   esac
 }
 
+# loads_aof: succeeds if the server will load its AOF, and not its RDB file. See prefer_newer_rdb.
+loads_aof() { [ "$APPEND_ONLY" = yes ] && [ -z "${prefers_rdb:-}" ]; }
+
 # has_data: succeeds if DATA_DIR contains data that Redis will load at startup.
 has_data() {
-  if [ "$APPEND_ONLY" = yes ]; then
-    # With `appendonly yes`, Redis loads only the AOF and ignores the RDB file. The AOF is a single file before Redis 7,
-    # and a directory since then.
-    [ -s "$DATA_DIR/$AOF_FILE" ] || has_files "$DATA_DIR/$AOF_DIR"
-  else
-    [ -s "$DATA_DIR/$RDB_FILE" ]
-  fi
+  loads_aof || { [ -s "$DATA_DIR/$RDB_FILE" ]; return; }
+  # With `appendonly yes`, Redis loads only the AOF and ignores the RDB file. The AOF is a single file before Redis 7, and
+  # a directory since then. The temporary file of an unfinished first rewrite is not part of it.
+  for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*; do [ ! -e "$file" ] || return 0; done
+  [ -s "$DATA_DIR/$AOF_FILE" ]
 }
 
 # has_only_ignored_rdb: succeeds if the node's only data is an RDB file that Redis will ignore because the AOF is
@@ -635,11 +636,14 @@ preserve_aof() {
 # watch_files observes the running server and keeps two records, which has_current_files evaluates at the next start:
 #   aof_state_file  "current BASE" or "outdated BASE", where BASE is the sequence number of the AOF's base file. It is
 #                   synced to disk, and moves with the data.
-#   last_seen_file  "BOOT_ID DATA_ID BASE AOF_BYTES UNSAVED_AT REPLICATION_ID" of the last observation. It is not synced.
-#                   It stays outside the data directory, to detect files that were replaced with an older copy.
+#   last_seen_file  "BOOT_ID DATA_ID BASE AOF_BYTES UNSAVED_AT REPLICATION_ID ACTIVE_AT" of the last observation. The two
+#                   times (Unix seconds) say when the server last had unsaved changes, and when it was last a master or a
+#                   replica in sync. The file is not synced. It stays outside the data directory, to detect files that were
+#                   replaced with an older copy.
 # See docs/decisions/safe-start.md.
 #
-# Reads: node_dir, clean_stop_file, boot_id, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, PEERS_FILE
+# Reads: node_dir, clean_stop_file, boot_id, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, PEERS_FILE,
+#        starting_file, aof_options
 # Sets:  installed_file, and the results listed at each function
 # shellcheck disable=SC2034,SC2154 # node-runner.sh uses only is_aof_complete
 
@@ -670,11 +674,13 @@ read_manifest() {
   done <"$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest"
 }
 
-# read_rdb_position: sets `rdb_time` (Unix seconds), `rdb_repl_id` and `rdb_offset` from the auxiliary fields at the start
-# of the RDB file (rdbSaveInfoAuxFields in the Redis source). A missing field is "-".
+# read_rdb_position [FILE]: sets `rdb_time` (Unix seconds), `rdb_repl_id` and `rdb_offset` from the auxiliary fields at the
+# start of an RDB file (rdbSaveInfoAuxFields in the Redis source). A missing field is "-". Sets `rdb_content` to "empty" if
+# the file ends after those fields. FILE defaults to the node's RDB file.
+# shellcheck disable=SC2120 # node-runner.sh passes no file
 read_rdb_position() {
-  read -r rdb_time rdb_repl_id rdb_offset <<FIELDS
-$(head -c 512 "$DATA_DIR/$RDB_FILE" 2>/dev/null | od -An -v -tu1 | awk '
+  read -r rdb_time rdb_repl_id rdb_offset rdb_content <<FIELDS
+$(head -c 512 "${1:-$DATA_DIR/$RDB_FILE}" 2>/dev/null | od -An -v -tu1 | awk '
   function read_string(size, text, i) {
     size = byte[at++]
     if (size >= 192 && size <= 194) { # a little-endian integer of 1, 2 or 4 bytes
@@ -690,18 +696,18 @@ $(head -c 512 "$DATA_DIR/$RDB_FILE" 2>/dev/null | od -An -v -tu1 | awk '
   { for (i = 1; i <= NF; i++) byte[count++] = $i + 0 }
   END {
     for (at = 9; byte[at++] == 250; ) { key = read_string(); aux[key] = read_string() }
-    print field("ctime"), field("repl-id"), field("repl-offset")
+    print field("ctime"), field("repl-id"), field("repl-offset"), byte[at - 1] == 255 ? "empty" : "-"
   }')
 FIELDS
 }
 
-# read_last_seen: sets `seen_boot_id`, `seen_base`, `seen_bytes`, `seen_unsaved_at` and `seen_repl_id` from the last
-# observation. Fails if that record is missing or damaged, or describes another data set.
+# read_last_seen: sets `seen_boot_id`, `seen_base`, `seen_bytes`, `seen_unsaved_at`, `seen_repl_id` and `seen_active_at` from
+# the last observation. Fails if that record is missing or damaged, or describes another data set.
 read_last_seen() {
-  read -r seen_boot_id seen_data_id seen_base seen_bytes seen_unsaved_at seen_repl_id 2>/dev/null <"$last_seen_file" &&
+  read -r seen_boot_id seen_data_id seen_base seen_bytes seen_unsaved_at seen_repl_id seen_active_at 2>/dev/null <"$last_seen_file" &&
     read -r data_id 2>/dev/null <"$DATA_DIR/vedette-data-id" && [ "$seen_data_id" = "$data_id" ] &&
-    is_number "$seen_base" && is_number "$seen_bytes" && is_number "$seen_unsaved_at" && return 0
-  seen_boot_id='' seen_repl_id=''
+    is_number "$seen_base" && is_number "$seen_bytes" && is_number "$seen_unsaved_at" && is_number "$seen_active_at" && return 0
+  seen_boot_id='' seen_repl_id='' seen_active_at=0
   return 1
 }
 
@@ -760,7 +766,7 @@ record_aof_state() {
 # record_observation AOF_BYTES: writes `last_seen_file`. Overwrites it in place, which needs no subprocess.
 record_observation() {
   read -r data_id 2>/dev/null <"$DATA_DIR/vedette-data-id" || return 0
-  { printf '%s\n' "$boot_id $data_id $aof_base $1 $unsaved_at $own_repl_id" >"$last_seen_file"; } 2>/dev/null
+  { printf '%s\n' "$boot_id $data_id $aof_base $1 $unsaved_at $own_repl_id $active_at" >"$last_seen_file"; } 2>/dev/null
 }
 
 # reset_evidence ROLE: replaces the evidence of the previous run before the server starts. A master's files define the
@@ -768,13 +774,16 @@ record_observation() {
 # creates at its first start does not count as a rewrite. The caller must sync DATA_DIR.
 reset_evidence() {
   read_manifest
-  if [ "$1" != replica ] && [ "$APPEND_ONLY" = yes ]; then
+  if [ -n "$aof_options" ]; then
+    record_aof_state outdated "$aof_base"
+  elif [ "$1" != replica ] && [ "$APPEND_ONLY" = yes ]; then
     record_aof_state current "$aof_base"
   else
     record_aof_state outdated $((aof_base > 0 ? aof_base : 1))
   fi
   remove_files "$temp_aof_file" "$installed_file"
-  unsaved_at=0 own_repl_id=-
+  read_last_seen
+  unsaved_at=0 own_repl_id=- active_at=$seen_active_at
   [ "$APPEND_ONLY" = yes ] || { read_rdb_position && is_number "$rdb_time" && unsaved_at=$rdb_time; }
   record_observation 0
 }
@@ -810,6 +819,7 @@ observe_files() {
     [ "$recorded_line" = "$observed_state $aof_base" ] || sync "$DATA_DIR" 2>/dev/null
   fi
   [ "$unsaved_changes" = 0 ] || unsaved_at=$server_time
+  case $info in *role:master* | *master_link_status:up*) active_at=$server_time ;; esac
   record_observation "$observed_bytes"
 }
 
@@ -844,9 +854,9 @@ watch_files() {
 # Reads: clean_stop_file, boot_id, DATA_DIR, APPEND_ONLY, AOF_DIR, AOF_FILE, RDB_FILE, and the results of file-evidence.sh
 # Sets:  nothing that other files read
 
-# Contains the sets of kept files, 1 and 2, and the description of the files that the node loaded at its last start:
-# `loaded` until it has synced or become master, and `served` if it has been master with that data. The modification time of
-# `loaded.at` or `served.at` is the time of that start, at the same resolution as the times that it is compared with.
+# Contains the sets of kept files, 1 and 2, and descriptions of the files that the node has started from: `loaded` until it
+# has synced or become master, and `served.N` if it has been master with that data. The modification time of `NAME.at` is
+# the time of that start, at the same resolution as the times that it is compared with.
 kept_dir=${DATA_DIR:-}/held/unclean-stop
 
 # measure_without_null_tail FILE: prints the size that FILE has without its trailing null bytes.
@@ -881,12 +891,13 @@ remove_null_tail() {
   log_message "removed null bytes from the end of ${aof_incr##*/}; the original file is $DATA_DIR/held/null-tail.aof"
 }
 
-# describe_files FILE EVIDENCE: writes the description of the node's files that the supervisor compares. The first line
-# is "EVIDENCE REBOOTED REPLICATION_ID OFFSET INCR_BYTES INCR_NAME", with "-" for a value that does not apply. The last
-# 64 bytes of the AOF follow. The file's modification time is that of the node's last write to its files.
+# describe_files FILE EVIDENCE [LATER_FILE]: writes the description of the node's files that the supervisor compares. The
+# first line is "EVIDENCE REBOOTED ACTIVE_AT REPLICATION_ID OFFSET INCR_BYTES NAME", with "-" for a value that does not apply.
+# NAME is the last incremental file, or the RDB file. The last 64 bytes of the AOF follow. The modification time is that of
+# the node's last write to the files that it loads, or to LATER_FILE if that has content.
 describe_files() {
   rdb_repl_id=- rdb_offset=- newest_file=$DATA_DIR/$RDB_FILE last_incr='' incr_bytes=- rebooted=no
-  if [ "$APPEND_ONLY" = yes ]; then
+  if loads_aof; then
     newest_file=''
     # shellcheck disable=SC3013 # dash and BusyBox support -nt
     for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.base.* "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.incr.aof; do
@@ -895,26 +906,35 @@ describe_files() {
       case $file in *.incr.aof) if [ -z "$last_incr" ] || ! [ "$last_incr" -nt "$file" ]; then last_incr=$file; fi ;; esac
     done
     [ -z "$last_incr" ] || incr_bytes=$(($(wc -c <"$last_incr")))
+    described_name=${last_incr##*/}
   else
     read_rdb_position
+    described_name=$RDB_FILE
   fi
+  [ ! -s "${3:-}" ] || newest_file=$3 rdb_repl_id=- rdb_offset=-
+  read_last_seen
   if [ ! -e "$clean_stop_file" ] && [ -e "$last_seen_file" ]; then
     read -r last_boot_id _ <"$last_seen_file" # a power cut may have left the file empty
     [ "$last_boot_id" = "$boot_id" ] || rebooted=yes
   fi
-  incr_name=${last_incr##*/}
   {
-    printf '%s\n' "$2 $rebooted $rdb_repl_id $rdb_offset $incr_bytes ${incr_name:--}"
+    printf '%s\n' "$2 $rebooted $seen_active_at $rdb_repl_id $rdb_offset $incr_bytes ${described_name:--}"
     [ -z "$last_incr" ] || tail -c 64 "$last_incr"
   } >"$1.tmp.$$" || return 1
   if [ -s "$newest_file" ]; then touch -r "$newest_file" "$1.tmp.$$"; else touch -t 197001020000 "$1.tmp.$$"; fi &&
     mv -f "$1.tmp.$$" "$1"
 }
 
-# keep_files DESCRIPTION: hard-links the node's files into a free set. The description is linked last, and marks the set as
+# has_keys_on_disk: succeeds unless the files that describe_files has just described are known to contain no key.
+has_keys_on_disk() {
+  if [ -n "$last_incr" ] || [ -s "$temp_aof_file" ]; then return 0; fi
+  [ -s "$newest_file" ] && read_rdb_position "$newest_file" && [ "$rdb_content" != empty ]
+}
+
+# keep_files EVIDENCE: hard-links the node's files into a free set. The description is written last, and marks the set as
 # complete. Two sets bound the disk space; a third unclean stop never replaces files that may be the last copy.
 keep_files() {
-  if [ "$APPEND_ONLY" = yes ]; then main_file=$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest; else main_file=$DATA_DIR/$RDB_FILE; fi
+  if loads_aof; then main_file=$DATA_DIR/$AOF_DIR/$AOF_FILE.manifest; else main_file=$DATA_DIR/$RDB_FILE; fi
   free_set=''
   for kept_set in "$kept_dir/2" "$kept_dir/1"; do
     # shellcheck disable=SC3013 # dash and BusyBox support -ef
@@ -926,29 +946,41 @@ keep_files() {
     fi
   done
   [ -n "$free_set" ] && rm -rf "$free_set" && mkdir "$free_set" || return 1
-  if [ "$APPEND_ONLY" = yes ]; then link_aof_files "$free_set" ''; else ln "$main_file" "$free_set/"; fi &&
-    ln "$1" "$free_set/description" && sync "$1" "$free_set" "$kept_dir"
+  { [ "$APPEND_ONLY" != yes ] || link_aof_files "$free_set" ''; } && { loads_aof || ln "$main_file" "$free_set/"; } &&
+    describe_files "$free_set/description" "$1" "$temp_aof_file" && sync "$free_set/description" "$free_set" "$kept_dir"
+}
+
+# choose_served_file: sets `served_file` to a free name for the description of a master's files. The supervisor deletes these
+# files once it has compared them. Without a supervisor, the ninth is replaced, because the oldest matter most.
+choose_served_file() {
+  for served_number in 1 2 3 4 5 6 7 8 9; do
+    served_file=$kept_dir/served.$served_number
+    [ -e "$served_file" ] || break
+  done
 }
 
 # protect_files ROLE EVIDENCE: describes the files that the server is about to load, and keeps them after an unclean stop.
 # EVIDENCE is "current" or "outdated". A failure is logged and does not prevent the start, because this is only the
 # second line of defense.
 protect_files() {
-  description=$kept_dir/served
   if [ "$1" = replica ]; then
     description=$kept_dir/loaded
     has_data || { remove_files "$description"; return; }
   else
     remove_files "$kept_dir/loaded"
+    choose_served_file
+    description=$served_file
   fi
   { [ -d "$kept_dir" ] || mkdir -p "$kept_dir"; } && echo >"$description.at" && describe_files "$description" "$2" &&
-    { [ -e "$clean_stop_file" ] || [ -e "$installed_file" ] || ! has_data || keep_files "$description"; } ||
+    { [ -e "$clean_stop_file" ] || [ -e "$installed_file" ] || ! has_keys_on_disk || keep_files "$2"; } ||
     log_message "cannot keep its files through the next full resync: $kept_dir is not writable, or already has two sets"
 }
 
 # mark_files_served: records that the node was promoted before it had synced, so that its files define the data.
 mark_files_served() {
-  [ ! -e "$kept_dir/loaded" ] || { touch -r "$kept_dir/loaded.at" "$kept_dir/served.at" && mv -f "$kept_dir/loaded" "$kept_dir/served"; }
+  [ -e "$kept_dir/loaded" ] || return 0
+  choose_served_file
+  touch -r "$kept_dir/loaded.at" "$served_file.at" && mv -f "$kept_dir/loaded" "$served_file"
 }
 
 # mark_files_replaced: records that the node has synced, so that its data no longer comes from the files that it loaded.
@@ -958,10 +990,10 @@ mark_files_replaced() { remove_files "$kept_dir/loaded"; }
 # Starts a replica from the RDB file that it saved at shutdown, so that it needs only a partial resync. Redis reads the
 # replication ID and offset from an RDB file, but not from an AOF (loadDataFromDisk in the Redis source). The server
 # therefore starts with `appendonly no`, which leaves the AOF untouched, and finish_start enables the AOF again.
-# See docs/decisions/restart-from-rdb.md.
+# Any node also starts this way if its AOF is outdated and its RDB file is newer. See docs/decisions/restart-from-rdb.md.
 #
-# Reads: clean_stop_file, rdb_start_file, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, RDB_FILE, reported_master
-# Sets:  aof_options
+# Reads: clean_stop_file, rdb_start_file, starting_file, temp_aof_file, CONF, DATA_DIR, APPEND_ONLY, AOF_DIR, RDB_FILE, reported_master
+# Sets:  aof_options, prefers_rdb
 
 # The server options that disable the AOF. Empty unless the server starts from its RDB file and has yet to enable its AOF.
 aof_options=''
@@ -1003,13 +1035,33 @@ can_start_from_rdb() {
     has_data && has_current_rdb && is_rdb_in_master_history
 }
 
-# choose_data_file: sets `aof_options` for a start as a replica of `reported_master`. Before a start from the RDB file, it
-# creates `rdb_start_file` (see recover_from_rdb_start). If that fails, the node starts from its AOF.
+# prefer_newer_rdb: sets `prefers_rdb` if the AOF is known to be outdated and the RDB file was written after it, as by a full
+# resync or while the AOF was disabled. Redis would ignore that file, and overwrite it later. A replica that has just failed
+# to load its RDB file returns to its AOF. Call it before recover_from_rdb_start.
+prefer_newer_rdb() {
+  prefers_rdb=''
+  [ "$APPEND_ONLY" = yes ] && [ -s "$DATA_DIR/$RDB_FILE" ] && [ ! -e "$installed_file" ] && ! is_aof_complete || return 0
+  [ -e "$temp_aof_file" ] || [ "${recorded_state:-}" = outdated ] || return 0
+  if [ -e "$rdb_start_file" ] && [ -e "$starting_file" ] && [ -n "$(read_configured_master)" ] && has_data; then return 0; fi
+  for file in "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.base.* "$DATA_DIR/$AOF_DIR/$AOF_FILE".*.incr.aof; do
+    # shellcheck disable=SC3013 # dash and BusyBox support -nt
+    if [ -s "$file" ] && [ "$file" -nt "$DATA_DIR/$RDB_FILE" ]; then return 0; fi
+  done
+  prefers_rdb=yes
+}
+
+# choose_data_file ROLE: sets `aof_options` for a start. Before a start from the RDB file, it creates `rdb_start_file` (see
+# recover_from_rdb_start). If that fails, a node with a complete AOF starts from it; otherwise this function fails.
 choose_data_file() {
   aof_options=''
-  can_start_from_rdb && stage_file "$rdb_start_file" "$RDB_FILE" && commit_files "$rdb_start_file" || return 0
+  [ -n "$prefers_rdb" ] || { [ "$1" = replica ] && can_start_from_rdb; } || return 0
+  { stage_file "$rdb_start_file" "$RDB_FILE" && commit_files "$rdb_start_file"; } || { [ -z "$prefers_rdb" ]; return; }
   aof_options='--appendonly no'
-  log_message "loads $RDB_FILE for a partial resync; the AOF is disabled until the node is in sync"
+  if [ -n "$prefers_rdb" ]; then
+    log_message "loads $RDB_FILE, which is newer than its outdated AOF; the AOF is disabled until the node is in sync or is the master"
+  else
+    log_message "loads $RDB_FILE for a partial resync; the AOF is disabled until the node is in sync"
+  fi
 }
 
 # recover_from_rdb_start: cleans up if the server exited before finish_rdb_start was done. A CONFIG REWRITE, which Sentinel
@@ -1210,10 +1262,11 @@ NODES
 }
 
 # is_covered_by_rdb REPLICATION_ID OFFSET: succeeds if this node's RDB file has all the data of a node at that position.
-# A node with another ID has missed the history in which this node last ran. An AOF has no position to compare.
+# A node with another ID has missed the history in which this node last ran. A node that loaded its AOF has offset 0, and
+# cannot be compared.
 is_covered_by_rdb() {
-  [ "$rdb_repl_id" != - ] && is_number "$rdb_offset" && is_number "$2" || return 1
-  if [ "$1" = "$rdb_repl_id" ]; then [ "$2" -le "$rdb_offset" ]; else [ "$rdb_repl_id" = "$seen_repl_id" ]; fi
+  [ "$rdb_repl_id" != - ] && is_number "$rdb_offset" && is_number "$2" && [ "$2" -gt 0 ] && [ "$2" -le "$rdb_offset" ] &&
+    { [ "$1" = "$rdb_repl_id" ] || [ "$rdb_repl_id" = "$seen_repl_id" ]; }
 }
 
 # poll_peers: queries the other Redis nodes. Sets:
@@ -1225,7 +1278,7 @@ is_covered_by_rdb() {
 poll_peers() {
   peer_count=$(printf '%s\n' "$REDIS_NODES" | awk -v own="$NODE" '$1 != "" && $1 != own { n++ } END { print n + 0 }')
   peer_replies=0 peer_with_data='' newer_peer='' promotable_peer='' rdb_repl_id=-
-  [ "$APPEND_ONLY" = yes ] || { read_rdb_position; read_last_seen; }
+  loads_aof || { read_rdb_position; read_last_seen; }
   while read -r peer_name peer_keys peer_role peer_priority peer_offset peer_repl_id; do
     [ -n "$peer_name" ] || continue
     peer_replies=$((peer_replies + 1))
@@ -1363,7 +1416,7 @@ can_start_as_master() {
 exec_redis() {
   role=$1 master_address=$2 start_epoch=$3
   shift 3
-  record_start "$role" "$master_address" "$start_epoch" || { wait_after_record_failure; return; }
+  { choose_data_file "$role" && record_start "$role" "$master_address" "$start_epoch"; } || { wait_after_record_failure; return; }
   evidence=outdated
   if has_current_files; then evidence=current; fi
   protect_files "$role" "$evidence"
@@ -1377,9 +1430,10 @@ exec_redis() {
   # Fork twice. The server would never reap a direct child, which would remain a zombie.
   (
     watch_files &
-    [ "$role" = forced ] || { finish_start; finish_rdb_start; } &
+    { [ "$role" = forced ] || finish_start; finish_rdb_start; } &
   )
-  exec "$REDIS_SERVER" "$CONF" "$@"
+  # shellcheck disable=SC2086 # an option with a value
+  exec "$REDIS_SERVER" "$CONF" "$@" $aof_options
 }
 
 # start_redis: polls the Sentinels until the node can start safely, and then starts it as a replica or as a fenced
@@ -1393,6 +1447,7 @@ start_redis() {
   until remove_null_tail; do
     wait_with_reason "its AOF ends with null bytes, and a repaired copy cannot be written to $DATA_DIR/$AOF_DIR: is the disk full?"
   done
+  prefer_newer_rdb
   while :; do
     recover_from_rdb_start || { wait_after_record_failure; continue; }
     if [ -e "$FORCE_FILE" ] && has_only_ignored_rdb; then
@@ -1422,11 +1477,9 @@ start_redis() {
     elif ! is_trusted_master "$reported_master"; then
       wait_with_reason "the Sentinels report $reported_master as master, but that address is not a node of this cluster; replicating from it would disclose the password"
     elif [ "$reported_master" != "$ADDRESS" ]; then
-      choose_data_file
       log_message "starts as a replica of $reported_master (config epoch $epoch); not eligible for promotion until it is in sync"
       preserve_aof
-      # shellcheck disable=SC2086 # options with a value each
-      exec_redis replica "$reported_master" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG" $aof_options
+      exec_redis replica "$reported_master" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
     elif [ "$failover_pending" = yes ]; then
       wait_with_reason 'a failover is in progress, and the Sentinels have not reported the new master yet'
     elif can_start_as_master && [ -n "$restart_grace" ]; then

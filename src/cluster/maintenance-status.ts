@@ -79,6 +79,8 @@ export interface UncommittedRestoreStatus {
   source: string;
   /** False while nodes may still hold old, new or partial data. */
   isComplete: boolean;
+  /** True once a rollback has started, after which the restore cannot be resumed. */
+  isRollingBack?: boolean;
 }
 
 /** Writes that were lost in a failover and have been neither replayed nor discarded. */

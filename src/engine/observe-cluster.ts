@@ -35,7 +35,7 @@ import {
 import { readOldPortsAndUsersKeptOpen } from "../state/legacy-access-record.ts";
 import { isRestoreComplete, RESTORE_RECORD } from "../state/restore-record.ts";
 import { PASSWORD_ROTATION_RECORD } from "../state/rotation-record.ts";
-import { getDirectiveValue, type ClusterNode } from "../config/topology.ts";
+import type { ClusterNode } from "../config/topology.ts";
 import {
   createObserveOptions,
   getQueryTimeoutMs,
@@ -44,6 +44,7 @@ import {
   type Context,
   type ObservingContext,
 } from "./context.ts";
+import { readLastWriteTime } from "./last-write-time.ts";
 import { addNodeLogErrorsToSnapshot } from "./log-reasons.ts";
 import { inspectAuxServices } from "../runtimes/aux-service-host.ts";
 
@@ -138,16 +139,8 @@ async function addLastWriteTimes(
   const addLastWriteTime = async (status: RedisStatus): Promise<RedisStatus> => {
     const node = topology.redis.nodes.find(({ id }) => id === status.node);
     if (node === undefined || status.isProcessUnknown === true) return status;
-    const dir = node.appendOnly ? (getDirectiveValue(node, "appenddirname") ?? "appendonlydir") : ".";
-    const isLoaded = (name: string) =>
-      node.appendOnly
-        ? /\.(?:aof|rdb)$/.test(name)
-        : name === (getDirectiveValue(node, "dbfilename") ?? "dump.rdb");
-    const files = await data.list(node.id, dir).catch(() => []); // the time stays unknown
-    const times = files
-      .filter(({ name, bytes }) => bytes > 0 && isLoaded(name))
-      .map((file) => file.modifiedAtMs);
-    return times.length === 0 ? status : { ...status, lastWriteAt: Math.max(...times) };
+    const lastWriteAt = await readLastWriteTime(data, node).catch(() => null); // the time stays unknown
+    return lastWriteAt === null ? status : { ...status, lastWriteAt };
   };
   return { ...snapshot, nodes: await Promise.all(snapshot.nodes.map(addLastWriteTime)) };
 }
@@ -238,7 +231,9 @@ async function awaitAllProperties<T extends Record<string, Promise<unknown>>>(
 async function readRestoreStatus({ runtime }: ObservingContext): Promise<UncommittedRestoreStatus | null> {
   try {
     const record = await runtime.store.read(RESTORE_RECORD);
-    return record === null ? null : { source: record.source, isComplete: isRestoreComplete(record) };
+    if (record === null) return null;
+    const isRollingBack = record.phase === "rollback" || record.phase === "rollback-start";
+    return { source: record.source, isComplete: isRestoreComplete(record), isRollingBack };
   } catch (error) {
     return { source: `an unknown source (${describeError(error)})`, isComplete: false };
   }

@@ -122,6 +122,58 @@ for (const server of SERVERS)
       await expectKeysEverywhere(cluster, 200);
     });
 
+    itExtended("loads the RDB files if they were saved after the AOF was disabled on all nodes", async () => {
+      const cluster = await startCluster("", true);
+      for (const id of cluster.listDataNodeIds()) await cluster.call(id, "CONFIG", "SET", "appendonly", "no");
+      await writeKeys(cluster, "last", 100);
+      for (const id of cluster.listDataNodeIds()) {
+        await cluster.call(id, "SAVE");
+        await waitForObservation(cluster, id);
+      }
+      await crashHost(cluster);
+      await cluster.up({ supervisor: true });
+      await expectKeysEverywhere(cluster, 200);
+      for (const id of cluster.listDataNodeIds())
+        await expect
+          .poll(() => cluster.call(id, "INFO", "persistence"), { timeout: 20_000 })
+          .toContain("aof_enabled:1");
+    });
+
+    itExtended("keeps all keys if `up` has just disabled the AOF, or is still enabling it", async () => {
+      let cluster = await startCluster(
+        "redis: { port: BASE, replicas: 2, config: { appendonly: 'yes' } }\n",
+        true,
+      );
+      const file = join(cluster.dir, "vedette.yaml");
+      for (const [from, to] of [
+        ["'yes'", "'no'"],
+        ["'no'", "'yes'"],
+      ] as const) {
+        if (to === "'yes'")
+          for (const id of cluster.listDataNodeIds()) {
+            await cluster.call(id, "SAVE");
+            rmSync(join(getDataDir(cluster, id), "appendonlydir"), { recursive: true });
+            await cluster.call(id, "CONFIG", "SET", "rdb-key-save-delay", "1000000");
+          }
+        writeFileSync(file, readFileSync(file, "utf8").replace(from, to));
+        await runOrFail(cluster, "up", "--yes");
+        await crashHost(cluster);
+        for (const conf of cluster.listDataNodeIds().map((id) => getConfPath(cluster, id)))
+          writeFileSync(conf, readFileSync(conf, "utf8").replaceAll(/^rdb-key-save-delay .*$/gm, ""));
+        cluster = LiveCluster.open(cluster.dir);
+        await cluster.up({ supervisor: true });
+        await expectKeysEverywhere(cluster, 100);
+      }
+      cluster.disconnect();
+    });
+
+    itExtended("keeps no files without keys", async () => {
+      const cluster = await startCluster(RDB_ONLY_YAML);
+      await crashHost(cluster);
+      await cluster.up();
+      expect(listKeptSets(cluster)).toEqual([]);
+    });
+
     itExtended("removes null bytes from the end of the AOF, and keeps the original file", async () => {
       const cluster = await startCluster();
       await crashHost(cluster);

@@ -175,7 +175,10 @@ function checkDataChoice(view: SnapshotWithTopology): Finding | null {
   if (master.state !== "waiting" && classifyNodeError(master.logErrors.exit) !== "corrupt data") return null;
   const excluded = [...(snapshot.unreachableHosts?.keys() ?? [])].map((host) => ` --exclude-host ${host}`);
   const force = `vedette up --force-master ${suggestNewestNode(snapshot)}${excluded.join("")}`;
-  const absent = snapshot.nodes.find(({ node, state }) => node !== master.node && state !== "up");
+  const absent = snapshot.nodes.find(
+    ({ node, state, logErrors }) =>
+      node !== master.node && state !== "up" && classifyNodeError(logErrors.exit) !== "corrupt data",
+  );
   const start =
     absent?.state === "loading" ? "vedette status --watch" : absent && getNodeRecoveryHint(view, absent);
   return createFinding("MASTER_DOWN", "error", master.node, {

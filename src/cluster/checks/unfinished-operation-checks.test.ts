@@ -21,6 +21,13 @@ it("reports a restore and refuses a reinit until the restore is committed", () =
   });
 });
 
+it("does not advise resuming a restore whose rollback has started", () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const restore = { source: "dump-1", isComplete: false, isRollingBack: true };
+  const [finding] = evaluateFindings(topology, { ...snapshot, restore });
+  expect(finding?.action).toBe("run vedette restore --rollback to finish the rollback");
+});
+
 it("reports an interrupted restore as the only finding", () => {
   const { topology, snapshot } = buildDefaultCluster();
   const nodes = snapshot.nodes.map((node) => ({ ...node, state: "down" as const, pid: null }));

@@ -11,7 +11,7 @@ export function checkUnfinishedRestore({
   snapshot: { restore, operation },
 }: SnapshotWithTopology): Finding | null {
   if (!restore) return null;
-  const { source, isComplete } = restore;
+  const { source, isComplete, isRollingBack } = restore;
   if (isComplete)
     return createFinding("RESTORE_NOT_COMMITTED", "info", null, {
       message: `the data from before the restore of ${source} is still kept on disk`,
@@ -23,7 +23,9 @@ export function checkUnfinishedRestore({
     message: isRunning ? `${source} is being restored` : `the restore of ${source} was interrupted`,
     action: isRunning
       ? "wait for the restore to finish; run vedette status --watch to follow the progress"
-      : "run vedette restore --resume to continue, or vedette restore --rollback to return to the old data",
+      : isRollingBack
+        ? "run vedette restore --rollback to finish the rollback"
+        : "run vedette restore --resume to continue, or vedette restore --rollback to return to the old data",
   });
 }
 

@@ -229,6 +229,21 @@ describe("selecting the freshest replica", () => {
     expect(selectFreshest(buildCluster(60_000))).toEqual([]);
   });
 
+  it.each([
+    [1, ["redis-slave-2"]],
+    [2, []],
+  ])(
+    "replaces a master that waits with its files only by a replica that was in sync until the end (%i)",
+    (at, expected) => {
+      const cluster = createClusterBuilder()
+        .master("redis-master", { state: "waiting", role: null, lastWriteAt: 1 })
+        .replica("redis-slave-2", UNSYNCED)
+        .sentinels(3, O_DOWN);
+      const records = createRecords({ "redis-master": createPosition(120, { role: "master", at }) });
+      expect(selectFreshest(cluster, records)).toEqual(expected);
+    },
+  );
+
   it("selects all replicas that share the highest offset", () => {
     expect(
       selectFreshest(clusterWithoutMaster(), createRecords({ "redis-slave-3": createPosition(110) })),

@@ -103,47 +103,72 @@ export function findFreshestReplicas(
   // A node without a recorded position may have newer data.
   if (replId === null || candidates.some((node) => positions.nodes[node.id] === undefined)) return [];
   const intact = candidates
-    .filter((node) => hasRecordedData(node.id, records, positions))
+    .filter(({ id }) => hasExactPosition(snapshot, id) || hasRecordedData(id, records, positions))
     .map((node) => ({ node, position: getPositionOnDisk(node, snapshot, positions) }));
   const bestOffset = Math.max(...intact.map(({ position }) => position?.offset ?? -1));
   return intact
     .filter(({ node }) => node.priority > 0 && isWaitingReplica(snapshot, node.id))
     .filter(({ node, position }) => !hasLoadedOlderRdb(snapshot, node.id, position))
     .filter(({ position }) => isAtBestOffset(position, replId, bestOffset))
-    .filter(({ node, position }) => !hasLaterWritesElsewhere(snapshot, node, position?.at ?? 0))
+    .filter(
+      ({ node }) =>
+        hasExactPosition(snapshot, node.id) || !hasMissedMasterFiles(snapshot, positions, node.id),
+    )
+    .filter(({ node, position }) => !hasLaterWritesElsewhere(snapshot, node.id, position?.at ?? 0))
     .map(({ node }) => node.id);
 }
 
 /**
- * Returns the position that a node's files hold. An RDB file has its own, which the node reports after loading it.
- * It counts only while the master waits: safe start has then compared it with the master's RDB file.
+ * Returns true if a node reports the position of the RDB file that it has loaded. That position counts only while the master
+ * waits, because safe start has then compared it with the master's files.
  */
+function hasExactPosition(snapshot: Snapshot, id: NodeId): boolean {
+  const offset = snapshot.nodes.find(({ node }) => node === id)?.offset ?? 0;
+  return offset > 1 && getMasterState(snapshot) === "waiting";
+}
+
+/** Returns the position that a node's files hold: that of its RDB file, or else the last one that was recorded. */
 function getPositionOnDisk(
-  { id, appendOnly }: RedisNode,
+  { id }: RedisNode,
   snapshot: Snapshot,
   positions: ReplicationPositions,
 ): ReplicationPosition | undefined {
   const recorded = positions.nodes[id];
-  const status = snapshot.nodes.find(({ node }) => node === id);
-  if (appendOnly || recorded === undefined || getMasterState(snapshot) !== "waiting") return recorded;
-  if (status?.replId == null || status.offset === null) return recorded;
-  return { ...recorded, replId: status.replId, offset: status.offset, at: status.lastWriteAt ?? 0 };
+  const {
+    replId = null,
+    offset = null,
+    lastWriteAt = 0,
+  } = snapshot.nodes.find(({ node }) => node === id) ?? {};
+  if (recorded === undefined || replId === null || offset === null || !hasExactPosition(snapshot, id))
+    return recorded;
+  return { ...recorded, replId, offset, at: lastWriteAt };
+}
+
+/**
+ * Returns true if the master waits with files of its own, and was still running after this node's last position. The node had
+ * then stopped, lost its link or stopped writing its AOF, so those files may be newer.
+ */
+function hasMissedMasterFiles(
+  { master, nodes }: Snapshot,
+  positions: ReplicationPositions,
+  id: NodeId,
+): boolean {
+  const waiting = nodes.find(({ node, state }) => node === master?.node && state === "waiting");
+  if (waiting?.lastWriteAt === undefined) return false;
+  return (positions.nodes[id]?.at ?? 0) < (positions.nodes[waiting.node]?.at ?? 0);
 }
 
 /**
  * Returns true if another node wrote to its files well after the time of this node's position (Unix ms), as when the
- * supervisor had stopped recording positions. A master that is down is ignored, because its files may be damaged, and so
- * are other replicas without an AOF, whose offsets are exact.
+ * supervisor had stopped recording positions. It ignores a master that is down, whose files may be damaged, and a replica whose
+ * offset can be compared exactly.
  */
-function hasLaterWritesElsewhere(
-  { nodes }: Snapshot,
-  { id, appendOnly }: RedisNode,
-  positionAt: number,
-): boolean {
-  return nodes.some(
+function hasLaterWritesElsewhere(snapshot: Snapshot, id: NodeId, positionAt: number): boolean {
+  const isComparable = (other: NodeId) => hasExactPosition(snapshot, id) && hasExactPosition(snapshot, other);
+  return snapshot.nodes.some(
     (other) =>
       other.node !== id &&
-      (other.state === "waiting" || (appendOnly && (countKeys(other) ?? 0) > 0)) &&
+      (other.state === "waiting" || ((countKeys(other) ?? 0) > 0 && !isComparable(other.node))) &&
       (other.lastWriteAt ?? 0) > positionAt + MAX_POSITION_AGE_MS,
   );
 }

@@ -8,6 +8,8 @@ const describeFiles = (fields: Partial<ServedFiles>): ServedFiles => ({
   lastWriteAt: CRASHED_AT,
   isCurrent: true,
   isAfterPowerCut: false,
+  activeAt: CRASHED_AT,
+  rdbFile: null,
   position: null,
   incr: { name: "appendonly.aof.1.incr.aof", bytes: 1 },
   tail: Buffer.from("B"),
@@ -16,18 +18,20 @@ const describeFiles = (fields: Partial<ServedFiles>): ServedFiles => ({
 
 describe("parseFilesDescription", () => {
   it("parses the header and keeps the binary tail", () => {
-    const content = Buffer.from("outdated yes - - 12 my log.aof\n\xff\n", "latin1");
+    const content = Buffer.from("outdated yes 9 - - 12 my log.aof\n\xff\n", "latin1");
     expect(parseFilesDescription(content, 5)).toEqual({
       lastWriteAt: 5,
       isCurrent: false,
       isAfterPowerCut: true,
+      activeAt: 9000,
+      rdbFile: null,
       position: null,
       incr: { name: "my log.aof", bytes: 12 },
       tail: Buffer.from([0xff, 0x0a]),
     });
   });
 
-  it.each(["", "\0\0\0", "current no - - 12 ../secret\n"])("rejects %j", (text) => {
+  it.each(["", "\0\0\0", "current no 0 - - 12 ../secret\n"])("rejects %j", (text) => {
     expect(parseFilesDescription(Buffer.from(text), 5)).toBeNull();
   });
 });
@@ -37,6 +41,13 @@ describe("hasNewerData", () => {
   it.each<[string, aof: string, leadMs: number, master: Partial<ServedFiles>, boolean]>([
     ["ends with the same write", "AB", 5, {}, false],
     ["caught up long after the master's last write", "AB", 20_000, {}, false],
+    [
+      "ends with the same command as an earlier snapshot",
+      "AB",
+      20_000,
+      { activeAt: CRASHED_AT - 20_000 },
+      true,
+    ],
     ["was lagging", "A", 5, {}, false],
     ["stopped earlier, after a similar write", "BA", -20_000, {}, false],
     ["continues after the master's last write", "ABC", 5, {}, true],

@@ -8,6 +8,10 @@ export interface FilesDescription {
   isCurrent: boolean;
   /** True if the host had booted without a clean stop of the node. */
   isAfterPowerCut: boolean;
+  /** When the node was last observed as a master or as a replica in sync (Unix ms), or null if that is unknown. */
+  activeAt: number | null;
+  /** The name of the RDB file, or null if the node loads its AOF. */
+  rdbFile: string | null;
   /** The position in the RDB file. Null for an AOF, or for an RDB file without a position. */
   position: { replId: string; offset: number } | null;
   /** The last incremental AOF file that has writes, with its size at the start. Null if there is none. */
@@ -19,7 +23,13 @@ export interface FilesDescription {
 /** The files with which a node became master, and the time of that start (Unix ms). */
 export type ServedFiles = FilesDescription & { startedAt: number };
 
-const HEADER_PATTERN = /^(current|outdated) (yes|no) (\w+|-) (\d+|-) (\d+|-) ([^/\n]+)\n/;
+/**
+ * How much earlier than a replica's the last observation of its master may be (ms). The observations are not synced to disk,
+ * so a power cut can lose those of the last half minute.
+ */
+const OBSERVATION_TOLERANCE_MS = { crash: 5_000, powerCut: 60_000 };
+
+const HEADER_PATTERN = /^(current|outdated) (yes|no) (\d+) (\w+|-) (\d+|-) (\d+|-) ([^/\n]+)\n/;
 
 /**
  * Parses a description. Returns null if it is damaged.
@@ -28,11 +38,13 @@ const HEADER_PATTERN = /^(current|outdated) (yes|no) (\w+|-) (\d+|-) (\d+|-) ([^
 export function parseFilesDescription(content: Buffer, lastWriteAt: number): FilesDescription | null {
   const match = HEADER_PATTERN.exec(content.toString("utf8"));
   if (match === null) return null;
-  const [header, evidence, rebooted, replId = "-", offset, bytes, name = "-"] = match;
+  const [header, evidence, rebooted, activeAt, replId = "-", offset, bytes, name = "-"] = match;
   return {
     lastWriteAt,
     isCurrent: evidence === "current",
     isAfterPowerCut: rebooted === "yes",
+    activeAt: activeAt === "0" ? null : Number(activeAt) * 1000,
+    rdbFile: bytes === "-" && name !== "-" ? name : null,
     position: replId === "-" || offset === "-" ? null : { replId, offset: Number(offset) },
     incr: bytes === "-" ? null : { name, bytes: Number(bytes) },
     tail: content.subarray(Buffer.byteLength(header)),
@@ -55,11 +67,20 @@ export function hasNewerData(kept: FilesDescription, keptAofEnd: Buffer, master:
     return kept.position.offset > master.position.offset;
   const leadMs = kept.lastWriteAt - master.lastWriteAt;
   const isClearlyLater = leadMs > LAST_WRITE_TOLERANCE_MS;
-  if (isClearlyLater && !master.isCurrent) return true;
-  // A rewrite makes files look recent without adding a write, so only appended commands count from here on.
+  if (isClearlyLater && !wasCurrentUntil(master, kept.activeAt)) return true;
+  // A rewrite or a late catch-up makes files look recent without adding a write, so only the commands count from here on.
   if (kept.incr === null || leadMs < 0 || (master.isAfterPowerCut && !isClearlyLater)) return false;
   if (master.tail.length === 0) return leadMs > 0;
   const [first, last] = [keptAofEnd.indexOf(master.tail), keptAofEnd.lastIndexOf(master.tail)];
   if (last !== -1 && last + master.tail.length === keptAofEnd.length) return false;
   return isClearlyLater || (first !== -1 && first === last);
+}
+
+/** Returns true if a master's files are known to have been current as long as another node was active (Unix ms). */
+function wasCurrentUntil(
+  { isCurrent, activeAt, isAfterPowerCut }: FilesDescription,
+  otherActiveAt: number | null,
+): boolean {
+  if (!isCurrent || activeAt === null || otherActiveAt === null) return isCurrent;
+  return otherActiveAt - activeAt <= OBSERVATION_TOLERANCE_MS[isAfterPowerCut ? "powerCut" : "crash"];
 }

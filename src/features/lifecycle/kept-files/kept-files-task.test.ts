@@ -23,11 +23,11 @@ function setUpCluster() {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, content);
     utimesSync(path, modifiedAt, modifiedAt);
-    if (name === "served" || name === "loaded") write(node, `${name}.at`, "", modifiedAt + 100);
+    if (/^(?:served\.\d|loaded)$/.test(name)) write(node, `${name}.at`, "", modifiedAt + 100);
   };
   write(REPLICA, "1/a.manifest", "");
   write(REPLICA, "1/a.aof", "ABC");
-  write(REPLICA, "1/description", "current no - - 3 a.aof\nC");
+  write(REPLICA, "1/description", "current no 0 - - 3 a.aof\nC");
   const store = createMemoryStore();
   const data = new LocalNodeDataFileManager(topology, getStatePaths(topology));
   const check = async (fields: Partial<Snapshot> = {}) => {
@@ -39,18 +39,18 @@ function setUpCluster() {
   return { snapshot, write, check };
 }
 
-const [SAME_DATA, OLDER_DATA] = ["current no - - 3 a.aof\nC", "current no - - 2 a.aof\nB"];
+const [SAME_DATA, OLDER_DATA] = ["current no 0 - - 3 a.aof\nC", "current no 0 - - 2 a.aof\nB"];
 
 it("deletes kept files if the master started with the same data", async () => {
   const { write, check } = setUpCluster();
-  write("redis-master", "served", SAME_DATA);
+  write("redis-master", "served.1", SAME_DATA);
   expect(await check()).toEqual({ isKept: false });
 });
 
 it.each([
-  ["redis-master", "served"],
+  ["redis-master", "served.1"],
   ["redis-master", "loaded"],
-  ["redis-slave-2", "served"],
+  ["redis-slave-2", "served.1"],
 ])("reports kept files if %s was master with older data (%s)", async (node, name) => {
   const { write, check } = setUpCluster();
   write(node, name, OLDER_DATA, 99);
@@ -59,9 +59,16 @@ it.each([
 
 it("keeps reporting the files after the master has restarted with later writes", async () => {
   const { write, check } = setUpCluster();
-  write("redis-master", "served", OLDER_DATA, 99);
+  write("redis-master", "served.1", OLDER_DATA, 99);
   await check();
-  write("redis-master", "served", "current no - - 3 a.aof\nX", 300);
+  write("redis-master", "served.1", "current no 0 - - 3 a.aof\nX", 300);
+  expect(await check()).toEqual({ isKept: true, olderMasters: ["redis-master"] });
+});
+
+it("reports kept files although the master has restarted before the first check", async () => {
+  const { write, check } = setUpCluster();
+  write("redis-master", "served.1", OLDER_DATA, 99);
+  write("redis-master", "served.2", "current no 0 - - 3 a.aof\nX", 300);
   expect(await check()).toEqual({ isKept: true, olderMasters: ["redis-master"] });
 });
 
@@ -75,6 +82,6 @@ it("deletes nothing while a node is down", async () => {
 
 it("deletes nothing if the description of a master's files is damaged", async () => {
   const { write, check } = setUpCluster();
-  write("redis-master", "served", "");
+  write("redis-master", "served.1", "");
   expect(await check()).toEqual({ isKept: true });
 });

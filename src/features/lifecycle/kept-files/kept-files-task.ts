@@ -27,6 +27,8 @@ const RECHECK_INTERVAL_MS = 5_000;
 /** The files with which a node became master, without having synced from another node first. */
 interface MasterStart {
   node: NodeId;
+  /** The name of the description. */
+  name: string;
   /** Null if the description is damaged or incomplete. */
   files: ServedFiles | null;
 }
@@ -63,11 +65,11 @@ export class KeptFilesMonitor implements SupervisorTask {
         const dir = `${KEPT_DIR}/${set}`;
         const files = await this.runtime.data.list(node, dir);
         const kept = await this.readDescription(node, dir, files, "description");
-        if (kept == null) continue;
-        // A verdict is final, because the master's next start replaces the description that it rests on.
+        if (kept === null) continue;
+        // A verdict is final, because the description that it rests on is deleted below.
         const verdict =
           reported.find((each) => isSameSet(each, { node, dir, lastWriteAt: kept.lastWriteAt })) ??
-          (await this.compareWithMasters({ node, dir, files, kept }, starts));
+          (await this.compareWithMasters({ node, dir, kept }, starts));
         if (verdict !== null) newer.push({ ...verdict, isSetAside: false });
         else if (canDelete) await this.runtime.data.unpinFiles(node, "unclean-stop", [set]);
       }
@@ -75,6 +77,8 @@ export class KeptFilesMonitor implements SupervisorTask {
     if (restore) newer.push(...missing.map((each) => ({ ...each, isSetAside: true })));
     if (!isDeepStrictEqual(newer, reported))
       await this.runtime.store.write(NEWER_KEPT_FILES_RECORD, newer.length === 0 ? null : newer);
+    for (const { node, name } of canDelete ? starts : [])
+      if (name !== "loaded") await this.runtime.data.unpinFiles(node, "unclean-stop", [name]);
     this.checked = { runIds, at: observedAt };
   }
 
@@ -82,13 +86,14 @@ export class KeptFilesMonitor implements SupervisorTask {
     const starts: MasterStart[] = [];
     for (const node of nodes) {
       const listing = await this.runtime.data.list(node, KEPT_DIR);
-      // The start script renames `loaded` to `served` up to a second after a promotion, so read them in that order.
-      for (const name of node === master ? ["loaded", "served"] : ["served"]) {
+      // The start script renames `loaded` up to a second after a promotion.
+      const isStart = (name: string) => /^served\.\d$/.test(name) || (name === "loaded" && node === master);
+      for (const { name } of listing.filter((each) => isStart(each.name))) {
         const files = await this.readDescription(node, KEPT_DIR, listing, name);
-        if (files === undefined) continue;
         const startedAt = listing.find((each) => each.name === `${name}.at`)?.modifiedAtMs;
         starts.push({
           node,
+          name,
           files: files === null || startedAt === undefined ? null : { ...files, startedAt },
         });
       }
@@ -97,10 +102,10 @@ export class KeptFilesMonitor implements SupervisorTask {
   }
 
   private async compareWithMasters(
-    { node, dir, files, kept }: { node: NodeId; dir: string; files: DataFile[]; kept: FilesDescription },
+    { node, dir, kept }: { node: NodeId; dir: string; kept: FilesDescription },
     starts: readonly MasterStart[],
   ): Promise<NewerKeptFiles | null> {
-    const { incr, lastWriteAt } = kept;
+    const { incr, lastWriteAt, rdbFile } = kept;
     const aofEnd =
       incr === null
         ? Buffer.alloc(0)
@@ -112,20 +117,18 @@ export class KeptFilesMonitor implements SupervisorTask {
           );
     const older = starts.find((start) => start.files !== null && hasNewerData(kept, aofEnd, start.files));
     if (older === undefined) return null;
-    const isAof = files.some(({ name }) => name.endsWith(".manifest"));
-    const rdbFile = isAof ? null : (files.find(({ name }) => name !== "description")?.name ?? null);
     return { node, dir, rdbFile, lastWriteAt, master: older.node, isSetAside: false };
   }
 
-  /** Returns undefined if `files` has no such description, and null if it is damaged. */
+  /** Returns null if `files` has no such description, or if it is damaged. */
   private async readDescription(
     node: NodeId,
     dir: string,
     files: readonly DataFile[],
     name: string,
-  ): Promise<FilesDescription | null | undefined> {
+  ): Promise<FilesDescription | null> {
     const file = files.find((each) => each.name === name);
-    if (file === undefined) return undefined;
+    if (file === undefined) return null;
     const content = await this.read(node, `${dir}/${name}`, 0, MAX_DESCRIPTION_BYTES);
     return parseFilesDescription(content, file.modifiedAtMs);
   }
