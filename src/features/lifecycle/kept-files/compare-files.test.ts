@@ -8,7 +8,7 @@ const describeFiles = (fields: Partial<ServedFiles>): ServedFiles => ({
   lastWriteAt: CRASHED_AT,
   isCurrent: true,
   isAfterPowerCut: false,
-  activeAt: CRASHED_AT,
+  activeAt: CRASHED_AT + 30_000,
   rdbFile: null,
   position: null,
   incr: { name: "appendonly.aof.1.incr.aof", bytes: 1 },
@@ -41,13 +41,7 @@ describe("hasNewerData", () => {
   it.each<[string, aof: string, leadMs: number, master: Partial<ServedFiles>, boolean]>([
     ["ends with the same write", "AB", 5, {}, false],
     ["caught up long after the master's last write", "AB", 20_000, {}, false],
-    [
-      "ends with the same command as an earlier snapshot",
-      "AB",
-      20_000,
-      { activeAt: CRASHED_AT - 20_000 },
-      true,
-    ],
+    ["ends with the same command as an earlier snapshot", "AB", 20_000, { activeAt: CRASHED_AT }, true],
     ["was lagging", "A", 5, {}, false],
     ["stopped earlier, after a similar write", "BA", -20_000, {}, false],
     ["continues after the master's last write", "ABC", 5, {}, true],

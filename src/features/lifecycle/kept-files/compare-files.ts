@@ -23,11 +23,13 @@ export interface FilesDescription {
 /** The files with which a node became master, and the time of that start (Unix ms). */
 export type ServedFiles = FilesDescription & { startedAt: number };
 
+/** The longest time between two observations of a node (ms); see `watch_files` in assets/lib/file-evidence.sh. */
+const OBSERVATION_INTERVAL_MS = 3_000;
 /**
- * How much earlier than a replica's the last observation of its master may be (ms). The observations are not synced to disk,
- * so a power cut can lose those of the last half minute.
+ * How long a node may have been active after its last recorded observation (ms). The records are in whole seconds and are not
+ * synced to disk, so a power cut can lose those of the last half minute.
  */
-const OBSERVATION_TOLERANCE_MS = { crash: 5_000, powerCut: 60_000 };
+const OBSERVATION_TOLERANCE_MS = { crash: OBSERVATION_INTERVAL_MS + 1_000, powerCut: 60_000 };
 
 const HEADER_PATTERN = /^(current|outdated) (yes|no) (\d+) (\w+|-) (\d+|-) (\d+|-) ([^/\n]+)\n/;
 
@@ -67,7 +69,7 @@ export function hasNewerData(kept: FilesDescription, keptAofEnd: Buffer, master:
     return kept.position.offset > master.position.offset;
   const leadMs = kept.lastWriteAt - master.lastWriteAt;
   const isClearlyLater = leadMs > LAST_WRITE_TOLERANCE_MS;
-  if (isClearlyLater && !wasCurrentUntil(master, kept.activeAt)) return true;
+  if (isClearlyLater && !wasCurrentAtLastWrite(master, kept)) return true;
   // A rewrite or a late catch-up makes files look recent without adding a write, so only the commands count from here on.
   if (kept.incr === null || leadMs < 0 || (master.isAfterPowerCut && !isClearlyLater)) return false;
   if (master.tail.length === 0) return leadMs > 0;
@@ -76,11 +78,13 @@ export function hasNewerData(kept: FilesDescription, keptAofEnd: Buffer, master:
   return isClearlyLater || (first !== -1 && first === last);
 }
 
-/** Returns true if a master's files are known to have been current as long as another node was active (Unix ms). */
-function wasCurrentUntil(
+/** Returns true if a master's files are known to have been current when the kept files received their last write. */
+function wasCurrentAtLastWrite(
   { isCurrent, activeAt, isAfterPowerCut }: FilesDescription,
-  otherActiveAt: number | null,
+  kept: FilesDescription,
 ): boolean {
-  if (!isCurrent || activeAt === null || otherActiveAt === null) return isCurrent;
-  return otherActiveAt - activeAt <= OBSERVATION_TOLERANCE_MS[isAfterPowerCut ? "powerCut" : "crash"];
+  if (!isCurrent || activeAt === null) return isCurrent;
+  // A node that has lost its master receives no write, although it may still save its files.
+  const writtenAt = Math.min(kept.lastWriteAt, (kept.activeAt ?? Infinity) + OBSERVATION_INTERVAL_MS);
+  return writtenAt - activeAt <= OBSERVATION_TOLERANCE_MS[isAfterPowerCut ? "powerCut" : "crash"];
 }
