@@ -142,10 +142,11 @@ describe.each([{ name: "the server on PATH", yaml: "", isSkipped: false }, ...CU
         // Only the supervisor runs the check here.
         const isReported = async () => (await listFindingCodes()).includes("LOST_WRITES_UNKNOWN");
         expect(await pollUntil(isReported, { timeoutMs: 45_000, intervalMs: 1_000 })).toBe(true);
-        expect(await list()).toMatchObject({
-          failovers: [{ answer: "unknown", from: master }],
-          lostWrites: [],
-        });
+        expect(await list()).toMatchObject({ failovers: [{ answer: "unknown" }], lostWrites: [] });
+        // The supervisor logs the failover first, and adds the old master a moment later.
+        await expect
+          .poll(list, { timeout: 30_000 })
+          .toMatchObject({ failovers: [{ answer: "unknown", from: master }], lostWrites: [] });
       },
     );
 
