@@ -111,7 +111,7 @@ async function createModifiedRdb(
 describe("restore", () => {
   it("prints its steps with --dry-run, and changes nothing without confirmation", async () => {
     expect((await runSuccessfully("restore", backupId, "--dry-run")).out).toContain(
-      "appendonlydir/appendonly.aof.1.base.rdb",
+      "install the data on redis-master",
     );
     expect(await run("restore", backupId)).toMatchObject({
       code: 2,
